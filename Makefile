@@ -39,7 +39,7 @@ SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim .
 INTEGRATION = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs \
   $(GOTEST) $(REPORT) -- $(TESTFLAGS) -p 2 -parallel 3 -timeout 30m
 
-BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(firstword $(subst :, ,$(shell go env GOPATH)))/bin))
+BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(shell go env GOPATH | cut -d '$(if $(filter Windows_NT,$(OS)),;,:)' -f 1)/bin))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 # -trimpath makes releases reproducible. DISTFLAGS= reuses the build cache of the other targets.
 DISTFLAGS ?= -trimpath
@@ -55,7 +55,7 @@ build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
 
 install: ## install ichor into Go's bin directory, PREFIX/bin or BINDIR
-	go build $(STAMP) -o $(DESTDIR)$(BINDIR)/ ./cmd/ichor
+	go build $(STAMP) -o $(DESTDIR)$(if $(filter Windows_NT,$(OS)),'$(BINDIR)/',$(BINDIR)/) ./cmd/ichor
 
 dist: ## archives, Debian packages, an OCI image and checksums in dist/, for PLATFORMS
 	for platform in $(PLATFORMS); do \
@@ -170,10 +170,10 @@ bench: ## measure the table of docs/dev/benchmarks.md and update the page (ONLY=
 SEEDS ?= 100
 FIRST ?= 1
 
-soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [OBSERVE=1] [ONLY=events])
+soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [APPLY=1] [OBSERVE=1] [ONLY=events])
 	GOGC=400 go test ./internal/testing/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
 	  $(if $(RESTORES),-soak.restores) $(if $(FROZEN),-soak.frozen) $(if $(HOSTED),-soak.hosted) $(if $(SLOW),-soak.slow) \
-	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(OBSERVE),-soak.observe) $(if $(ONLY),-soak.only $(ONLY))
+	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(ONLY),-soak.only $(ONLY))
 
 soak-farm: ## the same with simulated machines and a real etcd in each, minutes a seed (SEEDS=n [FIRST=s])
 	go test ./internal/testing/soak -run '^TestRandomHistoriesOfSimulatedMachines$$' -count=1 -v -timeout 48h -soak.farms $(SEEDS) -soak.first-farm $(FIRST)

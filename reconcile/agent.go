@@ -140,6 +140,8 @@ type Agent struct {
 	discovered string
 	// single says that the agent makes one pass.
 	single bool
+	// runner is published with the progress. It is set before the leases are taken.
+	runner statefile.Runner
 	// aborted means that this pass was interrupted or could not start.
 	aborted atomic.Bool
 
@@ -173,7 +175,7 @@ func New(config Config) *Agent {
 	if config.PollInterval <= 0 {
 		config.PollInterval = time.Minute
 	}
-	a := &Agent{config: config, source: config.Source, leases: config.Leases, backups: config.Backups, mark: config.Mark,
+	a := &Agent{runner: statefile.RunnerAgent, config: config, source: config.Source, leases: config.Leases, backups: config.Backups, mark: config.Mark,
 		trusted: config.TrustedNetworks, timing: config.Timing, clock: config.Clock, clocks: config.Clocks, log: config.Log,
 		scrubber: config.Scrubber, workers: map[string]*worker{}, on: map[string]string{}, polled: make(chan struct{}), poll: make(chan struct{}, 1)}
 	a.history = revisions.New(revisions.Config{Source: config.Source, Validator: config.Validator, Roots: config.Paths,
@@ -245,6 +247,7 @@ func (a *Agent) greetSigners() {
 // (Timing.WriterQuiet). It completes any config change in try mode, which the machine would
 // otherwise roll back, and any operation that it starts, so that no machine is left drained.
 func (a *Agent) Once(ctx context.Context) (Report, error) {
+	a.runner = statefile.RunnerOnce
 	end, err := a.beginSingle(ctx)
 	if err != nil {
 		return Report{}, err

@@ -23,7 +23,7 @@ type progressLease interface {
 
 func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
 	report := statefile.ShardProgress{Clusters: map[string]statefile.Progress{}, Once: a.single && !a.aborted.Load(), Branch: a.branch.Load(),
-		Announced: a.announced()}
+		Announced: a.announced(), Runner: a.runner}
 	for _, w := range a.current() {
 		if a.shard(w.name) == shard {
 			report.Clusters[w.name] = w.progress()
@@ -55,7 +55,7 @@ func (w *worker) progress() statefile.Progress {
 	forge := w.agent.forgeProblem()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, ForgeProblem: forge, Starts: w.starts}
+	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, ForgeProblem: forge, Starts: w.starts, Stop: w.stop}
 	if p.Current = !w.agent.single && w.failure == "" && (w.agent.clock.Since(w.observedAt) <= passOverdue || w.installing.Load()); !p.Current {
 		p.ObservedAt, p.Once, p.Problem = w.observedAt.UTC(), w.agent.single && !w.observedAt.IsZero(), w.failure
 	}

@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/internal/contract"
 )
 
 // Apply reconciles the named clusters at commit, which must be the source's newest, until each has
@@ -21,17 +23,36 @@ import (
 //
 // If ctx ends first, Apply waits for the calls in flight, and returns the last report with an error.
 func (a *Agent) Apply(ctx context.Context, commit string, clusters []string, progress func(ClusterReport)) (Report, error) {
+	return a.ApplyRun(ctx, Run{Commit: commit, Clusters: clusters, Progress: progress})
+}
+
+// Run describes a foreground run. Commit, Clusters and Progress are as for [Agent.Apply].
+type Run struct {
+	Commit   string
+	Clusters []string
+	Progress func(ClusterReport)
+	// Contracts limit the clusters, by name, to their confirmed plans. A cluster stops at the first
+	// call that its contract refuses.
+	Contracts map[string]*contract.Contract
+	// Operations, if set, end the run as soon as those with these digests need no more passes and
+	// no machine is being changed. Such a run starts no other change.
+	Operations []string
+}
+
+// ApplyRun is [Agent.Apply] with limits.
+func (a *Agent) ApplyRun(ctx context.Context, run Run) (Report, error) {
+	a.runner = statefile.RunnerApply
 	end, err := a.beginSingle(ctx)
 	if err != nil {
 		return Report{}, err
 	}
-	if head, _ := a.head(); head.Commit != commit {
+	if head, _ := a.head(); head.Commit != run.Commit {
 		end(false)
-		return Report{}, fmt.Errorf("the repository has moved from commit %.12s to %.12s", commit, head.Commit)
+		return Report{}, fmt.Errorf("the repository has moved from commit %.12s to %.12s", run.Commit, head.Commit)
 	}
 	a.mu.Lock()
-	for name := range a.workers {
-		if !slices.Contains(clusters, name) {
+	for name, w := range a.workers {
+		if w.contract, w.onlyOperations = run.Contracts[name], len(run.Operations) > 0; !slices.Contains(run.Clusters, name) {
 			delete(a.workers, name)
 		}
 	}
@@ -40,7 +61,7 @@ func (a *Agent) Apply(ctx context.Context, commit string, clusters []string, pro
 	var working atomic.Int64
 	working.Store(int64(len(a.current())))
 	for _, w := range a.current() {
-		group.Go(func() { w.apply(ctx, &working, progress) })
+		group.Go(func() { w.apply(ctx, &working, run) })
 	}
 	group.Wait()
 	report := a.Report()
@@ -50,7 +71,7 @@ func (a *Agent) Apply(ctx context.Context, commit string, clusters []string, pro
 
 // apply makes passes until the cluster has been at rest for long enough. It keeps observing while
 // other clusters are working, because its status counts as live for as long as the lease is held.
-func (w *worker) apply(ctx context.Context, working *atomic.Int64, progress func(ClusterReport)) {
+func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 	defer w.close()
 	a := w.agent
 	rested := sync.OnceFunc(func() {
@@ -71,11 +92,8 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, progress func
 			return
 		}
 		report := a.reportOf(w)
-		progress(report)
-		now := status.RestOfBlocked(report.Ready.Reason, a.timing)
-		if !report.Blocked {
-			now = status.RestOf(report.Status(a.clock.Now()), report.State, a.timing)
-		}
+		run.Progress(report)
+		now := w.restOf(report, run)
 		if now != rest {
 			rest, since = now, a.clock.Now()
 		}
@@ -88,16 +106,43 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, progress func
 	}
 }
 
+// restOf reports whether a run can end for this cluster.
+func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
+	a, s := w.agent, report.State
+	if refused := w.contract.Refused(); len(refused) > 0 {
+		w.mu.Lock()
+		w.stop = &contract.Stop{Commit: run.Commit, Refused: refused}
+		w.mu.Unlock()
+		// The other workers of a wave finish first, so that none stays drained.
+		others := unfinished(s, func(machine string) bool {
+			return !slices.ContainsFunc(refused, func(d contract.Disruption) bool { return d.Machine == machine })
+		})
+		if len(others)+len(s.Intents()) > 0 {
+			return status.Rest{Reached: true, Hold: a.timing.ComeBack}
+		}
+		return status.Rest{Reached: true}
+	}
+	if report.Blocked {
+		return status.RestOfBlocked(report.Ready.Reason, a.timing)
+	}
+	if len(run.Operations) > 0 && status.OperationsAtRest(s, run.Operations) {
+		return status.Rest{Reached: true}
+	}
+	return status.RestOf(report.Status(a.clock.Now()), s, a.timing)
+}
+
 // Unfinished describes what stays on the machines if nothing continues from a state.
-func Unfinished(s *statefile.State) (lines []string) {
+func Unfinished(s *statefile.State) []string { return unfinished(s, func(string) bool { return true }) }
+
+func unfinished(s *statefile.State, include func(machine string) bool) (lines []string) {
 	cordon := func(machine string, e *statefile.Evacuation) {
-		if drain.CordonPending(e) {
+		if drain.CordonPending(e) && include(machine) {
 			lines = append(lines, machine+" may be cordoned until the work continues")
 		}
 	}
 	for _, f := range s.AllFlights() {
 		if r := f.Rollout; r != nil {
-			if cordon(r.Machine, r.Evacuation); core.Trying(s, r.Machine) {
+			if cordon(r.Machine, r.Evacuation); core.Trying(s, r.Machine) && include(r.Machine) {
 				lines = append(lines, r.Machine+" is trying a config, which Talos rolls back within minutes")
 			}
 		}

@@ -25,14 +25,15 @@ type Backups struct {
 
 // list lists the destinations of a cluster's backups: a snapshot, or a destination that can't be listed, keeps the cluster from being
 // bootstrapped.
-func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*schema.TalosEtcdBackup, owner backup.Owner, noOwner error) Listing {
+func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*schema.TalosEtcdBackup, owner backup.Owner, noOwner error,
+	state *statefile.State) Listing {
 	listing := Listing{Snapshots: map[string][]string{}, Markers: map[string][]string{}, Problem: map[string]string{}}
 	var mu sync.Mutex
 	var group sync.WaitGroup
 	for _, document := range backups {
 		group.Go(func() {
 			name := document.Metadata.Name
-			contents, err := b.contents(ctx, fleet, document, owner, noOwner)
+			contents, err := b.contents(ctx, fleet, document, owner, noOwner, state.Backups[name])
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -57,11 +58,12 @@ func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*sche
 	return listing
 }
 
-func (b *Backups) contents(ctx context.Context, fleet *schema.Fleet, document *schema.TalosEtcdBackup, owner backup.Owner, noOwner error) (backup.Contents, error) {
+func (b *Backups) contents(ctx context.Context, fleet *schema.Fleet, document *schema.TalosEtcdBackup, owner backup.Owner, noOwner error,
+	record *statefile.BackupState) (backup.Contents, error) {
 	if noOwner != nil {
 		return backup.Contents{}, noOwner
 	}
-	place, err := b.Opener.Open(ctx, fleet, document, owner)
+	place, err := keeper.Reopen(ctx, b.Opener, fleet, document, owner, record)
 	if err != nil {
 		return backup.Contents{}, err
 	}
@@ -88,7 +90,7 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 	if w.keeper == nil {
 		w.agent.scrubber.Add(owner.Passphrase.Secret())
 		w.keeper = keeper.New(keeper.Options{State: w.state, Opener: w.agent.backups.Opener, Spool: w.agent.backups.Spool, Limits: w.agent.backups.Limits,
-			Clock: w.agent.clock, Log: w.log, Scrubber: w.agent.scrubber})
+			Identities: w.agent.identities, Clock: w.agent.clock, Log: w.log, Scrubber: w.agent.scrubber})
 	}
 	want := keeper.Want{Fleet: w.good.Fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(desired, plan.Next, in), Named: toRestore(plan.Next),
 		CAs: plan.Next.Authorities.ForSnapshot()}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 	"time"
 
@@ -14,13 +13,9 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
-	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
-
-// largestOperation bounds what is read of an operation's file that can't be one: its digest stands in the state all the same.
-const largestOperation = 64 << 10
 
 // inboxFull: what isn't read can't be told from what is gone.
 const inboxFull = "the inbox has too many files, so only the newest are read; delete old ones"
@@ -62,39 +57,42 @@ type inboxFiles struct {
 // operations gathers what this pass knows of operations.
 func (w *worker) operations(ctx context.Context, desired Cluster, state *statefile.State, head *gitsource.Revision, gitProblem string) *Operations {
 	config := w.agent.config
-	ops := &Operations{Commit: head.Commit, Stale: gitProblem, Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
+	known := &Operations{Commit: head.Commit, Stale: gitProblem, Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
 		Begun: w.begun, Taken: w.taken, Judged: w.judged, Unbegun: w.unbegun}
 	for _, name := range config.RunExisting {
-		ops.RunExisting[name] = true
+		known.RunExisting[name] = true
 	}
 	if config.Skew != nil {
-		ops.Skew = config.Skew()
+		known.Skew = config.Skew()
 	}
-	w.signers(ops)
-	ops.Refused = w.refused.under(head.Commit+" "+desired.Commit, ops.Signers)
+	w.signers(known)
+	known.Refused = w.refused.under(head.Commit+" "+desired.Commit, known.Signers)
 	f := w.agent.history.Load(head)
 	if w.opFiles.commit != head.Commit {
-		w.opFiles = operationFiles{commit: head.Commit, files: gitOperations(f, w.name, desired.Object.Spec.ID)}
+		w.opFiles = operationFiles{commit: head.Commit, files: ops.FilesInGit(f.Fleet, f.Problems, w.name, desired.Object.Spec.ID)}
 	}
 	w.readInbox(ctx, state, gitProblem)
-	ops.Files = slices.Concat(w.opFiles.files, w.inbox.files)
+	// A request that arrives during a confirmed run waits for the next plan, unless it stops work.
+	known.Files = slices.DeleteFunc(slices.Concat(w.opFiles.files, w.inbox.files), func(s Submitted) bool {
+		return !w.contract.Considered(s.Digest) && s.Kind != schema.OperationPause && s.Kind != schema.OperationCancel
+	})
 	if w.inbox.problem != "" {
-		ops.Stale = cmp.Or(ops.Stale, w.inbox.problem)
+		known.Stale = cmp.Or(known.Stale, w.inbox.problem)
 	} else if w.inbox.more {
-		ops.Stale = cmp.Or(ops.Stale, inboxFull)
+		known.Stale = cmp.Or(known.Stale, inboxFull)
 	}
 	for _, op := range state.Operations {
 		if op.Phase != statefile.OperationPending {
 			continue
 		}
 		if op.Source == core.SourceInbox {
-			ops.Gone[core.FileLocation(op.Source, op.File)] = w.inbox.problem == "" && !w.inbox.more && !slices.ContainsFunc(w.inbox.files, func(s Submitted) bool { return core.FileName(s) == op.File })
+			known.Gone[core.FileLocation(op.Source, op.File)] = w.inbox.problem == "" && !w.inbox.more && !slices.ContainsFunc(w.inbox.files, func(s Submitted) bool { return core.FileName(s) == op.File })
 		} else if _, err := fs.Stat(head.Tree, op.File); errors.Is(err, fs.ErrNotExist) {
 			// A name that acts on terminals stands cleaned in the state.
-			ops.Gone[core.FileLocation(op.Source, op.File)] = !slices.ContainsFunc(w.opFiles.files, func(s Submitted) bool { return core.FileName(s) == op.File })
+			known.Gone[core.FileLocation(op.Source, op.File)] = !slices.ContainsFunc(w.opFiles.files, func(s Submitted) bool { return core.FileName(s) == op.File })
 		}
 	}
-	return ops
+	return known
 }
 
 // signers reads who may sign, anew each time, so that a corrected file is used without a restart.
@@ -109,43 +107,6 @@ func (w *worker) signers(ops *Operations) {
 		return
 	}
 	ops.Signers = signers
-}
-
-// gitOperations finds the operation files of a cluster in a revision, those that can't be read as operations included.
-func gitOperations(f *revisions.Contents, cluster, id string) []Submitted {
-	var files []Submitted
-	seen := map[string]bool{}
-	add := func(file string, data []byte, digest string, spec schema.OperationSpec) {
-		if seen[file] {
-			return
-		}
-		seen[file] = true
-		s := Submitted{Source: core.SourceGit, File: file, Data: data, Digest: digest, Kind: spec.Kind, CreatedAt: spec.CreatedAt, ExpiresAt: spec.ExpiresAt}
-		if _, signature, err := f.Fleet.ReadRef(file, schema.FileRef{File: path.Base(file) + operation.SignatureSuffix}); err == nil {
-			s.Signature = signature
-		}
-		files = append(files, s)
-	}
-	mine := func(owner string) bool {
-		return owner == cluster || owner == "" && len(f.Fleet.Clusters) == 1 && f.Fleet.Clusters[0].Metadata.Name == cluster
-	}
-	for _, p := range f.Problems {
-		if p.Kind == schema.KindOperation && !seen[p.File] && mine(p.Cluster) { // a file may have thousands of problems
-			if data, err := fs.ReadFile(f.Revision.Tree, p.File); err == nil {
-				add(p.File, data[:min(len(data), largestOperation)], operation.Digest(data), schema.OperationSpec{})
-			}
-		}
-	}
-	for _, op := range f.Fleet.Operations {
-		ref := op.Spec.ClusterRef
-		if ref.Name != cluster && ref.ID != id && !(f.Fleet.Cluster(ref.Name) == nil && mine(f.Fleet.ClusterFor(op.Source.File, ref.Name))) {
-			continue
-		}
-		if ops.Supported(op.Spec) { // what isn't yet is left alone, and said
-			add(op.Source.File, op.Raw, operation.Digest(op.Raw), op.Spec)
-		}
-	}
-	return files
 }
 
 // inboxDue says whether the inbox is to be listed in this pass: when somebody rang, in each pass while one of its operations waits for its
@@ -223,11 +184,7 @@ func (w *worker) readInbox(ctx context.Context, state *statefile.State, gitProbl
 			w.logOnce("inbox "+file.Key, file.Problem, func() { w.log.Warn("skipping an inbox file", "file", file.Key, "problem", file.Problem) })
 			continue
 		}
-		s := Submitted{Source: core.SourceInbox, File: file.Key, Data: file.Data, Signature: file.Signature, Digest: operation.Digest(file.Data)}
-		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil {
-			s.Kind, s.CreatedAt, s.ExpiresAt = op.Spec.Kind, op.Spec.CreatedAt, op.Spec.ExpiresAt
-		}
-		w.inbox.files = append(w.inbox.files, s)
+		w.inbox.files = append(w.inbox.files, ops.FileInInbox(file))
 	}
 }
 

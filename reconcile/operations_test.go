@@ -12,14 +12,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/ops"
-	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -240,10 +238,9 @@ func TestTheOperationFilesOfACluster(t *testing.T) {
 	write("operations/restore.yaml", decidetest.OperationText("restore", prod, now, time.Hour, "  kind: etcd-restore\n  etcdRestore:\n    backupRef:\n      name: hourly\n    snapshot:\n"+
 		"      name: etcd-20261129T100000Z.snapshot.age\n      sha256: "+strings.Repeat("ab", 32)+"\n    confirm: prod\n    controlPlanes:\n      cp-1: "+uuid+"\n"))
 	fleet, problems := schema.Load(files, []string{"."})
-	f := revisions.NewContents(&gitsource.Revision{Commit: "c1", Tree: files}, fleet, problems)
 	names := func(cluster, id string) []string {
 		var list []string
-		for _, s := range gitOperations(f, cluster, id) {
+		for _, s := range ops.FilesInGit(fleet, problems, cluster, id) {
 			list = append(list, strings.TrimSpace(s.File+" "+string(s.Signature)))
 			require.Equal(t, string(files[s.File].Data), string(s.Data))
 		}
@@ -272,8 +269,7 @@ func TestAnOperationFileWithManyProblemsIsReadOnce(t *testing.T) {
 	files.MapFS["clusters/prod/flood.yaml"] = &fstest.MapFile{Data: []byte(strings.Repeat("---\napiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosOperation\nmetadata: {name: x}\n", 500))}
 	fleet, problems := schema.Load(files, []string{"."})
 	clear(files.read)
-	f := revisions.NewContents(&gitsource.Revision{Commit: "c1", Tree: files}, fleet, problems)
-	require.Len(t, gitOperations(f, "prod", prod), 1)
+	require.Len(t, ops.FilesInGit(fleet, problems, "prod", prod), 1)
 	require.Equal(t, 1, files.read["clusters/prod/flood.yaml"])
 }
 

@@ -109,6 +109,9 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 	if settled, err := w.beginOperations(ctx, plan); err != nil || settled {
 		return 0, err
 	}
+	if err := w.permitRestore(plan.Restore); err != nil {
+		return w.agent.timing.Busy, trouble("NotDone", "%w", err)
+	}
 	w.restore(ctx, desired, plan.Restore, in)
 	acted, err := w.act(ctx, desired, plan, in)
 	switch {
@@ -214,12 +217,12 @@ func (w *worker) stillDeferred() map[string]string {
 	return left
 }
 
-func (w *worker) listBackups(ctx context.Context, desired Cluster) Listing {
+func (w *worker) listBackups(ctx context.Context, desired Cluster, state *statefile.State) Listing {
 	if w.agent.backups == nil {
 		return Listing{}
 	}
 	owner, err := w.owner()
-	listing := w.agent.backups.list(ctx, w.good.Fleet, desired.Backups, owner, err)
+	listing := w.agent.backups.list(ctx, w.good.Fleet, desired.Backups, owner, err, state)
 	for name, problem := range listing.Problem {
 		listing.Problem[name] = w.agent.scrubber.Text(problem)
 	}

@@ -208,7 +208,7 @@ func (w *worker) etcdNow(ctx context.Context, desired Cluster, in core.Input) co
 func (w *worker) gate() *Gate {
 	return &Gate{Nodes: w.nodes, Kubernetes: w.kube.api, State: w.state, Lease: w.agent.leaseOf(w.name), Clock: w.agent.clock, Clocks: w.agent.clocks,
 		Timing: w.agent.timing, Log: w.log, Scrubber: w.agent.scrubber, BundleID: schema.ClusterID(w.bundle.ClusterID()), Open: &w.agent.open,
-		NotSent: w.notSent, Detach: w.detach}
+		NotSent: w.notSent, Detach: w.detach, Contract: w.contract}
 }
 
 // mostNotSent is how many of the calls that were not made are remembered: each is the last one or, where writes arrive late, one shortly before.

@@ -25,7 +25,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 	in := core.Input{Cluster: desired, State: next, WriterAge: &age, Timing: w.agent.timing, TrustedNetworks: w.agent.trusted, Mark: w.agent.mark,
 		Sending: sending, Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags, StateEndpoint: w.agent.config.StateEndpoint}
-	in.NextBundle = w.nextBundle()
+	in.NextBundle, in.OnlyOperations = w.nextBundle(), w.onlyOperations
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
 	w.observePromotion(ctx, &in, identities)
 	in.SetPrevious(w.previous(state))
@@ -44,7 +44,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		plan = decide.Decide(in)
 	}
 	if plan.NeedBackups {
-		listing := w.listBackups(ctx, desired)
+		listing := w.listBackups(ctx, desired, state)
 		in.Backups = &listing
 		// Listing may take long, and what hangs on it must rest on what the machines show now.
 		if err := w.look(ctx, desired, targets, &in); err != nil {

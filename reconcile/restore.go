@@ -251,7 +251,8 @@ func (w *worker) openBackup(ctx context.Context, desired Cluster, name string) (
 	if err != nil {
 		return nil, err
 	}
-	return w.agent.backups.Opener.Open(ctx, w.good.Fleet, desired.Backups[at], owner)
+	state, _ := w.state.Known()
+	return keeper.Reopen(ctx, w.agent.backups.Opener, w.good.Fleet, desired.Backups[at], owner, cmp.Or(state, &statefile.State{}).Backups[name])
 }
 
 // watchRestore reads the marker of a paused restore, and leaves a view only if the restore is over.

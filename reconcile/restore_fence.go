@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/internal/contract"
 )
 
 // restoreFence lets a restore do something only while its operation runs, holds the cluster lock, and this process is the state's writer with
@@ -79,4 +81,12 @@ func (f restoreFence) lease() error {
 		return &recovery.FenceError{Why: fmt.Sprintf("the lease is not held or is too old (%s)", age)}
 	}
 	return nil
+}
+
+// permitRestore applies the run's contract to a restore, whose calls do not pass the gate.
+func (w *worker) permitRestore(order *RestoreOrder) error {
+	if order == nil || order.Watch || order.Cancel {
+		return nil
+	}
+	return w.contract.Permit(contract.Call{Disruption: contract.Disruption{Kind: contract.Restore, Operation: order.Digest}})
 }

@@ -38,3 +38,11 @@ func RunningVersions(s *statefile.State) validate.Running { return revisions.Run
 // RemovalOutcomes returns, by digest, whether each removal in a state takes its machine out of the
 // cluster. The state may be nil.
 func RemovalOutcomes(s *statefile.State) map[string]bool { return revisions.RemovalOutcomes(s) }
+
+// SameDeclaration reports whether two fleets have the same files for a cluster, apart from its operations.
+func SameDeclaration(a, b *schema.Fleet, cluster string) bool {
+	declared := func(fleet *schema.Fleet) revisions.Digest {
+		return revisions.NewContents(&gitsource.Revision{}, fleet, nil).Declared(cluster)
+	}
+	return a.Cluster(cluster) != nil && b.Cluster(cluster) != nil && declared(a) == declared(b)
+}

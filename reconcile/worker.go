@@ -20,6 +20,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/contract"
 )
 
 // worker runs one cluster.
@@ -28,6 +30,10 @@ type worker struct {
 	name  string
 	log   *slog.Logger
 	wake  chan struct{}
+	// contract is nil unless the worker runs a confirmed plan. It is set before the first pass.
+	contract *contract.Contract
+	// onlyOperations is set in a run that is for signed operations alone.
+	onlyOperations bool
 
 	// The rest belongs to the goroutine that runs the cluster.
 	good   *revisions.Contents
@@ -135,6 +141,7 @@ type worker struct {
 	details     *statefile.Details
 	lastSuccess *statefile.Commit
 	starts      *statefile.Starts
+	stop        *contract.Stop
 	// historyErr is why the journal could not be read or written after the last pass.
 	historyErr error
 	// observedAt is the time of the last stored observation, and failure why a later pass stored none.

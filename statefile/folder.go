@@ -125,6 +125,9 @@ func (s *folderStore) lockFile(name string) (*flock.Flock, error) {
 	return flock.New(s.name(name), flock.SetFlag(os.O_RDWR)), nil
 }
 
+// ErrFolderInUse means that an agent or a run of 'ichor apply' has locked a state directory.
+var ErrFolderInUse = errors.New("another agent is using the state directory")
+
 // lockForAgent takes the agent's lock and removes what an agent that was killed in the middle of a write left behind.
 func (s *folderStore) lockForAgent() error {
 	file, err := s.lockFile(agentLockName)
@@ -137,9 +140,7 @@ func (s *folderStore) lockForAgent() error {
 		if err != nil {
 			return fmt.Errorf("locking the state directory %s: %w", s.path, plain(err))
 		}
-		return fmt.Errorf("another agent is using the state directory %s; stop it, or use s3://bucket/prefix to run "+
-			"several agents",
-			s.path)
+		return fmt.Errorf("%w %s; stop it, or use s3://bucket/prefix to run several agents", ErrFolderInUse, s.path)
 	}
 	s.agent = file
 	release, err := s.lockForWrite(context.Background())

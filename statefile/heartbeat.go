@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
+
+	"ichor.maesh.dev/internal/contract"
 )
 
 // Progress is how recently an agent observed a cluster. An idle pass writes nothing, so the state
@@ -29,7 +32,19 @@ type Progress struct {
 	ForgeProblem string `json:"forgeProblem,omitempty"`
 	// Starts is nil unless the cluster has a problem whose start the state does not record.
 	Starts *Starts `json:"starts,omitempty"`
+	// Stop is nil unless a foreground run ended at a call that its plan had not listed.
+	Stop *contract.Stop `json:"stop,omitempty"`
 }
+
+// Runner is the kind of process that holds, or last held, a lease.
+type Runner string
+
+// The runners. Earlier releases record none.
+const (
+	RunnerAgent Runner = "agent"
+	RunnerOnce  Runner = "once"
+	RunnerApply Runner = "apply"
+)
 
 // ShardProgress is what an agent reports about the clusters of a shard.
 type ShardProgress struct {
@@ -40,6 +55,7 @@ type ShardProgress struct {
 	Branch *Branch
 	// Announced are the reasons of the agent's own problems that were announced and have not ended.
 	Announced []string
+	Runner    Runner
 }
 
 // progressRecord is the content of leases/<shard>.progress.json. It is a separate object because
@@ -51,6 +67,17 @@ type progressRecord struct {
 	Clusters  map[string]Progress `json:"clusters"`
 	Branch    *Branch             `json:"branch,omitempty"`
 	Announced []string            `json:"announced,omitempty"`
+	Runner    Runner              `json:"runner,omitempty"`
+}
+
+// runner takes a single run of an earlier release for 'ichor apply' if the state is a local directory.
+func (r *progressRecord) runner(store Store) Runner {
+	for _, p := range r.Clusters {
+		if r.Runner == "" && p.Once && strings.HasPrefix(store.Location(), "file://") {
+			return RunnerApply
+		}
+	}
+	return r.Runner
 }
 
 func progressKey(shard int) string { return fmt.Sprintf("%s/%d.progress.json", leasesFolder, shard) }
@@ -121,7 +148,7 @@ func (l *Lease) publish(ctx context.Context) error {
 		}
 	}
 	report := p.report()
-	data, err := json.Marshal(progressRecord{SchemaVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch, report.Announced})
+	data, err := json.Marshal(progressRecord{SchemaVersion, l.record.Token, mergeProgress(p.inherited, report), report.Branch, report.Announced, report.Runner})
 	if err != nil || bytes.Equal(data, p.written) {
 		return err
 	}
@@ -175,6 +202,13 @@ type Heartbeat struct {
 	Skew time.Duration
 	// Branch is nil if the agent has not published it.
 	Branch *Branch
+	// Runner is empty if it is not known.
+	Runner Runner
+}
+
+// Running reports whether a process renews the lease at the reader's time now.
+func (h Heartbeat) Running(now time.Time) bool {
+	return h.Lease.Held && now.Add(-h.Skew).Sub(h.RenewedAt) <= LeaseTTL
 }
 
 // ReadHeartbeat reads the heartbeat of a cluster of this shard. [ErrNotFound] means that no agent
@@ -218,5 +252,6 @@ func ReadHeartbeats(ctx context.Context, store Store, shard int) (Heartbeats, er
 		h.Current = true // an older agent publishes no progress: its lease is all there is
 		return Heartbeats{shared: h}, nil
 	}
+	h.Runner = progress.runner(store)
 	return Heartbeats{h, progress}, nil
 }

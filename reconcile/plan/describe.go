@@ -64,6 +64,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.noteRebootPolicy(in)
 	c.noteMoves(in)
 	c.noteEndpoint(in, f)
+	c.describeTerms(in, f)
 }
 
 // machineNames are the machines of a plan: control planes first, each by name, those that only the state knows last.
@@ -196,6 +197,8 @@ func (c *clusterPlan) count(m Machine) {
 		counts.Unknown++
 	case OutcomeUnmanaged:
 		counts.Unmanaged++
+	case OutcomeOperated:
+		counts.Operated++
 	default:
 		counts.Nothing++
 	}
@@ -348,7 +351,7 @@ func (c *clusterPlan) overCap() {
 func (c *clusterPlan) changes() bool {
 	n := c.out.Counts
 	return len(c.out.Steps) > 0 || n.FirstConfig+n.Live+n.Reboot+n.Waiting+n.Unknown+n.Unmanaged > 0 || len(c.out.Backups) > 0 ||
-		len(c.out.Operations) > 0 || c.out.TakesControl
+		len(c.out.Operations) > 0 || c.out.TakesControl || len(c.out.Disruptions) > 0
 }
 
 func joined(separator string, parts ...string) string {

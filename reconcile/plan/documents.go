@@ -39,7 +39,9 @@ func (c *clusterPlan) documents() {
 				"existing snapshots are kept", b.Metadata.Name))})
 		}
 	}
-	c.operations()
+	if !c.forecastsOperations {
+		c.operations()
+	}
 	for _, f := range reconcile.LeftAlone(c.change.Proposed) {
 		if f.Cluster == c.name && c.isNew(f.Kind, f.Name) {
 			c.note("%s", f.Message)

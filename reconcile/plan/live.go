@@ -30,13 +30,20 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	if !known {
 		in.State = &statefile.State{SchemaVersion: statefile.SchemaVersion, Writer: statefile.Writer{ID: "plan", Epoch: 1, Since: in.Now}}
 	}
+	if known && look.Foreground != nil {
+		in.State = core.CloneState(in.State)
+		in.State.Writer.Epoch++ // A new writer retries a config whose try was interrupted.
+	}
+	if err := c.loadSubmissions(ctx, in); err != nil {
+		return nil, err
+	}
 	c.upstreamBlocks = c.upstreamProblem(ctx)
 	c.nodes = look.Nodes(bundle)
 	targets := reconcile.Targets(in.Cluster, in.State)
 	for n := range targets {
 		targets[n].Layouts = true // For the placement of volumes.
 	}
-	seen := reconcile.Observe(ctx, c.nodes, targets, in.Timing)
+	seen := c.observe(ctx, in, targets)
 	if err := ctx.Err(); err != nil {
 		c.nodes.Close()
 		return nil, err
@@ -66,6 +73,10 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 // this one's.
 func (c *clusterPlan) remember(in *reconcile.Input, seen map[string]talos.Observation) {
 	in.State.Machines = map[string]*statefile.MachineState{}
+	if c.options.Look.Foreground != nil { // The run starts from an empty state too.
+		c.note("there is no state for %s yet", c.name)
+		return
+	}
 	marks := map[string]bool{}
 	for name, o := range seen {
 		mark := talos.StateAnnotationOf(o.Active)

@@ -25,7 +25,13 @@ const (
 // plan exceeds the comment size limit, it omits content, diffs first, and adds a note.
 func (r *Report) WriteMarkdown(w io.Writer) error {
 	m := &markdown{left: mostMarkdown - reserve}
-	m.add(Marker + "\n### ichor plan\n\n" + escape(r.Summary) + "\n")
+	m.add(Marker + "\n### ichor plan\n\n")
+	for _, c := range r.Clusters {
+		for _, line := range c.dataLoss() {
+			m.add("**" + escape(line) + "**\n\n")
+		}
+	}
+	m.add(escape(r.Summary) + "\n")
 	if r.Base != "" {
 		m.add(fmt.Sprintf("\nCompared with `%.12s`.\n", r.Base))
 	}

@@ -18,6 +18,8 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
+
+	"ichor.maesh.dev/internal/contract"
 )
 
 // Change is the change to plan.
@@ -27,12 +29,15 @@ type Change struct {
 	BaseCommit string
 	Proposed   *schema.Fleet
 	Findings   []validate.Finding
+	// Problems are those of the files in Proposed that do not decode.
+	Problems []schema.Problem
 	// RefusedBase has the clusters, by name, for which the agent refuses Base.
 	RefusedBase map[string]RefusedBase
 }
 
 // RefusedBase describes a base that the agent does not apply to a cluster.
 type RefusedBase struct {
+	// Why is empty if the state names the commit, and the base is not known to be invalid.
 	Why string
 	// Applied is the fleet that the cluster stays on, or nil if that is unknown.
 	Applied *schema.Fleet
@@ -62,6 +67,10 @@ type Look struct {
 	// hash.
 	State func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error)
 	Mark  string
+	// Submissions, if set, makes the plan forecast the operations that have not ended.
+	Submissions func(ctx context.Context, cluster string) (Submissions, error)
+	// Foreground is set if the plan precedes a run of 'ichor apply'.
+	Foreground *Foreground
 }
 
 // Nodes observes one cluster's machines and sends dry runs.
@@ -129,7 +138,11 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	if refused, is := p.change.RefusedBase[name]; is && refused.Applied == nil {
 		c.note("the base is invalid (%s), and the commit that the agent stays on was not found; use --live to see all that would change", refused.Why)
 	} else if is {
-		c.note("the base is invalid (%s), so this plan starts from commit %.12s, on which the agent stays", refused.Why, refused.Commit)
+		if refused.Why == "" {
+			c.note("this cluster is compared with its applied commit %.12s", refused.Commit)
+		} else {
+			c.note("the base is invalid (%s), so this plan starts from commit %.12s, on which the agent stays", refused.Why, refused.Commit)
+		}
 		own := *p
 		own.change.Base, own.change.BaseCommit = refused.Applied, refused.Commit
 		p, c.planner = &own, &own
@@ -182,6 +195,9 @@ type clusterPlan struct {
 	stateUnknown bool
 	// upstreamBlocks is the result of upstreamProblem in a live plan.
 	upstreamBlocks string
+	// forecastsOperations and refusedBefore are set from Look.Submissions.
+	forecastsOperations bool
+	refusedBefore       []contract.Disruption
 }
 
 // side is a cluster in one of the two fleets, with what renders its configs.
@@ -194,7 +210,12 @@ type side struct {
 
 func (c *clusterPlan) refusals() {
 	for _, f := range c.stopped.Of(c.name) {
-		c.out.Refused = append(c.out.Refused, c.options.Scrubber.Text(f.Rule+": "+f.Message))
+		refusal := c.options.Scrubber.Text(f.Rule + ": " + f.Message)
+		if look := c.options.Look; look != nil && look.Foreground != nil && look.Foreground.Applied {
+			c.note("the applied commit breaks a rule, which the next commit must correct: %s", refusal)
+		} else {
+			c.out.Refused = append(c.out.Refused, refusal)
+		}
 	}
 }
 

@@ -1,6 +1,9 @@
 package plan
 
-import "ichor.maesh.dev/validate"
+import (
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/validate"
+)
 
 // Report is a complete plan. Its JSON form is stable.
 type Report struct {
@@ -44,6 +47,10 @@ type Cluster struct {
 	Waves [][]string `json:"waves,omitempty"`
 	// Volumes holds, in a live plan, the declared volumes that need a disk, by machine.
 	Volumes map[string][]Volume `json:"volumes,omitempty"`
+	// Disruptions lists, in a live plan, each reboot, shutdown, install, wipe and restore that may happen.
+	Disruptions []contract.Disruption `json:"disruptions,omitempty"`
+	// Terms are what a run of this plan is held to.
+	Terms contract.Terms `json:"-"`
 }
 
 // Counts holds the number of machines per outcome.
@@ -58,6 +65,7 @@ type Counts struct {
 	Upgrade     int `json:"upgrade"`
 	Never       int `json:"never"`
 	Upgraded    int `json:"upgraded"`
+	Operated    int `json:"operated,omitempty"`
 }
 
 // Outcome is what happens to a machine.
@@ -75,6 +83,7 @@ const (
 	OutcomeWaiting     Outcome = "waiting"      // the change is blocked; see Reason
 	OutcomeUnknown     Outcome = "unknown"      // the outcome cannot be determined
 	OutcomeUnmanaged   Outcome = "unmanaged"    // it was removed from Git and keeps running
+	OutcomeOperated    Outcome = "operated"     // only an operation disrupts it
 )
 
 // Machine is what happens to one machine.
@@ -155,10 +164,12 @@ type Document struct {
 	Sentence string `json:"sentence"`
 }
 
-// Operation is an operation that is new in the change.
+// Operation is an operation that is new in the change or, in a live plan, has not ended.
 type Operation struct {
 	Name      string `json:"name"`
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`
-	Sentence  string `json:"sentence"`
+	// Digest is set if the plan has verified the operation's signature.
+	Digest   string `json:"digest,omitempty"`
+	Sentence string `json:"sentence"`
 }

@@ -51,7 +51,7 @@ func (p *planner) conclude() {
 
 func (c Counts) plus(o Counts) Counts {
 	return Counts{c.FirstConfig + o.FirstConfig, c.Live + o.Live, c.Reboot + o.Reboot, c.Waiting + o.Waiting, c.Unknown + o.Unknown,
-		c.Unmanaged + o.Unmanaged, c.Nothing + o.Nothing, c.Upgrade + o.Upgrade, c.Never + o.Never, c.Upgraded + o.Upgraded}
+		c.Unmanaged + o.Unmanaged, c.Nothing + o.Nothing, c.Upgrade + o.Upgrade, c.Never + o.Never, c.Upgraded + o.Upgraded, c.Operated + o.Operated}
 }
 
 // sentence says the counts in words: "2 machines change without a reboot, 1 needs a reboot, 3 stay as they are".
@@ -71,6 +71,7 @@ func (c Counts) sentence(documents int) string {
 		}
 		parts = append(parts, fmt.Sprintf("%d%s %s", n, noun, verb))
 	}
+	add(c.Operated, "is changed by an operation", "are changed by operations")
 	add(c.FirstConfig, "gets its first config", "get their first config")
 	add(c.Upgraded, "is upgraded", "are upgraded")
 	add(c.Live, "changes without a reboot", "change without a reboot")

@@ -15,6 +15,11 @@ import (
 // WriteText writes the plan as text: the summary, the changed settings, the steps in order, then the config diffs.
 func (r *Report) WriteText(w io.Writer) error {
 	var b strings.Builder
+	for _, c := range r.Clusters {
+		for _, line := range c.dataLoss() {
+			fmt.Fprintln(&b, line)
+		}
+	}
 	fmt.Fprintf(&b, "%s\n", r.Summary)
 	for _, f := range r.Findings {
 		fmt.Fprintf(&b, "  %s\n", printable.Text(f.String()))
@@ -150,7 +155,7 @@ func (c *Cluster) lines() []string {
 		add("backup %s is %s: %s", d.Name, d.Change, d.Sentence)
 	}
 	for _, o := range c.Operations {
-		add("operation %s %s", o.Name, o.Sentence)
+		add("%s", c.operationLine(o))
 	}
 	if c.Reason == "Paused" || c.Reason == "OriginUnknown" || c.Reason == "Locked" || c.Reason == "BootstrapRefused" {
 		add("cluster status (%s): %s", c.Reason, c.Message)

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"ichor.maesh.dev/reconcile"
@@ -10,6 +11,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/statefile"
 )
 
 // upgradeSentence describes a call of an upgrade.
@@ -56,7 +59,11 @@ func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 	rollout, object := in.Cluster.Object.Spec.Rollout, *in.Cluster.Object
 	in.Cluster.Object, object.Spec.Rollout.Freezes = &object, nil
 	f := reconcile.Foretell(in)
-	if f.End.Next.Upgrade != nil && rollout.RebootPolicy() == schema.RebootsWindow {
+	// A window may open during a foreground run, which is held to this plan.
+	foreground := c.options.Look != nil && c.options.Look.Foreground != nil
+	rebootWaits := func(m *statefile.MachineState) bool { return m.Ready.Reason == "RebootRequired" }
+	waiting := f.End.Next.Upgrade != nil || foreground && slices.ContainsFunc(slices.Collect(maps.Values(f.End.Next.Machines)), rebootWaits)
+	if waiting && rollout.RebootPolicy() == schema.RebootsWindow {
 		object.Spec.Rollout.Reboots = schema.RebootsAutomatic
 		f = reconcile.Foretell(in)
 		c.note("each upgrade step and each reboot starts only during a maintenance window")

@@ -21,7 +21,8 @@ func (s *scenario) apply(starting func(*process)) (result *reconcile.ClusterStat
 		if starting != nil {
 			starting(p)
 		}
-		report, err := p.agent.Apply(ctx, s.w.git.Tip(), []string{"prod"}, func(reconcile.ClusterReport) {})
+		report, stopped, err := s.w.planAndApply(ctx, p, func(reconcile.ClusterReport) {})
+		s.stopped = stopped
 		if err == nil && !p.isDead() {
 			result = new(report.Clusters[0].Status(time.Now()))
 		}

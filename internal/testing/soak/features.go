@@ -32,7 +32,7 @@ func (w *World) drawFeatures(options Options) features {
 	f := features{waves: options.Parallel || one("waves", 2), zones: one("zones", 2), budgets: one("budgets", 2), windows: one("windows", 5)}
 	if !options.FaultFree { // These make Ichor wait for a person, or need their own events.
 		f.taints, f.freezes, f.promotion, f.apply, f.calm = one("taints", 3), one("freezes", 2), one("promotion", 6), one("apply", 6), one("calm", 3)
-		f.apply = f.apply && !options.Hosted && !options.Observe
+		f.apply = (f.apply || options.Apply) && !options.Hosted && !options.Observe
 		f.calm = options.Calm || f.calm && !options.Breaks && !options.Frozen && !options.Restores
 	}
 	return f

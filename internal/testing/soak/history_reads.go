@@ -26,26 +26,33 @@ func (r *run) readCluster(c *wantedCluster, _ *model.Machine) func() {
 	c.reboot += 100
 	proposed, _ := schema.Load(r.fleet.tree(), []string{"."})
 	c.reboot -= 100
-	_, err := plan.Of(ctx, plan.Change{Base: base, Proposed: proposed}, plan.Options{Now: time.Now(), Identities: r.keys.Identities, Cluster: c.c.Name, Look: &plan.Look{
-		Mark:  statefile.LocationHash(&agentStore{}),
-		Nodes: func(bundle *talos.Bundle) plan.Nodes { return readerNodes{r.w.reader(c.c, bundle)} },
-		Kubernetes: func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
-			return model.Kubernetes{Client: r.w.reader(c.c, bundle), Servers: servers}, nil
-		},
-		State: func(context.Context, string, *talos.Bundle) (state *statefile.State, err error) {
-			data, err := json.Marshal(r.stateOf(c.c)) // The plan changes its copy.
-			if err != nil {
-				return nil, err
-			}
-			return state, json.Unmarshal(data, &state)
-		},
-	}})
+	_, err := plan.Of(ctx, plan.Change{Base: base, Proposed: proposed}, plan.Options{Now: time.Now(), Identities: r.keys.Identities, Cluster: c.c.Name, Look: r.w.planAccess(c.c)})
 	if err != nil {
 		r.w.say("the plan fails: %v", err)
 		return nil
 	}
 	r.locked(func() { r.w.monitor.reports.checked["live plan"]++ })
 	return nil
+}
+
+// planAccess gives a live plan its access to a cluster.
+func (w *World) planAccess(c *cluster) *plan.Look {
+	return &plan.Look{
+		Mark:  statefile.LocationHash(&agentStore{}),
+		Nodes: func(bundle *talos.Bundle) plan.Nodes { return readerNodes{w.reader(c, bundle)} },
+		Kubernetes: func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
+			return model.Kubernetes{Client: w.reader(c, bundle), Servers: servers}, nil
+		},
+		State: func(context.Context, string, *talos.Bundle) (state *statefile.State, err error) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			data, err := json.Marshal(w.stateOf(c.Name)) // The plan changes its copy.
+			if err != nil {
+				return nil, err
+			}
+			return state, json.Unmarshal(data, &state)
+		},
+	}
 }
 
 // reader is the client of a command that only reads. Any effect of it breaks a rule.

@@ -130,6 +130,7 @@ func (r route) accepted(call model.Call, effect func()) {
 		}
 	case "Cordon", "Uncordon", "UpdateNode":
 	default:
+		w.announced(r.p, r.c, call)
 		w.monitor.accepted(r.p, taken{call, r.restore})
 		w.monitor.reports.accepted(r.p, taken{call, r.restore})
 		w.sayLocked("%s took %s from %s", m.Name, strings.TrimSpace(call.Method+" "+call.Note), r.p.id)

@@ -79,6 +79,8 @@ type process struct {
 	on      *model.Machine
 	// fetched is the commit of its latest successful poll. The world's lock guards it.
 	fetched string
+	// plans are those that a foreground run has printed, by cluster. The world's lock guards them.
+	plans map[string]*printedPlan
 	// thawed is when its last freeze ends. stopAtIntent stops it while it writes its next intent. The
 	// world's lock guards both.
 	thawed       time.Time

@@ -26,6 +26,8 @@ type scenario struct {
 	cluster *wantedCluster
 	// fewestServing is the lowest number of ready API servers since the cluster came up.
 	fewestServing int
+	// stopped is set if its contract ended the last foreground run.
+	stopped bool
 	// unready starts the script before the cluster is Ready.
 	unready bool
 	// noAgent is set if the script starts its own processes.

@@ -29,6 +29,7 @@ var (
 	breaks    = flag.Bool("soak.breaks", false, "add the events that need a repair")
 	parallel  = flag.Bool("soak.parallel", false, "change workers in waves")
 	calm      = flag.Bool("soak.calm", false, "leave out the faults that are not aimed at work")
+	applies   = flag.Bool("soak.apply", false, "replace the agents with runs of 'ichor apply'")
 	observe   = flag.Bool("soak.observe", false, "let the events happen in observe mode")
 	slow      = flag.Bool("soak.slow", false, "make the machines ten times slower")
 	minimize  = flag.Bool("soak.shrink", true, "search for the shortest history that fails in the same way")
@@ -57,7 +58,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Apply: *applies}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -89,6 +90,9 @@ func command(seed uint64, options Options) string {
 	}
 	if options.Calm {
 		text += " CALM=1"
+	}
+	if options.Apply {
+		text += " APPLY=1"
 	}
 	if options.Observe {
 		text += " OBSERVE=1"

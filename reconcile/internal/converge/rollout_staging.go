@@ -207,6 +207,10 @@ func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 // StageForReboot plans the calls that give a machine its config before a signed reboot. It returns
 // what the reboot waits for, or "" if it can start, with that config or without.
 func StageForReboot(d *steps.Decision, name string) string {
+	if d.In.OnlyOperations { // This staging is part of the operation.
+		d.In.OnlyOperations = false
+		defer func() { d.In.OnlyOperations = true }()
+	}
 	f := newRoller(d)
 	changed, _ := f.survey()
 	n := slices.IndexFunc(changed, func(m *schema.TalosMachine) bool { return m.Metadata.Name == name })

@@ -78,7 +78,7 @@ func TestOwner_StoredIntents(t *testing.T) {
 
 func TestQueued_LockHolderYieldsOnlyToAPlannedCall(t *testing.T) {
 	// This rollout would queue an upgrade, and the upgrade's lock queues the rollout.
-	d := &steps.Decision{Next: &statefile.State{
+	d := &steps.Decision{In: &core.Input{}, Next: &statefile.State{
 		Lock: &statefile.Lock{Holder: core.LockUpgrade}, Rollout: &statefile.RolloutState{Phase: core.PhaseDrain},
 	}}
 	require.Empty(t, d.Queued(activity.Upgrade))

@@ -122,6 +122,8 @@ type Input struct {
 	NextBundle     NextBundle
 	// Operations is nil if the decision should ignore signed operations.
 	Operations *Operations
+	// OnlyOperations keeps upgrades and rollouts from starting, in a run that is for an operation.
+	OnlyOperations bool
 	// turn names the operation that comes before any other change.
 	turn string
 	Now  time.Time

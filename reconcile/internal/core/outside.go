@@ -120,7 +120,7 @@ func NodeUnchecked(seen Seen) string { return seen.outside.unread }
 // leaseRenewed reports whether a machine's kubelet has reached the API since a change that is age
 // old. A renewal in the first moments does not count, because the change may not have been in effect.
 func leaseRenewed(in *Input, seen Seen, age time.Duration) bool {
-	return !seen.outside.leased || seen.outside.renewed <= age-in.Timing.Quiet/2
+	return !seen.outside.leased || in.Timing.Quiet == 0 || seen.outside.renewed <= age-in.Timing.Quiet/2
 }
 
 const leaseNotRenewed = "its kubelet has not renewed its Node's lease since the change"

@@ -30,6 +30,8 @@ type Forecast struct {
 	SyncsManifests bool
 	// Waves lists the workers that are interrupted together, if spec.rollout.parallelWorkers is set.
 	Waves [][]string
+	// Started has the digests of the operations that run.
+	Started []string
 }
 
 // Step is either a call or an Event.
@@ -85,6 +87,7 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 	if in.NodeName == "" && in.LocalAddresses == nil {
 		in.NodeName = in.Hostname(in.State.AgentOn) // The order depends on where the agent runs.
 	}
+	in.Operations = ownOperations(in.Operations)
 	f := &forecaster{in: in, world: newClusterModel(&in)}
 	f.in.SetJobResults(func(job core.Action) core.JobResult {
 		f.result.SyncsManifests = f.result.SyncsManifests || job.Kind == core.ActSyncManifests
@@ -95,6 +98,9 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 	})
 	// Each machine needs several passes. The constant covers joins, repairs and work in progress.
 	limit := 200 + 40*len(in.Cluster.Machines)
+	if in.Operations != nil {
+		limit += 20 * len(in.Operations.Files)
+	}
 	jumps := 0
 	for pass := 0; pass < limit; pass++ {
 		plan := f.decide()
@@ -106,10 +112,11 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 			f.result.First = plan
 			f.in.SetPrevious(nil)
 		}
+		operated := f.followOperations(&plan)
 		changed := !core.SameState(f.in.State, plan.Next)
 		f.in.State = plan.Next
 		acted, refused := f.act(plan)
-		acted = f.storeSnapshots(plan) || acted
+		acted = f.storeSnapshots(plan) || acted || operated
 		joined := f.world.live(&f.result)
 		f.in.Seen = f.world.observe()
 		if f.part == nil && (acted || jumps == 0) {
@@ -194,7 +201,7 @@ func (f *forecaster) act(plan core.Plan) (acted, refused bool) {
 		next := f.in.State
 		converge.RecordIntent(next, action, statefile.Intent{Nonce: "forecast", Action: string(action.Kind), Machine: action.Machine, UUID: action.UUID,
 			BootID: action.Boot, Carrier: action.Via, Member: memberText(action.Member), Digest: action.Digest, Facts: action.Facts,
-			Attempt: action.Attempt, Writer: next.Writer, At: f.in.Timestamp(), Outcome: statefile.OutcomeOK})
+			Attempt: action.Attempt, Operation: action.Operation, Writer: next.Writer, At: f.in.Timestamp(), Outcome: statefile.OutcomeOK})
 		if action.Kind == core.ActFirstConfig {
 			next.Intent = nil // The response is sufficient proof.
 		}

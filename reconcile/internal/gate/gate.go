@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/contract"
 )
 
 // Gate makes a cluster's mutating calls. It checks the machine's identity and boot
@@ -46,6 +49,8 @@ type Gate struct {
 	// Detach, if set, runs the rest of an install in a wave in the background, so that the other
 	// workers continue. The call then counts as sent once its intent is stored.
 	Detach func(nonce string, send func() error)
+	// Contract, if set, limits the calls to those of a confirmed plan.
+	Contract *contract.Contract
 }
 
 // Call is an action and the inputs for checking and sending it.
@@ -90,7 +95,7 @@ func (g *Gate) Do(ctx context.Context, c Call) error {
 	if !spec.onNode && !core.Idempotent(c.Action.Kind) {
 		return DoTogether(ctx, g, []Call{c})[0]
 	}
-	switch err := refuseKind(c); {
+	switch err := cmp.Or(refuseKind(c), g.refuseUnlisted(c)); {
 	case err != nil:
 		return err
 	case spec.onNode:
@@ -164,7 +169,7 @@ func (g *Gate) each(errs []error, do func(n int) error) {
 
 // check opens the connection for a call, and refuses the call unless its facts still hold.
 func (g *Gate) check(ctx context.Context, c Call) (*checkedCall, error) {
-	if err := refuseKind(c); err != nil {
+	if err := cmp.Or(refuseKind(c), g.refuseUnlisted(c)); err != nil {
 		return nil, err
 	}
 	session, a, err := g.probe(ctx, c)

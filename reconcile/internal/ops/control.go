@@ -56,6 +56,19 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	return nil
 }
 
+// beingCancelled keeps an operation from starting while a cancel that arrived with it takes effect.
+func beingCancelled(d *steps.Decision, op *statefile.OperationState) string {
+	for _, other := range d.Next.Operations {
+		if other.Kind != string(schema.OperationCancel) || other.Phase.Over() {
+			continue
+		}
+		if spec, refusal := SpecOf(other); refusal == nil && namedOperation(d, spec) == op {
+			return "being cancelled by " + other.Name
+		}
+	}
+	return ""
+}
+
 // cancellation describes what cancelling an unfinished operation does, or why it is refused.
 func cancellation(state *statefile.State, op *statefile.OperationState) (effect, refusal string) {
 	if own := procedureOf(op).cancellable; own != nil {

@@ -150,7 +150,7 @@ func (d *description) blockedBy(other *statefile.OperationState) {
 			d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)
 		}
 	default:
-		d.block("operation %s is running (%s); wait for it to finish", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
+		d.block("operation %s is running (%s); wait for it to finish, or run 'ichor apply' if there is no agent", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
 	}
 }
 

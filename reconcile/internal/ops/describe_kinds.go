@@ -65,6 +65,8 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	switch {
 	case d.state == nil:
 		d.step("%s is cancelled", cancel.Operation)
+	case core.FindOperation(d.state, func(o *statefile.OperationState) bool { return o.Digest == cancel.Digest || o.Name == cancel.Operation }) == nil:
+		d.step("%s is cancelled before it starts", cancel.Operation) // It has not been admitted yet.
 	case op == nil || op.Name != cancel.Operation:
 		d.block("the state has no accepted operation %s with that digest; see 'ichor operation list'", cancel.Operation)
 	case op.Phase.Over():

@@ -134,7 +134,7 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	if IsControl(spec.Kind) {
 		return controlWaits(d, spec)
 	}
-	if why := targetPaused(d, spec); why != "" {
+	if why := cmp.Or(beingCancelled(d, op), targetPaused(d, spec)); why != "" {
 		return why
 	}
 	if why, queued := waitsFor(d.Next, op); why != "" {

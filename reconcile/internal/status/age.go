@@ -27,7 +27,21 @@ type Freshness struct {
 	Stale bool `json:"stale"`
 	// Problem is why no agent confirms the status, if that is known.
 	Problem string `json:"problem"`
+	// Agentless means that 'ichor apply' manages the cluster, and is not running.
+	Agentless bool `json:"agentless,omitempty"`
+	// Observed means that the reader has just observed the machines itself. The rest of the status
+	// dates from ConfirmedAt. Otherwise NotObserved may say why it could not.
+	Observed    bool   `json:"observed,omitempty"`
+	NotObserved string `json:"notObserved,omitempty"`
+	// Running means that a process renews the lease. HostsAgent means that the cluster runs its own agent.
+	Running    bool `json:"-"`
+	HostsAgent bool `json:"-"`
+	// Shared means that the state is in a bucket, so that a run may start on another host.
+	Shared bool `json:"-"`
 }
+
+// Stored reports whether the status is the result of a finished run, which nothing keeps current.
+func (f Freshness) Stored() bool { return f.Once && !f.Running && !f.Observed && !f.Stale }
 
 // FreshnessOf returns the age of a state at the reader's time now.
 func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Freshness {
@@ -39,13 +53,16 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 		confirmed = since // a pass changed the verdict after the progress was published
 	}
 	dead := h.Lease.Held && now.Sub(h.RenewedAt) > statefile.LeaseTTL
-	f := &Freshness{ConfirmedAt: OptionalTime(confirmed), Once: h.Once && !dead}
+	f := &Freshness{ConfirmedAt: OptionalTime(confirmed), Once: h.Once && !dead, Running: h.Lease.Held && !dead, HostsAgent: s.AgentOn != ""}
+	f.Agentless = h.Runner == statefile.RunnerApply && !f.Running
 	if !confirmed.IsZero() {
 		f.AgeSeconds = int64(max(0, now.Sub(confirmed)) / time.Second)
 	}
 	switch {
 	case h.Lease.Problem != "":
 		f.Problem = h.Lease.Problem
+	case f.Agentless && !f.Once:
+		f.Problem = "the last 'ichor apply' did not finish; run it again"
 	case dead:
 		f.Problem = fmt.Sprintf("the agent's last heartbeat was at %s; check that 'ichor agent' is running and can reach the state", OptionalTime(h.RenewedAt))
 	case h.Problem != "":
@@ -62,7 +79,7 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 // Expire returns the status with everything Unknown if it is older than maxAge. A maxAge of zero
 // means DefaultMaxAge, and no limit for the result of `agent --once`.
 func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
-	if c.Freshness == nil || c.Freshness.Stale || c.Reason == "NoCluster" {
+	if c.Freshness == nil || c.Freshness.Stale || c.Freshness.Observed || c.Reason == "NoCluster" {
 		return c
 	}
 	f, limit := *c.Freshness, cmp.Or(maxAge, DefaultMaxAge)

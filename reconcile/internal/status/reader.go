@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/statefile"
@@ -23,6 +24,8 @@ type StatusReader struct {
 	Shards *ShardCache
 	// History also reads ClusterStatus.History, at the cost of one request per cluster.
 	History bool
+	// Observe, if set, updates the state of a cluster that has no agent from its machines.
+	Observe func(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error)
 }
 
 // Read reads the status of the named clusters.
@@ -59,8 +62,20 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 		return ClusterStatus{}, err
 	}
 	heartbeat := r.Shards.heartbeat(ctx, r.Store, name, r.Now)
+	freshness := FreshnessOf(state, heartbeat, r.Now())
+	freshness.Shared = strings.HasPrefix(r.Store.Location(), "s3://")
+	if freshness.Agentless && r.Observe != nil && state.Ready.Reason != "NoCluster" {
+		if observed, details, err := r.Observe(ctx, state); err != nil {
+			freshness.NotObserved = err.Error()
+		} else {
+			if stored := heartbeat.Details; stored != nil {
+				details.Snapshots, details.Reasons = stored.Snapshots, stored.Reasons
+			}
+			state, heartbeat.Details, freshness.Observed = observed, details, true
+		}
+	}
 	one := StatusOf(state, &heartbeat.Lease)
-	one.Seal, one.Freshness = seal, FreshnessOf(state, heartbeat, r.Now())
+	one.Seal, one.Freshness = seal, freshness
 	if r.History {
 		journal, err := handle.LoadJournal(ctx)
 		if err != nil {

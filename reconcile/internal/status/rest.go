@@ -42,12 +42,19 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 		return Rest{true, settle}
 	case unfinished, len(s.Intents()) > 0:
 		return Rest{}
+	case c.Reason == "SyncingManifests":
+		return Rest{true, timing.Return}
 	case c.Sync.Result != statefile.ResultPending && c.Ready:
 		return Rest{Reached: true}
 	case c.Sync.Result != statefile.ResultPending:
 		return Rest{true, 2 * timing.Quiet} // A machine may only be stabilizing.
+	case c.poweredOn():
+		return Rest{true, 3 * timing.Quiet} // The shutdown ends once every machine has stayed Ready.
 	case c.Ready, waitsForOperator(c.Reason), !slices.ContainsFunc(c.Machines, MachineStatus.member):
 		return Rest{true, settle}
+	}
+	if c.Reason == "OriginUnknown" && !slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.Reason == "Unreachable" }) {
+		return Rest{true, timing.Patience} // A backup destination cannot be listed.
 	}
 	// Only the machines' reasons tell whether one of them will move on by itself.
 	// A change that needs a reboot stays pending for as long as an upgrade is postponed.
@@ -77,4 +84,14 @@ func inFlight(s *statefile.State) bool {
 		slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
 			return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
 		})
+}
+
+// OperationsAtRest reports whether the state has all the given operations, and no work in flight.
+func OperationsAtRest(s *statefile.State, digests []string) bool {
+	for _, digest := range digests {
+		if core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Digest == digest }) == nil {
+			return false
+		}
+	}
+	return !inFlight(s) && len(s.Intents()) == 0 && !s.Manifests.Pending() // A restore ends with a sync.
 }

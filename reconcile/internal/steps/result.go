@@ -3,6 +3,7 @@ package steps
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -52,6 +53,8 @@ func (d *Decision) Queued(w activity.Work) string {
 		return "other work goes first"
 	case w == "", w.HasLock(d.Next): // The holder must be able to finish.
 		return ""
+	case d.In.OnlyOperations && slices.Contains([]activity.Work{activity.FirstConfig, activity.Join, activity.Upgrade, activity.Rollout, activity.KubeProxy}, w):
+		return "the next 'ichor apply' continues"
 	}
 	return cmp.Or(activity.Check(d.Next, activity.Holds, w, nil).Why, activity.Check(d.Next, activity.Queues, w, nil).Why)
 }

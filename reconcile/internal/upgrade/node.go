@@ -136,7 +136,7 @@ func (n node) wanted() bool {
 		return n.signed.Image == n.Image
 	}
 	request := n.Next.Machines[n.Machine].Upgrade
-	return request != nil && needsInstall(seen, request) && n.Next.Revision.Refused == nil &&
+	return request != nil && NeedsInstall(seen, request) && n.Next.Revision.Refused == nil &&
 		n.In.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsManual
 }
 

@@ -34,7 +34,7 @@ func TrackRequests(d *steps.Decision) {
 			}
 		}
 		inProgress := core.FlightOf(d.Next, name).Node != nil
-		if memory.Removed || !inProgress && compared(seen) && (!needsInstall(seen, memory.Upgrade) || onlyDropsExtensions(seen, memory.Upgrade)) {
+		if memory.Removed || !inProgress && compared(seen) && (!NeedsInstall(seen, memory.Upgrade) || onlyDropsExtensions(seen, memory.Upgrade)) {
 			memory.Upgrade = nil
 		}
 	}
@@ -53,7 +53,7 @@ func onlyDropsExtensions(seen core.Seen, request *statefile.UpgradeRequest) bool
 func PrecedesReboot(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
 	request := d.Next.Machines[name].Upgrade
-	return request != nil && needsInstall(seen, request) && d.Upgrade.None() && postponed(d, true) != "" &&
+	return request != nil && NeedsInstall(seen, request) && d.Upgrade.None() && postponed(d, true) != "" &&
 		!core.RollingBack(d.Next) && !core.NeedsRepair(d.In, d.Next, name)
 }
 
@@ -95,7 +95,7 @@ func enrolled(memory *statefile.MachineState) bool {
 // Request permits the upgrades that a machine needs to match Git.
 func Request(d *steps.Decision, name string) {
 	seen, _ := d.In.Observed(name)
-	if needsInstall(seen, nil) {
+	if NeedsInstall(seen, nil) {
 		RequestTalos(d, name)
 	}
 	if hasComponent(seen, behind) {
@@ -105,7 +105,7 @@ func Request(d *steps.Decision, name string) {
 
 // RequestTalos permits a Talos upgrade, unless the machine is known to need none.
 func RequestTalos(d *steps.Decision, name string) {
-	if seen, _ := d.In.Observed(name); seen.Config.Installer.Image != "" && (!compared(seen) || needsInstall(seen, nil)) {
+	if seen, _ := d.In.Observed(name); seen.Config.Installer.Image != "" && (!compared(seen) || NeedsInstall(seen, nil)) {
 		current(d)
 		memory := d.Next.Machines[name]
 		memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{})
@@ -115,7 +115,7 @@ func RequestTalos(d *steps.Decision, name string) {
 // NeedsRequest reports whether a machine is behind Git and nothing permits its upgrade.
 func NeedsRequest(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
-	return holdsImage(d.Next.Machines[name]) || needsInstall(seen, nil) && d.Next.Machines[name].Upgrade == nil ||
+	return holdsImage(d.Next.Machines[name]) || NeedsInstall(seen, nil) && d.Next.Machines[name].Upgrade == nil ||
 		hasComponent(seen, behind) && (d.Next.Upgrade == nil || !d.Next.Upgrade.Kubernetes)
 }
 
@@ -147,7 +147,7 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 	if installed := installedMessage(d, name); installed != "" {
 		return installed, newer
 	}
-	install := needsInstall(seen, d.Next.Machines[name].Upgrade)
+	install := NeedsInstall(seen, d.Next.Machines[name].Upgrade)
 	if !install && !hasComponent(seen, behind) && !holdsImage(d.Next.Machines[name]) {
 		if newer == "" && seen.Config.Upgrade != "" {
 			pending = fmt.Sprintf("an image differs from Git (%s), and Ichor cannot tell which is newer; change it with talosctl, or revert the commit", seen.Config.Upgrade)

@@ -37,8 +37,8 @@ func isAhead(seen core.Seen) bool {
 	return seen.Config.Installer.Version != "" && semver.Compare(seen.TalosVersion, seen.Config.Installer.Version) > 0
 }
 
-// needsInstall reports whether a machine is known to be behind its target. request may be nil.
-func needsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
+// NeedsInstall reports whether a machine is known to be behind its target. request may be nil.
+func NeedsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
 	target := seen.Config.Installer
 	switch {
 	case target.Image == "" || seen.TalosVersion == "" || isAhead(seen):

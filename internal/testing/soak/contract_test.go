@@ -1,0 +1,222 @@
+package soak
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestContract_StopsBeforeAMachineThatReturned(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.power(false, "w-2")
+		s.commit(fileWith("valid"))
+		s.apply(func(*process) {
+			time.AfterFunc(2*time.Minute, func() {
+				s.w.befell("a machine returns")
+				s.power(true, "w-2")
+			})
+		})
+		require.True(s.t, s.stopped)
+		require.NotContains(s.t, s.calls("reboot"), "w-2")
+		require.Empty(s.t, s.each(cordonOf), "it stops before the drain")
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.Contains(s.t, s.calls("reboot"), "w-2")
+	}, withoutAgent)
+}
+
+// A run that is stopped at any point leaves a plan that covers the rest.
+func TestContract_AgentKilledGracefully(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*scenario){
+		"try":    func(s *scenario) { s.pushLive() },
+		"reboot": func(s *scenario) { s.commit(fileWith("valid")) },
+		"Talos":  func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
+	} {
+		for _, after := range []time.Duration{5 * time.Second, 40 * time.Second, 100 * time.Second} {
+			for _, away := range []time.Duration{0, 10 * time.Minute} {
+				t.Run(name+"/"+after.String()+"/"+away.String(), func(t *testing.T) {
+					play(t, 1, 2, func(s *scenario) {
+						s.requireApplied(statefile.ResultSuccess, "")
+						change(s)
+						s.apply(func(p *process) { time.AfterFunc(after, p.stop) })
+						s.sleep(away)
+						s.requireApplied(statefile.ResultSuccess, "")
+						require.False(s.t, s.stopped)
+						require.NotContains(s.t, s.hosts[0].process.plans["prod"].text, "failed")
+					}, withoutAgent)
+				})
+			}
+		}
+	}
+}
+
+func TestContract_CoversSignedOperations(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.commit(fileWith("valid"))
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.Regexp(s.t, `^DATA LOSS in cluster prod: operation op-1 will restore etcd`, s.hosts[0].process.plans["prod"].text)
+		s.signAction("reboot", "w-1", "")
+		s.bump("v1.13.7", "v1.36.2")
+		s.requireApplied(statefile.ResultSuccess, "")
+		for _, op := range s.state().Operations {
+			require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+		}
+	}, withoutAgent, withBackups)
+}
+
+func TestRules_UnlistedCall(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.locked(func() {
+			s.hosts[0].process.plans = map[string]*printedPlan{"prod": {text: "1. cp-10 reboots", boots: map[string][]string{}}}
+		})
+		s.commit(fileWith("valid"))
+		s.awaitCall("reboot", "cp-1")
+		s.locked(func() {
+			require.Contains(s.t, s.w.monitor.broken[0], "which its plan did not list")
+			s.w.monitor.broken = nil
+		})
+	})
+}
+
+// runOwn runs an operation as its --follow does without an agent.
+func (s *scenario) runOwn(name string) {
+	s.w.foreground = func(ctx context.Context, p *process) {
+		report, err := s.w.planApply(ctx, s.cluster.c, s.w.git.Tip())
+		require.NoError(s.t, err)
+		planned := report.Clusters[0]
+		digests := []string{xslices.Find(planned.Operations, func(o plan.Operation) bool { return o.Name == name }).Digest}
+		terms := contract.New(planned.Terms.OnlyFor(digests...))
+		_, err = p.agent.ApplyRun(ctx, reconcile.Run{Commit: s.w.git.Tip(), Clusters: []string{"prod"}, Progress: func(reconcile.ClusterReport) {},
+			Contracts: map[string]*contract.Contract{"prod": terms}, Operations: digests})
+		require.NoError(s.t, err)
+		require.Empty(s.t, terms.Refused())
+	}
+	<-s.hosts[0].start().done
+	operations := s.state().Operations
+	require.Equal(s.t, statefile.OperationCompleted, operations[len(operations)-1].Phase)
+}
+
+func TestContract_OperationStartsNoPendingChange(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*scenario){
+		"reboot":     func(s *scenario) { s.commit(fileWith("valid")) },
+		"Talos":      func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
+		"Kubernetes": func(s *scenario) { s.bump("v1.13.6", "v1.36.3") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				s.requireApplied(statefile.ResultSuccess, "")
+				s.freezeFor(time.Hour)
+				change(s)
+				s.apply(nil)
+				s.sleep(2 * time.Hour)
+				for range 2 {
+					s.runOwn(s.signAction("restart-service", "w-2", "    service: kubelet\n"))
+					require.Empty(s.t, slices.Concat(s.calls("config-stage"), s.calls("set-image"), s.calls("install")))
+					require.Nil(s.t, s.state().Lock)
+				}
+				s.requireApplied(statefile.ResultSuccess, "")
+			}, withoutAgent)
+		})
+	}
+}
+
+func TestContract_OperationInstallsNoWaitingMachine(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.want(s.cluster, "w-2", schema.RoleWorker, true)
+		s.power(false, "w-2")
+		s.push("w-2")
+		s.apply(nil)
+		s.power(true, "w-2")
+		s.sleep(5 * time.Minute)
+		s.runOwn(s.signAction("reboot", "w-1", ""))
+		require.NotContains(s.t, s.calls("first-config"), "w-2")
+	}, withoutAgent)
+}
+
+func TestContract_SignedRebootAppliesItsChange(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.commit(fileWith("valid"))
+		s.apply(nil)
+		for _, name := range []string{"w-2", "cp-1", "w-1"} {
+			s.runOwn(s.signAction("reboot", name, ""))
+		}
+		s.requireApplied(statefile.ResultSuccess, "")
+	}, withoutAgent, manualReboots)
+}
+
+func TestContract_SignedUpgradeRunsItself(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.bump("v1.13.7", "v1.36.2")
+		s.apply(nil)
+		s.runOwn(s.signUpgrade(s.cluster, "cp-1", ""))
+		s.runOwn(s.signUpgrade(s.cluster, "w-1", ""))
+		s.requireApplied(statefile.ResultSuccess, "")
+	}, withoutAgent, manualReboots)
+}
+
+func TestContract_CoversTheUpgradeOfANewMachine(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.want(s.cluster, "w-2", schema.RoleWorker, true)
+		s.sleep(5 * time.Minute)
+		s.bump("v1.13.7", "v1.36.2")
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.False(s.t, s.stopped)
+	}, withoutAgent)
+}
+
+func TestContract_StopsBeforeTheDrainForASecondReboot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.commit(fileWith("valid"))
+		s.apply(func(*process) {
+			go func() {
+				s.until(time.Hour, func() bool { return len(s.calls("reboot")) == 3 })
+				s.w.befell("a manual change")
+				s.editByHand("w-1", `\bvalid\b`, "other")
+			}()
+		})
+		require.True(s.t, s.stopped)
+		require.Empty(s.t, s.each(cordonOf))
+		require.Len(s.t, s.calls("config-stage"), 3)
+		s.requireApplied(statefile.ResultSuccess, "")
+	}, withoutAgent)
+}
+
+func TestApply_AfterAClusterShutdown(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.signClusterShutdown(s.cluster)
+		s.apply(nil)
+		s.powerUpAll()
+		s.sleep(10 * time.Minute)
+		s.pushLive()
+		s.requireApplied(statefile.ResultSuccess, "")
+	}, withoutAgent, withBackups)
+}

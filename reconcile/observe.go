@@ -1,0 +1,71 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// WithCommits returns a source that also finds the commits that at returns, such as those that an
+// amendment or a squash has removed from the branch.
+func WithCommits(source Source, at func(commit string) (*gitsource.Revision, error)) Source {
+	return extraCommits{source, at}
+}
+
+type extraCommits struct {
+	Source // It is nil for an observation, which only reads single commits.
+	at     func(string) (*gitsource.Revision, error)
+}
+
+func (s extraCommits) At(commit string) (*gitsource.Revision, error) {
+	if s.Source != nil {
+		if revision, err := s.Source.At(commit); err == nil {
+			return revision, nil
+		}
+	}
+	return s.at(commit)
+}
+
+// ObserveState returns a stored state as an agent's pass at its applied commit would update it now.
+// It stores nothing and makes no call that changes a machine. at reads commits, so config needs no
+// Source, Validator, Leases or Backups.
+func ObserveState(ctx context.Context, config Config, at func(commit string) (*gitsource.Revision, error),
+	stored *statefile.State) (*statefile.State, *statefile.Details, error) {
+	config.Source = WithCommits(nil, at)
+	agent := New(config)
+	if len(core.Rollouts(stored))+len(core.Upgrades(stored)) == 0 {
+		agent.timing.Quiet = 0 // One observation cannot watch a quiet period. It must not finish a change for that.
+	}
+	w := newWorker(agent, stored.Cluster.Name)
+	defer w.close()
+	ctx = nodeproxy.Select(ctx, w.name)
+	if stored.Revision.Applied == "" {
+		return nil, nil, errors.New("no commit has been applied yet")
+	}
+	revision, err := at(stored.Revision.Applied)
+	if err != nil {
+		return nil, nil, fmt.Errorf("the checkout lacks the applied commit %.12s", stored.Revision.Applied)
+	}
+	w.good = agent.history.Load(revision)
+	if err := w.openBundle(w.good); err != nil {
+		return nil, nil, err
+	}
+	if err := w.selectBundle(stored); err != nil {
+		return nil, nil, err
+	}
+	desired, next := w.good.Cluster(w.name), core.CloneState(stored)
+	steps.SetAside(next, desired)
+	plan, in, err := w.decide(ctx, desired, stored, next, nil)
+	if err != nil {
+		return nil, nil, agent.scrubber.Error(err)
+	}
+	redactMessages(plan.Next, agent.scrubber)
+	return plan.Next, status.DetailsOf(&in), nil
+}

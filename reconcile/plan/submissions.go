@@ -1,0 +1,100 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Submissions is what a live plan needs, besides Git and the state, to forecast operations.
+type Submissions struct {
+	// Signers is nil if none are configured, so that every operation is refused.
+	Signers *operation.AllowedSigners
+	Inbox   []statefile.InboxFile
+	// RunExisting is as in reconcile.Config.
+	RunExisting []string
+	// Refused is what the previous run of the same commit needed and had not listed.
+	Refused []contract.Disruption
+}
+
+// loadSubmissions gives the forecast the operation files that a run would find.
+func (c *clusterPlan) loadSubmissions(ctx context.Context, in *reconcile.Input) error {
+	read := c.options.Look.Submissions
+	if read == nil {
+		return nil
+	}
+	found, err := read(ctx, c.name)
+	if err != nil {
+		return fmt.Errorf("cannot read the operations of %s: %w", c.name, err)
+	}
+	known := &core.Operations{Signers: found.Signers, Problem: "no signers are configured; set --allowed-signers FILE", Commit: in.Cluster.Commit, Nonce: "plan",
+		Files: ops.FilesInGit(c.change.Proposed, c.change.Problems, c.name, in.Cluster.Object.Spec.ID), Gone: map[string]bool{}, RunExisting: map[string]bool{}}
+	for _, file := range found.Inbox {
+		if file.Problem == "" {
+			known.Files = append(known.Files, ops.FileInInbox(file))
+		}
+	}
+	for _, name := range found.RunExisting {
+		known.RunExisting[name] = true
+	}
+	for _, op := range in.State.Operations {
+		known.Gone[core.FileLocation(op.Source, op.File)] = !slices.ContainsFunc(known.Files, func(s core.Submitted) bool {
+			return s.Source == op.Source && core.FileName(s) == op.File
+		})
+	}
+	in.Operations, c.refusedBefore, c.forecastsOperations = known, found.Refused, true
+	return nil
+}
+
+// describeOperations lists the operations that a run would advance, and notes the new ones that it would not.
+func (c *clusterPlan) describeOperations(in reconcile.Input, f reconcile.Forecast) {
+	if in.Operations == nil {
+		return
+	}
+	files := map[string]core.Submitted{}
+	for _, file := range in.Operations.Files {
+		files[file.Digest] = file
+		c.out.Terms.Operations = append(c.out.Terms.Operations, file.Digest)
+	}
+	for _, op := range f.End.Next.Operations {
+		before := core.FindOperation(in.State, func(o *statefile.OperationState) bool { return o.Digest == op.Digest && o.File == op.File })
+		data := files[op.Digest].Data
+		if before != nil && before.Data != "" {
+			data = []byte(before.Data)
+		}
+		read, refusal := operation.Read(op.Name+".yaml", data)
+		// One that pauses in the forecast may pass its checks in the run.
+		runs := slices.Contains(f.Started, op.Digest) || op.Phase == statefile.OperationPending ||
+			op.Phase == statefile.OperationPaused && (before == nil || before.Pause != op.Pause) || op.Phase == statefile.OperationShutDown && op.Shutdown != nil
+		switch {
+		case runs && refusal == nil && !op.AcceptedAt.IsZero():
+			c.listOperation(in, op, read.Spec)
+		case before == nil || before.Phase != op.Phase:
+			c.note("operation %s does not run (%s): %s", op.Name, op.Phase, c.clean(op.Message))
+		}
+	}
+}
+
+func (c *clusterPlan) listOperation(in reconcile.Input, op *statefile.OperationState, spec schema.OperationSpec) {
+	sentence := operation.Sentence(spec) + "; it is signed"
+	switch op.Phase {
+	case statefile.OperationPaused:
+		sentence += ", and pauses if this still holds: " + op.Message
+	case statefile.OperationPending:
+		sentence += ", and waits: " + op.Message
+	}
+	c.out.Operations = append(c.out.Operations, Operation{Name: op.Name, Kind: op.Kind, Digest: op.Digest,
+		Namespace: operation.Namespaces(spec, op.Override)[0], Sentence: c.clean(sentence)})
+	c.out.Terms.Disruptions = append(c.out.Terms.Disruptions, ops.Disruptions(in.Cluster, in.State, op, spec)...)
+	if m := in.Cluster.Machine(op.Target); op.Action == schema.ActionReclaim && m != nil && m.Spec.Approved && spec.Node.Reclaim.Mode == schema.ReclaimMaintenance {
+		c.mayAlso("once its disks are erased", contract.Install, op.Target)
+	}
+}

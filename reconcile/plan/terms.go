@@ -1,0 +1,233 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/reconcile/internal/upgrade"
+
+	"ichor.maesh.dev/schema"
+)
+
+// Foreground marks a plan that a run of 'ichor apply' is then held to.
+type Foreground struct {
+	// Patience is how long to wait for a machine that an earlier run has rebooted. Nothing after that
+	// machine can be forecast until it responds.
+	Patience time.Duration
+	// Waiting, if set, is called when such a wait begins.
+	Waiting func(machine string)
+	// Applied is set if the cluster is already on this commit. A newer rule that refuses the commit
+	// then stops neither its backups nor its operations.
+	Applied bool
+}
+
+// observe observes the machines, after any wait that [Foreground] asks for.
+func (c *clusterPlan) observe(ctx context.Context, in *reconcile.Input, targets []talos.Target) map[string]talos.Observation {
+	run := cmp.Or(c.options.Look.Foreground, &Foreground{})
+	for start, told := time.Now(), ""; ; {
+		seen := reconcile.Observe(ctx, c.nodes, targets, in.Timing)
+		away := rebooting(in, seen)
+		if away == "" || time.Since(start) >= run.Patience {
+			return seen
+		}
+		if away != told && run.Waiting != nil {
+			run.Waiting(away)
+		}
+		if told = away; sleep.For(ctx, clock.RealClock{}, time.Second) != nil {
+			return seen
+		}
+	}
+}
+
+// rebooting returns a machine that was recently told to reboot and has not booted yet, or "".
+func rebooting(in *reconcile.Input, seen map[string]talos.Observation) string {
+	for _, intent := range in.State.Intents() {
+		o, kind := seen[intent.Machine], core.ActionKind(intent.Action)
+		sameBoot := o.BootID == intent.BootID && intent.Outcome == statefile.OutcomeOK
+		if (kind == core.ActReboot || kind == core.ActLegacyUpgrade) && in.Now.Sub(intent.At) < in.Timing.Return && (o.Mode == talos.ModeUnknown || sameBoot) {
+			return intent.Machine
+		}
+	}
+	for _, f := range in.State.AllFlights() {
+		r, n := f.Rollout, f.Node
+		sent := core.Advances(r) && r.Phase == core.PhaseReboot && in.Now.Sub(r.Since) < in.Timing.Return ||
+			n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot && in.Now.Sub(n.Since) < in.Timing.Return
+		if o := seen[f.Machine()]; sent && o.Stage != "running" && o.Stage != "booting" {
+			return f.Machine()
+		}
+	}
+	return ""
+}
+
+// describeTerms collects the disruptions of a live plan, and the machines that may be rolled back.
+func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
+	if c.options.Look == nil {
+		return
+	}
+	terms := &c.out.Terms
+	for _, step := range f.Steps {
+		if a := step.Action; a != nil && step.Refused == "" {
+			if a.Operation == "" {
+				terms.Disruptions = append(terms.Disruptions, gate.DisruptionsOf(*a)...)
+			}
+			if gate.CallSpecs[a.Kind].Mode != "" || a.Kind == core.ActReboot {
+				terms.Changing = append(terms.Changing, a.Machine)
+			}
+		}
+	}
+	for _, flight := range in.State.AllFlights() {
+		if flight.Machine() != "" && !core.Failed(flight) {
+			terms.InProgress = append(terms.InProgress, flight.Machine())
+		}
+	}
+	c.describeOperations(in, f)
+	if c.options.Look.Foreground != nil {
+		c.describeUncertain(in)
+		c.describeQueued(in, f)
+	}
+	c.out.Disruptions = terms.Disruptions
+	c.countOperated()
+}
+
+// describeUncertain lists the disruptions that a run may need although the forecast does not show them.
+func (c *clusterPlan) describeUncertain(in reconcile.Input) {
+	for _, f := range core.Rollouts(in.State) {
+		if name := f.Machine(); !slices.Contains(c.out.Terms.Changing, name) && (f.Rollback != nil || f.Rollout.Stopped == "") {
+			c.out.Terms.Changing = append(c.out.Terms.Changing, name)
+			c.note("%s is in the middle of a config change; if that fails, it is rolled back, which may reboot it", name)
+		}
+	}
+	if len(c.out.Reboots) > 0 {
+		c.note("a machine that fails with a new config is rolled back, which may reboot it again")
+	}
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		if memory := in.State.Machines[name]; m.Spec.Approved && in.Seen[name].Mode == talos.ModeUnknown && !in.Cluster.Object.Spec.Observes() &&
+			(memory == nil || !memory.Managed && !memory.Removed) {
+			c.mayAlso("if it appears in maintenance mode", contract.Install, name)
+		}
+		joinsAt := in.Seen[name].Config.Installer.Version
+		if in.Seen[name].Mode == talos.ModeMaintenance && m.Spec.Approved && joinsAt != "" && joinsAt != in.Cluster.Object.Spec.Target(m.Spec).Version {
+			c.permit("to upgrade it after it has joined", name, contract.Install, contract.Reboot)
+		}
+	}
+	const why = "because the previous run stopped before that"
+	for _, d := range c.refusedBefore {
+		if d.Operation != "" || in.Cluster.Machine(d.Machine) == nil {
+			continue
+		}
+		if d.Kind == contract.Install || d.Kind == contract.Wipe {
+			c.mayAlso(why, d.Kind, d.Machine)
+		}
+		if d.Kind == contract.Install || d.Kind == contract.Reboot {
+			c.mayAlso(why, contract.Reboot, d.Machine)
+		}
+	}
+}
+
+// describeQueued lists the disruptions that the forecast did not reach while a machine is being
+// changed. What blocks them, such as an API server that is still starting, usually ends with that change.
+func (c *clusterPlan) describeQueued(in reconcile.Input, f reconcile.Forecast) {
+	if !slices.ContainsFunc(in.State.AllFlights(), func(f statefile.Flight) bool { return f.Machine() != "" && core.Stopped(f).None() }) {
+		return
+	}
+	const when = "once the work in progress has finished"
+	for _, m := range in.Cluster.Machines {
+		name, seen := m.Metadata.Name, f.Seen[m.Metadata.Name]
+		if seen.Mode != talos.ModeConfigured || m.Metadata.Annotations[schema.AnnotationPaused] != "" {
+			continue
+		}
+		if upgrade.NeedsInstall(seen, nil) {
+			c.permit(when+", to upgrade it", name, contract.Install, contract.Reboot)
+		}
+		if seen.Config.NeedsReboot && seen.Config.Diff != "" {
+			c.permit(when+", for its config", name, contract.Reboot)
+		}
+	}
+}
+
+var verbs = map[contract.Kind]string{contract.Restore: "restore", contract.Wipe: "wipe", contract.Install: "install Talos on",
+	contract.Shutdown: "shut down", contract.Reboot: "reboot"}
+
+// mayAlso permits a disruption unless the plan already lists it.
+func (c *clusterPlan) mayAlso(when string, kind contract.Kind, machine string) {
+	if !slices.Contains(c.out.Terms.Disruptions, contract.Disruption{Kind: kind, Machine: machine}) {
+		c.permit(when, machine, kind)
+	}
+}
+
+// permit adds disruptions that no step shows, and says so.
+func (c *clusterPlan) permit(when, machine string, kinds ...contract.Kind) {
+	var does []string
+	for _, kind := range kinds {
+		c.out.Terms.Disruptions = append(c.out.Terms.Disruptions, contract.Disruption{Kind: kind, Machine: machine})
+		does = append(does, verbs[kind]+" "+machine)
+	}
+	c.note("this run may %s, %s", strings.Join(does, " and "), when)
+}
+
+// countOperated keeps the machines that an operation disrupts from being counted as unchanged.
+func (c *clusterPlan) countOperated() {
+	c.out.Counts = Counts{}
+	for n := range c.out.Machines {
+		m := &c.out.Machines[n]
+		operated := slices.ContainsFunc(c.out.Disruptions, func(d contract.Disruption) bool { return d.Operation != "" && d.Machine == m.Name })
+		if operated && (m.Outcome == OutcomeNothing || m.Outcome == OutcomeWaiting || m.Outcome == OutcomeUnmanaged) {
+			m.Outcome = OutcomeOperated
+		}
+		c.count(*m)
+	}
+}
+
+// effects describes the disruptions of one operation, or of none, as in "wipe cp-1, cp-2".
+func (c *Cluster) effects(digest string, include func(contract.Kind) bool) (parts []string) {
+	for _, kind := range []contract.Kind{contract.Restore, contract.Wipe, contract.Install, contract.Shutdown, contract.Reboot} {
+		var names []string
+		for _, d := range c.Disruptions {
+			if d.Kind == kind && d.Operation == digest && include(kind) && !slices.Contains(names, d.Machine) {
+				names = append(names, cmp.Or(d.Machine, "etcd from a snapshot"))
+			}
+		}
+		if names != nil {
+			parts = append(parts, verbs[kind]+" "+strings.Join(names, ", "))
+		}
+	}
+	return parts
+}
+
+// dataLoss has a line for each operation or repair that destroys data.
+func (c *Cluster) dataLoss() (lines []string) {
+	for _, o := range append(slices.Clone(c.Operations), Operation{}) {
+		who := "operation " + o.Name
+		if o.Name == "" {
+			who = "a repair"
+		}
+		if parts := c.effects(o.Digest, contract.Kind.DestroysData); parts != nil && (o.Digest != "" || o.Name == "") {
+			lines = append(lines, fmt.Sprintf("DATA LOSS in cluster %s: %s will %s", c.Name, who, strings.Join(parts, ", and may ")))
+		}
+	}
+	return lines
+}
+
+// operationLine describes an operation, with its disruptions if the plan has forecast it.
+func (c *Cluster) operationLine(o Operation) string {
+	line := fmt.Sprintf("operation %s %s", o.Name, o.Sentence)
+	if parts := c.effects(o.Digest, func(contract.Kind) bool { return true }); o.Digest != "" && parts != nil {
+		line += "; it may " + strings.Join(parts, ", and ")
+	}
+	return line
+}
