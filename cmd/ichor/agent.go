@@ -62,6 +62,8 @@ type agentFlags struct {
 	served []int
 	// clone, if set, replaces the directory of the clone in the cache.
 	clone string
+	// checkout, if set, supplies the commits that are no longer on the branch.
+	checkout *gitsource.Checkout
 }
 
 func (a *app) agentCommand() *cobra.Command { return a.newAgentCommand(&agentFlags{}) }
@@ -113,7 +115,7 @@ repository or state is unavailable.`,
 func (f *agentFlags) addGit(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.git.URL, "repo", "", "URL of the fleet repository: https://, ssh:// or file://")
-	flags.StringVar(&f.git.Branch, "branch", "", "branch to watch (default: the server's default branch)")
+	flags.StringVar(&f.git.Branch, "branch", "", "branch to watch (default: the server's default branch; for a checkout, the one first watched)")
 	flags.StringSliceVar(&f.git.Paths, "path", nil, "repository directory that contains the fleet (may be repeated; default: all)")
 	flags.DurationVar(&f.interval, "interval", time.Minute, "time between Git polls, with 10% jitter")
 	flags.StringVar(&f.git.Cache, "cache", "", "directory for the clone and cached state (default: in your cache directory)")
@@ -162,6 +164,11 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags, once func(context.Con
 	}
 	f.git.AllowRewind = f.allowRewind
 	f.hideGitSecrets(scrubber)
+	if f.checkout == nil {
+		if err := a.pinBranch(ctx, f, store, log); err != nil {
+			return err
+		}
+	}
 	gitConfig := f.git
 	gitConfig.Cache = cmp.Or(f.clone, filepath.Join(f.git.Cache, "git"))
 	source, err := gitsource.Open(gitConfig, a.clock)
@@ -177,6 +184,9 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags, once func(context.Con
 		return err
 	}
 	config.Source, config.TrustedNetworks = source, networks
+	if f.checkout != nil {
+		config.Source = reconcile.WithCommits(source, f.checkout.Revision)
+	}
 	f.connectReporter(reporter, &config)
 	agent := reconcile.New(config)
 	defer f.startReporter(ctx, reporter, agent.Report)()

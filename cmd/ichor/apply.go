@@ -6,17 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/preflight"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/fileurl"
 	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
@@ -29,7 +29,10 @@ type applyFlags struct {
 	agent   agentFlags
 	fleet   string
 	yes     bool
+	dryRun  bool
 	timeout time.Duration
+	// operations, if set, are what another command has signed and asks to run: an operation, then the one that it controls.
+	operations []signedOperation
 }
 
 // committedLocally is what a command prints instead of pushing, in a checkout without a remote.
@@ -42,14 +45,18 @@ var agentFlagsOfApply = []string{
 	"allowed-signers", "revoked-signers", "verify-commits", "git-keyring", "run-existing-operations", "time-scale",
 }
 
-func (a *app) applyCommand() *cobra.Command {
-	f := &applyFlags{}
+func (a *app) applyCommand() *cobra.Command { return a.newApplyCommand(&applyFlags{}) }
+
+func (a *app) newApplyCommand(f *applyFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply [CLUSTER]",
 		Short: "Apply the current commit, without an agent",
 		Long: `Shows the live plan for the checkout's HEAD, asks for confirmation, and runs the agent's reconciler
 until the commit has an outcome. Signed operations and due backups run too. Without --state, the state
 is in your own state directory. If an agent holds the lease, apply only follows it.
+
+The run makes no reboot, install, wipe or restore that its plan did not list, except to roll back a
+listed change. If it needs one, it shows a new plan and asks again, or exits 3.
 
 After Ctrl-C, the next run or an agent continues.
 
@@ -65,6 +72,7 @@ waits for a window, a signature or another action of yours.`,
 	}
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing; exit 1 if the commit is refused")
 	flags.DurationVar(&f.timeout, "timeout", 0, "stop after this long, and exit 3 (default: no limit)")
 	flags.StringVar(&f.agent.logLevel, "log", "error", "minimum level of the reconciler's log: debug, info, warn or error")
 	return cmd
@@ -74,6 +82,8 @@ waits for a window, a signature or another action of yours.`,
 type applyTarget struct {
 	checkout *gitsource.Checkout
 	head     *gitsource.Revision
+	fleet    *schema.Fleet
+	paths    []string
 	clusters []*schema.TalosCluster
 }
 
@@ -89,25 +99,83 @@ func (a *app) apply(ctx context.Context, f *applyFlags, args []string) error {
 	if err := a.prepareState(&f.agent.state); err != nil {
 		return err
 	}
-	switch holder, err := a.liveAgent(ctx, &f.agent.state, target.names()); {
-	case err != nil:
+	a.warnUnrecoverable(ctx, target)
+	if f.dryRun {
+		_, err := a.planApply(ctx, f, target, a.out)
 		return err
-	case holder != "":
+	}
+	holder, err := a.runInTurn(ctx, f, target)
+	if holder != "" {
 		fmt.Fprintf(a.err, "Agent %s holds the lease, so this command only follows it. Push commit %.12s if you have not.\n", a.clean(holder), target.head.Commit)
 		follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, commit: target.head.Commit, wait: cmp.Or(f.timeout, 365*24*time.Hour)}
-		return a.waitForStatus(ctx, follow, target.names())
-	}
-	if err := a.confirmApply(ctx, f, target); err != nil {
+		err := a.waitForStatus(ctx, follow, target.names())
+		if errors.Is(err, errAgentGone) {
+			return &exitError{code: exitWaiting, err: err, hint: asExit(err).hint}
+		}
 		return err
 	}
+	return err
+}
+
+// maxTurns is how often a run lets another one go first that started while it was planning.
+const maxTurns = 5
+
+// runInTurn plans and runs once no other run holds the lease. If an agent holds it, it only returns that agent.
+func (a *app) runInTurn(ctx context.Context, f *applyFlags, target applyTarget) (holder string, err error) {
+	for range maxTurns {
+		if holder, err = a.awaitOtherRuns(ctx, f, target.names()); holder != "" || err != nil {
+			return holder, err
+		}
+		if err = a.planAndRun(ctx, f, target); !errors.Is(err, statefile.ErrFolderInUse) {
+			break
+		}
+		fmt.Fprintln(a.err, "Another run started first. This one plans again after it.")
+		_ = sleep.For(ctx, a.clock, 2*time.Second) // The other run needs a moment to take the lease.
+	}
+	return "", err
+}
+
+// planAndRun runs under one confirmed plan after the other, until one covers all that is needed.
+func (a *app) planAndRun(ctx context.Context, f *applyFlags, target applyTarget) error {
+	var stopped *unlistedError
+	for {
+		agreed, err := a.agreeOnPlan(ctx, f, target, stopped)
+		if err != nil {
+			return err
+		}
+		err = a.runAgreed(ctx, f, target, agreed)
+		if !errors.As(err, &stopped) {
+			return err
+		}
+		fmt.Fprintf(a.err, "\nStopped: %s. This is the plan from here:\n\n", a.clean(stopped.Error()))
+	}
+}
+
+func (a *app) runAgreed(ctx context.Context, f *applyFlags, target applyTarget, agreed agreement) error {
 	// A clone of its own keeps this run out of the way of an agent on the same host.
 	clone, err := os.MkdirTemp("", "ichor-apply-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(clone) }()
-	f.agent.git.URL, f.agent.clone, f.agent.once = target.checkout.Dir, clone, true
-	return a.runAgent(ctx, &f.agent, func(ctx context.Context, agent *reconcile.Agent) error { return a.runApply(ctx, f, target, agent) })
+	settings := f.agent
+	settings.git.URL, settings.clone, settings.once = fileurl.Native.URL(target.checkout.Dir), clone, true
+	settings.checkout, settings.allowRewind = target.checkout, f.agent.allowRewind || agreed.rewinds
+	return a.runAgent(ctx, &settings, func(ctx context.Context, agent *reconcile.Agent) error {
+		return a.runApply(ctx, f, target, agent, agreed)
+	})
+}
+
+// warnUnrecoverable names the clusters whose secrets exist only in this checkout.
+func (a *app) warnUnrecoverable(ctx context.Context, t applyTarget) {
+	if !(worktree.Tree{Dir: t.checkout.Dir}).IsLocal(ctx) {
+		return
+	}
+	for _, name := range t.names() {
+		if problem, fix := preflight.Unrecoverable(t.fleet, name); problem != "" {
+			fmt.Fprintf(a.err, "warning: %s; %s\n", a.clean(problem), a.clean(fix))
+		}
+	}
 }
 
 // target selects the clusters at HEAD. It refuses changes that the user would expect to be applied.
@@ -128,6 +196,7 @@ func (f *applyFlags) target(ctx context.Context, args []string) (t applyTarget, 
 		return t, cannot(err, "create a cluster with 'ichor init' or 'ichor import', and commit it")
 	}
 	fleet, problems := access.LoadFleet(t.head.Tree, f.agent.git.Paths)
+	t.fleet, t.paths = fleet, f.agent.git.Paths
 	t.clusters = xslices.Filter(fleet.Clusters, func(c *schema.TalosCluster) bool { return len(args) == 0 || c.Metadata.Name == args[0] })
 	switch {
 	case len(problems) > 0 && (len(args) == 0 || len(t.clusters) == 0): // A cluster that does not decode would be left out.
@@ -150,42 +219,4 @@ func (a *app) prepareState(state *stateFlags) error {
 		return os.MkdirAll(where.Folder, 0o700)
 	}
 	return nil
-}
-
-// liveAgent returns an agent that renews the lease of one of the clusters, or "". The lease of a
-// process that was killed still looks held, so only a renewal counts.
-func (a *app) liveAgent(ctx context.Context, state *stateFlags, clusters []string) (string, error) {
-	scrubber := scrub.New()
-	store, err := state.open(ctx, scrubber, false)
-	if err != nil {
-		return "", err
-	}
-	defer store.Close()
-	shards, err := statefile.ReadShards(ctx, store)
-	if err != nil && !errors.Is(err, statefile.ErrNotFound) {
-		return "", cannot(scrubber.Error(err), "")
-	}
-	for shard := range shards {
-		n := slices.IndexFunc(clusters, func(name string) bool { return statefile.ShardOf(name, shards) == shard })
-		var first time.Time
-		for start := a.clock.Now(); n >= 0 && a.clock.Since(start) < statefile.LeaseTTL; {
-			all, err := statefile.ReadHeartbeats(ctx, store, shard)
-			if err != nil && !errors.Is(err, statefile.ErrNotFound) {
-				return "", cannot(scrubber.Error(err), "")
-			}
-			beat := all.Of(clusters[n])
-			if !beat.Lease.Held {
-				break
-			} else if first.IsZero() {
-				first = beat.RenewedAt
-				fmt.Fprintf(a.err, "Checking whether agent %s is running.\n", a.clean(beat.Lease.Holder))
-			} else if !beat.RenewedAt.Equal(first) {
-				return beat.Lease.Holder, nil
-			}
-			if err := sleep.For(ctx, a.clock, time.Second); err != nil {
-				return "", err
-			}
-		}
-	}
-	return "", nil
 }

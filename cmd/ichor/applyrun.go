@@ -6,32 +6,47 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/internal/plural"
+
+	"ichor.maesh.dev/internal/contract"
 )
 
 // exitWaiting is how apply ends if the commit has no outcome yet.
 const exitWaiting = 3
 
 // runApply reconciles in the foreground, prints the final status, and returns the outcome.
-func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, agent *reconcile.Agent) error {
+func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, agent *reconcile.Agent, agreed agreement) error {
 	if f.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
 	started := a.clock.Now().Truncate(time.Second)
-	printer := &applyProgress{app: a, shown: map[string]string{}}
-	report, err := agent.Apply(ctx, target.head.Commit, target.names(), printer.show)
+	printer := &applyProgress{app: a, shown: map[string]string{}, contracts: agreed.contracts, only: agreed.only}
+	report, err := agent.ApplyRun(ctx, reconcile.Run{Commit: target.head.Commit, Clusters: target.names(), Progress: printer.show,
+		Contracts: agreed.contracts, Operations: agreed.only})
 	if err != nil && ctx.Err() == nil {
 		return cannot(err, "run 'ichor apply' again")
 	}
 	if len(report.Clusters) == 0 && err == nil {
 		return answerNo(errors.New(report.Git), "see docs/git.md for how to sign commits")
+	}
+	if stopped := a.unlisted(report, agreed); stopped != nil && err == nil {
+		return stopped
+	}
+	if f.operations != nil && err == nil && !report.Clusters[0].Blocked {
+		if err := a.operationOutcome(f, report.Clusters[0].Status(a.clock.Now())); err != nil || agreed.only != nil {
+			return err
+		}
 	}
 	var failed, waiting error
 	for _, cluster := range report.Clusters {
@@ -61,6 +76,31 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		return &exitError{code: exitWaiting, err: waiting, hint: "'ichor apply' or an agent continues from here"}
 	}
 	return failed
+}
+
+// unlistedError ends a run that needs more than its plan listed.
+type unlistedError struct{ needed []string }
+
+func (e *unlistedError) Error() string {
+	return "the confirmed plan did not list " + plural.List(e.needed, 5)
+}
+
+// unlisted returns what the contracts of a run refused, or nil.
+func (a *app) unlisted(report reconcile.Report, agreed agreement) *unlistedError {
+	var needed []string
+	for _, cluster := range report.Clusters {
+		refused := agreed.contracts[cluster.Name].Refused()
+		for _, d := range refused {
+			needed = append(needed, fmt.Sprintf("the %s in %s", d, cluster.Name))
+		}
+		if len(refused) > 0 {
+			a.warnUnfinished(cluster.State)
+		}
+	}
+	if needed == nil {
+		return nil
+	}
+	return &unlistedError{needed}
 }
 
 // applyFailure returns the failure of the commit, of a backup, or of an operation, or nil.
@@ -94,9 +134,12 @@ var firstClause = regexp.MustCompile(`^(\(.*\)|[^;])*`)
 
 // applyProgress prints each status message once, when it appears.
 type applyProgress struct {
-	app   *app
-	mu    sync.Mutex
-	shown map[string]string
+	app       *app
+	mu        sync.Mutex
+	shown     map[string]string
+	contracts map[string]*contract.Contract
+	// only, if set, are the digests of the operations that the run is for. Other messages then appear only when they change.
+	only []string
 }
 
 func (p *applyProgress) show(report reconcile.ClusterReport) {
@@ -104,10 +147,14 @@ func (p *applyProgress) show(report reconcile.ClusterReport) {
 	defer p.mu.Unlock()
 	line := func(subject, message string) {
 		message = firstClause.FindString(message)
-		if key := report.Name + "/" + subject; p.shown[key] != message {
-			p.shown[key] = message
+		key := report.Name + "/" + subject
+		before, known := p.shown[key]
+		if p.shown[key] = message; before != message && (known || p.only == nil || report.Blocked || strings.HasPrefix(subject, "operation ")) {
 			fmt.Fprintf(p.app.err, "%s %s: %s\n", p.app.clock.Now().Format(time.TimeOnly), p.app.clean(report.Name), p.app.clean(message))
 		}
+	}
+	if len(p.contracts[report.Name].Refused()) > 0 {
+		return // The command explains that when the run has stopped.
 	}
 	if report.Blocked {
 		line("", report.Ready.Message)
@@ -126,7 +173,7 @@ func (p *applyProgress) show(report reconcile.ClusterReport) {
 		line("", c.Message)
 	}
 	for _, op := range c.Operations {
-		if op.FinishedAt == "" || p.shown[c.Name+"/operation "+op.Name] != "" {
+		if op.FinishedAt == "" || slices.Contains(p.only, op.Digest) || p.shown[c.Name+"/operation "+op.Name] != "" {
 			line("operation "+op.Name, fmt.Sprintf("operation %s: %s", op.Name, op.Message))
 		}
 	}

@@ -25,7 +25,8 @@ func (a *app) backupDrillCommand() *cobra.Command {
 		Use:   "drill [NAME]",
 		Short: "Test a snapshot by restoring it locally",
 		Long: `Downloads a snapshot (the newest by default), restores it into a temporary etcd data directory and
-counts its keys. The cluster is not changed. The result is recorded in the backup index; use
+counts its keys. It also opens the copy of the cluster's files, if there is one.
+The cluster is not changed. The result is recorded in the backup index; use
 --no-record with read-only credentials.
 
 Needs twice the snapshot's size in --spool. Exits 1 if the snapshot cannot be restored, and 2 if the
@@ -90,7 +91,11 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 		return f.source.Fail(cannot(fmt.Errorf("restore test of %s passed, but cannot record the result in the index: %w", snapshot.Name, unrecorded),
 			"use --no-record with read-only credentials"))
 	}
-	return nil
+	checked, err := f.source.CheckFiles(cmd.Context(), snapshot.Destination)
+	if checked {
+		fmt.Fprintln(a.err, "The copy of the cluster's files opens too.")
+	}
+	return err
 }
 
 func (a *app) printDrill(output string, answer drillAnswer) error {

@@ -41,6 +41,11 @@ func (f *backupFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.BundleFile, "bundle", "", "plain or encrypted secrets bundle, instead of the checkout's")
 	addBackupRoot(flags, &f.BackupRoot)
 	flags.StringVar(&f.From, "from", "", "s3://BUCKET/PREFIX or directory of the snapshots, instead of the checkout's")
+	addSourceBucket(flags, &f.Options)
+}
+
+// addSourceBucket adds the flags that configure the server of --from.
+func addSourceBucket(flags *pflag.FlagSet, f *snapshots.Options) {
 	flags.StringVar(&f.Endpoint, "s3-endpoint", "", "S3 server URL for --from (default: AWS)")
 	flags.StringVar(&f.Region, "s3-region", "", "bucket region for --from")
 	flags.StringVar(&f.CA, "s3-ca", "", "CA certificate file for --from")

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/preflight"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/fileurl"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/operation"
@@ -102,7 +103,13 @@ func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
 			fmt.Fprintf(a.out, "%-4s  %-8s  %s\n", strings.ToUpper(string(r.Status)), r.Check, a.clean(r.Message))
 		}
 	}
+	watched := watchedCheckout(git.URL)
+	problem, fix := unfollowedRemote(watched)
+	env.OnlyCopy = watched != nil && problem == ""
 	preflight.Run(ctx, env, emit)
+	if problem != "" {
+		emit(preflight.Result{Check: "git", Status: preflight.Warn, Message: problem, Fix: fix})
+	}
 	f.checkReporting(ctx, env.Scrubber, emit)
 	if err = ctx.Err(); err == nil && f.output == "json" {
 		err = json.NewEncoder(a.out).Encode(results)
@@ -169,7 +176,7 @@ func refuseInFleet(repo string, files ...string) error {
 		if err != nil || file == "" || repo == "" {
 			continue
 		}
-		if remote, _ := checkout.RemoteURL(""); remote == repo || checkout.Dir == strings.TrimPrefix(repo, "file://") {
+		if remote, _ := checkout.RemoteURL(""); remote == repo || filepath.Clean(checkout.Dir) == cmp.Or(fileurl.Native.Parse(repo), repo) {
 			return cannot(fmt.Errorf("%s is inside the fleet repository", file), "move it out of the checkout")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,7 +39,7 @@ type followFlags struct {
 
 func (f *followFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVarP(&f.follow, "follow", "f", false, "print progress until the operation ends or pauses; exit 1 unless it completes")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "print progress until the operation ends or pauses, running it if there is no agent; exit 1 unless it completes")
 	flags.StringVar(&f.agent, "agent", "", "follow through the agent at this URL, instead of the state")
 	flags.StringVar(&f.tokenFile, "agent-token-file", "", "file with an access token for --agent")
 }
@@ -110,16 +111,51 @@ func (f *followFlags) askAgent(cluster string) runop.Look {
 // followOperation shows how an operation goes on. It ends with 0 where it completed (or rests, its machine being off), with 1 where
 // it didn't, and with 2 where nobody waited for the end.
 func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Look, cluster, name, digest string) error {
-	follower := runop.Follower{Look: look, Clock: a.clock, Say: func(at time.Time, text string) {
+	waiting, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	start := a.clock.Now()
+	watch := func(ctx context.Context) (*reconcile.ClusterStatus, error) {
+		status, err := look(ctx)
+		if err == nil {
+			if gone := unattended(status, digest, a.clock.Since(start)); gone != nil {
+				giveUp(gone)
+			}
+		}
+		return status, err
+	}
+	follower := runop.Follower{Look: watch, Clock: a.clock, Say: func(at time.Time, text string) {
 		fmt.Fprintf(a.out, "%s  %s\n", at.UTC().Format(time.RFC3339), a.clean(text))
 	}}
-	op, err := follower.Follow(ctx, digest)
-	if err != nil {
+	op, err := follower.Follow(waiting, digest)
+	switch {
+	case err != nil && ctx.Err() == nil:
+		return context.Cause(waiting)
+	case err != nil:
 		return cannot(fmt.Errorf("stopped following %s; the operation continues", name), "to follow it again, run 'ichor operation get "+name+" --follow'")
 	}
+	return a.reportOperation(cluster, op)
+}
+
+// unattended returns an error if an operation needs more work, and no process is left to do it.
+func unattended(c *reconcile.ClusterStatus, digest string, waited time.Duration) error {
+	if slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool {
+		return op.Digest == digest && op.Phase != string(statefile.OperationPending) && op.Phase != string(statefile.OperationRunning)
+	}) {
+		return nil
+	}
+	if c.Freshness == nil && c.ID == "" && waited >= agentGrace || c.Freshness != nil && c.Freshness.Agentless && !c.Freshness.Shared {
+		return &exitError{code: exitWaiting, err: fmt.Errorf("%w, so the operation waits", errAgentGone), hint: "run 'ichor apply'"}
+	}
+	return agentGone(c, waited)
+}
+
+// reportOperation returns nil if an operation has succeeded, and prints how to continue one that has not.
+func (a *app) reportOperation(cluster string, op *reconcile.OperationStatus) error {
 	switch statefile.OperationPhase(op.Phase) {
 	case statefile.OperationCompleted, statefile.OperationShutDown:
 		return nil
+	case statefile.OperationPending, statefile.OperationRunning:
+		return &exitError{code: exitWaiting, err: fmt.Errorf("%s waits: %s", op.Name, op.Message), hint: "resolve that, and run 'ichor apply'"}
 	case statefile.OperationPaused:
 		fmt.Fprintln(a.err, "To resume or cancel it:")
 		for _, command := range runop.Next(cluster, *op) {

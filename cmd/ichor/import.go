@@ -32,7 +32,7 @@ If you are not sure which command reads a file, run 'ichor import FILE'.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: redirectImport,
 	}
-	cmd.AddCommand(a.importClusterCommand(), a.importConfigsCommand(), a.importTalhelperCommand(), a.importTopfCommand())
+	cmd.AddCommand(a.importBackupCommand(), a.importClusterCommand(), a.importConfigsCommand(), a.importTalhelperCommand(), a.importTopfCommand())
 	return cmd
 }
 

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/fileurl"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 )
@@ -78,7 +79,7 @@ func (a *app) prepareSetup(ctx context.Context, f *initFlags, dir string, keys *
 	if s.config.Path == "" {
 		return userconfig.ErrNoPath
 	}
-	values, err := a.initDefaults(f, dir, keys)
+	values, err := a.initDefaults(ctx, f, dir, keys)
 	if err != nil {
 		return err
 	}
@@ -113,9 +114,12 @@ var (
 )
 
 // initDefaults returns the config values for the repository, the state, the backups and the identity.
-func (a *app) initDefaults(f *initFlags, dir string, keys *initKeys) (map[string][]string, error) {
+func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *initKeys) (map[string][]string, error) {
 	s := &f.setup
-	local := "file://" + filepath.ToSlash(resolved(s.tree.Dir))
+	local := fileurl.Native.URL(resolved(s.tree.Dir))
+	if saved := cmp.Or(s.config.Get("agent.repo")...); fileurl.Native.Parse(saved) == resolved(s.tree.Dir) {
+		local = saved // Earlier releases did not escape the path.
+	}
 	remote := cmp.Or(s.remote, local)
 	s.state.url = cmp.Or(s.state.url, userconfig.DefaultState(a.getenv))
 	if _, err := statefile.ParseStoreURL(s.state.url); err != nil {
@@ -125,6 +129,11 @@ func (a *app) initDefaults(f *initFlags, dir string, keys *initKeys) (map[string
 		return nil, cannot(fmt.Errorf("%s belongs to another fleet", s.config.Path), "set ICHOR_CONFIG to a new file for this one")
 	}
 	values := map[string][]string{"agent.repo": {remote}, "state": {s.state.url}}
+	if remote == local && s.config.Get("agent.repo") == nil {
+		if branch := s.tree.Branch(ctx); s.isNew || branch != "" {
+			values["agent.branch"] = []string{cmp.Or(branch, "main")}
+		}
+	}
 	if root := f.backup.where.Folder; root != "" {
 		if s.config.Differs("backup-root", root) {
 			return nil, usageError(fmt.Errorf("%s has another backup-root", s.config.Path), "pass --backup-to "+quoted(s.config.Get("backup-root")[0]))

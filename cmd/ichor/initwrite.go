@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
+
+	"ichor.maesh.dev/backup/keeper"
 )
 
 // addCluster is what init and import share: it writes the files that build returns, with the
@@ -98,7 +100,10 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 		written = append(written, keys.out)
 	}
 	if root := f.backup.where.Folder; root != "" {
-		if err := undo.makeFolder(root); err != nil {
+		if err := undo.makeFolder(filepath.Join(root, f.cluster)); err != nil {
+			return nil, err
+		}
+		if err := undo.write(filepath.Join(root, f.cluster, keeper.PresenceFile), nil, 0o600); err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, err
 		}
 	}

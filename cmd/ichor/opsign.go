@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
@@ -176,11 +179,14 @@ func (a *app) keyOrAgent(ctx context.Context, f *opSignFlags) (ssh.Signer, error
 // agentSigner has the SSH agent sign, with the key that is asked for. For a certificate the agent need only hold its key.
 func (a *app) agentSigner(ctx context.Context, public ssh.PublicKey, text []byte) (ssh.Signer, error) {
 	socket := a.getenv("SSH_AUTH_SOCK")
+	if socket == "" && runtime.GOOS == "windows" {
+		socket = windowsAgentPipe
+	}
 	if socket == "" {
 		return nil, cannot(errors.New("no SSH agent is running (SSH_AUTH_SOCK is not set)"), "set --key to a private key, or start an "+
 			"agent and run ssh-add")
 	}
-	connection, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
+	connection, err := dialSSHAgent(ctx, socket)
 	if err != nil {
 		return nil, cannot(fmt.Errorf("cannot connect to the SSH agent: %w", err), "set --key to a private key, or start an agent")
 	}
@@ -219,4 +225,14 @@ func agentRefused(ctx context.Context, err error, public ssh.PublicKey) error {
 		return cannot(err, "set --key to one of its public keys, such as ~/.ssh/id_ed25519.pub, or to a private key")
 	}
 	return cannot(err, "add it with ssh-add, or set --key to the private key")
+}
+
+// windowsAgentPipe is where the SSH agent of Windows listens.
+const windowsAgentPipe = `\\.\pipe\openssh-ssh-agent`
+
+func dialSSHAgent(ctx context.Context, address string) (io.ReadWriteCloser, error) {
+	if strings.HasPrefix(address, `\\.\pipe\`) {
+		return os.OpenFile(address, os.O_RDWR, 0)
+	}
+	return (&net.Dialer{}).DialContext(ctx, "unix", address)
 }

@@ -36,7 +36,12 @@ type planFlags struct {
 	trusted  []string
 	comment  commentFlags
 	// only, if set, is the one cluster to plan.
-	only string
+	only    string
+	signers signerFlags
+	// bases, if not nil, has the clusters that are known to be on another commit than the base.
+	bases map[string]plan.RefusedBase
+	// run is set if the plan precedes a foreground run.
+	run *plannedRun
 }
 
 func (a *app) planCommand() *cobra.Command {
@@ -46,9 +51,10 @@ func (a *app) planCommand() *cobra.Command {
 		Short: "Preview what the agent would do for a change",
 		Long: `Applies the branch's changes to the tip of --base and simulates the agent. Shows config diffs with
 secrets redacted, reboots and their order, etcd joins and rule violations. Nothing is changed.
+Without --base, but with --state, each cluster is compared with its applied commit.
 
 With --live, it starts from the running machines and asks them for a dry run; this needs
---age-identity. Add --state to include the agent's state.
+--age-identity. Add --state to include the agent's state, and --allowed-signers for its operations.
 
 With --comment, it also keeps the plan in one comment on the pull request. In a CI job, it reads
 the token from GITHUB_TOKEN, GITLAB_TOKEN or GITEA_TOKEN.
@@ -68,6 +74,7 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 	f.state.add(cmd)
 	flags := cmd.Flags()
 	f.comment.add(flags)
+	f.signers.add(flags)
 	flags.StringVar(&f.base, "base", "", "branch, tag or commit to compare with")
 	addOutput(flags, &f.output, "text", "markdown", "json")
 	flags.BoolVar(&f.live, "live", false, "compare with the running machines")
@@ -81,15 +88,15 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 	write := map[string]func(*plan.Report, io.Writer) error{"text": (*plan.Report).WriteText, "markdown": (*plan.Report).WriteMarkdown,
 		"json": (*plan.Report).WriteJSON}[f.output]
 	// One that the environment gives is for the commands that need it.
-	if f.state.url != "" && !f.live && !a.isDefault("state") {
-		return usageError(errors.New("--state requires --live"), "add --live")
+	if f.state.url != "" && f.base != "" && !f.live && !a.isDefault("state") {
+		return usageError(errors.New("--state requires --live if --base is set"), "add --live")
 	}
 	scrubber := scrub.New()
 	comment, err := a.commenter(&f.comment, path, scrubber)
 	if err != nil {
 		return err
 	}
-	c, err := change.Load(path, f.base, a.getenv)
+	c, err := a.loadChange(ctx, f, path)
 	if err != nil {
 		return err
 	}
@@ -133,11 +140,13 @@ func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, sc
 		defer closeState()
 		options.Look = look
 	}
-	asked := plan.Change{Base: c.Old, Proposed: c.Proposal.Fleet}
+	asked := plan.Change{Base: c.Old, Proposed: c.Proposal.Fleet, Problems: c.Proposal.Problems}
 	if c.Base != nil {
 		asked.BaseCommit = c.Base.Tip.Commit
 	}
-	asked.RefusedBase = c.RefusedBase(engine)
+	if asked.RefusedBase = f.bases; f.bases == nil {
+		asked.RefusedBase = c.RefusedBase(engine)
+	}
 	if asked.Findings, err = judgeAsAgent(engine, c, asked.RefusedBase, identities, runningVersions(ctx, options, asked.Proposed)); err != nil {
 		return nil, cannot(err, "this is a bug in ichor; please report it")
 	}
@@ -250,6 +259,14 @@ func (f *planFlags) look(ctx context.Context, a *app, scrubber *scrub.Scrubber) 
 		return nil, nil, err
 	}
 	look.Mark = statefile.LocationHash(store)
+	if f.run != nil {
+		look.Foreground = &f.run.Foreground
+	}
+	if f.run != nil || f.signers.allowed != "" {
+		look.Submissions = func(ctx context.Context, cluster string) (plan.Submissions, error) {
+			return f.submissions(ctx, store, cluster)
+		}
+	}
 	look.State = func(ctx context.Context, cluster string, bundle *talos.Bundle) (*statefile.State, error) {
 		sealer, err := access.Sealer(bundle)
 		if err != nil {

@@ -42,6 +42,8 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 		if f.state.url == "" {
 			fmt.Fprintln(a.err, "WARNING: without --state the cluster cannot be locked; make sure that no agent is "+
 				"running for it")
+		} else if r.NewState {
+			fmt.Fprintln(a.err, "WARNING: the state is new, so its lock stops no agent; make sure that none is running for the cluster")
 		}
 		if err := a.confirmName(ctx, r.Name, f.confirm, "recover it"); err != nil {
 			return err

@@ -3,11 +3,14 @@ package main
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/internal/fileurl"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/validate"
 )
@@ -67,6 +70,10 @@ func (a *app) onlyReads() {
 // execute runs one command line and gives the exit code.
 func (a *app) execute(ctx context.Context, args []string) int {
 	root := a.rootCommand()
+	args = slices.Clone(args)
+	for n := range args {
+		args[n] = fileurl.Native.ExpandHome(args[n], userconfig.Home(a.getenv))
+	}
 	root.SetArgs(args)
 	root.SetIn(a.in)
 	root.SetOut(a.out)

@@ -41,16 +41,17 @@ func (r *runOpRun) deliver(ctx context.Context, signature submit.Signature) erro
 	if err != nil {
 		return err
 	}
-	switch r.f.destination() {
-	case submit.Checkout:
-		if r.local {
-			files := []string{r.Draft.Path, r.Draft.Path + operation.SignatureSuffix}
-			if err := (worktree.Tree{Dir: r.workspace.Dir()}).Commit(ctx, "Add operation "+r.Draft.Operation.Metadata.Name, files); err != nil {
-				return cannot(err, "the operation and its signature are written; commit them")
-			}
+	switch r.route.Destination {
+	case submit.Local:
+		switch {
+		case r.f.follow.follow:
+			fmt.Fprintf(r.out, "Committed %s and its signature\n", r.clean(r.Draft.Path))
+		case (worktree.Tree{Dir: r.workspace.Dir()}).IsLocal(ctx):
 			fmt.Fprintln(r.out, committedLocally)
-			return nil
+		default:
+			fmt.Fprintln(r.out, "Committed in the checkout, which the cluster follows; run 'ichor apply', unless an agent watches it.")
 		}
+	case submit.Checkout:
 		fmt.Fprintf(r.out, "Wrote %s and its signature; nothing was committed\n", r.clean(receipt.Path))
 		fmt.Fprintf(r.out, "Commit both files unchanged and push them to the watched branch: git add %s %s%s\n",
 			r.clean(r.Draft.Path), r.clean(r.Draft.Path), operation.SignatureSuffix)
@@ -90,6 +91,9 @@ func (r *runOpRun) afterPush(ctx context.Context, receipt submit.Receipt) {
 func (r *runOpRun) printNext() {
 	if r.f.follow.follow {
 		return
+	}
+	if r.route.NoAgent && !r.route.Running {
+		fmt.Fprintln(r.out, "No agent is running; the next 'ichor apply' or agent runs it")
 	}
 	state := cmp.Or(r.f.state.url, "URL")
 	name := r.Draft.Operation.Metadata.Name

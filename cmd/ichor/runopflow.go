@@ -9,7 +9,6 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
-	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
@@ -26,7 +25,7 @@ type runOpRun struct {
 	workspace *submit.Workspace
 	store     statefile.Store // nil without --state
 	file      *snapshots.File // nil without --file
-	local     bool            // the checkout has no remote, so the operation is only committed
+	route     submit.Route
 }
 
 func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
@@ -54,6 +53,11 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	if f.dryRun {
 		return nil
 	}
+	if r.runsItself() {
+		if _, _, err := a.canRunOperation(ctx, r.ownRun(), r.Draft.Target.Cluster.Name()); err != nil {
+			return err
+		}
+	}
 	if err := r.ask(ctx); err != nil {
 		return err
 	}
@@ -78,12 +82,7 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	if !f.follow.follow {
 		return nil
 	}
-	cluster := r.Draft.Target.Cluster.Name()
-	err = a.followOperation(ctx, &f.follow, r.look(), cluster, r.Draft.Operation.Metadata.Name, operation.Digest(r.Draft.Data))
-	if resumed := r.Draft.Operation.Spec.Resume; err == nil && resumed != nil { // a resume is over at once, and what it is about begins
-		return a.followOperation(ctx, &f.follow, r.look(), cluster, resumed.Operation, resumed.Digest)
-	}
-	return err
+	return r.follow(ctx)
 }
 
 func (r *runOpRun) close() {
@@ -101,10 +100,16 @@ func (r *runOpRun) close() {
 // prepare builds the proposal from the flags.
 func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	f := r.f
-	if tree := (worktree.Tree{Dir: f.workspace.Repo}); f.destination() == submit.Git && f.branch+f.workspace.Remote == "" && tree.IsLocal(ctx) {
-		r.local, f.noPush, f.workspace.Offline = true, true, true
+	var stateErr error // It is reported once the target is known to exist.
+	if f.state.url != "" {
+		r.store, stateErr = f.state.open(ctx, r.scrubber, false)
 	}
-	push := f.destination() == submit.Git && !f.dryRun && !f.print
+	r.route, err = r.app.route(ctx, r.store, routeRequest{f.request, f.workspace.WorkspaceOptions, f.destination(), f.branch})
+	if err != nil && !f.dryRun && !f.print {
+		return err
+	}
+	f.workspace.Local = r.route.Local
+	push := r.route.Destination == submit.Git && !f.dryRun && !f.print
 	if r.workspace, err = r.openWorkspace(ctx, &f.workspace, push); err != nil {
 		return err
 	}
@@ -113,12 +118,12 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 		Warn: func(message string) { fmt.Fprintln(r.err, message) },
 	}
 	if f.state.url != "" {
-		sources.State = func(ctx context.Context) (_ statefile.Store, err error) {
-			r.store, err = f.state.open(ctx, r.scrubber, false)
-			return r.store, err
-		}
+		sources.State = func(context.Context) (statefile.Store, error) { return r.store, stateErr }
 	}
-	request := submit.Request{Request: f.request, Destination: f.destination(), Branch: f.branch}
+	if r.route.NoAgent && !r.route.Running {
+		sources.Observe = r.observer(r.store, &f.state, r.workspace.Dir(), r.scrubber)
+	}
+	request := submit.Request{Request: f.request, Destination: r.route.Destination, Branch: f.branch}
 	if f.restore != nil {
 		sources.Restore, request.Restore = r.restoreSources(), f.restore.request()
 		request.ProposeLocalDataLoss = r.interactive && !f.dryRun
@@ -196,9 +201,13 @@ func (r *runOpRun) goal() string {
 	switch {
 	case r.f.print:
 		return "print it, for someone else to sign"
+	case r.runsItself():
+		return "sign it and run it from this computer"
+	case r.route.Destination == submit.Local:
+		return "sign it and commit it in the checkout"
 	case r.f.noPush:
 		return "sign it and write it into the checkout"
-	case r.f.viaState:
+	case r.route.Destination == submit.Inbox:
 		return "sign it and add it to the state inbox"
 	}
 	return fmt.Sprintf("sign it and push it to %s of %s", r.Branch, r.workspace.Server())

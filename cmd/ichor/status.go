@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -29,18 +30,21 @@ type statusFlags struct {
 	commit string
 	// history also reads each cluster's history.
 	history bool
+	// observer, if set, is asked about the clusters that have no agent.
+	observer func(statefile.Store, *stateFlags, string, *scrub.Scrubber) stateObserver
 }
 
 func (a *app) statusCommand() *cobra.Command {
-	f := &statusFlags{}
+	f := &statusFlags{observer: a.observer}
 	cmd := &cobra.Command{
 		Use:   "status --state URL [CLUSTER...]",
 		Short: "Show the status of clusters, machines and backups",
 		Long: `Reads the status from the state. With --age-identity and a checkout, it also verifies the state's
 integrity. Exits 1 unless all clusters in Git are Ready.
 
-A status that no agent has confirmed for a minute is Unknown. The result of a completed 'ichor agent
---once' expires only if --max-age is set.
+If 'ichor apply' manages a cluster, this command observes its machines, which needs --age-identity and
+the checkout. A status that no agent has confirmed for a minute is Unknown. The stored result of a
+completed 'ichor apply' or 'ichor agent --once' expires only if --max-age is set.
 
 With --commit, it exits 0 only once the nodes show that commit, and 1 as soon as the commit fails. If
 a later commit supersedes it, the outcome of that one counts.`,
@@ -83,10 +87,25 @@ func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string)
 	if err := a.printStatus(f.output, status); err != nil {
 		return err
 	}
+	a.noteUnapplied(f, status)
 	if !allReady(status, clusters) {
 		return errNo
 	}
 	return nil
+}
+
+// noteUnapplied says if the checkout has a commit that no agent will apply.
+func (a *app) noteUnapplied(f *statusFlags, status *reconcile.Status) {
+	for _, c := range status.Clusters {
+		if c.Freshness == nil || !c.Freshness.Observed { // Otherwise the checkout may be another fleet's.
+			continue
+		}
+		if checkout, err := gitsource.OpenCheckout(f.fleet); err == nil {
+			if head, err := checkout.Revision("HEAD"); err == nil && head.Commit != c.Sync.Attempted.Hash {
+				fmt.Fprintf(a.err, "HEAD (%.12s) is not applied to %s; run 'ichor apply'.\n", head.Commit, a.clean(c.Name))
+			}
+		}
+	}
 }
 
 // allReady ignores a retired cluster, which keeps its state, unless it was named.
@@ -133,7 +152,7 @@ func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []strin
 func withoutAge(status *reconcile.Status) []reconcile.ClusterStatus {
 	clusters := slices.Clone(status.Clusters)
 	for n, c := range clusters {
-		clusters[n].Freshness = &reconcile.Freshness{Problem: c.Freshness.Problem}
+		clusters[n].Freshness = &reconcile.Freshness{Problem: c.Freshness.Problem, Observed: c.Freshness.Observed}
 	}
 	return clusters
 }
@@ -152,9 +171,13 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 		}
 	}
 	if len(clusters) == 0 {
-		return nil, answerNo(errors.New("the state contains no cluster"), "start 'ichor agent' with this --state first")
+		return nil, answerNo(errors.New("the state contains no cluster"), "run 'ichor apply' or start 'ichor agent' with this --state; for a running cluster, run 'ichor cluster adopt CLUSTER --follow'")
 	}
-	status, err := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history}.Read(ctx, clusters)
+	reader := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history}
+	if f.observer != nil {
+		reader.Observe = f.observer(store, &f.state, f.fleet, scrubber)
+	}
+	status, err := reader.Read(ctx, clusters)
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}

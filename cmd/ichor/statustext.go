@@ -81,7 +81,11 @@ func (a *app) printEtcdStatus(etcd *statefile.EtcdSummary) {
 }
 
 func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
-	fmt.Fprintf(a.out, "  health: %s: %s\n", a.clean(c.Health.Status), a.clean(c.Health.Message))
+	stored := ""
+	if f := c.Freshness; f != nil && f.Stored() {
+		stored = fmt.Sprintf(" (stored %s ago, not live)", time.Duration(f.AgeSeconds)*time.Second)
+	}
+	fmt.Fprintf(a.out, "  health: %s: %s%s\n", a.clean(c.Health.Status), a.clean(c.Health.Message), stored)
 	sync := c.Sync.CommitOutcome
 	sync.Reason = cmp.Or(c.Sync.WaitingFor, sync.Reason)
 	fmt.Fprintf(a.out, "  sync: %s for commit %s\n", a.clean(describeResult(sync)), a.clean(describeCommit(c.Sync.Attempted)))
@@ -116,6 +120,8 @@ func describeCAs(cas []reconcile.CAStatus) string {
 func describeAge(f reconcile.Freshness) string {
 	text := fmt.Sprintf("confirmed %s ago", time.Duration(f.AgeSeconds)*time.Second)
 	switch {
+	case f.Observed:
+		text = fmt.Sprintf("machines observed just now; nothing has run since 'ichor apply' ended %s ago", time.Duration(f.AgeSeconds)*time.Second)
 	case f.ConfirmedAt == "":
 		text = "age unknown"
 	case f.Once:
@@ -125,6 +131,9 @@ func describeAge(f reconcile.Freshness) string {
 	}
 	if f.Problem != "" {
 		text += "; " + f.Problem
+	}
+	if f.NotObserved != "" {
+		text += "; cannot observe the machines: " + f.NotObserved
 	}
 	return text
 }

@@ -33,6 +33,11 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 		} else {
 			verdict = goal.Check(status)
 		}
+		if err == nil && f.wait > 0 && verdict.Failure == "" && verdict.Pending != "" {
+			if gone := nobodyContinues(goal, status, a.clock.Since(start)); gone != nil {
+				return cmp.Or(a.printStatus(f.output, status), gone)
+			}
+		}
 		switch late := a.clock.Since(start) >= f.wait; {
 		case late && err != nil:
 			return err
@@ -64,4 +69,21 @@ func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Ve
 		result = answerNo(errors.New("timed out waiting for "+verdict.Pending), "wait longer or follow that message; if the agent has not seen the commit, run 'ichor check'")
 	}
 	return cmp.Or(a.printStatus(f.output, status), result)
+}
+
+// nobodyContinues returns an error if a cluster's wait needs a process that is not running.
+func nobodyContinues(goal *await.Goal, status *reconcile.Status, waited time.Duration) error {
+	for _, c := range status.Clusters {
+		if goal.Reached(&c) {
+			continue
+		}
+		if err := agentGone(&c, waited); err != nil {
+			return answerNo(errors.Unwrap(err), asExit(err).hint)
+		}
+		// A machine can recover by itself, and the next observation shows that.
+		if f := c.Freshness; f != nil && f.Agentless && !f.Shared && !(f.Observed && goal.AwaitsOnlyHealth(&c)) {
+			return answerNo(fmt.Errorf("%s has no agent, so nothing applies or continues its commit", c.Name), "run 'ichor apply'")
+		}
+	}
+	return nil
 }

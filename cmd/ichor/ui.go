@@ -36,7 +36,8 @@ func (a *app) uiCommand() *cobra.Command {
 		Short: "Open the web UI, and sign operations from a browser",
 		Long: `Serves the web UI on this machine and prints a link that signs in one browser. The UI reads the state,
 and plans, signs and submits operations as the other commands do. Run it in a checkout of the fleet
-repository. It does not need the Kubernetes API.
+repository. It does not need the Kubernetes API. Without an agent, it observes the machines and runs
+the operations itself.
 
 With --allowed-signers, a key that lacks permission is rejected before anything is submitted.
 Logs, configs, downloads, restores and CA rotations need --age-identity.`,
@@ -81,7 +82,7 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 		Address: f.listen, Announce: a.announceLogin(), Store: store, IdentityFiles: f.state.identities,
 		Workspace: f.workspace.WorkspaceOptions, Branch: f.branch, AllowedSigners: f.signers.load,
 		Approver: a.userName(ctx, f.workspace.Repo), Observe: a.observeCandidate, Rules: sync.OnceValues(a.engine),
-		Kubeconfig: a.downloadKubeconfig(f), Support: a.downloadSupport(f),
+		Foreground: uiForeground{a, f, store, scrubber}, Kubeconfig: a.downloadKubeconfig(f), Support: a.downloadSupport(f),
 		Scrubber: scrubber, Clock: a.clock, Log: slog.New(scrubber.Handler(slog.NewTextHandler(a.err, nil))), Version: readVersion().Version,
 	}
 	remote := f.workspace.Repo

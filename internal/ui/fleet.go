@@ -14,6 +14,8 @@ import (
 const clustersPerPage = 50
 
 type fleetView struct {
+	// Stored counts the clusters whose status is the result of a finished run.
+	Stored                      int
 	Clusters, Machines, Backups count
 	Attention, Active, Stale    int
 	Filter                      filter
@@ -84,6 +86,7 @@ func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 	if v.Attention > 0 {
 		title = fmt.Sprintf("(%d) Fleet", v.Attention)
 	}
+	p.ShowsStored = v.Stored > 0
 	p.show("fleet", title, v)
 	s.writePage(w, p)
 }
@@ -106,6 +109,9 @@ func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
 	}
 	if row.Stale {
 		v.Stale++
+	}
+	if c.Freshness != nil && c.Freshness.Stored() {
+		v.Stored++
 	}
 }
 

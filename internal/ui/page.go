@@ -23,10 +23,12 @@ type page struct {
 	// FromAgent adds links to the agent's API.
 	FromAgent bool
 	// Live makes the page refresh itself.
-	Live     bool
-	Rendered instant
-	Problems []string
-	Cluster  *clusterHeader
+	Live bool
+	// ShowsStored is set if a status on the page is the result of a finished run.
+	ShowsStored bool
+	Rendered    instant
+	Problems    []string
+	Cluster     *clusterHeader
 	// Tab selects one of the cluster's tabs. Without it, the page has its own heading.
 	Tab     string
 	Content any
@@ -50,6 +52,9 @@ type clusterHeader struct {
 	Stale        bool
 	Confirmed    instant
 	StaleBecause string
+	// Stored is set if the status is the result of a finished run, and NotObserved may say why.
+	Stored      bool
+	NotObserved string
 }
 
 // message is the content of a page that only explains something.
@@ -96,6 +101,7 @@ func (p *page) enter(c *reconcile.ClusterStatus) {
 	p.Cluster.Summary = c.Detail()
 	if f := c.Freshness; f != nil {
 		p.Cluster.Stale, p.Cluster.StaleBecause = f.Stale, f.Problem
+		p.Cluster.Stored, p.Cluster.NotObserved, p.ShowsStored = f.Stored(), f.NotObserved, f.Stored()
 	}
 	for _, op := range c.Operations {
 		if !ended(op) {
@@ -128,6 +134,9 @@ func (s *Site) Explain(w http.ResponseWriter, r *http.Request, code int, title, 
 
 // heartbeat returns when an agent last confirmed the status, corrected for clock skew.
 func heartbeat(c *reconcile.ClusterStatus, now time.Time) instant {
+	if f := c.Freshness; f != nil && f.Observed {
+		return instantOf(now, now)
+	}
 	if f := c.Freshness; f != nil && f.ConfirmedAt != "" {
 		return instantOf(now.Add(-time.Duration(f.AgeSeconds)*time.Second), now)
 	}

@@ -60,24 +60,53 @@ func readmeCommands(t *testing.T, heading string) string {
 	_, section, found := strings.Cut(string(text), "## "+heading+"\n")
 	require.True(t, found, heading)
 	commands := regexp.MustCompile(`(?m)(^    .*\n)+`).FindString(section)
-	require.LessOrEqual(t, strings.Count(commands, "\n")-strings.Count(commands, "\\\n"), 5)
+	if heading != "Daily use" {
+		require.LessOrEqual(t, strings.Count(commands, "\n")-strings.Count(commands, "\\\n"), 5)
+	}
 	require.NotRegexp(t, `&&|[;|]|s3:`, commands)
 	return commands
 }
 
+// TestReadme_CreateCluster runs the README's commands in order, at a terminal, with only what init saved.
+// TestReadme_ObserveThenTakeControl runs those of the other quick start.
 func TestReadme_CreateCluster(t *testing.T) {
+	tier.Program(t, "ssh-keygen")
+	tier.Program(t, "script")
 	t.Parallel()
 	l := newLaptop(newWorld(t, "127.0.164.111", 3, 0))
-	commands := strings.ReplaceAll(readmeCommands(t, "Create a cluster"), "10.0.0.", "127.0.164.1")
-	out := l.run(0, "export ICHOR_YES=true\n"+commands)
+	l.run(0, "mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519")
+	create, daily := readmeCommands(t, "Create a cluster"), readmeCommands(t, "Daily use")
+	readme, err := os.ReadFile("../../README.md")
+	require.NoError(t, err)
+	require.Equal(t, strings.Count(string(readme), "\n    ichor "), strings.Count(create+daily+readmeCommands(t, "Observe an existing cluster"), "    ichor "),
+		"the README has commands that no test runs")
+
+	out := l.typed(0, strings.ReplaceAll(create, "10.0.0.", "127.0.164.1"), "y", "y", "y", "y")
 	require.Regexp(t, `(?s)3 machines get their first config.*bootstrapping etcd.*health: Healthy: 3 of 3.*sync: success`, out)
 	require.Contains(t, l.run(0, "cd fleet; ichor status; ichor backup verify"), "snapshot.age")
+
+	boots := l.farm.Node("cp-2").Boots()
+	for command := range strings.Lines(daily) {
+		switch words := strings.Fields(command); words[1] {
+		case "ui":
+			server, _ := l.startUI()
+			_, code := server.stop(syscall.SIGINT)
+			require.Zero(t, code)
+		case "restore": // It asks for the snapshot, for local data, and for the name.
+			require.Contains(t, l.typed(0, "cd fleet\n"+command, "", "accepted", "prod"), "restored etcd from")
+		default:
+			l.typed(0, "cd fleet\n"+command, "y")
+		}
+	}
+	require.Greater(t, l.farm.Node("cp-2").Boots(), boots)
+	require.FileExists(t, l.path("home", "prod.talosconfig"))
+	require.Contains(t, l.run(0, "cd fleet; ichor status --wait 5m"), "Healthy: 3 of 3")
 
 	before := l.changes()
 	require.Contains(t, l.run(2, "cd fleet; ichor apply"), "cannot confirm without a terminal")
 	require.Contains(t, l.run(2, "cd fleet; echo '  nonsense: 1' >> clusters/prod/cluster.yaml; ichor apply --yes"), "not committed: clusters/prod/cluster.yaml")
 	require.Regexp(t, `cluster.yaml:\d+.*nonsense`, l.run(1, "cd fleet; git commit -qam bad; ichor apply --yes"))
-	require.Contains(t, l.run(1, "cd fleet; git reset -q --hard HEAD^; git commit -q --amend -m other; ichor apply --yes"), "--allow-rewind")
+	require.Contains(t, l.run(1, "cd fleet; git reset -q --hard HEAD^; date > notes; git add notes; git commit -q --amend -m other; ichor apply --yes"), "--allow-rewind")
 	require.Contains(t, l.run(0, "cd fleet; ichor apply --yes --allow-rewind"), "sync: success")
 	require.Equal(t, before, l.changes())
 }

@@ -94,6 +94,20 @@ func (g *Goal) Check(status *reconcile.Status) (v Verdict) {
 	return v
 }
 
+// Reached reports whether nothing is pending for a cluster.
+func (g *Goal) Reached(c *reconcile.ClusterStatus) bool {
+	one := Goal{commit: g.commit, checkout: g.checkout}
+	return one.Check(&reconcile.Status{Clusters: []reconcile.ClusterStatus{*c}}).Pending == ""
+}
+
+// AwaitsOnlyHealth reports whether a cluster has had the goal's commit, and only has to become Ready again.
+func (g *Goal) AwaitsOnlyHealth(c *reconcile.ClusterStatus) bool {
+	commit, _ := g.outcome(c)
+	last := c.Sync.LastSuccessful
+	operates := slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool { return op.Phase == string(statefile.OperationRunning) })
+	return last != nil && last.Hash == commit && !operates && pendingBackup(c) == "" && c.Health.Status != "Healthy"
+}
+
 // outcome returns the commit that counts for a cluster, and its outcome.
 func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutcome) {
 	if g.commit != "" {

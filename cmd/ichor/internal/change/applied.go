@@ -43,6 +43,12 @@ func (c *Change) RefusedBase(engine *validate.Engine) map[string]plan.RefusedBas
 	return refused
 }
 
+// AppliedBase returns what a cluster that is on another commit than the base is compared with.
+func (c *Change) AppliedBase(revision *gitsource.Revision) plan.RefusedBase {
+	fleet, problems := c.Repo.load(revision.Tree)
+	return plan.RefusedBase{Applied: c.History.Repair(fleet, problems), Commit: revision.Commit}
+}
+
 // commits loads a base and its ancestors on demand. Index 0 is the base.
 type commits struct {
 	repo    *Repository

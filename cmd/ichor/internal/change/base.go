@@ -26,8 +26,13 @@ func findBase(name string, repo *Repository, getenv func(string) string) (*Base,
 	if len(candidates) == 0 {
 		return nil, nil
 	}
+	return resolveBase(candidates, name != "", repo)
+}
+
+// resolveBase returns the first candidate that the checkout has.
+func resolveBase(candidates []candidate, named bool, repo *Repository) (*Base, error) {
 	if repo.Checkout == nil {
-		if name == "" {
+		if !named {
 			return nil, failure.New(fmt.Errorf("cannot read the base%s: not in a Git checkout", candidates[0].origin()), "clone the repository with git")
 		}
 		return nil, failure.New(errors.New("--base requires a Git checkout"), "clone the repository with git")

@@ -24,12 +24,31 @@ func (c *Change) Close() { _ = c.Repo.Close() }
 // Load reads the documents under path and applies the branch's changes to the tip of its base.
 // If baseName is empty, the base is detected from CI environment variables.
 func Load(path, baseName string, getenv func(string) string, options ...schema.LoadOption) (*Change, error) {
+	return load(path, func(repo *Repository) (*Base, error) { return findBase(baseName, repo, getenv) }, options)
+}
+
+// LoadSince is [Load] for a working tree that replaces a commit instead of being merged into it.
+// That commit need not be an ancestor. If it is empty, there is no base.
+func LoadSince(path, commit string) (*Change, error) {
+	return load(path, func(repo *Repository) (*Base, error) {
+		if commit == "" {
+			return nil, nil
+		}
+		base, err := resolveBase([]candidate{{revision: commit, pushed: true}}, true, repo)
+		if base != nil {
+			base.Name = "the applied commit"
+		}
+		return base, err
+	}, nil)
+}
+
+func load(path string, base func(*Repository) (*Base, error), options []schema.LoadOption) (*Change, error) {
 	repo, err := OpenRepository(path)
 	if err != nil {
 		return nil, err
 	}
 	c := &Change{Repo: repo}
-	if c.Base, err = findBase(baseName, repo, getenv); err != nil {
+	if c.Base, err = base(repo); err != nil {
 		c.Close()
 		return nil, err
 	}

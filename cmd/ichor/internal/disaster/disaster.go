@@ -75,6 +75,9 @@ type Recovery struct {
 	store statefile.Store
 	state *statefile.Cluster
 	mark  string
+	// NewState is set if the state is a directory that no agent or run has used, as on a new laptop.
+	// Its lock then keeps no agent out, and the machines may name another state.
+	NewState bool
 	// restoredAt is when the last restore had ended as of Prepare.
 	restoredAt time.Time
 }
@@ -108,6 +111,8 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 			return err
 		}
 		r.mark = statefile.LocationHash(r.store)
+		_, err := statefile.ReadHeartbeats(ctx, r.store, 0)
+		r.NewState = errors.Is(err, statefile.ErrNotFound) && access.StoreHost(r.store) == ""
 		if r.state, err = statefile.OpenCluster(r.store, statefile.Options{Name: r.Name, Sealer: r.source.Owner.Sealer, WriterID: statefile.NewNonce(), Clock: r.Clock}); err != nil {
 			return failure.New(err, "")
 		}

@@ -192,6 +192,9 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 		last = shared
 	}
 	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.Wipe, Mark: r.mark, Target: r.Target, LastTarget: recovery.LastTarget(last, state.LastRestore)}
+	if r.NewState {
+		assessment.Mark = ""
+	}
 	plan, err := r.assess(ctx, assessment)
 	if err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ func (s *Server) prepareApproval(ctx context.Context, p *prepared, choice ui.Cho
 	c := approval.Candidate
 	p.content = approval.Edit.After
 	p.plan = ui.Plan{
-		File: approval.Edit.File, Lines: changedLines(approval.Edit.Before, approval.Edit.After), Destination: describeDestination(submit.Git, approval.Branch),
+		File: approval.Edit.File, Lines: changedLines(approval.Edit.Before, approval.Edit.After), Destination: describeDestination(p.route.Destination, approval.Branch),
 		Facts: []ui.Fact{
 			{Label: "Fingerprint", Value: c.Fingerprint}, {Label: "UUID", Value: c.Machine.Spec.UUID},
 			{Label: "Address", Value: c.Machine.Spec.Endpoint}, {Label: "Role", Value: string(c.Machine.Spec.Role)},
@@ -47,18 +47,28 @@ func (s *Server) prepareApproval(ctx context.Context, p *prepared, choice ui.Cho
 		"the agent installs Talos on " + name + " and adds it to " + cluster,
 	}
 	p.deliver = func(ctx context.Context) (ui.Notice, error) {
+		if p.route.Destination == submit.Local {
+			return ui.Notice{Title: "Approved " + name, Text: committedApproval(p.route), Link: "View the machine", URL: ui.MachineURL(cluster, name)}, approval.Commit(ctx)
+		}
 		receipt, err := approval.Push(ctx, s.config.Key)
 		if err != nil {
 			return ui.Notice{}, err
 		}
 		return ui.Notice{
-			Title: "Approved " + name, Text: s.afterDelivery(ctx, p.workspace, approval.Branch, receipt),
+			Title: "Approved " + name, Text: s.afterDelivery(ctx, p, approval.Branch, receipt),
 			Link: "View the machine", URL: ui.MachineURL(cluster, name),
 		}, nil
 	}
 	// Pushing the same edit again changes nothing.
 	p.arrived = func(context.Context, *review) bool { return false }
 	return nil
+}
+
+func committedApproval(route submit.Route) string {
+	if route.NoAgent {
+		return "Committed in the checkout. Run 'ichor apply' to install the machine."
+	}
+	return "Committed in the checkout."
 }
 
 // changedLines returns the part of after that differs from before, with some context. A file can

@@ -22,6 +22,7 @@ import (
 // prepared is a planned action. It is valid while its workspace is open.
 type prepared struct {
 	workspace *submit.Workspace
+	route     submit.Route
 	plan      ui.Plan
 	content   []byte
 	// notes are about the planning, and may differ between two plans that are the same.
@@ -35,13 +36,20 @@ type prepared struct {
 
 // prepare plans an action as of a time, from the current repository and state.
 func (s *Server) prepare(ctx context.Context, choice ui.Choice, at time.Time) (*prepared, error) {
-	options := s.config.Workspace
-	options.Push = s.config.Destination == submit.Git || choice.IsApproval()
+	options, destination := s.config.Workspace, s.config.Destination
+	if choice.IsApproval() {
+		destination = submit.Git
+	}
+	route, err := s.route(ctx, choice.Request, destination)
+	if err != nil {
+		return nil, err
+	}
+	options.Push, options.Local = route.Destination == submit.Git, route.Local
 	workspace, err := submit.OpenWorkspace(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	p := &prepared{workspace: workspace, notes: workspace.Warnings}
+	p := &prepared{workspace: workspace, route: route, notes: workspace.Warnings}
 	if choice.IsApproval() {
 		err = s.prepareApproval(ctx, p, choice, at)
 	} else {
@@ -59,12 +67,16 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 	if err != nil {
 		return err
 	}
-	proposal, err := submit.Prepare(ctx, submit.Sources{
+	sources := submit.Sources{
 		Workspace: p.workspace, IdentityFiles: s.config.IdentityFiles, Rules: s.config.Rules,
 		Scrubber: s.config.Scrubber, Clock: s.config.Clock, Restore: s.config.Restore,
 		State: func(context.Context) (statefile.Store, error) { return s.config.Store, nil },
 		Warn:  func(message string) { p.notes = append(p.notes, message) },
-	}, submit.Request{Request: choice.Request, Destination: s.config.Destination, Branch: s.config.Branch, ProposeLocalDataLoss: true, At: at})
+	}
+	if p.route.NoAgent && !p.route.Running {
+		sources.Observe = s.config.Foreground.Observe
+	}
+	proposal, err := submit.Prepare(ctx, sources, submit.Request{Request: choice.Request, Destination: p.route.Destination, Branch: s.config.Branch, ProposeLocalDataLoss: true, At: at})
 	if err != nil {
 		return err
 	}
@@ -75,9 +87,16 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 	p.content = draft.Data
 	p.plan = ui.Plan{
 		OperationPlan: proposal.Plan, File: draft.Path, Lines: lines(draft.Data), Checks: checksOf(proposal),
-		Destination: describeDestination(s.config.Destination, proposal.Branch),
+		Destination: describeDestination(p.route.Destination, proposal.Branch),
 	}
 	p.plan.Confirm = choice.Confirmation()
+	runs := s.runsItself(p.route, draft.Operation)
+	if runs {
+		p.notes = append(p.notes, "there is no agent, so 'ichor ui' runs the operation itself; keep it open until the end")
+		if err := s.config.Foreground.Check(ctx, draft.Operation); err != nil {
+			p.plan.Blockers = append(p.plan.Blockers, s.config.Scrubber.Text(withHint(err)))
+		}
+	}
 	p.deliver = func(ctx context.Context) (ui.Notice, error) {
 		signature, err := proposal.Sign(s.config.Key, allowed, s.config.Clock.Now())
 		if _, refused := errors.AsType[*submit.RefusedError](err); refused {
@@ -90,14 +109,18 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 		if err != nil {
 			return ui.Notice{}, err
 		}
-		return s.announce(choice, draft.Operation, p.plan.File, p.content, s.afterDelivery(ctx, p.workspace, proposal.Branch, receipt)), nil
+		outcome := s.afterDelivery(ctx, p, proposal.Branch, receipt)
+		if runs {
+			defer s.start(draft.Operation, draft.Data, p.route) // After announce, whose message it may replace.
+		}
+		return s.announce(choice, draft.Operation, p.plan.File, p.content, outcome, runs), nil
 	}
 	p.arrived = func(ctx context.Context, r *review) bool {
 		op, refusal := operation.Read(r.plan.File, r.content)
-		if refusal != nil || !s.delivered(ctx, p.workspace, op.Spec.ClusterRef.Name, r.plan.File, r.content) {
+		if refusal != nil || !s.delivered(ctx, p, op.Spec.ClusterRef.Name, r.plan.File, r.content) {
 			return false
 		}
-		r.notice = new(s.announce(choice, op, r.plan.File, r.content, "An earlier attempt had already delivered it."))
+		r.notice = new(s.announce(choice, op, r.plan.File, r.content, "An earlier attempt had already delivered it.", false))
 		return true
 	}
 	return nil
@@ -116,8 +139,9 @@ func checksOf(p *submit.Proposal) (checks []ui.Check) {
 }
 
 // delivered reports whether the inbox, or the branch that is pushed to or watched, has an operation with this content.
-func (s *Server) delivered(ctx context.Context, w *submit.Workspace, cluster, file string, content []byte) bool {
-	if s.config.Destination == submit.Inbox {
+func (s *Server) delivered(ctx context.Context, p *prepared, cluster, file string, content []byte) bool {
+	w := p.workspace
+	if p.route.Destination == submit.Inbox {
 		files, _, _ := statefile.ReadInbox(ctx, s.config.Store, cluster)
 		return slices.ContainsFunc(files, func(f statefile.InboxFile) bool { return bytes.Equal(f.Data, content) })
 	}
@@ -129,11 +153,14 @@ func (s *Server) delivered(ctx context.Context, w *submit.Workspace, cluster, fi
 
 // afterDelivery fast-forwards the checkout, so that the user's next push succeeds, and describes
 // what happened.
-func (s *Server) afterDelivery(ctx context.Context, w *submit.Workspace, branch string, receipt submit.Receipt) string {
+func (s *Server) afterDelivery(ctx context.Context, p *prepared, branch string, receipt submit.Receipt) string {
+	w := p.workspace
 	switch {
+	case p.route.Destination == submit.Local:
+		return "Committed in the checkout."
 	case receipt.NotifyErr != nil:
 		return fmt.Sprintf("Written to the state's inbox. The agent may take an hour to find it: %s.", receipt.NotifyErr)
-	case receipt.Commit == "" && s.config.Destination == submit.Inbox:
+	case p.route.Destination == submit.Inbox:
 		return "Written to the state's inbox."
 	}
 	text := fmt.Sprintf("Pushed %.12s to %s.", receipt.Commit, branch)
@@ -150,11 +177,14 @@ func (s *Server) afterDelivery(ctx context.Context, w *submit.Workspace, branch 
 }
 
 // announce lists a delivered operation on the pages and returns its notice.
-func (s *Server) announce(choice ui.Choice, op *schema.TalosOperation, file string, content []byte, outcome string) ui.Notice {
-	cluster := op.Spec.ClusterRef.Name
+func (s *Server) announce(choice ui.Choice, op *schema.TalosOperation, file string, content []byte, outcome string, runs bool) ui.Notice {
+	cluster, next := op.Spec.ClusterRef.Name, " The agent has not picked it up yet."
+	if runs {
+		next = " It is about to run from this computer."
+	}
 	status := reconcile.OperationStatus{
 		Name: op.Metadata.Name, Digest: operation.Digest(content), Kind: string(op.Spec.Kind), Action: choice.Request.Action,
-		Target: operation.TargetOf(op.Spec), Reason: op.Spec.Reason, Phase: ui.PhaseSubmitted, Message: outcome + " The agent has not picked it up yet.", File: file,
+		Target: operation.TargetOf(op.Spec), Reason: op.Spec.Reason, Phase: ui.PhaseSubmitted, Message: outcome + next, File: file,
 		FirstSeen: s.config.Clock.Now().UTC().Format(time.RFC3339), ExpiresAt: op.Spec.ExpiresAt.UTC().Format(time.RFC3339),
 	}
 	s.source.remember(cluster, status)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"sync"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -45,6 +46,9 @@ type Config struct {
 	Approver string
 	Observe  func(ctx context.Context, address string) talos.Observation
 
+	// Foreground, if set, acts for the clusters that have no agent.
+	Foreground Foreground
+
 	// Kubeconfig and Support create the downloads.
 	Kubeconfig, Support Download
 
@@ -67,6 +71,10 @@ type Server struct {
 	// turn admits one review or submission at a time, and guards reviews.
 	turn    chan struct{}
 	reviews map[string]*review
+	// runs are the operations that this process runs itself, one at a time, until life ends.
+	runs    sync.WaitGroup
+	running sync.Mutex
+	life    context.Context
 }
 
 // Listen binds the address. No requests are served until Run.
@@ -79,7 +87,7 @@ func Listen(config Config) (*Server, error) {
 	if err != nil {
 		return nil, failure.New(fmt.Errorf("--listen: %w", err), "choose another port, or use port 0")
 	}
-	s := &Server{config: config, listener: listener, turn: make(chan struct{}, 1), reviews: map[string]*review{}}
+	s := &Server{config: config, listener: listener, turn: make(chan struct{}, 1), reviews: map[string]*review{}, life: context.Background()}
 	s.sessions = newSessions(listener.Addr(), config.Announce)
 	s.source = newSource(config)
 	s.site = &ui.Site{Read: s.source.read, History: s.source.history, Inspect: true, Now: config.Clock.Now, Scrubber: config.Scrubber, Version: config.Version,
@@ -95,6 +103,8 @@ const shutdownTimeout = 30 * time.Second
 
 // Run announces the first login URL and serves until ctx is done.
 func (s *Server) Run(ctx context.Context) error {
+	s.life = ctx
+	defer s.runs.Wait()
 	server := &http.Server{
 		Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		BaseContext: func(net.Listener) context.Context { return ctx },
@@ -146,6 +156,8 @@ func describeDestination(destination submit.Destination, branch string) string {
 	switch {
 	case destination == submit.Inbox:
 		return "the state's inbox"
+	case destination == submit.Local:
+		return "the checkout"
 	case branch == "":
 		return "Git"
 	}

@@ -26,6 +26,8 @@ const (
 	pageWait      = 5 * time.Second
 	readTimeout   = 30 * time.Second
 	parallelReads = 16
+	// maxObservationAge is how long an observation of this process counts as live.
+	maxObservationAge = time.Minute
 )
 
 // source reads cluster statuses from the state when a page asks for them.
@@ -113,6 +115,9 @@ func (s *source) cluster(ctx context.Context, name string, ttl time.Duration) (*
 	if err != nil {
 		freshness.Problem = "the state cannot be read"
 	}
+	if freshness.Observed && age > maxObservationAge {
+		freshness.Observed, freshness.NotObserved = false, "they have not answered yet"
+	}
 	status.Freshness = &freshness
 	status = withSubmitted(status.Expire(0), submitted)
 	return &status, err
@@ -126,6 +131,9 @@ func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatu
 	reader := reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards, Sealer: func(name string) (*statefile.Sealer, error) {
 		return s.sealers.get(ctx, name)
 	}}
+	if s.config.Foreground != nil {
+		reader.Observe = s.config.Foreground.Observe
+	}
 	status, err := reader.Read(ctx, []string{name})
 	if errors.Is(err, statefile.ErrNotFound) {
 		return nil, nil
@@ -164,6 +172,17 @@ func (s *source) remember(cluster string, op reconcile.OperationStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.submitted[cluster] = append(s.submitted[cluster], op)
+}
+
+// explain replaces the message of an operation that the state does not have yet.
+func (s *source) explain(cluster, digest, message string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for n, op := range s.submitted[cluster] {
+		if op.Digest == digest {
+			s.submitted[cluster][n].Message = message
+		}
+	}
 }
 
 // withSubmitted adds the operations that the status does not have yet.

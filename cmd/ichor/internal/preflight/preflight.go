@@ -53,6 +53,8 @@ type Environment struct {
 	// Checkout, if set, supplies the fleet when Revision fails.
 	Checkout fs.FS
 	Paths    []string
+	// OnlyCopy is set if the repository is a checkout without a remote.
+	OnlyCopy bool
 	// Cluster, if set, limits the checks to one cluster.
 	Cluster string
 	Rules   *validate.Engine
@@ -84,6 +86,8 @@ type checker struct {
 	emit          func(Result)
 	fleet         *schema.Fleet
 	stateLocation string
+	// store is open until Run returns, or nil.
+	store statefile.Store
 	// skews are the differences between the local clock and each S3 server's.
 	skews []time.Duration
 }
@@ -98,6 +102,9 @@ func Run(ctx context.Context, env Environment, emit func(Result)) {
 		}
 	}
 	c.report("state", c.checkState(ctx))
+	if c.store != nil {
+		defer c.store.Close()
+	}
 	if len(clusters) == 0 {
 		for _, check := range []string{"identity", "signers", "backup", "node"} {
 			c.report(check, skipped("no cluster to check"))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 	"strings"
 
@@ -17,7 +16,7 @@ import (
 
 // RecipientsFor parses the nearest recipients.txt in or above a file's directory.
 func RecipientsFor(tree fs.FS, name string) (string, []sealed.Recipient, error) {
-	list, text, err := nearestRecipients(tree, name)
+	list, text, err := sealed.NearestRecipients(tree, name)
 	if err != nil {
 		return "", nil, failure.New(fmt.Errorf("cannot read the recipients for %s: %w", name, err), "add one age public key per line to "+
 			"recipients.txt in the same directory")
@@ -27,19 +26,6 @@ func RecipientsFor(tree fs.FS, name string) (string, []sealed.Recipient, error) 
 		return "", nil, failure.New(err, "nothing was changed")
 	}
 	return list, recipients, nil
-}
-
-func nearestRecipients(tree fs.FS, name string) (string, []byte, error) {
-	for folder := path.Dir(name); ; folder = path.Dir(folder) {
-		list := path.Join(folder, "recipients.txt")
-		text, err := fs.ReadFile(tree, list)
-		if err == nil || !errors.Is(err, fs.ErrNotExist) {
-			return list, text, err
-		}
-		if folder == "." {
-			return "", nil, errors.New("no recipients.txt in its directory or any parent")
-		}
-	}
 }
 
 // compareWithGit records the recipients added and removed since the file was committed.
@@ -70,7 +56,7 @@ func (p *Plan) committedRecipients(ctx context.Context, file *File) ([]sealed.Re
 	if err != nil {
 		return nil, "", err
 	}
-	list, text, err := nearestRecipients(commit.Tree, file.Name)
+	list, text, err := sealed.NearestRecipients(commit.Tree, file.Name)
 	if err != nil {
 		return nil, "", fmt.Errorf("the commit that added it (%.12s) has no recipients.txt for it", commit.Commit)
 	}

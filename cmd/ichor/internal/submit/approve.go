@@ -1,16 +1,21 @@
 package submit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -68,4 +73,19 @@ func (a *Approval) Push(ctx context.Context, key ssh.Signer) (Receipt, error) {
 		return Receipt{}, failure.New(err, "if the branch is protected, use --branch")
 	}
 	return Receipt{Path: a.Edit.File, Commit: added.Commit}, nil
+}
+
+// Commit makes the edit in the checkout and commits it. The workspace must have been opened with Local.
+func (a *Approval) Commit(ctx context.Context) error {
+	file := filepath.Join(a.workspace.Dir(), filepath.FromSlash(a.Edit.File))
+	if current, err := os.ReadFile(file); err != nil || !bytes.Equal(current, a.Edit.Before) {
+		return failure.Refuse(fmt.Errorf("%s has uncommitted changes; nothing was committed", a.Edit.File), "commit or stash them")
+	}
+	if err := wholefile.Save(file, a.Edit.After, 0o644, true); err != nil {
+		return failure.New(err, "")
+	}
+	if err := (worktree.Tree{Dir: a.workspace.Dir()}).Commit(ctx, "Approve "+a.Candidate.Machine.Metadata.Name, []string{a.Edit.File}); err != nil {
+		return failure.New(err, "the file is edited; commit it")
+	}
+	return nil
 }

@@ -22,6 +22,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
+
+	"ichor.maesh.dev/operation"
 )
 
 // Sources are what [Prepare] reads. Workspace, Rules, Scrubber and Clock are required.
@@ -40,6 +42,8 @@ type Sources struct {
 	// Warn receives redacted warnings as they occur.
 	Warn    func(message string)
 	Restore RestoreSources
+	// Observe, if set, updates a stored state from the machines, because no agent does.
+	Observe func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error)
 }
 
 // Request describes an operation and its destination. Prepare sets Confirm.
@@ -119,6 +123,9 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if err := p.loadState(ctx); err != nil {
 		return nil, err
 	}
+	if err := p.findInInbox(ctx); err != nil {
+		return nil, err
+	}
 	proposal := &Proposal{
 		Branch:      cmp.Or(request.Branch, w.Watched),
 		destination: request.Destination, workspace: w, store: p.store, scrubber: p.Scrubber,
@@ -160,6 +167,19 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	return proposal, nil
 }
 
+// interrupted returns the operation that a draft would repeat, if no process is left to finish it.
+func (p *preparer) interrupted(draft *runop.Draft) *statefile.OperationState {
+	if p.Observe == nil || p.state == nil || draft.Target.Machine == nil {
+		return nil
+	}
+	for _, op := range p.state.Operations {
+		if op.Phase == statefile.OperationRunning && op.Action == p.request.Action && op.Target == draft.Target.Machine.Metadata.Name {
+			return op
+		}
+	}
+	return nil
+}
+
 // plan returns the plan for a draft, redacted because it quotes machines.
 func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationPlan, error) {
 	engine, err := p.Rules()
@@ -171,6 +191,9 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 	plan.Warnings, plan.Blockers = append(plan.Warnings, p.disks.Warnings...), append(plan.Blockers, p.disks.Blockers...)
 	if p.store != nil {
 		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, access.StoreHost(p.store))...)
+	}
+	if op := p.interrupted(draft); op != nil {
+		plan.Blockers = append(plan.Blockers, fmt.Sprintf("operation %s does the same and was interrupted; run 'ichor apply' to continue it", op.Name))
 	}
 	if why := ignoredDelivery(p.state, p.request.Destination); why != "" {
 		plan.Blockers = append(plan.Blockers, why)
@@ -217,6 +240,29 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 	case err != nil:
 		return failure.New(p.Scrubber.Error(err), "fix the error, or omit --state to continue without checking for "+
 			"running operations and pauses")
+	case p.Observe != nil && p.request.Type().Target != schema.TargetOperation && p.request.Kind != schema.OperationEtcdBackup:
+		if observed, _, err := p.Observe(ctx, p.state); err != nil {
+			p.warnf("cannot observe the machines, so the plan uses the result of the last run: %s", err)
+		} else {
+			p.state.Machines = observed.Machines
+		}
+	}
+	return nil
+}
+
+// findInInbox finds the operation that a cancel names, if it waits in the inbox.
+func (p *preparer) findInInbox(ctx context.Context) error {
+	if p.request.Kind != schema.OperationCancel || p.target.Named != nil || p.store == nil {
+		return nil
+	}
+	files, _, err := statefile.ReadInbox(ctx, p.store, p.target.Cluster.Name())
+	if err != nil {
+		return failure.New(p.Scrubber.Error(err), "")
+	}
+	for _, file := range files {
+		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil && file.Name == p.request.Target {
+			op.Raw, p.target.Named = file.Data, op
+		}
 	}
 	return nil
 }
@@ -249,7 +295,7 @@ func (p *preparer) taken(ctx context.Context) (func(string) bool, error) {
 		if _, err := p.Workspace.revision.Tree.Open(file); err == nil || !errors.Is(err, os.ErrNotExist) {
 			return true
 		}
-		if p.request.Destination != Checkout {
+		if p.request.Destination != Checkout && p.request.Destination != Local {
 			return false
 		}
 		_, err := os.Lstat(filepath.Join(p.Workspace.checkout.Dir, filepath.FromSlash(file)))

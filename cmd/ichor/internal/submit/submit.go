@@ -12,6 +12,8 @@ import (
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 )
 
 // Destination is where a signed operation is delivered.
@@ -24,6 +26,8 @@ const (
 	Inbox
 	// Checkout writes files for the user to commit.
 	Checkout
+	// Local commits in the checkout, and pushes nothing.
+	Local
 )
 
 // Signature is the user's approval of a proposal.
@@ -62,6 +66,16 @@ func Submit(ctx context.Context, p *Proposal, signature Signature) (Receipt, err
 		return p.putInbox(ctx, signature.Document)
 	case Checkout:
 		return p.writeFiles(signature.Document)
+	case Local:
+		receipt, err := p.writeFiles(signature.Document)
+		if err != nil {
+			return receipt, err
+		}
+		files := []string{p.Draft.Path, p.Draft.Path + operation.SignatureSuffix}
+		if err := (worktree.Tree{Dir: p.workspace.Dir()}).Commit(ctx, "Add operation "+p.Draft.Operation.Metadata.Name, files); err != nil {
+			return receipt, failure.New(err, "the operation and its signature are written; commit them")
+		}
+		return receipt, nil
 	}
 	return Receipt{}, fmt.Errorf("unknown destination %d", p.destination)
 }

@@ -33,6 +33,8 @@ type WorkspaceOptions struct {
 	Paths []string
 	// Offline reads the checkout without contacting the server.
 	Offline bool
+	// Local reads the checkout's HEAD, because that is what the cluster follows. It implies Offline.
+	Local bool
 	// Push requires a reachable server. Submitting to [Git] needs it.
 	Push bool
 	// Git holds credentials to use instead of the user's Git configuration.
@@ -76,6 +78,9 @@ func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) 
 			w.roots = append(w.roots, path.Clean(strings.Trim(strings.ReplaceAll(given, `\`, "/"), "/")))
 		}
 	}
+	if o.Local {
+		o.Offline, o.Push = true, false
+	}
 	if o.Offline && o.Push {
 		return nil, failure.New(errors.New("cannot push with --offline"), "add --via-state, --no-push, --print or --dry-run")
 	}
@@ -101,7 +106,7 @@ func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) 
 		if err := w.readCheckout(&o); err != nil {
 			return nil, err
 		}
-		if !(worktree.Tree{Dir: w.checkout.Dir}).IsLocal(ctx) {
+		if !o.Local && !(worktree.Tree{Dir: w.checkout.Dir}).IsLocal(ctx) {
 			w.Warnings = append(w.Warnings, fmt.Sprintf("the Git server was not queried (%s); using %s, which may be out of date", w.remoteErr, w.ReadAt))
 		}
 	}
@@ -241,6 +246,11 @@ func (w *Workspace) readCheckout(o *WorkspaceOptions) error {
 	names := []string{remote + "/HEAD", "HEAD"}
 	if o.Watched != "" {
 		names = []string{remote + "/" + o.Watched, o.Watched, "HEAD"}
+	}
+	if o.Local && o.Watched == "" {
+		names = []string{"HEAD"}
+	} else if o.Local {
+		names = names[1:]
 	}
 	var failed error
 	for _, name := range names {

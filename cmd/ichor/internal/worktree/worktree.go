@@ -71,6 +71,18 @@ func (t Tree) IsLocal(ctx context.Context) bool {
 	return err == nil && remotes == ""
 }
 
+// Branch returns the branch that is checked out, or "" if there is none.
+func (t Tree) Branch(ctx context.Context) string {
+	branch, _ := t.git(ctx, "symbolic-ref", "--quiet", "--short", "HEAD")
+	return branch
+}
+
+// Unpushed reports whether the checkout has a commit that none of its remote branches contains.
+func (t Tree) Unpushed(ctx context.Context, commit string) bool {
+	branches, err := t.git(ctx, "for-each-ref", "--count=1", "--contains="+commit, "refs/remotes")
+	return err == nil && branches == ""
+}
+
 // Push pushes the current branch to the branch of the same name, which it returns.
 func (t Tree) Push(ctx context.Context) (string, error) {
 	branch, err := t.git(ctx, "symbolic-ref", "--short", "HEAD")

@@ -1,0 +1,12 @@
+package submit
+
+// Route is how an operation reaches whatever manages a cluster.
+type Route struct {
+	Destination Destination
+	// Local is as in [WorkspaceOptions].
+	Local bool
+	// NoAgent means that 'ichor apply' manages the cluster, and Running that such a run is in progress.
+	NoAgent, Running bool
+	// Alone means that such runs use a state on this host, so that no other computer can continue them.
+	Alone bool
+}
