@@ -35,6 +35,24 @@ jobs:
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
         .ci/run ${{ matrix.part }}
 
+  smoke:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+    - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+      with:
+        persist-credentials: false
+    - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+      with:
+        go-version: "1.26"
+        check-latest: true
+        cache: false
+    - run: go test ./test/smoke ./internal/fileurl
+
   race:
     runs-on: ubuntu-latest
     timeout-minutes: 90
