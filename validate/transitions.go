@@ -52,7 +52,7 @@ func transitions(name string, before, after *configs, history History) []Finding
 		for _, danger := range known[pair] {
 			rule, severity, message := ruleDangerousChange, Warning, danger.Message
 			switch {
-			case danger.AllowedBy(proposed) && !danger.AllowedBy(old):
+			case !danger.Harms(m.Spec.Host(), to.Settings.Meaning), danger.AllowedBy(proposed) && !danger.AllowedBy(old):
 				continue
 			case danger.AllowedBy(proposed):
 				message = fmt.Sprintf("the annotation %s of an earlier commit allows this: %s", schema.AnnotationAllowChange, message)

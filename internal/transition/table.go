@@ -2,7 +2,6 @@ package transition
 
 import (
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -12,6 +11,8 @@ import (
 
 // EncryptionKeys is the name of the transition that locks Talos out of a volume.
 const EncryptionKeys = "encryption-keys"
+
+const defaultDHCP = "default-dhcp"
 
 // Network has the names of the transitions that spec.network can cause.
 var Network = []string{"pod-network", "service-network", "dns-domain", "node-mask"}
@@ -29,17 +30,17 @@ var table = []struct {
 	{EncryptionKeys, true, volumes(losesEveryKey),
 		"every encryption key of %s is replaced, so Talos could not open the volume at the next boot",
 		"add the new key in another slot, wait until every machine has rebooted with both, then remove the old key"},
-	{"pod-network", true, losesSubnet("KubeNetworkConfig.podSubnets"),
-		"%s changes, but existing Nodes keep their pod ranges, and kube-controller-manager can refuse to start",
+	{"pod-network", true, changesPodNetwork,
+		"%s changes, but existing Nodes keep their pod ranges, and kube-controller-manager or Flannel can refuse to start",
 		"keep the existing subnets, or build a new cluster"},
 	{"service-network", true, losesSubnet("KubeNetworkConfig.serviceSubnets"),
 		"%s changes, but existing Services keep their addresses, so pods lose DNS and the Kubernetes API",
 		"keep the existing subnets, and add a ServiceCIDR object for more addresses"},
 	{"dns-domain", true, changes("KubeNetworkConfig.dnsDomain"),
-		"%s changes, but CoreDNS and running pods keep the old domain, so new pods cannot resolve Services",
-		"keep the domain, or first make CoreDNS serve both"},
+		"%s changes, and the manifest sync leaves CoreDNS with the new domain alone, so running pods cannot resolve Services",
+		"keep the domain, or set spec.rollout.manifests to none and make CoreDNS serve both until every pod has restarted"},
 
-	{"node-mask", false, changes("KubeNetworkConfig.nodeCIDRMaskSizeIPv4", "KubeNetworkConfig.nodeCIDRMaskSizeIPv6"),
+	{"node-mask", false, changesNodeMask,
 		"%s changes, but existing Nodes keep their pod ranges",
 		"remove and add each machine to give it a range of the new size"},
 	{"workload-isolation", false, turnsOn("SecurityProfileConfig.workloadIsolation"),
@@ -57,8 +58,8 @@ var table = []struct {
 	{"disk-array", false, changesArray,
 		"the layout of %s changes, but Talos does not rebuild an existing array or logical volume",
 		"declare a new one and copy the data"},
-	{"default-dhcp", false, losesDHCP,
-		"%s is turned off by the first link document, and the config has no address or DHCP document",
+	{defaultDHCP, false, leaves("network.defaultDHCP"),
+		"%s is turned off by the first link document, and the config has no DHCP document, nor the machine's address",
 		"add a DHCPv4Config for the link that has the machine's address"},
 	{"second-cni", false, turnsOn("KubeFlannelCNIConfig.backendType"),
 		"Flannel (%s) is turned on, and Talos installs it next to the running CNI",
@@ -104,34 +105,6 @@ func when(condition bool, subject string) []string {
 		return nil
 	}
 	return []string{subject}
-}
-
-// losesSubnet allows a second address family, and a subnet that grows from the same first address.
-func losesSubnet(name string) finder {
-	return func(before, after meaning.Settings) []string {
-		is := after.List(name)
-		for n, text := range before.List(name) {
-			if n >= len(is) {
-				return []string{name}
-			}
-			old, _ := netip.ParsePrefix(text) // The machinery has parsed both.
-			now, _ := netip.ParsePrefix(is[n])
-			if old.Masked().Addr() != now.Masked().Addr() || now.Bits() > old.Bits() {
-				return []string{name}
-			}
-		}
-		return nil
-	}
-}
-
-func losesDHCP(before, after meaning.Settings) []string {
-	const name = "network.defaultDHCP"
-	for setting := range after {
-		if strings.HasPrefix(setting, "DHCPv") || strings.Contains(setting, ".addresses") || strings.HasSuffix(setting, ".dhcp") && after.Get(setting) != "" {
-			return nil
-		}
-	}
-	return leaves(name)(before, after)
 }
 
 func losesAuthorizer(before, after meaning.Settings) []string {

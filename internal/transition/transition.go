@@ -45,6 +45,11 @@ func Find(before, after meaning.Settings) (found []Danger) {
 	return found
 }
 
+// Harms reports whether the danger applies to a machine that is reached at host and gets the settings after.
+func (d Danger) Harms(host string, after meaning.Settings) bool {
+	return d.Name != defaultDHCP || !keepsAddress(after, host)
+}
+
 // AllowedBy reports whether the cluster's annotation lists the danger.
 func (d Danger) AllowedBy(cluster *schema.TalosCluster) bool {
 	names := strings.ReplaceAll(cluster.Metadata.Annotations[schema.AnnotationAllowChange], ",", " ")

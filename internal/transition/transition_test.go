@@ -40,6 +40,7 @@ func TestFind(t *testing.T) {
 		oldKeys     = "machine: {systemDiskEncryption: {ephemeral: {provider: luks2, keys: [" + nodeID + "]}}}"
 	)
 	network := func(fields string) string { return "cluster: {network: {" + fields + "}}" }
+	controllers := func(args string) string { return "cluster: {controllerManager: {extraArgs: {" + args + "}}}" }
 	data := func(fields string) string { return typed("UserVolumeConfig", "name: data, "+fields) }
 	static := func(phrase string) string {
 		return data("encryption: {provider: luks2, keys: [{slot: 0, static: {passphrase: " + phrase + "}}]}")
@@ -61,7 +62,12 @@ func TestFind(t *testing.T) {
 		{"", network("podSubnets: [10.244.0.0/17]"), "pod-network"},
 		{network("podSubnets: [10.244.0.0/16, 'fd00::/56']"), "", "pod-network"},
 		{"", network("podSubnets: [10.244.0.0/15]"), ""},
-		{"", network("podSubnets: [10.244.0.0/16, 'fd00::/56']"), ""},
+		{"", network("podSubnets: [10.244.0.0/16, 'fd00::/56']"), "pod-network"},
+		{network("cni: {name: none}"), network("cni: {name: none}, podSubnets: [10.244.0.0/16, 'fd00::/56']"), ""},
+		{"", controllers("cluster-cidr: 10.200.0.0/16"), "pod-network"},
+		{"", controllers("cluster-cidr: 10.244.0.0/16"), ""},
+		{"", controllers("node-cidr-mask-size: '23'"), "node-mask"},
+		{controllers("node-cidr-mask-size: '23'"), controllers("node-cidr-mask-size-ipv4: '23'"), ""},
 		{"", network("serviceSubnets: [10.112.0.0/16]"), "service-network"},
 		{"", network("serviceSubnets: ['fd00::/112', 10.96.0.0/12]"), "service-network"},
 		{"", network("dnsDomain: example.test"), "dns-domain"},
@@ -80,6 +86,8 @@ func TestFind(t *testing.T) {
 		{typed("LVMLogicalVolumeConfig", "name: lv, type: linear"), typed("LVMLogicalVolumeConfig", "name: lv, type: raid1"), "disk-array"},
 		{"", typed("LinkConfig", "name: eth0, mtu: 9000"), "default-dhcp"},
 		{"", typed("LinkConfig", "name: eth0, addresses: [{address: 10.0.0.2/24}]"), ""},
+		{"", typed("LinkConfig", "name: eth1, addresses: [{address: 10.9.0.2/24}]"), "default-dhcp"},
+		{"", typed("LinkConfig", "name: lo, addresses: [{address: 10.0.0.22/32}]"), "default-dhcp"},
 		{"", typed("LinkConfig", "name: eth0, mtu: 9000") + "\n---\n" + typed("DHCPv4Config", "name: eth0"), ""},
 		{network("cni: {name: none}"), "", "second-cni"},
 		{"", network("cni: {name: none}"), ""},
@@ -91,6 +99,9 @@ func TestFind(t *testing.T) {
 	} {
 		var names []string
 		for _, danger := range Find(settings(t, tt.from), settings(t, tt.to)) {
+			if !danger.Harms("10.0.0.2", settings(t, tt.to)) {
+				continue
+			}
 			names, found[danger.Name] = append(names, danger.Name), true
 			require.NotContains(t, danger.Message, "canary")
 		}

@@ -23,10 +23,10 @@ const (
 
 // settings describes the changes of a machine's effective settings, and notes their dangers if
 // validation has no base to find them with. diff is the redacted diff of the same configs.
-func (c *clusterPlan) settings(active config.Provider, wanted, before *talos.Rendered, diff string) string {
+func (c *clusterPlan) settings(host string, active config.Provider, wanted, before *talos.Rendered, diff string) string {
 	from, to := meaning.Of(active), meaning.Of(wanted.Config)
 	for _, danger := range transition.Find(from, to) {
-		if !c.hasBase && !danger.Irreversible && !danger.AllowedBy(c.after.cluster.Object) {
+		if !c.hasBase && !danger.Irreversible && danger.Harms(host, to) && !danger.AllowedBy(c.after.cluster.Object) {
 			c.note("%s", danger.Message)
 		}
 	}
