@@ -117,7 +117,9 @@ func (o observer) longhorn(ctx context.Context, namespace string) Result {
 	var unhealthy []string
 	for _, v := range volumes {
 		// A detached volume reports no health, unless it is faulted.
-		if s := v.Status; s.Robustness == "faulted" || s.State == "attached" && s.Robustness != "healthy" {
+		if s := v.Status; s.State == "attaching" {
+			unhealthy = append(unhealthy, v.Name+" (attaching)")
+		} else if s.Robustness == "faulted" || s.State == "attached" && s.Robustness != "healthy" {
 			unhealthy = append(unhealthy, fmt.Sprintf("%s (%s)", v.Name, cmp.Or(s.Robustness, "unknown")))
 		}
 	}

@@ -51,6 +51,7 @@ func TestLonghorn(t *testing.T) {
 		"state: detached, robustness: unknown":  "^open",
 		"state: attached, robustness: degraded": "^closed: .*degraded",
 		"state: attached":                       "^closed: .*unknown",
+		"state: attaching, robustness: unknown": "^closed: .*attaching",
 		"state: detached, robustness: faulted":  "^closed: .*faulted",
 		"state: [attached]":                     "^error: cannot decode",
 	} {
