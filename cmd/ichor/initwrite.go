@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/validate"
 
 	"ichor.maesh.dev/backup/keeper"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // addCluster is what init and import share: it writes the files that build returns, with the
@@ -157,14 +159,21 @@ func checkFleet(dir string, patched bool) error {
 	}
 	fleet, problems := schema.Load(os.DirFS(dir), []string{"."})
 	findings := append(validate.FromProblems(problems), engine.Check(nil, fleet, validate.WithProblems(problems))...)
+	var secrets []string
 	if patched {
 		configs, err := validate.RenderConfigs(fleet, nil)
 		if err != nil {
 			return cannot(err, "")
 		}
-		findings = slices.Concat(findings, configs.Findings, validate.FindSecrets(fleet.Tree, []string{"."}, fleet).Findings)
+		found := validate.FindSecrets(fleet.Tree, []string{"."}, fleet).Findings
+		findings = slices.Concat(findings, configs.Findings, found)
+		secrets = xslices.Map(found, func(f validate.Finding) string { return f.File })
 	}
 	for _, finding := range findings {
+		if finding.Severity == validate.Error && slices.Contains(secrets, finding.File) {
+			return usageError(fmt.Errorf("%s:%d: the patch has a secret, which would be committed unencrypted", finding.File, finding.Line),
+				"nothing was written; run init without that patch, then add it and encrypt it with 'ichor secrets seal' before 'ichor approve'")
+		}
 		if finding.Severity == validate.Error {
 			return usageError(fmt.Errorf("the generated files would be invalid: %s:%d: %s", finding.File, finding.Line, finding.Message), "correct the flags; nothing was written")
 		}
