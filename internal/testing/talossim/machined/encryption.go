@@ -1,10 +1,12 @@
 package machined
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
@@ -13,8 +15,23 @@ import (
 // wantsEncryption reports whether the active config encrypts a system volume.
 func (v *volumes) wantsEncryption(label string) bool { return len(v.keys(label)) > 0 }
 
-// keys returns a digest of each slot and key that the active config has for a system volume.
-func (v *volumes) keys(label string) (keys []string) {
+// diskKey is a key of a config, or a slot of a LUKS header.
+type diskKey struct {
+	Slot   int    `json:"slot"`
+	Type   string `json:"type"`
+	Digest string `json:"digest"`
+	// Dead is set for a KMS whose endpoint contains "dead-kms". It can neither open nor be enrolled.
+	Dead bool `json:"dead,omitempty"`
+}
+
+// openedVolume is the result of opening a volume in this boot.
+type openedVolume struct {
+	slot            int
+	types, failures []string
+}
+
+// keys returns the keys that the active config has for a system volume.
+func (v *volumes) keys(label string) (keys []diskKey) {
 	p := v.m.conf.current()
 	if p == nil || p.Machine() == nil || v.m.cfg.Container {
 		return nil
@@ -28,21 +45,78 @@ func (v *volumes) keys(label string) (keys []string) {
 		return nil
 	}
 	for _, key := range encryption.Keys() {
-		source := fmt.Sprint(key.Slot(), key.LockToSTATE(), key.NodeID() != nil, key.TPM() != nil, key.KMS() != nil)
-		if key.Static() != nil {
-			source += string(key.Static().Key())
+		found, source := diskKey{Slot: key.Slot(), Type: "nodeID"}, ""
+		switch {
+		case key.Static() != nil:
+			found.Type, source = "static", string(key.Static().Key())
+		case key.KMS() != nil:
+			found.Type, source, found.Dead = "kms", key.KMS().Endpoint(), strings.Contains(key.KMS().Endpoint(), "dead-kms")
+		case key.TPM() != nil:
+			found.Type = "tpm"
 		}
-		keys = append(keys, fmt.Sprintf("%x", sha256.Sum256([]byte(source))))
+		found.Digest = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, key.LockToSTATE(), source)))
+		keys = append(keys, found)
 	}
 	return keys
 }
 
-// enroll replaces the keys of a volume with those of the active config.
-func (v *volumes) enroll(d *diskState, label string) {
+// enroll replaces the keys of a volume. A failure is only recorded (internal/pkg/encryption/encryption.go).
+func (v *volumes) enroll(d *diskState, label string, keys []diskKey, slot int) {
 	if d.Keys == nil {
-		d.Keys = map[string][]string{}
+		d.Keys = map[string][]diskKey{}
 	}
-	d.Keys[label] = v.keys(label)
+	opened := openedVolume{slot: slot}
+	d.Keys[label] = nil
+	for _, key := range keys {
+		if opened.types = append(opened.types, key.Type); key.Dead {
+			opened.failures = append(opened.failures, fmt.Sprintf("error adding key slot %d *keys.KMSKeyHandler: connection refused", key.Slot))
+		} else {
+			d.Keys[label] = append(d.Keys[label], key)
+		}
+	}
+	v.opened.Store(label, opened)
+}
+
+// open opens a volume with the first key that fits, and then synchronizes the others.
+func (v *volumes) open(label string, keys []diskKey) (opens bool, err error) {
+	enrolled := v.m.cfg.Store.disks().Keys[label]
+	first := slices.IndexFunc(keys, func(key diskKey) bool { return slices.Contains(enrolled, key) })
+	if first < 0 {
+		return false, nil
+	}
+	return true, v.m.cfg.Store.changeDisks(func(d *diskState) { v.enroll(d, label, keys, keys[first].Slot) })
+}
+
+// openState blocks the boot, before the API has a config, unless a key in META opens STATE.
+func (v *volumes) openState(ctx context.Context) error {
+	if !v.encrypted(stateLabel) {
+		return nil
+	}
+	opens, err := v.open(stateLabel, v.m.cfg.Store.disks().MetaKeys)
+	if !opens {
+		<-ctx.Done()
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// saveMeta copies the active config's keys of STATE to META (controllers/block/volume_config.go).
+func (v *volumes) saveMeta() {
+	if keys := v.keys(stateLabel); !slices.Equal(keys, v.m.cfg.Store.disks().MetaKeys) {
+		if err := v.m.cfg.Store.changeDisks(func(d *diskState) { d.MetaKeys = keys }); err != nil {
+			v.m.log.Error("writing META", "err", err)
+		}
+	}
+}
+
+// describeKeys completes the status of an encrypted volume.
+func (v *volumes) describeKeys(label string, spec *block.VolumeStatusSpec) {
+	spec.EncryptionProvider = block.EncryptionProviderLUKS2
+	if found, is := v.opened.Load(label); is {
+		opened := found.(openedVolume)
+		spec.EncryptionSlot, spec.EncryptionFailedSyncs = &opened.slot, opened.failures
+		spec.ConfiguredEncryptionKeys = slices.Compact(slices.Sorted(slices.Values(opened.types)))
+	}
 }
 
 // encrypted reports whether a system volume was provisioned with encryption.
@@ -62,10 +136,10 @@ func (v *volumes) provision(label string) error {
 			d.EphemeralSize = size
 		}
 		d.Encrypted = slices.DeleteFunc(d.Encrypted, func(l string) bool { return l == label })
-		if v.wantsEncryption(label) {
+		if keys := v.keys(label); keys != nil {
 			d.Encrypted = append(d.Encrypted, label)
+			v.enroll(d, label, keys, keys[0].Slot)
 		}
-		v.enroll(d, label)
 	})
 	if err != nil {
 		return err
@@ -74,22 +148,17 @@ func (v *volumes) provision(label string) error {
 }
 
 // awaitEncryption blocks the boot while the config disagrees with the encryption of an existing
-// system volume, or has none of its keys. Talos synchronizes the keys only after it has opened the
-// volume (internal/pkg/encryption/encryption.go).
-func (v *volumes) awaitEncryption(ctx context.Context) error {
-	opens := func(label string) bool {
-		if !v.m.cfg.Store.Has(label) || !v.encrypted(label) && !v.wantsEncryption(label) {
-			return true
+// system volume, or has none of EPHEMERAL's keys.
+func (v *volumes) awaitEncryption(ctx context.Context) (err error) {
+	agrees := func(label string) bool {
+		return !v.m.cfg.Store.Has(label) || v.encrypted(label) == v.wantsEncryption(label)
+	}
+	v.m.pace.ask(ctx, time.Second, func() bool {
+		opens := agrees(stateLabel) && agrees(ephemeralLabel)
+		if opens && v.m.cfg.Store.Has(ephemeralLabel) && v.encrypted(ephemeralLabel) {
+			opens, err = v.open(ephemeralLabel, v.keys(ephemeralLabel))
 		}
-		enrolled := v.m.cfg.Store.disks().Keys[label]
-		return slices.ContainsFunc(v.keys(label), func(key string) bool { return slices.Contains(enrolled, key) })
-	}
-	v.m.pace.ask(ctx, time.Second, func() bool { return opens(stateLabel) && opens(ephemeralLabel) })
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return v.m.cfg.Store.changeDisks(func(d *diskState) {
-		v.enroll(d, stateLabel)
-		v.enroll(d, ephemeralLabel)
+		return opens
 	})
+	return cmp.Or(context.Cause(ctx), err)
 }

@@ -2,6 +2,7 @@ package machined
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -65,16 +66,19 @@ func (m *Machine) installUnattended(ctx context.Context) {
 		if m.pace.Sleep(ctx, installBackOff) != nil {
 			return
 		}
+		if m.cfg.Store.Installed() { // The retry finds META, and requests no reboot.
+			report(runtime.UnattendedInstallPhaseInstalled, nil)
+			m.installing.Store(false)
+			return
+		}
 	}
 	report(runtime.UnattendedInstallPhaseWaitingForReboot, nil)
 	m.failed(seqReboot, m.runSequence(ctx, seqReboot, true, func() []phase { return m.rebootPhases(machine.RebootRequest_DEFAULT) }))
 }
 
-// awaitInstall holds the boot sequence of a machine that is being installed, until its reboot.
+// awaitInstall holds the boot sequence of a machine that is being installed.
 func (m *Machine) awaitInstall(ctx context.Context) error {
-	if m.installing.Load() {
-		<-ctx.Done()
-	}
+	m.pace.ask(ctx, time.Second, func() bool { return !m.installing.Load() })
 	return context.Cause(ctx)
 }
 
@@ -112,5 +116,8 @@ func (m *Machine) install(ctx context.Context) error {
 		return err
 	}
 	m.volumes.locate()
+	if image.Fault == world.FailsLate {
+		return errors.New("failed to install bootloader")
+	}
 	return nil
 }

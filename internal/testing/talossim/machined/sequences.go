@@ -61,6 +61,9 @@ func (m *Machine) loadConfig(ctx context.Context) error {
 		return err
 	}
 	if data != nil {
+		if err := m.volumes.openState(ctx); err != nil {
+			return err
+		}
 		m.volumes.mountState()
 		if err := m.conf.load(data); err != nil {
 			return fmt.Errorf("the config on STATE: %w", err)

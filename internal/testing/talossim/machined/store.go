@@ -99,8 +99,9 @@ type diskState struct {
 	Wiped      []string `json:"wiped,omitempty"`
 	Encrypted  []string `json:"encrypted,omitempty"`
 	Ever       bool     `json:"everInstalled,omitempty"`
-	// Keys holds the digests of the keys that open each encrypted volume.
-	Keys map[string][]string `json:"keys,omitempty"`
+	// Keys holds the keys that open each encrypted volume, and MetaKeys those that Talos tries for STATE.
+	Keys     map[string][]diskKey `json:"keys,omitempty"`
+	MetaKeys []diskKey            `json:"metaKeys,omitempty"`
 	// EphemeralSize is set when Talos creates that partition.
 	EphemeralSize uint64 `json:"ephemeralSize,omitempty"`
 	// Tables holds the partition tables that have changed, by disk.

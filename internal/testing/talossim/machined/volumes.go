@@ -24,6 +24,8 @@ type volumes struct {
 	discovering sync.Mutex
 	// provisioning keeps a boot and a config change from creating one user volume twice.
 	provisioning sync.Mutex
+	// opened holds an openedVolume by label.
+	opened sync.Map
 }
 
 type systemPartition struct {
@@ -88,7 +90,7 @@ func (v *volumes) publish() {
 				spec.Filesystem = block.FilesystemTypeNone
 			}
 			if v.encrypted(p.label) {
-				spec.EncryptionProvider = block.EncryptionProviderLUKS2
+				v.describeKeys(p.label, spec)
 			}
 			spec.SetSize(m.sizeOf(p))
 			if mounted[p.label] || p.label == metaLabel {

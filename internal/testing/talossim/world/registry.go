@@ -25,7 +25,7 @@ const (
 	Expired ImageFault = "expired"
 	// FailsInstall exits with code 1 and changes nothing.
 	FailsInstall ImageFault = "fails-install"
-	// FailsLate makes an upgrade exit with code 1 after it has made an Unbootable entry the default.
+	// FailsLate makes an install exit with code 1 after it has made an Unbootable entry the default.
 	FailsLate ImageFault = "fails-late"
 	// FallsBack has a fatal boot error, after which Talos boots the previous entry.
 	FallsBack ImageFault = "falls-back"
