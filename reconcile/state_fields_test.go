@@ -45,6 +45,7 @@ var unredacted = map[string]string{
 	"Intent":           "Nonce Action Machine UUID BootID Carrier Member Digest Operation Facts Outcome",
 	"UnstartedCall":    "Action BootID",
 	"JoinState":        "Machine Step BootID",
+	"DiskKeys":         "State Others Boot Opened",
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",
 	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +

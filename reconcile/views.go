@@ -219,9 +219,14 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		v.Installer.Version = cmp.Or(talos.ReleaseOf(v.Targets.Installer), v.Installer.Version)
 		v.Disk, v.DiskProblem = installDisk(m, wanted.Config, o.Disks)
 		v.Problem = talos.FilesProblem(wanted.Config)
+		if install := wanted.Config.UnattendedInstallConfig(); install != nil {
+			v.InstallReboots = *cmp.Or(install.RebootAfterInstall(), new(install.InstallerImage() != ""))
+		}
 		return v
 	}
 	v.Upgrade = pendingUpgrade(wanted, o.Installation)
+	v.Keys.Active = core.KeysOf(o.Active)
+	v.Keys.Wanted = v.Keys.Active
 	if v.Active != "" {
 		v.Unsafe = effect.BreaksBoot(o.Active, wanted.Config, o.Installation)
 	}
@@ -240,11 +245,19 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		c.mu.Unlock()
 	}
 	known.Unsafe = cmp.Or(known.Unsafe, effect.SkipsUpgrade(o, wanted.Config)) // The key lacks the running images.
+	if known.Keys.Change && known.Unsafe == "" {
+		var change *statefile.DiskKeys
+		if c.state != nil && c.state.Machines[m.Metadata.Name] != nil {
+			change = core.FollowKeys(c.state.Machines[m.Metadata.Name].Keys, core.Seen{Observation: o, Config: known})
+		}
+		known.Unsafe = core.LocksOut(m.Metadata.Name, change, o, wanted.Config)
+	}
 	return known
 }
 
 func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
 	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), transition.Refusal(c.cluster, meaning.Of(o.Active), meaning.Of(wanted.Config)))
+	v.Keys.Wanted, v.Keys.Change = core.KeysOf(wanted.Config), core.ChangesKeys(o.Active, wanted.Config)
 	var err error
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {
 		v.Problem = err.Error()

@@ -211,6 +211,23 @@ type MachineState struct {
 	// HeldImages has an entry for an etcd or CoreDNS image that a patch sets: the tag in Git that is
 	// not rolled out, or "" if the image follows Git.
 	HeldImages map[string]string `json:"heldImages,omitempty"`
+	// Keys is kept from the first change of the machine's encryption keys on.
+	Keys *DiskKeys `json:"keys,omitempty"`
+	// Installs is set from a first config that runs an unattended install until the machine boots from its disk.
+	Installs bool `json:"installs,omitempty"`
+}
+
+// DiskKeys follows a machine's encryption keys. Talos opens STATE with the keys of the config that
+// was active in the previous boot, so a change of those takes two boots.
+type DiskKeys struct {
+	// State and Others identify the keys of STATE and of the other volumes, as last seen active in Boot.
+	State  string `json:"state,omitempty"`
+	Others string `json:"others,omitempty"`
+	Boot   string `json:"boot"`
+	// Opened identifies the keys with which Boot opened STATE. It is empty if that is not known.
+	Opened string `json:"opened,omitempty"`
+	// Unverified is set while changed keys are active, and the machine has not shown them on disk.
+	Unverified bool `json:"unverified,omitempty"`
 }
 
 // BootstrapRecord records the cluster's only bootstrap.

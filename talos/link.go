@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -116,6 +117,10 @@ type link struct {
 
 	installation atomic.Pointer[Installation]
 	manifests    atomic.Pointer[knownManifests]
+	// installed is set once the unattended install has reached its final phase.
+	installed atomic.Bool
+	// opened holds an OpenedVolume by ID.
+	opened sync.Map
 	// kubeletImage and proxyImage are the latest that were read.
 	kubeletImage, proxyImage atomic.Value
 	exits                    exitLog

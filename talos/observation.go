@@ -105,6 +105,8 @@ type Observation struct {
 	Preinstalled Fact
 	// Unattended is the state of a first install on Talos 1.14 and later.
 	Unattended UnattendedInstall
+	// Keys has the encrypted volumes that are open, by ID. It is nil if there are none or the read failed.
+	Keys map[string]OpenedVolume
 }
 
 // Service is a Talos service, such as etcd, kubelet or trustd.

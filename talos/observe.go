@@ -73,6 +73,7 @@ func (l *look) dependent(ctx context.Context) {
 	l.unattendedInstall(ctx)
 	l.installation(ctx)
 	l.volumes(ctx)
+	l.keys(ctx)
 	l.kubelet(ctx)
 	l.servingCertificate(ctx)
 	l.controlPlane(ctx)

@@ -22,10 +22,10 @@ func (o Observation) Installing() bool { return o.Stage == "installing" || o.Una
 // unattendedInstall reads the status of an install that may be incomplete.
 func (l *look) unattendedInstall(ctx context.Context) {
 	l.mu.Lock()
-	active, services := l.observation.Active, l.observation.Services
+	active := l.observation.Active
 	l.mu.Unlock()
-	// The container runtime starts only once the install is complete.
-	if cri, _ := ServiceNamed(services, "cri"); active == nil || active.UnattendedInstallConfig() == nil || cri.State == "Running" {
+	kept := l.cache()
+	if active == nil || active.UnattendedInstallConfig() == nil || kept.installed.Load() {
 		return
 	}
 	l.read(ctx, "reading its install status", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
@@ -41,6 +41,7 @@ func (l *look) unattendedInstall(ctx context.Context) {
 			Pending: found.TypedSpec().Phase != runtimeres.UnattendedInstallPhaseInstalled,
 			Error:   nodeText(l.session.scrubber, errors.New(found.TypedSpec().Error)),
 		}
+		kept.installed.Store(!status.Pending)
 		return func(o *Observation) { o.Unattended = status }, nil
 	})
 }

@@ -65,7 +65,18 @@ func TestFirstInstall_Fails(t *testing.T) {
 		require.Equal(t, talos.Unknown, o.Etcd.Data)
 		r.farm.SetImage(":v1.14.1", world.Image{})
 		r.awaitEmptyEtcd(n, o.BootID)
-		require.False(t, r.client.Observe(t.Context(), r.target(n)).Installing())
+		o = r.client.Observe(t.Context(), r.target(n))
+		require.False(t, o.Installing())
+		require.Empty(t, o.PersistentDigest, "it has booted from its disk")
+	})
+	t.Run("unattended, after partitioning", func(t *testing.T) {
+		r, n := newMachine(t, "127.0.40.121", "v1.14.1", "v1.14")
+		r.farm.SetImage(":v1.14.1", world.Image{Fault: world.FailsLate})
+		r.configure(n, r.render(n))
+		o := r.seen(n, "claims to be installed", func(o talos.Observation) bool {
+			return o.EphemeralMounted == talos.Yes && o.Active != nil && !o.Installing()
+		})
+		require.Equal(t, o.ActiveDigest, o.PersistentDigest, "it has not booted from its disk")
 	})
 }
 

@@ -153,6 +153,7 @@ var conditions = []Info{
 	{"EtcdMemberRemoved", Notice, 0, "The member was removed from an etcd that kept running", "follow the machine's status", "operations/etcd.md#a-member-was-removed"},
 	{"DefragmentFailed", Warning, NeedsOperator, "The last scheduled defragmentation stopped at this member", "fix the cause in the message, then defragment the member", "operations/etcd.md#scheduled-defragmentation"},
 	{"KubeletCertificateExpiring", Warning, NeedsOperator, "The kubelet has run for 330 days, and its self-signed certificate lasts a year", "run 'ichor node restart-service MACHINE kubelet --cluster CLUSTER'", "operations/reboot.md#restart-a-service"},
+	{"KeyNotEnrolled", Warning, 0, "Talos could not add, update or remove an encryption key at this boot", "fix the error in the message, then run 'ichor node reboot MACHINE --cluster CLUSTER'", "rollouts.md#encryption-keys"},
 	{"VolumeNotReady", Warning, 0, "A declared volume has failed or is missing", "fix the error in the message; 'ichor node describe MACHINE --cluster CLUSTER' lists the disks", ""},
 	{"ConfigRefused", Fault, 0, "The last error of Talos about the first config", "correct the cause in the message", ""},
 	{"InstallFailed", Fault, 0, "The last error of the first install", "repair the image or the disk", "guides/troubleshooting.md#the-first-install-fails"},

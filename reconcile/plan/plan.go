@@ -297,6 +297,7 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 				seen.Active, seen.Persistent = rendered.Config, rendered.Config
 				seen.TalosVersion = rendered.Installer.Version
 				seen.Installation = talos.Installation{Known: true, Schematic: rendered.Installer.Schematic}
+				seen.Keys = map[string]talos.OpenedVolume{} // No enrollment is known to have failed.
 			}
 			stood[strings.ToLower(m.Spec.UUID)] = seen
 			if c.after.cluster.Machine(name) == nil {

@@ -29,6 +29,15 @@ func (m *Machine) install(c *Config) {
 	}
 	m.Enter(StageInstalling, m.Delay("installing", 15*time.Second, 60*time.Second), func() {
 		switch {
+		case fails && unattended && m.InstallFailsLate:
+			// The retry finds the partitions, and reports success without a reboot.
+			m.installing.failure = installerError
+			m.Enter(StageInstalling, 30*time.Second, func() {
+				m.Persistent, m.PersistentShown, m.bootConfig, m.installing = c, true, c, nil
+				m.Boots[m.BootID()] = m.now()
+				m.Enter(StageBooting, 0, nil)
+				m.startServices()
+			})
 		case fails && unattended:
 			m.installing.failure = installerError
 			m.Enter(StageInstalling, 30*time.Second, func() { m.install(c) })

@@ -22,7 +22,7 @@ func (c *Cluster) Harm(config *Config) string {
 
 // Harmed reports whether the active config breaks the machine.
 func (m *Machine) Harmed() bool {
-	return m.Cluster.Harm(m.Active) != "" || m.StopsBootWith != "" && m.Active.Has(m.StopsBootWith)
+	return m.Cluster.Harm(m.Active) != "" || m.StopsBootWith != "" && m.Active.Has(m.StopsBootWith) || m.Active.Has(deadKMSHost)
 }
 
 // RunsBrokenImage reports whether the installed Talos never becomes ready.

@@ -108,6 +108,11 @@ type Machine struct {
 	Dead bool
 	// DataDiskDead fails the declared volumes.
 	DataDiskDead bool
+	// InstallFailsLate makes a failing unattended install leave its partitions behind.
+	InstallFailsLate bool
+	// Undecryptable is set if no key opened STATE at the last boot.
+	Undecryptable bool
+	encrypted     map[string]*encryptedVolume
 	// Leftovers are the partitions of an earlier installation on the system disk.
 	Leftovers []talos.BlockDevice
 	DataDisks []DataDisk
@@ -207,6 +212,10 @@ func (m *Machine) BootUp() {
 	m.Boot++
 	m.bootInstallation()
 	m.Powered, m.DownBy, m.hungAt, m.DataUnreadable = true, "", nil, false
+	if m.Undecryptable = !m.openVolumes(m.Active); m.Undecryptable {
+		m.Enter(StageAway, 0, nil) // Without a config, the Talos API does not start.
+		return
+	}
 	m.Active, m.bootConfig, m.BeforeTry, m.PersistentShown = m.Persistent, m.Persistent, nil, false
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
 	m.ServesUntil, m.KubeletStarted, m.Hung = time.Time{}, time.Time{}, ""

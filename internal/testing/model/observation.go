@@ -44,7 +44,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	if o.EphemeralMounted = fact(m.mounted()); discovery {
 		o.Discovery = m.Cluster.discovery()
 	}
-	o.Services, o.Installation = m.services(), m.installation()
+	o.Services, o.Installation, o.Keys = m.services(), m.installation(), m.observeKeys()
 	o.KubeletImage, o.ProxyImage = m.Active.Images.Kubelet, m.Active.Images.Proxy
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
 		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)

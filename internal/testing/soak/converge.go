@@ -373,6 +373,9 @@ func (r *run) unsettledMachines(c *wantedCluster, s *statefile.State) (left []st
 		if why := c.behind(m); why != "" {
 			left = append(left, why)
 		}
+		if slots := m.KeySlots("STATE"); c.stateKeys != nil && len(slots) != len(c.wantedKeys()) {
+			left = append(left, fmt.Sprintf("STATE of %s has the key slots %v", name, slots))
+		}
 		left = append(left, c.differences(m)...)
 	}
 	return left

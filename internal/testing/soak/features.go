@@ -15,6 +15,8 @@ type features struct {
 	waves, zones, taints, budgets, windows, freezes, promotion bool
 	// apply replaces the agents with runs of 'ichor apply'.
 	apply bool
+	// encrypted adds a change of STATE's keys to each change that needs a reboot.
+	encrypted bool
 	// calm leaves out the faults that are not aimed at work, so that they explain no failure.
 	calm bool
 }
@@ -24,6 +26,7 @@ const (
 	soakTime = 15 * time.Minute
 	// A window is open for the first windowLength of each windowPeriod.
 	windowPeriod, windowLength = 20 * time.Minute, 12 * time.Minute
+	nodeKey                    = "{slot: 0, nodeID: {}}"
 	gpuTaint                   = "example.com/gpu=true:NoSchedule"
 )
 
@@ -32,6 +35,7 @@ func (w *World) drawFeatures(options Options) features {
 	f := features{waves: options.Parallel || one("waves", 2), zones: one("zones", 2), budgets: one("budgets", 2), windows: one("windows", 5)}
 	if !options.FaultFree { // These make Ichor wait for a person, or need their own events.
 		f.taints, f.freezes, f.promotion, f.apply, f.calm = one("taints", 3), one("freezes", 2), one("promotion", 6), one("apply", 6), one("calm", 3)
+		f.encrypted = one("encrypted", 5)
 		f.apply = (f.apply || options.Apply) && !options.Hosted && !options.Observe
 		f.calm = options.Calm || f.calm && !options.Breaks && !options.Frozen && !options.Restores
 	}
@@ -40,7 +44,7 @@ func (w *World) drawFeatures(options Options) features {
 
 func (f features) names() (names []string) {
 	for name, on := range map[string]bool{"waves": f.waves, "zones": f.zones, "taints": f.taints, "budgets": f.budgets, "windows": f.windows,
-		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm} {
+		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm, "encrypted": f.encrypted} {
 		if on {
 			names = append(names, name)
 		}
@@ -92,6 +96,9 @@ func (r *run) configure(c *wantedCluster) {
 	if f.windows {
 		c.reboots = "window"
 		c.addRollout(fmt.Sprintf("windows: [{schedule: '*/%.0f * * * *', duration: %.0fm}]", windowPeriod.Minutes(), windowLength.Minutes()))
+	}
+	if f.encrypted {
+		c.stateKeys = []string{nodeKey}
 	}
 	if f.promotion {
 		c.addRollout(afterStaging())

@@ -24,7 +24,9 @@ type fleet struct {
 }
 
 type wantedCluster struct {
-	c *cluster
+	// stateKeys, if set, encrypt STATE.
+	stateKeys []string
+	c         *cluster
 	// endpoint is that of the Kubernetes API.
 	endpoint string
 	count    int
@@ -94,7 +96,18 @@ func (c *wantedCluster) patch() string {
 	if c.reboot > 0 {
 		text += fmt.Sprintf("  files:\n  - path: /var/soak\n    op: create\n    permissions: 0o644\n    content: \"%d\"\n", c.reboot)
 	}
+	if c.stateKeys != nil {
+		text += "  systemDiskEncryption: {state: {provider: luks2, keys: [" + strings.Join(c.wantedKeys(), ", ") + "]}}\n"
+	}
 	return text
+}
+
+// wantedKeys returns the keys of STATE. Changes that need a reboot alternately add and remove one.
+func (c *wantedCluster) wantedKeys() []string {
+	if c.reboot%2 == 0 {
+		return c.stateKeys
+	}
+	return append(slices.Clone(c.stateKeys), "{slot: 7, kms: {endpoint: 'https://kms.example.com:4050'}}")
 }
 
 // controlPlanePatch restarts the API servers at every second live change.

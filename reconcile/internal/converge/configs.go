@@ -43,6 +43,8 @@ func CompareConfigs(s *statefile.State, name string, view core.ConfigView) confi
 	switch {
 	case view.Active != stored && stored != memory.StagedDigest && (!ours[view.Active] || !ours[stored]):
 		return configForeign
+	case view.Active == view.Wanted && view.Active == stored && core.AwaitsKeyBoot(memory):
+		return configStaged
 	case view.Active == view.Wanted && view.Active == stored:
 		return ConfigSame
 	case view.Active == view.Wanted:

@@ -41,7 +41,7 @@ func EnrollMachines(d *steps.Decision) {
 			}
 			continue
 		}
-		if seen.Installing() {
+		if seen.Installing() || d.Next.Machines[name].Installs {
 			d.Verdicts[name] = followInstall(d, name, seen)
 			continue
 		}

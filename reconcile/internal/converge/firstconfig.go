@@ -72,9 +72,13 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 		}
 		attempt = 2
 	}
+	facts := map[string]string{"mode": "maintenance"}
+	if seen.Config.InstallReboots && seen.Preinstalled == talos.No {
+		facts[factInstalls] = "yes"
+	}
 	return &core.Action{
 		Kind: core.ActFirstConfig, Machine: name, UUID: seen.UUID, Boot: seen.Fingerprint, Digest: seen.Config.Wanted, Approval: key,
-		Facts: map[string]string{"mode": "maintenance"}, Attempt: attempt,
+		Facts: facts, Attempt: attempt,
 		Why: fmt.Sprintf("applying the first config to %s, which is in maintenance mode and approved (%s)", name, key),
 	}, refusalOr(memory, seen.Config.Wanted, core.Verdictf("Configuring", "applying the first config to %s", name))
 }
@@ -136,6 +140,7 @@ func recordFirstConfig(s *statefile.State, a core.Action, _ statefile.Intent) {
 	}
 	m.ConfigSentFor, m.ConfigSentTo, m.ConfigDigest, m.PersistentDigest = a.Approval, a.Boot, a.Digest, a.Digest
 	m.TalosVersion, m.DefaultEntry = "", nil // They describe the system that is replaced.
+	m.Installs, m.Keys = a.Facts[factInstalls] != "", nil
 	core.DropCondition(m, conditionInstallFailed)
 }
 

@@ -12,9 +12,31 @@ import (
 // returns to maintenance mode.
 const conditionInstallFailed = "InstallFailed"
 
+// factInstalls marks a first config that runs an unattended install, which ends with a reboot.
+const factInstalls = "installs"
+
+// TrackInstall notices that a machine has booted from its disk. Talos shows a persistent config in
+// the boot that received one, and none after it has loaded that from the disk.
+func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
+	view := seen.Config
+	if !seen.Installing() && view.Active != "" && (view.Persistent != memory.ConfigDigest || view.Forecast) {
+		memory.Installs = false
+	}
+}
+
 // followInstall returns the verdict for a machine that has its first config and is installing.
 func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict {
 	memory, failure := d.Next.Machines[name], seen.Unattended.Error
+	if !seen.Installing() {
+		// Talos takes the partitions of a failed attempt for an installation, and stops retrying.
+		cause := "Talos reports no error"
+		if failed := core.FindCondition(memory, conditionInstallFailed); failed != nil {
+			cause = failed.Message
+		}
+		return core.Verdictf("InstallFailed", "%s has ended its install (%s), but has not booted from its disk; correct the image or the disk, "+
+			"wipe the disk with 'talosctl -n %s -e %[3]s reset --graceful=false --reboot --wipe-mode system-disk', and %s",
+			name, cause, core.Host(d.In.Endpoint(name)), steps.ReapproveRemedy(d.In.Cluster.Name(), name))
+	}
 	if !seen.Unattended.Pending && seen.BootID != "" {
 		failure = d.In.Job(awaitInstall(name, memory)).Output
 	}

@@ -125,7 +125,7 @@ func TrackProofs(d *steps.Decision) {
 		seen, _ := d.In.Observed(name)
 		view, flight := seen.Config, core.FlightOf(d.Next, name)
 		switch {
-		case view.Active == "", flight.Rollout != nil, flight.Rollback != nil:
+		case view.Active == "", flight.Rollout != nil, flight.Rollback != nil, view.Active == u.Digest && core.AwaitsKeyBoot(memory):
 		case d.Next.Rotation != nil && memory.StagedDigest == "" && core.Unhealthy(d.In, d.Next, name) != "":
 			memory.Unproved = &statefile.UnprovedChange{Digest: view.Active} // A rotation changes only the CAs.
 		case view.Active != u.Digest:

@@ -23,12 +23,17 @@ func rebooting(r *statefile.RolloutState) bool {
 // CordonForRollout owns the cordons of rolling reboots.
 const CordonForRollout = "rollout"
 
+const keyBoot = "Talos changes the encryption keys of STATE one boot late"
+
 // beginReboot starts with the first machine that may reboot now, and its wave.
 func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action, started bool) {
 	for n, m := range staged {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
 		stored := fmt.Sprintf("a config change is staged on %s (changing %s needs a reboot)", name, cmp.Or(seen.Config.Why, "it"))
+		if seen.Config.Active == seen.Config.Wanted {
+			stored = fmt.Sprintf("%s needs another reboot: %s", name, keyBoot)
+		}
 		if why := f.mayNotRebootYet(m); why != "" {
 			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; " + why}
 			continue
@@ -220,6 +225,9 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 		return step.Act
 	}
 	action := steps.RebootAction(name, seen, fmt.Sprintf("a staged config change needs a reboot (%s)", cmp.Or(seen.Config.Why, "it cannot be applied live")))
+	if seen.Config.Active == r.Digest {
+		action = steps.RebootAction(name, seen, keyBoot)
+	}
 	action.Lock, action.Digest = core.LockRollout, r.Digest
 	return action
 }

@@ -93,6 +93,13 @@ func FailingFor(in *Input, s *statefile.State, name string, limit time.Duration)
 		in.Elapsed(UnhealthyMoment(name), memory.Unhealthy.Since) >= limit
 }
 
+// Booting reports whether a machine is in the normal course of a boot. A control plane whose etcd
+// finds no quorum stays in that stage, so the time is limited.
+func Booting(in *Input, s *statefile.State, name string) bool {
+	seen, _ := in.Observed(name)
+	return seen.Stage == "booting" && !FailingFor(in, s, name, 2*in.Timing.Patience)
+}
+
 // NeedsRepair reports whether a machine has failed for too long to be merely starting. A change
 // may be what fixes it, so the change must not wait for it to be healthy.
 func NeedsRepair(in *Input, s *statefile.State, name string) bool {

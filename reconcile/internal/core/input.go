@@ -76,12 +76,15 @@ type ConfigView struct {
 	EtcdChanges bool
 	// Unsafe is why the desired config must not be applied to this machine.
 	Unsafe string
+	Keys   KeyView
 	// Owner is the ownership mark in the active config, or "".
 	Owner string
 	// Upgrade describes a pending version change: "Kubernetes v1.36.1 to v1.36.2".
 	Upgrade string
 	// Disk is the install disk. DiskProblem is set if it is missing or not empty.
 	Disk, DiskProblem string
+	// InstallReboots is set if a first config has an unattended install that ends with a reboot.
+	InstallReboots bool
 	// Installer is the installation that Git declares.
 	Installer talos.Installer
 	// Images are those in the active config, and Targets those that Git declares.
@@ -122,7 +125,7 @@ type Input struct {
 	NextBundle     NextBundle
 	// Operations is nil if the decision should ignore signed operations.
 	Operations *Operations
-	// OnlyOperations keeps upgrades and rollouts from starting, in a run that is for an operation.
+	// OnlyOperations keeps other changes from starting, in a run that is for an operation.
 	OnlyOperations bool
 	// turn names the operation that comes before any other change.
 	turn string

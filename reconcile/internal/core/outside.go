@@ -63,6 +63,7 @@ func (in *Input) SetOutside(o *Outside) {
 			seen.addNode(o, name, readOnly)
 		}
 		seen.outside.problems = append(seen.outside.problems, volumeProblems(in, name, seen)...)
+		seen.outside.problems = append(seen.outside.problems, keyProblems(in, name, seen)...)
 		in.Seen[name] = seen
 	}
 }

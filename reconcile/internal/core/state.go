@@ -72,6 +72,7 @@ func cloneMachine(m *statefile.MachineState) *statefile.MachineState {
 	c.Conditions, c.FailedVolumes, c.Deferred = slices.Clone(m.Conditions), slices.Clone(m.FailedVolumes), slices.Clone(m.Deferred)
 	c.Unhealthy, c.Upgrade, c.DefaultEntry = clonePointer(m.Unhealthy), clonePointer(m.Upgrade), clonePointer(m.DefaultEntry)
 	c.HeldImages, c.Unproved = maps.Clone(m.HeldImages), clonePointer(m.Unproved)
+	c.Keys = clonePointer(m.Keys)
 	if c.Node = clonePointer(m.Node); c.Node != nil {
 		c.Node.Owned = slices.Clone(m.Node.Owned)
 	}

@@ -109,6 +109,9 @@ func recordObservations(d *steps.Decision) {
 		if !ok || seen.Mode != talos.ModeConfigured {
 			continue
 		}
+		if memory.Keys != nil || memory.Managed && !d.In.Observes() {
+			memory.Keys = core.FollowKeys(memory.Keys, seen)
+		}
 		converge.TrackStaged(d.Next, name, seen.Config)
 		converge.TrackDrift(d, name, seen)
 		converge.TrackWithheld(d, name, seen)
@@ -121,12 +124,13 @@ func recordObservations(d *steps.Decision) {
 		versions := talos.VersionsOf(seen.Active)
 		kubernetes, _, _ := strings.Cut(cmp.Or(versions.APIServer, versions.Kubelet), "@")
 		keep(&memory.Kubernetes, kubernetes)
+		converge.TrackInstall(memory, seen)
 		keep(&memory.BootID, seen.BootID)
 		if memory.Unstarted.BootID != memory.BootID {
 			memory.Unstarted = statefile.UnstartedCall{} // Its repeat may have been cancelled.
 		}
 		keep(&memory.Hostname, seen.Hostname)
-		if !seen.Installing() { // That is the version of the boot medium.
+		if !seen.Installing() && !memory.Installs { // That is the version of the boot medium.
 			keep(&memory.TalosVersion, seen.TalosVersion)
 		}
 		if seen.Etcd.MemberID != 0 && (!d.Etcd.Known || d.Etcd.Has(seen.Etcd.MemberID)) {

@@ -19,7 +19,7 @@ import (
 // that status can group them.
 const (
 	conditionAhead             = "Ahead"
-	conditionBootEntryUnknown  = "BootEntryUnknown"
+	conditionKeyNotEnrolled    = "KeyNotEnrolled"
 	conditionNotInEffect       = "NotInEffect"
 	conditionUnsyncedObjects   = "UnsyncedObjects"
 	conditionStaleNode         = "StaleNode"
@@ -56,7 +56,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == "machine.install" })
 	}
 	set(conditionAhead, newer)
-	set(conditionBootEntryUnknown, upgrade.BootEntryCondition(memory, seen))
+	set(upgrade.ConditionBootEntryUnknown, upgrade.BootEntryCondition(d.In, m.Metadata.Name, memory, seen))
 	set(core.ConditionUpgradePending, pending, pendingArgs, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
 	awaitsSync := upgrade.AwaitsSync(d, m.Metadata.Name)
 	for _, r := range memory.Deferred {
@@ -81,6 +81,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	set(conditionNodeUnchecked, node)
 	set(conditionEndpointUnreachable, endpoint)
 	set(conditionVolumeNotReady, volumes...)
+	set(conditionKeyNotEnrolled, core.KeyFailures(seen)...)
 	if _, registered := core.NodeOf(d.In, m.Metadata.Name); registered || seen.UUID == "" {
 		set(conditionStaleNode, staleNodes(d.In.Kubernetes, seen.UUID)...)
 	} else if core.FindCondition(memory, conditionStaleNode) != nil {

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/plural"
@@ -180,7 +181,11 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	if len(failing) > 0 {
 		v.Message += "; etcd fails on " + plural.List(failing, 7)
 	}
-	v.Message += "; " + quorumRemedy(d, silent)
+	if booting := slices.DeleteFunc(members, func(name string) bool { return !core.Booting(d.In, d.Next, name) }); len(booting) > 0 && core.Restoring(d.Next) == nil {
+		v.Message += "; wait for the boot of " + plural.List(booting, 7)
+	} else {
+		v.Message += "; " + quorumRemedy(d, silent)
+	}
 	return v
 }
 

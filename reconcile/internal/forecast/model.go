@@ -229,7 +229,7 @@ func (w *clusterModel) boot(s *core.Seen) {
 // arrive marks the active config as matching the desired one.
 func arrive(c *core.ConfigView) {
 	c.Diff, c.BareSame, c.NeedsReboot, c.Why = "", true, false, ""
-	c.Forecast = true
+	c.Keys.Active, c.Keys.Change, c.Forecast = c.Keys.Wanted, false, true
 }
 
 // live advances boots, etcd joins and promotions. It reports whether anything changed.

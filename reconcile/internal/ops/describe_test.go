@@ -140,6 +140,11 @@ func plans() []planned {
 		{story: "a machine that is managed already is adopted", controlPlanes: 3, spec: adopt, state: remembered(three...)},
 		planned{story: "a machine that another Ichor took over is adopted", controlPlanes: 3, spec: adopt, state: remembered(three...)}.
 			with(func(s *statefile.State) { s.Machines["cp-1"].Ready.Reason = "ManagedElsewhere" }),
+		planned{story: "a machine whose default boot entry is unknown is upgraded", controlPlanes: 3, workers: 2, state: remembered(three...),
+			spec: nodeSpec("upgrade", "w-1", func(n *schema.NodeOperation) { n.Image = "example.com/installer:v1.13.7" })}.
+			with(func(s *statefile.State) {
+				s.Machines["w-1"].Conditions = []statefile.Condition{{Type: "BootEntryUnknown", Message: "check the boot entry"}}
+			}),
 		{story: "the only control plane is rebooted", controlPlanes: 1, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1")},
 		{story: "one of two members is rebooted while the cluster grows to three", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")},
 		planned{story: "the failing one of two members is rebooted", controlPlanes: 3, spec: nodeSpec("reboot", "cp-1"), state: remembered("cp-1", "cp-2")}.

@@ -36,6 +36,10 @@ func elsewhere(state *statefile.State) string {
 	return ""
 }
 
+func hasLeader(in core.Input) bool {
+	return slices.ContainsFunc(core.ControlPlaneNames(&in), func(name string) bool { return in.Seen[name].Etcd.Leader != 0 })
+}
+
 // BackupHold returns why a cluster's backups are suspended, or the zero Verdict.
 func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) keeper.Verdict {
 	why, isPaused := core.Paused(desired.Object.Metadata)
@@ -54,6 +58,8 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 	case state.Ready.Reason == "EtcdSplit":
 		return keeper.Verdict{Reason: "EtcdSplit",
 			Message: "the control planes are in different etcd clusters; snapshots are suspended until you choose one, so that good snapshots are not pruned"}
+	case core.PlannedDowntime(state, in.Timestamp(), false).Etcd() && !hasLeader(in):
+		return keeper.Verdict{Reason: "WaitingForEtcd", Message: "a snapshot that is due is taken once etcd is back from its planned downtime"}
 	case !attempted(state) && in.Timestamp().Sub(state.Bootstrap.Done) < FirstBackupPatience:
 		etcd := core.ViewEtcd(&in)
 		if ok, why := etcd.Intact(WantedControlPlanes(&in, Hold(&in, etcd))); !ok {

@@ -79,8 +79,11 @@ func bootEntryHint(in *core.Input, name string) string {
 	return fmt.Sprintf(bootEntryRemedy, core.Host(in.Endpoint(name)), name)
 }
 
+// ConditionBootEntryUnknown marks a machine whose running system may not be its default boot entry.
+const ConditionBootEntryUnknown = "BootEntryUnknown"
+
 // BootEntryCondition returns the message of a machine's BootEntryUnknown condition, or "".
-func BootEntryCondition(memory *statefile.MachineState, seen core.Seen) string {
+func BootEntryCondition(in *core.Input, name string, memory *statefile.MachineState, seen core.Seen) string {
 	if !defaultUnknown(memory, seen) {
 		return ""
 	}
@@ -88,5 +91,5 @@ func BootEntryCondition(memory *statefile.MachineState, seen core.Seen) string {
 	if memory.DefaultEntry.Incomplete {
 		cause = "an install failed, and the machine's next reboot may start the half-installed system; "
 	}
-	return cause + fmt.Sprintf(bootEntryRemedy, "ADDRESS", "MACHINE")
+	return cause + bootEntryHint(in, name)
 }

@@ -99,6 +99,8 @@ func (n node) verify() steps.Result {
 			steps.ReapproveRemedy(n.In.Cluster.Name(), n.Machine)))
 	case returned && n.arrived():
 		return n.enter(core.UpgradeUncordon)
+	case n.rolledBack() && core.Booting(n.In, n.Next, n.Machine): // A stopped upgrade no longer explains its downtime.
+		return waiting(n.Machine + " is booting its previous installation")
 	case n.rolledBack():
 		return n.stopRolledBack()
 	case booted && !n.arrived() && n.Installs >= maxInstalls:
