@@ -90,6 +90,7 @@ repository or state is unavailable.`,
 	f.web.add(cmd)
 	flags := cmd.Flags()
 	f.report.add(flags)
+	flags.StringVar(&f.report.heartbeatFile, "heartbeat-url-file", "", "file with a monitor's URL, which is requested each minute while the agent works and can notify")
 	flags.StringVar(&f.report.externalURL, "external-url", "", "URL of the web UI, for links in notifications and commit statuses (default: from --oidc-redirect-url)")
 	flags.BoolVar(&f.once, "once", false, "reconcile every cluster once and exit")
 	flags.IntVar(&f.shards, "shards", 1, "number of shards; must be the same for all agents of a state")

@@ -57,16 +57,37 @@ func (f *forgeFlags) readToken(scrubber *scrub.Scrubber) (string, error) {
 
 // reportFlags say where an agent reports outcomes.
 type reportFlags struct {
-	forge        forgeFlags
-	urlFile      string
-	problemsOnly bool
-	externalURL  string
+	forge         forgeFlags
+	urlFile       string
+	problemsOnly  bool
+	externalURL   string
+	heartbeatFile string
 }
 
 func (f *reportFlags) add(flags *pflag.FlagSet) {
 	f.forge.add(flags, "set commit statuses on this forge")
 	flags.StringVar(&f.urlFile, "notify-url-file", "", "file with the URLs to notify, one per line")
 	flags.BoolVar(&f.problemsOnly, "notify-problems-only", false, "do not notify of commits and upgrades that succeed")
+}
+
+// readHeartbeatURL returns errors that do not quote the file.
+func (f *reportFlags) readHeartbeatURL(scrubber *scrub.Scrubber) (string, error) {
+	const hint = "write the monitor's URL to a file, because it is a secret"
+	if strings.Contains(f.heartbeatFile, "://") {
+		return "", usageError(errors.New("--heartbeat-url-file takes a file, not a URL"), hint)
+	}
+	text, err := readAtMost(f.heartbeatFile, maxTokenFile)
+	if err != nil {
+		return "", cannot(fmt.Errorf("--heartbeat-url-file: %w", err), hint)
+	}
+	lines, err := userfile.Tokens(text)
+	if words := strings.Fields(strings.Join(lines, " ")); err == nil && len(words) == 1 {
+		scrubber.Add(words[0])
+		if u, err := url.Parse(words[0]); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" {
+			return words[0], nil
+		}
+	}
+	return "", cannot(fmt.Errorf("--heartbeat-url-file: %s must contain one HTTP or HTTPS URL and nothing else", f.heartbeatFile), hint)
 }
 
 // maxExternalURL keeps a message with a link within the limits of chat services.
@@ -131,7 +152,7 @@ func (f *reportFlags) readReceivers(scrubber *scrub.Scrubber) ([]*notify.Receive
 	return receivers, nil
 }
 
-// newReporter returns nil if neither a forge nor receivers are configured.
+// newReporter returns nil if no forge, receiver or monitor is configured.
 func (f *agentFlags) newReporter(clock clock.Clock, log *slog.Logger, scrubber *scrub.Scrubber) (*reporter.Reporter, error) {
 	link, err := f.externalURL()
 	if err != nil {
@@ -139,7 +160,7 @@ func (f *agentFlags) newReporter(clock clock.Clock, log *slog.Logger, scrubber *
 	}
 	config := reporter.Config{URL: link, ProblemsOnly: f.report.problemsOnly, Clock: clock, Log: log, Scrubber: scrubber}
 	client, err := f.openForge(scrubber)
-	if err != nil || client == nil && f.report.urlFile == "" {
+	if err != nil || client == nil && f.report.urlFile+f.report.heartbeatFile == "" {
 		return nil, err
 	}
 	if client != nil {
@@ -151,6 +172,12 @@ func (f *agentFlags) newReporter(clock clock.Clock, log *slog.Logger, scrubber *
 			return nil, err
 		}
 		config.Receivers = (&fileLoader[[]*notify.Receiver]{what: "--notify-url-file", files: []string{f.report.urlFile}, read: read}).load
+	}
+	if f.report.heartbeatFile != "" {
+		config.Heartbeat, config.Once = func() (string, error) { return f.report.readHeartbeatURL(scrubber) }, f.once
+		if _, err := config.Heartbeat(); err != nil {
+			return nil, err
+		}
 	}
 	r := reporter.New(config)
 	f.web.config.Deliveries = r.Deliveries

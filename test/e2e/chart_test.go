@@ -6,10 +6,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -114,12 +117,19 @@ func TestChartAgentsShareShardsAndFailOver(t *testing.T) {
 	_, err := statefile.ReadLease(t.Context(), w.store(), shard)
 	require.ErrorIs(t, err, statefile.ErrNotFound)
 
-	active := w.startPod("active", w.renderContainer(shard, "shards=2", fmt.Sprint("port=", freePort(t))))
-	standby := w.startPod("standby", w.renderContainer(shard, "shards=2", fmt.Sprint("port=", freePort(t)-shard),
+	var pings atomic.Int64
+	monitor := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { pings.Add(1) }))
+	defer monitor.Close()
+	w.writeFile(fmt.Sprint("heartbeat-", shard), monitor.URL)
+	const monitored = "shards=2,secret.files.heartbeat-url-file=heartbeat"
+	active := w.startPod("active", w.renderContainer(shard, monitored, fmt.Sprint("port=", freePort(t))))
+	standby := w.startPod("standby", w.renderContainer(shard, monitored, fmt.Sprint("port=", freePort(t)-shard),
 		"inCluster.enabled=true,inCluster.cluster=prod"))
 	require.Contains(t, standby.cmd.Args, "--node-name=prod/cp-1")
 	w.awaitState("the cluster Ready", ready)
 	_, code := active.stop(syscall.SIGTERM)
 	require.Zero(t, code)
+	before := pings.Load()
 	standby.awaitPage("/metrics", webToken, fmt.Sprintf(`ichor_lease_held{shard="%d"} 1`, shard))
+	require.Eventually(t, func() bool { return pings.Load() > before }, 3*time.Minute, 100*time.Millisecond, "the standby takes over the heartbeat")
 }

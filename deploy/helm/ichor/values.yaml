@@ -27,6 +27,8 @@ secret:
     # forge-token-file: forge-token
     # oidc-client-secret-file: oidc-client-secret
     # notify-url-file: notify-urls
+    # With several shards, each reads its own key: heartbeat-url-0, heartbeat-url-1 and so on.
+    # heartbeat-url-file: heartbeat-url
 
 env: []
 envFrom: []

@@ -41,6 +41,8 @@ type queue struct {
 	log    *slog.Logger
 	counts *counters
 	wake   chan struct{}
+	// failing is set from a failed retry until a delivery succeeds, and sending while one is attempted.
+	failing, sending atomic.Bool
 
 	mu      sync.Mutex
 	waiting []*delivery
@@ -114,6 +116,7 @@ func (q *queue) next() (d *delivery, closed bool) {
 	if len(q.waiting) == 0 {
 		return nil, q.closed
 	}
+	q.sending.Store(true)
 	return q.remove(func(d *delivery) bool { return !q.minorLast || !d.minor }), false
 }
 
@@ -125,6 +128,7 @@ func (q *queue) run(ctx context.Context) {
 			return
 		case d != nil:
 			q.deliver(ctx, d)
+			q.sending.Store(false)
 		default:
 			select {
 			case <-ctx.Done():
@@ -145,10 +149,13 @@ func (q *queue) deliver(ctx context.Context, d *delivery) {
 		err := d.send(ctx)
 		if err == nil {
 			q.counts.delivered.Add(1)
+			q.failing.Store(false)
 			q.log.Debug("delivered", "delivery", d.about)
 			return
 		}
-		q.counts.failed.Add(1)
+		if q.counts.failed.Add(1); attempt > 0 {
+			q.failing.Store(true)
+		}
 		wait, again := q.retry(err)
 		if again = again && attempt < len(backoff); again {
 			wait = max(wait, backoff[attempt])
@@ -162,6 +169,13 @@ func (q *queue) deliver(ctx context.Context, d *delivery) {
 			return
 		}
 	}
+}
+
+// idle reports whether nothing is being sent or waiting.
+func (q *queue) idle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return !q.sending.Load() && len(q.waiting) == 0
 }
 
 func (q *queue) replaced(d *delivery) bool {

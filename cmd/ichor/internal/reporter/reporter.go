@@ -5,6 +5,7 @@ package reporter
 import (
 	"context"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -42,6 +43,9 @@ type Config struct {
 	URL string
 	// Receivers returns the current receivers. It is called before each poll.
 	Receivers func() ([]*notify.Receiver, error)
+	// Heartbeat, if set, returns the URL of a monitor. Once marks an agent that exits after one run.
+	Heartbeat func() (string, error)
+	Once      bool
 	// ProblemsOnly omits the messages of low priority.
 	ProblemsOnly bool
 	Clock        clock.Clock
@@ -61,6 +65,10 @@ type Reporter struct {
 	clusters        map[string]cluster
 	// token is the forge's token at the last poll.
 	token string
+
+	// transport is nil except in tests. heartbeatProblem is the last one that was logged.
+	transport        http.RoundTripper
+	heartbeatProblem string
 
 	sender   *statusSender
 	statuses *queue
@@ -87,6 +95,9 @@ func (r *Reporter) Start(ctx context.Context, report func() reconcile.Report) (s
 		r.statuses = r.startQueue(sending, &queue{limit: maxStatuses, minorLast: true, retry: forge.Retry, counts: &r.statusCounts})
 	}
 	r.loadReceivers(sending)
+	if r.config.Heartbeat != nil {
+		r.running.Go(func() { r.sendHeartbeats(polling, sending, report) })
+	}
 	r.running.Go(func() {
 		for last := false; !last; {
 			last = sleep.For(polling, r.config.Clock, pollInterval) != nil

@@ -53,6 +53,7 @@ var keys = map[string]kind{
 	"agent.forge-repo":                {},
 	"agent.forge-token-file":          {path: true},
 	"agent.notify-url-file":           {path: true},
+	"agent.heartbeat-url-file":        {path: true},
 	"agent.notify-problems-only":      {},
 	"agent.listen":                    {},
 	"agent.oidc-issuer":               {},

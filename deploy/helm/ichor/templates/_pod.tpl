@@ -60,7 +60,11 @@ containers:
   {{- if $v.inCluster.enabled }}
   - {{ printf "--node-name=%s/$(NODE_NAME)" $v.inCluster.cluster | quote }}
   {{- end }}
+  {{- $shard := .shard }}
   {{- range $flag, $key := $v.secret.files }}
+  {{- if and $key (eq $flag "heartbeat-url-file") (gt (int $v.shards) 1) }}
+  {{- $key = printf "%s-%v" $key $shard }}
+  {{- end }}
   {{- with $key }}
   - {{ printf "--%s=/etc/ichor/%s" $flag . | quote }}
   {{- end }}
