@@ -125,8 +125,7 @@ func TestLaptop_UnmountedBackups(t *testing.T) {
 		require.Contains(t, l.run(1, "cd fleet; ichor "+command), "is its volume mounted?")
 	}
 	require.NoError(t, os.Remove(l.path("nas")), "nothing was written to the mount point")
-	paused := signed(t, l.run(0, "mv unmounted nas; cd fleet; ls operations"))
-	l.run(0, "cd fleet; ichor operation resume "+paused+" --yes --follow")
+	l.run(0, "mv unmounted nas")
 	require.Regexp(t, `true +Succeeded`, l.run(0, "cd fleet; ichor apply --yes"))
 }
 

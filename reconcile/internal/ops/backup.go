@@ -54,6 +54,8 @@ func nextBackup(s Situation) move {
 		m.Wait = fmt.Sprintf("taking and uploading a snapshot (backup %s)", name)
 	case mine && request.Stored():
 		m.Done = fmt.Sprintf("backup %s %s", name, request.Outcome)
+	case mine && asked && memory.LastReason == "DirectoryMissing": // A pause would remain a problem after the remount.
+		m.Done, m.cancelled = fmt.Sprintf("backup %s did not store a snapshot: %s", name, request.Outcome), true
 	case mine && asked:
 		m.Pause = fmt.Sprintf("backup %s did not store a snapshot: %s", name, request.Outcome)
 	case asked:
