@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
+
+	"ichor.maesh.dev/statefile"
 )
 
 // signedOperation identifies an operation file.
@@ -106,6 +108,9 @@ func (a *app) operationOutcome(f *applyFlags, c reconcile.ClusterStatus) error {
 		op := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == signed.digest })
 		if op == nil {
 			return &exitError{code: exitWaiting, err: fmt.Errorf("%s has not started: %s", signed.name, c.Message), hint: "resolve that, and run 'ichor apply'"}
+		}
+		if op.Phase == string(statefile.OperationCancelled) { // The progress lines omit a message's advice.
+			return answerNo(fmt.Errorf("%s was cancelled: %s", op.Name, op.Message), "")
 		}
 		if err := a.reportOperation(c.Name, op); err != nil || n == 0 && op.Kind != string(schema.OperationResume) {
 			return err
