@@ -34,7 +34,7 @@ func TestUpgrade_KeepsTheWayBack(t *testing.T) {
 			failedUpgrade(s)
 			s.bump("v1.13.6", "v1.36.2")
 			s.awaitReady()
-			require.Contains(s.t, s.conditions(), "talosctl -n ADDRESS rollback")
+			require.Contains(s.t, s.conditions(), "talosctl -n 10.0.1.11 rollback")
 			s.bump("v1.13.8", "v1.36.2")
 		},
 		"lost result": func(s *scenario) {
