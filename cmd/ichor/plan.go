@@ -51,7 +51,7 @@ func (a *app) planCommand() *cobra.Command {
 		Short: "Preview what the agent would do for a change",
 		Long: `Applies the branch's changes to the tip of --base and simulates the agent. Shows config diffs with
 secrets redacted, reboots and their order, etcd joins and rule violations. Nothing is changed.
-Without --base, but with --state, each cluster is compared with its applied commit.
+With --state, and neither --base nor --live, each cluster is compared with its applied commit.
 
 With --live, it starts from the running machines and asks them for a dry run; this needs
 --age-identity. Add --state to include the agent's state, and --allowed-signers for its operations.
