@@ -94,6 +94,10 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 		if job.Kind == core.ActCreateManifests && !slices.ContainsFunc(f.result.Steps, func(s Step) bool { return s.Action != nil && s.Action.Kind == job.Kind }) {
 			f.result.Steps = append(f.result.Steps, Step{Action: &job})
 		}
+		// An install whose result was lost may have to be sent again, so the plan must list it.
+		if job.Kind == core.ActSettleInstall && !core.Repeats(f.in.State, job.Machine, core.ActInstall, f.in.Seen[job.Machine].BootID) {
+			return core.JobResult{Done: true, Output: core.InstallNeverStarted}
+		}
 		return core.JobResult{Done: true}
 	})
 	// Each machine needs several passes. The constant covers joins, repairs and work in progress.
