@@ -117,6 +117,7 @@ type link struct {
 
 	installation atomic.Pointer[Installation]
 	manifests    atomic.Pointer[knownManifests]
+	kernel       atomic.Pointer[knownKernel]
 	// installed is set once the unattended install has reached its final phase.
 	installed atomic.Bool
 	// opened holds an OpenedVolume by ID.

@@ -107,6 +107,11 @@ type Observation struct {
 	Unattended UnattendedInstall
 	// Keys has the encrypted volumes that are open, by ID. It is nil if there are none or the read failed.
 	Keys map[string]OpenedVolume
+	// Kernel says whether each declared sysctl, sysfs value and module is in effect. It is nil if that
+	// was not read. Before Talos 1.14, a module that is not listed may be built in, and is Unknown.
+	Kernel map[string]Fact
+	// Links is read in maintenance mode, and if Target.Links is set.
+	Links *LinkInventory
 }
 
 // Service is a Talos service, such as etcd, kubelet or trustd.

@@ -74,6 +74,7 @@ func (l *look) dependent(ctx context.Context) {
 	l.installation(ctx)
 	l.volumes(ctx)
 	l.keys(ctx)
+	l.kernel(ctx)
 	l.kubelet(ctx)
 	l.servingCertificate(ctx)
 	l.controlPlane(ctx)

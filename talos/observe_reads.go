@@ -26,6 +26,9 @@ func (l *look) maintenance(ctx context.Context) {
 	if !l.target.Layouts {
 		l.read(ctx, "reading its disks", l.client.limits.read, l.session.readDisks)
 	}
+	if !l.target.Links {
+		l.read(ctx, "reading its links", l.client.limits.read, l.session.readLinks)
+	}
 	l.read(ctx, "reading its boot image", l.client.limits.read, l.session.readBootImage)
 	l.wg.Wait()
 }
@@ -58,6 +61,9 @@ func (l *look) common(ctx context.Context) {
 	l.read(ctx, "reading its hostname", l.client.limits.read, l.session.readHostname)
 	l.read(ctx, "reading its addresses", l.client.limits.read, l.session.readAddresses)
 	l.read(ctx, "reading its type", l.client.limits.read, l.session.readType)
+	if l.target.Links {
+		l.read(ctx, "reading its links", l.client.limits.read, l.session.readLinks)
+	}
 	if l.target.Layouts {
 		l.read(ctx, "reading its disks", l.client.limits.read, l.session.readLayouts)
 	}

@@ -17,6 +17,8 @@ type Target struct {
 	UUID      string
 	// Layouts makes an observation include the disks with their layouts, in any mode.
 	Layouts bool
+	// Links also reads the network links of a configured machine.
+	Links bool
 	// SkipDiscovery leaves out the discovered members. Every machine lists all others, so reading
 	// them from all takes quadratic time.
 	SkipDiscovery bool

@@ -27,6 +27,8 @@ func (m *Machine) publishLinks() {
 		spec.Type, spec.MTU, spec.LinkState, spec.OperationalState = nethelpers.LinkEther, 1500, true, nethelpers.OperStateUp
 		if name == "lo" {
 			spec.Type, spec.MTU, spec.OperationalState = nethelpers.LinkLoopbck, 65536, nethelpers.OperStateUnknown
+		} else {
+			spec.AltNames = []string{"enp1s0"}
 		}
 		m.put(link)
 		address := network.NewAddressStatus(network.NamespaceName, network.AddressID(name, prefix))

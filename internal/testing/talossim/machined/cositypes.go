@@ -159,6 +159,7 @@ func resourceTypes() []meta.ResourceWithRD {
 		&runtime.KernelModuleSpec{},
 		&runtime.KernelParamSpec{},
 		&runtime.KernelParamDefaultSpec{},
+		&runtime.KernelModuleStatus{},
 		&runtime.KernelParamStatus{},
 		&runtime.KmsgLogConfig{},
 		&runtime.LoadedKernelModule{},

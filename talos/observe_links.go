@@ -1,0 +1,84 @@
+package talos
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/meta"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"golang.org/x/mod/semver"
+	"ichor.maesh.dev/talos/internal/links"
+)
+
+// LinkInventory is the network links of a machine.
+type LinkInventory = links.Inventory
+
+// readLinks reads the network that a config has to fit.
+func (s *Session) readLinks(ctx context.Context) (func(*Observation), error) {
+	all, err := list[*network.LinkStatus](ctx, s.state, network.NamespaceName, network.LinkStatusType)
+	if err != nil {
+		return nil, err
+	}
+	addresses, err := list[*network.AddressStatus](ctx, s.state, network.NamespaceName, network.AddressStatusType)
+	if err != nil {
+		return nil, err
+	}
+	inventory := &links.Inventory{Links: all, Addresses: map[string][]netip.Prefix{}, External: s.hasExternalNetwork(ctx)}
+	for _, address := range addresses {
+		spec := address.TypedSpec()
+		inventory.Addresses[spec.LinkName] = append(inventory.Addresses[spec.LinkName], spec.Address)
+	}
+	return func(o *Observation) { o.Links = inventory }, nil
+}
+
+// hasExternalNetwork reports whether something other than the config may give the machine an address.
+// What cannot be read counts as such, so that it withholds no config.
+func (s *Session) hasExternalNetwork(ctx context.Context) bool {
+	platform, err := get[*runtimeres.PlatformMetadata](ctx, s.state, runtimeres.NamespaceName, runtimeres.PlatformMetadataType, runtimeres.PlatformMetadataID)
+	if err == nil && platform.TypedSpec().Platform != "metal" || err != nil && !errors.Is(err, errMissing) {
+		return true
+	}
+	_, err = get[*runtimeres.MetaKey](ctx, s.state, runtimeres.NamespaceName, runtimeres.MetaKeyType, runtimeres.MetaKeyTagToID(meta.MetalNetworkPlatformConfig))
+	if !errors.Is(err, errMissing) {
+		return true
+	}
+	cmdline, err := get[*runtimeres.KernelCmdline](ctx, s.state, runtimeres.NamespaceName, runtimeres.KernelCmdlineType, runtimeres.KernelCmdlineID)
+	if err != nil {
+		return !errors.Is(err, errMissing)
+	}
+	return configuresNetwork(strings.Fields(cmdline.TypedSpec().Cmdline))
+}
+
+// configuresNetwork reports whether kernel arguments set an address or create a link.
+func configuresNetwork(args []string) bool {
+	return slices.ContainsFunc(args, func(arg string) bool {
+		key, _, _ := strings.Cut(arg, "=")
+		return slices.Contains([]string{"ip", "bond", "vlan", "siderolink.api"}, key)
+	})
+}
+
+// CheckLinks returns what is wrong with the links of a rendered config on this machine, or "". harmful is
+// set if that would certainly strand a new machine, or leave its virtual IP unserved.
+func (o Observation) CheckLinks(name string, rendered *Rendered) (problem string, harmful bool) {
+	if o.Links == nil {
+		return "", false
+	}
+	inventory, installer := *o.Links, rendered.Installer
+	var args []string
+	if install := rendered.Config.Machine().Install(); install != nil {
+		args = install.ExtraKernelArgs()
+	}
+	inventory.External = inventory.External || configuresNetwork(args)
+	renames := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "net.ifnames") })
+	otherKernel := o.Preinstalled != Yes && (renames || semver.MajorMinor(installer.Version) != semver.MajorMinor(o.TalosVersion) || installer.SameSchematic(o.Installation) == No)
+	result := links.Check(rendered.Config, &inventory)
+	if inventory.External && len(result.Missing) == 0 {
+		return "", false
+	}
+	return result.Describe(name, &inventory), result.Harmful(&inventory, otherKernel)
+}

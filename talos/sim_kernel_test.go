@@ -1,0 +1,27 @@
+//go:build !unit
+
+package talos_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/talos"
+)
+
+func TestObserve_KernelSettings(t *testing.T) {
+	r := startRig(t, talossim.Options{First: "127.0.205.241", ControlPlanes: 1, TimeScale: 30})
+	n := r.farm.Nodes()[0]
+	r.configure(n, r.render(n, map[string]any{"machine": map[string]any{
+		"sysctls": map[string]any{"vm.swappiness": "1", "vm.max_map_cuont": "1", "net.ipv4.conf.cilium_host.rp_filter": "0"},
+		"sysfs":   map[string]any{"kernel.mm.ksm.run": "1"},
+		"kernel":  map[string]any{"modules": []any{map[string]any{"name": "nvme-tcp"}, map[string]any{"name": "overlay"}}},
+	}}))
+	o := r.seen(n, "shows its settings", func(o talos.Observation) bool { return o.Kernel["module nvme_tcp"] == talos.Yes })
+	require.Equal(t, map[string]talos.Fact{
+		"sysctl vm.swappiness": talos.Yes, "sysctl vm.max_map_cuont": talos.No, "sysfs kernel.mm.ksm.run": talos.Yes,
+		"module nvme_tcp": talos.Yes, "module overlay": talos.Unknown,
+	}, o.Kernel)
+}
