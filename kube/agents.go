@@ -78,18 +78,3 @@ func (c *Client) DeleteAgent(ctx context.Context, agent Agent) error {
 	}
 	return failure(doing, err)
 }
-
-// ControllerManagerRenewed returns when kube-controller-manager last renewed its leader lease, by
-// the clock of its node. It returns the zero time if there is no lease.
-func (c *Client) ControllerManagerRenewed(ctx context.Context) (time.Time, error) {
-	ctx, cancel := c.call(ctx)
-	defer cancel()
-	lease, err := c.api.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, "kube-controller-manager", metav1.GetOptions{})
-	switch {
-	case apierrors.IsNotFound(err), err == nil && lease.Spec.RenewTime == nil:
-		return time.Time{}, nil
-	case err != nil:
-		return time.Time{}, failure("reading the lease of kube-controller-manager", err)
-	}
-	return lease.Spec.RenewTime.Time, nil
-}

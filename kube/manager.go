@@ -1,0 +1,58 @@
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+
+	"ichor.maesh.dev/internal/workload"
+)
+
+const managerLeaseName = "kube-controller-manager"
+
+// ControllerManagerRenewed returns when kube-controller-manager last renewed its leader lease, by
+// the clock of its node. It returns the zero time if there is no lease.
+func (c *Client) ControllerManagerRenewed(ctx context.Context) (time.Time, error) {
+	lease, err := c.managerLease(ctx)
+	if lease == nil {
+		return time.Time{}, err
+	}
+	return lease.Renewed, nil
+}
+
+// managerLease returns nil if there is none.
+func (c *Client) managerLease(ctx context.Context) (*workload.Lease, error) {
+	ctx, cancel := c.call(ctx)
+	defer cancel()
+	lease, err := c.api.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, managerLeaseName, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err), err == nil && lease.Spec.RenewTime == nil:
+		return nil, nil
+	case err != nil:
+		return nil, failure("reading the lease of kube-controller-manager", err)
+	}
+	spec := lease.Spec
+	return &workload.Lease{Holder: clean(ptr.Deref(spec.HolderIdentity, "")), Acquired: ptr.Deref(spec.AcquireTime, *spec.RenewTime).Time, Renewed: spec.RenewTime.Time}, nil
+}
+
+// ReleaseManagerLease frees the controller manager's lease for the next candidate, as a leader does
+// that stops. It does nothing unless holder still has it.
+func (c *Client) ReleaseManagerLease(ctx context.Context, holder string) error {
+	const path = "/spec/holderIdentity"
+	patch, err := json.Marshal([]map[string]string{{"op": "test", "path": path, "value": holder}, {"op": "replace", "path": path, "value": ""}})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.call(ctx)
+	defer cancel()
+	_, err = c.api.CoordinationV1().Leases(metav1.NamespaceSystem).Patch(ctx, managerLeaseName, types.JSONPatchType, patch, metav1.PatchOptions{})
+	if apierrors.IsInvalid(err) {
+		return nil // The test failed.
+	}
+	return failure("releasing the lease of kube-controller-manager", err)
+}

@@ -1,0 +1,81 @@
+package kube
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"ichor.maesh.dev/internal/workload"
+)
+
+// shortRun is the longest run of a container whose end counts as a crash.
+const shortRun = 2 * time.Minute
+
+// workloadPod summarizes a pod. Its cause stays the same throughout a crash loop, because each new
+// message is a state write.
+func workloadPod(object *corev1.Pod) workload.Pod {
+	status := object.Status
+	pod := workload.Pod{Owner: ownerOf(object), Name: clean(object.Name), Node: clean(object.Spec.NodeName), Created: object.CreationTimestamp.Time,
+		Leaving: object.DeletionTimestamp != nil || status.Phase == corev1.PodFailed || status.Phase == corev1.PodSucceeded,
+		Started: status.Phase == corev1.PodRunning}
+	var ids, crashed, waiting, unready string
+	for _, c := range slices.Concat(status.InitContainerStatuses, status.ContainerStatuses) {
+		ids += c.ContainerID
+		pod.Started = pod.Started || c.State.Waiting == nil || c.RestartCount > 0
+		switch exit, w := lastExit(c), c.State.Waiting; {
+		case exit != nil:
+			crashed = cmp.Or(crashed, fmt.Sprintf("container %s exits with code %d (%s)", c.Name, exit.ExitCode, cmp.Or(exit.Reason, "Error")))
+			if run := exit.FinishedAt.Sub(exit.StartedAt.Time); c.State.Running != nil && run < shortRun {
+				pod.Restarted, pod.LastRun = c.State.Running.StartedAt.Time, run
+			}
+		case w != nil:
+			waiting = cmp.Or(waiting, fmt.Sprintf("container %s waits in %s", c.Name, strings.Replace(w.Reason, "ErrImagePull", "ImagePullBackOff", 1)))
+		case !c.Ready:
+			unready = cmp.Or(unready, fmt.Sprintf("container %s is not ready", c.Name))
+		}
+	}
+	if ids != "" {
+		pod.Containers = fmt.Sprintf("%.4x", sha256.Sum256([]byte(ids)))
+	}
+	unscheduled := ""
+	for _, c := range status.Conditions {
+		pod.Ready = pod.Ready || c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue && !pod.Leaving
+		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
+			unscheduled = "it cannot be scheduled: " + c.Message
+		}
+	}
+	pod.Cause = clean(cmp.Or(status.Message, unscheduled, crashed, unready, waiting, "it is "+strings.ToLower(string(status.Phase))))
+	return pod
+}
+
+// lastExit returns how a container last ended, unless it had finished its work or its machine went down.
+func lastExit(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
+	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+	if exit == nil || exit.Reason == "Unknown" || c.State.Terminated != nil && c.Ready {
+		return nil
+	}
+	return exit
+}
+
+// ownerOf returns the zero Ref for the pod of a Job, a static pod, or any other kind.
+func ownerOf(pod *corev1.Pod) workload.Ref {
+	owner := metav1.GetControllerOf(pod)
+	if owner == nil || owner.APIVersion != appsv1.SchemeGroupVersion.String() {
+		return workload.Ref{}
+	}
+	if owner.Kind == workload.DaemonSet || owner.Kind == workload.StatefulSet {
+		return workload.Ref{Kind: owner.Kind, Name: clean(pod.Namespace + "/" + owner.Name)}
+	}
+	// A Deployment names each ReplicaSet after itself and the hash of the template.
+	if name, found := strings.CutSuffix(owner.Name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey]); found && owner.Kind == "ReplicaSet" {
+		return workload.Ref{Kind: workload.Deployment, Name: clean(pod.Namespace + "/" + name)}
+	}
+	return workload.Ref{}
+}
