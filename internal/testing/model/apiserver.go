@@ -89,7 +89,7 @@ func (m *Machine) observeAPIServer(o *talos.Observation) {
 	for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler} {
 		image := m.Active.Images.Of(c)
 		o.StaticPods = append(o.StaticPods, talos.StaticPod{Name: string(c), Image: image, Started: time.Unix(1, 0), Current: true,
-			Ready: m.Cluster.imageFault(image) != ImageNeverReady})
+			Ready: m.Cluster.imageFault(image) != ImageNeverReady && (c != talos.ControllerManager || !m.Cluster.Plugins || m.managerRuns())})
 	}
 }
 

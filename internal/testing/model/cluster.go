@@ -47,6 +47,13 @@ type Cluster struct {
 	pods         podTrust
 	Storage      Storage
 	Workloads    []*Workload
+	// Plugins gives every Node a DaemonSet's pod, two GPUs and a CSI driver, and lets the controller managers elect a leader.
+	Plugins  bool
+	election election
+	// Releases counts the releases of the controller manager's lease, and WorkloadReads the calls of Workloads.
+	Releases, WorkloadReads int
+	// HurtingImages maps Talos versions and Kubernetes images to one of Hurts, or to FlagStopsManager.
+	HurtingImages map[string]string
 	// Journal lists the mutating calls that succeeded.
 	Journal []Call
 
@@ -63,7 +70,7 @@ type Cluster struct {
 // New returns a cluster that runs at the pace of Talos, with delays derived from the seed.
 // Use it under testing/synctest and tick it every second.
 func New(name string, seed uint64) *Cluster {
-	return &Cluster{Locker: &sync.Mutex{}, Name: name, NextID: 0x100, Images: map[string]ImageFault{}, now: time.Now, seed: seed}
+	return &Cluster{Locker: &sync.Mutex{}, Name: name, NextID: 0x100, Images: map[string]ImageFault{}, HurtingImages: map[string]string{}, now: time.Now, seed: seed}
 }
 
 // NewScripted returns a cluster for tests that step their own clock. Delays default to zero, calls
@@ -118,6 +125,8 @@ func (c *Cluster) Tick() {
 	c.stepTrust()
 	c.electVIP()
 	c.Heartbeats()
+	c.electManager()
+	c.stepWorkloads()
 	c.schedule()
 	c.Storage.tick(c)
 }

@@ -114,7 +114,7 @@ func (c *Config) Has(key string) bool {
 }
 
 // LockedOut reports whether the active config makes the machine unreachable.
-func (m *Machine) LockedOut() bool { return m.Active.Has(SettingLocksOut) }
+func (m *Machine) LockedOut() bool { return m.Active.Has(SettingLocksOut) || m.unaddressed() }
 
 // validate returns the config of a request that Talos would accept.
 func (m *Machine) validate(request talos.ApplyRequest) (*Config, error) {

@@ -129,6 +129,14 @@ type Machine struct {
 	TouchedAt time.Time
 	// Wiped counts resets of the STATE partition.
 	Wiped int
+	// HurtsWith is a setting with which only this machine loses its devices.
+	HurtsWith string
+	// Links, if set, are the names of its network links. The first one has its address.
+	Links   []string
+	manager manager
+	// pluginBoot is the last boot in which its node agent started, at pluginSince.
+	pluginBoot  int
+	pluginSince time.Time
 }
 
 func (m *Machine) now() time.Time { return m.Cluster.now() }

@@ -29,7 +29,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 		TalosVersion: m.Version, Disks: m.disks()}
 	if m.Stage == StageMaintenance {
 		o.Mode, o.Fingerprint, o.Ready = talos.ModeMaintenance, m.Fingerprint(), true
-		o.Preinstalled = fact(m.Preinstalled)
+		o.Preinstalled, o.Links = fact(m.Preinstalled), m.inventory()
 		o.Installation = talos.Installation{Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot)}
 		return o
 	}
@@ -45,6 +45,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 		o.Discovery = m.Cluster.discovery()
 	}
 	o.Services, o.Installation, o.Keys = m.services(), m.installation(), m.observeKeys()
+	o.Kernel = m.kernel()
 	o.KubeletImage, o.ProxyImage = m.Active.Images.Kubelet, m.Active.Images.Proxy
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
 		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)

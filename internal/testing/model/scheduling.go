@@ -13,6 +13,8 @@ import (
 const (
 	// podStart is how long a scheduled pod needs to become ready.
 	podStart = 10 * time.Second
+	// containerStart is the part of that time before its container runs.
+	containerStart = 3 * time.Second
 	// podToleration is how long a pod stays bound to a Node that is not Ready.
 	podToleration = 5 * time.Minute
 )
@@ -23,13 +25,20 @@ type Workload struct {
 	// Zone, if set, limits the pods to the Nodes with that zone label.
 	Zone         string
 	MinAvailable int
-	replicas     []replica
+	// Pinned, if set, limits the pods to that machine.
+	Pinned string
+	// Fails keeps the pods from becoming ready. Busy has a user redeploy and scale it every few minutes.
+	Fails, Busy bool
+	generation  int64
+	replicas    []replica
 }
 
 // replica is a pod. on is nil while it is pending.
 type replica struct {
-	on                 *Machine
-	scheduled, lastRan time.Time
+	on                          *Machine
+	created, scheduled, lastRan time.Time
+	// stuck is set while its machine keeps it from starting, and fails if it never becomes ready.
+	stuck, fails bool
 }
 
 // Deploy adds a workload, whose pods are scheduled at the next tick.
@@ -41,7 +50,7 @@ func (c *Cluster) Deploy(w Workload, replicas int) *Workload {
 
 // Fits reports whether the zone and taints of a machine's Node permit the workload's pods.
 func (w *Workload) Fits(m *Machine) bool {
-	return m.Node != nil && len(m.Node.Taints) == 0 && (w.Zone == "" || m.Active != nil && m.Active.zone == w.Zone)
+	return m.Node != nil && len(m.Node.Taints) == 0 && (w.Pinned == "" || w.Pinned == m.Name) && (w.Zone == "" || m.Active != nil && m.Active.zone == w.Zone)
 }
 
 // Pending reports whether a pod has no Node.
@@ -57,7 +66,7 @@ func (w *Workload) count(on *Machine) (n int) {
 }
 
 func (r replica) ready() bool {
-	return r.on != nil && r.on.RunsPods() && r.on.now().Sub(r.scheduled) >= podStart
+	return r.on != nil && r.on.RunsPods() && !r.stuck && !r.fails && r.on.now().Sub(r.scheduled) >= podStart
 }
 
 // budget returns the status of the workload's budget.
@@ -103,19 +112,22 @@ func (c *Cluster) schedule() {
 		for n := range w.replicas {
 			r := &w.replicas[n]
 			if r.on != nil && r.on.RunsPods() {
-				r.lastRan = c.now()
+				r.lastRan, r.stuck = c.now(), r.stuck && r.on.Hurt() == SettingStopsMounts
 			}
 			if r.on != nil && r.on.Node != nil && c.now().Sub(r.lastRan) < podToleration {
 				continue
 			}
-			*r = replica{}
+			if r.on != nil || r.created.IsZero() {
+				r.created = c.now()
+			}
+			r.on = nil
 			var best *Machine
 			for _, m := range c.Machines {
 				if m.RunsPods() && !m.Node.Unschedulable && w.Fits(m) && (best == nil || w.count(m) < w.count(best)) {
 					best = m
 				}
 			}
-			*r = replica{on: best, scheduled: c.now(), lastRan: c.now()}
+			*r = replica{on: best, created: r.created, scheduled: c.now(), lastRan: c.now(), fails: w.Fails, stuck: best != nil && best.Hurt() == SettingStopsMounts}
 		}
 	}
 }
@@ -129,7 +141,7 @@ func (m *Machine) evictReplicas() (found []kube.Pod) {
 			}
 			pod := kube.Pod{Namespace: "shop", Name: fmt.Sprint(w.Name, "-", n), Terminating: !w.protects(r)}
 			if pod.Terminating {
-				w.replicas[n] = replica{}
+				w.replicas[n] = replica{created: m.now()}
 			} else {
 				pod.Why, pod.Budgets = "is held by the budget shop/"+w.Name, []kube.Budget{w.budget()}
 			}

@@ -1,0 +1,69 @@
+package model
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+
+	"ichor.maesh.dev/talos"
+)
+
+// No kernel has these settings. RemovedSysctl exists only before Talos 1.14.
+const (
+	MisspelledSysctl = "vm.max_map_cuont"
+	MisspelledModule = "drdb"
+	RemovedSysctl    = "vm.block_dump"
+)
+
+// kernel returns what Talos reports of the declared settings.
+func (m *Machine) kernel() map[string]talos.Fact {
+	if m.Active.Provider == nil {
+		return nil
+	}
+	found, modern := map[string]talos.Fact{}, !strings.HasPrefix(m.Version, "v1.13.") && !strings.HasPrefix(m.Version, "v1.12.")
+	for key := range m.Active.Provider.SysctlConfig() {
+		found["sysctl "+key] = fact(key != MisspelledSysctl && (key != RemovedSysctl || !modern))
+	}
+	for _, module := range m.Active.Provider.KernelModuleConfigs() {
+		name := "module " + module.Name()
+		if found[name] = fact(module.Name() != MisspelledModule); found[name] == talos.No && !modern {
+			found[name] = talos.Unknown
+		}
+	}
+	return found
+}
+
+// inventory returns nil unless the test has named the machine's links.
+func (m *Machine) inventory() *talos.LinkInventory {
+	if m.Links == nil {
+		return nil
+	}
+	inventory := &talos.LinkInventory{Addresses: map[string][]netip.Prefix{m.Links[0]: {netip.MustParsePrefix(m.IP + "/24")}}}
+	for _, name := range m.Links {
+		link := network.NewLinkStatus(network.NamespaceName, name)
+		link.TypedSpec().Type = nethelpers.LinkEther
+		inventory.Links = append(inventory.Links, link)
+	}
+	return inventory
+}
+
+// unaddressed reports whether link documents have turned off the default DHCP, and give no link of the machine an address.
+func (m *Machine) unaddressed() bool {
+	if m.Links == nil || m.Active == nil || m.Active.Provider.RunDefaultDHCPOperators() {
+		return false
+	}
+	for _, link := range m.Active.Provider.NetworkCommonLinkConfigs() {
+		if len(link.Addresses()) > 0 && slices.Contains(m.Links, link.Name()) {
+			return false
+		}
+	}
+	for _, dhcp := range m.Active.Provider.NetworkDHCPConfigs() {
+		if slices.Contains(m.Links, dhcp.Name()) {
+			return false
+		}
+	}
+	return true
+}

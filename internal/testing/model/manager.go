@@ -1,0 +1,112 @@
+package model
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/workload"
+)
+
+// FlagStopsManager makes a controller manager exit once it leads. It also works in [Cluster.HurtingImages].
+const FlagStopsManager = "soak-stops-manager"
+
+// The times of Kubernetes's leader election, and the restart of a container.
+const (
+	leaseDuration, leaseRetry, leaseDeadline = 15 * time.Second, 2 * time.Second, 10 * time.Second
+	managerRestart                           = 10 * time.Second
+)
+
+// election is the controller manager's lease. It exists only with [Cluster.Plugins].
+type election struct {
+	workload.Lease
+	// leader is the machine whose process believes that it leads.
+	leader *Machine
+}
+
+// manager is a machine's controller manager.
+type manager struct {
+	// settings are those of its process, which started at started. It is down until then.
+	settings string
+	started  time.Time
+	// exits is when a process that has lost the lease notices that.
+	exits time.Time
+}
+
+// ManagerIsFatal reports whether the machine's controller manager exits once it leads.
+func (m *Machine) ManagerIsFatal() bool {
+	hurting := m.Cluster.HurtingImages
+	return m.Active != nil && (m.Active.Has(FlagStopsManager) || hurting[m.Version] == FlagStopsManager || hurting[m.Active.Images.ControllerManager] == FlagStopsManager)
+}
+
+// Leader returns the machine whose controller manager leads, or nil.
+func (c *Cluster) Leader() *Machine { return c.election.leader }
+
+func (m *Machine) managerRuns() bool {
+	return m.manager.settings != "" && !m.now().Before(m.manager.started)
+}
+
+func (m *Machine) managerIdentity() string {
+	return fmt.Sprint(m.Hostname, "_", m.manager.started.Unix())
+}
+
+func (c *Cluster) electManager() {
+	if !c.Plugins {
+		return
+	}
+	e, now := &c.election, c.now()
+	var candidates []*Machine
+	for _, m := range c.Machines {
+		m.stepManager()
+		if m.managerRuns() && m.manager.exits.IsZero() && m.Serves() && !c.ReadOnly() {
+			candidates = append(candidates, m)
+		}
+	}
+	if m := e.leader; m != nil && e.Holder == m.managerIdentity() && m.Serves() && !c.ReadOnly() {
+		e.Renewed = now
+	}
+	if len(candidates) == 0 || e.Holder != "" && now.Sub(e.Renewed) < leaseDuration {
+		return
+	}
+	winner := candidates[Draw(c.seed, "election", now.Unix())%uint64(len(candidates))]
+	if e.leader != nil && e.leader != winner {
+		e.leader.manager.exits = now.Add(leaseDeadline)
+	}
+	if *e = (election{workload.Lease{Holder: winner.managerIdentity(), Acquired: now, Renewed: now}, winner}); winner.ManagerIsFatal() {
+		winner.manager.exits = now.Add(leaseRetry)
+	}
+}
+
+// stepManager restarts the process after an exit, and for new settings.
+func (m *Machine) stepManager() {
+	settings, p := "", &m.manager
+	if m.Powered && m.Stage == StageRunning && m.ControlPlane() && m.Active != nil {
+		settings = fmt.Sprint(m.Boot, m.Active.Images.ControllerManager, m.Active.Has(FlagStopsManager))
+	}
+	switch {
+	case settings != p.settings:
+		*p = manager{settings: settings, started: m.now()}
+	case !p.exits.IsZero() && !m.now().Before(p.exits):
+		*p = manager{settings: settings, started: m.now().Add(managerRestart)}
+	default:
+		return
+	}
+	if e := &m.Cluster.election; e.leader == m {
+		e.leader = nil
+	}
+}
+
+// ReleaseManagerLease frees the lease if holder has it.
+func (k Kubernetes) ReleaseManagerLease(ctx context.Context, holder string) error {
+	host, _, _ := strings.Cut(holder, "_")
+	return k.around(ctx, nil, Call{Method: "ReleaseManagerLease", Action: "release-lease", Note: host}, func(ctx context.Context) error {
+		return k.call(ctx, "ReleaseManagerLease", func() error {
+			if e := &k.Cluster.election; e.Holder == holder {
+				e.Holder = ""
+				k.Cluster.Releases++
+			}
+			return nil
+		})
+	})
+}
