@@ -80,7 +80,8 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 		}
 	})
 	var rest status.Rest
-	var since time.Time
+	// A flapping machine restarts since again and again. stalled is when the run first had nothing to do.
+	var since, stalled time.Time
 	for {
 		wait := w.once(ctx)
 		// Backups block this loop, so they must not delay the confirmation of a tried config.
@@ -97,7 +98,13 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 		if now != rest {
 			rest, since = now, a.clock.Now()
 		}
-		if !rest.Reached || a.clock.Since(since) < rest.Hold {
+		if s := report.State; s != nil && (s.Lock != nil || len(s.Intents()) > 0) || !rest.Reached && a.clock.Since(since) > a.timing.Patience {
+			stalled = time.Time{}
+		} else if rest.Reached && stalled.IsZero() {
+			stalled = a.clock.Now()
+		}
+		flaps := !stalled.IsZero() && a.clock.Since(stalled) >= 2*a.timing.Return
+		if !rest.Reached || a.clock.Since(since) < rest.Hold && !flaps {
 			wait = min(wait, a.timing.Busy)
 		} else if rested(); working.Load() == 0 {
 			return

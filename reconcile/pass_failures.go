@@ -57,7 +57,7 @@ func (w *worker) readFailure(ctx context.Context, in *core.Input, name string, k
 	seen, _ := in.Observed(name)
 	problems := core.Problems(seen)
 	m := in.Cluster.Machine(name)
-	if m == nil || len(problems) == 0 {
+	if m == nil || len(problems) == 0 || core.IsKernelProblem(problems[0]) { // Its message says more than a log.
 		return known
 	}
 	problem := problems[0]

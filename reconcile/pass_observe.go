@@ -26,6 +26,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		Sending: sending, Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags, StateEndpoint: w.agent.config.StateEndpoint}
 	in.NextBundle, in.OnlyOperations = w.nextBundle(), w.onlyOperations
+	in.Workloads.Readable = w.agent.config.OpenKubernetes != nil
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
 	w.observePromotion(ctx, &in, identities)
 	in.SetPrevious(w.previous(state))
@@ -39,9 +40,10 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		in.Kubernetes = w.lookAtKubernetes(ctx, desired, &in)
 		plan = decide.Decide(in)
 	}
+	plan = w.decideWithWorkloads(ctx, desired, &in, plan)
 	if plan.NeedGates {
 		in.Gates.View = w.observeGates(ctx, desired, plan.Next)
-		plan = decide.Decide(in)
+		plan = w.decideWithWorkloads(ctx, desired, &in, decide.Decide(in))
 	}
 	if plan.NeedBackups {
 		listing := w.listBackups(ctx, desired, state)
@@ -50,7 +52,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		if err := w.look(ctx, desired, targets, &in); err != nil {
 			return Plan{}, core.Input{}, err
 		}
-		plan = decide.Decide(in)
+		plan = w.decideWithWorkloads(ctx, desired, &in, decide.Decide(in))
 	}
 	return plan, in, nil
 }

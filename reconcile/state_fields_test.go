@@ -66,12 +66,16 @@ var unredacted = map[string]string{
 	"ShutdownMachine":  "Name BootID",
 	"SnapshotCAs":      "Talos Kubernetes",
 	"Soak":             "Version",
-	"State":            "AgentOn Origin OperationsFrom",
+	"State":            "AgentOn Origin OperationsFrom Changed",
 	"StoredSnapshot":   "Name SHA256 Member TalosVersion KubernetesVersion",
 	"Unhealthy":        "Instance",
 	"UnlistedRefusals": "Signers",
 	"Upgrade":          "SkippedSoaks Stage Reason Snapshot",
 	"UpgradeRequest":   "From",
+	"KernelBaseline":   "Failed Loaded",
+	"Handover":         "Machine Commit Leader LostBy",
+	"Workload":         "Kind Name Containers",
+	"WorkloadCheck":    "Machine BootID Config Versions Placement Target Component From Suspect",
 	"Writer":           "ID",
 }
 

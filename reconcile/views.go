@@ -13,6 +13,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/kernelsettings"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/plural"
@@ -214,6 +215,8 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	}
 	v.Wanted, v.NeedsTalos = wanted.Digest, talos.OldestRelease(wanted.Config)
 	v.Installer, v.Images, v.Targets = wanted.Installer, talos.ImagesOf(o.Active), wanted.Desired
+	v.LinkProblem, v.LinkHarm = o.CheckLinks(m.Metadata.Name, wanted)
+	v.LinkHarm = v.LinkHarm && !transition.MissingLink.AllowedBy(c.cluster)
 	if o.Mode == talos.ModeMaintenance {
 		v.Targets = talos.ImagesOf(wanted.Config)
 		v.Installer.Version = cmp.Or(talos.ReleaseOf(v.Targets.Installer), v.Installer.Version)
@@ -244,6 +247,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		c.views[key], known = v, v
 		c.mu.Unlock()
 	}
+	known.LinkProblem, known.LinkHarm = v.LinkProblem, v.LinkHarm
 	known.Unsafe = cmp.Or(known.Unsafe, effect.SkipsUpgrade(o, wanted.Config)) // The key lacks the running images.
 	if known.Keys.Change && known.Unsafe == "" {
 		var change *statefile.DiskKeys
@@ -283,6 +287,8 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.Synced = strings.Join(slices.DeleteFunc(strings.Fields(v.Deferred), func(field string) bool {
 		return !effect.Synced(c.cluster.Spec.Rollout.ManifestPolicy(), wanted.Config, field)
 	}), " ")
+	v.DeclaresKernel = len(kernelsettings.Of(wanted.Config)) > 0
+	v.ChangesManager = core.IsControlPlane(m) && effect.ChangesControllerManager(o.Active, wanted.Config)
 	v.RestartsAPIServer = effect.MayRestartAPIServer(o.Active, wanted.Config)
 	v.EtcdChanges = core.IsControlPlane(m) && talos.VersionsOf(wanted.Config).Etcd != talos.VersionsOf(o.Active).Etcd
 	if image := talos.ImagesOf(wanted.Config).Installer; image != v.Images.Installer {

@@ -82,6 +82,7 @@ func (d *decoder) checkCluster(spec ClusterSpec) {
 	d.checkPatches("spec.patches.worker", spec.Patches.Worker)
 	d.checkInstaller(spec.Install.Image)
 	d.checkGates(spec.Rollout.Gates)
+	d.checkWorkloads(spec.Rollout.Workloads)
 	d.checkFreezes(spec.Rollout.Freezes)
 	if n := spec.Network; n.DisablesKubeProxy() && (n.CNI == "flannel" || !d.has("spec.network.cni")) {
 		d.problem(d.at("spec.network.kubeProxy"), "spec.network.kubeProxy is false, but Flannel needs kube-proxy; "+

@@ -253,6 +253,18 @@ type RolloutSpec struct {
 	Gates []HealthGate `json:"gates,omitempty"`
 	// Storage names the storage systems that must be healthy before each machine is disrupted.
 	Storage *StorageSpec `json:"storage,omitempty"`
+	// Workloads configures the comparison of workloads before and after each change, which is on by default.
+	Workloads *WorkloadsSpec `json:"workloads,omitempty"`
+}
+
+// WorkloadsSpec configures the check that a change leaves the workloads no worse.
+type WorkloadsSpec struct {
+	// Enabled is true by default.
+	Enabled *bool `json:"enabled,omitempty"`
+	// Timeout is how long the workloads may take to recover after a machine has changed. Default 10m.
+	Timeout Duration `json:"timeout,omitempty"`
+	// Ignore lists what is not compared: workloads as NAMESPACE/NAME, devices such as nvidia.com/gpu, CSI drivers and kernel settings. A * matches any text without a slash.
+	Ignore []string `json:"ignore,omitempty"`
 }
 
 // Window is a period in which reboots may start. A reboot in progress continues after it closes.

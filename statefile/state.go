@@ -50,6 +50,12 @@ type State struct {
 	// GateWaits are the waits for health gates. Evictions are the Longhorn Nodes to restore.
 	GateWaits []*GateWait       `json:"gateWaits,omitempty"`
 	Evictions []ReplicaEviction `json:"evictions,omitempty"`
+	// Workloads has a record for each machine whose workloads have not passed the check after its change.
+	Workloads []*WorkloadCheck `json:"workloads,omitempty"`
+	// Changed lists the machines that have had a baseline since the cluster was last in sync.
+	Changed []string `json:"changed,omitempty"`
+	// Handover is set while the last working controller manager waits for a changed one.
+	Handover *Handover `json:"handover,omitempty"`
 	// Operations lists the signed operations in the order first seen. Finished ones are kept until
 	// 30 days after they expire. RefusedMore counts the refusals that did not fit.
 	Operations  []*OperationState `json:"operations,omitempty"`
@@ -188,6 +194,8 @@ type MachineState struct {
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
 	// FailedVolumes are the declared volumes that failed while nothing was changing.
 	FailedVolumes []string `json:"failedVolumes,omitempty"`
+	// Kernel is set during a change to a machine that declares sysctls, sysfs values or modules.
+	Kernel *KernelBaseline `json:"kernel,omitempty"`
 	// VIPMoves counts the attempts to take the virtual IP off the machine before its next change.
 	VIPMoves int `json:"vipMoves,omitempty"`
 	// KubeletRestarted is set between the restart of a hung kubelet and the call that it prepares.
@@ -374,6 +382,9 @@ func (s *State) hole() string {
 		return f.Machine() == "" || s.Upgrade == nil && (f.Node != nil || f.Component != nil)
 	}) {
 		return "a flight"
+	}
+	if slices.Contains(s.Workloads, nil) {
+		return "a workload check"
 	}
 	if slices.Contains(s.GateWaits, nil) {
 		return "a gate wait"

@@ -121,7 +121,7 @@ func TestAStateWithNothingWhereAnEntryShouldBeIsNoState(t *testing.T) {
 			kinds[name] = `[null]`
 		}
 	}
-	require.Len(t, kinds, 5, "machines, joins, operations, backups and gate waits")
+	require.Len(t, kinds, 6, "machines, joins, operations, backups, gate waits and workload checks")
 	for name, value := range kinds {
 		t.Run(name, func(t *testing.T) {
 			store := storetest.NewMemory()

@@ -45,6 +45,9 @@ func Find(before, after meaning.Settings) (found []Danger) {
 	return found
 }
 
+// MissingLink is a first config that does not fit the links of its machine.
+var MissingLink = Danger{Name: "missing-link"}
+
 // Harms reports whether the danger applies to a machine that is reached at host and gets the settings after.
 func (d Danger) Harms(host string, after meaning.Settings) bool {
 	return d.Name != defaultDHCP || !keepsAddress(after, host)

@@ -1,10 +1,17 @@
 package plan
 
 import (
+	"cmp"
 	"reflect"
+	"slices"
+	"strings"
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+
+	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/talos"
 )
 
 // noteUnready names the machines that the forecast lets recover, although nothing shows that they will.
@@ -17,6 +24,34 @@ func (c *clusterPlan) noteUnready(in reconcile.Input, f reconcile.Forecast) {
 		if seen := in.Seen[name]; seen.Config.Active != "" && !core.RunsReady(seen) && core.RunsReady(f.Seen[name]) {
 			c.note("%s is not healthy (%s); these steps assume that it recovers, and the rollout can stop there if it does not",
 				name, c.clean(core.Unhealthy((*core.Input)(&in), in.State, name)))
+		}
+	}
+}
+
+// noteLinks names the links that a new config needs and its machine lacks. A withheld first config has its own status.
+func (c *clusterPlan) noteLinks(in reconcile.Input) {
+	for _, m := range in.Cluster.Machines {
+		seen := in.Seen[m.Metadata.Name]
+		if view := seen.Config; view.LinkProblem != "" && view.Wanted != view.Active && (!view.LinkHarm || seen.Mode != talos.ModeMaintenance) {
+			c.note("%s", c.clean(view.LinkProblem))
+		}
+	}
+}
+
+// noteWorkloads names the regressions and failed kernel settings that a forecast assumes to end.
+func (c *clusterPlan) noteWorkloads(in reconcile.Input) {
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		if problems := core.KernelProblems((*core.Input)(&in), (*core.Input)(&in).Record(name).Kernel, in.Seen[name]); len(problems) > 0 && in.Seen[name].Kernel != nil {
+			c.note("the last change failed on %s (%s); no other machine gets it until the patch is corrected", name, c.clean(problems.String()))
+		}
+	}
+	for _, check := range in.State.Workloads {
+		spec := in.Cluster.Object.Spec.Rollout.Workloads
+		open := spec.On() && slices.ContainsFunc(check.Before, func(w statefile.Workload) bool { return w.Worse && !spec.Ignores(w.Name) })
+		if memory := in.State.Machines[check.Machine]; memory != nil && check.Holds && check.Regressed && open {
+			finding, _, _ := strings.Cut(cmp.Or(core.FindCondition(memory, core.WorkloadsRegressed), &statefile.Condition{}).Message, ";")
+			c.note("workloads were worse after the last change of %s (%s); no other machine is changed until they recover or are ignored", check.Machine, c.clean(finding))
 		}
 	}
 }

@@ -61,6 +61,8 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.upgradeNotes(in, f)
 	c.assumptions(in, f)
 	c.noteUnready(in, f)
+	c.noteLinks(in)
+	c.noteWorkloads(in)
 	c.noteRebootPolicy(in)
 	c.noteMoves(in)
 	c.noteEndpoint(in, f)

@@ -41,6 +41,9 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	c.nodes = look.Nodes(bundle)
 	targets := reconcile.Targets(in.Cluster, in.State)
 	for n := range targets {
+		targets[n].Links = true
+	}
+	for n := range targets {
 		targets[n].Layouts = true // For the placement of volumes.
 	}
 	seen := c.observe(ctx, in, targets)

@@ -17,6 +17,8 @@ type features struct {
 	apply bool
 	// encrypted adds a change of STATE's keys to each change that needs a reboot.
 	encrypted bool
+	// busy adds plugins on every Node, and workloads that are pinned, broken or often deployed.
+	busy bool
 	// calm leaves out the faults that are not aimed at work, so that they explain no failure.
 	calm bool
 }
@@ -33,6 +35,7 @@ const (
 func (w *World) drawFeatures(options Options) features {
 	one := func(name string, in uint64) bool { return options.events == nil && w.draw("feature", name)%in == 0 }
 	f := features{waves: options.Parallel || one("waves", 2), zones: one("zones", 2), budgets: one("budgets", 2), windows: one("windows", 5)}
+	f.busy = options.FaultFree || options.Busy || one("busy", 2)
 	if !options.FaultFree { // These make Ichor wait for a person, or need their own events.
 		f.taints, f.freezes, f.promotion, f.apply, f.calm = one("taints", 3), one("freezes", 2), one("promotion", 6), one("apply", 6), one("calm", 3)
 		f.encrypted = one("encrypted", 5)
@@ -44,7 +47,7 @@ func (w *World) drawFeatures(options Options) features {
 
 func (f features) names() (names []string) {
 	for name, on := range map[string]bool{"waves": f.waves, "zones": f.zones, "taints": f.taints, "budgets": f.budgets, "windows": f.windows,
-		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm, "encrypted": f.encrypted} {
+		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm, "encrypted": f.encrypted, "busy": f.busy} {
 		if on {
 			names = append(names, name)
 		}
@@ -93,6 +96,9 @@ func (r *run) configure(c *wantedCluster) {
 		}
 		r.relaxBudgets(c)
 	}
+	if f.busy {
+		c.deployBusy()
+	}
 	if f.windows {
 		c.reboots = "window"
 		c.addRollout(fmt.Sprintf("windows: [{schedule: '*/%.0f * * * *', duration: %.0fm}]", windowPeriod.Minutes(), windowLength.Minutes()))
@@ -103,6 +109,15 @@ func (r *run) configure(c *wantedCluster) {
 	if f.promotion {
 		c.addRollout(afterStaging())
 	}
+}
+
+// deployBusy adds the workloads that must not hold a rollout, and one that shows a fault of storage.
+func (c *wantedCluster) deployBusy() {
+	c.c.Plugins = true
+	c.c.Deploy(model.Workload{Name: "web"}, 3)
+	c.c.Deploy(model.Workload{Name: "pinned", Pinned: "w-1"}, 1)
+	c.c.Deploy(model.Workload{Name: "broken", Fails: true}, 2)
+	c.c.Deploy(model.Workload{Name: "ci", Busy: true}, 3)
 }
 
 func afterStaging() string {

@@ -39,7 +39,10 @@ func (r *run) aim() bool {
 	if r.features.waves && r.lot.IntN(4) == 0 { // Few starts lead to a wave.
 		w = all[slices.IndexFunc(all, func(w work) bool { return w.name == "wave" })]
 	}
-	if w.name == "wave" && !r.features.waves {
+	if r.features.busy && r.lot.IntN(6) == 0 {
+		w = all[slices.IndexFunc(all, func(w work) bool { return w.name == "held rollout" })]
+	}
+	if w.name == "wave" && !r.features.waves || w.name == "held rollout" && !r.features.busy {
 		return false
 	}
 	if r.machineAt(c, w) == nil {
@@ -121,7 +124,7 @@ func (r *run) clearTheWay(c *wantedCluster) {
 // repairGit repairs the images and drops the harmful patch from the next commit.
 func (r *run) repairGit(c *wantedCluster) {
 	c.harmful = harmful{}
-	r.locked(func() { clear(c.c.Images) })
+	r.locked(func() { clear(c.c.Images); clear(c.c.HurtingImages) })
 }
 
 // dwell lets nothing else happen while Ichor has a cordon or a machine has a harmful config.
@@ -129,7 +132,7 @@ func (r *run) dwell(c *wantedCluster) {
 	r.until(dwellLimit*r.pace(), func() (quiet bool) {
 		r.locked(func() {
 			quiet = !slices.ContainsFunc(c.c.Machines, func(m *model.Machine) bool {
-				return cordonedByIchor(m) || c.c.Harm(m.Active) != "" || c.c.Harm(m.Persistent) != ""
+				return cordonedByIchor(m) || c.c.Harm(m.Active) != "" || c.c.Harm(m.Persistent) != "" || m.Hurt() != ""
 			})
 		})
 		return quiet || r.told()

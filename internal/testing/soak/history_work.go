@@ -45,6 +45,9 @@ func works() []work {
 		{"stopped rollout", starts{(*run).breakConfig}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
 			return f.Rollout != nil && f.Rollout.Stopped != ""
 		}},
+		{"held rollout", starts{(*run).hurtWorkloads}, func(s *statefile.State, _ statefile.Flight, m *model.Machine) bool {
+			return slices.ContainsFunc(s.Workloads, func(c *statefile.WorkloadCheck) bool { return c.Machine == m.Name && c.Holds })
+		}},
 		{"stopped upgrade", starts{(*run).breakUpgrade}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
 			return f.Rollout == nil && stopOf(f) != ""
 		}},
@@ -82,6 +85,11 @@ func (r *run) machineAt(c *wantedCluster, w work) (found *model.Machine) {
 		s := r.w.stateOf(c.c.Name)
 		for _, f := range flightsOf(s) {
 			if m := c.c.Machine(f.Machine()); found == nil && m != nil && w.at(s, f, m) {
+				found = m
+			}
+		}
+		for _, m := range c.c.Machines {
+			if found == nil && s != nil && w.name == "held rollout" && m.Hurt() != "" && w.at(s, statefile.Flight{}, m) { // It has no flight.
 				found = m
 			}
 		}
@@ -164,6 +172,26 @@ func (r *run) commitHarm(c *wantedCluster, patch string) {
 	}
 	r.w.befell("harmful config")
 	r.push(fmt.Sprintf("%v of %s get %q", pool, c.c.Name, patch))
+}
+
+// hurtWorkloads commits a config or a release with which machines are healthy, but their pods are not.
+func (r *run) hurtWorkloads(c *wantedCluster) {
+	hurt := model.Hurts[r.lot.IntN(len(model.Hurts))]
+	switch r.lot.IntN(4) {
+	case 3:
+		r.raiseTalos(c)
+		r.w.say("the controller manager of Talos %s stops when it leads", c.declared().talos)
+		r.locked(func() { c.c.HurtingImages[c.declared().talos] = model.FlagStopsManager })
+	case 0:
+		r.commitHarm(c, "machine: {sysctls: {"+hurt+": '1'}}\n")
+	case 1:
+		r.commitHarm(c, "machine: {files: [{path: /var/hurt, op: create, permissions: 0o644, content: '"+hurt+": 1'}]}\n")
+	default:
+		r.raiseTalos(c)
+		r.w.say("Talos %s has the fault %s", c.declared().talos, hurt)
+		r.locked(func() { c.c.HurtingImages[c.declared().talos] = hurt })
+	}
+	r.w.befell("hurt workloads")
 }
 
 // breakUpgrade commits a release whose installer or one of whose components is broken.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
@@ -129,6 +130,9 @@ func (v *clusterReports) checkOutcome(commit string, outcome statefile.CommitOut
 	switch {
 	case outcome.Result == statefile.ResultSuccess:
 		v.checked["successful commit"]++
+		if m := v.hurtByCommit(d, nil, time.Now().Add(-steady)); m != nil && d == v.applied {
+			v.breach("workloads: commit %.16s is a success on %s, but has hurt %s", commit, v.c.Name, m.Name)
+		}
 		if !d.ran && !d.opaque {
 			v.breach("commit %.16s is a success on %s, but the machines never ran it: %s", commit, v.c.Name, v.difference(d))
 		}
@@ -140,7 +144,7 @@ func (v *clusterReports) checkOutcome(commit string, outcome statefile.CommitOut
 // unfinished returns the places that do not show the success of a newest commit that the machines run.
 func (v *clusterReports) unfinished(status *reconcile.ClusterStatus) (due []string) {
 	d := v.newest()
-	if v.difference(d) != "" {
+	if v.difference(d) != "" || slices.ContainsFunc(d.machines, func(m *model.Machine) bool { return m.Hurt() != "" }) {
 		return nil // A reverted version, for example, stays pending.
 	}
 	check := func(place, commit string, o statefile.CommitOutcome) {

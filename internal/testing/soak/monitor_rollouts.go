@@ -55,6 +55,7 @@ type track struct {
 	rollbackDue *declaration
 	// unrepaired is for how long Ichor could have removed a harmful config.
 	unrepaired time.Duration
+	hurts
 }
 
 func (v *clusterReports) track(m *model.Machine) *track {
@@ -80,6 +81,7 @@ func (v *clusterReports) trackMachines() {
 	for _, m := range v.c.Machines {
 		t := v.track(m)
 		v.noteSurvival(m, t)
+		v.trackHurts(m, t)
 		if !m.RunsPods() || m.Hung != "" || m.Partitioned || v.c.Harm(m.Active) != "" {
 			t.sick = now
 		}
@@ -148,6 +150,7 @@ func (o *reports) wrote(cluster string, s *statefile.State) {
 		busy[op.Target] = busy[op.Target] || !op.Phase.Over()
 	}
 	v.forgetFailures()
+	v.checkHolds(s)
 	for _, m := range v.c.Machines {
 		t := v.track(m)
 		if t.began = while(busy[m.Name], t.began); t.stop == "" && stops[m.Name] != "" {
@@ -192,6 +195,7 @@ func (v *clusterReports) checkCall(p *process, t taken, i *meant) {
 	}
 	if !signed {
 		v.checkPromotion(t)
+		v.checkSpread(t)
 	}
 }
 

@@ -98,6 +98,8 @@ type Options struct {
 	Parallel bool
 	// Calm leaves out the faults that are not aimed at work, as a third of the seeds do.
 	Calm bool
+	// Busy adds workloads that changes can hurt, as half of the seeds do.
+	Busy bool
 	// Apply replaces the agents with runs of 'ichor apply', as a sixth of the seeds do.
 	Apply bool
 	// FaultFree replaces the events with good commits, valid operations and agent restarts.

@@ -28,6 +28,7 @@ var (
 	reference = flag.Bool("soak.reference", false, "shape the first cluster like the reference cluster")
 	breaks    = flag.Bool("soak.breaks", false, "add the events that need a repair")
 	parallel  = flag.Bool("soak.parallel", false, "change workers in waves")
+	busy      = flag.Bool("soak.busy", false, "add workloads that changes can hurt")
 	calm      = flag.Bool("soak.calm", false, "leave out the faults that are not aimed at work")
 	applies   = flag.Bool("soak.apply", false, "replace the agents with runs of 'ichor apply'")
 	observe   = flag.Bool("soak.observe", false, "let the events happen in observe mode")
@@ -58,7 +59,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Apply: *applies}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Busy: *busy, Apply: *applies}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -90,6 +91,9 @@ func command(seed uint64, options Options) string {
 	}
 	if options.Calm {
 		text += " CALM=1"
+	}
+	if options.Busy {
+		text += " BUSY=1"
 	}
 	if options.Apply {
 		text += " APPLY=1"

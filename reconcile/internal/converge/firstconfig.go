@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -14,6 +15,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/transition"
 )
 
 // conditionRefused is the condition that records a node's rejection of a config.
@@ -61,6 +64,13 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 	}
 	if seen.Config.DiskProblem != "" {
 		return nil, core.Verdictf("DiskRefused", "cannot install %s: %s", name, seen.Config.DiskProblem)
+	}
+	if seen.Config.LinkHarm {
+		return nil, core.Verdictf("LinkRefused", "the first config is withheld: %s; correct the patch or, to send it anyway, annotate the cluster with '%s: %s'",
+			seen.Config.LinkProblem, schema.AnnotationAllowChange, transition.MissingLink.Name)
+	}
+	if seen.Links == nil && strings.Contains(seen.Problem, "reading its links") {
+		return nil, core.Verdictf("Waiting", "cannot read the links of %s: %s", name, seen.Problem)
 	}
 	if v := bootImageLoss(name, seen.Observation, seen.Config.Installer); !v.None() {
 		return nil, v

@@ -281,6 +281,11 @@ func (f *roller) begin(changed []*schema.TalosMachine) []core.Action {
 func (f *roller) change(name string) *core.Action {
 	seen, _ := f.In.Observed(name)
 	kind := kindOf(f.states[name], seen)
+	if kind != core.ActConfirm && seen.Config.ChangesManager && !f.repairs(name) && !hasSignedReboot(f.Next, name) {
+		if call, done := f.handOver(name); !done {
+			return call
+		}
+	}
 	if kind == core.ActTry && seen.Config.RestartsAPIServer {
 		if move := steps.MoveVIP(f.In, f.Next, f.Wanted, name); move.Act != nil {
 			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: move.Act.Why}
@@ -298,6 +303,20 @@ func (f *roller) change(name string) *core.Action {
 		action.Change = string(change)
 	}
 	return action
+}
+
+// handOver is done once the machine's controller manager may change.
+func (f *roller) handOver(name string) (call *core.Action, done bool) {
+	p := steps.AwaitHandover(f.Decision, name, func(other string) bool { return f.In.Seen[other].Config.ChangesManager })
+	switch {
+	case p.Stuck != "":
+		f.verdicts[name] = core.Verdict{Reason: steps.ReasonManagerUnproved, Message: p.Stuck}
+	case p.Act != nil:
+		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Act.Why}
+	case p.Wait != "":
+		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Wait}
+	}
+	return p.Act, p.Done()
 }
 
 // abandonedTry reports a try that outlived its rollout, as when the machine was paused briefly.

@@ -85,17 +85,20 @@ func forgetRevertedCanaries(d *steps.Decision) {
 
 // SpreadObjection returns why a call would give an untested or failed config to a second machine,
 // or "". The gate refuses such a call.
-func SpreadObjection(c core.Cluster, s *statefile.State, a core.Action) string {
+func SpreadObjection(cluster core.Cluster, s *statefile.State, a core.Action) string {
 	if a.Kind != core.ActTry && a.Kind != core.ActStage || a.Facts[factUnstage] != "" || rollsBack(s, a.Machine) {
 		return ""
 	}
 	if failed := failedElsewhere(s, a.Machine); failed != "" {
 		return "a config change has failed on " + failed + "; revert or correct the commit"
 	}
+	if c := core.HeldBy(s, a.Machine); c != nil && !a.Repair {
+		return "the workloads of " + c.Machine + " have not recovered from its change"
+	}
 	if a.Kind == core.ActTry || a.Repair || steps.Proved(s, steps.Change(a.Change)) || s.Machines[a.Machine] == nil {
 		return ""
 	}
-	for _, other := range canaries(c, s)[s.Machines[a.Machine].Role] {
+	for _, other := range canaries(cluster, s)[s.Machines[a.Machine].Role] {
 		if other != a.Machine {
 			return other + " has an untested config, and must be healthy with it first"
 		}

@@ -15,12 +15,14 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The order of a rollout. Changes without a reboot use only controlPlaneTurn, vipTurn and WorkerTurn.
+// The order of a rollout. Changes without a reboot skip leaderTurn, cordonedTurn and agentTurn.
 const (
-	controlPlaneTurn = iota
-	vipTurn          // so that the virtual IP moves once, to a machine that has the change
-	leaderTurn       // last among the control planes, so that etcd holds one election
-	cordonedTurn     // already unavailable, so every other worker may be waiting for it
+	affectedTurn = iota // it holds all others, and the change may repair it
+	controlPlaneTurn
+	vipTurn         // so that the virtual IP moves once, to a machine that has the change
+	leaderTurn      // last among the control planes, so that etcd holds one election
+	lastManagerTurn // the others must show that their controller managers work
+	cordonedTurn    // already unavailable, so every other worker may be waiting for it
 	WorkerTurn
 	agentTurn // rebooting this machine interrupts the rollout
 )
@@ -37,6 +39,10 @@ func sortRollout(in *core.Input, next *statefile.State, machines []*schema.Talos
 func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
 	seen, _ := in.Observed(m.Metadata.Name)
 	switch reboots := seen.Config.NeedsReboot; {
+	case core.Affected(s, m.Metadata.Name):
+		return affectedTurn
+	case core.HasLastManager(s, m.Metadata.Name):
+		return lastManagerTurn
 	case reboots && m.Metadata.Name == s.AgentOn:
 		return agentTurn
 	case reboots && seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader:
@@ -82,6 +88,8 @@ func (f *roller) mayNotRoll(m *schema.TalosMachine) string {
 		return queued
 	case f.In.QueuedOperation() != "":
 		return fmt.Sprintf("operation %s runs first", f.In.QueuedOperation())
+	case f.workloadHold(name) != "":
+		return f.workloadHold(name)
 	case upgrade.EtcdImageObjection(f.In, f.Next, name) != "":
 		return upgrade.EtcdImageObjection(f.In, f.Next, name)
 	case upgrade.TooOldForConfig(seen):
@@ -113,6 +121,16 @@ func (f *roller) mayNotRoll(m *schema.TalosMachine) string {
 		return fmt.Sprintf("etcd has %d members and count is %d; %s", len(f.Etcd.Members), count, core.FinishReplacement)
 	}
 	return core.OtherAPIServerDown(f.In, f.Next, f.Wanted, name)
+}
+
+// workloadHold is steps.WorkloadHold for a config. A repair is not held, nor is the call that stores
+// the config which the machine already runs.
+func (f *roller) workloadHold(name string) string {
+	if len(f.Next.Workloads) == 0 || f.states[name] == configUnstored || f.repairs(name) {
+		return ""
+	}
+	why, _ := steps.WorkloadHold(f.Decision, name)
+	return why
 }
 
 // surplusHint returns the remedy for a member that is not desired while etcd refuses the writes

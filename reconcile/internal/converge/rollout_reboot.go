@@ -184,6 +184,7 @@ func (f *roller) disrupt(m *schema.TalosMachine, r *statefile.RolloutState, from
 	seen, _ := f.In.Observed(name)
 	_, compared := f.states[name]
 	x := steps.Disruption{Machine: name, Owner: CordonForRollout, Record: &r.Evacuation, Boot: r.BootID, Drain: steps.Drain, Queued: f.Queued(activity.Rollout)}
+	x.Spreads = !f.repairs(name)
 	x.Check = func() (refuse, wait string) {
 		if refuse, wait = f.CheckReboot(m, false); !compared {
 			refuse = cmp.Or(refuse, wait, name+" is unreachable")

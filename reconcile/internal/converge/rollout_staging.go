@@ -123,10 +123,15 @@ func (f *roller) canaryHint(name string) string {
 
 // canUnstage reports whether a machine has a config that Ichor staged, and no work that needs it.
 func (f *roller) canUnstage(name string) bool {
+	return f.hasOwnStaged(name) && !hasSignedReboot(f.Next, name)
+}
+
+// hasOwnStaged is canUnstage without regard to signed reboots.
+func (f *roller) hasOwnStaged(name string) bool {
 	memory, view := f.Next.Machines[name], f.In.Seen[name].Config
 	_, compared := f.states[name]
 	return compared && memory.StagedDigest != "" && memory.StagedDigest == view.Persistent && view.Active == memory.ConfigDigest &&
-		core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !hasSignedReboot(f.Next, name)
+		core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name)
 }
 
 // hasSignedReboot reports whether an operation is about to reboot a machine, or is doing so.
@@ -159,6 +164,8 @@ func (f *roller) unstageSurplus() *core.Action {
 		switch failed, other := failedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
 		case failed != "":
 			return f.unstage(name, "a change has failed on "+failed)
+		case core.HeldBy(f.Next, name) != nil && core.Affected(f.Next, core.HeldBy(f.Next, name).Machine):
+			return f.unstage(name, f.workloadHold(name))
 		case f.staysOutdated(m):
 			return f.unstage(name, "Git no longer has it")
 		case calendar != "":
@@ -214,7 +221,17 @@ func StageForReboot(d *steps.Decision, name string) string {
 	f := newRoller(d)
 	changed, _ := f.survey()
 	n := slices.IndexFunc(changed, func(m *schema.TalosMachine) bool { return m.Metadata.Name == name })
-	if n < 0 || !f.needsStaging(name) {
+	toStage := n >= 0 && f.needsStaging(name)
+	if why, regressed := steps.WorkloadHold(d, name); why != "" && (toStage || f.hasOwnStaged(name)) {
+		if regressed && !f.hasOwnStaged(name) {
+			return ""
+		}
+		if regressed && d.Signed.Action == nil && f.Queued(activity.Rollout) == "" {
+			d.Signed.Action = f.unstage(name, why)
+		}
+		return why
+	}
+	if !toStage {
 		return ""
 	}
 	wait := fmt.Sprintf("staging the config change on %s first", name)

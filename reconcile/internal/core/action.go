@@ -11,6 +11,8 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/workload"
 )
 
 // ActionKind identifies a mutating call. It is stored in an intent's Action field.
@@ -57,6 +59,8 @@ const (
 	ActUncordon ActionKind = "uncordon"
 	// ActUpdateNode sets the labels and taints that a worker may not set itself. It is idempotent.
 	ActUpdateNode ActionKind = "update-node"
+	// ActReleaseLease frees the controller manager's lease if Owner holds it. It is idempotent.
+	ActReleaseLease ActionKind = "release-lease"
 	// ActPatchStorage requests or undoes the eviction of a Longhorn Node. It is idempotent.
 	ActPatchStorage ActionKind = "patch-storage"
 	// ActInstall writes a Talos installation for the next boot. ActLegacyUpgrade also reboots.
@@ -100,7 +104,7 @@ const FactDaemonSet = "daemonset"
 func Idempotent(k ActionKind) bool {
 	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller ||
 		k == ActSettleInstall || k == ActRefreshImage || k == ActAwaitFirstInstall || k == ActCreateManifests ||
-		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods || k == ActPruneClientCAs
+		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods || k == ActPruneClientCAs || k == ActReleaseLease
 }
 
 // EndsBoot lists the calls that take a machine down.
@@ -212,6 +216,8 @@ type Plan struct {
 	Actions []Action
 	// NeedBackups, NeedKubernetes and NeedGates request another decision with that part of Input set.
 	NeedBackups, NeedKubernetes, NeedGates bool
+	// NeedWorkloads, unless it is empty, requests another decision with those workloads read.
+	NeedWorkloads workload.Query
 	// Busy requests an early next pass. Held is set if a machine exceeds the control plane limit.
 	Busy, Held bool
 	// Resolved is the intent whose outcome this decision determined.

@@ -120,6 +120,7 @@ func moments(s *statefile.State) map[timeMark]bool {
 		add(SoakMoment, s.Soaks.ObservedAt)
 	}
 	gateMoments(s, add)
+	workloadMoments(s, add)
 	return all
 }
 

@@ -51,3 +51,6 @@ func Verdictf(reason, format string, args ...any) Verdict {
 
 // ConditionUpgradePending marks a machine that is behind the versions in Git.
 const ConditionUpgradePending = "UpgradePending"
+
+// ConditionAhead marks a machine that runs a newer version than Git declares.
+const ConditionAhead = "Ahead"

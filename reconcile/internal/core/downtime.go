@@ -97,6 +97,9 @@ func (d *Downtime) addRunningWork() {
 	}
 	// A call that only restarts components does not explain why a machine is silent.
 	answers := func(name string) bool { return s.Machines[name] != nil && responds(s.Machines[name]) }
+	if h := s.Handover; h != nil { // A controller manager exits when its lease is released.
+		add(h.Machine, answers(h.Machine) && d.now.Sub(h.ReleasedAt) < 3*reportDelay)
+	}
 	for _, f := range s.AllFlights() {
 		if s.Observing {
 			break // The flights are only remembered.

@@ -83,6 +83,14 @@ type ConfigView struct {
 	Upgrade string
 	// Disk is the install disk. DiskProblem is set if it is missing or not empty.
 	Disk, DiskProblem string
+	// LinkProblem names the links that the desired config needs and the machine lacks, if its links were
+	// read. LinkHarm is set if a first config must be withheld for that.
+	LinkProblem string
+	LinkHarm    bool
+	// DeclaresKernel is set if the desired config has sysctls, sysfs values or modules.
+	DeclaresKernel bool
+	// ChangesManager is set if the change reconfigures the controller manager.
+	ChangesManager bool
 	// InstallReboots is set if a first config has an unattended install that ends with a reboot.
 	InstallReboots bool
 	// Installer is the installation that Git declares.
@@ -122,6 +130,7 @@ type Input struct {
 	wantKubernetes bool
 	outside        *Outside
 	Gates          Gates
+	Workloads      Workloads
 	NextBundle     NextBundle
 	// Operations is nil if the decision should ignore signed operations.
 	Operations *Operations

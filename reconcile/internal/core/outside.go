@@ -64,6 +64,7 @@ func (in *Input) SetOutside(o *Outside) {
 		}
 		seen.outside.problems = append(seen.outside.problems, volumeProblems(in, name, seen)...)
 		seen.outside.problems = append(seen.outside.problems, keyProblems(in, name, seen)...)
+		seen.outside.problems = append(seen.outside.problems, KernelProblems(in, in.Record(name).Kernel, seen)...)
 		in.Seen[name] = seen
 	}
 }

@@ -43,9 +43,9 @@ func CloneState(s *statefile.State) *statefile.State {
 	if c.Soaks = clonePointer(s.Soaks); c.Soaks != nil {
 		c.Soaks.Talos.Millis, c.Soaks.Kubernetes.Millis = maps.Clone(s.Soaks.Talos.Millis), maps.Clone(s.Soaks.Kubernetes.Millis)
 	}
-	c.Cordons = slices.Clone(s.Cordons)
+	c.Cordons, c.Changed, c.Handover = slices.Clone(s.Cordons), slices.Clone(s.Changed), clonePointer(s.Handover)
 	c.GateWaits, c.Evictions = cloneGateWaits(s.GateWaits), slices.Clone(s.Evictions)
-	c.Operations = cloneOperations(s.Operations)
+	c.Operations, c.Workloads = cloneOperations(s.Operations), cloneWorkloads(s.Workloads)
 	c.Revision.NotYet = slices.Clone(s.Revision.NotYet)
 	if c.Revision.Refused = clonePointer(s.Revision.Refused); c.Revision.Refused != nil {
 		c.Revision.Refused.Findings = slices.Clone(s.Revision.Refused.Findings)
@@ -73,6 +73,9 @@ func cloneMachine(m *statefile.MachineState) *statefile.MachineState {
 	c.Unhealthy, c.Upgrade, c.DefaultEntry = clonePointer(m.Unhealthy), clonePointer(m.Upgrade), clonePointer(m.DefaultEntry)
 	c.HeldImages, c.Unproved = maps.Clone(m.HeldImages), clonePointer(m.Unproved)
 	c.Keys = clonePointer(m.Keys)
+	if c.Kernel = clonePointer(m.Kernel); c.Kernel != nil {
+		c.Kernel.Failed, c.Kernel.Loaded = slices.Clone(m.Kernel.Failed), slices.Clone(m.Kernel.Loaded)
+	}
 	if c.Node = clonePointer(m.Node); c.Node != nil {
 		c.Node.Owned = slices.Clone(m.Node.Owned)
 	}

@@ -23,6 +23,8 @@ func Decide(in core.Input) core.Plan {
 	steps.RestartHungKubelet(d)
 	converge.ExpectInitialManifests(d)
 	steps.EndGateWaits(d)
+	steps.TrackWorkloads(d)
+	steps.TrackKernel(d)
 	reportCordons(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
@@ -34,6 +36,7 @@ func Decide(in core.Input) core.Plan {
 // decide fills in the plan. A step that blocks records why, and the later steps are skipped.
 func decide(d *steps.Decision) {
 	steps.ForgetProof(d)
+	steps.TrackHandover(d)
 	upgrade.TrackRequests(d)
 	converge.TrackKubeProxy(d)
 	recordObservations(d)

@@ -39,6 +39,9 @@ func writeStatus(d *steps.Decision) {
 			v = core.Verdictf("AddressPending", "%s responds at %s, but not at its endpoint %s; give it that address with a patch, DHCP or DNS, or correct spec.endpoint",
 				name, at, m.Spec.Endpoint)
 		}
+		if v.Reason == "Ready" {
+			v = cmp.Or(steps.WorkloadVerdict(d, name), v)
+		}
 		if b := f.Rollback; b != nil {
 			v = converge.RollingBack(b, v)
 		}
@@ -110,7 +113,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	sort.Strings(notReady)
 	transition := describeTransition(d)
-	gates, initial, kubeProxy := steps.GateVerdict(d.Next), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
+	gates, initial, kubeProxy := cmp.Or(steps.RegressionVerdict(d.Next), steps.GateVerdict(d.Next)), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
 	switch {
 	case !d.Cluster.None():
 		return d.Cluster
@@ -170,7 +173,7 @@ func rollingOut(d *steps.Decision) (changing bool) {
 			if changing = true; core.RecordedDown(d.Next, name) {
 				return false
 			}
-		case "RollingOut":
+		case "RollingOut", core.ReasonCheckingWorkloads:
 			changing = true
 		default:
 			return false

@@ -18,10 +18,11 @@ import (
 // Conditions that a machine can have while it is Ready. Their messages do not name the machine, so
 // that status can group them.
 const (
-	conditionAhead             = "Ahead"
+	conditionAhead             = core.ConditionAhead
 	conditionKeyNotEnrolled    = "KeyNotEnrolled"
 	conditionNotInEffect       = "NotInEffect"
 	conditionUnsyncedObjects   = "UnsyncedObjects"
+	conditionSettingFailed     = "KernelSettingFailed"
 	conditionStaleNode         = "StaleNode"
 	conditionReadyzUnreachable = "ReadyzUnreachable"
 )
@@ -81,6 +82,9 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	set(conditionNodeUnchecked, node)
 	set(conditionEndpointUnreachable, endpoint)
 	set(conditionVolumeNotReady, volumes...)
+	if memory.Kernel == nil && (seen.Kernel != nil || seen.UUID == "") { // During a change, they are among its problems.
+		set(conditionSettingFailed, core.FailedSettings(d.In, seen)...)
+	}
 	set(conditionKeyNotEnrolled, core.KeyFailures(seen)...)
 	if _, registered := core.NodeOf(d.In, m.Metadata.Name); registered || seen.UUID == "" {
 		set(conditionStaleNode, staleNodes(d.In.Kubernetes, seen.UUID)...)

@@ -1,6 +1,7 @@
 package effect
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,6 +20,18 @@ var nodeKinds = []string{
 func MayRestartAPIServer(active, desired config.Provider) bool {
 	inputs := field{controlPlane: true, read: controlPlaneSettings}
 	return !maps.Equal(inputs.items(active), inputs.items(desired))
+}
+
+// ChangesControllerManager reports whether a change gives the controller manager other settings.
+func ChangesControllerManager(active, desired config.Provider) bool {
+	inputs := func(c config.Provider) string {
+		m, n := c.K8sControllerManagerConfig(), c.K8sNetworkConfig()
+		if m == nil || n == nil || !m.Enabled() {
+			return ""
+		}
+		return fmt.Sprint(m.ExtraArgs(), m.Env(), n.PodCIDRs(), n.ServiceCIDRs(), n.NodeCIDRMaskSizeIPv4(), n.NodeCIDRMaskSizeIPv6())
+	}
+	return inputs(active) != "" && inputs(desired) != "" && inputs(active) != inputs(desired)
 }
 
 func controlPlaneSettings(c config.Provider) values {

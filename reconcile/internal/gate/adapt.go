@@ -14,6 +14,8 @@ import (
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/workload"
 )
 
 // adaptSession completes a released Session. A call that it lacks fails with errors.ErrUnsupported,
@@ -64,9 +66,11 @@ func AdaptKubernetes(k Kubernetes) KubernetesAPI {
 		podRestarts
 		clientCAs
 		managerLease
+		workloads
 	}{k, partOf[healthGates](k, missing{}), partOf[nodeUpdates](k, missing{}), partOf[objects](k, missing{}),
 		partOf[kubeProxy](k, missing{}), partOf[manifestSyncs](k, missing{}), partOf[manifestPreviews](k, missing{}),
-		partOf[podRestarts](k, missing{}), partOf[clientCAs](k, missing{}), partOf[managerLease](k, missing{})}
+		partOf[podRestarts](k, missing{}), partOf[clientCAs](k, missing{}), partOf[managerLease](k, missing{}),
+		partOf[workloads](k, missing{})}
 }
 
 func partOf[Part any](client any, fallback Part) Part {
@@ -150,6 +154,12 @@ func (missing) PreviewManifests(context.Context, kube.Manifests) (kube.ManifestR
 func (missing) ControllerManagerRenewed(context.Context) (time.Time, error) {
 	return time.Time{}, errMissing
 }
+
+func (missing) Workloads(context.Context, workload.Query) (workload.View, error) {
+	return workload.View{}, errMissing
+}
+
+func (missing) ReleaseManagerLease(context.Context, string) error { return errMissing }
 
 // RESTConfig fails every request. With nil, the check for removed APIs would be skipped.
 func (missing) RESTConfig() *rest.Config {

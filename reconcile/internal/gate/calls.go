@@ -226,6 +226,10 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout, inObserveMode: true,
 		send: sendPatchStorage,
 	},
+	core.ActReleaseLease: {
+		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendReleaseLease,
+	},
 	core.ActUpdateNode: {
 		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendUpdateNode,

@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/workload"
 )
 
 // The released interfaces Session, Nodes and Kubernetes cannot gain methods. The agent uses the
@@ -46,6 +48,7 @@ type KubernetesAPI interface {
 	podRestarts
 	clientCAs
 	managerLease
+	workloads
 }
 
 var (
@@ -114,6 +117,10 @@ type (
 	}
 	clientCAs interface {
 		PruneClientCAs(ctx context.Context, current, dropped string) error
+	}
+	workloads interface {
+		Workloads(ctx context.Context, q workload.Query) (workload.View, error)
+		ReleaseManagerLease(ctx context.Context, holder string) error
 	}
 	managerLease interface {
 		ControllerManagerRenewed(ctx context.Context) (time.Time, error)

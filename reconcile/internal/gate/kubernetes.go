@@ -57,6 +57,10 @@ func sendUpdateNode(ctx context.Context, d delivery) error {
 	return d.api.UpdateNode(ctx, d.node(), d.Action.Set, d.Action.Remove)
 }
 
+func sendReleaseLease(ctx context.Context, d delivery) error {
+	return d.api.ReleaseManagerLease(ctx, d.Action.Owner)
+}
+
 func sendPatchStorage(ctx context.Context, d delivery) error {
 	err := d.api.PatchSpec(ctx, *d.Action.Patch)
 	if errors.Is(err, kube.ErrChanged) {

@@ -24,6 +24,9 @@ func (s Situation) disruption(check func(Situation) (refuse, wait string)) steps
 		Machine: node.MachineRef.Name, Owner: cordonOwner(s.Op), Record: &s.Op.Evacuation, Boot: s.Op.BootID,
 		Check: func() (string, string) { return check(s) }, Drain: steps.Drain, Gates: s.gateRequest(),
 	}
+	if view := s.In.Seen[x.Machine].Config; node.Action == schema.ActionReboot && !node.SkipGates && !core.NeedsRepair(s.In, s.Next, x.Machine) {
+		x.Spreads = view.Persistent != "" && view.Persistent != view.Active
+	}
 	switch m := s.In.Cluster.Machine(x.Machine); {
 	case node.SkipDrain:
 		x.Drain = steps.WithoutDrain("the operation sets skipDrain")

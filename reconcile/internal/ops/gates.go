@@ -33,6 +33,9 @@ func (s Situation) gateRequest() steps.GateRequest {
 // gates describes the health gates and storage checks before a drain.
 func (d *description) gates(name string) {
 	spec, removal := d.cluster.Object.Spec.Rollout, d.spec.Node.Action == schema.ActionRemove
+	if d.state != nil && d.spec.Node.SkipGates && d.spec.Node.Action == schema.ActionReboot && core.Affected(d.state, name) {
+		d.warn("the workloads of %s are accepted as they are, and the change continues to the next machine", name)
+	}
 	names := healthgate.Names(spec)
 	if names == "" {
 		return

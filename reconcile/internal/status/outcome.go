@@ -8,6 +8,8 @@ import (
 
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/reconcile/internal/core"
 )
 
 // Sync is whether a cluster matches Git: the outcome of the newest commit that the agent has seen.
@@ -80,7 +82,7 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 		return outcome(statefile.ResultSuccess, c.Reason, c.Message)
 	}
 	for _, p := range c.reportedProblems() {
-		if p.Kind == KindChange {
+		if p.Kind == KindChange && (p.Reason != core.WorkloadsRegressed || c.blamedForWorkloads()) {
 			return outcome(statefile.ResultFailure, p.Reason, p.Cause)
 		}
 	}
@@ -100,6 +102,14 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 		pending.Message += "; " + w.Message
 	}
 	return pending
+}
+
+// blamedForWorkloads is false for a commit that reverts a regression, or has yet to try to repair it.
+func (c *ClusterStatus) blamedForWorkloads() bool {
+	return slices.ContainsFunc(c.Machines, func(m MachineStatus) bool {
+		condition := m.condition(core.WorkloadsRegressed)
+		return condition != nil && condition.Reason == condition.Type
+	})
 }
 
 // deferredChange returns the first condition of a change that is not in effect, or the zero value.

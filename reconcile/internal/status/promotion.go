@@ -12,7 +12,7 @@ import (
 // that Ichor is changing does not degrade the cluster, but it has not shown that it works either.
 func Soaking(s *statefile.State) bool {
 	c := StatusOf(s, nil)
-	return c.Health.Status == reason.HealthHealthy && c.Sync.Result != statefile.ResultFailure &&
+	return c.Health.Status == reason.HealthHealthy && c.Sync.Result != statefile.ResultFailure && len(s.Workloads) == 0 &&
 		!slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.member() && !m.Healthy })
 }
 

@@ -68,7 +68,7 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 		return Rest{true, settle}
 	}
 	// A fault such as an unreachable machine may pass, but a run must not wait for that forever.
-	return Rest{reason.Status.Of(c.Sync.WaitingFor).Severity > reason.Progress, timing.Return}
+	return Rest{reason.Status.Of(c.Sync.WaitingFor).Severity > reason.Progress || c.anyMachine(core.WorkloadsRegressed), timing.Return}
 }
 
 func waitsForOperator(why string) bool {

@@ -105,6 +105,16 @@ func rename(s *statefile.State, old, name string) {
 	for _, w := range s.GateWaits {
 		to(&w.Machine)
 	}
+	for _, c := range s.Workloads {
+		to(&c.Machine)
+		to(&c.From)
+	}
+	for n := range s.Changed {
+		to(&s.Changed[n])
+	}
+	if h := s.Handover; h != nil {
+		to(&h.Machine)
+	}
 	for n := range s.Evictions {
 		to(&s.Evictions[n].Machine)
 	}

@@ -75,7 +75,8 @@ func ForgetProof(d *Decision) {
 		}
 		maps.DeleteFunc(s.Proved, func(change string, _ int) bool { return !staged[change] })
 	}
-	if len(s.Proved) == 0 || slices.ContainsFunc(s.AllFlights(), core.Failed) || s.Ready.Status && s.Upgrade == nil {
+	regressed := slices.ContainsFunc(s.Workloads, func(c *statefile.WorkloadCheck) bool { return core.Affected(s, c.Machine) })
+	if len(s.Proved) == 0 || regressed || slices.ContainsFunc(s.AllFlights(), core.Failed) || s.Ready.Status && s.Upgrade == nil {
 		s.Proved = nil
 	}
 }

@@ -12,12 +12,14 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // kubernetesQueue returns the remaining steps in order. open is false once no machine, not even a
 // paused one, can be behind.
 func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
-	machines := holdersLast(d)
+	machines := affectedFirst(d, holdersLast(d))
 	for _, c := range components {
 		for _, m := range machines {
 			name := m.Metadata.Name
@@ -45,18 +47,37 @@ func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
 
 // holdersLast orders the machines so that a virtual IP moves once, to an upgraded control plane.
 func holdersLast(d *steps.Decision) []*schema.TalosMachine {
-	var controlPlanes, holders, workers []*schema.TalosMachine
+	var controlPlanes, holders, last, workers []*schema.TalosMachine
 	for _, m := range d.InOrder() {
 		switch seen, _ := d.In.Observed(m.Metadata.Name); {
 		case !core.IsControlPlane(m):
 			workers = append(workers, m)
+		case core.HasLastManager(d.Next, m.Metadata.Name):
+			last = append(last, m)
 		case core.HeldVIP(seen) != "":
 			holders = append(holders, m)
 		default:
 			controlPlanes = append(controlPlanes, m)
 		}
 	}
-	return slices.Concat(controlPlanes, holders, workers)
+	return slices.Concat(controlPlanes, holders, last, workers)
+}
+
+// affectedFirst gives each component first to the machines whose workloads have regressed.
+func affectedFirst(d *steps.Decision, machines []*schema.TalosMachine) []*schema.TalosMachine {
+	affected := func(m *schema.TalosMachine) bool { return core.Affected(d.Next, m.Metadata.Name) }
+	return append(xslices.Filter(machines, affected), slices.DeleteFunc(machines, affected)...)
+}
+
+// leadsToRepair reports whether a step must precede a newer Kubernetes version on the machine that
+// holds it, as the API servers precede every kubelet.
+func leadsToRepair(d *steps.Decision, step change) bool {
+	c := core.HeldBy(d.Next, step.machine)
+	if c == nil || !core.Affected(d.Next, c.Machine) || step.component == talos.Kubelet || !c.Retried && !steps.Retargeted(d, c) {
+		return false
+	}
+	precedesSuspect := c.Component == "" || c.Component == string(talos.Talos) || slices.Index(components, step.component) < slices.Index(components, talos.Component(c.Component))
+	return precedesSuspect && hasComponent(d.In.Seen[c.Machine], behind)
 }
 
 // kubernetesObjection returns why the queue must not start, however long it waits.
@@ -103,6 +124,9 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 	if why := cmp.Or(clusterBusy(d, activity.Upgrade), checkComponent(d, next)); why != "" {
 		return waiting(why)
 	}
+	if r := awaitWorkloads(d, next.machine); !r.None() && !leadsToRepair(d, next) {
+		return r
+	}
 	if !pulled.None() {
 		return pulled
 	}
@@ -116,6 +140,14 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 	}
 	if u.Done == 0 && next.component == talos.APIServer {
 		if r := snapshot(d, stageKubernetes); !r.None() {
+			return r
+		}
+	}
+	if next.component == talos.ControllerManager {
+		pending := func(other string) bool {
+			return slices.ContainsFunc(queue, func(c change) bool { return c.machine == other && c.component == next.component })
+		}
+		if r := awaitHandover(d, next.machine, pending); !r.None() {
 			return r
 		}
 	}
@@ -149,7 +181,7 @@ func kubeletWave(d *steps.Decision, queue []change) []*schema.TalosMachine {
 		},
 		MayStart: func(m *schema.TalosMachine) bool {
 			c := stepOf(d, m, talos.Kubelet)
-			return checkComponent(d, c) == "" && skewObjection(d, c).None()
+			return checkComponent(d, c) == "" && skewObjection(d, c).None() && awaitWorkloads(d, c.machine).None()
 		},
 	}, machines)
 }

@@ -111,6 +111,7 @@ func (n node) disrupt(from steps.Stage) steps.Step {
 		Machine: n.Machine, Owner: cordonOwner, Record: &n.Evacuation, Boot: n.BootID, Drain: steps.DrainIfPossible(m, n.seen()),
 		Gates: steps.GateRequest{Operation: n.Operation, Skip: n.signed != nil && n.signed.SkipGates, SkipDrain: n.signed != nil && n.signed.SkipDrain},
 		Check: func() (string, string) { return checkMachine(n.Decision, m, n.signed) }, Queued: n.queued(),
+		Spreads: (n.signed == nil || !n.signed.SkipGates && !n.signed.AllowDowngrade) && (n.Phase == core.UpgradeDrain || n.Phase == core.UpgradeInstall),
 	}
 	if n.signed != nil && n.signed.SkipDrain {
 		x.Drain = steps.WithoutDrain("the operation sets skipDrain")

@@ -72,6 +72,31 @@ func awaitGates(d *steps.Decision, name string, request steps.GateRequest) steps
 	return steps.Result{}
 }
 
+// awaitWorkloads returns the zero Result unless the workloads of another machine hold this one.
+// Config changes go ahead only after a regression, which one of them may repair.
+func awaitWorkloads(d *steps.Decision, name string) steps.Result {
+	why, regressed := steps.WorkloadHold(d, name)
+	if why == "" {
+		return steps.Result{}
+	}
+	r := waiting(why)
+	r.Active = !regressed && !core.Affected(d.Next, core.HeldBy(d.Next, name).Machine)
+	return r
+}
+
+// awaitHandover returns the zero Result once the controller manager of a machine may change.
+func awaitHandover(d *steps.Decision, name string, pending func(other string) bool) steps.Result {
+	switch p := steps.AwaitHandover(d, name, pending); {
+	case p.Stuck != "":
+		return steps.Result{Verdict: core.Verdict{Reason: steps.ReasonManagerUnproved, Message: p.Stuck}}
+	case p.Act != nil:
+		return sending(d.Queued(activity.Upgrade), p.Act)
+	case p.Wait != "":
+		return working("waiting: %s", p.Wait)
+	}
+	return steps.Result{}
+}
+
 // unsettled returns a message if the machine would boot with a config other than its active one.
 func unsettled(name string, seen core.Seen) string {
 	if c := seen.Config; c.Persistent != "" && c.Persistent != c.Active {

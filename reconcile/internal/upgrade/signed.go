@@ -30,6 +30,12 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 		return refuse, ""
 	}
 	started := own != nil && own.Image == spec.Image
+	if why, regressed := steps.WorkloadHold(d, name); why != "" && !started && !spec.SkipGates && !spec.AllowDowngrade && !core.NeedsRepair(d.In, d.Next, name) {
+		if regressed {
+			return why + "; to upgrade another machine anyway, sign with --skip-gates", ""
+		}
+		wait = cmp.Or(wait, why)
+	}
 	switch seen, _ := d.In.Observed(name); {
 	case spec.Image != seen.Config.Installer.Image:
 		return fmt.Sprintf("the operation names %s, and Git declares %s for %s; sign a new one, and if a patch sets the image, move it to spec.install.image",

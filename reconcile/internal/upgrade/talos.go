@@ -17,9 +17,11 @@ import (
 
 // The order of a Talos upgrade.
 const (
-	followerTurn = iota
-	leaderTurn   // late, so that etcd holds one election
+	affectedTurn = iota // it holds all others, and the upgrade may repair it
+	followerTurn
+	leaderTurn // late, so that etcd holds one election
 	agentControlPlaneTurn
+	lastManagerTurn
 	cordonedTurn // already unavailable, so the other workers may be waiting for it
 	workerTurn
 	agentWorkerTurn
@@ -53,6 +55,10 @@ func awaited(d *steps.Decision, m *schema.TalosMachine, memory *statefile.Machin
 
 func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 	switch controlPlane, agent := core.IsControlPlane(m), m.Metadata.Name == d.Next.AgentOn; {
+	case core.Affected(d.Next, m.Metadata.Name):
+		return affectedTurn
+	case core.HasLastManager(d.Next, m.Metadata.Name):
+		return lastManagerTurn
 	case controlPlane && agent:
 		return agentControlPlaneTurn
 	case seen.Leads():
@@ -95,7 +101,10 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 		Change: func(m *schema.TalosMachine) steps.Change {
 			return steps.ImageChange(talos.Talos, d.In.Seen[m.Metadata.Name].Config.Installer.Image)
 		},
-		MayStart: func(m *schema.TalosMachine) bool { return cmp.Or(checkMachine(d, m, nil)) == "" }, Drains: true,
+		MayStart: func(m *schema.TalosMachine) bool {
+			return cmp.Or(checkMachine(d, m, nil)) == "" && awaitWorkloads(d, m.Metadata.Name).None()
+		},
+		Drains: true,
 	}, queue)
 	installers, pulled := map[*schema.TalosMachine]string{}, pullImages(d, pulls, len(wave))
 	if u := d.Next.Upgrade; pulled.None() && len(pulls) > 0 && pulls[0].machine == m.Metadata.Name {
@@ -110,10 +119,16 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 	if why := cmp.Or(clusterBusy(d, activity.Upgrade), cmp.Or(checkMachine(d, m, nil))); why != "" {
 		return waiting(why)
 	}
+	if r := awaitWorkloads(d, m.Metadata.Name); !r.None() {
+		return r
+	}
 	if !pulled.None() {
 		return pulled
 	}
 	if r := awaitGates(d, m.Metadata.Name, steps.GateRequest{}); !r.None() {
+		return r
+	}
+	if r := awaitHandover(d, m.Metadata.Name, func(other string) bool { return slices.Contains(queue, d.In.Cluster.Machine(other)) }); !r.None() {
 		return r
 	}
 	if occasion := snapshotOccasion(d, m); occasion != "" {

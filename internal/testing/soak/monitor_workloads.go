@@ -1,0 +1,105 @@
+package soak
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+// hurts is what the rules about workloads remember of a machine.
+type hurts struct {
+	// fitSince is since when its plugins have worked while no work was under way there.
+	fitSince time.Time
+	// shownSince is since when it has shown the hurt that Ichor's own change gave it, or zero.
+	// A machine that goes down afterwards no longer counts, because it then has its own rules.
+	shownSince time.Time
+	// lastHurt is the last time at which it was hurt, and held is whether the state reports a regression.
+	lastHurt time.Time
+	held     bool
+}
+
+// trackHurts records whether a change has visibly hurt a machine whose plugins worked before.
+func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
+	hurt, observable := m.Hurt(), v.c.Served() && !v.c.ReadOnly()
+	if hurt != "" {
+		t.lastHurt = time.Now()
+	}
+	visible := hurt != "" && hurt != model.SettingStopsMounts && m.PluginsReady() && observable && m.BeforeTry == nil && machineSymptom(m).cause == ""
+	switch {
+	case !visible || v.applied == nil || slices.Contains(v.applied.paused, m.Name) || !v.approved(m):
+		t.shownSince = time.Time{}
+	case !t.began.IsZero() && !t.fitSince.IsZero() && t.began.Sub(t.fitSince) > steady && !t.during(v.disturbed):
+		t.shownSince = while(true, t.shownSince)
+	}
+	if t.began.IsZero() {
+		t.fitSince = while(hurt == "" && m.PluginsReady() && observable, t.fitSince)
+	}
+}
+
+// hurtByCommit returns a machine other than m that the applied commit has visibly hurt since before a time.
+func (v *clusterReports) hurtByCommit(d *declaration, m *model.Machine, before time.Time) *model.Machine {
+	for _, other := range v.c.Machines {
+		since := v.track(other).shownSince
+		declared := other.Active.Has(other.Hurt()) && strings.Contains(d.text, other.Hurt()+":") || v.c.HurtingImages[d.versions.talos] != "" && other.Version == d.versions.talos
+		if other != m && !since.IsZero() && since.Before(before) && declared && !strings.Contains(d.text, "workloads:") {
+			return other
+		}
+	}
+	return nil
+}
+
+// checkSpread enforces that what has hurt the pods of one machine reaches no further one. The
+// machines of a wave get it together.
+func (v *clusterReports) checkSpread(call taken) {
+	m, t, hurt := call.Machine, v.track(call.Machine), ""
+	switch call.Action {
+	case "config-try":
+		hurt = v.c.HurtBy(call.Config, m.Version)
+	case "reboot":
+		hurt = v.c.HurtBy(m.Persistent, m.Version)
+	case "install":
+		hurt = v.c.HurtingImages[call.Note[strings.LastIndex(call.Note, ":")+1:]]
+	}
+	if hurt == model.FlagStopsManager {
+		v.checkLastManager(m)
+		return
+	}
+	if hurt == "" || m.Hurt() != "" || t.needsRepair() {
+		return
+	}
+	v.checked["hurting change"]++
+	if other := v.hurtByCommit(v.applied, m, t.began); other != nil {
+		v.breach("workloads: %s/%s gets %s, which has hurt %s", v.c.Name, m.Name, hurt, other.Name)
+	}
+}
+
+// checkLastManager enforces that the last controller manager that can lead is not replaced by one that cannot.
+func (v *clusterReports) checkLastManager(m *model.Machine) {
+	others := v.poolMates(m)
+	if !m.ControlPlane() || m.ManagerIsFatal() || len(others) == 0 || v.track(m).during(v.track(m).sick) {
+		return
+	}
+	v.checked["last controller manager"]++
+	if !slices.ContainsFunc(others, func(other *model.Machine) bool { return !other.ManagerIsFatal() }) {
+		v.breach("controller manager: %s/%s has the last one that can lead, and gets one that cannot", v.c.Name, m.Name)
+	}
+}
+
+// checkHolds enforces that no regression is reported without a cause.
+func (v *clusterReports) checkHolds(s *statefile.State) {
+	for _, m := range v.c.Machines {
+		t := v.track(m)
+		held := slices.ContainsFunc(s.Workloads, func(c *statefile.WorkloadCheck) bool { return c.Machine == m.Name && c.Regressed })
+		recently := func(at time.Time) bool { return time.Since(at) < steady }
+		if held && !t.held {
+			v.checked["held rollout"]++
+			if v.noteDisturbance(); !recently(v.disturbed) && !slices.ContainsFunc(v.c.Machines, func(m *model.Machine) bool { return recently(v.track(m).lastHurt) }) {
+				v.breach("needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, s.Ready.Message)
+			}
+		}
+		t.held = held
+	}
+}

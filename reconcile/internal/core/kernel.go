@@ -1,0 +1,76 @@
+package core
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/kernelsettings"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// A declared sysctl, sysfs value or module must be in effect after a change, unless it had failed
+// before. Without a change, a failure only sets a condition: no rollback would repair it.
+
+const kernelPrefix = "kernel/"
+
+// IsKernelProblem reports whether a problem is one of KernelProblems.
+func IsKernelProblem(p health.Problem) bool { return strings.HasPrefix(p.Component, kernelPrefix) }
+
+// KernelBaselineOf returns the state of a machine's settings.
+func KernelBaselineOf(seen Seen) *statefile.KernelBaseline {
+	b := &statefile.KernelBaseline{}
+	for _, name := range slices.Sorted(maps.Keys(seen.Kernel)) {
+		if seen.Kernel[name] != talos.Yes {
+			b.Failed = append(b.Failed, name)
+		} else if kernelsettings.IsModule(name) {
+			b.Loaded = append(b.Loaded, name)
+		}
+	}
+	return b
+}
+
+// KernelProblems returns the settings that have failed since a baseline, which may be nil.
+func KernelProblems(in *Input, before *statefile.KernelBaseline, seen Seen) (problems health.Problems) {
+	if before == nil || seen.Active == nil {
+		return nil
+	}
+	if seen.Kernel == nil {
+		return health.Problems{{Component: kernelPrefix, Message: "its kernel settings cannot be read"}}
+	}
+	for _, name := range checkedSettings(in, seen) {
+		fact := seen.Kernel[name]
+		if fact == talos.No && !slices.Contains(before.Failed, name) || fact == talos.Unknown && slices.Contains(before.Loaded, name) {
+			problems = append(problems, health.Problem{Component: kernelPrefix + name, Message: describeSetting(name)})
+		}
+	}
+	return problems
+}
+
+// checkedSettings omits those that the user ignores, such as one that the kernel accepts only once per boot.
+func checkedSettings(in *Input, seen Seen) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(seen.Kernel)), func(name string) bool {
+		_, key, _ := strings.Cut(name, " ")
+		return in.Cluster.Object.Spec.Rollout.Workloads.Ignores(key)
+	})
+}
+
+// FailedSettings describes the declared settings that are not in effect on a running machine.
+func FailedSettings(in *Input, seen Seen) (messages []string) {
+	for _, name := range checkedSettings(in, seen) {
+		if seen.Kernel[name] == talos.No && seen.Stage == "running" {
+			messages = append(messages, describeSetting(name))
+		}
+	}
+	return messages
+}
+
+func describeSetting(name string) string {
+	if kernelsettings.IsModule(name) {
+		return printable.Text(name) + " is not loaded; check its name, and the extension that provides it"
+	}
+	return printable.Text(name) + " is not in effect; check its name and value"
+}

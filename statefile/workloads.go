@@ -1,0 +1,72 @@
+package statefile
+
+import "time"
+
+// WorkloadCheck is what worked on a machine before its change. It is stored before the first call,
+// and deleted once all of that works again.
+type WorkloadCheck struct {
+	Machine string     `json:"machine"`
+	Before  []Workload `json:"before"`
+	// Taken is when Before was read, by the cluster's clock.
+	Taken time.Time `json:"taken"`
+	// BootID is the machine's boot at that time. Config, Versions and Placement are digests of its
+	// config, of the versions that it ran, and of its labels and taints.
+	BootID    string `json:"bootID,omitempty"`
+	Config    string `json:"config,omitempty"`
+	Versions  string `json:"versions,omitempty"`
+	Placement string `json:"placement,omitempty"`
+	// Target is a digest of the versions that Git declared at the machine's last change.
+	Target string `json:"target,omitempty"`
+	// Component is what the change upgrades, or empty for a config.
+	Component string `json:"component,omitempty"`
+	// Drained is when the machine's drain ended, while its reboot waits for the displaced pods.
+	Drained time.Time `json:"drained,omitzero"`
+	// Since starts the timeout. It is zero while the machine is down or other work has the cluster lock.
+	Since time.Time `json:"since,omitzero"`
+	// From is set if pods from the drain of that machine do not start on this one.
+	From string `json:"from,omitempty"`
+	// Regressed is set at the timeout, and Retried from the machine's next change until the next timeout.
+	Regressed bool `json:"regressed,omitempty"`
+	Retried   bool `json:"retried,omitempty"`
+	// Reverted is set if the regression outlasted its revert. What is Worse then holds no later change.
+	Reverted bool `json:"reverted,omitempty"`
+	// Suspect is the digest of the config that regressed. It holds the others again if it returns.
+	Suspect string `json:"suspect,omitempty"`
+	// Holds is set while no other machine may be changed.
+	Holds bool `json:"holds,omitempty"`
+}
+
+// Workload is a DaemonSet, Deployment, StatefulSet, device or CSI driver in a WorkloadCheck.
+type Workload struct {
+	Kind       string `json:"kind"`
+	Name       string `json:"name"`
+	Generation int64  `json:"generation,omitempty"`
+	// Count is the number of devices, or of a DaemonSet's Nodes.
+	Count int64 `json:"count,omitempty"`
+	// Containers is a digest of the container IDs of a DaemonSet's pod.
+	Containers string `json:"containers,omitempty"`
+	// Worse is set once it has been reported. An update of it then no longer excuses it.
+	Worse bool `json:"worse,omitempty"`
+}
+
+// KernelBaseline is the state of a machine's sysctls, sysfs values and modules before its change.
+type KernelBaseline struct {
+	// Failed were not in effect, and Loaded are the modules that were.
+	Failed []string `json:"failed,omitempty"`
+	Loaded []string `json:"loaded,omitempty"`
+}
+
+// Handover is the wait for a changed controller manager to lead, before the last working one changes.
+type Handover struct {
+	Machine string `json:"machine"`
+	Commit  string `json:"commit"`
+	// Releases counts the times that Machine's lease was released, last at ReleasedAt.
+	Releases   int       `json:"releases,omitempty"`
+	ReleasedAt time.Time `json:"releasedAt,omitzero"`
+	// Leader is the changed machine that has the lease now. Lost counts those that did not keep it, LostBy being the last.
+	Leader string `json:"leader,omitempty"`
+	Lost   int    `json:"lost,omitempty"`
+	LostBy string `json:"lostBy,omitempty"`
+	// Failed is set once the wait has stopped a change. Machine then goes last, also for later commits.
+	Failed bool `json:"failed,omitempty"`
+}
