@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 // initFlags are the command line of init.
@@ -135,6 +136,7 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 	if err := a.finishSetup(ctx, f, written); err != nil {
 		return err
 	}
+	a.warnOfLinks(dir, f.cluster, machines)
 	a.initNext(f, dir, keys, machines)
 	return nil
 }
@@ -194,6 +196,7 @@ type initMachine struct {
 
 	// fingerprint and booted, its Talos version, are empty if the machine was not contacted.
 	fingerprint, booted string
+	seen                talos.Observation
 }
 
 func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, error) {
@@ -223,7 +226,7 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 				fmt.Sprintf("boot it into maintenance mode, or specify its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))
 		}
 		machines[i].fingerprint, machines[i].booted = found.Fingerprint, found.TalosVersion
-		machines[i].uuid = found.UUID
+		machines[i].uuid, machines[i].seen = found.UUID, found.Observation
 		if f.installImage == "" {
 			machines[i].image = found.Installation.FactoryImage()
 		}

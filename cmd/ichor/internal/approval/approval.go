@@ -64,6 +64,8 @@ type Candidate struct {
 	DiskProblem string
 	// BootProblem predicts why the booted Talos would refuse the config.
 	BootProblem string
+	// LinkWarning names the links that the config needs and the machine lacks.
+	LinkWarning string
 }
 
 // Inspect requires an observation to show the declared machine in maintenance mode.
@@ -82,7 +84,7 @@ func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation
 	if problem != "" {
 		return Candidate{}, failure.Refuse(fmt.Errorf("%s at %s %s", m.Metadata.Name, m.Spec.Endpoint, problem), hint)
 	}
-	c := Candidate{Machine: m, Fingerprint: seen.Fingerprint, Disks: seen.Disks}
+	c := Candidate{Machine: m, Fingerprint: seen.Fingerprint, Disks: seen.Disks, LinkWarning: LinkWarning(fleet, m, seen)}
 	if cluster := fleet.Cluster(m.Spec.ClusterRef.Name); cluster != nil {
 		c.BootProblem = BootImageProblem(fleet, cluster, m, seen.TalosVersion)
 		if seen.Preinstalled != talos.Yes {
@@ -106,6 +108,9 @@ func (c Candidate) Warnings() (warnings []string) {
 	}
 	if c.DiskProblem != "" {
 		warnings = append(warnings, c.DiskProblem+"; correct spec.install in "+c.Machine.Source.File)
+	}
+	if c.LinkWarning != "" {
+		warnings = append(warnings, c.LinkWarning)
 	}
 	return warnings
 }

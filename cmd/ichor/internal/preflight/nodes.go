@@ -30,7 +30,7 @@ func (c *checker) checkNodes(ctx context.Context, cluster string, bundle *talos.
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 			defer cancel()
-			seen := c.Observe(ctx, bundle, talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint})
+			seen := c.Observe(ctx, bundle, talos.Target{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, Links: true})
 			if removed[m.Metadata.Name] {
 				results[n] = checkRemovedNode(m, seen)
 			} else {
@@ -58,11 +58,15 @@ func (c *checker) checkNode(m *schema.TalosMachine, seen talos.Observation, have
 	case !strings.EqualFold(seen.UUID, m.Spec.UUID):
 		return failed(fmt.Errorf("%s has UUID %s, but spec.uuid is %s", name, seen.UUID, m.Spec.UUID), "correct spec.endpoint in "+m.Source.File)
 	}
+	if problem, _ := approval.LinkProblem(c.fleet, m, seen); problem != "" {
+		return warned(problem, "correct the link names in its patches")
+	}
 	return passed("%s runs Talos %s", name, seen.TalosVersion)
 }
 
 func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.Observation) Result {
 	candidate, err := approval.Inspect(c.fleet, m, seen)
+	links, withheld := approval.LinkProblem(c.fleet, m, seen)
 	address, _ := netip.ParseAddr(m.Spec.Host())
 	trusted := slices.ContainsFunc(c.Trusted, func(network netip.Prefix) bool { return network.Contains(address.Unmap()) })
 	approve := fmt.Sprintf("run 'ichor approve %s --cluster %s --push'", m.Metadata.Name, m.Spec.ClusterRef.Name)
@@ -71,12 +75,16 @@ func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.O
 		return failed(err, "")
 	case candidate.BootProblem != "":
 		return failed(errors.New(candidate.BootProblem), "then "+approve)
+	case withheld:
+		return failed(errors.New(links), "correct its network patches; its first config is withheld until then")
 	case !m.Spec.Approved:
 		return warned(name+" is not approved", approve)
 	case !trusted && m.Spec.Fingerprint != seen.Fingerprint:
 		return failed(errors.New(name+" does not match spec.fingerprint, which changes at every boot"), approve)
 	case candidate.DiskProblem != "":
 		return warned(name+": "+candidate.DiskProblem, "correct spec.install in "+m.Source.File)
+	case links != "":
+		return warned(links, "correct the link names in its patches")
 	}
 	return passed("%s is approved and in maintenance mode", name)
 }
