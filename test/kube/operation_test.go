@@ -173,7 +173,7 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	if w.addFiles != nil {
 		w.addFiles(files, recipients)
 	}
-	a.agent = reconcile.New(reconcile.Config{
+	config := reconcile.Config{
 		Source: oneRevision{&gitsource.Revision{Commit: fmt.Sprintf("%040x", 1), TreeHash: "1", Tree: files,
 			Committed: time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)}},
 		Validator: engine, PollInterval: time.Second, Leases: []reconcile.ShardLease{onlyAgent{}}, Mark: statefile.LocationHash(store),
@@ -196,7 +196,11 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 			}
 			return statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer, WriterID: "agent"})
 		},
-	})
+	}
+	if w.configure != nil {
+		w.configure(&config)
+	}
+	a.agent = reconcile.New(config)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = a.agent.Run(ctx) }()

@@ -47,7 +47,8 @@ func (w *world) startFarm(t *testing.T, first, endpoint string, controlPlanes, w
 	harness.Eventually(t, "the bootstrap", func() error {
 		return dialled(t, client, target, talos.RoleAdmin, func(s *talos.Session) error { return s.Bootstrap(within(t)) })
 	})
-	w.api = harness.StartSimulated(t, farm, w.secrets, endpoint).API
+	simulated := harness.StartSimulated(t, farm, w.secrets, endpoint)
+	w.api, w.kubelets = simulated.API, simulated.Kubelets
 	harness.Eventually(t, "every control plane has joined etcd", func() error { return joined(t, client, target, controlPlanes) })
 	for _, server := range w.servers {
 		harness.Eventually(t, server+" is ready", func() error { return w.client(t, server).Ready(within(t)) })

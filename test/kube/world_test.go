@@ -21,6 +21,7 @@ import (
 
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/test/kube/harness"
 )
@@ -37,6 +38,9 @@ type world struct {
 	servers []string
 	// addFiles, if set, adds files to the agent's repository.
 	addFiles func(fstest.MapFS, []sealed.Recipient)
+	// configure, if set, changes the agent's config.
+	configure func(*reconcile.Config)
+	kubelets  map[string]*harness.Kubelet
 	// api is the test's own client.
 	api kubernetes.Interface
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ type Kubelet struct {
 	done   chan struct{}
 	// registered is the boot in which it registered last.
 	registered string
+	platform   atomic.Pointer[func() Platform]
 
 	mu   sync.Mutex
 	held map[string]bool
@@ -188,7 +190,7 @@ func (k *Kubelet) restoreReadiness(ctx context.Context) {
 	}
 	for _, pod := range pods.Items {
 		for n, condition := range pod.Status.Conditions {
-			if condition.Type == corev1.PodReady && condition.Status == corev1.ConditionFalse && pod.Status.Phase == corev1.PodRunning {
+			if condition.Type == corev1.PodReady && condition.Status == corev1.ConditionFalse && pod.Status.Phase == corev1.PodRunning && !waits(&pod) {
 				pod.Status.Conditions[n].Status, pod.Status.Conditions[n].LastTransitionTime = corev1.ConditionTrue, metav1.Now()
 				_, _ = k.client.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
 			}
@@ -211,9 +213,11 @@ func (k *Kubelet) sync(ctx context.Context) {
 	if err != nil {
 		return
 	}
+	platform := k.followPlatform(ctx)
 	for i := range pods.Items {
 		pod := &pods.Items[i]
 		switch {
+		case k.afflict(ctx, platform, pod):
 		case pod.DeletionTimestamp != nil && !k.holds(pod):
 			_ = k.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{
 				GracePeriodSeconds: ptr.To[int64](0), Preconditions: &metav1.Preconditions{UID: &pod.UID}})
