@@ -46,6 +46,11 @@ func once(pkg string, benchmarks ...string) (jobs []job) {
 
 var waveTimes = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmark)WaveTimes$", "1x"}}
 
+var (
+	checkTimes    = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmark)CheckTimes$", "1x"}}
+	workloadReads = []job{{"ichor.maesh.dev/kube", "^BenchmarkWorkloads$", "20x"}}
+)
+
 var rows = []row{
 	{title: "Idle pass over 1,000 clusters of 10 machines", jobs: once(reconcilePkg, oneAgent),
 		time: figure{oneAgent, "cpu-s-idle"}, memory: "kept-MiB"},
@@ -120,4 +125,12 @@ var rows = []row{
 		time: figure{"WaveTimes/100", virtual}, peer: figure{"WaveTimes/ideal", virtual}, peerTitle: "Waves of 1, 2, 4, 8, 10 and so on", target: 1.1},
 	{title: "Upgrade 1,000 workers in waves of 10%", jobs: waveTimes,
 		time: figure{"WaveTimes/1000", cpu}, peer: figure{"WaveTimes/100", cpu}, peerTitle: "100 workers", target: 12},
+	{title: "Live change of 10 workers with the workload check, in virtual time", jobs: checkTimes,
+		time: figure{"CheckTimes/live_on", virtual}, peer: figure{"CheckTimes/live_off", virtual}, peerTitle: "Without it", target: 1.05},
+	{title: "Their upgrade with the workload check", jobs: checkTimes,
+		time: figure{"CheckTimes/upgrade_on", virtual}, peer: figure{"CheckTimes/upgrade_off", virtual}, peerTitle: "Without it", target: 1.05},
+	{title: "One read of the workload check among 30,000 pods", jobs: workloadReads,
+		time: figure{"Workloads/30000_pods", cpu}, peer: figure{"Workloads/3000_pods", cpu}, peerTitle: "3,000 pods", target: 12},
+	{title: "That read of the workload check, in memory", jobs: workloadReads,
+		time: figure{"Workloads/30000_pods", cpu}, memory: "MiB", byMemory: true, peer: figure{"Workloads/3000_pods", cpu}, peerTitle: "3,000 pods", target: 12},
 }
