@@ -97,6 +97,9 @@ func (d *Downtime) addRunningWork() {
 	}
 	// A call that only restarts components does not explain why a machine is silent.
 	answers := func(name string) bool { return s.Machines[name] != nil && responds(s.Machines[name]) }
+	for name, m := range s.Machines { // The API server returns only a while after the kubelet restart that moves a virtual IP.
+		add(name, m.VIPMoves > 0 && m.Unhealthy != nil && responds(m) && d.now.Sub(m.Unhealthy.Since) < 3*reportDelay)
+	}
 	if h := s.Handover; h != nil { // A controller manager exits when its lease is released.
 		add(h.Machine, answers(h.Machine) && d.now.Sub(h.ReleasedAt) < 3*reportDelay)
 	}
