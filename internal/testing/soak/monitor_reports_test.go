@@ -3,6 +3,7 @@ package soak
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func TestFaultFreeHistories(t *testing.T) {
 		result := history(t, *first+n, sharedKeys(t), Options{FaultFree: true})
 		sum.add(result)
 		if *verbose || result.Failed() {
-			fmt.Println(result.History)
+			fmt.Println(result.History, result.Logs)
 		}
 		if result.Failed() {
 			t.Errorf("seed %d (%s):\nbroken: %q\nnot converged: %q", result.Seed, result.Shape, result.Broken, result.Unsettled)
@@ -33,6 +34,15 @@ func TestFaultFreeHistories(t *testing.T) {
 	}
 	t.Log(sum)
 	require.Positive(t, sum.checked["notification without a fault"], "the monitor received no notification")
+}
+
+// TestLong_FaultFreeSeeds keeps the histories in which the move of a virtual IP, and a change before the CNI was installed, raised alarms.
+func TestLong_FaultFreeSeeds(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{4000064, 4000084} {
+		result := history(t, seed, sharedKeys(t), Options{FaultFree: true})
+		require.Empty(t, slices.Concat(result.Broken, result.Unsettled), "seed %d", seed)
+	}
 }
 
 // forged applies the rules to reports that the test makes up, about a real modelled cluster.

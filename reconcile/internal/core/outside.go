@@ -146,6 +146,12 @@ func PassedChecks(in *Input, name string) string {
 	return strings.Join(passed, ",")
 }
 
+// NodeIsNew reports whether a machine fails only because of a Node that it did not have before a rollout's change.
+func NodeIsNew(r *statefile.RolloutState, seen Seen) bool {
+	problems := Problems(seen)
+	return seen.outside.reporting && len(problems) == 1 && problems.Has(health.Node) && !slices.Contains(strings.Split(r.Passed, ","), checkNode)
+}
+
 // LostCheck describes a check that passed before a rollout's change and does not pass now, or
 // returns "". blame is false if the change need not be the cause.
 func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
