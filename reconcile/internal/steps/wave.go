@@ -61,7 +61,7 @@ func NextWave(d *Decision, w Wave, queue []*schema.TalosMachine) []*schema.Talos
 func leavesRoom(in *core.Input, wave []*schema.TalosMachine, zone string) bool {
 	var outside []kube.Node
 	for _, m := range in.Cluster.Machines {
-		if !slices.Contains(wave, m) && core.TakesPods(in, m) && zoneOf(in, m) == zone {
+		if !slices.Contains(wave, m) && (core.TakesPods(in, m) || justUncordoned(in, m)) && zoneOf(in, m) == zone {
 			outside = append(outside, nodeOf(in, m))
 		}
 	}
@@ -69,6 +69,12 @@ func leavesRoom(in *core.Input, wave []*schema.TalosMachine, zone string) bool {
 		from := nodeOf(in, m)
 		return !slices.ContainsFunc(outside, func(to kube.Node) bool { return to.TakesPodsOf(from) })
 	})
+}
+
+// justUncordoned reports a healthy worker whose uncordon the API server shows, but Talos does not yet.
+func justUncordoned(in *core.Input, m *schema.TalosMachine) bool {
+	node, known := core.NodeOf(in, m.Metadata.Name)
+	return known && !node.Unschedulable && node.Ready == kube.Yes && !core.IsControlPlane(m) && !core.Unavailable(in, m, false)
 }
 
 // waveSize returns the limit of the next wave. One more than have finished doubles it each time.
