@@ -52,6 +52,8 @@ type Cluster struct {
 	election election
 	// Releases counts the releases of the controller manager's lease, and WorkloadReads the calls of Workloads.
 	Releases, WorkloadReads int
+	// WorkloadsDown is the error of every call of Workloads, or "".
+	WorkloadsDown string
 	// HurtingImages maps Talos versions and Kubernetes images to one of Hurts, or to FlagStopsManager.
 	HurtingImages map[string]string
 	// Journal lists the mutating calls that succeeded.

@@ -78,7 +78,9 @@ func (w *Workload) Redeploy(replicas int, fails bool) {
 // Workloads answers as [kube.Client.Workloads] does.
 func (k Kubernetes) Workloads(ctx context.Context, q workload.Query) (view workload.View, err error) {
 	err = k.call(ctx, "Workloads", func() error {
-		k.Cluster.WorkloadReads++
+		if k.Cluster.WorkloadReads++; k.Cluster.WorkloadsDown != "" {
+			return unavailable(k.Cluster.WorkloadsDown)
+		}
 		view = workload.View{Nodes: map[string]workload.Node{}, Owners: map[workload.Ref]workload.Owner{}}
 		for _, m := range k.Cluster.Machines {
 			if m.Node != nil && slices.Contains(q.Nodes, m.Node.Name) {

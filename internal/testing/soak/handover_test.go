@@ -51,6 +51,17 @@ func TestHandover_KeepsTheLastWorkingManager(t *testing.T) {
 	}
 }
 
+func TestHandover_FailedReadDoesNotEndTheStop(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		fatalManagers[0].commit(s, model.FlagStopsManager)
+		s.awaitStatus("cp-3", "^ControllerManagerUnproved")
+		s.locked(func() { s.cluster.c.WorkloadsDown = "timeout" })
+		s.requireWorkingManager()
+		require.Equal(t, []string{"cp-1", "cp-2"}, s.having(model.FlagStopsManager))
+	}, withElection, unreported)
+}
+
 func TestHandover_GoodChangeRaisesNoAlarm(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {

@@ -40,6 +40,9 @@ func AwaitHandover(d *Decision, name string, pending func(other string) bool) Pr
 		d.Plan.NeedWorkloads.Manager = true
 		return Progress{Wait: "reading the lease of the controller manager"}
 	}
+	if h := d.Next.Handover; w.Problem != "" && h != nil && h.Machine == name {
+		return unreadLease(d, h, w.Problem)
+	}
 	lease := w.View.Manager
 	if w.Problem != "" || lease == nil {
 		return Progress{}
@@ -83,6 +86,18 @@ func isLastManager(d *Decision, name string, others []string, pending func(other
 		return h.Machine == name
 	}
 	return !slices.ContainsFunc(others, pending)
+}
+
+// unreadLease keeps a failed read from ending a handover that has begun or failed.
+func unreadLease(d *Decision, h *statefile.Handover, problem string) Progress {
+	if h.Failed {
+		return Progress{Stuck: handoverFailure(d, h)}
+	}
+	why := "cannot read the lease of the controller manager: " + problem
+	if !h.ReleasedAt.IsZero() && d.In.Now.Sub(h.ReleasedAt) < d.In.Timing.ComeBack {
+		return Progress{Wait: why}
+	}
+	return Progress{Stuck: fmt.Sprintf("%s; repair the Kubernetes API, or add %s to spec.rollout.workloads.ignore", why, workload.ManagerLease)}
 }
 
 func handoverFailure(d *Decision, h *statefile.Handover) string {
