@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"reflect"
 	"strconv"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v4"
@@ -300,7 +299,7 @@ func (d *decoder) scalar(n *yaml.Node, into reflect.Value, form field, at string
 		var read time.Time
 		text := n.Value
 		if !d.signed() {
-			text = strings.Replace(text, " ", "T", 1) // as `date --rfc-3339` prints it
+			text = completeTime(text)
 		}
 		if read, err = parseTime(text); err == nil {
 			into.Set(reflect.ValueOf(read))

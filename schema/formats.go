@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -35,6 +36,8 @@ type format struct {
 	longest int
 	// check looks at what a pattern can't say. It gives a sentence's end: "it ...".
 	check func(string) error
+	// mistakes maps a part of a value that does not match to the real cause.
+	mistakes map[string]string
 	// normal gives the one spelling that is kept.
 	normal func(string) string
 }
@@ -48,6 +51,11 @@ func (f *format) test(value string) error {
 		return fmt.Errorf("it is %d bytes long, and the limit is %d", len(value), f.longest)
 	}
 	if f.regexp != nil && !f.regexp.MatchString(value) {
+		for part, cause := range f.mistakes {
+			if strings.Contains(value, part) {
+				return errors.New(cause)
+			}
+		}
 		return fmt.Errorf("it must be %s", f.want)
 	}
 	if f.check != nil {
@@ -125,7 +133,8 @@ func nameFormats() map[string]*format {
 		"timezone": {want: "an IANA time zone, such as Europe/Berlin", pattern: `^[A-Z][-+\w]*(/[A-Z][-+\w]*){0,2}$`, longest: 64,
 			check: func(s string) error { _, err := loadZone(s); return err }},
 		"cron": {want: `five cron fields in UTC, such as "0 2 * * SAT", or a macro such as "@daily"`, longest: 256,
-			pattern: `^([^\s@=]+( +[^\s=]+){4}|@(hourly|daily|midnight|weekly|monthly|yearly|annually))$`, check: cronFires, normal: expandMacro},
+			pattern: `^([^\s@=]+( +[^\s=]+){4}|@(hourly|daily|midnight|weekly|monthly|yearly|annually))$`, check: cronFires, normal: expandMacro,
+			mistakes: map[string]string{"TZ=": "it must not name a time zone; a window has the field timezone for that, and other schedules are in UTC"}},
 	}
 }
 

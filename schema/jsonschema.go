@@ -120,7 +120,7 @@ func (m *schemaMaker) collect(t reflect.Type) {
 func mapped(t reflect.Type) *jsonschema.Schema {
 	switch t {
 	case reflect.TypeFor[Duration]():
-		return &jsonschema.Schema{Type: "string", Pattern: `^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$`, Examples: []any{"10m"}}
+		return &jsonschema.Schema{Type: "string", Pattern: `^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h|d|w))+$`, Examples: []any{"10m"}}
 	case reflect.TypeFor[IntOrPercent]():
 		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{{Type: "integer", Minimum: "1"},
 			{Type: "string", Pattern: `^([1-9][0-9]*|([1-9][0-9]?|100)%)$`}}}
@@ -188,7 +188,7 @@ func (m *schemaMaker) allowSpellings(s *jsonschema.Schema, f *format) {
 	var other *jsonschema.Schema
 	switch {
 	case s.Format == "date-time":
-		s.Format, s.Pattern = "", strings.Replace(s.Pattern, "T", "[T ]", 1)
+		s.Format, s.Pattern = "", strings.NewReplacer("T", "[T ]", ":[0-9]{2}([.,][0-9]+)?", "(:[0-9]{2}([.,][0-9]+)?)?").Replace(s.Pattern)
 		return
 	case s.Type == "boolean":
 		other = &jsonschema.Schema{Enum: []any{"true", "false"}}

@@ -124,7 +124,7 @@ func refusals() []refusal {
 		{"too many freezes", freezes(101, "2027-01-04T00:00:00Z"), `spec.rollout.freezes has 101 entries, and the limit is 100`, false},
 		{"a schedule of six fields", backup("destination:", "schedule: \"0 0 * * * *\"\n  destination:"), `it must be five cron fields in UTC`, structural},
 		{"a schedule by name", backup("destination:", "schedule: \"@every 1h\"\n  destination:"), `it must be five cron fields in UTC`, structural},
-		{"a schedule with a zone", backup("destination:", "schedule: \"TZ=Europe/Berlin 0 * * * *\"\n  destination:"), `it must be five cron fields in UTC`, structural},
+		{"a schedule with a zone", backup("destination:", "schedule: \"TZ=Europe/Berlin 0 * * * *\"\n  destination:"), `it must not name a time zone`, structural},
 		{"a schedule out of range", backup("destination:", "schedule: \"61 * * * *\"\n  destination:"), `spec.schedule is "61 * * * *"; cannot parse it: end of range (61) above maximum (59)`, false},
 		{"a schedule that no day meets", backup("destination:", "schedule: \"0 0 30 2 *\"\n  destination:"), `it never matches a date`, false},
 		{"a fingerprint that is cut off", machineYAML + "  fingerprint: 47DEQpj8HBSa\n", `it must be a base64 SHA-256 (44 characters)`, structural},

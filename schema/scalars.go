@@ -3,14 +3,17 @@ package schema
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/duration"
 )
 
-// Duration is a time.Duration written as Go writes it ("10m", "4h").
+// Duration is a time.Duration written as Go writes it ("10m", "4h"), or in days and weeks ("3d").
 type Duration time.Duration
 
 // UnmarshalJSON reads a duration string; a bare number is refused because its unit would be a
@@ -20,7 +23,7 @@ func (d *Duration) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &text); err != nil {
 		return fmt.Errorf("a duration must be a string with a unit, such as \"10m\"")
 	}
-	parsed, err := time.ParseDuration(text)
+	parsed, err := duration.Parse(text)
 	if err != nil {
 		return fmt.Errorf("%q is not a duration, such as \"10m\" or \"4h\"", text)
 	}
@@ -69,19 +72,43 @@ func (v IntOrPercent) Of(total int) (int, error) {
 // parseTime reads a time with its zone. What stands in Git is read by people in other zones.
 func parseTime(text string) (time.Time, error) {
 	read, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("it must be a time with a zone, such as 2026-11-29T10:00:00Z")
+	switch parts := timeParts.FindStringSubmatch(text); {
+	case err == nil:
+		return read, nil
+	case parts == nil:
+	case parts[1] == "":
+		return time.Time{}, fmt.Errorf("it must be a time with a zone, not only a date; midnight in UTC is %sT00:00:00Z", text)
+	case parts[3] == "":
+		return time.Time{}, fmt.Errorf("it must be a time with a zone; add Z for UTC, or an offset such as +01:00")
+	case parts[2] == "":
+		return time.Time{}, fmt.Errorf("it must have seconds, as in 2026-11-29T10:00:00Z")
+	default:
+		return time.Time{}, fmt.Errorf("no such day, time or zone exists")
 	}
-	return read, nil
+	return time.Time{}, fmt.Errorf("it must be a time with a zone, such as 2026-11-29T10:00:00Z")
+}
+
+// timeParts matches a date, with groups for the time of day, its seconds and the zone.
+var timeParts = regexp.MustCompile(`^\d{4}-\d\d-\d\d(T\d\d:\d\d)?(:\d\d(?:[.,]\d+)?)?(Z|[-+]\d\d:\d\d)?$`)
+
+// completeTime returns a time as people and `date --rfc-3339` write it in the form of RFC 3339.
+func completeTime(text string) string {
+	text = strings.Replace(text, " ", "T", 1)
+	if parts := timeParts.FindStringSubmatch(text); parts != nil && parts[1] != "" && parts[2] == "" {
+		return strings.TrimSuffix(text, parts[3]) + ":00" + parts[3]
+	}
+	return text
 }
 
 // longest is the longest duration that a field may hold: what is meant for longer is meant for ever.
 const longest = 366 * 24 * time.Hour
 
 func parseDuration(n *yaml.Node) (Duration, error) {
-	read, err := time.ParseDuration(n.Value)
+	read, err := duration.Parse(n.Value)
 	switch {
-	case err != nil || n.ShortTag() != "!!str":
+	case err != nil:
+		return 0, err
+	case n.ShortTag() != "!!str":
 		return 0, fmt.Errorf("it must be a duration with a unit, such as 10m or 4h")
 	case read <= 0:
 		return 0, fmt.Errorf("it must be greater than zero")
