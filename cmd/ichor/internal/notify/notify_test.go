@@ -111,6 +111,16 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
+func TestParse_SeveralURLsOnOneLine(t *testing.T) {
+	scrubber := scrub.New()
+	receivers, err := Parse("discord://token@123456789 generic+https://example.com/?title=a b&see=x,https://y, ntfy://ntfy.example.com/topic", scrubber)
+	require.NoError(t, err)
+	require.Len(t, receivers, 3)
+	require.Equal(t, "generic+https://example.com/?title=a b&see=x,https://y", receivers[1].url)
+	require.Equal(t, "ntfy (line 1, URL 3)", receivers[2].Name)
+	require.Equal(t, "(hidden)", scrubber.Text("discord://token@123456789"))
+}
+
 func TestSend_Webhook(t *testing.T) {
 	bodies := make(chan string, 1)
 	host := serve(t, func(_ http.ResponseWriter, r *http.Request) {

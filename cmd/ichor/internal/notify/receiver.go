@@ -61,17 +61,39 @@ func Parse(text string, scrubber *scrub.Scrubber) ([]*Receiver, error) {
 	}
 	for _, line := range lines {
 		scrubber.Add(line.Text)
-		r, err := newReceiver(line.Text, scrubber)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", line.Number, err)
+		urls := splitURLs(line.Text)
+		for n, text := range urls {
+			place := fmt.Sprintf("line %d", line.Number)
+			if len(urls) > 1 {
+				place += fmt.Sprintf(", URL %d", n+1)
+			}
+			scrubber.Add(text)
+			r, err := newReceiver(text, scrubber)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", place, err)
+			}
+			r.Name = fmt.Sprintf("%s (%s)", r.service, place)
+			receivers = append(receivers, r)
 		}
-		r.Name = fmt.Sprintf("%s (line %d)", r.service, line.Number)
-		receivers = append(receivers, r)
 	}
 	if len(receivers) == 0 || len(receivers) > maxReceivers {
 		return nil, fmt.Errorf("it has %d URLs, and must have 1 to %d", len(receivers), maxReceivers)
 	}
 	return receivers, nil
+}
+
+// nextURL matches a separator and the start of a URL. Its groups are the separator and the service.
+var nextURL = regexp.MustCompile(`([\s,;]+)([a-z0-9]+)(?:\+[a-z]+)?://`)
+
+// splitURLs separates the receivers on one line. A query may contain spaces, commas and https URLs.
+func splitURLs(line string) (urls []string) {
+	start := 0
+	for _, match := range nextURL.FindAllStringSubmatchIndex(line, maxReceivers) {
+		if _, unknown := new(router.ServiceRouter).NewService(line[match[4]:match[5]]); unknown == nil {
+			urls, start = append(urls, line[start:match[2]]), match[4]
+		}
+	}
+	return append(urls, line[start:])
 }
 
 func newReceiver(line string, scrubber *scrub.Scrubber) (*Receiver, error) {
