@@ -14,6 +14,7 @@ import (
 	"io"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"time"
 
@@ -58,7 +59,9 @@ func LoadBundle(data []byte) (*Bundle, error) {
 	loaded := &secrets.Bundle{}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	decoder.KnownFields(true)
-	if err := decoder.Decode(loaded); err != nil {
+	if err := decoder.Decode(loaded); err != nil && bundleKey.Match(data) {
+		return nil, fmt.Errorf("the secrets bundle is damaged: %s", damageOf(data, err))
+	} else if err != nil {
 		return nil, errors.New("the secrets bundle is not in the format of 'talosctl gen secrets' (cluster, secrets, " +
 			"trustdinfo, certs); use 'ichor secrets import' to extract it from a control plane's config")
 	}
@@ -66,6 +69,26 @@ func LoadBundle(data []byte) (*Bundle, error) {
 		return nil, errors.New("the secrets bundle must be a single YAML document")
 	}
 	return newBundle(loaded)
+}
+
+var (
+	// bundleKey matches a top-level key that a bundle has and a machine config does not.
+	bundleKey = regexp.MustCompile(`(?m)^(trustdinfo|certs):`)
+	errorLine = regexp.MustCompile(`line (\d+)`)
+)
+
+// damageOf locates a decoding error without quoting it, because it can contain a key.
+func damageOf(data []byte, err error) string {
+	number := 0
+	for line := range bytes.Lines(data) {
+		if number++; bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("\t")) {
+			return fmt.Sprintf("line %d is indented with a tab; use spaces", number)
+		}
+	}
+	if match := errorLine.FindStringSubmatch(err.Error()); match != nil {
+		return fmt.Sprintf("line %s is not valid YAML, or has an unknown key; compare it with the output of 'talosctl gen secrets'", match[1])
+	}
+	return "a certificate or key is not valid base64"
 }
 
 func newBundle(loaded *secrets.Bundle) (*Bundle, error) {
@@ -179,7 +202,7 @@ func parseContract(contract string) (*config.VersionContract, error) {
 
 // ImportBundle extracts the secrets from a control plane's machine config or a secrets bundle.
 func ImportBundle(data []byte) (*Bundle, error) {
-	if bundle, err := LoadBundle(data); err == nil || errors.Is(err, errSOPSBundle) {
+	if bundle, err := LoadBundle(data); err == nil || errors.Is(err, errSOPSBundle) || bundleKey.Match(data) {
 		return bundle, err
 	}
 	if err := yamllimit.Check(data); err != nil {

@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 
@@ -34,7 +35,18 @@ type Settings struct {
 	// Removed are the flags, feature gates and admission plugins that Kubernetes no longer accepts.
 	// Unchecked are the components for whose version those are not known.
 	Removed, Unchecked []*RenderError
+	// Reserved are the flags that TalosVersion refuses, and TooNew the fields that it does not have.
+	Reserved, TooNew []*RenderError
+	// Unparsable are the settings of containerd and the kubelet that Talos cannot read.
+	Unparsable []*RenderError
+	// IdleDeletions are the deletions in patches that have no effect.
+	IdleDeletions []*RenderError
+	// NeedsTalos is the oldest release that can store the config.
+	NeedsTalos string
+	// ExtensionServices are the names of the config's ExtensionServiceConfig documents.
+	ExtensionServices []string
 
+	flags  []talosrelease.Flag
 	hidden hiddenPaths
 }
 
@@ -56,6 +68,12 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 		s.Meaning = meaning.Of(provider)
 	}
 	s.Removed, s.Unchecked = r.removals(rendered)
+	s.flags, s.NeedsTalos = talosrelease.Flags(provider), OldestRelease(provider)
+	s.Reserved, s.TooNew = r.reserved(s.flags, s.TalosVersion), r.tooNew(provider, s.TalosVersion)
+	s.Unparsable, s.IdleDeletions = r.unparsable(provider), r.idleDeletions(provider)
+	for _, service := range provider.ExtensionServiceConfigs() {
+		s.ExtensionServices = append(s.ExtensionServices, service.Name())
+	}
 	if r.machine.Spec.Hostname == "" {
 		s.Hostname = rendered.hostname
 	}
@@ -86,7 +104,9 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 		}
 	}
 	for _, warning := range rendered.Warnings {
-		s.Warnings = append(s.Warnings, &RenderError{Position: r.warningPosition(warning), Message: warning})
+		if warning = r.explainFiles(provider, warning); warning != "" {
+			s.Warnings = append(s.Warnings, &RenderError{Position: r.warningPosition(warning), Message: warning})
+		}
 	}
 	return s
 }

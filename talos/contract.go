@@ -97,6 +97,11 @@ func OldestRelease(provider config.Provider) string {
 		if needs := talosrelease.OfKind(document.Kind()); !talosrelease.AtLeast(oldest, needs) {
 			oldest = needs
 		}
+		for _, field := range talosrelease.NewerFields(document) {
+			if !talosrelease.AtLeast(oldest, field.Release()) {
+				oldest = field.Release()
+			}
+		}
 	}
 	return oldest
 }

@@ -25,7 +25,10 @@ func (r *renderer) conflicts(provider config.Provider) (kinds []string) {
 	if d.main() == nil || !talosrelease.AtLeast(r.cluster.Spec.ContractVersion(), moves.Contract) {
 		return nil
 	}
-	dropUnusedInstall(d)
+	// If only a patch has the disk, the document still has the installer, which the section must keep.
+	if install := d.main().MachineConfig.MachineInstall; install == nil || install.InstallImage != "" || install.InstallDisk == "" && install.InstallDiskSelector == nil {
+		dropUnusedInstall(d)
+	}
 	for _, document := range d.documents {
 		if validator, ok := document.(container.V1Alpha1ConflictValidator); ok && validator.V1Alpha1ConflictValidate(d.main()) != nil {
 			kinds = append(kinds, document.Kind())

@@ -68,7 +68,7 @@ var rulesInWords = []struct{ name, text string }{
 		"# It finds ${NAME}, {{ .Name }}, $$patch, SOPS values, $NAME as a whole value, and vault references. File contents, inline manifests,\n" +
 		"# static pods, containers and udev rules are reported only if they are one vault reference. To keep such text, put it in a patch file and\n" +
 		"# end its line with '# ichor:literal'.\n"},
-	{ruleDocumentVersion, "# Each document kind in a patch exists in the machine's Talos version.\n# This is not a " +
+	{ruleDocumentVersion, "# Each document kind and field in a patch exists in the machine's Talos version.\n# This is not a " +
 		"CEL rule: it checks the patches.\n"},
 	{ruleTalosWarning, "# Talos's validator has no warning.\n# This is not a CEL rule: it checks the rendered configs.\n"},
 	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n# This " +
@@ -80,6 +80,17 @@ var rulesInWords = []struct{ name, text string }{
 		"not a CEL rule: it checks the rendered configs.\n" +
 		"# It reads extraArgs, and featureGates of the kubelet and kube-proxy, and also reports a locked gate with the other value. It knows\n" +
 		"# Kubernetes 1.29 to 1.37, and warns for other versions. It does not find misspelled names, or those of a later version.\n"},
+	{ruleReservedFlag, "# No extraArgs has a flag that the machine's Talos version sets itself.\n# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# It covers etcd, the kubelet, kube-proxy and the control plane's pods. Talos stores such a config, but does not start the component.\n"},
+	{ruleComponentSettings, "# containerd's settings are valid TOML, and the kubelet's have known names and types.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# It knows the kubelet settings of Kubernetes 1.37, so it accepts one that an older version lacks. It does not check containerd's names.\n"},
+	{ruleExtensionConfig, "# Each official extension that waits for an ExtensionServiceConfig has one.\n# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# It reads the file in install.schematic, so it cannot check a schematic that is only an ID in install.image.\n"},
+	{ruleIdleDeletion, "# No patch deletes a field that the contract generates in a document instead.\n# This is not a CEL rule: it checks the patches.\n"},
+	{ruleUpgradeOrder, "# A config that changes together with the image can boot with that image.\n" +
+		"# This is not a CEL rule: it compares the rendered configs with those of the base.\n" +
+		"# Otherwise the message says how to split the commit. It is an error if the new Talos refuses a flag of the old config.\n"},
 	{rulePinnedImage, "# No patch holds a Kubernetes component at another version than kubernetesVersion.\n# This is " +
 		"not a CEL rule: it checks the rendered configs.\n"},
 	{ruleIssuer, "# The API servers keep accepting the service account tokens of running pods.\n# This is not a CEL " +

@@ -48,7 +48,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 		bases[name] = before
 		for n, f := range result.Findings {
 			if f.Cluster == name && f.Rule != RuleConfig && before.reports(f) {
-				result.Findings[n].Severity = Warning
+				result.Findings[n].Severity, result.Findings[n].existing = Warning, true
 			}
 		}
 	}

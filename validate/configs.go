@@ -13,6 +13,8 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/schematic"
 )
 
 // RuleConfig reports a machine whose Talos config cannot be rendered from its spec and patches.
@@ -58,7 +60,8 @@ func renderConfigs(fleet *schema.Fleet, identities *sealed.Identities, depth dep
 	if err != nil {
 		return nil, fmt.Errorf("cannot generate temporary secrets for rendering: %w", err)
 	}
-	c := &configs{fleet: fleet, identities: identities, depth: depth, standIn: standIn, tries: make([]renderTry, len(fleet.Machines))}
+	c := &configs{fleet: fleet, identities: identities, depth: depth, standIn: standIn, tries: make([]renderTry, len(fleet.Machines)),
+		schematics: map[string]schematic.Contents{}}
 	c.renderAll()
 	return c, nil
 }
@@ -85,6 +88,8 @@ type configs struct {
 	clusters   []*clusterConfigs
 	// causes caches what reports looks up.
 	causes map[[3]string]bool
+	// schematics caches the contents of schematic files by ID.
+	schematics map[string]schematic.Contents
 }
 
 // clusterConfigs renders the configs of one cluster.
@@ -292,9 +297,12 @@ func (c *configs) gather() Rendering {
 			add(RuleNodeRestriction, try.Restricted...)
 			machine := renderedMachine{try.Settings, try.cluster, c.fleet.Machines[n], &groups}
 			machine.check()
-			if !try.partial { // An encrypted patch often sets the hostname.
+			if try.partial {
+				groups.doubt = mayComplete
+			} else { // An encrypted patch often sets the hostname.
 				rendered = append(rendered, machine)
 			}
+			c.checkExtensions(machine)
 		case try.failed != nil && !sealed.LacksIdentity(try.failed):
 			groups.doubt = doubtOf(try.failed)
 			add(RuleConfig, try.failed)

@@ -95,11 +95,12 @@ func ruleSeverities(engine *Engine) map[string]map[Severity]bool {
 		add(r.severity, r.Name)
 	}
 	both := []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, ruleUnquotedValue, ruleUnfilledVariable,
-		ruleDocumentVersion, ruleComponentImage, ruleDangerousChange, ruleRemoval, ruleFileFormat, ruleInitialManifests}
+		ruleDocumentVersion, ruleComponentImage, ruleDangerousChange, ruleRemoval, ruleFileFormat, ruleInitialManifests,
+		ruleReservedFlag, ruleComponentSettings, ruleExtensionConfig, ruleUpgradeOrder}
 	add(Error, both...)
 	add(Warning, both...)
 	add(Error, withoutCEL()...)
-	add(Warning, ruleImpossible, ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleIssuer, ruleContractChange)
+	add(Warning, ruleImpossible, ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleIssuer, ruleContractChange, ruleIdleDeletion)
 	return severities
 }
 

@@ -25,6 +25,8 @@ type options struct {
 	running  map[string]Running
 	history  History
 	removals map[string]bool
+	// inherited is set by WithInherited.
+	inherited bool
 }
 
 // Without skips the named rules.
@@ -99,6 +101,9 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	}
 	if !slices.Contains(o.skip, ruleImpossible) {
 		findings = append(findings, impossibleInPolicies(policies)...)
+	}
+	if o.inherited && old != nil {
+		e.markInherited(findings, old, o)
 	}
 	Sort(findings)
 	return findings

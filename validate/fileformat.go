@@ -50,7 +50,7 @@ func tolerate(old, proposed *schema.Fleet, check func(*schema.Fleet) []Finding) 
 	}
 	for n, f := range findings {
 		if f.tolerated && known[cause(f)] {
-			findings[n].Severity = Warning
+			findings[n].Severity, findings[n].existing = Warning, true
 		}
 	}
 	return findings

@@ -52,7 +52,12 @@ type Finding struct {
 	doubt doubt
 	// tolerated is set if earlier releases accepted the mistake.
 	tolerated bool
+	// existing is set if the base has the same finding.
+	existing bool
 }
+
+// Inherited reports whether the finding is a warning that the base has too, so that the change did not cause it.
+func (f Finding) Inherited() bool { return f.existing && f.Severity == Warning }
 
 // Tolerated reports whether earlier releases accepted the mistake. It is a warning if the base has
 // it too. Without a base, it must not stop a cluster, which may have run with it.

@@ -14,14 +14,17 @@ import (
 
 // Rules about patches and rendered configs.
 const (
-	ruleUnquotedValue    = "unquoted-value"
-	ruleUnfilledVariable = "unfilled-variable"
-	ruleDocumentVersion  = "document-version"
-	ruleTalosWarning     = "talos-warning"
-	ruleEndpointPort     = "endpoint-port"
-	ruleComponentImage   = "component-image"
-	rulePinnedImage      = "pinned-image"
-	ruleRemoval          = "kubernetes-removal"
+	ruleUnquotedValue     = "unquoted-value"
+	ruleUnfilledVariable  = "unfilled-variable"
+	ruleDocumentVersion   = "document-version"
+	ruleTalosWarning      = "talos-warning"
+	ruleEndpointPort      = "endpoint-port"
+	ruleComponentImage    = "component-image"
+	rulePinnedImage       = "pinned-image"
+	ruleRemoval           = "kubernetes-removal"
+	ruleReservedFlag      = "reserved-flag"
+	ruleComponentSettings = "component-settings"
+	ruleIdleDeletion      = "idle-deletion"
 )
 
 // renderedMachine applies the rules to what patches make of a spec. The CEL rules of the same
@@ -34,19 +37,27 @@ type renderedMachine struct {
 }
 
 func (r renderedMachine) check() {
-	for _, warning := range r.Warnings {
-		r.groups.add(r.machine, ruleTalosWarning, Warning, warning.Position, warning.Message)
-	}
-	for _, removed := range r.Removed {
-		r.groups.add(r.machine, ruleRemoval, Error, removed.Position, removed.Message)
-	}
-	for _, unchecked := range r.Unchecked {
-		r.groups.add(r.machine, ruleRemoval, Warning, unchecked.Position, unchecked.Message)
+	r.add(ruleTalosWarning, Warning, r.Warnings)
+	r.add(ruleRemoval, Error, r.Removed)
+	r.add(ruleRemoval, Warning, r.Unchecked)
+	r.add(ruleReservedFlag, Error, r.Reserved)
+	r.add(ruleDocumentVersion, Error, r.TooNew)
+	r.add(ruleIdleDeletion, Warning, r.IdleDeletions)
+	if len(r.Unparsable) > 0 && talosrelease.IsUntested(r.TalosVersion) { // Its kubelet may have newer settings.
+		r.add(ruleComponentSettings, Warning, r.Unparsable)
+	} else {
+		r.add(ruleComponentSettings, Error, r.Unparsable)
 	}
 	r.checkEndpointPort()
 	if len(r.Patched) > 0 {
 		r.checkNetworks()
 		r.checkVersions()
+	}
+}
+
+func (r renderedMachine) add(rule string, severity Severity, found []*talos.RenderError) {
+	for _, one := range found {
+		r.groups.add(r.machine, rule, severity, one.Position, one.Message)
 	}
 }
 

@@ -36,6 +36,7 @@ func transitions(name string, before, after *configs, history History) []Finding
 	sameEncrypted := sameEncryptedFiles(before.fleet, onlyCluster(after.fleet, name))
 	reverts := reversions{history: history, name: name, base: before}
 	known := map[[2]*talos.Settings][]transition.Danger{} // Most machines share their renderings.
+	addresses := newAddressChanges(name, after)
 	var groups findingGroups
 	for _, m := range after.fleet.MachinesOf(name) {
 		from, to := was[installation(m)], is[installation(m)]
@@ -44,14 +45,19 @@ func transitions(name string, before, after *configs, history History) []Finding
 		}
 		pair := [2]*talos.Settings{from.Settings, to.Settings}
 		if _, has := known[pair]; !has {
-			known[pair] = transition.Find(from.Settings.Meaning, to.Settings.Meaning)
+			known[pair] = slices.Concat(transition.Find(from.Settings.Meaning, to.Settings.Meaning), upgradeOrder(old, proposed, from.Settings, to.Settings),
+				transition.OfUpgrade(from.Settings.TalosVersion, to.Settings.TalosVersion, from.Settings.Meaning, to.Settings.Meaning))
 			if old.Spec.ContractVersion() != proposed.Spec.ContractVersion() {
 				known[pair] = append(known[pair], contractChange(proposed, from.Settings.Meaning, to.Settings.Meaning)...)
 			}
 		}
-		for _, danger := range known[pair] {
+		for _, danger := range slices.Concat(known[pair], addresses.dangers(m, from.Settings, to.Settings)) {
 			rule, severity, message := ruleDangerousChange, Warning, danger.Message
 			switch {
+			case danger.Name == ruleUpgradeOrder && !danger.AllowedBy(proposed):
+				if rule = ruleUpgradeOrder; danger.Irreversible {
+					severity = Error
+				}
 			case !danger.Harms(m.Spec.Host(), to.Settings.Meaning), danger.AllowedBy(proposed) && !danger.AllowedBy(old):
 				continue
 			case danger.AllowedBy(proposed):
@@ -77,6 +83,8 @@ func causeOf(danger transition.Danger, old, proposed *schema.TalosCluster) schem
 	switch {
 	case slices.Contains(transition.Network, danger.Name) && !reflect.DeepEqual(old.Spec.Network, proposed.Spec.Network):
 		return place(&proposed.Source, "spec.network")
+	case (danger.Name == ruleUpgradeOrder || danger.Name == transition.SecureMount) && old.Spec.TalosVersion != proposed.Spec.TalosVersion:
+		return place(&proposed.Source, "spec.talosVersion")
 	case old.Spec.ContractVersion() != proposed.Spec.ContractVersion():
 		return place(&proposed.Source, "spec.contract")
 	}

@@ -66,6 +66,14 @@ type Change struct {
 	Keys []string
 }
 
+// ConfiguresKubernetes reports whether the change is to flags or files that a Kubernetes component parses.
+func (c Change) ConfiguresKubernetes() bool {
+	kind, field, _ := strings.Cut(c.Setting, ".")
+	kind, _, _ = strings.Cut(kind, "/")
+	return field != "image" && slices.Contains([]string{"KubeAPIServerConfig", "KubeAdmissionControlConfig", "KubeAuthenticationConfig", "KubeAuthorizerConfig",
+		"KubeControllerManagerConfig", "KubeSchedulerConfig", "KubeProxyConfig", "KubeletConfig"}, kind)
+}
+
 // inherentChange is a setting that contract v1.14 changes on a control plane, and that no patch can keep.
 type inherentChange struct {
 	// prefix starts the setting's name, and after is its new value, or "*" for any.

@@ -72,13 +72,26 @@ func ID(data []byte) (string, error) {
 	return fmt.Sprintf("%x", sha256.Sum256(encoded)), nil
 }
 
-// Extensions returns the official extensions of a schematic, or nil if it is invalid.
-func Extensions(data []byte) []string {
+// Contents is what a schematic adds to Talos.
+type Contents struct {
+	Extensions, KernelArgs []string
+	// Config is the embedded machine config.
+	Config string
+	// Rest is equal for schematics that differ in nothing but extensions and kernel arguments.
+	Rest string
+}
+
+// Read returns the contents of a schematic. They are empty if it is invalid or nil.
+func Read(data []byte) Contents {
 	var doc document
-	if encoded, err := normalize(data); err != nil || yaml.Unmarshal(encoded, &doc) != nil {
-		return nil
+	if encoded, err := normalize(data); err == nil {
+		_ = yaml.Unmarshal(encoded, &doc) // It was just encoded.
 	}
-	return doc.Customization.Extensions.Official
+	c := &doc.Customization
+	found := Contents{Extensions: c.Extensions.Official, KernelArgs: c.KernelArgs, Config: c.Config}
+	c.Extensions.Official, c.KernelArgs = nil, nil
+	found.Rest = fmt.Sprint(doc)
+	return found
 }
 
 // goType matches the Go types in the decoder's errors, which mean nothing to a user.

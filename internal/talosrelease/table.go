@@ -11,12 +11,24 @@ type release struct {
 	images []imagesSince
 	// kinds are the config document kinds that the release introduced.
 	kinds []string
+	// fields are those that a version added to an older kind, as "KIND path". A field that a later
+	// release lists again was backported.
+	fields map[string][]string
+	// reserved are the flags that Talos starts to refuse in extraArgs, by component, and freed those
+	// that it no longer sets.
+	reserved, freed map[string]string
+	// waiting are the official extensions that start to wait for their ExtensionServiceConfig.
+	waiting string
+	// noexec are the kinds whose mount.secure starts to include noexec.
+	noexec []string
 }
 
 type imagesSince struct {
 	since string
 	Images
 }
+
+const experimentalEtcd = "experimental-compact-hash-check-enabled experimental-initial-corrupt-check experimental-watch-progress-notify-interval"
 
 // releases is ordered from oldest to newest. Those before Oldest only record document kinds.
 // docs/dev/new-release.md describes how to add a row.
@@ -34,6 +46,19 @@ var releases = []release{
 			{"v1.11.3", Images{"gcr.io/etcd-development/etcd:v3.6.5", "registry.k8s.io/pause:3.10"}},
 		},
 		kinds: []string{"ExistingVolumeConfig", "RawVolumeConfig", "SwapVolumeConfig", "ZswapConfig"},
+		reserved: map[string]string{
+			"kube-apiserver": "authorization-config client-ca-file encryption-provider-config etcd-cafile etcd-certfile etcd-keyfile etcd-servers " +
+				"kubelet-client-certificate kubelet-client-key proxy-client-cert-file proxy-client-key-file requestheader-client-ca-file " +
+				"service-account-key-file service-account-signing-key-file tls-cert-file tls-private-key-file",
+			"kube-controller-manager": "authentication-kubeconfig authorization-kubeconfig cluster-signing-cert-file cluster-signing-key-file " +
+				"root-ca-file service-account-private-key-file",
+			"kube-scheduler": "authentication-kubeconfig authorization-kubeconfig config kubeconfig",
+			"kube-proxy":     "kubeconfig",
+			"kubelet":        "bootstrap-kubeconfig cert-dir config container-runtime container-runtime-endpoint kubeconfig",
+			"etcd": "auto-tls cert-file client-cert-auth data-dir key-file listen-client-urls listen-peer-urls name peer-auto-tls peer-cert-file " +
+				"peer-client-cert-auth peer-key-file peer-trusted-ca-file trusted-ca-file " + experimentalEtcd,
+		},
+		waiting: "cloudflared lldpd nebula newt nut-client tailscale zerotier",
 	},
 	{
 		name: "v1.12", latest: "v1.12.11", kubernetes: "v1.35.0",
@@ -48,6 +73,16 @@ var releases = []release{
 			"Layer2VIPConfig", "LinkAliasConfig", "LinkConfig", "OOMConfig", "RegistryAuthConfig", "RegistryMirrorConfig",
 			"RegistryTLSConfig", "ResolverConfig", "StaticHostConfig", "TimeSyncConfig", "VLANConfig", "WireguardConfig",
 		},
+		fields: map[string][]string{
+			"v1.12.0": {
+				"EthernetConfig wakeOnLan", "RawVolumeConfig encryption.keys.tpm.options", "SwapVolumeConfig encryption.keys.tpm.options",
+				"UserVolumeConfig encryption.keys.tpm.options", "UserVolumeConfig volumeType", "VolumeConfig encryption.keys.tpm.options",
+				"v1alpha1 machine.install.grubUseUKICmdline",
+			},
+			"v1.12.4": {"v1alpha1 machine.network.kubespan.filters.excludeAdvertisedNetworks"},
+			"v1.12.9": {"OOMConfig strictCgroupClassOrdering"},
+		},
+		waiting: "bird2 netbird",
 	},
 	{
 		name: "v1.13", latest: "v1.13.9", kubernetes: "v1.36.2",
@@ -59,6 +94,13 @@ var releases = []release{
 		kinds: []string{
 			"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig", "ImageVerificationConfig", "KubeSpanConfig",
 			"RoutingRuleConfig", "TCPProbeConfig", "VRFConfig",
+		},
+		fields: map[string][]string{
+			"v1.13.0": {
+				"ExistingVolumeConfig mount.disableAccessTime", "ExistingVolumeConfig mount.secure", "UserVolumeConfig mount", "VolumeConfig mount",
+				"v1alpha1 cluster.network.cni.flannel.kubeNetworkPoliciesEnabled",
+			},
+			"v1.13.4": {"OOMConfig strictCgroupClassOrdering"},
 		},
 	},
 	{
@@ -77,5 +119,21 @@ var releases = []release{
 			"KubeTalosAPIAccessConfig", "KubeletConfig", "LVMLogicalVolumeConfig", "LVMVolumeGroupConfig", "RAIDArrayConfig",
 			"SecurityProfileConfig", "SysctlConfig", "SysfsConfig", "UdevRulesConfig", "UnattendedInstallConfig", "VethConfig",
 		},
+		fields: map[string][]string{"v1.14.0": {
+			"DHCPv4Config ignoreRoutes", "ExistingVolumeConfig scrub", "ExistingVolumeConfig trim", "RawVolumeConfig encryption.allowDiscards",
+			"ResolverConfig hostDNS", "ResolverConfig nameservers.protocol", "ResolverConfig nameservers.tlsServerName",
+			"SwapVolumeConfig encryption.allowDiscards", "TimeSyncConfig ntp.useNTS", "UserVolumeConfig encryption.allowDiscards",
+			"UserVolumeConfig filesystem.xfs", "UserVolumeConfig scrub", "UserVolumeConfig trim", "VolumeConfig encryption.allowDiscards",
+			"VolumeConfig filesystem", "VolumeConfig mount.disableAccessTime", "VolumeConfig scrub", "VolumeConfig trim",
+		}},
+		reserved: map[string]string{
+			"kube-apiserver": "tls-min-version",
+			// Talos adds a flag for each address family, and kube-controller-manager refuses this one beside them.
+			"kube-controller-manager": "node-cidr-mask-size",
+			ProxyWithConfigFile:       "config",
+			"etcd":                    "feature-gates listen-client-http-urls tls-min-version watch-progress-notify-interval",
+		},
+		freed:  map[string]string{"etcd": experimentalEtcd},
+		noexec: []string{"ExistingVolumeConfig", "ExternalVolumeConfig", "UserVolumeConfig"},
 	},
 }

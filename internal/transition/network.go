@@ -86,3 +86,19 @@ func keepsAddress(s meaning.Settings, host string) bool {
 	}
 	return false
 }
+
+// StaticAddresses returns the addresses that a config gives a machine's links, without their prefix lengths.
+func StaticAddresses(s meaning.Settings) (found []string) {
+	for setting := range s {
+		if !strings.Contains(setting, ".addresses") {
+			continue
+		}
+		for _, address := range s.List(setting) {
+			host, _, _ := strings.Cut(address, "/")
+			if parsed, err := netip.ParseAddr(host); err == nil {
+				found = append(found, parsed.String())
+			}
+		}
+	}
+	return found
+}

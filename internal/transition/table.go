@@ -12,6 +12,9 @@ import (
 // EncryptionKeys is the name of the transition that locks Talos out of a volume.
 const EncryptionKeys = "encryption-keys"
 
+// SecureMount is the name of the transition that restricts what a volume's files may do.
+const SecureMount = "secure-mount"
+
 const defaultDHCP = "default-dhcp"
 
 // Network has the names of the transitions that spec.network can cause.
@@ -46,7 +49,7 @@ var table = []struct {
 	{"workload-isolation", false, turnsOn("SecurityProfileConfig.workloadIsolation"),
 		"%s is turned on, which reboots every machine and breaks in-tree iSCSI volumes",
 		"try it on one worker first, or keep it off with a patch"},
-	{"secure-mount", false, securesMount,
+	{SecureMount, false, securesMount,
 		"%s is now mounted with nosuid and nodev, and a user volume with noexec too, which breaks workloads that rely on those",
 		"try it on one worker first, or set mount.secure to false"},
 	{"volume-format", false, volumes(changesFormat),
@@ -86,10 +89,9 @@ func changes(names ...string) finder {
 	}
 }
 
-// turnsOn ignores a change of role, which another rule refuses.
 func turnsOn(name string) finder {
 	return func(before, after meaning.Settings) []string {
-		return when(before.Get("machine.type") == after.Get("machine.type") && before.Get(name) == "" && after.Get(name) != "", name)
+		return when(before.Get(name) == "" && after.Get(name) != "", name)
 	}
 }
 

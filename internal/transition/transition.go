@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
+
+	"ichor.maesh.dev/internal/talosrelease"
 )
 
 // Rule is the name of the validation rule that reports a Danger.
@@ -30,7 +32,12 @@ func Find(before, after meaning.Settings) (found []Danger) {
 	if before == nil || after == nil {
 		return nil
 	}
+	// A role has its own settings, and another rule refuses a change of role.
+	changesRole := before.Get("machine.type") != after.Get("machine.type")
 	for _, row := range table {
+		if changesRole && !row.irreversible {
+			continue
+		}
 		subjects := row.find(before, after)
 		if len(subjects) == 0 {
 			continue
@@ -43,6 +50,22 @@ func Find(before, after meaning.Settings) (found []Danger) {
 		found = append(found, Danger{row.name, row.irreversible, message})
 	}
 	return found
+}
+
+// OfUpgrade returns the dangers of settings that stay the same, but mean something else to the new Talos version.
+func OfUpgrade(from, to string, before, after meaning.Settings) []Danger {
+	kinds := talosrelease.GainNoexec(from, to)
+	kept := documents(before, kinds...)
+	secure := slices.DeleteFunc(documents(after, kinds...), func(name string) bool {
+		// A user volume's settings include their defaults, and the other kinds are as written.
+		value := after.Get(name + ".mount.secure")
+		return !slices.Contains(kept, name) || value == "false" || value == "" && strings.HasPrefix(name, "UserVolumeConfig/")
+	})
+	if slices.Sort(secure); len(secure) == 0 {
+		return nil
+	}
+	return []Danger{{Name: SecureMount, Message: fmt.Sprintf("Talos %s mounts %s with noexec, so workloads cannot run programs from there; "+
+		"to keep that working, set mount.secure to false in this commit", to, printable.Text(plural.List(secure, 3)))}}
 }
 
 // MissingLink is a first config that does not fit the links of its machine.

@@ -1,0 +1,71 @@
+// Package machinefiles relates the entries of machine.files to the documents that replace them from Talos 1.14 on.
+package machinefiles
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/cri"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"ichor.maesh.dev/internal/talosrelease"
+)
+
+// Containerd is the path of the entry that customizes containerd.
+const Containerd = "/etc/" + constants.CRICustomizationConfigPart
+
+// Replacement returns the kind and name of the document that does what an entry does, or "".
+func Replacement(path, op string) (kind, name string) {
+	if path == Containerd {
+		return cri.CRICustomizationConfigKind, "custom" // The name that Talos gives the entry is reserved.
+	}
+	name, inEtc := strings.CutPrefix(path, "/etc/")
+	if _, err := runtime.NewEtcFileConfigV1Alpha1(name).Validate(nil); !inEtc || op != "overwrite" || err != nil {
+		return "", ""
+	}
+	return runtime.EtcFileConfigKind, name
+}
+
+// Effect lists what a config writes, whichever form it uses. It includes secrets.
+func Effect(c config.Provider) (written []string) {
+	files, _ := c.Machine().Files() // It never fails.
+	for _, file := range files {
+		if file.Path() != Containerd {
+			written = append(written, fmt.Sprintf("%s %s %o %q", file.Path(), file.Op(), file.Permissions(), file.Content()))
+		}
+	}
+	for _, document := range c.Documents() {
+		if file, is := document.(*runtime.EtcFileConfigV1Alpha1); is {
+			written = append(written, fmt.Sprintf("/etc/%s overwrite %o %q", file.Name(), file.Mode(), file.Content()))
+		}
+	}
+	slices.SortStableFunc(written, func(a, b string) int { return strings.Compare(strings.Fields(a)[0], strings.Fields(b)[0]) })
+	for _, part := range c.CRICustomizationConfigs() {
+		written = append(written, "containerd "+part.Content())
+	}
+	return written
+}
+
+// WithoutLive removes from the fields that need a reboot those that a Talos version applies live: from
+// 1.14 on, udev rules and containerd's entry.
+func WithoutLive(fields []string, version string, before, after config.Provider) []string {
+	if !talosrelease.AtLeast(version, "v1.14") {
+		return fields
+	}
+	return slices.DeleteFunc(fields, func(field string) bool {
+		return field == "machine.udev" || field == "machine.files" && slices.Equal(writtenAtBoot(before), writtenAtBoot(after))
+	})
+}
+
+func writtenAtBoot(c config.Provider) (entries []string) {
+	files, _ := c.Machine().Files() // It never fails.
+	for _, file := range files {
+		if file.Path() != Containerd || file.Op() != "create" {
+			entries = append(entries, fmt.Sprintf("%s %s %o %q", file.Path(), file.Op(), file.Permissions(), file.Content()))
+		}
+	}
+	return entries
+}

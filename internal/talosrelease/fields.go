@@ -1,0 +1,99 @@
+package talosrelease
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
+	"golang.org/x/mod/semver"
+)
+
+// Field is a field that is newer than its document's kind.
+type Field struct {
+	Kind string
+	Path []string
+	// since has the first version of each release that added it, from the oldest.
+	since []string
+}
+
+var newerFields = func() map[string][]*Field {
+	index := map[string][]*Field{}
+	for _, r := range releases {
+		for version, names := range r.fields {
+			for _, name := range names {
+				kind, dotted, _ := strings.Cut(name, " ")
+				path := strings.Split(dotted, ".")
+				n := slices.IndexFunc(index[kind], func(f *Field) bool { return slices.Equal(f.Path, path) })
+				if n < 0 {
+					n, index[kind] = len(index[kind]), append(index[kind], &Field{Kind: kind, Path: path})
+				}
+				index[kind][n].since = append(index[kind][n].since, version)
+			}
+		}
+	}
+	for _, fields := range index {
+		slices.SortFunc(fields, func(a, b *Field) int { return slices.Compare(a.Path, b.Path) })
+	}
+	return index
+}()
+
+// NewerFields returns the fields that a document sets and that some supported version lacks.
+func NewerFields(document config.Document) (found []*Field) {
+	for _, f := range newerFields[document.Kind()] {
+		if isSet(reflect.ValueOf(document), f.Path) {
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// Release returns the oldest release that has the field.
+func (f *Field) Release() string { return semver.MajorMinor(f.since[0]) }
+
+// Needs returns the next version that has the field, or "" if the given one has it.
+func (f *Field) Needs(version string) string {
+	version, _, _ = strings.Cut(version, "-") // A prerelease counts as its release.
+	for _, since := range f.since {
+		switch {
+		case !AtLeast(since, semver.MajorMinor(version)):
+		case semver.Compare(version, since) >= 0:
+			return ""
+		case semver.MajorMinor(since) == semver.MajorMinor(version) || since == f.since[0]:
+			return since
+		}
+	}
+	return ""
+}
+
+// isSet follows YAML names through structs and lists. It encodes nothing, because the agent asks in every pass.
+func isSet(v reflect.Value, path []string) bool {
+	if !v.IsValid() || v.IsZero() || len(path) == 0 {
+		return v.IsValid() && !v.IsZero() && (v.Kind() != reflect.Slice || v.Len() > 0)
+	}
+	switch v.Kind() {
+	case reflect.Pointer:
+		return isSet(v.Elem(), path)
+	case reflect.Slice:
+		for n := range v.Len() {
+			if isSet(v.Index(n), path) {
+				return true
+			}
+		}
+	case reflect.Struct:
+		if field, found := fieldNamed(v.Type(), path[0]); found {
+			return isSet(v.FieldByIndex(field.Index), path[1:])
+		}
+	default:
+	}
+	return false
+}
+
+func fieldNamed(t reflect.Type, name string) (reflect.StructField, bool) {
+	for field := range t.Fields() {
+		if tagged, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); tagged == name {
+			return field, true
+		}
+	}
+	return reflect.StructField{}, false
+}

@@ -1,0 +1,19 @@
+package talos
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestImportBundle_LocatesDamage(t *testing.T) {
+	for text, want := range map[string]string{
+		"trustdinfo:\n\ttoken: canary\n":            "line 2 is indented with a tab",
+		"trustdinfo:\n  token: a\n  canary: b\n":    "line 3 is not valid YAML, or has an unknown key",
+		"trustdinfo:\n  token: canary\ncerts: {}\n": "cluster.id and cluster.secret are required",
+	} {
+		_, err := ImportBundle([]byte(text))
+		require.ErrorContains(t, err, want)
+		require.NotContains(t, err.Error(), "canary")
+	}
+}

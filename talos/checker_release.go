@@ -1,0 +1,138 @@
+package talos
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/machinefiles"
+	"ichor.maesh.dev/internal/moves"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/schema"
+)
+
+// RefusedFrom names the flags of the config that TalosVersion accepts and another version does not.
+func (s *Settings) RefusedFrom(version string) []string {
+	return talosrelease.NewlyRefused(s.flags, s.TalosVersion, version)
+}
+
+// reserved reports the flags with which a Talos version does not start a component.
+func (r *renderer) reserved(flags []talosrelease.Flag, version string) (found []*RenderError) {
+	for _, flag := range flags {
+		since := talosrelease.Reserves(version, flag.Component, flag.Name)
+		if since == "" {
+			continue
+		}
+		cause, remedy := "Talos sets that flag itself", "delete it from the patch"
+		if flag.Name == "node-cidr-mask-size" {
+			cause, remedy = "Talos adds a flag for each address family", "rename it to node-cidr-mask-size-ipv4, or -ipv6"
+		}
+		if since != talosrelease.Oldest {
+			cause += " from " + since + " on"
+		}
+		found = append(found, &RenderError{Position: r.mention(flag.Name),
+			Message: fmt.Sprintf("%s does not start with --%s, because %s; %s", flag.Component, flag.Name, cause, remedy)})
+	}
+	return found
+}
+
+// tooNew reports the fields that a Talos version does not have.
+func (r *renderer) tooNew(provider config.Provider, version string) (found []*RenderError) {
+	for _, document := range provider.Documents() {
+		for _, field := range talosrelease.NewerFields(document) {
+			// A document that is too new as a whole has its own finding.
+			if needs := field.Needs(version); needs != "" && talosrelease.AtLeast(version, talosrelease.OfKind(field.Kind)) {
+				name := strings.TrimPrefix(field.Kind+"."+strings.Join(field.Path, "."), "v1alpha1.")
+				found = append(found, &RenderError{Position: r.mention(field.Path[len(field.Path)-1]),
+					Message: fmt.Sprintf("%s needs Talos %s or later; upgrade first, or remove the field", name, needs)})
+			}
+		}
+	}
+	return found
+}
+
+// explainFiles replaces Talos's warning about machine.files, which names no replacement. It returns
+// "" if no entry has one.
+func (r *renderer) explainFiles(provider config.Provider, warning string) string {
+	if !strings.HasPrefix(warning, ".machine.files is deprecated") {
+		return warning
+	}
+	var kinds []string
+	files, _ := provider.Machine().Files() // It never fails.
+	for _, file := range files {
+		if kind, _ := machinefiles.Replacement(file.Path(), file.Op()); kind != "" && !slices.Contains(kinds, kind) {
+			kinds = append(kinds, kind)
+		}
+	}
+	if kinds == nil {
+		return ""
+	}
+	return fmt.Sprintf(".machine.files is deprecated; use %s instead, which 'ichor migrate %s --contract %s' writes",
+		plural.Join(kinds, "and"), r.cluster.Metadata.Name, moves.Contract)
+}
+
+// idleDeletions reports the old-form deletions of what the contract generates in a document instead.
+func (r *renderer) idleDeletions(provider config.Provider) (found []*RenderError) {
+	if len(r.applied) == 0 || !talosrelease.AtLeast(r.cluster.Spec.ContractVersion(), moves.Contract) {
+		return nil
+	}
+	written := map[string]bool{}
+	for _, patch := range r.applied {
+		for _, document := range patch.nodes {
+			if kindOf(content(document)) != "" {
+				continue
+			}
+			for _, m := range moves.Table {
+				path, key, value := m.In(content(document))
+				name := strings.TrimSuffix(strings.Join(path, "."), ".$patch")
+				switch {
+				case key == nil:
+				case !deletes(value):
+					written[m.From] = true
+				case !written[m.From] && strings.Join(path, ".") == m.From && hasKind(provider, m.Kind()):
+					found = append(found, &RenderError{Position: patch.position(spotOf(key)), Message: fmt.Sprintf(
+						"at contract %s, deleting %s has no effect; remove the deletion, or delete %s instead", moves.Contract, name, strings.TrimSuffix(m.To, ".$patch"))})
+				}
+			}
+		}
+	}
+	return found
+}
+
+// deletes reports whether a value is a deletion, or a mapping of nothing else.
+func deletes(value *yaml.Node) bool {
+	if value.Kind != yaml.MappingNode || len(value.Content) == 0 {
+		return false
+	}
+	return yamlnode.Child(value, "$patch") != nil || !slices.ContainsFunc(slices.Collect(slices.Chunk(value.Content, 2)), func(pair []*yaml.Node) bool { return !deletes(pair[1]) })
+}
+
+func hasKind(provider config.Provider, kind string) bool {
+	for _, document := range provider.Documents() {
+		if document.Kind() == kind {
+			return true
+		}
+	}
+	return false
+}
+
+// entryPosition returns the position of an entry of machine.files, or else of a document.
+func (r *renderer) entryPosition(path, documentID string) (at schema.Position) {
+	for _, patch := range slices.Backward(r.applied) {
+		if entry := patch.machineEntry("files", path); entry != nil {
+			return patch.position(spotOf(entry))
+		}
+		for _, document := range patch.nodes {
+			if root := content(document); yamlID(root) == documentID {
+				at = cmp.Or(at, patch.position(spotOf(root)))
+			}
+		}
+	}
+	return cmp.Or(at, positionOf(r.cluster.Source, "spec.patches"))
+}
