@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/moves"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/schema"
 )
@@ -39,6 +40,9 @@ func (e *fieldError) Error() string {
 
 // convert moves the fields of the patch's v1alpha1 document, except those for which skip is true.
 func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) error {
+	if !talosrelease.AtLeast(spec.ContractVersion(), "v1.12") {
+		p.fixHostnames()
+	}
 	n := slices.IndexFunc(p.documents, func(d *yaml.Node) bool { return yamlnode.Child(d.Content[0], "kind") == nil })
 	if n < 0 || len(p.documents[n].Content[0].Content) == 0 {
 		return nil
@@ -47,6 +51,7 @@ func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) err
 	// A comment above the first key is usually about the whole patch.
 	first, title := root.Content[0], root.Content[0].HeadComment
 	first.HeadComment = ""
+	p.spellOutDeletions(spec, root, skip)
 	for _, m := range moves.Table {
 		path, key, value := m.In(root)
 		if key == nil || skip(m) {
@@ -61,6 +66,7 @@ func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) err
 		}
 		p.prune(root, path[:len(path)-1])
 	}
+	p.moveFiles(root)
 	if len(root.Content) == 0 {
 		p.documents = slices.DeleteFunc(p.documents, func(d *yaml.Node) bool { return d == main })
 	}

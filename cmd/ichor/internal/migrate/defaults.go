@@ -1,15 +1,20 @@
 package migrate
 
 import (
+	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/schema"
+
+	"ichor.maesh.dev/internal/meaning"
 )
 
 // newDefaults are what contracts have turned on, each with the patch document that turns it off.
@@ -35,7 +40,8 @@ var newDefaults = []struct {
 }
 
 // defaultsPatch returns the patch that turns off the defaults that the cluster's contract does not have.
-func defaultsPatch(spec schema.ClusterSpec) (*patch, error) {
+// It also sets the node masks, which the new contract validates on every machine.
+func defaultsPatch(spec schema.ClusterSpec, masks map[string]string) (*patch, error) {
 	contract := spec.ContractVersion()
 	endpoint, err := url.Parse(spec.Endpoint)
 	if err != nil {
@@ -57,8 +63,28 @@ func defaultsPatch(spec schema.ClusterSpec) (*patch, error) {
 		}
 		above(root, from.Content[0].HeadComment)
 	}
+	for _, field := range slices.Sorted(maps.Keys(masks)) {
+		size := scalar(masks[field])
+		size.LineComment = "# As in the flag of kube-controller-manager."
+		p.put(field, scalar(""), size)
+	}
 	for _, documents := range [][]*yaml.Node{p.documents, p.controlPlane} {
 		documents[0].HeadComment = "# Keeps the behavior of contract " + contract + ". Remove a setting to get the new default."
 	}
 	return p, nil
+}
+
+// nodeMasks returns the sizes of the Nodes' pod ranges that flags set, by the field that the new contract has for them.
+func nodeMasks(configs map[string]config.Provider) map[string]string {
+	masks := map[string]string{}
+	for _, machine := range slices.Sorted(maps.Keys(configs)) {
+		settings := meaning.Of(configs[machine])
+		for _, family := range []string{"IPv4", "IPv6"} {
+			size := settings.Get("KubeControllerManagerConfig.extraArgs.node-cidr-mask-size-" + strings.ToLower(family))
+			if _, err := strconv.Atoi(size); err == nil {
+				masks["KubeNetworkConfig.nodeCIDRMaskSize"+family] = size
+			}
+		}
+	}
+	return masks
 }

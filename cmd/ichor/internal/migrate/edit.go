@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
@@ -22,6 +22,9 @@ import (
 )
 
 const onControlPlanes = `machine.role == "controlplane"`
+
+// maxCommentStarts bounds the # characters of a line that are tried as the start of its comment.
+const maxCommentStarts = 8
 
 // source is a parsed file.
 type source struct {
@@ -52,6 +55,10 @@ type editor struct {
 	lists      []list
 	// converted has the patch files by name.
 	converted map[string]*patch
+	// before has the configs that are valid at the current contract, by machine.
+	before map[string]config.Provider
+	// onlyFiles is set if the cluster is valid at the new contract, so that only machine.files is converted.
+	onlyFiles bool
 }
 
 func (e *editor) read(from, ref string) (*source, error) {
@@ -120,7 +127,7 @@ func (e *editor) edit() error {
 
 func (e *editor) raiseContract(file *source, spec *yaml.Node) error {
 	set(spec, scalar("contract"), scalar(moves.Contract))
-	defaults, err := defaultsPatch(e.cluster.Spec)
+	defaults, err := defaultsPatch(e.cluster.Spec, nodeMasks(e.before))
 	if err != nil {
 		return err
 	}
@@ -154,7 +161,7 @@ func (e *editor) convertLists() error {
 	}
 	// At the new contract, deleting a document is a valid way to use its old section.
 	skip := func(m moves.Move) bool {
-		return e.From == moves.Contract && slices.ContainsFunc(moves.Sections, func(s moves.Section) bool {
+		return e.onlyFiles || e.From == moves.Contract && slices.ContainsFunc(moves.Sections, func(s moves.Section) bool {
 			return deleted[s.Kinds[0]] && deleted[m.Kind()] && strings.HasPrefix(m.From, s.Path+".")
 		})
 	}
@@ -281,11 +288,21 @@ func (e *editor) save(s *source, documents, controlPlane []*yaml.Node) error {
 	if cmp.Or(err, secondErr) != nil {
 		return fmt.Errorf("cannot encode %s; convert it by hand", s.name) // The cause may quote a secret.
 	}
-	for _, line := range slices.Backward(s.comments) {
-		if line = strings.TrimSpace(line); !bytes.Contains(text, []byte(line)) && !bytes.Contains(second, []byte(line)) {
-			text = slices.Concat([]byte(line+"\n"), text)
+	kept := map[string]bool{}
+	for line := range strings.Lines(string(text) + string(second)) {
+		for n, found := 0, 0; n < len(line) && found < maxCommentStarts; n++ {
+			if line[n] == '#' {
+				kept[strings.TrimSpace(line[n:])], found = true, found+1
+			}
 		}
 	}
+	var lost []byte
+	for _, line := range s.comments {
+		if line = strings.TrimSpace(line); line != "" && !kept[line] {
+			kept[line], lost = true, append(lost, line+"\n"...)
+		}
+	}
+	text = append(lost, text...)
 	if err := e.add(s, s.name, text); err != nil || second == nil {
 		return err
 	}

@@ -30,6 +30,10 @@ type Plan struct {
 	Defaults string
 	// Differences are the changes that no patch can avoid.
 	Differences []Note
+	// Repaired is set if the patches were invalid at the cluster's contract.
+	Repaired bool
+	// Uncompared are the machines whose patches had no valid meaning to compare with.
+	Uncompared []string
 	// Kept are the sections that stay in the old form.
 	Kept []Note
 }
@@ -58,9 +62,8 @@ func Prepare(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *seal
 	e := &editor{Plan: &Plan{From: cluster.Spec.ContractVersion()}, fleet: fleet, cluster: cluster, identities: identities,
 		sources: map[string]*source{}, converted: map[string]*patch{}}
 	before, err := renderAll(fleet, cluster, identities)
+	e.before, e.Repaired, e.onlyFiles = before, err != nil, err == nil && e.From == moves.Contract
 	switch {
-	case err == nil && e.From == moves.Contract:
-		return e.Plan, nil
 	case before == nil:
 		return nil, err
 	case err != nil && e.From != moves.Contract:
@@ -69,11 +72,13 @@ func Prepare(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *seal
 	if err := e.edit(); err != nil {
 		return nil, err
 	}
-	if len(e.Files) == 0 {
+	if len(e.Files) == 0 && e.onlyFiles {
+		return e.Plan, nil
+	} else if len(e.Files) == 0 {
 		return nil, failure.Refuse(err, "no conversion fixes this; edit the patch")
 	}
 	slices.SortFunc(e.Files, func(a, b File) int { return cmp.Compare(a.Name, b.Name) })
-	return e.Plan, e.verify(before)
+	return e.Plan, e.verify()
 }
 
 func checkVersions(fleet *schema.Fleet, cluster *schema.TalosCluster) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"testing/fstest"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -12,11 +13,13 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/machinefiles"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/moves"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -60,8 +63,8 @@ func (e *editor) migrated() (*schema.Fleet, error) {
 	return fleet, nil
 }
 
-// verify refuses the plan unless all configs are valid, and those in before keep their meaning.
-func (e *editor) verify(before map[string]config.Provider) error {
+// verify refuses the plan unless all configs are valid, and keep their meaning.
+func (e *editor) verify() error {
 	fleet, err := e.migrated()
 	if err != nil {
 		return err
@@ -72,22 +75,32 @@ func (e *editor) verify(before map[string]config.Provider) error {
 		return failure.Refuse(fmt.Errorf("after the conversion: %w", err), byHand)
 	}
 	var refused []Note
+	masks := nodeMasks(e.before)
 	for _, m := range fleet.MachinesOf(name) {
 		machine := m.Metadata.Name
 		if err := e.noteKept(machine, after[machine]); err != nil {
 			return err
 		}
-		if before[machine] == nil {
+		before, is := e.before[machine], after[machine]
+		if before == nil {
+			changes, compared := e.comparePreviousContract(machine, is)
+			if !compared {
+				e.Uncompared = append(e.Uncompared, machine)
+			}
+			for _, change := range changes {
+				note(&refused, change.Setting, machine)
+			}
 			continue
 		}
-		for _, change := range meaning.Compare(before[machine], after[machine]) {
-			if text, ok := explain(change, after[machine]); !ok {
+		for _, change := range differences(before, is) {
+			if text, ok := explain(change, is); !ok && (change.After == "" || masks[change.Setting] != change.After) {
 				note(&refused, change.Setting, machine)
 			} else if text != "" {
 				note(&e.Differences, text, machine)
 			}
 		}
-		if reboots, fields, _ := talos.NeedsReboot(before[machine], after[machine]); reboots {
+		_, fields, _ := talos.NeedsReboot(before, is)
+		if fields = machinefiles.WithoutLive(fields, moves.Contract, before, is); len(fields) > 0 {
 			note(&e.Differences, "the machine reboots for "+plural.Join(fields, "and"), machine)
 		}
 	}
@@ -101,6 +114,46 @@ func (e *editor) verify(before map[string]config.Provider) error {
 	// Values are left out, but a setting's name can also come from an encrypted patch.
 	text := scrub.New(e.identities.Values()...).Text(plural.List(settings, 10))
 	return failure.Refuse(fmt.Errorf("the conversion would change %s", text), byHand)
+}
+
+// differences compares two configs, and ignores the form in which they write the same files.
+func differences(before, after config.Provider) []meaning.Change {
+	sameFiles := slices.Equal(machinefiles.Effect(before), machinefiles.Effect(after))
+	return slices.DeleteFunc(meaning.Compare(before, after), func(c meaning.Change) bool {
+		return sameFiles && slices.ContainsFunc([]string{"machine.files", "CRICustomizationConfig/", "EtcFileConfig/"}, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
+	})
+}
+
+// comparePreviousContract is for a machine whose old-form patches are invalid at the cluster's contract.
+// It returns how after differs from what they mean at the last contract that generates that form, apart
+// from the settings that the contracts themselves change.
+func (e *editor) comparePreviousContract(machine string, after config.Provider) (changes []meaning.Change, compared bool) {
+	bundle, err := bundles.Open(e.fleet, e.cluster, e.identities)
+	members := e.fleet.MachinesOf(e.cluster.Metadata.Name)
+	render := func(contract string, patched bool) config.Provider {
+		cluster, m := *e.cluster, *members[slices.IndexFunc(members, func(m *schema.TalosMachine) bool { return m.Metadata.Name == machine })]
+		if cluster.Spec.Contract = contract; !patched {
+			cluster.Spec.Patches, m.Spec.Patches = schema.ClusterSpec{}.Patches, nil
+			cluster.Spec.Install.Disk = cmp.Or(cluster.Spec.Install.Disk, "/dev/sda") // A patch may have had the only one.
+		}
+		if rendered, failed := talos.Render(&cluster, &m, bundle, talos.RenderOptions{Read: e.fleet.ReadRef, Identities: e.identities}); failed == nil {
+			return rendered.Config
+		}
+		return nil
+	}
+	if err != nil {
+		return nil, false
+	}
+	previous := talosrelease.Offset(moves.Contract, -1)
+	meant, oldDefaults, newDefaults := render(previous, true), render(previous, false), render(moves.Contract, false)
+	if meant == nil || oldDefaults == nil || newDefaults == nil {
+		return nil, false
+	}
+	defaults := meaning.Compare(oldDefaults, newDefaults)
+	return slices.DeleteFunc(differences(meant, after), func(c meaning.Change) bool {
+		_, explained := explain(c, after)
+		return explained || slices.ContainsFunc(defaults, func(d meaning.Change) bool { return d.Setting == c.Setting })
+	}), true
 }
 
 // explain describes a difference, if it is one that the migration accepts.

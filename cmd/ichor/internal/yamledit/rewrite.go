@@ -5,10 +5,13 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-git/go-git/v5/utils/diff"
 	"github.com/sergi/go-diff/diffmatchpatch"
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // Rewrite encodes documents that were parsed from original and then edited. Where it can, it keeps
@@ -48,10 +51,10 @@ type style struct {
 // styleOf returns the style that reproduces most of a file's lines.
 func styleOf(old []string) (best style) {
 	documents, _, _ := parse(strings.Join(old, "")) // Without them, any style will do.
-	most := -1
+	most, had := -1, lineSet(old)
 	for _, s := range []style{{2, true}, {2, false}, {4, false}} {
 		lines, _ := encode(documents, s)
-		if same := len(sameLines(old, lines)); same > most {
+		if same := len(indexesIn(lines, had)); same > most {
 			best, most = s, same
 		}
 	}
@@ -77,13 +80,18 @@ func splitLines(text string) (lines, loose []string) {
 	return lines, loose
 }
 
-// sameLines maps the index of each unchanged line in lines to its index in old.
+// sameLines maps the index of each unchanged line in lines to its index in old. It diffs only the
+// lines that both have, because the time of a diff grows with the square of the differences.
 func sameLines(old, lines []string) map[int]int {
+	from, to := indexesIn(old, lineSet(lines)), indexesIn(lines, lineSet(old))
+	join := func(lines []string, indexes []int) string {
+		return strings.Join(xslices.Map(indexes, func(n int) string { return squeezed(lines[n]) }), "")
+	}
 	same, was, at := map[int]int{}, 0, 0
-	for _, part := range diff.Do(squeezed(old), squeezed(lines)) {
+	for _, part := range diff.DoWithTimeout(join(old, from), join(lines, to), diffTimeout) {
 		for range strings.Lines(part.Text) {
 			if part.Type == diffmatchpatch.DiffEqual {
-				same[at] = was
+				same[to[at]] = from[was]
 			}
 			if part.Type != diffmatchpatch.DiffInsert {
 				was++
@@ -96,12 +104,28 @@ func sameLines(old, lines []string) map[int]int {
 	return same
 }
 
-// squeezed joins lines without their spaces, except the indentation.
-func squeezed(lines []string) string {
-	var text strings.Builder
+// diffTimeout bounds the diff of a large file whose lines have moved. It then loses only blank lines and spacing.
+const diffTimeout = time.Second
+
+func lineSet(lines []string) map[string]bool {
+	set := map[string]bool{}
 	for _, line := range lines {
-		rest := strings.TrimLeft(line, " ")
-		text.WriteString(line[:len(line)-len(rest)] + strings.ReplaceAll(rest, " ", ""))
+		set[squeezed(line)] = true
 	}
-	return text.String()
+	return set
+}
+
+func indexesIn(lines []string, set map[string]bool) (indexes []int) {
+	for n, line := range lines {
+		if set[squeezed(line)] {
+			indexes = append(indexes, n)
+		}
+	}
+	return indexes
+}
+
+// squeezed returns a line without its spaces, except the indentation.
+func squeezed(line string) string {
+	rest := strings.TrimLeft(line, " ")
+	return line[:len(line)-len(rest)] + strings.ReplaceAll(rest, " ", "")
 }
