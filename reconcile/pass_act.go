@@ -139,12 +139,12 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 		w.agent.hideOpened(w.compare.identities)
 	case action.Kind == core.ActSetImage:
 		// Editing the active config keeps other changes from skipping try mode.
-		edited, err := talos.SetImage(in.Seen[action.Machine].Active, action.Component, action.Image)
-		if err == nil && action.Scheduler != "" {
-			edited, err = talos.SetImage(edited.Config, talos.Scheduler, action.Scheduler)
-		}
-		if err != nil {
-			return gate.Call{}, trouble("RenderFailed", "%w", err)
+		edited := &talos.Rendered{Config: in.Seen[action.Machine].Active}
+		for component, image := range core.ImagesOf(action) {
+			var err error
+			if edited, err = talos.SetImage(edited.Config, component, image); err != nil {
+				return gate.Call{}, trouble("RenderFailed", "%w", err)
+			}
 		}
 		c.Config = edited.Bytes
 	case action.Kind == core.ActTryCAs || action.Kind == core.ActSetCAs:

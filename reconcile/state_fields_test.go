@@ -33,7 +33,7 @@ var unredacted = map[string]string{
 	"CARotation":       "Authority From To Operation Phase Proved Machine Kubelet",
 	"ClusterIdentity":  "Name ID BundleFingerprint CAs",
 	"ClusterShutdown":  "Leader",
-	"ComponentUpgrade": "Machine Component From To SchedulerFrom SchedulerTo",
+	"ComponentUpgrade": "Machine Component From To SchedulerFrom SchedulerTo ControllerManagerFrom ControllerManagerTo ProxyFrom ProxyTo KubeletFrom KubeletTo",
 	"Condition":        "Type Reason",
 	"DeferredChange":   "Field InEffect While",
 	"Defragmentation":  "Sent",
@@ -52,7 +52,7 @@ var unredacted = map[string]string{
 		"TakenFrom PersistentDigest StagedDigest Withheld FailedVolumes PreviousAddress InstalledOn HeldImages",
 	"ManifestSync": "Acknowledged",
 	"NodeMetadata": "Owned",
-	"NodeUpgrade":  "Machine Image Version Schematic Pulled Operation Phase BootID DrainSettings Reason",
+	"NodeUpgrade":  "Machine Image Version Schematic Pulled Config ConfigFrom Operation Phase BootID DrainSettings Reason",
 	"OperationState": "Name Digest Kind Action Target Snapshot Source File Data Signature Signer Phase Step Refusal OnceNonce BootID " +
 		"Member Undo WayOut",
 	"OperationStep":    "Name",

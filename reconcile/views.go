@@ -260,7 +260,9 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 }
 
 func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
-	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), transition.Refusal(c.cluster, meaning.Of(o.Active), meaning.Of(wanted.Config)))
+	before, after := meaning.Of(o.Active), meaning.Of(wanted.Config)
+	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), transition.Refusal(c.cluster, before, after))
+	v.ChangesKubernetes = slices.ContainsFunc(before.Changes(after), meaning.Change.ConfiguresKubernetes)
 	v.Keys.Wanted, v.Keys.Change = core.KeysOf(wanted.Config), core.ChangesKeys(o.Active, wanted.Config)
 	var err error
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {

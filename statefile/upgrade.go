@@ -56,6 +56,13 @@ type NodeUpgrade struct {
 	AddsKernelArgs bool `json:"addsKernelArgs,omitempty"`
 	// Pulled is Image by the digest that the registry had before the drain, if Talos reported it.
 	Pulled string `json:"pulled,omitempty"`
+	// Config is the digest of the config that is staged for the same boot, if any. ConfigFrom is the
+	// one that the machine was Ready with before.
+	Config     string `json:"config,omitempty"`
+	ConfigFrom string `json:"configFrom,omitempty"`
+	// NeedsConfig is set with Config if ConfigFrom may not work with the image, which has other
+	// extensions or kernel arguments, or refuses one of its flags.
+	NeedsConfig bool `json:"needsConfig,omitempty"`
 	// Operation is the digest of the signed operation that drives the upgrade, if any.
 	Operation string    `json:"operation,omitempty"`
 	Phase     string    `json:"phase"`
@@ -76,17 +83,23 @@ type NodeUpgrade struct {
 	Stopped string `json:"stopped,omitempty"`
 }
 
-// ComponentUpgrade changes the image of one Kubernetes component on one machine.
+// ComponentUpgrade changes the images of Kubernetes components on one machine.
 type ComponentUpgrade struct {
 	Machine   string `json:"machine"`
 	Component string `json:"component"`
 	// From and To are images. They are equal while the step is being reverted.
 	From string `json:"from"`
 	To   string `json:"to"`
-	// SchedulerFrom and SchedulerTo are set if an API server's step also changes the scheduler.
-	SchedulerFrom string    `json:"schedulerFrom,omitempty"`
-	SchedulerTo   string    `json:"schedulerTo,omitempty"`
-	Since         time.Time `json:"since"`
+	// These pairs are set for the other components that the step changes.
+	SchedulerFrom         string    `json:"schedulerFrom,omitempty"`
+	SchedulerTo           string    `json:"schedulerTo,omitempty"`
+	ControllerManagerFrom string    `json:"controllerManagerFrom,omitempty"`
+	ControllerManagerTo   string    `json:"controllerManagerTo,omitempty"`
+	ProxyFrom             string    `json:"proxyFrom,omitempty"`
+	ProxyTo               string    `json:"proxyTo,omitempty"`
+	KubeletFrom           string    `json:"kubeletFrom,omitempty"`
+	KubeletTo             string    `json:"kubeletTo,omitempty"`
+	Since                 time.Time `json:"since"`
 	// Failures counts refused calls.
 	Failures int    `json:"failures,omitempty"`
 	Stopped  string `json:"stopped,omitempty"`

@@ -175,7 +175,7 @@ func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text, s
 		return "", ""
 	}
 	text = c.cleanLines(text)
-	return text, c.settings(m.Spec.Host(), seen.Active, wanted, before, text)
+	return text, c.settings(m.Spec.Host(), seen, wanted, before, text)
 }
 
 func (c *clusterPlan) count(m Machine) {

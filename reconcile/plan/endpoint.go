@@ -30,7 +30,7 @@ func (c *clusterPlan) noteEndpoint(in reconcile.Input, f reconcile.Forecast) {
 			continue
 		}
 		restarts := a.Kind == core.ActTry && in.Seen[a.Machine].Config.RestartsAPIServer ||
-			a.Kind == core.ActSetImage && (a.Component == talos.APIServer || a.Component == talos.Scheduler)
+			a.Kind == core.ActSetImage && (a.Component == talos.APIServer || a.Component == talos.Scheduler || a.Scheduler != "")
 		switch holds := slices.Contains(candidates, a.Machine); {
 		case !restarts:
 		case holds && len(candidates) > 1:

@@ -20,6 +20,8 @@ import (
 	"ichor.maesh.dev/validate"
 
 	"ichor.maesh.dev/internal/contract"
+
+	"ichor.maesh.dev/internal/schematic"
 )
 
 // Change is the change to plan.
@@ -198,6 +200,8 @@ type clusterPlan struct {
 	// forecastsOperations and refusedBefore are set from Look.Submissions.
 	forecastsOperations bool
 	refusedBefore       []contract.Disruption
+	// schematics caches the schematic files of both sides by ID.
+	schematics map[string]schematic.Contents
 }
 
 // side is a cluster in one of the two fleets, with what renders its configs.

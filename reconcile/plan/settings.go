@@ -7,12 +7,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config"
-
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/plural"
+
+	"ichor.maesh.dev/internal/xslices"
+
+	"ichor.maesh.dev/reconcile"
 )
 
 const (
@@ -21,21 +25,24 @@ const (
 	maxValue    = 80
 )
 
-// settings describes the changes of a machine's effective settings, and notes their dangers if
+// settings describes the changes of a machine's settings, and notes their dangers if
 // validation has no base to find them with. diff is the redacted diff of the same configs.
-func (c *clusterPlan) settings(host string, active config.Provider, wanted, before *talos.Rendered, diff string) string {
-	from, to := meaning.Of(active), meaning.Of(wanted.Config)
+func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before *talos.Rendered, diff string) string {
+	from, to := meaning.Of(seen.Active), meaning.Of(wanted.Config)
 	for _, danger := range transition.Find(from, to) {
 		if !c.hasBase && !danger.Irreversible && danger.Harms(host, to) && !danger.AllowedBy(c.after.cluster.Object) {
 			c.note("%s", danger.Message)
 		}
 	}
 	whole, _ := talos.DiffSince(nil, wanted, before) // Without it, more names are hidden.
-	var lines []string
-	for _, change := range from.Changes(to) {
-		lines = append(lines, c.clean(describeSetting(change, diff, whole)))
+	lines := c.schematicChanges(seen)
+	explained := len(lines) > 0
+	for _, change := range meaning.AsWritten(seen.Active, wanted.Config) {
+		if !explained || change.Setting != "machine.install.image" && change.Setting != "UnattendedInstallConfig.installer.image" {
+			lines = append(lines, describeSetting(change, diff, whole))
+		}
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(xslices.Map(lines, c.clean), "\n")
 }
 
 // describeSetting shows only what the redacted texts show: values from the changed lines of diff,
@@ -47,14 +54,19 @@ func describeSetting(change meaning.Change, diff, whole string) string {
 			name = strings.ReplaceAll(name, key, "(hidden)")
 		}
 	}
-	show := func(value, sign string) (string, bool) {
-		for _, item := range meaning.Items(value) {
+	visible := func(items []string, sign string) bool {
+		return !slices.ContainsFunc(items, func(item string) bool {
 			line := regexp.MustCompile(`(?m)^\` + sign + `(.*: | *- )["']?` + regexp.QuoteMeta(strings.ToValidUTF8(printable.Truncate(item, maxValue), "")) + `["']?$`)
-			if item != "true" && item != "false" && !line.MatchString(diff) {
-				return "", false
-			}
+			return item != "true" && item != "false" && !line.MatchString(diff)
+		})
+	}
+	show := func(value, sign string) (string, bool) {
+		return cmp.Or(value, "unset"), len(value) <= maxValue && visible(meaning.Items(value), sign)
+	}
+	if was, is := meaning.Items(change.Before), meaning.Items(change.After); len(was) > 0 && len(is) > 0 && max(len(was), len(is)) > 1 {
+		if added, removed := without(is, was), without(was, is); len(added)+len(removed) > 0 && visible(added, "+") && visible(removed, "-") {
+			return itemChanges(name, added, removed)
 		}
-		return cmp.Or(value, "unset"), len(value) <= maxValue
 	}
 	was, showsWas := show(change.Before, "-")
 	is, showsIs := show(change.After, "+")
@@ -67,6 +79,25 @@ func describeSetting(change meaning.Change, diff, whole string) string {
 		return fmt.Sprintf("%s: %s", name, is)
 	}
 	return fmt.Sprintf("%s: %s (was %s)", name, is, was)
+}
+
+func without(items, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(items), func(item string) bool { return slices.Contains(others, item) })
+}
+
+// itemChanges describes a list by the items that it gains and loses, or returns "".
+func itemChanges(name string, added, removed []string) string {
+	var parts []string
+	if len(added) > 0 {
+		parts = append(parts, "adds "+plural.List(added, maxSettings))
+	}
+	if len(removed) > 0 {
+		parts = append(parts, "removes "+plural.List(removed, maxSettings))
+	}
+	if parts == nil {
+		return ""
+	}
+	return name + ": " + strings.Join(parts, "; ")
 }
 
 // shared groups the parts of each machine by the machines that have them.

@@ -18,8 +18,8 @@ func TestPlan_LeadsWithSettings(t *testing.T) {
 	report := r.planned(base, r.identities)
 	printed := text(t, report.WriteText)
 	settings, _, _ := strings.Cut(printed, "  1. ")
-	require.Regexp(t, `settings of cp-1, .*w-2:\n    SysctlConfig.params.kernel.domainname is set\n    SysctlConfig.params.vm.swappiness: 7\n`, settings)
-	require.Regexp(t, `settings of cp-1, cp-2,? (and )?cp-3:\n    KubeAPIServerConfig.extraArgs.event-ttl: 2h\n    KubeExternalManifestConfig/\(hidden\).url is set\n`, settings)
+	require.Regexp(t, `settings of cp-1, .*w-2:\n    cluster.extraManifests is set\n    machine.sysctls.kernel.domainname is set\n    machine.sysctls.vm.swappiness: 7\n`, settings)
+	require.Regexp(t, `settings of cp-1, cp-2,? (and )?cp-3:\n    cluster.apiServer.extraArgs.event-ttl: 2h\n`, settings)
 	require.Equal(t, 1, strings.Count(printed, `vm.swappiness: "7"`), printed)
 	require.NotRegexp(t, "canary|c4n", printed+text(t, report.WriteMarkdown)+text(t, report.WriteJSON))
 }

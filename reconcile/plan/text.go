@@ -10,6 +10,8 @@ import (
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
+
+	"ichor.maesh.dev/validate"
 )
 
 // WriteText writes the plan as text: the summary, the changed settings, the steps in order, then the config diffs.
@@ -21,8 +23,12 @@ func (r *Report) WriteText(w io.Writer) error {
 		}
 	}
 	fmt.Fprintf(&b, "%s\n", r.Summary)
-	for _, f := range r.Findings {
+	caused := slices.DeleteFunc(slices.Clone(r.Findings), validate.Finding.Inherited)
+	for _, f := range caused {
 		fmt.Fprintf(&b, "  %s\n", printable.Text(f.String()))
+	}
+	if inherited := len(r.Findings) - len(caused); inherited > 0 {
+		fmt.Fprintf(&b, "  not shown: %s that the base has too; 'ichor validate --strict' lists them\n", plural.Count(inherited, "warning"))
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintf(&b, "  note: %s\n", note)

@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
-
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // upgradeSentence describes a call of an upgrade.
@@ -22,27 +23,50 @@ func upgradeSentence(s reconcile.Step, in reconcile.Input) string {
 	switch a.Kind {
 	case core.ActInstall:
 		return fmt.Sprintf("%s installs %s", s.Machine, a.Image)
+	case core.ActStage:
+		return s.Machine + " stages the new config for the same boot"
 	case core.ActForfeit:
 		return s.Machine + " hands over etcd leadership"
 	case core.ActSetImage:
 		if a.Component == talos.Talos {
 			return s.Machine + " records the new installer in its config"
 		}
-		text = fmt.Sprintf("%s on %s moves from %s to %s", a.Component, s.Machine, talos.ReleaseOf(seen.Config.Images.Of(a.Component)), talos.ReleaseOf(a.Image))
-		if a.Scheduler != "" {
-			text += fmt.Sprintf(", and %s to %s in the same restart", talos.Scheduler, talos.ReleaseOf(a.Scheduler))
-		} else if a.Component == talos.Scheduler {
-			text += "; Talos also restarts the API server there"
-		}
+		text = imagesSentence(*a, seen.Config.Images)
 	case core.ActLegacyUpgrade:
 		text = fmt.Sprintf("%s installs %s and reboots", s.Machine, a.Image)
 	default:
+		if a.Facts[upgrade.FactBeforeInstall] != "" {
+			return s.Machine + " reboots, because a boot permits only one install"
+		}
 		text = fmt.Sprintf("%s reboots into Talos %s", s.Machine, cmp.Or(talos.ReleaseOf(a.Image), seen.Config.Installer.Version))
 	}
 	if s.PointOfNoReturn {
 		text += "; POINT OF NO RETURN: the previous etcd can no longer read the data"
 	}
 	return text
+}
+
+// imagesSentence describes a call that changes Kubernetes components.
+func imagesSentence(a reconcile.Action, running talos.Images) string {
+	var moves []string
+	components := map[string][]string{}
+	for c, image := range core.ImagesOf(a) {
+		move := fmt.Sprintf("from %s to %s", talos.ReleaseOf(running.Of(c)), talos.ReleaseOf(image))
+		if components[move] = append(components[move], string(c)); len(components[move]) == 1 {
+			moves = append(moves, move)
+		}
+	}
+	for n, move := range moves {
+		verb := "move"
+		if len(components[move]) == 1 {
+			verb = "moves"
+		}
+		moves[n] = fmt.Sprintf("%s on %s %s %s", list(components[move]), a.Machine, verb, move)
+	}
+	if a.Component != talos.APIServer && (a.Component == talos.Scheduler || a.Scheduler != "") {
+		moves = append(moves, "Talos also restarts the API server there")
+	}
+	return strings.Join(moves, "; ")
 }
 
 // upgrades reports whether the calls to a machine include an upgrade.
@@ -92,6 +116,12 @@ func (c *clusterPlan) upgradeNotes(in reconcile.Input, f reconcile.Forecast) {
 		c.note("reverting this change stops the upgrade, but downgrades nothing that has finished")
 		if steps.ActiveBackup(in.Cluster) == nil {
 			c.note("the cluster has no active backup, so no snapshot is taken before the upgrade")
+		}
+		if s.Action.Kind == core.ActStage && !in.Seen[s.Machine].Config.NeedsReboot {
+			c.note("the new image boots with the new config, which is therefore not tried first; a mistake in the network settings would need the first machine's console")
+		}
+		if seen := in.Seen[s.Machine]; s.Action.Kind == core.ActStage && seen.Config.Installer.SameSchematic(seen.Installation) != talos.Yes {
+			c.note("a config that boots with other extensions or kernel arguments is not rolled back, because that image may need it; the upgrade stops at the machine that fails")
 		}
 		if s.PointOfNoReturn {
 			c.note("the last control plane (%s) is etcd's point of no return; after it, going back means reinstalling and recovering a snapshot", s.Machine)

@@ -123,6 +123,8 @@ var rows = []row{
 		time: figure{"WaveTimes/100", virtual}, peer: figure{"WaveTimes/serial", virtual}, peerTitle: "One at a time", target: 0.15},
 	{title: "Those waves, compared with ideal ones", jobs: waveTimes,
 		time: figure{"WaveTimes/100", virtual}, peer: figure{"WaveTimes/ideal", virtual}, peerTitle: "Waves of 1, 2, 4, 8, 10 and so on", target: 1.1},
+	{title: "Upgrade 100 workers that take 3 to 7 minutes, 10 at once", jobs: waveTimes,
+		time: figure{"WaveTimes/refilled", virtual}, peer: figure{"WaveTimes/whole", virtual}, peerTitle: "Whole waves, as with a gate", target: 0.85},
 	{title: "Upgrade 1,000 workers in waves of 10%", jobs: waveTimes,
 		time: figure{"WaveTimes/1000", cpu}, peer: figure{"WaveTimes/100", cpu}, peerTitle: "100 workers", target: 12},
 	{title: "Live change of 10 workers with the workload check, in virtual time", jobs: checkTimes,

@@ -75,6 +75,14 @@ func (m *Machine) Serves() bool {
 	return m.Powered && m.Stage == StageRunning && !stopped && now.Sub(a.Started) >= podStartup && m.Etcd != nil && m.Etcd.Has(m.Member) && m.Etcd.QuorumFor(m)
 }
 
+// ServingRelease returns the version of the machine's API server if it serves, or "".
+func (m *Machine) ServingRelease() string {
+	if !m.Serves() {
+		return ""
+	}
+	return talos.ReleaseOf(m.API.image)
+}
+
 func (m *Machine) observeAPIServer(o *talos.Observation) {
 	if m.Cluster.scripted {
 		return

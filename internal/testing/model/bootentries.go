@@ -32,6 +32,7 @@ func (m *Machine) RunsDefault() bool { return m.booted == m.defaultEntry && m.en
 
 // Rollback is 'talosctl rollback': it makes the other entry the default, and reboots.
 func (m *Machine) Rollback() {
+	m.completeInstall()
 	m.defaultEntry = 1 - m.defaultEntry
 	m.GoDown(StageRebooting, m.BootUp)
 }
@@ -48,13 +49,18 @@ func (m *Machine) newEntry(image storedImage, kernelArgs []string) *bootEntry {
 	return e
 }
 
-// bootInstallation completes the last boot's install, and starts an entry.
-func (m *Machine) bootInstallation() {
+// completeInstall makes what this boot's installer wrote the default entry.
+func (m *Machine) completeInstall() {
 	if m.written != nil && m.written.fault != ImageFailsInstall {
 		m.defaultEntry = 1 - m.defaultEntry
 		m.entries[m.defaultEntry] = m.written
 	}
 	m.written = nil
+}
+
+// bootInstallation starts an entry.
+func (m *Machine) bootInstallation() {
+	m.completeInstall()
 	n := m.defaultEntry
 	switch e := m.entries[n]; {
 	case e != nil && e.fault == ImageFallsBack:

@@ -114,7 +114,10 @@ func (c *Config) Has(key string) bool {
 }
 
 // LockedOut reports whether the active config makes the machine unreachable.
-func (m *Machine) LockedOut() bool { return m.Active.Has(SettingLocksOut) || m.unaddressed() }
+func (m *Machine) LockedOut() bool {
+	needed := SettingFor(m.Schematic)
+	return m.Active.Has(SettingLocksOut) || m.unaddressed() || needed != "" && m.Active != nil && !m.Active.Has(needed)
+}
 
 // validate returns the config of a request that Talos would accept.
 func (m *Machine) validate(request talos.ApplyRequest) (*Config, error) {
@@ -129,7 +132,7 @@ func (m *Machine) validate(request talos.ApplyRequest) (*Config, error) {
 		return nil, refusal("failed to validate config: " + SettingRefused + " is no setting")
 	case m.GoingDown():
 		return nil, refusal("the machine is " + m.Stage)
-	case m.Stage != StageMaintenance && m.Active.Digest != parsed.Digest && request.Mode != talos.ApplyStaged:
+	case m.Stage != StageMaintenance && m.Active.Digest != parsed.Digest && request.Mode != talos.ApplyStaged && m.Version < "v1.14": // Later versions accept anything.
 		if needs, why, err := talos.NeedsReboot(m.Active.Provider, parsed.Provider); err != nil || needs {
 			return nil, refusal(fmt.Sprintf("this config change can't be applied in immediate mode: %v", why))
 		}

@@ -40,6 +40,20 @@ const (
 	DelayServicePull = "service pull"
 )
 
+// DemandingSchematic returns the ID of the nth schematic whose machines have no network without
+// [SettingFor], as if it replaced their network driver.
+func DemandingSchematic(n int) string { return fmt.Sprintf("%s%056d", demanding, n) }
+
+const demanding = "0000c0f1"
+
+// SettingFor returns the key that a schematic, or an image of it, needs in the config, or "".
+func SettingFor(image string) string {
+	if _, n, found := strings.Cut(image, demanding); found {
+		return "soak.for-image-" + strings.TrimLeft(n[:56], "0")
+	}
+	return ""
+}
+
 // imageLife is how long an unused installer survives garbage collection.
 const imageLife = time.Hour
 

@@ -17,6 +17,8 @@ type features struct {
 	apply bool
 	// encrypted adds a change of STATE's keys to each change that needs a reboot.
 	encrypted bool
+	// images gives each raised version a new schematic, and the setting that it needs.
+	images bool
 	// busy adds plugins on every Node, and workloads that are pinned, broken or often deployed.
 	busy bool
 	// calm leaves out the faults that are not aimed at work, so that they explain no failure.
@@ -38,7 +40,7 @@ func (w *World) drawFeatures(options Options) features {
 	f.busy = options.FaultFree || options.Busy || one("busy", 2)
 	if !options.FaultFree { // These make Ichor wait for a person, or need their own events.
 		f.taints, f.freezes, f.promotion, f.apply, f.calm = one("taints", 3), one("freezes", 2), one("promotion", 6), one("apply", 6), one("calm", 3)
-		f.encrypted = one("encrypted", 5)
+		f.encrypted, f.images = one("encrypted", 5), one("images", 3) && !options.Observe
 		f.apply = (f.apply || options.Apply) && !options.Hosted && !options.Observe
 		f.calm = options.Calm || f.calm && !options.Breaks && !options.Frozen && !options.Restores
 	}
@@ -47,7 +49,7 @@ func (w *World) drawFeatures(options Options) features {
 
 func (f features) names() (names []string) {
 	for name, on := range map[string]bool{"waves": f.waves, "zones": f.zones, "taints": f.taints, "budgets": f.budgets, "windows": f.windows,
-		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm, "encrypted": f.encrypted, "busy": f.busy} {
+		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm, "encrypted": f.encrypted, "busy": f.busy, "images": f.images} {
 		if on {
 			names = append(names, name)
 		}

@@ -43,10 +43,12 @@ type wantedCluster struct {
 	// backups says that snapshots of its etcd are taken.
 	backups bool
 	// versions and contract are empty for the defaults.
-	versions  versions
-	contract  string
-	keepLast  int // zero for keptSnapshots
-	rotations rotations
+	versions versions
+	contract string
+	// schematics counts the schematics that it has had. Each needs its own setting, which then stays.
+	schematics int
+	keepLast   int // zero for keptSnapshots
+	rotations  rotations
 	// quota is etcd's, or "" for the default. defragments is set while it has a schedule.
 	quota       string
 	defragments bool
@@ -80,6 +82,9 @@ func (c *wantedCluster) settings() map[string]string {
 	s := map[string]string{}
 	if c.live > 0 {
 		s["vm.max_map_count"] = fmt.Sprint(c.live)
+	}
+	for n := 1; n <= c.schematics; n++ {
+		s[model.SettingFor(model.DemandingSchematic(n))] = "1"
 	}
 	if c.spoiled == model.SettingRefused || c.spoiled == model.SettingLocksOut {
 		s[c.spoiled] = "1"
@@ -142,6 +147,9 @@ func (f *fleet) files() map[string]string {
     all: [{file: all.yaml}]
     controlPlane: [{file: controlplane.yaml}]
 `, strings.TrimSuffix(c.reboots+", "+c.freeze()+c.rollout, ", "))
+		if c.schematics > 0 {
+			files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], "install: {", "install: {image: "+c.installer()+", ", 1)
+		}
 		if c.reference {
 			c.referenceFiles(files, folder)
 		}

@@ -28,6 +28,14 @@ func (c *wantedCluster) declared() versions {
 	return versions{addPatch(v.talos, c.patches.talos), addPatch(v.kubernetes, c.patches.kubernetes)}
 }
 
+// installer returns spec.install.image, or "".
+func (c *wantedCluster) installer() string {
+	if c.schematics == 0 {
+		return ""
+	}
+	return schema.FactoryInstaller + "/" + model.DemandingSchematic(c.schematics)
+}
+
 // step returns the cluster's place in upgradePath.
 func (c *wantedCluster) step() int {
 	return slices.Index(upgradePath, cmp.Or(c.versions, upgradePath[0]))
@@ -57,7 +65,9 @@ func (r *run) moveVersions(by int) bool {
 	if n < 0 || n >= len(upgradePath) || n == 0 && c.reference { // Its contract needs Talos 1.14.
 		return false
 	}
-	c.versions = upgradePath[n]
+	if c.versions = upgradePath[n]; r.features.images && by > 0 && !c.reference {
+		c.schematics++
+	}
 	if staging := r.staging(); staging != nil && by > 0 && staging.step() == n-1 {
 		staging.versions = c.versions
 	}
@@ -70,7 +80,9 @@ const bootEntryChecked = "    bootEntryChecked: true\n"
 
 // signUpgrade signs the upgrade of a machine to the version in Git.
 func (r *run) signUpgrade(c *wantedCluster, name, more string) string {
-	image := schema.ClusterSpec{TalosVersion: c.declared().talos}.Target(schema.MachineSpec{}).Image
+	spec := schema.ClusterSpec{TalosVersion: c.declared().talos}
+	spec.Install.Image = c.installer()
+	image := spec.Target(schema.MachineSpec{}).Image
 	op := r.sign(c.c, nodeBody(c.machines[name].m, schema.ActionUpgrade, "    image: "+image+"\n"+more), more != "" && more != bootEntryChecked, 2*time.Hour)
 	r.push(fmt.Sprintf("%s: upgrade %s of %s", op, name, c.c.Name))
 	return op
@@ -91,6 +103,9 @@ func (c *wantedCluster) behind(m *model.Machine) string {
 	kubelet := talos.ReleaseOf(m.Active.Images.Kubelet)
 	if want := c.declared(); semver.Compare(m.Version, want.talos) < 0 || semver.Compare(kubelet, want.kubernetes) < 0 {
 		return fmt.Sprintf("%s runs Talos %s and kubelet %s", m.Name, m.Version, kubelet)
+	}
+	if c.schematics > 0 && m.Version == c.declared().talos && m.Schematic != model.DemandingSchematic(c.schematics) {
+		return fmt.Sprintf("%s runs schematic %q", m.Name, m.Schematic)
 	}
 	return ""
 }

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -18,12 +19,20 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 		if o.onBoot[key] = append(o.onBoot[key], time.Now()); len(o.onBoot[key]) > 1 {
 			o.breach("%s is the second install on that boot", what)
 		}
+		if needed := model.SettingFor(t.Note); needed != "" && !m.Persistent.Has(needed) {
+			o.breach("%s would boot an image without the config that it needs", what)
+		}
 		if i.Operation == "" && semver.Compare(talos.ReleaseOf(t.Note), m.Version) < 0 {
 			o.breach("%s is an unsigned downgrade", what)
 		}
 	}
 	if t.Config == nil {
 		return
+	}
+	for _, c := range []talos.Component{talos.ControllerManager, talos.Kubelet} {
+		if client, server := talos.ReleaseOf(t.Config.Images.Of(c)), m.ServingRelease(); server != "" && semver.Compare(semver.MajorMinor(client), server) > 0 {
+			o.breach("%s sets %s %s while its own API server serves as %s", what, c, client, server)
+		}
 	}
 	for _, other := range m.Cluster.Machines {
 		if other.Active == nil || other.Etcd == nil || !other.Etcd.Has(other.Member) {
@@ -42,8 +51,7 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 	}
 	for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
 		u := state.Upgrade
-		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name &&
-			(u.Component.Component == string(c) || c == talos.Scheduler && u.Component.Component == string(talos.APIServer)) ||
+		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name ||
 			slices.ContainsFunc(state.Flights, func(f statefile.Flight) bool { return f.Component != nil && f.Component.Machine == m.Name })
 		if m.Active != nil && !unfinished && semver.Compare(talos.ReleaseOf(t.Config.Images.Of(c)), talos.ReleaseOf(m.Active.Images.Of(c))) < 0 {
 			o.breach("%s downgrades %s", what, c)

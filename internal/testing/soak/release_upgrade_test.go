@@ -65,10 +65,13 @@ func testUpgrade(t *testing.T, keys *Keys, p *checkpoint) {
 	time.Sleep(15 * time.Minute) // Long enough for a retry, an unwanted rollout and the next backup.
 
 	r.locked(func() {
-		require.ElementsMatch(t, want, calls, "Talos calls of the release (A) and of this agent (B)")
+		require.ElementsMatch(t, byComponent(want), byComponent(calls), "Talos calls of the release (A) and of this agent (B)")
 		require.Empty(t, r.w.monitor.broken)
 		for _, m := range c.Machines {
 			require.Empty(t, m.NotReady(), m.Name)
+			if m.ControlPlane() {
+				require.Equal(t, talos.ReleaseOf(m.Active.Images.APIServer), talos.ReleaseOf(m.Active.Images.Proxy), m.Name)
+			}
 			require.False(t, m.Node.Unschedulable, "%s is still cordoned", m.Name)
 		}
 		if p.Name == "kubernetes-ca/issue-after-config-confirm" {
@@ -97,12 +100,23 @@ func expectedCalls(t *testing.T, w *World, p *checkpoint) []string {
 		require.NotNil(t, marker, w.monitor.broken)
 		want = append(want, "upload "+marker.Target)
 	}
-	// The last API server of a minor upgrade takes its scheduler along. 5f54bbb made two calls.
-	if n := slices.Index(want, "config-confirm cp-3 kube-apiserver"); n >= 0 {
-		want[n] += " kube-scheduler"
-		want = slices.DeleteFunc(want, func(call string) bool { return call == "config-confirm cp-3 kube-scheduler" })
-	}
 	return want
+}
+
+// byComponent lists a call once for each Kubernetes component that it changes, because releases
+// combine them differently. kube-proxy's change is unnamed, and may be a call of its own.
+func byComponent(calls []string) (split []string) {
+	upgradesKubernetes := slices.ContainsFunc(calls, func(call string) bool { return strings.HasSuffix(call, " kubelet") })
+	for _, call := range calls {
+		words := strings.Fields(call)
+		for _, component := range words[2:] {
+			split = append(split, words[0]+" "+words[1]+" "+component)
+		}
+		if len(words) == 2 && (!upgradesKubernetes || words[0] != "config-confirm") {
+			split = append(split, call)
+		}
+	}
+	return split
 }
 
 func verifiedAudit(t *testing.T, w *World, c *cluster) []statefile.Event {

@@ -3,6 +3,7 @@ package soak
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,9 +39,11 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 		installs int
 	}
 	cases := map[string]crashCase{
-		"legacy":        {size{1, 0}, versions{"v1.12.6", "v1.35.2"}, versions{"v1.13.6", "v1.35.2"}, false, 1},
-		"both":          {size{1, 0}, upgradePath[0], upgradePath[2], false, 1},
-		"signed leader": {size{3, 1}, upgradePath[0], versions{"v1.13.7", "v1.36.2"}, true, 1},
+		"legacy":                 {size{1, 0}, versions{"v1.12.6", "v1.35.2"}, versions{"v1.13.6", "v1.35.2"}, false, 1},
+		"both":                   {size{1, 0}, upgradePath[0], upgradePath[2], false, 1},
+		"signed leader":          {size{3, 1}, upgradePath[0], versions{"v1.13.7", "v1.36.2"}, true, 1},
+		"with its config":        {size{1, 0}, upgradePath[0], upgradePath[0], false, 1},
+		"legacy with its config": {size{1, 0}, versions{"v1.12.6", "v1.35.2"}, versions{"v1.13.6", "v1.35.2"}, false, 1},
 	}
 	if crashmatrix.Full() {
 		cases["cluster"] = crashCase{size{3, 2}, upgradePath[0], upgradePath[2], false, 5}
@@ -57,6 +60,9 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 				play(t, c.controlPlanes, c.workers, func(s *scenario) {
 					first := s.hosts[0].process
 					killAtEffect(first, n)
+					if strings.HasSuffix(name, "with its config") {
+						s.cluster.schematics++
+					}
 					if s.cluster.versions = c.to; c.signed {
 						manualReboots(s)
 						s.signUpgrade(s.cluster, "cp-1", "")
@@ -69,8 +75,9 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 						require.Empty(s.t, s.each(cordonOf))
 					} else {
 						s.awaitUpgraded()
-						objects, _ := s.synced()
-						require.Regexp(s.t, "(?s)flannel:"+c.to.talos+".*kube-proxy:"+c.to.kubernetes, objects)
+						if objects, _ := s.synced(); c.from != c.to {
+							require.Regexp(s.t, "(?s)flannel:"+c.to.talos+".*kube-proxy:"+c.to.kubernetes, objects)
+						}
 					}
 					require.Len(s.t, append(s.calls("install"), s.calls("legacy-upgrade")...), c.installs)
 					require.Equal(s.t, c.controlPlanes-1, s.fewestServing)

@@ -26,14 +26,23 @@ func TestKubernetesUpgrade_APIServerRestarts(t *testing.T) {
 	for _, c := range []struct {
 		controlPlanes int
 		to, restarts  string
-	}{{3, "v1.35.3", "1 1 1"}, {1, "v1.36.2", "1"}, {3, "v1.36.2", "2 2 1"}} {
+		// last is the number of components in the last step, and calls the machines that get a config.
+		last  int
+		calls string
+	}{
+		{3, "v1.35.3", "1 1 1", 5, "[cp-1 cp-2 cp-3]"},
+		{1, "v1.36.2", "1", 5, "[cp-1 cp-1]"},
+		{3, "v1.36.2", "2 2 1", 4, "[cp-1 cp-2 cp-3 cp-3 cp-1 cp-2]"},
+	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			play(t, c.controlPlanes, 0, func(s *scenario) {
 				before := map[string]int{}
 				s.each(func(m *model.Machine) string { before[m.Name] = m.API.Revision; return "" })
 				s.bump("v1.13.6", c.to)
-				s.awaitCluster(fmt.Sprintf("Kubernetes: %d of %d components", 5*c.controlPlanes-1, 5*c.controlPlanes))
+				s.awaitCluster(fmt.Sprintf("Kubernetes: %d of %d components", 5*c.controlPlanes-c.last, 5*c.controlPlanes))
 				s.awaitUpgraded()
+				require.Equal(s.t, c.calls, fmt.Sprint(s.calls("set-image")))
+				require.Equal(s.t, c.controlPlanes-1, s.fewestServing)
 				require.Equal(s.t, c.restarts, s.each(func(m *model.Machine) string { return fmt.Sprint(m.API.Revision - before[m.Name]) }))
 			}, startingAt("v1.13.6", "v1.35.2"))
 		})
@@ -46,7 +55,7 @@ func TestKubernetesUpgrade_RevertRestoresSchedulerAndCount(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.3")
 		s.awaitCluster("upgrading kube-apiserver.* on cp-2 .*\\(")
 		s.bump("v1.13.6", "v1.36.2")
-		s.awaitCluster("reverting kube-apiserver")
+		s.awaitCluster("reverting kube-apiserver and 4 other components")
 		require.Regexp(s.t, "^Kubernetes: (reverting|waiting)", s.state().Ready.Message)
 		require.Zero(s.t, s.state().Upgrade.Left)
 		s.awaitReady()
@@ -105,4 +114,30 @@ func TestKubernetesUpgrade_RevertKeepsAPIServerThatServed(t *testing.T) {
 		s.awaitReady()
 		require.Equal(s.t, "v1.36.2/v1.35.2", s.each(releasesOf(talos.APIServer, talos.Scheduler)))
 	}, startingAt("v1.13.6", "v1.35.2"))
+}
+
+func TestKubernetesUpgrade_BrokenAPIServerKeepsItsClients(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakImage("kube-apiserver:v1.36.2", model.ImageNeverReady)
+		s.bump("v1.13.6", "v1.36.2")
+		s.awaitCluster("^UpgradeStopped: ")
+		require.Equal(s.t, "v1.35.2/v1.35.2", s.each(releasesOf(talos.ControllerManager, talos.Kubelet)))
+		s.bump("v1.13.6", "v1.35.2")
+		s.awaitReady()
+		require.Equal(s.t, "v1.35.2/v1.35.2", s.each(releasesOf(talos.APIServer, talos.Scheduler)))
+	}, startingAt("v1.13.6", "v1.35.2"))
+}
+
+func TestKubernetesUpgrade_BrokenKubeletStopsAtOneMachine(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.breakImage("kubelet:v1.36.3", model.ImageNeverReady)
+		s.bump("v1.13.6", "v1.36.3")
+		s.awaitCluster("^UpgradeStopped: ")
+		require.Equal(s.t, "v1.36.3 v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(talos.Kubelet)))
+		s.bump("v1.13.6", "v1.36.2")
+		s.awaitReady()
+		require.Equal(s.t, "v1.36.2 v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(talos.Kubelet)))
+	})
 }

@@ -69,14 +69,15 @@ func TestUpgrade_RevertRemembersFailedCustomImage(t *testing.T) {
 	})
 }
 
-func TestUpgrade_PrecedesChangeThatNeedsReboot(t *testing.T) {
+func TestUpgrade_IncludesChangeThatNeedsReboot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.cluster.reboot++
 		s.bump("v1.13.7", "v1.36.2")
-		s.awaitStatus("cp-1", "^ChangePending: .*after its upgrade")
+		s.awaitStatus("cp-1", "^ChangePending: .*with its upgrade")
 		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
-		s.awaitStatus("cp-1", "^RebootRequired")
+		s.awaitUpgraded()
+		require.Len(s.t, s.calls("reboot"), 1)
 	}, manualReboots)
 }
 

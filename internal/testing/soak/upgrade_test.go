@@ -115,7 +115,7 @@ func TestUpgrade_ByCommitsAlone(t *testing.T) {
 		s.awaitUpgraded()
 		require.Equal(s.t, []string{"cp-1", "cp-3", "cp-2", "w-1", "w-2"}, s.calls("install"))
 		require.Equal(s.t, []string{"cp-1", "cp-2"}, s.calls("forfeit-leadership"))
-		require.Len(s.t, s.calls("set-image"), 2*5+4*3-1+5)
+		require.Len(s.t, s.calls("set-image"), 2*5+2*3+2)
 		require.Empty(s.t, s.journal("config-try", "remove-member", "leave"))
 		require.Equal(s.t, 2, s.fewestServing)
 		require.Empty(s.t, s.conditions())
@@ -395,7 +395,7 @@ func TestUpgrade_KubernetesGoesFirstIfTalosNeedsIt(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.bump("v1.14.1", "v1.32.9")
-		s.awaitCluster("Kubernetes: 4 of 5 components")
+		s.awaitCluster("Kubernetes: 0 of 5 components")
 		require.Empty(s.t, s.calls("install"))
 		s.awaitUpgraded()
 	}, startingAt("v1.13.6", "v1.31.9"))
@@ -408,7 +408,7 @@ func TestUpgrade_RevertUndoesOnlyTheFailedComponent(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				s.breakImage(image+":v1.36.3", model.ImageNeverReady)
 				s.bump("v1.13.6", "v1.36.3")
-				s.awaitCluster("^UpgradeStopped: .*" + image + " on cp-1")
+				s.awaitCluster("^UpgradeStopped: .* on cp-1 to .* did not finish .*" + image)
 				require.Nil(s.t, s.state().Lock)
 				s.bump("v1.13.6", "v1.36.2")
 				s.awaitUpgraded()

@@ -22,13 +22,16 @@ var steadyDelays = map[string]time.Duration{
 }
 
 // upgradeWorkers upgrades Talos on a cluster, and returns the virtual and the CPU time of its workers' part.
-func upgradeWorkers(t *testing.T, workers, parallel int) (took, cpu time.Duration) {
+func upgradeWorkers(t *testing.T, workers, parallel int, before ...func(*scenario)) (took, cpu time.Duration) {
 	play(t, 3, workers, func(s *scenario) {
 		s.locked(func() {
 			for _, m := range s.cluster.c.Machines {
 				maps.Copy(m.Delays, steadyDelays)
 			}
 		})
+		for _, prepare := range before {
+			prepare(s)
+		}
 		s.bump("v1.13.7", "v1.36.2")
 		done := func(machines int) func(*statefile.State) bool {
 			return func(state *statefile.State) bool { return state.Upgrade == nil || state.Upgrade.Done >= machines }
@@ -46,6 +49,15 @@ func upgradeWorkers(t *testing.T, workers, parallel int) (took, cpu time.Duratio
 		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = reconcile.DefaultTiming() }
 	})
 	return took, cpu
+}
+
+// unevenly spreads the workers' upgrades over four minutes, from three minutes on.
+func unevenly(s *scenario) {
+	s.locked(func() {
+		for _, m := range s.cluster.c.Machines {
+			m.Delays["away"] += 38*time.Second + time.Duration(model.Draw(1, m.Name)%240)*time.Second
+		}
+	})
 }
 
 // TestWaveTimes prints its results like a benchmark, which could not use virtual time. Without
@@ -66,6 +78,10 @@ func TestWaveTimes(t *testing.T) {
 	}
 	serial, cpu := upgradeWorkers(t, 100, 1)
 	report("serial", serial, cpu)
+	refilled, cpu := upgradeWorkers(t, 100, 10, unevenly)
+	report("refilled", refilled, cpu)
+	whole, cpu := upgradeWorkers(t, 100, 10, unevenly, withOpenGate)
+	report("whole", whole, cpu)
 	waves := 0
 	for left, size := 100, 1; left > 0; left, size = left-size, min(2*size, 10) {
 		waves++

@@ -75,6 +75,7 @@ func TestWaves_Limits(t *testing.T) {
 		"doubles up to the limit": {func(*scenario) {}, "[[1] [2 3] [4 5 6 7] [8]]", ""},
 		"percentage and maxUnavailableWorkers": {func(s *scenario) {
 			s.cluster.c.parallel, s.cluster.rollout = 3, "parallelWorkers: 50%, maxUnavailableWorkers: 3"
+			withOpenGate(s)
 		}, "[[1] [2 3] [4 5 6] [7 8]]", ""},
 		"zones": {func(s *scenario) {
 			s.cluster.c.zones = map[string]string{"w-2": "b", "w-4": "b", "w-6": "b", "w-8": "c"}
@@ -111,7 +112,7 @@ func TestWaves_CountOtherUnavailableWorkers(t *testing.T) {
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("7 of 8 upgraded")
 		require.Equal(s.t, "[[1] [2 3] [4 5] [6]]", s.waves("install"))
-	}, inWavesOf(3))
+	}, inWavesOf(3), withOpenGate)
 }
 
 // A budget lets only one worker drain at a time, and each takes longer than the drain's timeout.
@@ -229,7 +230,11 @@ func TestWaves_OthersFinishWhenOneDies(t *testing.T) {
 					s.machine("w-2").Dead, s.machine("w-2").TouchedAt = true, time.Now()
 				})
 				s.sleep(time.Hour)
-				require.Equal(s.t, "[[1] [2 3]]", s.waves(change.call))
+				want := "[[1] [2 3]]"
+				if change.call == "reboot" { // The slot of w-3 is refilled while w-2 seems to be rebooting.
+					want = "[[1] [2 3] [4]]"
+				}
+				require.Equal(s.t, want, s.waves(change.call))
 				require.True(s.t, s.state().Machines["w-3"].Ready.Status)
 				require.Nil(s.t, s.state().Lock)
 				s.awaitOperation(s.follow("node remove w-2"), statefile.OperationCompleted)

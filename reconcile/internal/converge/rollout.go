@@ -71,6 +71,12 @@ func (f *roller) survey() (changed, staged []*schema.TalosMachine) {
 			f.verdicts[name] = waitsForAlarm(f.Decision, name)
 			continue
 		}
+		if state := f.states[name]; state == configChange || state == configStaged || state == configUnstored && upgrade.StagedForInstall(f.Decision, name) {
+			if why := upgrade.HoldsConfig(f.Decision, name); why != "" {
+				f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; %s", name, why)
+				continue
+			}
+		}
 		switch f.states[name] {
 		case configForeign:
 			f.verdicts[name] = core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s); "+
@@ -81,10 +87,6 @@ func (f *roller) survey() (changed, staged []*schema.TalosMachine) {
 		case configChange, configUnstored:
 			if v := heldForKubeProxy(f.Decision, name); !v.None() && f.states[name] == configChange {
 				f.verdicts[name] = v
-				continue
-			}
-			if seen.Config.NeedsReboot && !f.Etcd.ReadOnly() && upgrade.PrecedesReboot(f.Decision, name) {
-				f.verdicts[name] = core.Verdictf("ChangePending", "%s has a config change that needs a reboot; it is staged after its upgrade", name)
 				continue
 			}
 			f.verdicts[name] = Queued(f.Next, name, seen)
@@ -112,6 +114,7 @@ func (f *roller) advance() steps.Result {
 	if core.AnyRollout(f.Next) == nil && !core.WaveWaits(f.Next) && !f.yielded {
 		calls = f.start(changed, staged)
 	}
+	calls = append(calls, f.refill(changed, staged, calls)...)
 	calls = append(calls, f.startRollbacks(changed, staged, calls)...)
 	return steps.Together(f.Decision, core.LockRollout, core.Rollouts(f.Next), calls)
 }
@@ -296,11 +299,8 @@ func (f *roller) change(name string) *core.Action {
 		}
 	}
 	action := configAction(f.In, kind, name, seen)
-	m := f.In.Cluster.Machine(name)
-	change := steps.ConfigChange(f.In, m)
-	counts := steps.NeedsProof(f.In, m, kind == core.ActStage) || steps.Proved(f.Next, change)
-	if action.Repair = f.repairs(name); !action.Repair && kind != core.ActConfirm && counts {
-		action.Change = string(change)
+	if action.Repair = f.repairs(name); !action.Repair && kind != core.ActConfirm {
+		action.Change = steps.CountedChange(f.Decision, f.In.Cluster.Machine(name), kind == core.ActStage)
 	}
 	return action
 }

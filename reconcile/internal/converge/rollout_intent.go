@@ -17,9 +17,7 @@ func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
 	case core.ActTry:
 		r = newRollout(s, a, core.PhaseTry, intent)
 	case core.ActStage:
-		// The machine may not respond again until this rollout is forgotten.
-		m := s.Machines[a.Machine]
-		m.ConfigDigest, m.PersistentDigest, m.StagedDigest = a.Facts["active"], a.Facts["persistent"], a.Digest
+		steps.RecordStaged(s, a)
 		r = newRollout(s, a, core.PhaseStage, intent)
 	case core.ActConfirm:
 		r = cmp.Or(r, newRollout(s, a, core.PhaseConfirm, intent))
@@ -29,7 +27,7 @@ func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
 	}
 	setRollout(s, a.Machine, r)
 	if a.Kind != core.ActReboot {
-		recordUnproved(s, a, r.From)
+		steps.RecordUnproved(s, a, r.From)
 	}
 }
 

@@ -84,6 +84,8 @@ func (f *roller) mayNotRoll(m *schema.TalosMachine) string {
 			return fmt.Sprintf("the change failed on %s, which is unreachable; revert the commit, or start or pause that machine", failed.Machine)
 		}
 		return fmt.Sprintf("the change failed on %s; %s", failed.Machine, fixTheCommit)
+	case failed != nil && seen.Previous == nil: // An upgrade has started the rollback in this decision.
+		return "its previous config is being rendered"
 	case queued != "":
 		return queued
 	case f.In.QueuedOperation() != "":

@@ -48,23 +48,29 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 		}
 		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 		wave := steps.NextWave(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" }), staged[n:])
-		var records []*statefile.RolloutState
-		for _, m := range wave {
-			seen, _ := f.In.Observed(m.Metadata.Name)
-			r := &statefile.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
-				BootID: seen.BootID, From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
-			if len(wave) > 1 {
-				r.Evacuation = steps.NewDrain(f.Decision, CordonForRollout)
-			}
-			setRollout(f.Next, r.Machine, r)
-			records = append(records, r)
-		}
-		for _, r := range records {
-			calls = appendCall(calls, f.resume(r))
-		}
+		calls = f.beginDrains(wave, len(wave) > 1)
 		return calls, core.FlightOf(f.Next, name).Rollout != nil || len(wave) > 1
 	}
 	return nil, false
+}
+
+// beginDrains creates the flights of machines that reboot for their staged configs.
+func (f *roller) beginDrains(wave []*schema.TalosMachine, together bool) (calls []core.Action) {
+	var records []*statefile.RolloutState
+	for _, m := range wave {
+		seen, _ := f.In.Observed(m.Metadata.Name)
+		r := &statefile.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
+			BootID: seen.BootID, From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
+		if together {
+			r.Evacuation = steps.NewDrain(f.Decision, CordonForRollout)
+		}
+		setRollout(f.Next, r.Machine, r)
+		records = append(records, r)
+	}
+	for _, r := range records {
+		calls = appendCall(calls, f.resume(r))
+	}
+	return calls
 }
 
 // awaitGates returns what the health gates wait for, or "". It precedes taking the lock.

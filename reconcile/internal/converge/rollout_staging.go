@@ -11,13 +11,12 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 )
 
 // A staged config takes effect at any boot, also after a power cut. It is therefore staged only
 // when its reboot may follow, and removed again if that is no longer so.
-
-// factUnstage marks the call that stages a machine's active config, which removes the staged one.
-const factUnstage = "unstage"
 
 // needsStaging reports whether the machine's next call is to stage a config that is no repair.
 func (f *roller) needsStaging(name string) bool {
@@ -66,7 +65,7 @@ func (f *roller) repairs(name string) bool {
 func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*schema.TalosMachine {
 	preposition, calendar := f.In.CalendarWait(f.Next)
 	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
-	ahead := canaries(f.In.Cluster, f.Next)
+	ahead := steps.Canaries(f.In.Cluster, f.Next)
 	return slices.DeleteFunc(slices.Clone(changed), func(m *schema.TalosMachine) bool {
 		name := m.Metadata.Name
 		if !f.needsStaging(name) {
@@ -131,7 +130,7 @@ func (f *roller) hasOwnStaged(name string) bool {
 	memory, view := f.Next.Machines[name], f.In.Seen[name].Config
 	_, compared := f.states[name]
 	return compared && memory.StagedDigest != "" && memory.StagedDigest == view.Persistent && view.Active == memory.ConfigDigest &&
-		core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name)
+		core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !upgrade.StagedForInstall(f.Decision, name)
 }
 
 // hasSignedReboot reports whether an operation is about to reboot a machine, or is doing so.
@@ -149,7 +148,7 @@ func (f *roller) unstageSurplus() *core.Action {
 	var surplus []*schema.TalosMachine
 	for _, m := range f.In.Cluster.Machines {
 		// A config that Git has reverted is replaced by the rollout, unless that has stopped or waits.
-		if name := m.Metadata.Name; f.canUnstage(name) && (f.states[name] != configUnstored || failedElsewhere(f.Next, name) != "" || f.staysOutdated(m)) {
+		if name := m.Metadata.Name; f.canUnstage(name) && (f.states[name] != configUnstored || steps.FailedElsewhere(f.Next, name) != "" || f.staysOutdated(m)) {
 			surplus = append(surplus, m)
 		}
 	}
@@ -158,19 +157,21 @@ func (f *roller) unstageSurplus() *core.Action {
 	}
 	sortRollout(f.In, f.Next, surplus)
 	_, calendar := f.In.CalendarWait(f.Next)
-	ahead := canaries(f.In.Cluster, f.Next)
+	ahead := steps.Canaries(f.In.Cluster, f.Next)
 	for _, m := range slices.Backward(surplus) { // The next machine to reboot keeps its config.
 		name := m.Metadata.Name
-		switch failed, other := failedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
+		switch failed, other := steps.FailedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
 		case failed != "":
 			return f.unstage(name, "a change has failed on "+failed)
 		case core.HeldBy(f.Next, name) != nil && core.Affected(f.Next, core.HeldBy(f.Next, name).Machine):
 			return f.unstage(name, f.workloadHold(name))
+		case upgrade.NeedsImageFirst(f.Decision, name):
+			return f.unstage(name, "it is meant for another image")
 		case f.staysOutdated(m):
 			return f.unstage(name, "Git no longer has it")
 		case calendar != "":
 			return f.unstage(name, "its reboot waits for "+calendar)
-		case other != "" && IsCanary(f.Next, name):
+		case other != "" && steps.IsCanary(f.Next, name):
 			return f.unstage(name, other+" must be healthy with it first")
 		}
 	}
@@ -186,12 +187,12 @@ func (f *roller) staysOutdated(m *schema.TalosMachine) bool {
 func (f *roller) unstage(name, why string) *core.Action {
 	seen := f.In.Seen[name]
 	return &core.Action{Kind: core.ActStage, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Active, Lock: core.LockRollout, Attempt: 1,
-		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, factUnstage: "yes"},
+		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, steps.FactUnstage: "yes"},
 		Why:   fmt.Sprintf("removing the staged config from %s, because %s", name, why)}
 }
 
 // Unstages reports whether a call stages the machine's active config.
-func Unstages(a core.Action) bool { return a.Facts[factUnstage] != "" }
+func Unstages(a core.Action) bool { return a.Facts[steps.FactUnstage] != "" }
 
 func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	memory := d.Next.Machines[intent.Machine]
@@ -243,7 +244,7 @@ func StageForReboot(d *steps.Decision, name string) string {
 		return ""
 	}
 	call := f.change(name)
-	if other := firstOther(canaries(d.In.Cluster, d.Next)[string(changed[n].Spec.Role)], name); SpreadObjection(d.In.Cluster, d.Next, *call) != "" {
+	if other := firstOther(steps.Canaries(d.In.Cluster, d.Next)[string(changed[n].Spec.Role)], name); steps.SpreadObjection(d.In.Cluster, d.Next, *call) != "" {
 		if other != "" && hasSignedReboot(d.Next, other) && d.Next.Machines[other].StagedDigest != "" {
 			return fmt.Sprintf("%s tests the config change first; wait for its reboot, or cancel that operation", other)
 		}

@@ -31,6 +31,35 @@ func (f *roller) wave(reboots bool, mayStart func(*schema.TalosMachine) bool) st
 	return steps.Wave{Drains: reboots, MayStart: mayStart, Change: func(m *schema.TalosMachine) steps.Change { return steps.ConfigChange(f.In, m) }}
 }
 
+// refill starts further workers in the free slots of a wave that reboots. A live change takes about
+// equally long on every worker. planned are the calls that this decision already has.
+func (f *roller) refill(changed, staged []*schema.TalosMachine, planned []core.Action) (calls []core.Action) {
+	running := core.Rollouts(f.Next)
+	if f.yielded || !activity.Rollout.HasLock(f.Next) || !steps.MayRefill(f.Decision, running) ||
+		!slices.ContainsFunc(running, func(flight statefile.Flight) bool { return rebooting(flight.Rollout) }) {
+		return nil
+	}
+	started := func(m *schema.TalosMachine) bool {
+		return core.FlightOf(f.Next, m.Metadata.Name).Rollout != nil || slices.ContainsFunc(planned, func(a core.Action) bool { return a.Machine == m.Metadata.Name })
+	}
+	wave := f.wave(true, func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" })
+	wave.Running = running
+	if staged = slices.DeleteFunc(slices.Clone(staged), started); len(staged) > 0 {
+		calls = f.beginDrains(steps.NextWave(f.Decision, wave, staged), true)
+	} else if changed = slices.DeleteFunc(slices.Clone(changed), started); len(changed) > 0 && f.needsStaging(changed[0].Metadata.Name) {
+		wave.MayStart = func(m *schema.TalosMachine) bool {
+			return f.needsStaging(m.Metadata.Name) && f.mayNotRebootYet(m) == ""
+		}
+		for _, m := range steps.NextWave(f.Decision, wave, changed) {
+			calls = appendCall(calls, f.change(m.Metadata.Name))
+		}
+	}
+	for n := range calls {
+		calls[n].InWave = true
+	}
+	return calls
+}
+
 func appendCall(calls []core.Action, call *core.Action) []core.Action {
 	if call == nil {
 		return calls

@@ -86,7 +86,7 @@ func callOf(intent statefile.Intent) call {
 		return call{kind, forOperation}
 	case kind == core.ActReboot && intent.Digest != "":
 		return call{kind, forConfig}
-	case kind == core.ActStage && intent.Facts[factUnstage] != "":
+	case kind == core.ActStage && intent.Facts[steps.FactUnstage] != "":
 		return call{kind, forUnstaging}
 	case kind == core.ActRestartService && intent.Facts[steps.FactHung] != "":
 		return call{kind, forHungKubelet}

@@ -165,7 +165,8 @@ type Action struct {
 	// Component and Image are what an upgrade changes.
 	Component talos.Component
 	Image     string
-	// Scheduler is the scheduler's image, if an ActSetImage changes it with the API server's.
+	// With are the other images that an ActSetImage changes. Scheduler repeats the scheduler's.
+	With      talos.Images
 	Scheduler string
 	// Pulled is the image's name in the node's store.
 	Pulled string

@@ -91,6 +91,8 @@ type ConfigView struct {
 	DeclaresKernel bool
 	// ChangesManager is set if the change reconfigures the controller manager.
 	ChangesManager bool
+	// ChangesKubernetes is set if it changes settings that only some Kubernetes versions may accept.
+	ChangesKubernetes bool
 	// InstallReboots is set if a first config has an unattended install that ends with a reboot.
 	InstallReboots bool
 	// Installer is the installation that Git declares.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/machinefiles"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/talos"
@@ -44,7 +45,7 @@ func Classify(active, desired config.Provider, talosVersion string) (Change, err
 	if err != nil {
 		return Change{}, err
 	}
-	change := Change{Reboot: reboot}
+	change := Change{Reboot: machinefiles.WithoutLive(reboot, talosVersion, active, desired)}
 	for _, f := range fields {
 		switch {
 		case f.liveFrom != "" && talosrelease.AtLeast(talosVersion, f.liveFrom), !f.changed(active, desired):

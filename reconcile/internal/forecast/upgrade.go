@@ -13,21 +13,27 @@ import (
 func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 	switch c := &s.Config; a.Kind {
 	case core.ActReboot, core.ActLegacyUpgrade:
-		w.boot(s)
+		if w.boot(s); a.Facts[upgrade.FactBeforeInstall] != "" {
+			return
+		}
 		s.TalosVersion, s.Installation.Schematic = c.Installer.Version, c.Installer.Schematic
 		if n := core.FlightOf(w.in.State, a.Machine).Node; n != nil && n.Image == a.Image { // Git may have changed since the install.
 			s.TalosVersion, s.Installation.Schematic = n.Version, n.Schematic
 		}
 		s.Etcd.Version, s.Installation.Cmdline = "", ""
+	case core.ActStage:
+		c.Persistent = a.Digest
 	case core.ActForfeit:
 		s.Etcd.Leader = w.members[slices.IndexFunc(w.members, func(m talos.EtcdMember) bool { return m.ID != s.Etcd.MemberID })].ID
 	case core.ActSetImage:
-		c.Images = c.Images.With(a.Component, a.Image)
-		s.KubeletImage, s.ProxyImage = c.Images.Kubelet, c.Images.Proxy
-		s.StaticPods = []talos.StaticPod{{Name: string(a.Component), Image: a.Image, Started: time.Unix(1, 0), Current: true, Ready: true}}
-		if a.Scheduler != "" {
-			c.Images.Scheduler = a.Scheduler
-			s.StaticPods = append(s.StaticPods, talos.StaticPod{Name: string(talos.Scheduler), Image: a.Scheduler, Started: time.Unix(1, 0), Current: true, Ready: true})
+		for component, image := range core.ImagesOf(a) {
+			c.Images = c.Images.With(component, image)
+		}
+		s.KubeletImage, s.ProxyImage, s.StaticPods = c.Images.Kubelet, c.Images.Proxy, nil
+		for _, pod := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler} {
+			if image := c.Images.Of(pod); image != "" && a.Component != talos.Talos && s.MachineType != "worker" {
+				s.StaticPods = append(s.StaticPods, talos.StaticPod{Name: string(pod), Image: image, Started: time.Unix(1, 0), Current: true, Ready: true})
+			}
 		}
 		s.APIServer = talos.Readyz{Ready: talos.Yes, Version: talos.ReleaseOf(c.Images.APIServer)}
 		if a.Component == talos.Talos && c.OnlyInstaller {

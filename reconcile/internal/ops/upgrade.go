@@ -95,7 +95,7 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 		}
 	}
 	d.evacuates(name)
-	d.step("%s runs the installer and reboots", name)
+	d.step("%s runs the installer and reboots, with any config change in Git that needs a reboot or the new image; such a change is not tried first", name)
 	d.step("it has 20 minutes to be Ready with the new version, and is then uncordoned")
 	if node.BootEntryChecked {
 		d.warn("if the running system is not the default boot entry of %s, the install overwrites it", name)

@@ -47,6 +47,14 @@ func NeedsProof(in *core.Input, m *schema.TalosMachine, staged bool) bool {
 	return spec.ParallelWorkers != "" && !core.IsControlPlane(m) || staged && spec.RebootPolicy() == schema.RebootsManual
 }
 
+// CountedChange returns the value of Action.Change for a call that sends a machine's config.
+func CountedChange(d *Decision, m *schema.TalosMachine, staged bool) string {
+	if change := ConfigChange(d.In, m); NeedsProof(d.In, m, staged) || Proved(d.Next, change) {
+		return string(change)
+	}
+	return ""
+}
+
 // Prove records that a machine is healthy with a change, which lets one more worker join each wave.
 func Prove(s *statefile.State, c Change) {
 	if s.Proved == nil {

@@ -21,6 +21,8 @@ type Result struct {
 	// AtGates is set while it waits for the health gates, and Stalled if all that is left is
 	// workers that are down.
 	AtGates, Stalled bool
+	// NeedsConfig is set while it waits for a config change that may end a failure.
+	NeedsConfig bool
 }
 
 // Resultf returns a result that only reports a status.

@@ -13,10 +13,13 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 )
 
 // A wave is a group of workers that start a change together. The next wave starts when all have
-// finished, so the health gates are checked while no machine is down.
+// finished, so the health gates are checked while no machine is down. Without gates, a wave of full
+// size is refilled instead.
 
 // maxWave keeps the audit events of a wave's calls within what one state write may hold.
 const maxWave = 100
@@ -29,31 +32,74 @@ type Wave struct {
 	MayStart func(*schema.TalosMachine) bool
 	// Drains is set if the change takes the machines down.
 	Drains bool
+	// Running are the flights of a wave that is being refilled.
+	Running []statefile.Flight
 }
 
 // NextWave returns the first machine of a queue, which the caller has checked, and the workers
-// that start with it.
+// that start with it. It is empty if that machine cannot join the running ones.
 func NextWave(d *Decision, w Wave, queue []*schema.TalosMachine) []*schema.TalosMachine {
-	wave := queue[:1:1]
+	var running, alone []*schema.TalosMachine
+	for _, f := range w.Running {
+		running = append(running, d.In.Cluster.Machine(f.Machine()))
+	}
+	if len(running) == 0 {
+		alone = queue[:1:1]
+	}
 	if len(d.Next.Proved) == 0 || !mayJoinWave(d, queue[0]) {
-		return wave
+		return alone
 	}
 	change := w.Change(queue[0])
-	size := waveSize(d, change, w.Drains)
-	if size <= 1 {
-		return wave
+	size := waveSize(d, change, w)
+	if size <= len(alone) {
+		return alone
 	}
 	if d.In.RequestKubernetes(); d.In.Kubernetes == nil || d.In.Kubernetes.Problem != "" {
-		return wave // The zones are unknown.
+		return alone // The zones are unknown.
 	}
-	zone := zoneOf(d.In, queue[0])
-	for _, m := range queue[1:] {
+	wave, zone := alone, zoneOf(d.In, slices.Concat(running, queue[:1])[0])
+	for n, m := range queue[len(alone):] {
 		if len(wave) < size && zoneOf(d.In, m) == zone && mayJoinWave(d, m) && w.Change(m) == change && w.MayStart(m) &&
-			(!w.Drains || leavesRoom(d.In, append(wave, m), zone)) {
+			(!w.Drains || leavesRoom(d.In, slices.Concat(running, wave, []*schema.TalosMachine{m}), zone)) {
 			wave = append(wave, m)
+		} else if n == 0 && len(running) > 0 {
+			return nil // Nobody overtakes it, so its turn comes.
 		}
 	}
 	return wave
+}
+
+// MayRefill reports whether further workers may start beside the running ones. A drain that waits
+// for a disruption budget needs the other workers to come back.
+func MayRefill(d *Decision, running []statefile.Flight) bool {
+	if len(running) == 0 || len(d.Next.Proved) == 0 {
+		return false
+	}
+	spec := d.In.Cluster.Object.Spec.Rollout
+	if parallel, _ := spec.ParallelWorkers.Of(d.workers().total); len(running) >= parallel || len(healthgate.Of(spec)) > 0 || len(running) != len(core.Flights(d.Next)) {
+		return false
+	}
+	return !slices.ContainsFunc(running, func(f statefile.Flight) bool {
+		name, e := f.Machine(), core.DrainOf(f)
+		m := d.In.Cluster.Machine(name)
+		slow := e != nil && !drain.Over(e) && d.In.Elapsed(core.DrainMoment(name, e), e.Since) >= d.In.Timing.Patience
+		idle := f.Rollout != nil && !core.Advances(f.Rollout) || f.Node != nil && f.Node.Evacuation == nil
+		return m == nil || !goesInWaves(d, m) || core.Failed(f) || slow || idle || heldByBudget(d.In, f) || missing(d, f) || core.NeedsRepair(d.In, d.Next, name)
+	})
+}
+
+// missing reports whether a machine in flight does not respond, and no recent reboot explains that.
+func missing(d *Decision, f statefile.Flight) bool {
+	if _, responds := d.In.Observed(f.Machine()); responds {
+		return false
+	}
+	switch {
+	case f.Node != nil && f.Node.Phase == core.UpgradeReboot:
+		return d.In.Elapsed(core.UpgradeMoment(f.Node.Machine), f.Node.Since) >= d.In.Timing.ComeBack
+	case f.Rollout != nil && f.Rollout.Phase == core.PhaseReboot:
+		return d.In.Elapsed(core.RolloutMoment(f.Rollout), f.Rollout.Since) >= d.In.Timing.ComeBack
+	}
+	return true
 }
 
 // leavesRoom reports whether each worker's pods have a machine in their zone outside the wave.
@@ -77,25 +123,36 @@ func justUncordoned(in *core.Input, m *schema.TalosMachine) bool {
 	return known && !node.Unschedulable && node.Ready == kube.Yes && !core.IsControlPlane(m) && !core.Unavailable(in, m, false)
 }
 
-// waveSize returns the limit of the next wave. One more than have finished doubles it each time.
-func waveSize(d *Decision, c Change, drains bool) int {
+// waveSize returns how many workers may start. One more than have finished doubles a wave each time.
+func waveSize(d *Decision, c Change, w Wave) int {
 	spec, proved := d.In.Cluster.Object.Spec.Rollout, d.Next.Proved[string(c)]
 	// Storage rebuilds its replicas after each reboot, and its gates judge one machine at a time.
 	storage := spec.Storage != nil && (spec.Storage.Longhorn != nil || spec.Storage.RookCeph != nil)
-	if proved == 0 || len(d.Next.Flights) > 0 || storage && drains {
-		return 1
+	if proved == 0 || len(d.Next.Flights) > len(w.Running) || storage && w.Drains {
+		return 0
 	}
 	workers := d.workers()
 	parallel, _ := spec.ParallelWorkers.Of(workers.total) // An invalid limit is 0.
 	unavailable, _ := spec.MaxUnavailableWorkers.Of(workers.total)
-	return min(proved+1, parallel, unavailable-len(workers.downOrCordoned), maxWave)
+	for _, name := range workers.downOrCordoned {
+		if !slices.ContainsFunc(w.Running, func(f statefile.Flight) bool { return f.Machine() == name }) {
+			unavailable--
+		}
+	}
+	full := min(parallel, unavailable, maxWave)
+	if len(w.Running) > 0 && proved+1 < full {
+		return 0
+	}
+	return min(proved+1, full) - len(w.Running)
 }
 
-// mayJoinWave is false for the machines that go alone.
+// goesInWaves is false for the machines that always go alone.
+func goesInWaves(d *Decision, m *schema.TalosMachine) bool {
+	return !core.IsControlPlane(m) && !d.Etcd.Holds(m.Metadata.Name) && m.Metadata.Name != d.Next.AgentOn
+}
+
 func mayJoinWave(d *Decision, m *schema.TalosMachine) bool {
-	name := m.Metadata.Name
-	return !core.IsControlPlane(m) && !d.Etcd.Holds(name) && name != d.Next.AgentOn &&
-		!core.Unavailable(d.In, m, true) && core.Unhealthy(d.In, d.Next, name) == ""
+	return goesInWaves(d, m) && !core.Unavailable(d.In, m, true) && core.Unhealthy(d.In, d.Next, m.Metadata.Name) == ""
 }
 
 // zoneOf prefers the Node's label, which a cloud controller may have set. A forecast has only the config.
@@ -123,7 +180,7 @@ func NewDrain(d *Decision, owner string) *statefile.Evacuation {
 // a wave of one block all other work until they are resolved.
 func Together(d *Decision, holder string, wave []statefile.Flight, calls []core.Action) Result {
 	for n := range calls {
-		calls[n].InWave = len(calls) > 1 || core.InWave(d.Next, calls[n].Machine) || core.InWave(d.In.State, calls[n].Machine)
+		calls[n].InWave = calls[n].InWave || len(calls) > 1 || core.InWave(d.Next, calls[n].Machine) || core.InWave(d.In.State, calls[n].Machine)
 	}
 	if l := d.Next.Lock; len(wave) > 1 && l != nil && l.Holder == holder {
 		l.Reason = "a wave of " + plural.Of(len(wave), "worker", "workers")

@@ -53,7 +53,7 @@ func TestWaveSize_PrefersTheNodesCordon(t *testing.T) {
 		NodeReady: talos.Yes, Unschedulable: talos.Yes}}
 	size := func(nodes map[string]kube.Node) int {
 		in.Kubernetes.Nodes = nodes
-		return waveSize(&Decision{In: in, Next: in.State}, "config:a", true)
+		return waveSize(&Decision{In: in, Next: in.State}, "config:a", Wave{Drains: true})
 	}
 	require.Equal(t, 2, size(map[string]kube.Node{"a": {}}))
 	require.Equal(t, 1, size(map[string]kube.Node{"a": {Unschedulable: true}}))

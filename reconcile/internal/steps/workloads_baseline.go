@@ -86,10 +86,14 @@ func recordBaseline(d *Decision, a core.Action) {
 	}
 }
 
-// upgradedBy returns the component that a call upgrades or drains its machine for, or "".
+// upgradedBy returns the last component of the step that a call belongs to, or "".
 func upgradedBy(d *Decision, a core.Action) string {
 	if a.Component == "" && core.FlightOf(d.Next, a.Machine).Node != nil {
 		return string(talos.Talos)
+	}
+	if c := core.FlightOf(d.Next, a.Machine).Component; c != nil {
+		changes := core.ImageChanges(c)
+		return string(changes[len(changes)-1].Component)
 	}
 	return string(a.Component)
 }

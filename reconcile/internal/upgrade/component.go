@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -16,18 +17,36 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// imageChange is one of the images that a step of a Kubernetes upgrade changes.
-type imageChange struct {
-	component talos.Component
-	from, to  string
+// apiServerServes reports whether the machine's API server serves with an image.
+func apiServerServes(seen core.Seen, image string) bool {
+	release := talos.ReleaseOf(image)
+	return seen.Config.Images.APIServer == image && slices.ContainsFunc(seen.StaticPods, func(pod talos.StaticPod) bool {
+		return pod.Name == string(talos.APIServer) && pod.Current && pod.Ready && isRelease(pod.Image, release)
+	})
 }
 
-func imageChanges(c *statefile.ComponentUpgrade) []imageChange {
-	changes := []imageChange{{talos.Component(c.Component), c.From, c.To}}
-	if c.SchedulerTo != "" {
-		changes = append(changes, imageChange{talos.Scheduler, c.SchedulerFrom, c.SchedulerTo})
+// dueChanges returns the images that a step must set now. No component may be a minor version ahead
+// of the API server beside it, so they wait until the new one serves. The scheduler does not wait,
+// because Talos would restart the API server again for it.
+func dueChanges(c *statefile.ComponentUpgrade, seen core.Seen) []core.ImageChange {
+	// A pod's status can be Ready just before its first crash.
+	answers := seen.APIServer.Ready == talos.Yes && semver.Compare(seen.APIServer.Version, talos.ReleaseOf(c.To)) == 0 || seen.APIServer.Blocked && apiServerServes(seen, c.To)
+	barrier := c.Component == string(talos.APIServer) && minor(talos.ReleaseOf(c.To)) > minor(talos.ReleaseOf(c.From)) && !answers
+	return slices.DeleteFunc(core.ImageChanges(c), func(i core.ImageChange) bool {
+		return seen.Config.Images.Of(i.Component) == i.To || barrier && i.Component != talos.APIServer && i.Component != talos.Scheduler
+	})
+}
+
+// describeStep returns what a step is doing.
+func describeStep(c *statefile.ComponentUpgrade) string {
+	verb, what := "upgrading", c.Component
+	if c.To == c.From {
+		verb = "reverting"
 	}
-	return changes
+	if others := len(core.ImageChanges(c)) - 1; others > 0 {
+		what += " and " + plural.Of(others, "other component", "other components")
+	}
+	return fmt.Sprintf("%s %s on %s to %s", verb, what, c.Machine, talos.ReleaseOf(c.To))
 }
 
 // advanceComponent sets the images and waits for their effect. It does not use try mode, whose
@@ -41,10 +60,10 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	seen, _ := d.In.Observed(c.Machine)
 	missing := awaitComponent(d, c, seen)
 	if missing == "" {
-		for _, i := range imageChanges(c) {
-			if i.to == seen.Config.Targets.Of(i.component) && i.to != i.from {
+		for _, i := range core.ImageChanges(c) {
+			if i.To == seen.Config.Targets.Of(i.Component) && i.To != i.From {
 				u.Done++
-				steps.ProveImage(d, c.Machine, i.component, i.to)
+				steps.ProveImage(d, c.Machine, i.Component, i.To)
 				requestSync(d)
 			}
 		}
@@ -52,18 +71,19 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 		return steps.Result{}
 	}
 	revertIfSuperseded(d, c, seen)
-	doing := fmt.Sprintf("upgrading %s on %s to %s", c.Component, c.Machine, talos.ReleaseOf(c.To))
-	if c.To == c.From {
-		doing = fmt.Sprintf("reverting %s on %s to %s", c.Component, c.Machine, talos.ReleaseOf(c.To))
-	}
-	unset := slices.ContainsFunc(imageChanges(c), func(i imageChange) bool { return seen.Config.Images.Of(i.component) != i.to })
+	doing, due := describeStep(c), dueChanges(c, seen)
 	late := d.In.Elapsed(core.UpgradeMoment(c.Machine), c.Since) >= d.In.Timing.ComeBack
-	if d.Eligible(c.Machine) && unset && unsettled(c.Machine, seen) == "" && (c.Failures < maxFailures || late) {
+	if d.Eligible(c.Machine) && len(due) > 0 && unsettled(c.Machine, seen) == "" && (c.Failures < maxFailures || late) {
 		if late && c.Stopped == "" && c.Failures < maxFailures {
 			c.Since = d.In.Timestamp() // The component has not had its time yet, as after an agent's absence.
 		}
-		set := withConfig(action(d, core.ActSetImage, c.Machine, talos.Component(c.Component), c.To), seen)
-		set.Scheduler, set.Why = c.SchedulerTo, doing
+		set := withConfig(action(d, core.ActSetImage, c.Machine, due[0].Component, due[0].To), seen)
+		for _, with := range due[1:] {
+			set.With = set.With.With(with.Component, with.To)
+		}
+		if set.Scheduler, set.Why = set.With.Scheduler, doing; string(set.Component) != c.Component {
+			set.Facts[factComponent] = string(set.Component)
+		}
 		return sending(d.Queued(activity.Upgrade), set)
 	}
 	if c.Stopped == "" && late && !d.In.Stabilizing(c.Machine) {
@@ -78,46 +98,46 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 // revertIfSuperseded turns an unfinished step back if Git lowers its target. After a failure, any
 // new target starts from the image that worked.
 func revertIfSuperseded(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) {
-	superseded := func(i imageChange) bool {
-		target := seen.Config.Targets.Of(i.component)
-		lowered := semver.Compare(talos.ReleaseOf(target), talos.ReleaseOf(i.to)) < 0
-		return target != "" && target != i.to && i.to != i.from && (lowered || c.Stopped != "")
+	superseded := func(i core.ImageChange) bool {
+		target := seen.Config.Targets.Of(i.Component)
+		lowered := semver.Compare(talos.ReleaseOf(target), talos.ReleaseOf(i.To)) < 0
+		return target != "" && target != i.To && i.To != i.From && (lowered || c.Stopped != "")
 	}
-	if !slices.ContainsFunc(imageChanges(c), superseded) {
+	if !slices.ContainsFunc(core.ImageChanges(c), superseded) {
 		return
 	}
-	serves := func(pod talos.StaticPod) bool {
-		return pod.Name == c.Component && pod.Current && pod.Ready && isRelease(pod.Image, talos.ReleaseOf(c.To))
+	back := core.ImageChanges(c)
+	if len(back) > 1 && back[0].Component == talos.APIServer && apiServerServes(seen, c.To) {
+		back = back[1:] // An API server that has served may have written data that the old one cannot read.
 	}
-	if c.SchedulerTo != "" && seen.Config.Images.APIServer == c.To && slices.ContainsFunc(seen.StaticPods, serves) {
-		// An API server that has served may have written data that the old one cannot read.
-		c.Component, c.From, c.SchedulerFrom = string(talos.Scheduler), c.SchedulerFrom, ""
+	for n := range back {
+		back[n].To = back[n].From
 	}
-	*c = statefile.ComponentUpgrade{
-		Machine: c.Machine, Component: c.Component, From: c.From, To: c.From,
-		SchedulerFrom: c.SchedulerFrom, SchedulerTo: c.SchedulerFrom, Since: d.In.Timestamp(),
-	}
+	*c = core.NewStep(d.In, c.Machine, back)
 }
 
 // awaitComponent returns the evidence that a step still lacks, or "".
-func awaitComponent(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) string {
-	component, release := talos.Component(c.Component), talos.ReleaseOf(c.To)
-	if component == talos.Kubelet {
+func awaitComponent(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) (missing string) {
+	missing = core.Unhealthy(d.In, d.Next, c.Machine)
+	for _, i := range core.ImageChanges(c) {
+		missing = cmp.Or(missing, awaitImage(d, c.Machine, i, seen))
+	}
+	return missing
+}
+
+func awaitImage(d *steps.Decision, name string, i core.ImageChange, seen core.Seen) string {
+	release := talos.ReleaseOf(i.To)
+	if i.Component == talos.Kubelet {
 		d.In.RequestKubernetes()
 	}
-	node, _ := core.NodeOf(d.In, c.Machine)
-	switch why := core.Unhealthy(d.In, d.Next, c.Machine); {
-	case why != "":
-		return why
-	case seen.Config.Images.Of(component) != c.To:
-		return "its config does not have the image"
-	case !isRelease(runningImages(seen).Of(component), release):
-		return "it does not run the image yet"
-	case c.SchedulerTo != "" && (seen.Config.Images.Scheduler != c.SchedulerTo || !isRelease(runningImages(seen).Scheduler, talos.ReleaseOf(c.SchedulerTo))):
-		return "its scheduler does not run the image yet"
-	case component == talos.APIServer && !seen.APIServer.Blocked && semver.Compare(seen.APIServer.Version, release) != 0:
+	switch node, _ := core.NodeOf(d.In, name); {
+	case seen.Config.Images.Of(i.Component) != i.To:
+		return fmt.Sprintf("its config does not have the %s image", i.Component)
+	case !isRelease(runningImages(seen).Of(i.Component), release):
+		return fmt.Sprintf("it does not run the %s image yet", i.Component)
+	case i.Component == talos.APIServer && !seen.APIServer.Blocked && semver.Compare(seen.APIServer.Version, release) != 0:
 		return "its /version reports " + cmp.Or(seen.APIServer.Version, "nothing")
-	case component == talos.Kubelet && (semver.Compare(node.KubeletVersion, release) != 0 || node.Ready != kube.Yes):
+	case i.Component == talos.Kubelet && (semver.Compare(node.KubeletVersion, release) != 0 || node.Ready != kube.Yes):
 		return "its Node is not Ready with that version"
 	}
 	return ""
@@ -132,9 +152,9 @@ func componentsLeft(d *steps.Decision) (left int) {
 			continue
 		}
 		seen, _ := d.In.Observed(c.Machine)
-		for _, i := range imageChanges(c) {
-			queue = slices.DeleteFunc(queue, func(q change) bool { return q.machine == c.Machine && q.component == i.component })
-			if semver.Compare(talos.ReleaseOf(i.from), talos.ReleaseOf(cmp.Or(seen.Config.Targets.Of(i.component), i.to))) < 0 {
+		for _, i := range core.ImageChanges(c) {
+			queue = slices.DeleteFunc(queue, func(q change) bool { return q.machine == c.Machine && q.component == i.Component })
+			if semver.Compare(talos.ReleaseOf(i.From), talos.ReleaseOf(cmp.Or(seen.Config.Targets.Of(i.Component), i.To))) < 0 {
 				left++
 			}
 		}

@@ -38,7 +38,7 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 	case distance < 0 && !talosrelease.AtLeast(target.Version, talos.OldestRelease(seen.Active)):
 		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s; remove them first", name, talos.OldestRelease(seen.Active))
 	case target.LosesExtensions(seen.Installation):
-		return core.Verdictf("WouldLoseExtensions", "%s has extensions or other customizations (%s) that the default installer lacks; set spec.install.schematic or spec.install.image",
+		return core.Verdictf("WouldLoseExtensions", "%s has extensions or other customizations (%s) that the default installer lacks; set spec.install.schematic or spec.install.image, or drop them with an empty schematic",
 			name, cmp.Or(seen.Installation.Extensions, "schematic "+seen.Installation.Schematic))
 	case target.LosesSecureBoot(seen.Installation):
 		return core.Verdictf("WouldLoseSecureBoot", "%s uses Secure Boot, and %s is not a Secure Boot installer; set spec.install.image to one, such as %s-secureboot",
@@ -48,7 +48,7 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 			return core.Verdict{Reason: "UpgradeRefused", Message: why}
 		}
 	}
-	return core.Verdict{}
+	return flagObjection(d, m, seen)
 }
 
 // entersUntested reports whether a machine moves from a supported Talos version to an untested one.

@@ -51,7 +51,10 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 			}
 		}
 		n := &statefile.NodeUpgrade{Machine: name, Image: entry.Image, Version: entry.Version, Schematic: entry.Schematic,
-			Phase: core.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1}
+			Phase: core.UpgradeInstalled, Since: d.In.Timestamp(), BootID: memory.InstalledOn, Installs: 1, Config: memory.StagedDigest}
+		if n.Config != "" {
+			n.NeedsConfig = talos.Installer{Schematic: n.Schematic}.SameSchematic(seen.Installation) != talos.Yes || len(refusedFlags(seen, n.Version)) > 0
+		}
 		setNode(d.Next, name, n)
 		enterStage(d.Next.Upgrade, stageTalos, 1)
 		return node{Decision: d, NodeUpgrade: n}.advance()

@@ -13,15 +13,24 @@ import (
 // FactImage holds the image of a call, and marks its intent as an upgrade's, signed or not.
 const FactImage = "image"
 
+// FactBeforeInstall marks a reboot that starts no new image.
+const FactBeforeInstall = "beforeInstall"
+
+// factComponent names the component of FactImage in the second call of a step.
+const factComponent = "component"
+
 // KeepsLock is true because an upgrade releases the lock itself, when it is no longer Active.
 func KeepsLock(*statefile.State, statefile.Intent, steps.Outcome) bool { return true }
 
 // RecordIntent makes the changes that are stored together with an upgrade's intent.
-func RecordIntent(s *statefile.State, _ core.Action, intent statefile.Intent) {
+func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	n := core.FlightOf(s, intent.Machine).Node
 	switch kind := core.ActionKind(intent.Action); kind {
 	case core.ActForfeit:
 		n.Forfeited = true
+	case core.ActStage:
+		steps.RecordStaged(s, a)
+		steps.RecordUnproved(s, a, a.Facts["active"])
 	case core.ActInstall, core.ActLegacyUpgrade:
 		s.Machines[n.Machine].InstalledOn = intent.BootID
 		if !n.Reinstall {
@@ -40,6 +49,7 @@ func RecordIntent(s *statefile.State, _ core.Action, intent statefile.Intent) {
 // Resolvers find the outcome of an upgrade's calls. A refused call does not reach them.
 var Resolvers = map[core.ActionKind]func(*steps.Decision, statefile.Intent) steps.Outcome{
 	core.ActForfeit:       resolveForfeit,
+	core.ActStage:         resolveStage,
 	core.ActInstall:       resolveInstall,
 	core.ActLegacyUpgrade: resolveLegacyUpgrade,
 	core.ActReboot:        resolveReboot,
@@ -99,6 +109,11 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		n.setPhase(core.UpgradeInstall)
 	case core.ActReboot:
 		n.setPhase(core.UpgradeInstalled)
+	case core.ActStage:
+		if refused {
+			n.stageFailed(intent.Message)
+		}
+		return outcome
 	default:
 		return outcome // The upgrade succeeds without the other calls.
 	}
@@ -181,13 +196,13 @@ func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	component, c := talos.Talos, core.FlightOf(d.Next, intent.Machine).Component
 	if c != nil {
-		component = talos.Component(c.Component)
+		component = talos.Component(cmp.Or(intent.Facts[factComponent], c.Component))
 	}
 	switch seen, _ := d.In.Observed(intent.Machine); {
 	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && unsettled(intent.Machine, seen) == "":
 		memory := d.Next.Machines[intent.Machine]
 		memory.ConfigDigest, memory.PersistentDigest = seen.Config.Active, seen.Config.Active
-		if component != talos.Talos && component != talos.Proxy { // Neither restarts anything.
+		if c != nil && (c.Component != string(talos.Proxy) || len(core.ImageChanges(c)) > 1) { // The installer and kube-proxy restart nothing.
 			core.RestartQuietPeriod(d.In, intent.Machine, memory)
 		}
 		if c != nil && c.Failures > 0 {

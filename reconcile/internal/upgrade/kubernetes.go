@@ -20,7 +20,7 @@ import (
 // paused one, can be behind.
 func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
 	machines := affectedFirst(d, holdersLast(d))
-	for _, c := range components {
+	for _, c := range core.KubernetesComponents {
 		for _, m := range machines {
 			name := m.Metadata.Name
 			// A control plane is never skipped, or kubelets would overtake its API server.
@@ -76,7 +76,7 @@ func leadsToRepair(d *steps.Decision, step change) bool {
 	if c == nil || !core.Affected(d.Next, c.Machine) || step.component == talos.Kubelet || !c.Retried && !steps.Retargeted(d, c) {
 		return false
 	}
-	precedesSuspect := c.Component == "" || c.Component == string(talos.Talos) || slices.Index(components, step.component) < slices.Index(components, talos.Component(c.Component))
+	precedesSuspect := c.Component == "" || c.Component == string(talos.Talos) || slices.Index(core.KubernetesComponents, step.component) < slices.Index(core.KubernetesComponents, talos.Component(c.Component))
 	return precedesSuspect && hasComponent(d.In.Seen[c.Machine], behind)
 }
 
@@ -101,6 +101,14 @@ func kubernetesObjection(d *steps.Decision, queue []change) core.Verdict {
 }
 
 func startKubernetes(d *steps.Decision, queue []change) steps.Result {
+	if r := admitKubernetes(d, queue, nil); !r.None() {
+		return r
+	}
+	return advanceWave(d)
+}
+
+// admitKubernetes creates the flights of the next step beside those that are running, or returns why it does not.
+func admitKubernetes(d *steps.Decision, queue []change, running []statefile.Flight) steps.Result {
 	if v := kubernetesObjection(d, queue); !v.None() {
 		return steps.Result{Verdict: v}
 	}
@@ -108,15 +116,21 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 		return steps.Result{}
 	}
 	u, next := d.Next.Upgrade, queue[0]
-	scheduler, together := schedulerWith(d, queue)
-	wave := kubeletWave(d, queue)
-	pulled := pullImages(d, queue, len(wave))
-	for _, m := range wave[1:] {
-		_, one := pull(d, stepOf(d, m, next.component), 0)
-		pulled = worse(pulled, one)
+	wave := kubeletWave(d, queue, running)
+	if len(wave) == 0 {
+		return steps.Result{}
 	}
-	if together && pulled.None() {
-		_, pulled = pull(d, scheduler, 0)
+	step, held := []change{next}, awaitWorkloads(d, next.machine)
+	if held.None() { // Otherwise only the step that leads to a repair may pass.
+		step = append(step, companions(d, queue)...)
+	}
+	changes := func(c talos.Component) bool {
+		return slices.ContainsFunc(step, func(s change) bool { return s.component == c })
+	}
+	pulled := pullImages(d, queue, len(wave))
+	for _, c := range append(xslices.Map(wave[1:], func(m *schema.TalosMachine) change { return stepOf(d, m, next.component) }), step[1:]...) {
+		_, one := pull(d, c, 0)
+		pulled = worse(pulled, one)
 	}
 	if Failed(pulled) {
 		return failUnlessChanging(d, pulled.Verdict)
@@ -124,13 +138,13 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 	if why := cmp.Or(clusterBusy(d, activity.Upgrade), checkComponent(d, next)); why != "" {
 		return waiting(why)
 	}
-	if r := awaitWorkloads(d, next.machine); !r.None() && !leadsToRepair(d, next) {
-		return r
+	if !held.None() && !leadsToRepair(d, next) {
+		return held
 	}
 	if !pulled.None() {
 		return pulled
 	}
-	if u.Done == 0 || next.component == talos.Kubelet {
+	if u.Done == 0 || changes(talos.Kubelet) {
 		if r := awaitGates(d, next.machine, steps.GateRequest{Purpose: steps.ForComponent}); !r.None() {
 			return r
 		}
@@ -143,32 +157,31 @@ func startKubernetes(d *steps.Decision, queue []change) steps.Result {
 			return r
 		}
 	}
-	if next.component == talos.ControllerManager {
+	if changes(talos.ControllerManager) {
 		pending := func(other string) bool {
-			return slices.ContainsFunc(queue, func(c change) bool { return c.machine == other && c.component == next.component })
+			return slices.ContainsFunc(queue, func(c change) bool { return c.machine == other && c.component == talos.ControllerManager })
 		}
 		if r := awaitHandover(d, next.machine, pending); !r.None() {
 			return r
 		}
 	}
-	if next.component == talos.APIServer || next.component == talos.Scheduler { // Both restart the API server.
+	if changes(talos.APIServer) || changes(talos.Scheduler) { // Both restart the API server.
 		if move := steps.MoveVIP(d.In, d.Next, d.Wanted, next.machine); move.Act != nil {
 			return sending(d.Queued(activity.Upgrade), move.Act)
 		}
 	}
 	for _, m := range wave {
-		c, images := stepOf(d, m, next.component), d.In.Seen[m.Metadata.Name].Config.Images
-		record := &statefile.ComponentUpgrade{Machine: c.machine, Component: string(c.component), From: images.Of(c.component), To: c.image, Since: d.In.Timestamp()}
-		if together {
-			record.SchedulerFrom, record.SchedulerTo = images.Scheduler, scheduler.image
-		}
-		setComponent(d.Next, c.machine, record)
+		view := d.In.Seen[m.Metadata.Name].Config
+		images := xslices.Map(step, func(c change) core.ImageChange {
+			return core.ImageChange{Component: c.component, From: view.Images.Of(c.component), To: view.Targets.Of(c.component)}
+		})
+		setComponent(d.Next, m.Metadata.Name, new(core.NewStep(d.In, m.Metadata.Name, images)))
 	}
-	return advanceWave(d)
+	return steps.Result{}
 }
 
 // kubeletWave returns the machine of the first step. For a worker's kubelet, it adds the wave.
-func kubeletWave(d *steps.Decision, queue []change) []*schema.TalosMachine {
+func kubeletWave(d *steps.Decision, queue []change, running []statefile.Flight) []*schema.TalosMachine {
 	var machines []*schema.TalosMachine
 	for n, c := range queue {
 		if n == 0 || c.component == talos.Kubelet && c.image != "" {
@@ -183,6 +196,7 @@ func kubeletWave(d *steps.Decision, queue []change) []*schema.TalosMachine {
 			c := stepOf(d, m, talos.Kubelet)
 			return checkComponent(d, c) == "" && skewObjection(d, c).None() && awaitWorkloads(d, c.machine).None()
 		},
+		Running: running,
 	}, machines)
 }
 
@@ -198,12 +212,14 @@ func checkComponent(d *steps.Decision, c change) string {
 		return v.Message
 	}
 	seen, refuse := d.CheckManaged(m)
+	// The quiet period of the step also covers the kubelet restart that has moved the virtual IP for it.
+	moved := d.Next.Machines[c.machine].VIPMoves > 0 && core.RunsReady(seen)
 	switch why := core.Unhealthy(d.In, d.Next, c.machine); {
 	case refuse != "":
 		return refuse
 	case c.image == "":
 		return fmt.Sprintf("cannot compare %s with Git: %s", c.machine, seen.Config.Problem)
-	case why != "":
+	case why != "" && !moved:
 		return fmt.Sprintf("%s is not Ready: %s", c.machine, why)
 	case core.IsControlPlane(m):
 		return cmp.Or(unsettled(c.machine, seen), core.OtherAPIServerDown(d.In, d.Next, d.Wanted, c.machine))

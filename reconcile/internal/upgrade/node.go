@@ -35,7 +35,7 @@ type node struct {
 	signed *schema.NodeOperation
 }
 
-func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string) node {
+func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bool) node {
 	seen, _ := d.In.Observed(m.Metadata.Name)
 	target := seen.Config.Installer
 	n := &statefile.NodeUpgrade{
@@ -45,6 +45,12 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string) node {
 	}
 	if pulled != target.Image {
 		n.Pulled = pulled
+	}
+	if n.Config, _ = configToStage(d, m, signed); n.Config != "" {
+		n.NeedsConfig = changesContents(d.Next.Machines[n.Machine], seen) || len(refusedFlags(seen, n.Version)) > 0
+		if core.RunsReady(seen) {
+			n.ConfigFrom = seen.Config.Active
+		}
 	}
 	setNode(d.Next, n.Machine, n)
 	return node{Decision: d, NodeUpgrade: n}
@@ -56,6 +62,8 @@ func (n node) advance() steps.Result {
 	switch {
 	case m == nil || !n.Excluded(m).None():
 		return n.setAside()
+	case n.Stopped != "" && core.FlightOf(n.Next, n.Machine).Rollback != nil: // The decision sees the previous commit for this machine.
+		return steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
 	case n.Stopped != "":
 		return n.watchStopped()
 	}
@@ -131,7 +139,7 @@ func (n node) wanted() bool {
 	switch {
 	case !compared(seen):
 		return true // checkMachine waits.
-	case n.retargeted() || !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None() || defaultUnknown(n.Next.Machines[n.Machine], seen):
+	case n.retargeted() || n.configOutdated() || !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None() || defaultUnknown(n.Next.Machines[n.Machine], seen):
 		return false
 	case n.signed != nil:
 		return n.signed.Image == n.Image
@@ -144,6 +152,9 @@ func (n node) wanted() bool {
 // prepare drains the machine. That precedes the install, so that a stuck drain leaves the next
 // boot unchanged.
 func (n node) prepare() steps.Result {
+	if r := n.watchEarlyBoot(); !r.None() {
+		return r
+	}
 	if !n.wanted() || n.signed == nil && steps.BacksOut(n.Decision, core.Upgrades(n.Next), n.Machine) {
 		return n.end()
 	}

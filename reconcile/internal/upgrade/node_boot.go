@@ -6,6 +6,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/statefile"
 )
 
 // These are the steps of a drained machine: install, reboot and verify.
@@ -24,7 +26,8 @@ func (n node) install() steps.Result {
 		forfeit := n.call(core.ActForfeit, "moving etcd leadership away from %s", n.Machine)
 		forfeit.Facts["leads"] = "yes"
 		return sending(n.queued(), forfeit)
-	case n.Next.Machines[n.Machine].InstalledOn == seen.BootID:
+	}
+	if n.Next.Machines[n.Machine].InstalledOn == seen.BootID {
 		// A second install on one boot can destroy the boot entry of the running version.
 		if !seen.NeedsLegacyUpgrade() && !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
 			return working("waiting for the previous installer on %s", n.Machine)
@@ -34,6 +37,9 @@ func (n node) install() steps.Result {
 		}
 		n.BootID = seen.BootID
 		return n.enter(core.UpgradeInstalled)
+	}
+	if r := n.stageConfig(); !r.None() {
+		return r
 	}
 	install := n.call(core.ActInstall, "installing Talos %s on %s", withDigest(n.Version, name), n.Machine)
 	if seen.NeedsLegacyUpgrade() {
@@ -61,10 +67,23 @@ func (n node) reboot() steps.Result {
 		}
 		n.setPhase(core.UpgradeInstalled)
 	}
+	if r := n.restageConfig(); !r.None() {
+		return r
+	}
 	if r := n.prepareReboot(); !r.None() {
 		return r
 	}
-	return sending(n.queued(), n.call(core.ActReboot, "rebooting %s", n.Machine))
+	call := n.call(core.ActReboot, "rebooting %s", n.Machine)
+	if rebootsBeforeInstall(n.Next, n.Machine) {
+		call.Why, call.Facts[FactBeforeInstall] = call.Why+" before a second install", "yes"
+	}
+	return sending(n.queued(), call)
+}
+
+// rebootsBeforeInstall reports whether an upgrade's reboot only ends the boot of a failed install.
+func rebootsBeforeInstall(s *statefile.State, name string) bool {
+	n, entry := core.FlightOf(s, name).Node, s.Machines[name].DefaultEntry
+	return n != nil && n.Installs == 0 && (entry == nil || entry.Incomplete)
 }
 
 // arrived reports whether the machine runs the new installation.
@@ -108,10 +127,14 @@ func (n node) verify() steps.Result {
 			"make sure that the agent runs on another machine", n.Installs, n.Machine))
 	case booted && !n.arrived() && (returned || n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)):
 		return n.enter(core.UpgradeDrain)
+	case n.configFailed():
+		n.rollBackConfig()
+		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready with its new image and config (%s), so %s; if it stays unhealthy, %s",
+			n.Machine, step.Wait, n.rollbackNote(), goBack(n.Machine)))
 	case n.overdue(n.In.Timing.Return) && !step.NeedKubernetes && n.arrived():
-		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine)))
+		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s%s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine), n.configNote()))
 	case n.overdue(n.In.Timing.Return) && !step.NeedKubernetes:
-		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console", n.Machine, n.In.Timing.Return, step.Wait))
+		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console%s", n.Machine, n.In.Timing.Return, step.Wait, n.configNote()))
 	}
 	return stepResult(steps.Step{Progress: steps.Progress{Wait: step.Wait + steps.WaitNote(n.In, n.Machine, n.Since)}}, "waiting for "+n.Machine)
 }

@@ -60,6 +60,10 @@ func (n node) watchStopped() steps.Result {
 		}
 	case n.retargeted():
 		return n.giveUp()
+	case n.Config != "" && n.Installs == 0 && n.seen().Config.Wanted != "" && n.seen().Config.Wanted != n.Config:
+		return n.end() // Git has corrected the config that could not be staged.
+	case n.configFailed():
+		n.rollBackConfig()
 	case n.arrived():
 		if n.disrupt(steps.StageReturn).Stage == steps.StageReturn {
 			return stopped

@@ -14,7 +14,9 @@ func failUnlessChanging(d *steps.Decision, failure core.Verdict) steps.Result {
 		name := m.Metadata.Name
 		seen, _ := d.In.Observed(name)
 		if c := seen.Config; d.Eligible(name) && c.Active != "" && c.Wanted != "" && c.Active != c.Wanted {
-			return waiting(fmt.Sprintf("%s does not have the config in Git yet; until then, %s", name, failure.Message))
+			r := waiting(fmt.Sprintf("%s does not have the config in Git yet; until then, %s", name, failure.Message))
+			r.NeedsConfig = true
+			return r
 		}
 	}
 	return steps.Result{Verdict: failure}

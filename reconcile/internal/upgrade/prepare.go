@@ -13,7 +13,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// pullAhead is how many steps of the queue have their images pulled in advance.
+// pullAhead is how many machines of the queue have their images pulled in advance.
 const pullAhead = 8
 
 // postponed returns the policy under which no step starts now, or "".
@@ -130,11 +130,14 @@ type change struct {
 // pullImages pulls ahead. It waits for the first step's pull and, before the stage has changed
 // anything, for one pull of each other image, so that a missing one stops nothing halfway.
 func pullImages(d *steps.Decision, queue []change, wave int) (r steps.Result) {
-	images := map[string]bool{"": true}
+	images, turns := map[string]bool{"": true}, map[string]int{}
 	for n, c := range queue {
 		required := n == 0 || !images[c.image] && d.Next.Upgrade.Done == 0
 		images[c.image] = true
-		if c.image == "" || !required && n >= max(pullAhead, 3*wave) { // The next wave may be twice as large.
+		if turns[c.machine] == 0 {
+			turns[c.machine] = len(turns) + 1
+		}
+		if c.image == "" || !required && turns[c.machine] > max(pullAhead, 3*wave) { // The next wave may be twice as large.
 			continue
 		}
 		if _, one := pull(d, c, 0); required {

@@ -48,15 +48,6 @@ func onlyDropsExtensions(seen core.Seen, request *statefile.UpgradeRequest) bool
 	return request != nil && request.From == "" && seen.TalosVersion == target.Version && target.LosesExtensions(seen.Installation)
 }
 
-// PrecedesReboot reports whether a machine's upgrade is only postponed, as for a window. A
-// config that is staged meanwhile would boot first, on the old installation.
-func PrecedesReboot(d *steps.Decision, name string) bool {
-	seen, _ := d.In.Observed(name)
-	request := d.Next.Machines[name].Upgrade
-	return request != nil && NeedsInstall(seen, request) && d.Upgrade.None() && postponed(d, true) != "" &&
-		!core.RollingBack(d.Next) && !core.NeedsRepair(d.In, d.Next, name)
-}
-
 func requestChanges(d *steps.Decision, previous *core.Previous) {
 	before, after := previous.Cluster.Object.Spec, d.In.Cluster.Object.Spec
 	specs := map[string]schema.MachineSpec{} // by UUID, because the commit may rename machines

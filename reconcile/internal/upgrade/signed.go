@@ -36,6 +36,7 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 		}
 		wait = cmp.Or(wait, why)
 	}
+	_, configObjection := configToStage(d, m, true)
 	switch seen, _ := d.In.Observed(name); {
 	case spec.Image != seen.Config.Installer.Image:
 		return fmt.Sprintf("the operation names %s, and Git declares %s for %s; sign a new one, and if a patch sets the image, move it to spec.install.image",
@@ -44,6 +45,8 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 		return fmt.Sprintf("%s already runs %s, and installing it again would overwrite the last working version; %s", name, spec.Image, goBack(name)), ""
 	case isAhead(seen) && !spec.AllowDowngrade:
 		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion), ""
+	case configObjection != "" && !started:
+		return "its new image boots with the config in Git, but " + configObjection, ""
 	case !spec.SkipGates && !started && talosSoakWait(d, name) != "":
 		return talosSoakWait(d, name), ""
 	case spec.BootEntryChecked:
@@ -137,7 +140,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if spec.SkipGates && d.In.Promotion().Upstream != nil {
 		skipSoak(u, stageTalos, talos.TagOf(spec.Image))
 	}
-	n := newNode(d, m, installer)
+	n := newNode(d, m, installer, true)
 	n.Operation, op.Reinstall = op.Digest, n.Reinstall
 	return steps.Result{}
 }

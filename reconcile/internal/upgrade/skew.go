@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"cmp"
-	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -53,7 +52,7 @@ func skewObjection(d *steps.Decision, next change) core.Verdict {
 			next.component, to, name, releaseOn(d, name, talos.APIServer))
 	}
 	for _, m := range d.In.Cluster.Machines {
-		for _, c := range components {
+		for _, c := range core.KubernetesComponents {
 			if name := m.Metadata.Name; tooOldFor(d, next, name, c) {
 				return core.Verdictf("VersionGap", "%s on %s is at %s, too old for Kubernetes %s; raise it to a v1.%d release first, "+
 					"with the patch that sets its image or with kubernetesVersion, or remove that machine", c, name, releaseOn(d, name, c), to, minor(to)-1)
@@ -76,16 +75,20 @@ func laggardsFirst(d *steps.Decision, queue []change) []change {
 	return append(first, rest...)
 }
 
-// schedulerWith returns the scheduler's step if it can join the next one. Talos restarts the API
-// server for a change to the scheduler, so changing both at once saves a restart.
-func schedulerWith(d *steps.Decision, queue []change) (change, bool) {
+// companions returns the other steps of the first machine that the skew policy lets join the first step.
+func companions(d *steps.Decision, queue []change) (joined []change) {
 	next := queue[0]
-	n := slices.IndexFunc(queue, func(c change) bool {
-		return c.machine == next.machine && c.component == talos.Scheduler && c.image != ""
-	})
-	if next.component != talos.APIServer || n < 0 {
-		return change{}, false
+	for _, c := range queue[1:] {
+		if c.machine != next.machine || c.component == talos.APIServer || c.image == "" {
+			continue
+		}
+		raised := "" // The machine whose API server the step itself raises far enough.
+		if next.component == talos.APIServer && minor(talos.ReleaseOf(c.image)) <= minor(talos.ReleaseOf(next.image)) {
+			raised = next.machine
+		}
+		if olderAPIServer(d, c.image, raised) == "" {
+			joined = append(joined, c)
+		}
 	}
-	scheduler := queue[n]
-	return scheduler, minor(talos.ReleaseOf(scheduler.image)) <= minor(talos.ReleaseOf(next.image)) && olderAPIServer(d, scheduler.image, next.machine) == ""
+	return joined
 }

@@ -53,12 +53,12 @@ func componentSettled(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
 	if seen.Config.Wanted == "" {
 		return false
 	}
-	step := imageChanges(c)[0]
-	switch seen.Config.Images.Of(step.component) {
-	case step.to:
+	step := core.ImageChanges(c)[0]
+	switch seen.Config.Images.Of(step.Component) {
+	case step.To:
 		return awaitComponent(d, c, seen) == ""
-	case step.from:
-		return c.Stopped == "" || seen.Config.Targets.Of(step.component) != step.to
+	case step.From:
+		return c.Stopped == "" || seen.Config.Targets.Of(step.Component) != step.To
 	}
 	return true
 }

@@ -75,12 +75,42 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 	return workerTurn
 }
 
-// startTalos starts the upgrade of the first machine and its wave. An objection to any machine holds them all.
+// startTalos starts the upgrade of the first machine and its wave.
 func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
+	if r := admitTalos(d, queue, nil); !r.None() {
+		return r
+	}
+	return advanceWave(d)
+}
+
+// talosWave describes the workers that are upgraded together with first.
+func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefile.Flight) steps.Wave {
+	imageOf := func(m *schema.TalosMachine) string { return d.In.Seen[m.Metadata.Name].Config.Installer.Image }
+	return steps.Wave{
+		Change: func(m *schema.TalosMachine) steps.Change {
+			image := steps.ImageChange(talos.Talos, imageOf(m))
+			if timingOf(d, m.Metadata.Name) == withUpgrade && steps.Proved(d.Next, image) {
+				return steps.ConfigChange(d.In, m)
+			}
+			return image
+		},
+		MayStart: func(m *schema.TalosMachine) bool {
+			_, objection := configToStage(d, m, false)
+			return imageOf(m) == imageOf(first) && objection == "" && cmp.Or(checkMachine(d, m, nil)) == "" && awaitWorkloads(d, m.Metadata.Name).None()
+		},
+		Drains: true, Running: running,
+	}
+}
+
+// admitTalos creates the flights of the next machines beside those that are running, or returns why
+// it does not. An objection to any machine holds them all.
+func admitTalos(d *steps.Decision, queue []*schema.TalosMachine, running []statefile.Flight) steps.Result {
 	var pulls []change
 	for _, m := range queue {
 		if seen, _ := d.In.Observed(m.Metadata.Name); compared(seen) && d.Eligible(m.Metadata.Name) {
-			if v := cmp.Or(objection(d, m, seen), bootEntryObjection(d, m.Metadata.Name, seen)); !v.None() {
+			if v := cmp.Or(objection(d, m, seen), bootEntryObjection(d, m.Metadata.Name, seen)); !v.None() && v == flagObjection(d, m, seen) {
+				return failUnlessChanging(d, v)
+			} else if !v.None() {
 				return steps.Result{Verdict: v}
 			}
 			pulls = append(pulls, change{m.Metadata.Name, talos.Talos, seen.Config.Installer.Image})
@@ -97,15 +127,10 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 		}
 		return waiting(fmt.Sprintf("%s is unreachable, and is upgraded when it returns; %s", m.Metadata.Name, remedy))
 	}
-	wave := steps.NextWave(d, steps.Wave{
-		Change: func(m *schema.TalosMachine) steps.Change {
-			return steps.ImageChange(talos.Talos, d.In.Seen[m.Metadata.Name].Config.Installer.Image)
-		},
-		MayStart: func(m *schema.TalosMachine) bool {
-			return cmp.Or(checkMachine(d, m, nil)) == "" && awaitWorkloads(d, m.Metadata.Name).None()
-		},
-		Drains: true,
-	}, queue)
+	wave := steps.NextWave(d, talosWave(d, m, running), queue)
+	if len(wave) == 0 {
+		return steps.Result{}
+	}
 	installers, pulled := map[*schema.TalosMachine]string{}, pullImages(d, pulls, len(wave))
 	if u := d.Next.Upgrade; pulled.None() && len(pulls) > 0 && pulls[0].machine == m.Metadata.Name {
 		for _, m := range wave {
@@ -122,6 +147,9 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 	if r := awaitWorkloads(d, m.Metadata.Name); !r.None() {
 		return r
 	}
+	if _, objection := configToStage(d, m, false); cmp.Or(objection, liveChangeFirst(d, queue)) != "" {
+		return waiting(cmp.Or(objection, liveChangeFirst(d, queue)))
+	}
 	if !pulled.None() {
 		return pulled
 	}
@@ -137,11 +165,11 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 		}
 	}
 	for _, m := range wave {
-		if n := newNode(d, m, installers[m]); len(wave) > 1 {
+		if n := newNode(d, m, installers[m], false); len(wave)+len(running) > 1 {
 			n.Evacuation = steps.NewDrain(d, cordonOwner)
 		}
 	}
-	return advanceWave(d)
+	return steps.Result{}
 }
 
 func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {
@@ -164,7 +192,7 @@ func checkMachine(d *steps.Decision, m *schema.TalosMachine, signed *schema.Node
 		return refuse, ""
 	case !compared(seen) || seen.BootID == "":
 		return fmt.Sprintf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting")), ""
-	case unsettled(name, seen) != "":
+	case unsettledForInstall(d, m, signed != nil) != "":
 		return unsettled(name, seen), ""
 	case signed != nil && core.NeedsRepair(d.In, d.Next, name):
 		return d.CheckFailing(m)

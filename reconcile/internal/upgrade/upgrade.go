@@ -61,6 +61,7 @@ func advanceRequests(d *steps.Decision) steps.Result {
 			n.Operation = ""
 		}
 	}
+	refill(d)
 	r := advanceWave(d)
 	if r.None() {
 		core.ReleaseLock(d.Next, core.LockUpgrade)

@@ -19,9 +19,6 @@ const (
 	ahead  = 1
 )
 
-// components are in the order that Kubernetes's version skew policy requires.
-var components = []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy, talos.Kubelet}
-
 // compared reports whether both the installation of a machine and its target are known.
 func compared(seen core.Seen) bool {
 	return seen.Mode == talos.ModeConfigured && seen.Config.Active != "" && seen.Config.Installer.Image != "" &&
@@ -63,7 +60,7 @@ func compareComponent(seen core.Seen, c talos.Component) int {
 }
 
 func hasComponent(seen core.Seen, order int) bool {
-	return slices.ContainsFunc(components, func(c talos.Component) bool { return compareComponent(seen, c) == order })
+	return slices.ContainsFunc(core.KubernetesComponents, func(c talos.Component) bool { return compareComponent(seen, c) == order })
 }
 
 // minor returns 13 for v1.13.6, and 0 for an invalid version.

@@ -9,6 +9,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/schema"
 )
 
 // matesOf returns the upgrades of the other machines.
@@ -44,4 +46,25 @@ func advanceWave(d *steps.Decision) steps.Result {
 	}
 	r.Active, d.Plan.Busy = active, d.Plan.Busy || active
 	return r
+}
+
+// refill starts further workers in the free slots of a wave. Whatever holds them is reported once the wave has ended.
+func refill(d *steps.Decision) {
+	running := core.Upgrades(d.Next)
+	if !steps.MayRefill(d, running) {
+		return
+	}
+	started := func(name string) bool {
+		return slices.ContainsFunc(running, func(f statefile.Flight) bool { return f.Machine() == name })
+	}
+	machines := slices.DeleteFunc(talosQueue(d), func(m *schema.TalosMachine) bool { return started(m.Metadata.Name) })
+	switch {
+	case running[0].Node != nil && len(machines) > 0:
+		admitTalos(d, machines, running)
+	case running[0].Component != nil && len(machines) == 0:
+		queue, _ := kubernetesQueue(d)
+		if queue = slices.DeleteFunc(queue, func(c change) bool { return started(c.machine) }); len(queue) > 0 {
+			admitKubernetes(d, queue, running)
+		}
+	}
 }

@@ -1,0 +1,65 @@
+package core
+
+import (
+	"iter"
+
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// KubernetesComponents are in the order that Kubernetes's version skew policy requires.
+var KubernetesComponents = []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy, talos.Kubelet}
+
+// ImageChange is one of the images that a step of a Kubernetes upgrade changes.
+type ImageChange struct {
+	Component talos.Component
+	From, To  string
+}
+
+// ImageChanges returns the images of a step, with its own component first.
+func ImageChanges(c *statefile.ComponentUpgrade) []ImageChange {
+	changes := []ImageChange{{talos.Component(c.Component), c.From, c.To}}
+	for _, component := range KubernetesComponents[1:] {
+		if from, to := companion(c, component); *to != "" {
+			changes = append(changes, ImageChange{component, *from, *to})
+		}
+	}
+	return changes
+}
+
+// NewStep returns the record of a step. Only its first change may be the API server's.
+func NewStep(in *Input, machine string, changes []ImageChange) statefile.ComponentUpgrade {
+	first := changes[0]
+	c := statefile.ComponentUpgrade{Machine: machine, Component: string(first.Component), From: first.From, To: first.To, Since: in.Timestamp()}
+	for _, change := range changes[1:] {
+		from, to := companion(&c, change.Component)
+		*from, *to = change.From, change.To
+	}
+	return c
+}
+
+func companion(c *statefile.ComponentUpgrade, component talos.Component) (from, to *string) {
+	switch component {
+	case talos.ControllerManager:
+		return &c.ControllerManagerFrom, &c.ControllerManagerTo
+	case talos.Scheduler:
+		return &c.SchedulerFrom, &c.SchedulerTo
+	case talos.Proxy:
+		return &c.ProxyFrom, &c.ProxyTo
+	}
+	return &c.KubeletFrom, &c.KubeletTo
+}
+
+// ImagesOf yields each image that an ActSetImage changes.
+func ImagesOf(a Action) iter.Seq2[talos.Component, string] {
+	return func(yield func(talos.Component, string) bool) {
+		if !yield(a.Component, a.Image) {
+			return
+		}
+		for _, c := range KubernetesComponents {
+			if image := a.With.Of(c); image != "" && !yield(c, image) {
+				return
+			}
+		}
+	}
+}

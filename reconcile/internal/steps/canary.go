@@ -1,0 +1,91 @@
+package steps
+
+import (
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// A canary is a machine that runs or has staged a change which no machine of its pool has survived.
+
+// FactUnstage marks the call that stages a machine's active config, which removes the staged one.
+const FactUnstage = "unstage"
+
+func isCanary(s *statefile.State, memory *statefile.MachineState) bool {
+	if u := memory.Unproved; u != nil {
+		return !Proved(s, Change(u.Change))
+	}
+	return memory.StagedDigest != ""
+}
+
+// IsCanary reports whether a machine keeps the others of its role from staging an untested config.
+func IsCanary(s *statefile.State, name string) bool {
+	memory := s.Machines[name]
+	return memory != nil && isCanary(s, memory)
+}
+
+// Canaries returns the sorted canaries of each role. It omits the machines that the operator has
+// set aside, and those that are no longer in Git.
+func Canaries(c core.Cluster, s *statefile.State) map[string][]string {
+	found := map[string][]string{}
+	for _, m := range c.Machines {
+		memory := s.Machines[m.Metadata.Name]
+		if _, paused := core.Paused(m.Metadata); memory != nil && m.Spec.Approved && !paused && !memory.Removed && isCanary(s, memory) {
+			found[memory.Role] = append(found[memory.Role], m.Metadata.Name)
+		}
+	}
+	return found
+}
+
+// RecordUnproved notes the config that a call sends. A live change or an attempt at a repair does not
+// end the test of the config that the machine has, but its health then proves neither for its pool.
+func RecordUnproved(s *statefile.State, a core.Action, from string) {
+	memory := s.Machines[a.Machine]
+	continues := a.Kind != core.ActStage || a.Repair && core.FlightOf(s, a.Machine).Rollback == nil
+	switch u := memory.Unproved; {
+	case continues && u != nil && u.Digest == from && isCanary(s, memory):
+		if a.Kind != core.ActTry {
+			memory.Unproved = &statefile.UnprovedChange{Digest: a.Digest}
+		}
+	case a.Change != "":
+		memory.Unproved = &statefile.UnprovedChange{Change: a.Change, Digest: a.Digest}
+	}
+}
+
+// SpreadObjection returns why a call would give an untested or failed config to a second machine,
+// or "". The gate refuses such a call.
+func SpreadObjection(cluster core.Cluster, s *statefile.State, a core.Action) string {
+	if a.Kind != core.ActTry && a.Kind != core.ActStage || a.Facts[FactUnstage] != "" || core.FlightOf(s, a.Machine).Rollback != nil {
+		return ""
+	}
+	if failed := FailedElsewhere(s, a.Machine); failed != "" {
+		return "a config change has failed on " + failed + "; revert or correct the commit"
+	}
+	if c := core.HeldBy(s, a.Machine); c != nil && !a.Repair {
+		return "the workloads of " + c.Machine + " have not recovered from its change"
+	}
+	if a.Kind == core.ActTry || a.Repair || Proved(s, Change(a.Change)) || s.Machines[a.Machine] == nil {
+		return ""
+	}
+	for _, other := range Canaries(cluster, s)[s.Machines[a.Machine].Role] {
+		if other != a.Machine {
+			return other + " has an untested config, and must be healthy with it first"
+		}
+	}
+	return ""
+}
+
+// FailedElsewhere returns another machine on which the rollout has stopped or rolls back, or "".
+func FailedElsewhere(s *statefile.State, name string) string {
+	for _, f := range core.Rollouts(s) {
+		if f.Machine() != name && (f.Rollback != nil || f.Rollout.Stopped != "") {
+			return f.Machine()
+		}
+	}
+	return ""
+}
+
+// RecordStaged notes a config that a call stages. The machine may not respond again before the call is forgotten.
+func RecordStaged(s *statefile.State, a core.Action) {
+	m := s.Machines[a.Machine]
+	m.ConfigDigest, m.PersistentDigest, m.StagedDigest = a.Facts["active"], a.Facts["persistent"], a.Digest
+}

@@ -1,0 +1,216 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// A new image boots with the config in Git, because either may need the other. A staged config has
+// no try mode, so a change is staged only if it needs a reboot or may need the image.
+
+// configTiming is when a machine that awaits an install gets its config change.
+type configTiming int
+
+const (
+	// afterUpgrade is also the timing of a config that does not change.
+	afterUpgrade configTiming = iota
+	beforeUpgrade
+	withUpgrade
+)
+
+func timingOf(d *steps.Decision, name string) configTiming {
+	seen, _ := d.In.Observed(name)
+	switch c := seen.Config; {
+	case !compared(seen) || c.Wanted == "" || c.Wanted == c.Active || c.OnlyInstaller || c.Problem != "" || TooOldForConfig(seen) || !d.Eligible(name):
+		return afterUpgrade
+	case c.EtcdChanges, seen.FoundAt != "", d.Next.KubeProxy != nil && slices.Contains(d.Wanted, name): // The rollout has guards for these.
+		return afterUpgrade
+	case changesContents(d.Next.Machines[name], seen):
+		return withUpgrade
+	case c.Unsafe != "", awaitsKubernetes(seen):
+		return afterUpgrade
+	case c.NeedsReboot:
+		return withUpgrade
+	}
+	return beforeUpgrade
+}
+
+// awaitsKubernetes reports whether a change may have flags for the next Kubernetes version, which would stop the current one.
+func awaitsKubernetes(seen core.Seen) bool {
+	return seen.Config.ChangesKubernetes && minor(talos.ReleaseOf(seen.Config.Targets.Kubelet)) > minor(talos.ReleaseOf(seen.Config.Images.Kubelet))
+}
+
+// changesContents reports whether a commit has declared other extensions or kernel arguments than a machine runs.
+func changesContents(memory *statefile.MachineState, seen core.Seen) bool {
+	target, request := seen.Config.Installer, cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{})
+	switch {
+	case !compared(seen) || memory.Upgrade == nil && !isAhead(seen):
+		return false
+	case target.Schematic == "":
+		return request.From != "" && talos.WithRelease(request.From, target.Version) != target.Image
+	case target.LosesExtensions(seen.Installation): // Unless Git declared them before, it never described this machine.
+		return seen.Installation.Schematic != "" && strings.Contains(request.From, seen.Installation.Schematic)
+	}
+	return target.SameSchematic(seen.Installation) == talos.No
+}
+
+// stageCall returns the call that stages the config in Git.
+func stageCall(d *steps.Decision, m *schema.TalosMachine) *core.Action {
+	name := m.Metadata.Name
+	seen, _ := d.In.Observed(name)
+	call := withConfig(action(d, core.ActStage, name, talos.Talos, seen.Config.Installer.Image), seen)
+	call.Digest, call.Why = seen.Config.Wanted, fmt.Sprintf("staging the new config on %s for the boot of its new image", name)
+	if call.Repair = core.NeedsRepair(d.In, d.Next, name) || core.Affected(d.Next, name); !call.Repair {
+		call.Change = steps.CountedChange(d, m, true)
+	}
+	return call
+}
+
+// configToStage returns the digest of the config that must boot with a machine's install, or "". If
+// the config stands in the way of the upgrade, it returns why instead.
+func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (digest, objection string) {
+	name := m.Metadata.Name
+	seen, _ := d.In.Observed(name)
+	if timingOf(d, name) != withUpgrade {
+		return "", ""
+	}
+	own := core.FlightOf(d.Next, name)
+	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != "" && own.Rollout.Digest == seen.Config.Wanted
+	paired := changesContents(d.Next.Machines[name], seen)
+	switch objection = steps.SpreadObjection(d.In.Cluster, d.Next, *stageCall(d, m)); {
+	case seen.Config.Unsafe != "":
+		objection = fmt.Sprintf("the config in Git is unsafe for %s: %s; revert or correct the commit", name, seen.Config.Unsafe)
+	case failedHere && (!signed || !paired): // It may have failed only for lack of its image, which an operator can judge.
+		objection = fmt.Sprintf("a config change has failed on %s; revert or correct the commit", name)
+	}
+	switch {
+	case objection == "":
+		return seen.Config.Wanted, ""
+	case signed && !paired:
+		return "", ""
+	}
+	return "", objection
+}
+
+// refusedFlags names the flags of a machine's config that only the given Talos version refuses.
+func refusedFlags(seen core.Seen, version string) []string {
+	if minor(version) == minor(seen.TalosVersion) {
+		return nil
+	}
+	return talosrelease.NewlyRefused(talosrelease.Flags(seen.Active), seen.TalosVersion, version)
+}
+
+// flagObjection refuses to boot a version with a config in which it would not start a component.
+func flagObjection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.Verdict {
+	to := seen.Config.Installer.Version
+	refused := refusedFlags(seen, to)
+	if len(refused) == 0 {
+		return core.Verdict{}
+	}
+	if staged, _ := configToStage(d, m, true); staged != "" {
+		return core.Verdict{} // Validation has checked that one.
+	}
+	return core.Verdictf("UpgradeRefused", "the config that %s runs has %s, which Talos %s refuses; remove that in a commit that keeps Talos %s",
+		m.Metadata.Name, plural.List(refused, 3), to, seen.TalosVersion)
+}
+
+// liveChangeFirst returns why the upgrade of the queue's first role waits for the config rollout, or "".
+// It does not wait for a change that has failed, because that may need the new version.
+func liveChangeFirst(d *steps.Decision, queue []*schema.TalosMachine) string {
+	tooEarly := func(m *schema.TalosMachine) bool { // The rollout would not leave these machines out.
+		seen, _ := d.In.Observed(m.Metadata.Name)
+		return seen.Config.Wanted != seen.Config.Active && (awaitsKubernetes(seen) || seen.Config.EtcdChanges)
+	}
+	if steps.FailedElsewhere(d.Next, "") != "" || slices.ContainsFunc(d.In.Cluster.Machines, tooEarly) {
+		return ""
+	}
+	for _, m := range queue {
+		name := m.Metadata.Name
+		seen, _ := d.In.Observed(name)
+		if m.Spec.Role == queue[0].Spec.Role && timingOf(d, name) == beforeUpgrade && unsettled(name, seen) == "" && core.HeldBy(d.Next, name) == nil {
+			return fmt.Sprintf("%s first gets its config change, in try mode", name)
+		}
+	}
+	return ""
+}
+
+// unsettledForInstall is unsettled, but accepts a config that Ichor has staged and the install may boot or replace.
+func unsettledForInstall(d *steps.Decision, m *schema.TalosMachine, signed bool) string {
+	name := m.Metadata.Name
+	seen, _ := d.In.Observed(name)
+	if memory := d.Next.Machines[name]; memory.StagedDigest != "" && memory.StagedDigest == seen.Config.Persistent {
+		if digest, _ := configToStage(d, m, signed); digest != "" || StagedForInstall(d, name) {
+			return ""
+		}
+	}
+	return unsettled(name, seen)
+}
+
+// StagedForInstall reports whether a machine has an install and its config, and has yet to boot them.
+func StagedForInstall(d *steps.Decision, name string) bool {
+	memory, n := d.Next.Machines[name], core.FlightOf(d.Next, name).Node
+	if memory.StagedDigest == "" || memory.InstalledOn == "" {
+		return false
+	}
+	if n == nil || n.Installs == 0 {
+		return memory.DefaultEntry != nil && memory.DefaultEntry.Image != ""
+	}
+	return n.Reason != reasonInstallFailed || n.Phase != core.UpgradeInstalling
+}
+
+// NeedsImageFirst reports whether the config in Git was written for an image that the machine does not run.
+func NeedsImageFirst(d *steps.Decision, name string) bool {
+	seen, _ := d.In.Observed(name)
+	return seen.Config.Wanted != seen.Config.Active && !seen.Config.OnlyInstaller && changesContents(d.Next.Machines[name], seen) && !core.RollingBack(d.Next) && !d.Etcd.ReadOnly()
+}
+
+// HoldsConfig returns why the config rollout must leave a machine's change to the upgrade, or "".
+func HoldsConfig(d *steps.Decision, name string) string {
+	memory := d.Next.Machines[name]
+	if d.Next.Upgrade == nil && core.FindCondition(memory, core.ConditionAhead) == nil {
+		return ""
+	}
+	seen, _ := d.In.Observed(name)
+	paired := NeedsImageFirst(d, name)
+	switch {
+	case StagedForInstall(d, name):
+		return "it takes effect when the machine boots its new image"
+	case paired && seen.Config.Installer.LosesExtensions(seen.Installation):
+		return fmt.Sprintf("it is meant for an image without the machine's extensions; to drop them, declare a schematic file with only 'customization: {}' and, if the machine is not Ready, run 'ichor node upgrade %s'", name)
+	case paired && seen.Config.NeedsReboot: // No try mode would undo it.
+		command := "ichor node upgrade " + name
+		if isAhead(seen) {
+			command += " --allow-downgrade"
+		}
+		return fmt.Sprintf("it boots only with the image in Git; to install both now, run '%s', or to apply the config alone, declare the image that the machine runs", command)
+	case core.RollingBack(d.Next) || d.Etcd.ReadOnly() || core.NeedsRepair(d.In, d.Next, name):
+		return ""
+	}
+	for _, f := range core.Upgrades(d.Next) {
+		if n := f.Node; n != nil && n.Machine != name && n.Config != "" && n.Phase == core.UpgradeReboot && n.Stopped != "" && steps.IsCanary(d.Next, n.Machine) {
+			return fmt.Sprintf("the upgrade has stopped at %s, which booted with the change", n.Machine)
+		}
+	}
+	if memory.Upgrade == nil || !NeedsInstall(seen, memory.Upgrade) || d.Results[activity.Upgrade].NeedsConfig {
+		return ""
+	}
+	if seen.Config.NeedsReboot && defaultUnknown(memory, seen) {
+		return "its reboot may start a half-installed system, so " + bootEntryHint(d.In, name)
+	}
+	stagesEarly := seen.Config.NeedsReboot && seen.Config.Persistent != seen.Config.Wanted && d.Upgrade.None() && postponed(d, true) != ""
+	if stagesEarly || paired {
+		return fmt.Sprintf("it is staged with its upgrade, which 'ichor node upgrade %s' starts now", name)
+	}
+	return ""
+}

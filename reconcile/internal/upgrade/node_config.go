@@ -1,0 +1,137 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/schema"
+)
+
+// The config is staged before the install. Talos then refuses it while nothing has changed, and an
+// installed machine never lacks its config, whatever reboots it.
+
+// stageConfig returns the zero Result once the config for the next boot is in place.
+func (n node) stageConfig() steps.Result {
+	if n.Config == "" || n.seen().Config.Persistent == n.Config {
+		return steps.Result{}
+	}
+	return sending(n.queued(), stageCall(n.Decision, n.In.Cluster.Machine(n.Machine)))
+}
+
+// restageConfig returns the zero Result once an installed machine would not boot a config that Git
+// has withdrawn. Only an image that may need that config keeps it, for lack of a better one.
+func (n node) restageConfig() steps.Result {
+	m, memory, view := n.In.Cluster.Machine(n.Machine), n.Next.Machines[n.Machine], n.seen().Config
+	stored := cmp.Or(view.Persistent, view.Active)
+	if view.Wanted == "" || view.Active == "" || n.Config == "" && stored != memory.StagedDigest {
+		return steps.Result{}
+	}
+	call := stageCall(n.Decision, m)
+	unstage := func(why string) steps.Result {
+		call.Digest, call.Change, call.Facts[steps.FactUnstage] = view.Active, "", "yes"
+		call.Why = fmt.Sprintf("removing the staged config from %s, because %s", n.Machine, why)
+		return sending(n.queued(), call)
+	}
+	switch digest, _ := configToStage(n.Decision, m, n.signed != nil); {
+	case rebootsBeforeInstall(n.Next, n.Machine) && stored != view.Active:
+		return unstage("it first boots its old image")
+	case rebootsBeforeInstall(n.Next, n.Machine):
+		return steps.Result{}
+	case stored == view.Wanted, n.NeedsConfig && n.retargeted():
+	case digest != "" && !n.retargeted() && n.Failures < maxFailures:
+		return sending(n.queued(), call)
+	case stored != view.Active && (!n.NeedsConfig || view.Wanted == view.Active || view.OnlyInstaller):
+		return unstage("Git no longer has it")
+	}
+	if n.Config = stored; stored == view.Active {
+		n.Config, n.ConfigFrom, memory.Unproved = "", "", nil
+	}
+	memory.StagedDigest = n.Config
+	return steps.Result{}
+}
+
+// bootedEarly reports whether something else has rebooted the machine between the staging and the install.
+func (n node) bootedEarly() bool {
+	return n.Config != "" && n.Installs == 0 && n.seen().Config.Active == n.Config
+}
+
+// watchEarlyBoot keeps the way back until a machine that booted its config on the old image is healthy.
+func (n node) watchEarlyBoot() steps.Result {
+	switch why := core.Unhealthy(n.In, n.Next, n.Machine); {
+	case !n.bootedEarly() || why == "" || n.ConfigFrom == "":
+		return steps.Result{}
+	case n.configFailed():
+		n.rollBackConfig()
+		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s restarted before its install and is not Ready with the new config (%s), so %s", n.Machine, why, n.rollbackNote()))
+	case n.overdue(n.In.Timing.Return):
+		return steps.Result{}
+	default:
+		return working("waiting for %s, which restarted with its new config before the install (%s)", n.Machine, why)
+	}
+}
+
+// configOutdated reports whether the install would now boot another config than when its upgrade started.
+func (n node) configOutdated() bool {
+	digest, objection := configToStage(n.Decision, n.In.Cluster.Machine(n.Machine), n.signed != nil)
+	return digest != n.Config || objection != ""
+}
+
+func resolveStage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
+	switch view := n.seen().Config; {
+	case view.Active != "" && cmp.Or(view.Persistent, view.Active) == intent.Digest:
+		memory := d.Next.Machines[n.Machine]
+		memory.ConfigDigest, memory.PersistentDigest = view.Active, intent.Digest
+		return steps.Done("the config is staged for the next boot")
+	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
+		if intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
+			n.stageFailed(cmp.Or(intent.Message, "no response"))
+		}
+		return steps.TimedOut("the machine does not show the config")
+	}
+	return steps.Waiting("staging the new config on " + n.Machine)
+}
+
+func (n node) stageFailed(why string) {
+	if n.Failures++; n.Failures >= maxFailures && n.Phase != core.UpgradeInstalled {
+		n.stop(core.Verdictf(reasonInstallFailed, "%s did not store the config for its new image (%s), so nothing was installed; "+
+			"correct the config, or commit the image without it first", n.Machine, why))
+	}
+}
+
+// configFailed reports whether a machine fails with the config that its upgrade staged, and the
+// previous one is known to suit the image that it runs.
+func (n node) configFailed() bool {
+	view, f := n.seen().Config, core.FlightOf(n.Next, n.Machine)
+	unchanged := view.Active == n.Config && (view.Wanted == view.Active || view.OnlyInstaller)
+	return n.ConfigFrom != "" && unchanged && f.Rollout == nil && f.Rollback == nil && n.booted() && !(n.NeedsConfig && n.arrived()) &&
+		core.FailingFor(n.In, n.Next, n.Machine, n.In.Timing.ComeBack)
+}
+
+// rollBackConfig has the config rollout restore the previous config.
+func (n node) rollBackConfig() {
+	seen := n.seen()
+	cause := fmt.Sprintf("%s, after it booted with Talos %s", core.Unhealthy(n.In, n.Next, n.Machine), seen.TalosVersion)
+	core.EditFlight(n.Next, n.Machine, func(f *statefile.Flight) {
+		f.Rollback = &statefile.Rollback{Machine: n.Machine, Digest: seen.Config.Wanted, To: n.ConfigFrom, Cause: cause}
+	})
+}
+
+func (n node) rollbackNote() string {
+	if n.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
+		return fmt.Sprintf("Ichor stages the previous config, which 'ichor node reboot %s' boots", n.Machine)
+	}
+	return "Ichor rolls the config back"
+}
+
+// configNote returns a message suffix for a machine that fails after it booted a new config too.
+func (n node) configNote() string {
+	if n.Config == "" {
+		return ""
+	}
+	return "; it also booted a new config, so a commit that corrects the config may be enough, and the previous image in its boot menu keeps that config"
+}
