@@ -51,7 +51,7 @@ func (a *app) planCommand() *cobra.Command {
 		Short: "Preview what the agent would do for a change",
 		Long: `Applies the branch's changes to the tip of --base and simulates the agent. Shows config diffs with
 secrets redacted, reboots and their order, etcd joins and rule violations. Nothing is changed.
-With --state, and neither --base nor --live, each cluster is compared with its applied commit.
+With --state and without --base, each cluster is compared with its applied commit.
 
 With --live, it starts from the running machines and asks them for a dry run; this needs
 --age-identity. Add --state to include the agent's state, and --allowed-signers for its operations.
@@ -201,7 +201,7 @@ func judgeAsAgent(engine *validate.Engine, c *change.Change, refused map[string]
 // judge gives every finding about a change, as validate does.
 func judge(engine *validate.Engine, c *change.Change, identities *sealed.Identities, options []validate.Option) ([]validate.Finding, error) {
 	old, proposal := c.Old, c.Proposal
-	options = append(options, validate.WithProblems(proposal.Problems), validate.WithHistory(c.History))
+	options = append(options, validate.WithProblems(proposal.Problems), validate.WithHistory(c.History), validate.WithInherited())
 	findings := append(validate.FromProblems(proposal.Problems), proposal.Findings...)
 	findings = append(findings, engine.Check(old, proposal.Fleet, options...)...)
 	configs, err := validate.RenderChange(old, proposal.Fleet, identities, c.History)

@@ -17,10 +17,10 @@ import (
 const appliedTimeout = 10 * time.Second
 
 // loadChange loads the change to plan. Without another base, each cluster is compared with the commit
-// that its state names. A live plan compares with the machines instead.
+// that its state names. A live plan needs that too, because only a commit starts an upgrade.
 func (a *app) loadChange(ctx context.Context, f *planFlags, path string) (*change.Change, error) {
 	c, err := change.Load(path, f.base, a.getenv)
-	if err != nil || c.Base != nil || f.live || f.state.url == "" || c.Repo.Checkout == nil {
+	if err != nil || c.Base != nil || f.state.url == "" || c.Repo.Checkout == nil {
 		return c, err
 	}
 	commits, err := f.appliedCommits(ctx, c)

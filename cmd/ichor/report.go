@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/plural"
@@ -55,7 +56,12 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 			return report.WriteJUnit(w)
 		default:
 			source := func(file string) []byte { return changeSource(c, file) }
-			return report.WriteText(w, validate.TextOptions{Source: source, Colour: f.outputFile == "" && a.colours()})
+			caused := validate.Report{Findings: slices.DeleteFunc(slices.Clone(report.Findings), validate.Finding.Inherited)}
+			err := caused.WriteText(w, validate.TextOptions{Source: source, Colour: f.outputFile == "" && a.colours()})
+			if inherited := len(report.Findings) - len(caused.Findings); inherited > 0 && err == nil {
+				_, err = fmt.Fprintf(w, "not shown: %s that the base has too; --strict lists them\n", plural.Count(inherited, "warning"))
+			}
+			return err
 		}
 	}
 	if f.outputFile == "" {

@@ -122,6 +122,7 @@ cannot run.`,
 	})
 	root.AddCommand(a.commands()...)
 	hinted(root)
+	acceptDays(root)
 	a.groupHelp(root)
 	aliasFleetFlag(root)
 	return root

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,26 +18,37 @@ import (
 )
 
 func (a *app) schematicCommand() *cobra.Command {
-	var factoryURL string
+	var factoryURL, base string
 	var versions []string
 	var skipCheck bool
 	push := &cobra.Command{
-		Use:   "push FILE",
-		Short: "Register a schematic with an Image Factory and print its ID",
-		Long: `Registers the file that install.schematic names, so that machines can pull its installer. Run it
-before you merge a new or changed schematic: validation and the agent never contact a factory.
+		Use:   "push [FILE | PATH]",
+		Short: "Register schematics with an Image Factory, and check the Talos versions",
+		Long: `Registers the files that install.schematic names, so that machines can pull their installers. Run it
+before you merge a new schematic or Talos version: validation and the agent never contact a factory.
 
-Fails if the factory does not list an extension for the Talos versions that use the schematic, or
-computes a different ID than Ichor.`,
-		Example: "  ichor schematic push prod/schematic.yaml",
-		Args:    cobra.ExactArgs(1),
+Given a fleet's directory or no argument, it sends each schematic to the factory that its image names.
+It fails if that factory lacks a Talos version or an extension, or marks the version as broken. With a
+base, it checks only the versions that change. A factory that does not answer is a warning.
+
+Given a FILE, it registers that schematic with --factory and prints its ID.`,
+		Example: "  ichor schematic push --base origin/main\n  ichor schematic push prod/schematic.yaml",
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			client := &http.Client{Timeout: time.Minute}
+			args = append(args, ".")
+			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
+				check := &factory.Check{Client: client, SkipExtensions: skipCheck}
+				if factoryURL != factory.DefaultURL {
+					check.Only = factoryURL
+				}
+				return a.pushFleet(cmd.Context(), check, args[0], base)
+			}
 			data, err := readAtMost(args[0], schematic.MaxSize)
 			if err != nil {
 				return cannot(err, "name a schematic file")
 			}
-			client := &http.Client{Timeout: time.Minute}
-			if extensions := schematic.Extensions(data); len(extensions) > 0 && !skipCheck {
+			if extensions := schematic.Read(data).Extensions; len(extensions) > 0 && !skipCheck {
 				if len(versions) == 0 {
 					versions = versionsUsing(args[0], data)
 				}
@@ -61,7 +73,8 @@ computes a different ID than Ichor.`,
 			return nil
 		},
 	}
-	push.Flags().StringVar(&factoryURL, "factory", "https://factory.talos.dev", "URL of the Image Factory; may contain user:password@")
+	push.Flags().StringVar(&factoryURL, "factory", factory.DefaultURL, "URL of the Image Factory; may contain user:password@. For a fleet, another URL skips the images of other factories")
+	push.Flags().StringVar(&base, "base", "", "Git revision that the fleet's change is compared with (default: detected in CI)")
 	push.Flags().StringSliceVar(&versions, "talos-version", nil, "Talos versions to check the extensions for (default: those of the fleet that use FILE, or "+defaultTalosVersion+")")
 	push.Flags().BoolVar(&skipCheck, "skip-extension-check", false, "register the schematic even if the factory does not list its extensions")
 	cmd := &cobra.Command{Use: "schematic", Short: "Manage Image Factory schematics"}

@@ -89,7 +89,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 	go func() { // while the rules are asked, since both only read
 		searched <- search.Finish(c.Repo.Tree, c.Repo.Roots, proposal.Fleet)
 	}()
-	report.Findings = append(report.Findings, engine.Check(old, proposal.Fleet, validate.WithProblems(proposal.Problems), validate.WithHistory(c.History))...)
+	report.Findings = append(report.Findings, engine.Check(old, proposal.Fleet, validate.WithProblems(proposal.Problems), validate.WithHistory(c.History), validate.WithInherited())...)
 	secrets, err := a.judgeSecrets(c, <-searched)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -22,28 +23,15 @@ func (e *UnlistedError) Error() string {
 	return fmt.Sprintf("for Talos %s, the factory does not list %s", e.Version, strings.Join(e.Unlisted, "; "))
 }
 
-// maxList bounds a factory's list of extensions.
+// maxList bounds a factory's list of extensions or versions.
 const maxList = 4 << 20
 
 // CheckExtensions returns an [*UnlistedError] unless the factory lists each extension. A factory
 // registers any name, and fails only when a machine pulls the installer.
 func CheckExtensions(ctx context.Context, client *http.Client, factoryURL, version string, extensions []string) error {
-	base, err := parseURL(factoryURL)
-	if err != nil {
-		return err
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath("version", version, "extensions", "official").String(), nil)
-	if err != nil {
-		return err
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = response.Body.Close() }()
 	var listed []struct{ Name string }
-	if response.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(response.Body, maxList)).Decode(&listed) != nil {
-		return fmt.Errorf("%s did not list its extensions for Talos %s (status %d)", base.Host, version, response.StatusCode)
+	if err := getList(ctx, client, factoryURL, path.Join("version", version, "extensions", "official"), "", "extensions for Talos "+version, &listed); err != nil {
+		return err
 	}
 	var names []string
 	for _, extension := range listed {
@@ -57,6 +45,29 @@ func CheckExtensions(ctx context.Context, client *http.Client, factoryURL, versi
 	}
 	if len(unlisted.Unlisted) > 0 {
 		return unlisted
+	}
+	return nil
+}
+
+// getList decodes a list that a factory serves. what names it in the error.
+func getList(ctx context.Context, client *http.Client, factoryURL, route, query, what string, list any) error {
+	base, err := parseURL(factoryURL)
+	if err != nil {
+		return err
+	}
+	target := base.JoinPath(route)
+	target.RawQuery = query
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
+	if err != nil {
+		return err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(response.Body, maxList)).Decode(list) != nil {
+		return fmt.Errorf("%s did not list its %s (status %d)", base.Host, what, response.StatusCode)
 	}
 	return nil
 }

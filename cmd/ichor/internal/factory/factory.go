@@ -21,6 +21,9 @@ func (e *MismatchError) Error() string {
 	return fmt.Sprintf("the factory registered the schematic as %s, but Ichor computes %s", e.Remote, e.Local)
 }
 
+// RefusedError means that the factory found a schematic invalid.
+type RefusedError struct{ error }
+
 // Push validates a schematic, registers it and returns its ID. A user and password in the URL are
 // sent as basic authentication.
 func Push(ctx context.Context, client *http.Client, factoryURL string, data []byte) (string, error) {
@@ -47,9 +50,11 @@ func Push(ctx context.Context, client *http.Client, factoryURL string, data []by
 		return "", fmt.Errorf("read the response of %s: %w", base.Host, err)
 	}
 	var reply struct{ ID string }
-	switch {
+	switch failure := fmt.Errorf("%s responded with status %d: %.200q", base.Host, response.StatusCode, bytes.TrimSpace(body)); {
+	case response.StatusCode == http.StatusBadRequest:
+		return "", &RefusedError{failure}
 	case response.StatusCode != http.StatusCreated && response.StatusCode != http.StatusOK:
-		return "", fmt.Errorf("%s responded with status %d: %.200q", base.Host, response.StatusCode, bytes.TrimSpace(body))
+		return "", failure
 	case json.Unmarshal(body, &reply) != nil || !schematic.IsID(reply.ID):
 		return "", fmt.Errorf("%s did not return a schematic ID; check that it is an Image Factory", base.Host)
 	case reply.ID != id:
