@@ -24,6 +24,9 @@ func upgradeSentence(s reconcile.Step, in reconcile.Input) string {
 	case core.ActInstall:
 		return fmt.Sprintf("%s installs %s", s.Machine, a.Image)
 	case core.ActStage:
+		if a.Facts[steps.FactUnstage] != "" {
+			return s.Machine + " removes its staged config"
+		}
 		return s.Machine + " stages the new config for the same boot"
 	case core.ActForfeit:
 		return s.Machine + " hands over etcd leadership"

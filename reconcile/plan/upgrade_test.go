@@ -24,7 +24,7 @@ func TestPlan_Upgrades(t *testing.T) {
 		"Talos minor": {from: "talosVersion: v1.13.6", to: "talosVersion: v1.14.1", reboots: "cp-1 cp-2 cp-3 w-1 w-2",
 			text: []string{"5 machines are upgraded", "cp-2 reboots into Talos v1.14.1\n", "cp-3 reboots into Talos v1.14.1; POINT OF NO RETURN", "no active backup"}},
 		"Kubernetes": {from: "v1.36.2", to: "v1.36.3",
-			text: []string{"1. kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kubelet on cp-1 move from v1.36.2 to v1.36.3", "14. kubelet on w-2", "15. the bootstrap manifests (builtin) are synced"}},
+			text: []string{"1. kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kubelet on cp-1 move from v1.36.2 to v1.36.3", "5. kubelet on w-2", "6. the bootstrap manifests (builtin) are synced"}},
 		"Kubernetes minor": {from: "v1.36.2", to: "v1.35.2", reverse: true,
 			text: []string{"1. kube-apiserver on cp-1 moves from v1.35.2 to v1.36.2\n", "3. kube-apiserver, kube-scheduler on cp-3 move",
 				"kube-scheduler, kube-proxy, kubelet on cp-2 move from v1.35.2 to v1.36.2; Talos also restarts the API server"}},

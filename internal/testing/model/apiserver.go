@@ -93,6 +93,10 @@ func (m *Machine) observeAPIServer(o *talos.Observation) {
 	if m.Serves() {
 		o.APIServer = talos.Readyz{Ready: talos.Yes, Version: talos.ReleaseOf(m.API.image)}
 	}
+	if m.Cluster.imageFault(m.Active.Images.Kubelet) == ImageNeverReady { // Talos drops the pods' statuses without a kubelet.
+		o.StaticPods = []talos.StaticPod{{Name: pod.Name, Revision: pod.Revision}}
+		return
+	}
 	// The other static pods restart at once.
 	for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler} {
 		image := m.Active.Images.Of(c)

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 var (
@@ -319,4 +320,34 @@ func TestUpgradeConfig_PowerCutBeforeTheInstall(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node cannot show which custom image it runs, so only the staged config tells of the finished install.
+func TestUpgradeConfig_CustomImageKeepsItAcrossAPause(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		const file = "clusters/prod/cluster.yaml"
+		s.locked(func() { s.machine("cp-1").Delays[model.DelayInstaller] = 4 * time.Minute })
+		s.cluster.reboot++
+		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "install: {", "install: {image: registry.example.com/custom/installer, ", 1)
+		s.push("an image and its config")
+		s.awaitCallTo("install", "cp-1")
+		for _, s.cluster.paused = range []string{"cp-1", ""} {
+			s.push("a pause, or its end")
+			time.Sleep(30 * time.Minute)
+		}
+		require.Equal(s.t, []string{"config-stage cp-1", "install cp-1", "reboot cp-1"}, s.journal(changingCalls...)[:3])
+	})
+}
+
+func TestUpgrade_RevertKeepsAnAPIServerWhoseKubeletFails(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakImage("kubelet:v1.36.2", model.ImageNeverReady)
+		s.bump("v1.13.6", "v1.36.2")
+		s.awaitCluster("^UpgradeStopped: ")
+		s.bump("v1.13.6", "v1.35.2")
+		time.Sleep(20 * time.Minute)
+		require.Equal(s.t, "v1.36.2 v1.35.2", s.each(releasesOf(talos.APIServer))+" "+s.each(releasesOf(talos.Kubelet)))
+	}, startingAt("v1.13.6", "v1.35.2"))
 }

@@ -401,9 +401,9 @@ func TestUpgrade_KubernetesGoesFirstIfTalosNeedsIt(t *testing.T) {
 	}, startingAt("v1.13.6", "v1.31.9"))
 }
 
-func TestUpgrade_RevertUndoesOnlyTheFailedComponent(t *testing.T) {
+func TestUpgrade_RevertUndoesAFailedPatchStep(t *testing.T) {
 	t.Parallel()
-	for image, want := range map[string]string{"kube-apiserver": "v1.36.2 v1.36.2", "kubelet": "v1.36.3 v1.36.2"} {
+	for _, image := range []string{"kube-apiserver", "kubelet"} {
 		t.Run(image, func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				s.breakImage(image+":v1.36.3", model.ImageNeverReady)
@@ -412,7 +412,7 @@ func TestUpgrade_RevertUndoesOnlyTheFailedComponent(t *testing.T) {
 				require.Nil(s.t, s.state().Lock)
 				s.bump("v1.13.6", "v1.36.2")
 				s.awaitUpgraded()
-				require.Equal(s.t, want, s.each(func(m *model.Machine) string {
+				require.Equal(s.t, "v1.36.2 v1.36.2", s.each(func(m *model.Machine) string {
 					return talos.ReleaseOf(m.Active.Images.APIServer) + " " + talos.ReleaseOf(m.Active.Images.Kubelet)
 				}))
 			})

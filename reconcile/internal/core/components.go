@@ -5,6 +5,8 @@ import (
 
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+
+	"ichor.maesh.dev/internal/plural"
 )
 
 // KubernetesComponents are in the order that Kubernetes's version skew policy requires.
@@ -25,6 +27,14 @@ func ImageChanges(c *statefile.ComponentUpgrade) []ImageChange {
 		}
 	}
 	return changes
+}
+
+// DescribeImages names the components of a step.
+func DescribeImages(c *statefile.ComponentUpgrade) string {
+	if others := len(ImageChanges(c)) - 1; others > 0 {
+		return c.Component + " and " + plural.Of(others, "other component", "other components")
+	}
+	return c.Component
 }
 
 // NewStep returns the record of a step. Only its first change may be the API server's.

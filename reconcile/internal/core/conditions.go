@@ -54,3 +54,6 @@ const ConditionUpgradePending = "UpgradePending"
 
 // ConditionAhead marks a machine that runs a newer version than Git declares.
 const ConditionAhead = "Ahead"
+
+// ConditionUnschedulable marks a machine that someone other than Ichor has cordoned.
+const ConditionUnschedulable = "Unschedulable"

@@ -7,6 +7,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
+
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 )
 
 const StepRebooted = "reboot"
@@ -105,6 +107,11 @@ func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOper
 	}
 	if d.undrainedUnderAlarm(name) {
 		d.warn("if the cluster has a virtual IP, %s cannot hold it again until the etcd alarm is disarmed; the address goes down when the last control plane restarts", name)
+	}
+	if d.state != nil && d.state.Machines[name] != nil {
+		if unknown := core.FindCondition(d.state.Machines[name], upgrade.ConditionBootEntryUnknown); unknown != nil {
+			d.warn("%s", unknown.Message)
+		}
 	}
 	d.evacuates(name)
 	d.step("%s is rebooted once", name)

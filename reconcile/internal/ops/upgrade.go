@@ -95,6 +95,9 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 		}
 	}
 	d.evacuates(name)
+	if d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].InstalledOn != "" {
+		d.step("%s first reboots, because an installer has already run on this boot", name)
+	}
 	d.step("%s runs the installer and reboots, with any config change in Git that needs a reboot or the new image; such a change is not tried first", name)
 	d.step("it has 20 minutes to be Ready with the new version, and is then uncordoned")
 	if node.BootEntryChecked {

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -39,14 +38,11 @@ func dueChanges(c *statefile.ComponentUpgrade, seen core.Seen) []core.ImageChang
 
 // describeStep returns what a step is doing.
 func describeStep(c *statefile.ComponentUpgrade) string {
-	verb, what := "upgrading", c.Component
+	verb := "upgrading"
 	if c.To == c.From {
 		verb = "reverting"
 	}
-	if others := len(core.ImageChanges(c)) - 1; others > 0 {
-		what += " and " + plural.Of(others, "other component", "other components")
-	}
-	return fmt.Sprintf("%s %s on %s to %s", verb, what, c.Machine, talos.ReleaseOf(c.To))
+	return fmt.Sprintf("%s %s on %s to %s", verb, core.DescribeImages(c), c.Machine, talos.ReleaseOf(c.To))
 }
 
 // advanceComponent sets the images and waits for their effect. It does not use try mode, whose
@@ -107,7 +103,11 @@ func revertIfSuperseded(d *steps.Decision, c *statefile.ComponentUpgrade, seen c
 		return
 	}
 	back := core.ImageChanges(c)
-	if len(back) > 1 && back[0].Component == talos.APIServer && apiServerServes(seen, c.To) {
+	// A failing kubelet takes the pod's status with it, but it got its image only after the API server had answered.
+	followed := func(i core.ImageChange) bool {
+		return i.Component == talos.Kubelet && seen.Config.Images.Kubelet == i.To && minor(talos.ReleaseOf(c.To)) > minor(talos.ReleaseOf(c.From))
+	}
+	if len(back) > 1 && back[0].Component == talos.APIServer && (apiServerServes(seen, c.To) || slices.ContainsFunc(back, followed)) {
 		back = back[1:] // An API server that has served may have written data that the old one cannot read.
 	}
 	for n := range back {

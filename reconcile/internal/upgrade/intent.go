@@ -160,6 +160,9 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 func (n node) installFailed(intent statefile.Intent) steps.Outcome {
 	memory := n.Next.Machines[n.Machine]
 	v := core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message)
+	if n.Config != "" && intent.Action == string(core.ActLegacyUpgrade) {
+		v.Message += "; the machine has rebooted with the new config all the same"
+	}
 	if earlyFailure.MatchString(intent.Message) {
 		memory.DefaultEntry = nil
 		n.stopForRetry(v)

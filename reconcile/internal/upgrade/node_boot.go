@@ -82,8 +82,14 @@ func (n node) reboot() steps.Result {
 
 // rebootsBeforeInstall reports whether an upgrade's reboot only ends the boot of a failed install.
 func rebootsBeforeInstall(s *statefile.State, name string) bool {
-	n, entry := core.FlightOf(s, name).Node, s.Machines[name].DefaultEntry
-	return n != nil && n.Installs == 0 && (entry == nil || entry.Incomplete)
+	n, memory := core.FlightOf(s, name).Node, s.Machines[name]
+	switch {
+	case n.Installs > 0:
+		return false
+	case memory.DefaultEntry != nil:
+		return memory.DefaultEntry.Incomplete
+	}
+	return !n.Reinstall || memory.StagedDigest == "" // A reinstall records no entry, but its failure removes the config.
 }
 
 // arrived reports whether the machine runs the new installation.

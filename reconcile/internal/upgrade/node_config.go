@@ -66,7 +66,7 @@ func (n node) watchEarlyBoot() steps.Result {
 		return steps.Result{}
 	case n.configFailed():
 		n.rollBackConfig()
-		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s restarted before its install and is not Ready with the new config (%s), so %s", n.Machine, why, n.rollbackNote()))
+		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s restarted before its install and failed with the new config (%s), so %s", n.Machine, why, n.rollbackNote()))
 	case n.overdue(n.In.Timing.Return):
 		return steps.Result{}
 	default:
@@ -123,7 +123,7 @@ func (n node) rollBackConfig() {
 
 func (n node) rollbackNote() string {
 	if n.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
-		return fmt.Sprintf("Ichor stages the previous config, which 'ichor node reboot %s' boots", n.Machine)
+		return fmt.Sprintf("Ichor stages the previous config; unless the machine has booted that, run 'ichor node reboot %s'", n.Machine)
 	}
 	return "Ichor rolls the config back"
 }
