@@ -206,3 +206,6 @@ func WriteJSON(w io.Writer, part any) error { return status.WriteJSON(w, part) }
 func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.Prefix) string {
 	return converge.Untrusted(m, seen, networks)
 }
+
+// GoalTalos is the goal of a Talos upgrade in MachineStatus.Work.
+const GoalTalos = status.GoalTalos

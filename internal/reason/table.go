@@ -141,6 +141,7 @@ var conditions = []Info{
 	{"EtcdNoSpace", Critical, Degrades, "etcd has reached its quota and refuses writes", "defragment it or raise the quota, then disarm the alarm", "operations/etcd.md#etcd-is-full"},
 	{"EtcdCorrupt", Critical, Degrades, "The data of the etcd members differs, and etcd refuses writes", "replace the corrupt member or restore a snapshot", "operations/etcd.md#a-member-is-corrupt"},
 	{"EndpointDown", Fault, Degrades, "The cluster endpoint has stopped answering", "check its load balancer, DNS name or virtual IP", ""},
+	{"Unschedulable", Notice, 0, "Someone other than Ichor has cordoned the Node", "uncordon the Node once it may run pods", ""},
 	{"Cordoned", Warning, Degrades, "A cordon of Ichor stays although no work advances on the machine", "finish or revert the change, or uncordon the Node", "operations/drain.md#a-cordon-that-stays"},
 	{"Drifted", Notice, 0, "The config was changed outside Ichor, and the rollout replaces it", "commit the change to keep it", "rollouts.md#manual-changes"},
 	{"DiffersFromGit", Warning, 0, "The machine differs from Git; in observe mode, Ichor only reports that", "compare with 'ichor plan --live', then update Git or the machine", "observe.md"},

@@ -25,7 +25,9 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.out.Waves = f.Waves
 	did := map[string][]reconcile.ActionKind{}
 	for _, step := range f.Steps {
-		c.out.Steps = append(c.out.Steps, c.step(step, in))
+		described := c.step(step, in)
+		described.brief = c.clean(briefOf(step, in, described.Sentence))
+		c.out.Steps = append(c.out.Steps, described)
 		switch {
 		case step.Event == forecast.EventSnapshot:
 			continue

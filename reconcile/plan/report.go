@@ -135,6 +135,9 @@ type Step struct {
 	Refused  string `json:"refused"`
 	// PointOfNoReturn marks the reboot after which etcd cannot be downgraded.
 	PointOfNoReturn bool `json:"pointOfNoReturn,omitempty"`
+
+	// brief is the step in a few words, without its machine. It is empty for routine steps, such as an uncordon.
+	brief string
 }
 
 // Reboot is a machine that reboots, or has to.

@@ -15,14 +15,21 @@ import (
 )
 
 // WriteText writes the plan as text: the summary, the changed settings, the steps in order, then the config diffs.
-func (r *Report) WriteText(w io.Writer) error {
+func (r *Report) WriteText(w io.Writer) error { return r.write(w, false) }
+
+// WriteBrief writes the plan as text with a line for each machine or wave, and without the config diffs.
+func (r *Report) WriteBrief(w io.Writer) error { return r.write(w, true) }
+
+func (r *Report) write(w io.Writer, brief bool) error {
 	var b strings.Builder
 	for _, c := range r.Clusters {
 		for _, line := range c.dataLoss() {
 			fmt.Fprintln(&b, line)
 		}
 	}
-	fmt.Fprintf(&b, "%s\n", r.Summary)
+	if !brief || len(r.Clusters) != 1 || len(r.Findings)+len(r.Notes) > 0 || !strings.HasPrefix(r.Summary, r.Clusters[0].headline()) {
+		fmt.Fprintf(&b, "%s\n", r.Summary)
+	}
 	caused := slices.DeleteFunc(slices.Clone(r.Findings), validate.Finding.Inherited)
 	for _, f := range caused {
 		fmt.Fprintf(&b, "  %s\n", printable.Text(f.String()))
@@ -34,7 +41,7 @@ func (r *Report) WriteText(w io.Writer) error {
 		fmt.Fprintf(&b, "  note: %s\n", note)
 	}
 	for _, c := range r.Clusters {
-		c.writeText(&b, r)
+		c.writeText(&b, r, brief)
 	}
 	if _, err := io.WriteString(w, b.String()); err != nil {
 		return fmt.Errorf("write the plan: %w", err)
@@ -42,24 +49,34 @@ func (r *Report) WriteText(w io.Writer) error {
 	return nil
 }
 
-func (c *Cluster) writeText(b *strings.Builder, r *Report) {
-	fmt.Fprintf(b, "\ncluster %s: %s\n", c.Name, c.headline())
+func (c *Cluster) writeText(b *strings.Builder, r *Report, brief bool) {
+	if b.Len() > 0 {
+		b.WriteString("\n")
+	}
+	fmt.Fprintf(b, "cluster %s: %s\n", c.Name, c.headline())
+	steps, lines, diffs := c.stepLines(), c.lines(), c.diffs()
+	if brief {
+		steps, lines, diffs = c.briefSteps(), c.briefLines(), nil
+	}
 	for _, refused := range c.refusals(r) {
 		fmt.Fprintf(b, "  refused: %s\n", refused)
 	}
 	for _, g := range c.settingGroups() {
 		fmt.Fprintf(b, "  settings of %s:\n    %s\n", list(g.machines), strings.Join(g.parts, "\n    "))
 	}
-	for n, line := range c.stepLines() {
+	for n, line := range steps {
 		fmt.Fprintf(b, "  %d. %s\n", n+1, line)
 	}
-	for _, line := range c.lines() {
+	for _, line := range lines {
 		fmt.Fprintf(b, "  - %s\n", line)
 	}
 	for _, note := range c.Notes {
 		fmt.Fprintf(b, "  note: %s\n", note)
 	}
-	for _, d := range c.diffs() {
+	if brief && slices.ContainsFunc(c.Machines, func(m Machine) bool { return m.Diff != "" }) {
+		b.WriteString("  --verbose shows the config diff\n")
+	}
+	for _, d := range diffs {
 		fmt.Fprintf(b, "\n  config of %s:\n", d.who)
 		for line := range strings.Lines(d.text) {
 			fmt.Fprintf(b, "    %s\n", strings.TrimRight(line, "\n"))
@@ -134,6 +151,12 @@ func (c *Cluster) lines() []string {
 		}
 		lines = append(lines, line)
 	}
+	return append(lines, c.otherLines(true)...)
+}
+
+// otherLines are the lines that are not about waves and reboots. routine includes those that only confirm that all is well.
+func (c *Cluster) otherLines(routine bool) (lines []string) {
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for _, m := range c.Machines {
 		switch m.Outcome {
 		case OutcomeWaiting:
@@ -151,7 +174,7 @@ func (c *Cluster) lines() []string {
 		}
 	}
 	lines = append(lines, c.volumeLines()...)
-	if n := c.dryRuns(); n > 0 {
+	if n := c.dryRuns(); n > 0 && routine {
 		add("successful dry runs: %d", n)
 	}
 	if len(c.Etcd.Joins)+len(c.Etcd.Removed) > 0 || c.Etcd.Bootstrap != "" {

@@ -53,6 +53,12 @@ func reportCordons(d *steps.Decision) {
 	longest := d.In.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(d.In.Timing) + d.In.Timing.Return
 	for name, memory := range d.Next.Machines {
 		c, has := held[name]
+		switch seen, _ := d.In.Observed(name); {
+		case has || memory.Removed || seen.Unschedulable == talos.No:
+			core.DropCondition(memory, core.ConditionUnschedulable)
+		case seen.Unschedulable == talos.Yes && seen.CordonedBy == "":
+			core.RaiseCondition(d.In, memory, core.ConditionUnschedulable, "the Node is cordoned, but not by Ichor")
+		}
 		if !has || memory.Removed || uncordoned(d, name) {
 			core.DropCondition(memory, conditionCordoned)
 			continue

@@ -140,6 +140,10 @@ type MachineStatus struct {
 	Volumes []statefile.VolumeSummary `json:"volumes,omitempty"`
 
 	// starting is set during the machine's first install, and excused whenever it may be down on purpose.
+	// Cordoned is set if the Node takes no new pods, and Work is the change that advances on the machine.
+	Cordoned bool `json:"-"`
+	Work     Work `json:"-"`
+
 	starting, excused bool
 }
 
@@ -302,6 +306,7 @@ func machineStatus(s *statefile.State, name string, planned core.Downtime) Machi
 	status := MachineStatus{Name: name, Role: m.Role, Address: m.Address, Ready: m.Ready.Status, Reason: m.Ready.Reason, Message: m.Ready.Message,
 		Conditions: append([]statefile.Condition{m.Ready}, m.Conditions...), TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
 		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: planned.Starting(name)}
+	status.Cordoned, status.Work = cordoned(s, name), workOf(core.FlightOf(s, name))
 	status.excused = status.starting || planned.Explains(name)
 	observed := m.Managed || m.BootID != "" && status.member()
 	status.Healthy = observed && !m.Removed && !core.RecordedDown(s, name) && status.condition(core.ConditionDown) == nil &&

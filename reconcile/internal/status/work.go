@@ -1,0 +1,62 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/drain"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Work is the change that advances on a machine, in a few words.
+type Work struct {
+	// Step is what happens now, and Goal what the machine has once it is Ready again.
+	Step, Goal string
+}
+
+// GoalTalos is the goal of a Talos upgrade, which may also end on the previous version.
+const GoalTalos = "Talos"
+
+var rolloutSteps = map[string]string{
+	core.PhaseTry: "trying the new config", core.PhaseTried: "trying the new config", core.PhaseConfirm: "confirming the new config",
+	core.PhaseSettle: "confirming the new config", core.PhaseStage: "staging the new config", core.PhaseDrain: "draining", core.PhaseReboot: "rebooting",
+	core.PhaseUncordon: "uncordoning", core.PhaseAgain: "waiting to retry", core.PhaseLater: "waiting to drain again",
+}
+
+func workOf(f statefile.Flight) Work {
+	const config = "the config in Git"
+	switch {
+	case f.Rollback != nil:
+		return Work{"rolling back its config", config}
+	case !core.Stopped(f).None():
+		return Work{}
+	case f.Rollout != nil:
+		return Work{rolloutSteps[f.Rollout.Phase], config}
+	case f.Component != nil:
+		images := core.DescribeImages(f.Component) + " at " + talos.ReleaseOf(f.Component.To)
+		return Work{"starting " + images, images}
+	case f.Node == nil:
+		return Work{}
+	}
+	switch f.Node.Phase {
+	case core.UpgradeDrain:
+		return Work{"draining", GoalTalos}
+	case core.UpgradeInstall, core.UpgradeInstalling:
+		return Work{"installing Talos " + f.Node.Version, GoalTalos}
+	case core.UpgradeUncordon:
+		return Work{"uncordoning", GoalTalos}
+	}
+	return Work{fmt.Sprintf("rebooting into Talos %s", f.Node.Version), GoalTalos}
+}
+
+// cordoned reports whether Ichor or anyone else has cordoned a machine.
+func cordoned(s *statefile.State, name string) bool {
+	memory := s.Machines[name]
+	return core.FindCondition(memory, core.ConditionUnschedulable) != nil || drain.CordonPending(core.DrainOf(core.FlightOf(s, name))) ||
+		slices.ContainsFunc(s.Cordons, func(c statefile.LeftCordon) bool { return c.Machine == name }) ||
+		slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
+			return op.Target == name && drain.CordonPending(op.Evacuation)
+		})
+}

@@ -1,0 +1,223 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/forecast"
+	"ichor.maesh.dev/talos"
+)
+
+// maxAlike is how many consecutive machines or waves with the same steps get a line each.
+const maxAlike = 3
+
+// firstConfig is the one step that machines take at the same time without being a wave.
+const firstConfig = "install Talos with the first config"
+
+// briefOf returns Step.brief. A step that it does not know keeps its sentence.
+func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
+	a := s.Action
+	if a == nil {
+		return map[forecast.Event]string{forecast.EventJoin: "join etcd", forecast.EventSnapshot: sentence}[s.Event]
+	}
+	if s.Refused != "" {
+		return fmt.Sprintf("%s (REFUSED: %s)", a.Kind, s.Refused)
+	}
+	reboot := "reboot"
+	if s.PointOfNoReturn {
+		reboot += " (etcd's POINT OF NO RETURN)"
+	}
+	seen := in.Seen[s.Machine]
+	version := cmp.Or(talos.ReleaseOf(a.Image), seen.Config.Installer.Version)
+	install := "install Talos " + version
+	if version == seen.TalosVersion {
+		install = "install another image of Talos " + version
+	}
+	switch a.Kind {
+	case core.ActCordon, core.ActUncordon, core.ActForfeit, core.ActRestartService, core.ActReleaseLease:
+		return ""
+	case core.ActFirstConfig:
+		return firstConfig
+	case core.ActTry:
+		return "apply the config in try mode"
+	case core.ActConfirm:
+		if seen.Config.Active != a.Digest {
+			return ""
+		}
+	case core.ActStage:
+		if !converge.Unstages(*a) {
+			return "stage the config"
+		}
+	case core.ActUpdateNode:
+		return "update labels and taints"
+	case core.ActEvict:
+		return "drain"
+	case core.ActInstall:
+		return install
+	case core.ActLegacyUpgrade:
+		return install + ", " + reboot
+	case core.ActReboot:
+		return reboot
+	case core.ActReset:
+		return "WIPE EPHEMERAL, reboot"
+	case core.ActBootstrap:
+		return "bootstrap etcd"
+	case core.ActSetImage:
+		return briefImages(*a)
+	default:
+	}
+	return sentence
+}
+
+func briefImages(a reconcile.Action) string {
+	if a.Component == talos.Talos {
+		return ""
+	}
+	var names []string
+	for c := range core.ImagesOf(a) {
+		names = append(names, strings.TrimPrefix(string(c), "kube-"))
+	}
+	if len(names) == len(core.KubernetesComponents) {
+		names = []string{"Kubernetes"}
+	}
+	return fmt.Sprintf("upgrade %s to %s", plural.Join(names, "and"), talos.ReleaseOf(a.Image))
+}
+
+// turn is the consecutive steps of one machine or wave. A step of the cluster is a turn without machines.
+type turn struct {
+	machines []string
+	steps    map[string][]string
+}
+
+func (c *Cluster) turns() (turns []turn) {
+	waves := c.Waves
+	for _, s := range c.Steps {
+		if len(turns) == 0 || !slices.Contains(turns[len(turns)-1].machines, s.Machine) {
+			next := turn{steps: map[string][]string{}}
+			if n := slices.IndexFunc(waves, func(wave []string) bool { return slices.Contains(wave, s.Machine) }); n >= 0 && s.Action != string(core.ActUpdateNode) && s.Action != string(core.ActFirstConfig) {
+				next.machines, waves = waves[n], waves[n+1:]
+			} else if s.Machine != "" {
+				next.machines = []string{s.Machine}
+			}
+			turns = append(turns, next)
+		}
+		if brief := s.brief; brief != "" || s.Machine == "" {
+			steps := turns[len(turns)-1].steps
+			steps[s.Machine] = append(steps[s.Machine], cmp.Or(brief, s.Sentence))
+		}
+	}
+	return turns
+}
+
+// briefSteps returns a line for each machine or wave, and one for a longer run of alike ones.
+func (c *Cluster) briefSteps() (lines []string) {
+	type part struct {
+		machines []string
+		steps    string
+	}
+	var parts []part
+	for _, t := range c.turns() {
+		first := len(parts)
+		for _, name := range append(slices.Clip(t.machines), "") {
+			steps := strings.Join(t.steps[name], ", ")
+			switch n := slices.IndexFunc(parts[first:], func(p part) bool { return p.steps == steps }); {
+			case steps == "":
+			case name == "":
+				parts = append(parts, part{nil, steps})
+			case n >= 0:
+				parts[first+n].machines = append(parts[first+n].machines, name)
+			default:
+				parts = append(parts, part{[]string{name}, steps})
+			}
+		}
+	}
+	for len(parts) > 0 {
+		alike, largest := 0, 0
+		var machines []string
+		for ; alike < len(parts) && parts[alike].steps == parts[0].steps && parts[alike].machines != nil; alike++ {
+			machines, largest = append(machines, parts[alike].machines...), max(largest, len(parts[alike].machines))
+		}
+		switch first := parts[0]; {
+		case first.steps == firstConfig:
+			lines = append(lines, nameAll(machines)+": "+first.steps)
+		case alike > maxAlike && largest > 1:
+			lines = append(lines, fmt.Sprintf("%s, in %d waves of up to %d: %s", nameAll(machines), alike, largest, first.steps))
+		case alike > maxAlike:
+			lines = append(lines, fmt.Sprintf("%s, one after another: %s", nameAll(machines), first.steps))
+		case len(first.machines) > 1:
+			lines, alike = append(lines, fmt.Sprintf("%s, together: %s", nameAll(first.machines), first.steps)), 1
+		default:
+			lines, alike = append(lines, strings.Join(append(first.machines, first.steps), ": ")), 1
+		}
+		parts = parts[alike:]
+	}
+	return lines
+}
+
+// briefLines is lines without the waves, and without the reboots that the steps show and that cost nothing more.
+func (c *Cluster) briefLines() (lines []string) {
+	waiting := map[string][]string{}
+	var causes []string
+	for _, r := range c.Reboots {
+		switch cause := strings.ReplaceAll(r.Message, r.Machine, "MACHINE"); {
+		case r.When == "waiting":
+			if waiting[cause] = append(waiting[cause], r.Machine); len(waiting[cause]) == 1 {
+				causes = append(causes, cause)
+			}
+		case r.Message != "" && len(c.Etcd.Members) < 3 || strings.Contains(r.Message, "refused"):
+			lines = append(lines, fmt.Sprintf("reboot of %s: %s", r.Machine, r.Message))
+		}
+	}
+	for _, cause := range causes {
+		machines := waiting[cause]
+		if len(machines) == 1 {
+			cause = strings.ReplaceAll(cause, "MACHINE", machines[0])
+		}
+		lines = append(lines, fmt.Sprintf("reboot of %s: %s", nameAll(machines), cause))
+	}
+	return append(slices.Compact(lines), c.otherLines(false)...)
+}
+
+var numbered = regexp.MustCompile(`^(.*?)(\d{1,9})$`)
+
+// nameAll names every machine. Four or more consecutive numbers become a range, such as "w-1 to w-100".
+func nameAll(machines []string) string {
+	type entry struct {
+		name, prefix string
+		number       int
+	}
+	var entries []entry
+	for _, name := range machines {
+		e := entry{name, name, -2}
+		if match := numbered.FindStringSubmatch(name); match != nil {
+			e.prefix = match[1]
+			e.number, _ = strconv.Atoi(match[2]) // It has at most nine digits.
+		}
+		entries = append(entries, e)
+	}
+	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Or(cmp.Compare(a.prefix, b.prefix), cmp.Compare(a.number, b.number)) })
+	var names []string
+	for len(entries) > 0 {
+		run := 1
+		for run < len(entries) && entries[run].prefix == entries[0].prefix && entries[run].number == entries[0].number+run {
+			run++
+		}
+		if run > maxAlike {
+			names, entries = append(names, entries[0].name+" to "+entries[run-1].name), entries[run:]
+		} else {
+			names, entries = append(names, entries[0].name), entries[1:]
+		}
+	}
+	if len(names) == len(machines) {
+		names = machines // Without a range, they keep their order.
+	}
+	return strings.Join(names, ", ")
+}
