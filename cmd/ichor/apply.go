@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/preflight"
@@ -74,7 +76,10 @@ waits for a window, a signature or another action of yours.`,
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing; exit 1 if the commit is refused")
 	flags.DurationVar(&f.timeout, "timeout", 0, "stop after this long, and exit 3 (default: no limit)")
-	flags.StringVar(&f.agent.logLevel, "log", "error", "minimum level of the reconciler's log: debug, info, warn or error")
+	flags.StringVar(&f.agent.logLevel, "log", "error", "minimum level of the reconciler's log: debug, info, warn or error, which needs --verbose")
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName { // The agent's flag is --log-level.
+		return pflag.NormalizedName(strings.Replace(name, "log-level", "log", 1))
+	})
 	return cmd
 }
 
@@ -161,8 +166,13 @@ func (a *app) runAgreed(ctx context.Context, f *applyFlags, target applyTarget, 
 	settings := f.agent
 	settings.git.URL, settings.clone, settings.once = fileurl.Native.URL(target.checkout.Dir), clone, true
 	settings.checkout, settings.allowRewind = target.checkout, f.agent.allowRewind || agreed.rewinds
+	if !a.verbose && settings.logLevel == "error" {
+		settings.logLevel = "error+4" // The display and the outcome have the same failures.
+	}
+	shown := a.startRunProgress(target, agreed)
+	defer shown.stop()
 	return a.runAgent(ctx, &settings, func(ctx context.Context, agent *reconcile.Agent) error {
-		return a.runApply(ctx, f, target, agent, agreed)
+		return a.runApply(ctx, f, target, agent, agreed, shown)
 	})
 }
 

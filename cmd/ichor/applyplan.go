@@ -34,7 +34,7 @@ func (a *app) planApply(ctx context.Context, f *applyFlags, target applyTarget, 
 		if err != nil {
 			return nil, err
 		}
-		if err := report.WriteText(out); err != nil {
+		if err := a.writePlan(report, out); err != nil {
 			return nil, cannot(err, "")
 		}
 		if base.drops {

@@ -5,10 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"ichor.maesh.dev/internal/reason"
@@ -16,24 +12,22 @@ import (
 	"ichor.maesh.dev/statefile"
 
 	"ichor.maesh.dev/internal/plural"
-
-	"ichor.maesh.dev/internal/contract"
 )
 
 // exitWaiting is how apply ends if the commit has no outcome yet.
 const exitWaiting = 3
 
 // runApply reconciles in the foreground, prints the final status, and returns the outcome.
-func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, agent *reconcile.Agent, agreed agreement) error {
+func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, agent *reconcile.Agent, agreed agreement, shown runProgress) error {
 	if f.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
 	started := a.clock.Now().Truncate(time.Second)
-	printer := &applyProgress{app: a, shown: map[string]string{}, contracts: agreed.contracts, only: agreed.only}
-	report, err := agent.ApplyRun(ctx, reconcile.Run{Commit: target.head.Commit, Clusters: target.names(), Progress: printer.show,
+	report, err := agent.ApplyRun(ctx, reconcile.Run{Commit: target.head.Commit, Clusters: target.names(), Progress: shown.show,
 		Contracts: agreed.contracts, Operations: agreed.only})
+	shown.stop()
 	if err != nil && ctx.Err() == nil {
 		return cannot(err, "run 'ichor apply' again")
 	}
@@ -49,6 +43,7 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		}
 	}
 	var failed, waiting error
+	next := "ichor status"
 	for _, cluster := range report.Clusters {
 		if cluster.Blocked && err == nil {
 			failed = cmp.Or(failed, answerNo(fmt.Errorf("%s: %s: %s", cluster.Name, cluster.Ready.Reason, cluster.Ready.Message),
@@ -60,7 +55,10 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		c := cluster.Status(a.clock.Now())
 		c.Seal, c.Freshness = "checked", nil
 		fmt.Fprintln(a.out)
-		a.printCluster(c)
+		a.printOutcome(c)
+		if b := cluster.State.Bootstrap; b != nil && !b.Done.Before(started) {
+			next = fmt.Sprintf("ichor kubeconfig %s --out ~/%[1]s.kubeconfig", c.Name)
+		}
 		failed = cmp.Or(failed, applyFailure(c, started))
 		if c.Sync.Result == statefile.ResultPending {
 			waiting = cmp.Or(waiting, fmt.Errorf("%s waits (%s): %s", c.Name, c.Sync.WaitingFor, c.Sync.Message))
@@ -74,6 +72,9 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 	}
 	if failed == nil && waiting != nil {
 		return &exitError{code: exitWaiting, err: waiting, hint: "'ichor apply' or an agent continues from here"}
+	}
+	if failed == nil {
+		fmt.Fprintf(a.err, "Done in %s. Next: %s\n", a.clock.Since(started).Truncate(time.Second), a.clean(next))
 	}
 	return failed
 }
@@ -125,59 +126,5 @@ func applyFailure(c reconcile.ClusterStatus, started time.Time) error {
 func (a *app) warnUnfinished(s *statefile.State) {
 	for _, line := range reconcile.Unfinished(s) {
 		fmt.Fprintf(a.err, "warning: %s\n", a.clean(line))
-	}
-}
-
-// firstClause matches up to a semicolon outside parentheses. The rest of a message is advice, which
-// would alarm during normal work. The final status has it.
-var firstClause = regexp.MustCompile(`^(\(.*\)|[^;])*`)
-
-// applyProgress prints each status message once, when it appears.
-type applyProgress struct {
-	app       *app
-	mu        sync.Mutex
-	shown     map[string]string
-	contracts map[string]*contract.Contract
-	// only, if set, are the digests of the operations that the run is for. Other messages then appear only when they change.
-	only []string
-}
-
-func (p *applyProgress) show(report reconcile.ClusterReport) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	line := func(subject, message string) {
-		message = firstClause.FindString(message)
-		key := report.Name + "/" + subject
-		before, known := p.shown[key]
-		if p.shown[key] = message; before != message && (known || p.only == nil || report.Blocked || strings.HasPrefix(subject, "operation ")) {
-			fmt.Fprintf(p.app.err, "%s %s: %s\n", p.app.clock.Now().Format(time.TimeOnly), p.app.clean(report.Name), p.app.clean(message))
-		}
-	}
-	if len(p.contracts[report.Name].Refused()) > 0 {
-		return // The command explains that when the run has stopped.
-	}
-	if report.Blocked {
-		line("", report.Ready.Message)
-		return
-	}
-	c := report.Status(p.app.clock.Now())
-	for _, m := range c.Machines {
-		switch subject := "machine " + m.Name; {
-		case m.Reason == "Unreachable":
-			line(subject, "waiting for "+m.Name+" to respond")
-		case m.Message != c.Message && (!m.Ready || p.shown[c.Name+"/"+subject] != ""):
-			line(subject, m.Message)
-		}
-	}
-	if c.Reason != "MachinesNotReady" {
-		line("", c.Message)
-	}
-	for _, op := range c.Operations {
-		if op.FinishedAt == "" || slices.Contains(p.only, op.Digest) || p.shown[c.Name+"/operation "+op.Name] != "" {
-			line("operation "+op.Name, fmt.Sprintf("operation %s: %s", op.Name, op.Message))
-		}
-	}
-	for _, b := range c.Backups {
-		line("backup "+b.Name, fmt.Sprintf("backup %s: %s", b.Name, b.Message))
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/progress"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -14,7 +15,7 @@ func TestApply_ProgressOmitsAdvice(t *testing.T) {
 		"w-1 is not ready: booting; if this persists, run 'ichor node logs'": "w-1 is not ready: booting",
 		"waiting for w-1 (booting; no Node (yet))":                           "waiting for w-1 (booting; no Node (yet))",
 	} {
-		require.Equal(t, want, firstClause.FindString(message))
+		require.Equal(t, want, progress.FirstClause(message))
 	}
 }
 

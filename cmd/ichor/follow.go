@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/progress"
 	"ichor.maesh.dev/internal/userfile"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
@@ -126,7 +127,14 @@ func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Lo
 	follower := runop.Follower{Look: watch, Clock: a.clock, Say: func(at time.Time, text string) {
 		fmt.Fprintf(a.out, "%s  %s\n", at.UTC().Format(time.RFC3339), a.clean(text))
 	}}
+	stop := func() {}
+	if !a.verbose {
+		d := &clusterDisplay{app: a, tracker: progress.Tracker{Only: []string{digest}}}
+		d.Display, stop = a.startDisplay(a.out)
+		follower.Look, follower.Say = d.following(watch, cluster, digest)
+	}
 	op, err := follower.Follow(waiting, digest)
+	stop()
 	switch {
 	case err != nil && ctx.Err() == nil:
 		return context.Cause(waiting)
@@ -134,6 +142,24 @@ func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Lo
 		return cannot(fmt.Errorf("stopped following %s; the operation continues", name), "to follow it again, run 'ichor operation get "+name+" --follow'")
 	}
 	return a.reportOperation(cluster, op)
+}
+
+// following returns what a follower needs to show an operation. Its messages matter only while the
+// status cannot be read or lacks the operation.
+func (d *clusterDisplay) following(look runop.Look, cluster, digest string) (runop.Look, func(time.Time, string)) {
+	shown := false
+	observe := func(ctx context.Context) (*reconcile.ClusterStatus, error) {
+		status, err := look(ctx)
+		if shown = err == nil && slices.ContainsFunc(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest }); shown {
+			d.observe(*status)
+		}
+		return status, err
+	}
+	return observe, func(_ time.Time, text string) {
+		if !shown {
+			d.wait(cluster, text)
+		}
+	}
 }
 
 // unattended returns an error if an operation needs more work, and no process is left to do it.

@@ -47,10 +47,11 @@ type planFlags struct {
 func (a *app) planCommand() *cobra.Command {
 	f := &planFlags{}
 	cmd := &cobra.Command{
-		Use:   "plan [PATH]",
+		Use:   "plan [PATH | CLUSTER]",
 		Short: "Preview what the agent would do for a change",
-		Long: `Applies the branch's changes to the tip of --base and simulates the agent. Shows config diffs with
-secrets redacted, reboots and their order, etcd joins and rule violations. Nothing is changed.
+		Long: `Applies the branch's changes to the tip of --base and simulates the agent. Shows the settings
+that change, what happens to each machine, and rule violations. --verbose adds each step and the
+config diffs, with secrets redacted. Nothing is changed.
 With --state and without --base, each cluster is compared with its applied commit.
 
 With --live, it starts from the running machines and asks them for a dry run; this needs
@@ -68,7 +69,7 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 			if !f.live && !f.comment.enabled {
 				a.onlyReads()
 			}
-			return a.plan(cmd.Context(), f, pathArgument(args))
+			return a.plan(cmd.Context(), f, pathOrCluster(args, &f.only))
 		},
 	}
 	f.state.add(cmd)
@@ -77,6 +78,7 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 	f.signers.add(flags)
 	flags.StringVar(&f.base, "base", "", "branch, tag or commit to compare with")
 	addOutput(flags, &f.output, "text", "markdown", "json")
+	addClusterFilter(flags, &f.only)
 	flags.BoolVar(&f.live, "live", false, "compare with the running machines")
 	flags.BoolVar(&f.detailed, "detailed-exitcode", false, "exit 3 if there are changes")
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,
@@ -84,8 +86,16 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 	return cmd
 }
 
+// writePlan writes a plan as text.
+func (a *app) writePlan(report *plan.Report, w io.Writer) error {
+	if a.verbose {
+		return report.WriteText(w)
+	}
+	return report.WriteBrief(w)
+}
+
 func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
-	write := map[string]func(*plan.Report, io.Writer) error{"text": (*plan.Report).WriteText, "markdown": (*plan.Report).WriteMarkdown,
+	write := map[string]func(*plan.Report, io.Writer) error{"text": a.writePlan, "markdown": (*plan.Report).WriteMarkdown,
 		"json": (*plan.Report).WriteJSON}[f.output]
 	// One that the environment gives is for the commands that need it.
 	if f.state.url != "" && f.base != "" && !f.live && !a.isDefault("state") {
@@ -101,6 +111,9 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 		return err
 	}
 	defer c.Close()
+	if err := requireCluster(c, f.only); err != nil {
+		return err
+	}
 	report, err := a.planChange(ctx, f, c, scrubber)
 	if err != nil {
 		return err

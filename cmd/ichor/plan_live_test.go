@@ -37,7 +37,7 @@ type planBench struct {
 
 func (b *planBench) run(args ...string) (int, string, string) {
 	var out, errText bytes.Buffer
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errText}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errText}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
 	code := a.execute(context.Background(), args)
 	return code, out.String(), errText.String()
 }
@@ -53,7 +53,7 @@ func (b *planBench) agent(done func() bool, more ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	var log bytes.Buffer
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &log, err: &log}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &log, err: &log}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
 	ended := make(chan int, 1)
 	go func() {
 		ended <- a.execute(ctx, append([]string{"agent", "--repo", "file://" + b.fleet, "--state", "file://" + b.state, "--cache", filepath.Join(b.dir, "cache"),

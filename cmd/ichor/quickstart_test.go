@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"ichor.maesh.dev/internal/testing/shown"
 )
 
 // codeBlock returns the first indented block below a heading of a page.
@@ -64,4 +66,11 @@ func excerpt(ts *testscript.TestScript, _ bool, args []string) {
 	}
 	script := "trap 'test -z \"$!\" || { kill $!; wait; }' EXIT\n" + strings.NewReplacer(args[1:]...).Replace(commands)
 	ts.Check(os.WriteFile(filepath.Join(ts.Getenv("WORK"), "excerpt.sh"), []byte(script), 0o644))
+}
+
+// shownIn is a script command. "shown PAGE..." checks the output on guides against that of the last command.
+func shownIn(ts *testscript.TestScript, _ bool, pages []string) {
+	for _, page := range pages {
+		ts.Check(shown.Check(filepath.Join("..", "..", "docs", "guides", page), ts.ReadFile("stdout")+ts.ReadFile("stderr")))
+	}
 }

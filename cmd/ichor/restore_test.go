@@ -89,7 +89,7 @@ func (b *restoreBench) runUntil(done func() bool, args ...string) (int, string, 
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
 	var out, errText syncBuffer
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errText}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &out, err: &errText}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
 	ended := make(chan int, 1)
 	go func() { ended <- a.execute(ctx, args) }()
 	look := time.NewTicker(10 * time.Millisecond)

@@ -49,7 +49,12 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 			return err
 		}
 	}
+	stop := func() {}
+	if !a.verbose {
+		r.Progress, stop = a.showSteps(r.Name)
+	}
 	ended, err := r.Run(ctx, proposal)
+	stop()
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,8 @@ type app struct {
 	rules func() (*validate.Engine, error)
 	// configured lists the flags that the config file set.
 	configured []string
+	// verbose prints every step, message and table.
+	verbose bool
 }
 
 // engine gives the built-in rules, ready to be asked.
@@ -106,10 +108,11 @@ cannot run.`,
 			if err := a.flagsFromConfig(cmd); err != nil {
 				return err
 			}
-			return cmp.Or(useNodeProxy(cmd), checkOutput(cmd.Flags()))
+			return cmp.Or(useNodeProxy(cmd), a.checkOutput(cmd))
 		},
 	}
 	addNodeProxy(root)
+	root.PersistentFlags().BoolVar(&a.verbose, "verbose", a.verbose, "print every detail of plans, progress and status")
 	root.Flags().Bool("version", false, "print the version")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
 		if asked, _ := cmd.Flags().GetBool("version"); asked {
@@ -121,6 +124,7 @@ cannot run.`,
 		return usageError(err, "see '"+cmd.CommandPath()+" --help'")
 	})
 	root.AddCommand(a.commands()...)
+	alignCommands(root)
 	hinted(root)
 	acceptDays(root)
 	a.groupHelp(root)

@@ -120,7 +120,7 @@ func (b *opBench) run(args ...string) (code int, out, errText string) {
 func (b *opBench) runFor(ctx context.Context, clk clock.WithTickerAndDelayedExecution, watch io.Writer, args ...string) (code int, out, errText string) {
 	b.t.Helper()
 	var stdout, stderr bytes.Buffer
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: io.MultiWriter(&stdout, watch), err: &stderr}, clock: clk,
+	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: io.MultiWriter(&stdout, watch), err: &stderr}, clock: clk,
 		getenv: func(name string) string { return b.environment[name] }}
 	code = a.execute(ctx, append(args, "--repo", b.fleet))
 	return code, stdout.String(), stderr.String()

@@ -78,6 +78,7 @@ func (b *stateBench) run(args ...string) (code int, out, errText string) {
 		in = strings.NewReader("")
 	}
 	a := &app{
+		verbose:  true,
 		terminal: &terminal{in: in, out: &stdout, err: &stderr, interactive: b.interactive},
 		clock:    clock.RealClock{}, getenv: func(string) string { return "" },
 	}
@@ -198,5 +199,5 @@ func TestAuditVerifySaysWhatIsMissing(t *testing.T) {
 	require.Contains(t, out, "authenticity not checked")
 	code, _, errText = b.run(b.on("audit", "verify", "-o", "xml")...)
 	require.Equal(t, exitCannot, code)
-	require.Contains(t, errText, "text or json")
+	require.Contains(t, errText, "text, json or yaml")
 }

@@ -38,7 +38,7 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 
 	var out, stderr bytes.Buffer
 	manual := manualTicks{ticks: make(chan time.Time)}
-	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: manual, getenv: func(string) string { return "" }}
+	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: manual, getenv: func(string) string { return "" }}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	exited := make(chan int, 1)

@@ -18,7 +18,7 @@ func TestStatus_CAExpiry(t *testing.T) {
 		"os":   {SHA256: "o", NotAfter: time.Date(2027, 5, 6, 0, 0, 0, 0, time.UTC)},
 	}}, nil)
 	var out strings.Builder
-	(&app{terminal: &terminal{out: &out}}).printCluster(status)
+	(&app{verbose: true, terminal: &terminal{out: &out}}).printCluster(status)
 	require.Contains(t, out.String(), "\n  CA expiry: os 2027-05-06, etcd 2036-01-02\n")
 
 	encoded, err := json.Marshal(status)

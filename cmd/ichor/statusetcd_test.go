@@ -17,7 +17,7 @@ func TestStatus_EtcdSizes(t *testing.T) {
 		{Machine: "cp-1", Leader: true, DBSize: 64 << 20, DBSizeInUse: 16 << 20, Quota: 2 << 30}, {Machine: "cp-2"},
 	}}
 	var out strings.Builder
-	(&app{terminal: &terminal{out: &out}}).printCluster(status)
+	(&app{verbose: true, terminal: &terminal{out: &out}}).printCluster(status)
 	require.Contains(t, out.String(), `
   ETCD MEMBER  LEADER  SIZE      IN USE    QUOTA
   cp-1         true    64.0 MiB  16.0 MiB  2.0 GiB

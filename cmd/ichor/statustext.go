@@ -17,47 +17,92 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// printCluster prints a cluster's two verdicts, its problems, and a line for each machine.
+// printCluster prints a cluster's two verdicts, its problems, and a line for each machine. Without
+// --verbose, it omits the details that are as they should be.
 func (a *app) printCluster(c reconcile.ClusterStatus) {
-	fmt.Fprintf(a.out, "cluster %s\n", a.clean(c.Name))
-	a.printHealthAndSync(c)
-	if detail := c.Detail(); detail != "" && detail != c.Health.Message {
-		fmt.Fprintf(a.out, "  %s\n", a.clean(detail))
-	}
-	if c.Freshness != nil {
-		fmt.Fprintf(a.out, "  %s\n", a.clean(describeAge(*c.Freshness)))
-	}
-	fmt.Fprintf(a.out, "  state integrity %s\n", a.clean(c.Seal))
-	if len(c.CAs) > 0 {
-		fmt.Fprintf(a.out, "  %s\n", a.clean(describeCAs(c.CAs)))
-	}
-	for _, document := range c.Revision.NotYet {
-		fmt.Fprintf(a.out, "  %s\n", a.clean(document))
-	}
-	if len(c.InFlight) > 0 {
-		fmt.Fprintf(a.out, "  in flight: %s\n", a.clean(strings.Join(c.InFlight, ", ")))
-	} else if c.Waiting != nil {
-		fmt.Fprintf(a.out, "  waiting for %s on %s since %s\n", a.clean(c.Waiting.Action), a.clean(c.Waiting.Machine), a.clean(c.Waiting.Since))
-	}
-	a.printProblems(c)
+	a.printSummary(c)
 	fmt.Fprintln(a.out)
 	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(table, "  MACHINE\tROLE\tADDRESS\tTALOS\tHEALTHY\tREASON")
+	fmt.Fprintln(table, "  MACHINE\tROLE\tADDRESS\tTALOS\tKUBERNETES\tHEALTHY\tREASON")
 	for _, m := range c.Machines {
-		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%t\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(m.TalosVersion), m.Healthy, a.clean(m.Reason))
+		if m.Cordoned {
+			m.Reason += ", cordoned"
+		}
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%t\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(m.TalosVersion), a.clean(m.KubernetesVersion),
+			m.Healthy, a.clean(m.Reason))
 	}
 	table.Flush()
 	for _, group := range c.Remarks() {
-		fmt.Fprintf(a.out, "  %s\n", a.clean(group.String()))
+		if group.Label != "Unschedulable" { // The table shows it.
+			fmt.Fprintf(a.out, "  %s\n", a.clean(group.String()))
+		}
 	}
 	said := map[string]bool{}
 	for _, m := range c.Machines {
 		said[m.Message] = !m.Ready && !strings.Contains(c.Message, m.Message)
 	}
-	a.printVolumeStatus(c.Machines)
-	a.printEtcdStatus(c.Etcd)
+	if a.verbose || len(c.Problems) > 0 {
+		a.printVolumeStatus(c.Machines)
+		a.printEtcdStatus(c.Etcd)
+	} else {
+		c.Operations, c.OperationsRefusedMore = slices.DeleteFunc(slices.Clone(c.Operations), a.settledOperation), 0
+		c.Backups = slices.DeleteFunc(slices.Clone(c.Backups), settledBackup)
+	}
 	a.printOperationStatus(c, said)
 	a.printBackupStatus(c.Backups)
+}
+
+// printOutcome prints a cluster at the end of a run. The progress has shown machines that are all well.
+func (a *app) printOutcome(c reconcile.ClusterStatus) {
+	if a.verbose || !c.Ready || c.Observing || len(c.Problems)+len(c.Remarks()) > 0 || c.Sync.Result != statefile.ResultSuccess ||
+		slices.ContainsFunc(c.Backups, func(b reconcile.BackupStatus) bool { return !settledBackup(b) }) {
+		a.printCluster(c)
+		return
+	}
+	a.printSummary(c)
+}
+
+// settledOperation reports whether an operation needs no attention. A refusal does for a day.
+func (a *app) settledOperation(op reconcile.OperationStatus) bool {
+	ended, err := time.Parse(time.RFC3339, op.FinishedAt)
+	return err == nil && (op.Phase != string(statefile.OperationRefused) || a.clock.Since(ended) > 24*time.Hour)
+}
+
+func settledBackup(b reconcile.BackupStatus) bool {
+	return b.Ready && !b.Suspended && b.LastSuccess != "" && (b.Drill == nil || b.Drill.Passed)
+}
+
+func (a *app) printSummary(c reconcile.ClusterStatus) {
+	line := func(format string, args ...any) { fmt.Fprintf(a.out, "  %s\n", a.clean(fmt.Sprintf(format, args...))) }
+	fmt.Fprintf(a.out, "cluster %s\n", a.clean(c.Name))
+	a.printHealthAndSync(c)
+	// A plain Ready repeats the two lines above. Anything further follows a semicolon.
+	if detail := c.Detail(); detail != "" && detail != c.Health.Message && (a.verbose || !c.Ready || c.Observing || strings.Contains(detail, ";")) {
+		line("%s", detail)
+	}
+	if c.Freshness != nil {
+		line("%s", describeAge(*c.Freshness))
+	}
+	if a.verbose || c.Seal != "checked" {
+		line("state integrity %s", c.Seal)
+	}
+	if len(c.CAs) > 0 && a.verbose {
+		line("%s", describeCAs(c.CAs))
+	}
+	for _, b := range c.Backups {
+		if settledBackup(b) && !a.verbose && len(c.Problems) == 0 {
+			line("backup %s: %s, the last at %s", b.Name, plural.Count(len(b.Snapshots), "snapshot"), b.LastSuccess)
+		}
+	}
+	for _, document := range c.Revision.NotYet {
+		line("%s", document)
+	}
+	if len(c.InFlight) > 0 {
+		line("in flight: %s", strings.Join(c.InFlight, ", "))
+	} else if c.Waiting != nil {
+		line("waiting for %s on %s since %s", c.Waiting.Action, c.Waiting.Machine, c.Waiting.Since)
+	}
+	a.printProblems(c)
 }
 
 // printEtcdStatus prints a line for each member whose size is known.

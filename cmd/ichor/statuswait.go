@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/await"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/cmd/ichor/internal/progress"
 )
 
 // waitForStatus polls until the goal is reached or has failed, or the time is up. It prints the last status.
@@ -24,7 +26,8 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 	f.history = f.commit != ""
 	ticker := a.clock.NewTicker(time.Second)
 	defer ticker.Stop()
-	start, last := a.clock.Now(), ""
+	start, shown := a.clock.Now(), a.startWaitProgress()
+	defer shown.stop()
 	for {
 		status, err := f.read(ctx, clusters, a.clock.Now)
 		var verdict await.Verdict
@@ -35,17 +38,16 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 		}
 		if err == nil && f.wait > 0 && verdict.Failure == "" && verdict.Pending != "" {
 			if gone := nobodyContinues(goal, status, a.clock.Since(start)); gone != nil {
+				shown.stop()
 				return cmp.Or(a.printStatus(f.output, status), gone)
 			}
 		}
-		switch late := a.clock.Since(start) >= f.wait; {
-		case late && err != nil:
+		late := a.clock.Since(start) >= f.wait
+		if shown.show(status, verdict.Pending, late); late && err != nil {
 			return err
-		case late || verdict.Failure != "" || verdict.Pending == "":
+		} else if late || verdict.Failure != "" || verdict.Pending == "" {
+			shown.stop()
 			return a.endWait(f, status, verdict)
-		case verdict.Pending != last:
-			last = verdict.Pending
-			fmt.Fprintln(a.err, "Waiting for", a.clean(last))
 		}
 		select {
 		case <-ctx.Done():
@@ -53,6 +55,47 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 		case <-ticker.C():
 		}
 	}
+}
+
+// waitProgress shows what a wait is for. stop may be called twice.
+type waitProgress struct {
+	app     *app
+	display *clusterDisplay
+	stop    func()
+	last    string
+}
+
+func (a *app) startWaitProgress() *waitProgress {
+	w := &waitProgress{app: a, stop: func() {}}
+	if !a.verbose {
+		w.display = &clusterDisplay{app: a}
+		w.display.Display, w.stop = a.startDisplay(a.err)
+	}
+	return w
+}
+
+// show takes a nil status if that could not be read. Without --verbose, it prints only the first cause.
+func (w *waitProgress) show(status *reconcile.Status, pending string, late bool) {
+	if pending != "" && !late && pending != w.last && (w.display == nil || w.last == "") {
+		fmt.Fprintln(w.app.err, "Waiting for", w.app.clean(pending))
+	}
+	if w.last = cmp.Or(pending, w.last); w.display == nil {
+		return
+	}
+	var frame progress.Frame
+	var events []progress.Event
+	if status != nil {
+		w.display.tracker.Named = len(status.Clusters) > 1
+		for _, c := range status.Clusters {
+			var more []progress.Event
+			frame, more = w.display.tracker.Observe(c, w.app.clock.Now())
+			events = append(events, more...)
+		}
+	}
+	if len(frame.Rows) == 0 && pending != "" {
+		frame.Rows = []progress.Row{{Subject: "status", Step: "waiting", Detail: pending}}
+	}
+	w.display.Show(frame, events...)
 }
 
 func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Verdict) error {

@@ -158,7 +158,7 @@ func TestPlan_UsesTheWordsOfTheConfig(t *testing.T) {
 		"udev on 1.14":       {oneNode{talos: "v1.14.1"}, oneNode{talos: "v1.14.1", patch: "machine: {udev: {rules: [a]}}"}, `^1 machine changes without a reboot`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Regexp(t, c.want, runOnChange(t, c.before, c.after, "plan"))
+			require.Regexp(t, c.want, runOnChange(t, c.before, c.after, "plan", "--verbose"))
 		})
 	}
 }

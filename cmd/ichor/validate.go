@@ -22,6 +22,8 @@ type validateFlags struct {
 	explain    string
 	strict     bool
 	noRender   bool
+	// only, if set, is the one cluster whose findings are reported.
+	only string
 	// identities are files of age identities.
 	identities []string
 	signers    signerFlags
@@ -30,7 +32,7 @@ type validateFlags struct {
 func (a *app) validateCommand() *cobra.Command {
 	f := &validateFlags{}
 	cmd := &cobra.Command{
-		Use:   "validate [PATH]",
+		Use:   "validate [PATH | CLUSTER]",
 		Short: "Validate a fleet repository or a proposed change",
 		Long: `Validates every document under PATH (default: the current directory), including uncommitted files.
 With --base, it also validates the branch's changes against the tip of that revision. On GitHub,
@@ -42,7 +44,7 @@ Exits 1 if there are errors, and 2 if validation cannot run.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			a.onlyReads()
 			rules := a.engineForOnce()
-			path := pathArgument(args)
+			path := pathOrCluster(args, &f.only)
 			if f.explain == "" {
 				return a.validate(rules, f, path)
 			}
@@ -58,6 +60,7 @@ Exits 1 if there are errors, and 2 if validation cannot run.`,
 	addOutput(flags, &f.output, reportFormats()...)
 	flags.StringVar(&f.outputFile, "output-file", "", "write findings to this file instead of standard output")
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(reportFormats(), cobra.ShellCompDirectiveNoFileComp))
+	addClusterFilter(flags, &f.only)
 	flags.BoolVar(&f.strict, "strict", false, "treat warnings as errors")
 	flags.BoolVar(&f.noRender, "no-render", false, "skip rendering Talos configs; faster, but may miss invalid patches")
 	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
@@ -75,6 +78,9 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 		return err
 	}
 	defer c.Close()
+	if err := requireCluster(c, f.only); err != nil {
+		return err
+	}
 	engine, err := rules()
 	if err != nil {
 		return err
@@ -108,6 +114,9 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 		return err
 	}
 	report.Findings = append(report.Findings, configs.Findings...)
+	report.Findings = xslices.Filter(report.Findings, func(found validate.Finding) bool {
+		return f.only == "" || found.Cluster == "" || found.Cluster == f.only
+	})
 	validate.Sort(report.Findings)
 	report.Checked.Rendered, report.Checked.Renderings = configs.Rendered, configs.Distinct
 	report.Checked.Files, report.Checked.Objects = proposal.Fleet.Files, validate.Objects(proposal.Fleet)

@@ -7,12 +7,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/shown"
 	"ichor.maesh.dev/internal/testing/tier"
 )
 
@@ -39,6 +41,18 @@ func (l laptop) run(code int, script string) string {
 	out, _ := cmd.CombinedOutput()
 	require.Equal(l.t, code, cmd.ProcessState.ExitCode(), "%s\n%s", script, out)
 	return string(out)
+}
+
+// brief returns a laptop that prints the default output instead of every detail.
+func (l laptop) brief() laptop {
+	l.env = append(slices.Clip(l.env), "ICHOR_VERBOSE=false")
+	return l
+}
+
+// shown requires that the output on a page of the manual was printed.
+func (l laptop) shown(page, output string) {
+	l.t.Helper()
+	require.NoError(l.t, shown.Check("../../"+page, output), output)
 }
 
 // mutatingCalls also counts dry runs and the calls that were refused.
@@ -73,7 +87,7 @@ func TestReadme_CreateCluster(t *testing.T) {
 	tier.Program(t, "ssh-keygen")
 	tier.Program(t, "script")
 	t.Parallel()
-	l := newLaptop(newWorld(t, "127.0.164.111", 3, 0))
+	l := newLaptop(newWorld(t, "127.0.164.111", 3, 0)).brief()
 	l.run(0, "mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519")
 	create, daily := readmeCommands(t, "Create a cluster"), readmeCommands(t, "Daily use")
 	readme, err := os.ReadFile("../../README.md")
@@ -82,7 +96,8 @@ func TestReadme_CreateCluster(t *testing.T) {
 		"the README has commands that no test runs")
 
 	out := l.typed(0, strings.ReplaceAll(create, "10.0.0.", "127.0.164.1"), "y", "y", "y", "y")
-	require.Regexp(t, `(?s)3 machines get their first config.*bootstrapping etcd.*health: Healthy: 3 of 3.*sync: success`, out)
+	require.Regexp(t, `(?s)3 machines get their first config.*cp-1 is Ready.*health: Healthy: 3 of 3.*sync: success`, out)
+	l.shown("README.md#Create a cluster", regexp.MustCompile("\x1b\\[[0-9?]*[A-Za-z]").ReplaceAllString(out, ""))
 	require.Contains(t, l.run(0, "cd fleet; ichor status; ichor backup verify"), "snapshot.age")
 
 	boots := l.farm.Node("cp-2").Boots()
@@ -119,8 +134,10 @@ func TestReadme_ObserveThenTakeControl(t *testing.T) {
 	l.createWithTalosctl()
 	l.run(0, "cp talosconfig ~/.talos/config; mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519")
 	before, attempted := l.changes(), l.mutatingCalls()
-	out := l.run(0, readmeCommands(t, "Observe an existing cluster"))
-	require.Regexp(t, `(?s)health: Healthy: 2 of 2.*sync: observed.*observe mode: 2 machines are in sync with Git.*Succeeded .* passed`, out)
+	out := l.brief().run(0, readmeCommands(t, "Observe an existing cluster"))
+	l.shown("README.md#Observe an existing cluster", out)
+	l.shown("docs/guides/import.md", out)
+	require.Regexp(t, `(?s)health: Healthy: 2 of 2.*sync: observed.*observe mode: 2 machines are in sync with Git.*Succeeded .* passed`, l.run(0, "cd fleet; ichor status"))
 	require.Contains(t, l.run(1, "cd fleet; ichor node reboot w-1 --yes"), "the cluster is in observe mode")
 	out = l.run(0, `cd fleet; grep -rl 'vm.swappiness: "10"' clusters | xargs sed -i 's/swappiness: "10"/swappiness: "20"/'; git commit -qam swap; ichor apply`)
 	require.Regexp(t, `DiffersFromGit.*\n.*vm.swappiness: "20"`, out)
@@ -143,4 +160,22 @@ func TestReadme_ObserveThenTakeControl(t *testing.T) {
 	require.Equal(t, 3, code, first.log.String())
 	l.startProcess("agent", []string{"agent", "--listen", "none", "--log-format", "json"}, l.env).awaitSaying(0, `"held":true`)
 	require.Regexp(t, `(?s)only follows it.*sync: success`, l.run(0, "cd fleet; ichor apply"))
+}
+
+func TestLong_ApplyPrintsLittle(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(newWorld(t, "127.0.166.111", 3, 1)).brief()
+	l.run(0, `ichor init fleet --cluster prod --endpoint https://127.0.166.110:6443 --vip-link enp1s0 --talos-version v1.13.6 --kubernetes-version v1.35.2 \
+--control-plane cp-1=127.0.166.111 --control-plane cp-2=127.0.166.112 --control-plane cp-3=127.0.166.113 --worker w-1=127.0.166.114 \
+--approve --backup-to nas --save-config --commit; cd fleet`)
+	const upgrades = "sed -i 's/v1.13.6/v1.13.7/; s/v1.35.2/v1.36.2/' clusters/prod/cluster.yaml; git commit -qam upgrades"
+	for _, c := range []struct {
+		change string
+		lines  int
+	}{{"true", 35}, {upgrades, 50}} {
+		out := l.run(0, "cd fleet; "+c.change+"; ichor apply --yes")
+		require.Contains(t, out, "w-1 is Ready")
+		require.LessOrEqual(t, strings.Count(out, "\n"), c.lines, out)
+		require.NotRegexp(t, "unreachable|unhealthy|\x1b", out)
+	}
 }

@@ -22,7 +22,7 @@ import (
 
 // The real kubectl uses both kinds of kubeconfig on the real API server. A script stands in for
 // the kubelogin plugin, which needs a browser.
-func TestKubeconfig_WithKubectl(t *testing.T) {
+func TestLong_KubeconfigWithKubectl(t *testing.T) {
 	t.Parallel()
 	tier.Program(t, "kubectl")
 	harness.Servers(t)

@@ -80,7 +80,9 @@ func TestLaptop_ApplyDoesOnlyWhatItShowed(t *testing.T) {
 func TestLaptop_ObservesTheMachines(t *testing.T) {
 	l := newLab(t, "127.0.242")
 	require.NoError(t, l.farm.Node("w-1").PowerOff())
-	out := l.run(1, "cd fleet; ichor status")
+	out := l.brief().run(1, "cd fleet; ichor status")
+	l.shown("docs/guides/sick-node.md", out)
+	l.shown("docs/guides/troubleshooting.md", out+l.run(0, "cd fleet; ichor check || true"))
 	require.Regexp(t, `(?s)health: Degraded: 1 of 2.*observed just now`, out)
 	require.Contains(t, l.run(0, "ichor status"), "not live", "there is no checkout here")
 	require.NotContains(t, l.run(0, "cd fleet; ichor node remove w-1 --gone --dry-run"), "responds")
@@ -150,7 +152,7 @@ ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519`)
 	l.run(1, "grep -rl 'swappiness\\|TalosCluster' nas")
 
 	replace("second")
-	l.run(0, fromBackup+"ichor cluster adopt prod --yes --follow")
+	l.shown("docs/guides/new-laptop.md", l.brief().run(0, fromBackup+"ichor cluster adopt prod --yes --follow"))
 	require.Regexp(t, `(?s)swappiness.*Healthy: 2 of 2.*sync: success`, l.run(0, "cd fleet; cat clusters/prod/cluster.yaml; ichor apply --yes"))
 
 	replace("third")

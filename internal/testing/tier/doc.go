@@ -25,6 +25,9 @@
 // test. `make test` and `make test-unit` pass it to -skip, so every feature needs an end-to-end test
 // that is not long.
 //
+// `make test` does not build Kubernetes's servers, so it skips the tests that need them. `make test-long`
+// runs those in the Makefile's KUBE packages. Elsewhere, such a test must be long.
+//
 // `make crash` selects tests with -run Killed, so a test that uses package crashmatrix keeps that
 // word in its name.
 package tier

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
+)
+
+func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
+	visit(cmd)
+	for _, child := range cmd.Commands() {
+		eachCommand(child, visit)
+	}
+}
+
+func quietApp() (*app, *bytes.Buffer) {
+	out := &bytes.Buffer{}
+	return &app{terminal: &terminal{out: out, err: &bytes.Buffer{}}, getenv: func(string) string { return "" }}, out
+}
+
+func TestCommands_TakeAClusterBothWays(t *testing.T) {
+	a, _ := quietApp()
+	// These have other arguments, or --cluster names a cluster that they create.
+	ambiguous := regexp.MustCompile(`^\S+ (\[?(MACHINE|OPERATION|FILE|NAME( \[FILE\])?$|DIR|ADDRESS|HOST|BACKUP|talos\|))|^ichor import `)
+	checked := 0
+	eachCommand(a.rootCommand(), func(cmd *cobra.Command) {
+		flag := cmd.Flags().Lookup("cluster")
+		if flag == nil && !strings.Contains(cmd.Use, "CLUSTER") || ambiguous.MatchString(cmd.Use) || ambiguous.MatchString(cmd.CommandPath()+" ") && cmd.Parent().Name() == "import" {
+			return
+		}
+		checked++
+		require.NotNil(t, flag, "%s has no --cluster", cmd.CommandPath())
+		require.Contains(t, cmd.Use, "CLUSTER", cmd.CommandPath())
+		require.NoError(t, cmd.ValidateArgs([]string{"prod"}), cmd.CommandPath())
+		require.NoError(t, cmd.Flags().Set("cluster", "prod"))
+		require.NoError(t, cmd.ValidateArgs(nil), "%s --cluster prod", cmd.CommandPath())
+	})
+	require.Greater(t, checked, 20)
+}
+
+func TestCommands_TakeTheSameOutputFormats(t *testing.T) {
+	a, _ := quietApp()
+	checked := 0
+	eachCommand(a.rootCommand(), func(cmd *cobra.Command) {
+		flag := cmd.Flags().ShorthandLookup("o")
+		for _, word := range []string{"text", "table", "json", "yaml", "xml"} {
+			if flag == nil {
+				return
+			}
+			checked++
+			require.NoError(t, flag.Value.Set(word))
+			if err := a.checkOutput(cmd); word == "xml" {
+				require.Error(t, err, cmd.CommandPath())
+			} else {
+				require.NoError(t, err, "%s -o %s", cmd.CommandPath(), word)
+				require.Contains(t, flag.Annotations[formsNote], flag.Value.String())
+			}
+		}
+	})
+	require.Greater(t, checked, 150)
+}
+
+func TestOutput_YAMLHasTheFieldsOfTheJSON(t *testing.T) {
+	printed := func(format string) string {
+		a, out := quietApp()
+		require.Equal(t, exitOK, a.execute(t.Context(), []string{"version", "-o", format}))
+		return out.String()
+	}
+	converted, err := yaml.YAMLToJSON([]byte(printed("yaml")))
+	require.NoError(t, err)
+	require.JSONEq(t, printed("json"), string(converted))
+	require.NotContains(t, printed("yaml"), "{")
+}

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ichor.maesh.dev/cmd/ichor/internal/progress"
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/reconcile"
+)
+
+// runProgress shows a foreground run. stop may be called twice.
+type runProgress struct {
+	show func(reconcile.ClusterReport)
+	stop func()
+}
+
+func (a *app) startRunProgress(target applyTarget, agreed agreement) runProgress {
+	if a.verbose {
+		printer := &applyProgress{app: a, shown: map[string]string{}, contracts: agreed.contracts, only: agreed.only}
+		return runProgress{printer.show, func() {}}
+	}
+	display, stop := a.startDisplay(a.err)
+	d := &clusterDisplay{Display: display, app: a, tracker: progress.Tracker{Only: agreed.only, Named: len(target.clusters) > 1}}
+	return runProgress{stop: stop, show: func(report reconcile.ClusterReport) {
+		switch {
+		case len(agreed.contracts[report.Name].Refused()) > 0: // The command explains that when the run has stopped.
+		case report.Blocked:
+			d.wait(report.Name, report.Ready.Message)
+		default:
+			d.observe(report.Status(a.clock.Now()))
+		}
+	}}
+}
+
+// applyProgress prints each status message once, when it appears, for --verbose.
+type applyProgress struct {
+	app       *app
+	mu        sync.Mutex
+	shown     map[string]string
+	contracts map[string]*contract.Contract
+	// only, if set, are the digests of the operations that the run is for. Other messages then appear only when they change.
+	only []string
+}
+
+func (p *applyProgress) show(report reconcile.ClusterReport) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	line := func(subject, message string) {
+		message = progress.FirstClause(message)
+		key := report.Name + "/" + subject
+		before, known := p.shown[key]
+		if p.shown[key] = message; before != message && (known || p.only == nil || report.Blocked || strings.HasPrefix(subject, "operation ")) {
+			fmt.Fprintf(p.app.err, "%s %s: %s\n", p.app.clock.Now().Format(time.TimeOnly), p.app.clean(report.Name), p.app.clean(message))
+		}
+	}
+	if len(p.contracts[report.Name].Refused()) > 0 {
+		return // The command explains that when the run has stopped.
+	}
+	if report.Blocked {
+		line("", report.Ready.Message)
+		return
+	}
+	c := report.Status(p.app.clock.Now())
+	for _, m := range c.Machines {
+		switch subject := "machine " + m.Name; {
+		case m.Reason == "Unreachable":
+			line(subject, "waiting for "+m.Name+" to respond")
+		case m.Message != c.Message && (!m.Ready || p.shown[c.Name+"/"+subject] != ""):
+			line(subject, m.Message)
+		}
+	}
+	if c.Reason != "MachinesNotReady" {
+		line("", c.Message)
+	}
+	for _, op := range c.Operations {
+		if op.FinishedAt == "" || slices.Contains(p.only, op.Digest) || p.shown[c.Name+"/operation "+op.Name] != "" {
+			line("operation "+op.Name, fmt.Sprintf("operation %s: %s", op.Name, op.Message))
+		}
+	}
+	for _, b := range c.Backups {
+		line("backup "+b.Name, fmt.Sprintf("backup %s: %s", b.Name, b.Message))
+	}
+}

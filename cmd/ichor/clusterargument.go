@@ -1,0 +1,103 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/schema"
+)
+
+// Wherever it is unambiguous, a cluster can be named as an argument or with --cluster.
+
+// noEnvironmentNote marks a --cluster that ignores ICHOR_CLUSTER. Its command covers every cluster by
+// default, and did so with that variable set before it had the flag.
+const noEnvironmentNote = "no-environment"
+
+func addClusterFilter(flags *pflag.FlagSet, to *string) {
+	flags.StringVar(to, "cluster", "", "the cluster, instead of the argument; not read from the environment")
+	flags.Lookup("cluster").Annotations = map[string][]string{noEnvironmentNote: {"true"}}
+}
+
+var clusterName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+
+// alignCommands gives each command of a tree the form of naming a cluster that it lacks.
+func alignCommands(cmd *cobra.Command) {
+	for _, child := range cmd.Commands() {
+		alignCommands(child)
+	}
+	_, usage, _ := strings.Cut(cmd.Use, " ")
+	switch hasFlag := cmd.Flags().Lookup("cluster") != nil; {
+	case cmd.RunE == nil:
+	case !hasFlag && strings.Contains(usage, "CLUSTER"):
+		var named string
+		addClusterFilter(cmd.Flags(), &named)
+		rewriteArguments(cmd, func(args []string) ([]string, error) {
+			if named != "" && !slices.Contains(args, named) {
+				args = append(slices.Clip(args), named)
+			}
+			return args, nil
+		})
+	case hasFlag && cmd.Parent().Name() == "backup" && usage == "[NAME]": // A snapshot's name has dots or capitals.
+		cmd.Use = cmd.Name() + " [NAME | CLUSTER]"
+		acceptCluster(cmd, func(arg string) bool { return clusterName.MatchString(arg) && arg != "latest" })
+	case hasFlag && cmd.Parent().Name() != "import" && (usage == "" || strings.HasPrefix(usage, "--")): // There, --cluster names a new one.
+		cmd.Use = strings.TrimSpace(cmd.Name() + " [CLUSTER] " + usage)
+		acceptCluster(cmd, clusterName.MatchString)
+	}
+}
+
+// acceptCluster makes a command's only argument its --cluster.
+func acceptCluster(cmd *cobra.Command, is func(arg string) bool) {
+	rewriteArguments(cmd, func(args []string) ([]string, error) {
+		if len(args) != 1 || !is(args[0]) {
+			return args, nil
+		}
+		if flag := cmd.Flags().Lookup("cluster"); flag.Changed && flag.Value.String() != args[0] {
+			return args, nil // The command reports the argument.
+		}
+		return nil, cmd.Flags().Set("cluster", args[0])
+	})
+}
+
+// rewriteArguments changes the arguments before they are checked, which precedes reading the environment.
+func rewriteArguments(cmd *cobra.Command, rewrite func([]string) ([]string, error)) {
+	check, run := cmd.Args, cmd.RunE
+	var rewritten []string
+	cmd.Args = func(cmd *cobra.Command, args []string) (err error) {
+		if rewritten, err = rewrite(args); err != nil || check == nil {
+			return err
+		}
+		return check(cmd, rewritten)
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return run(cmd, rewritten) }
+}
+
+// pathOrCluster returns the path to read. An argument that names no file selects a cluster instead.
+func pathOrCluster(args []string, cluster *string) string {
+	path := pathArgument(args)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) && *cluster == "" && clusterName.MatchString(path) {
+		*cluster = path
+		return "."
+	}
+	return path
+}
+
+// requireCluster fails if a change does not concern the named cluster, so that a typo does not pass.
+func requireCluster(c *change.Change, name string) error {
+	fleets := []*schema.Fleet{c.Proposal.Fleet, cmp.Or(c.Old, c.Proposal.Fleet)}
+	hidesIt := func(p schema.Problem) bool { return p.Cluster == name } // The command reports these.
+	if name == "" || slices.ContainsFunc(c.Proposal.Problems, hidesIt) || slices.ContainsFunc(fleets, func(f *schema.Fleet) bool { return f.Cluster(name) != nil }) {
+		return nil
+	}
+	return cannot(fmt.Errorf("there is no directory or TalosCluster %s", name), "check the name, and run the command in the fleet's repository")
+}

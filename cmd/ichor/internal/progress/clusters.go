@@ -1,0 +1,229 @@
+package progress
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/runop"
+	"ichor.maesh.dev/statefile"
+)
+
+// Tracker turns successive statuses of clusters into frames and events. It does no I/O.
+type Tracker struct {
+	// Only, if set, are the digests of the operations to follow. Other work is then not shown.
+	Only []string
+	// Named puts the cluster's name before each subject.
+	Named bool
+
+	clusters map[string]*cluster
+}
+
+type cluster struct {
+	frame Frame
+	// changing has the machines whose change has not been seen to finish.
+	changing map[string]change
+	// operations counts the finished steps of each operation, or is -1 once it has ended.
+	operations map[string]int
+	problems   map[string]bool
+	snapshots  map[string]string
+}
+
+type change struct {
+	since time.Time
+	goal  string
+}
+
+// Observe returns the frame of all clusters, and what has happened in this one since its last status.
+func (t *Tracker) Observe(c reconcile.ClusterStatus, now time.Time) (Frame, []Event) {
+	known, first := t.cluster(c.Name)
+	known.frame = Frame{}
+	events := known.followOperations(c, t.Only, first)
+	if t.Only == nil {
+		events = slices.Concat(events, known.followMachines(c, now), known.followBackups(c, first))
+		known.frame.Label, known.frame.Done, known.frame.Total = countOf(c)
+	}
+	events = append(events, known.followProblems(c, first)...)
+	if len(known.frame.Rows) == 0 && t.Only == nil && !c.Ready && c.Message != "" {
+		known.frame.Rows = []Row{{Subject: c.Name, Step: "waiting", Detail: calm(c.Message)}}
+	}
+	for n := range events {
+		events[n].Text = t.prefix(c.Name) + events[n].Text
+	}
+	return t.frame(), events
+}
+
+// Wait returns the frame of all clusters, in which one has nothing but a wait.
+func (t *Tracker) Wait(name, why string) Frame {
+	known, _ := t.cluster(name)
+	known.frame = Frame{Rows: []Row{{Subject: name, Step: "waiting", Detail: why}}}
+	return t.frame()
+}
+
+func (t *Tracker) cluster(name string) (known *cluster, first bool) {
+	if t.clusters == nil {
+		t.clusters = map[string]*cluster{}
+	}
+	if t.clusters[name] == nil {
+		t.clusters[name] = &cluster{changing: map[string]change{}, operations: map[string]int{}, snapshots: map[string]string{}}
+	}
+	return t.clusters[name], t.clusters[name].problems == nil
+}
+
+func (t *Tracker) prefix(name string) string {
+	if t.Named {
+		return name + ": "
+	}
+	return ""
+}
+
+func (t *Tracker) frame() (all Frame) {
+	for _, name := range slices.Sorted(maps.Keys(t.clusters)) {
+		one := t.clusters[name].frame
+		for _, row := range one.Rows {
+			if row.Subject != name {
+				row.Subject = t.prefix(name) + row.Subject
+			}
+			all.Rows = append(all.Rows, row)
+		}
+		if all.Label != "" && one.Label != "" && all.Label != one.Label {
+			one.Label = "steps"
+		}
+		all.Label, all.Done, all.Total = cmp.Or(one.Label, all.Label), all.Done+one.Done, all.Total+one.Total
+	}
+	return all
+}
+
+func countOf(c reconcile.ClusterStatus) (label string, done, total int) {
+	if u := c.Upgrade; u != nil && u.Left > 0 && u.Stage == "Talos" {
+		return "machines upgraded", u.Done, u.Done + u.Left
+	} else if u != nil && u.Left > 0 {
+		return "components upgraded", u.Done, u.Done + u.Left
+	}
+	for _, m := range c.Machines {
+		if m.Reason != "NotApproved" && !m.Removed {
+			total++
+		}
+		if m.Ready {
+			done++
+		}
+	}
+	return "machines done", done, total
+}
+
+// startup has the steps of a machine that has no change in flight, by its reason.
+var startup = map[string]string{
+	"Configuring": "installing Talos", "Booting": "booting", "WaitingForBootstrap": "waiting for etcd", "Bootstrapping": "bootstrapping etcd",
+	"Joining": "joining etcd", "Mending": "repairing its etcd join", "Stabilizing": "proving that it stays healthy", "CheckingWorkloads": "checking its workloads",
+}
+
+func (k *cluster) followMachines(c reconcile.ClusterStatus, now time.Time) (events []Event) {
+	for _, m := range c.Machines {
+		was, changing := k.changing[m.Name]
+		troubled := slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return slices.Contains(p.Machines, m.Name) })
+		step := cmp.Or(m.Work.Step, startup[m.Reason])
+		if step == "" && !troubled && reason.Status.Of(m.Reason).Severity >= reason.Fault {
+			step = "starting" // Without a problem, this is expected downtime.
+		}
+		switch {
+		case step != "":
+			if m.Work.Step != "" || changing || !m.Managed || m.Reason == "Configuring" || m.Reason == "Joining" {
+				k.changing[m.Name] = change{cmp.Or(was.since, now), cmp.Or(m.Work.Goal, was.goal)}
+			}
+			k.frame.Rows = append(k.frame.Rows, Row{m.Name, step, calm(m.Message)})
+		case changing && m.Ready:
+			// An upgrade may have been given up, so only the machine's own report counts.
+			if was.goal == "" || was.goal == reconcile.GoalTalos {
+				was.goal = "Talos " + m.TalosVersion
+			}
+			events = append(events, Event{Text: fmt.Sprintf("%s is Ready with %s (%s)", m.Name, was.goal, now.Sub(was.since).Truncate(time.Second))})
+			delete(k.changing, m.Name)
+		}
+	}
+	return events
+}
+
+func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, first bool) (events []Event) {
+	for _, op := range c.Operations {
+		phase, named := statefile.OperationPhase(op.Phase), slices.Contains(only, op.Digest)
+		active := phase == statefile.OperationRunning || phase == statefile.OperationPending
+		if only != nil && !named {
+			continue
+		}
+		if first && !named && !active || k.operations[op.Digest] < 0 && !active {
+			k.operations[op.Digest] = -1
+			continue
+		}
+		subject := cmp.Or(strings.TrimSpace(op.Action+" "+op.Target), op.Name)
+		if op.Action == "" {
+			subject = op.Name
+		}
+		if k.operations[op.Digest] < 0 { // It was resumed.
+			k.operations[op.Digest] = max(len(op.Steps)-1, 0)
+		}
+		for n := k.operations[op.Digest]; n < len(op.Steps)-1; n++ {
+			from, _ := time.Parse(time.RFC3339, op.Steps[n].At) // The state has valid times.
+			to, _ := time.Parse(time.RFC3339, op.Steps[n+1].At)
+			events = append(events, Event{Text: fmt.Sprintf("%s: finished step %q (%s)", subject, stepname.Text(op.Steps[n].Name), to.Sub(from))})
+		}
+		if k.operations[op.Digest] = max(len(op.Steps)-1, 0); active {
+			k.frame.Rows = append(k.frame.Rows, Row{subject, "at step " + cmp.Or(stepname.Text(op.Step), "waiting to start"), calm(op.Message)})
+			continue
+		}
+		k.operations[op.Digest] = -1
+		end := Event{runop.Sentence(op), Failed}
+		if phase == statefile.OperationCompleted || phase == statefile.OperationShutDown {
+			end.Kind = Finished
+		}
+		events = append(events, end)
+	}
+	return events
+}
+
+func (k *cluster) followBackups(c reconcile.ClusterStatus, first bool) (events []Event) {
+	for _, b := range c.Backups {
+		if !first && b.LastSuccess != "" && b.LastSuccess != k.snapshots[b.Name] {
+			events = append(events, Event{Text: fmt.Sprintf("backup %s has stored a snapshot", b.Name)})
+		}
+		k.snapshots[b.Name] = b.LastSuccess
+	}
+	return events
+}
+
+// followProblems reports each new fault once. The final status has its remedy, and the lesser problems.
+func (k *cluster) followProblems(c reconcile.ClusterStatus, first bool) (events []Event) {
+	open := map[string]bool{}
+	for _, p := range c.Problems {
+		text := fmt.Sprintf("%s (%s)", p.Title, p.Reason)
+		if p.Severity < reason.Fault || open[text] {
+			continue
+		}
+		if open[text] = true; !first && !k.problems[text] {
+			events = append(events, Event{text, Failed})
+		}
+	}
+	k.problems = open
+	return events
+}
+
+var (
+	counts = regexp.MustCompile(`^\w+: \d+ of \d+[^;]*; (waiting: )?`)
+	// firstClause matches up to a semicolon outside parentheses.
+	firstClause = regexp.MustCompile(`^(\(.*\)|[^;])*`)
+	expected    = strings.NewReplacer("is unreachable", "does not respond yet", "is unhealthy", "is not healthy yet")
+)
+
+// FirstClause returns a status message without its advice, which would alarm during normal work.
+func FirstClause(message string) string { return firstClause.FindString(message) }
+
+// calm words a status message for work that is going as planned.
+func calm(message string) string {
+	return expected.Replace(FirstClause(counts.ReplaceAllString(message, "")))
+}

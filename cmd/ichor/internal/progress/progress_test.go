@@ -1,0 +1,97 @@
+package progress
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/reconcile"
+)
+
+var noon = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
+
+// stopped returns a display that only the test refreshes.
+func stopped(size func() (int, int), color bool) (*Display, *strings.Builder, *clocktesting.FakePassiveClock) {
+	out, clock := &strings.Builder{}, clocktesting.NewFakePassiveClock(noon)
+	d := Start(out, Options{Clock: clock, Size: size, Color: color})
+	d.stop()
+	return d, out, clock
+}
+
+// screen interprets the output as a terminal would, and fails on a sequence that a display must not send.
+func screen(t *testing.T, output string) (lines []string) {
+	token := regexp.MustCompile(`\r\x1b\[(\d+)A\x1b\[J|\x1b\[\?7[lh]|\n|[^\x00-\x1f\x7f-\x9f]+`)
+	require.Empty(t, token.ReplaceAllString(output, ""))
+	line := ""
+	for _, match := range token.FindAllStringSubmatch(output, -1) {
+		switch up := 0; {
+		case match[1] != "":
+			_, _ = fmt.Sscan(match[1], &up)
+			lines = lines[:len(lines)-up]
+		case match[0] == "\n":
+			lines, line = append(lines, line), ""
+		case match[0][0] != 0x1b:
+			line += match[0]
+		}
+	}
+	return lines
+}
+
+func TestDisplay_UpdatesInPlace(t *testing.T) {
+	d, out, clock := stopped(func() (int, int) { return 60, 6 }, false)
+	d.Show(Frame{Rows: []Row{{Subject: "cp-1", Step: "draining"}}, Total: 4, Label: "machines Ready"})
+	clock.SetTime(noon.Add(75 * time.Second))
+	fmt.Fprintln(d, "a warning")
+	d.Show(Frame{Rows: []Row{{Subject: "cp-1", Step: strings.Repeat("long ", 20)}, {Subject: "w-1", Step: "booting"}, {Subject: "w-2"}}, Done: 1, Total: 4, Label: "machines Ready"},
+		Event{Text: "cp-2 is Ready"})
+	require.Equal(t, []string{"a warning", "✓ cp-2 is Ready", "  cp-1   1m15s  long long long long long long long long lo…", "  w-1       0s  booting", "  and 1 more",
+		"  [######------------------] 1 of 4 machines Ready, 1m15s"}, screen(t, out.String()))
+	d.Close()
+	require.Equal(t, []string{"a warning", "✓ cp-2 is Ready"}, screen(t, out.String()))
+}
+
+func TestDisplay_TextCannotMoveTheCursor(t *testing.T) {
+	const hostile = "a\x1b[2J\r\n\b\u009b1Ab"
+	d, out, _ := stopped(func() (int, int) { return 200, 50 }, false)
+	d.Show(Frame{Rows: []Row{{hostile, "waiting", hostile}}, Total: 1, Label: hostile}, Event{hostile, Failed})
+	require.Len(t, screen(t, out.String()), 3)
+}
+
+func TestDisplay_RemindsAPipeLessAndLessOften(t *testing.T) {
+	d, out, clock := stopped(nil, true)
+	d.Show(Frame{Rows: []Row{{"w-1", "draining", "a budget blocks db-0"}, {Subject: "w-2"}}, Total: 2}, Event{Text: "cp-1 is Ready"})
+	for minute := range 8 {
+		clock.SetTime(noon.Add(time.Duration(minute) * time.Minute))
+		d.Refresh()
+	}
+	require.Equal(t, `12:00:00 cp-1 is Ready
+12:02:00 w-1: still draining after 2m0s: a budget blocks db-0 (and 1 other in flight)
+12:06:00 w-1: still draining after 6m0s: a budget blocks db-0 (and 1 other in flight)
+`, out.String())
+}
+
+func TestTracker_ReportsOnlyWhatTheStatusShows(t *testing.T) {
+	var tracker Tracker
+	observe := func(after time.Duration, m reconcile.MachineStatus, problems ...reconcile.Problem) string {
+		m.Name, m.Managed, m.TalosVersion, m.Ready = "w-1", true, "v1.13.6", m.Reason == "Ready"
+		frame, events := tracker.Observe(reconcile.ClusterStatus{Name: "prod", Ready: true, Machines: []reconcile.MachineStatus{m}, Problems: problems}, noon.Add(after))
+		return fmt.Sprint(frame.Rows, events)
+	}
+	upgrading := reconcile.MachineStatus{Reason: "Upgrading"}
+	upgrading.Work.Step, upgrading.Work.Goal = "draining", reconcile.GoalTalos
+	down := reconcile.MachineStatus{Reason: "Unreachable", Message: "w-1 is unreachable; remove it"}
+	fault := reconcile.Problem{ID: "a", Title: "w-1 is unreachable", Reason: "Unreachable", Severity: reason.Fault, Machines: []string{"w-1"}}
+
+	require.Equal(t, "[{w-1 draining }] []", observe(0, upgrading))
+	require.Equal(t, "[{w-1 starting w-1 does not respond yet}] []", observe(time.Second, down))
+	require.Equal(t, "[] [{w-1 is unreachable (Unreachable) 1}]", observe(2*time.Second, down, fault))
+	require.Equal(t, "[] []", observe(3*time.Second, down, fault))
+	require.Equal(t, "[] [{w-1 is Ready with Talos v1.13.6 (1m0s) 0}]", observe(time.Minute, reconcile.MachineStatus{Reason: "Ready"}))
+	require.Equal(t, "[] []", observe(time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
+}
