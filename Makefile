@@ -31,12 +31,15 @@ UNIT = $$(go list ./... | grep -vE '$(NOT_UNIT)')
 TAGGED = $(call packages-matching,'^//go:build .*!unit')
 LONG := AgentKilled|Histories|^TestLong_
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
+# These packages have tests that need Kubernetes's own servers, which take minutes to build.
+KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
 # The slowest packages start first.
-SLOWEST := ./test/e2e ./cmd/ichor ./test/kube ./reconcile ./internal/testing/soak
+SLOWEST := ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/soak
 # The soak only computes, so it comes last, where it does not starve the tests that run in real time.
 SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim ./internal/testing/talossim/conformance ./reconcile ./internal/testing/soak
 # Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
-INTEGRATION = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs \
+WITH_KUBE = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers
+INTEGRATION = ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs \
   $(GOTEST) $(REPORT) -- $(TESTFLAGS) -p 2 -parallel 3 -timeout 30m
 
 BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(shell go env GOPATH | cut -d '$(if $(filter Windows_NT,$(OS)),;,:)' -f 1)/bin))
@@ -82,23 +85,22 @@ test-unit: ## tests without servers or network; unchanged packages come from Go'
 test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
 	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
-test: test-programs ## lint, and every feature end to end
-	$(MAKE) --no-print-directory -j3 lint cross kube-servers
-	$(INTEGRATION) -skip '$(LONG)' $(SLOWEST) ./...
+test: test-programs lint ## lint, and every feature end to end
+	$(INTEGRATION) -skip '$(LONG)' $(SLOWEST) $$(go list ./... | grep -v /test/kube)
 
 test-programs:
 	go build -ldflags=-s -o bin/test-programs/ ./cmd/...
 
-test-long: test-programs kube-servers ## seeded histories, crash samples, and further scenarios on real servers
-	$(INTEGRATION) -run '$(LONG)' $(SLOWEST_LONG) $(LONG_PACKAGES)
+test-long: test-programs cross test-kube ## seeded histories, crash samples, further scenarios on real servers, and all of test-kube and cross
+	$(WITH_KUBE) $(INTEGRATION) -run '$(LONG)' $(SLOWEST_LONG) $(LONG_PACKAGES)
 
 # The soak's scenarios take an hour under the race detector, so its histories, foreground runs and waves stand in for them.
 test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)
 	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) -run 'Test(Random|Observe)Histories$$|TestApply_EndsWithTheOutcome|TestWaves_OthersFinish' ./internal/testing/soak
 	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) ./reconcile $(UNIT)
 
-test-kube: kube-servers ## only the tests against Kubernetes's own servers
-	ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers $(GOTEST) -- $(TESTFLAGS) -parallel 3 ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
+test-kube: test-programs kube-servers ## the tests against Kubernetes's own servers, apart from the long ones
+	$(WITH_KUBE) $(INTEGRATION) -skip '$(LONG)' $(KUBE)
 
 WEED ?= weed
 RENOVATE ?= renovate
