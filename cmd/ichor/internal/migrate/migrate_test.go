@@ -112,7 +112,10 @@ func TestPrepare_EncryptedPatchStaysEncrypted(t *testing.T) {
 		with("p.age", key.Encrypt("machine: {kubelet: {extraArgs: {a: canary-1}}}\ncluster: {apiServer: {env: {B: canary-2}}}"))
 	plan, err := f.migrate(t)
 	require.NoError(t, err)
-	require.NotContains(t, fmt.Sprintf("%s", any(plan)), "canary") // Only %s shows bytes as text.
+	require.NotContains(t, fmt.Sprint(plan), "canary")
+	for _, file := range plan.Files {
+		require.NotContains(t, string(file.Old)+string(file.Data), "canary", file.Name)
+	}
 	for name, value := range map[string]string{"p.age": "canary-1", "p-controlplane.age": "canary-2"} {
 		require.True(t, sealed.IsSealed([]byte(f[name])), name)
 		require.Contains(t, f.plain(t, name), value)
