@@ -139,10 +139,18 @@ func (c *Cluster) briefSteps() (lines []string) {
 			}
 		}
 	}
+	roles := map[string]string{}
+	for _, m := range c.Machines {
+		roles[m.Name] = string(m.Role)
+	}
+	// Control planes never go in waves, so they do not share a line with workers.
+	follows := func(first, p part) bool {
+		return p.steps == first.steps && p.machines != nil && (p.steps == firstConfig || roles[p.machines[0]] == roles[first.machines[0]])
+	}
 	for len(parts) > 0 {
 		alike, largest := 0, 0
 		var machines []string
-		for ; alike < len(parts) && parts[alike].steps == parts[0].steps && parts[alike].machines != nil; alike++ {
+		for ; alike < len(parts) && follows(parts[0], parts[alike]); alike++ {
 			machines, largest = append(machines, parts[alike].machines...), max(largest, len(parts[alike].machines))
 		}
 		switch first := parts[0]; {

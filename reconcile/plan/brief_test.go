@@ -16,7 +16,9 @@ func TestBrief_NamesEveryRebootOnOneScreen(t *testing.T) {
 		base := newRepository(t)
 		base.spec("  rollout: " + rollout + "\n")
 		for n := 3; n <= 100; n++ {
-			base.machine(fmt.Sprint("w-", n), "worker", 20+n)
+			name := fmt.Sprint("w-", n)
+			own := strings.NewReplacer("10.0.0.59", fmt.Sprint("10.0.1.", n), "111111111159", fmt.Sprintf("%012d", n))
+			base.write("clusters/prod/machines/"+name+".yaml", own.Replace(fmt.Sprintf(approvedMachine, name, "worker", 59)))
 		}
 		r := base.copy()
 		r.edit("clusters/prod/cluster.yaml", "v1.13.6", "v1.13.7")
