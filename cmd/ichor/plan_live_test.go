@@ -302,6 +302,9 @@ func (b *planBench) machinesInTrouble() {
 	text, err = os.ReadFile(patch)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(patch, append(text, "---\n"+fleettest.VolumePatch("fast", `disk.transport == "nvme"`)...), 0o600))
+	// A checkout is compared with the applied commit, which refuses the new UUID. A plain directory has no base.
+	require.True(t, b.live().Refused)
+	require.NoError(t, os.RemoveAll(filepath.Join(b.fleet, ".git")))
 	report := b.live()
 	require.Equal(t, []plan.Volume{
 		{ID: "u-data", Disk: "/dev/sda", Size: 1 << 30, Exists: true, Ready: true}, {ID: "u-fast", Problem: "its selector matches none of /dev/sda"},
