@@ -360,7 +360,7 @@ func TestLong_Rollout_KeepsTwoAPIServersReady(t *testing.T) {
 	l.promisesKept()
 }
 
-// The old API server keeps serving, so only the pod's definition reveals the failure.
+// The old API server would keep serving, so the commit is refused before a machine gets it.
 func TestLong_Rollout_RejectsFlagThatTalosReserves(t *testing.T) {
 	t.Parallel()
 	l := newSimulatedLab(t, 1, 0)
@@ -371,13 +371,10 @@ func TestLong_Rollout_RejectsFlagThatTalosReserves(t *testing.T) {
 	l.fleet.write(file, string(l.fleet.files[file].Data)+"  patches: {all: [{inline: {cluster: {apiServer: {extraArgs: {etcd-servers: other}}}}}]}\n")
 	commit := l.source.Push(l.fleet.files)
 	report := l.run(config, func(r Report) bool {
-		if len(r.Clusters) == 0 || r.Clusters[0].State == nil {
-			return false
-		}
-		state := r.Clusters[0].State
-		return state.Revision.Applied == commit && (allReady(r) || state.Rollout != nil && state.Rollout.Stopped != "")
+		return len(r.Clusters) > 0 && r.Clusters[0].State != nil && (r.Clusters[0].State.Revision.Refused != nil || r.Clusters[0].State.Revision.Applied == commit)
 	})
-	require.Regexp(t, "was rolled back: .*kube-apiserver", report.Clusters[0].State.Machines["cp-1"].Ready.Message)
+	require.NotEqual(t, commit, report.Clusters[0].State.Revision.Applied)
+	require.Contains(t, fmt.Sprint(report.Problems()), "reserved-flag: cp-1: kube-apiserver does not start with --etcd-servers")
 }
 
 // pushAndRun commits a new cluster.yaml, and runs an agent until the state of that commit is done.
