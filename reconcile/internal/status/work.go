@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/internal/drain"
@@ -14,6 +13,8 @@ import (
 type Work struct {
 	// Step is what happens now, and Goal what the machine has once it is Ready again.
 	Step, Goal string
+	// Talos is the version that an upgrade installs.
+	Talos string
 }
 
 // GoalTalos is the goal of a Talos upgrade, which may also end on the previous version.
@@ -29,26 +30,27 @@ func workOf(f statefile.Flight) Work {
 	const config = "the config in Git"
 	switch {
 	case f.Rollback != nil:
-		return Work{"rolling back its config", config}
+		return Work{Step: "rolling back its config", Goal: config}
 	case !core.Stopped(f).None():
 		return Work{}
 	case f.Rollout != nil:
-		return Work{rolloutSteps[f.Rollout.Phase], config}
+		return Work{Step: rolloutSteps[f.Rollout.Phase], Goal: config}
 	case f.Component != nil:
 		images := core.DescribeImages(f.Component) + " at " + talos.ReleaseOf(f.Component.To)
-		return Work{"starting " + images, images}
+		return Work{Step: "starting " + images, Goal: images}
 	case f.Node == nil:
 		return Work{}
 	}
+	work := Work{Step: "rebooting into Talos " + f.Node.Version, Goal: GoalTalos, Talos: f.Node.Version}
 	switch f.Node.Phase {
 	case core.UpgradeDrain:
-		return Work{"draining", GoalTalos}
+		work.Step = "draining"
 	case core.UpgradeInstall, core.UpgradeInstalling:
-		return Work{"installing Talos " + f.Node.Version, GoalTalos}
+		work.Step = "installing Talos " + f.Node.Version
 	case core.UpgradeUncordon:
-		return Work{"uncordoning", GoalTalos}
+		work.Step = "uncordoning"
 	}
-	return Work{fmt.Sprintf("rebooting into Talos %s", f.Node.Version), GoalTalos}
+	return work
 }
 
 // cordoned reports whether Ichor or anyone else has cordoned a machine.

@@ -37,8 +37,20 @@ type cluster struct {
 }
 
 type change struct {
-	since time.Time
-	goal  string
+	since       time.Time
+	goal, talos string
+}
+
+// outcome describes a machine that is Ready again. An upgrade may have been given up, so only the machine's own report counts.
+func (c change) outcome(m reconcile.MachineStatus, now time.Time) Event {
+	took := now.Sub(c.since).Truncate(time.Second)
+	if c.talos != "" && c.talos != m.TalosVersion {
+		return Event{fmt.Sprintf("%s was not upgraded to Talos %s; it is Ready with %s (%s)", m.Name, c.talos, m.TalosVersion, took), Started}
+	}
+	if c.goal == "" || c.goal == reconcile.GoalTalos {
+		c.goal = "Talos " + m.TalosVersion
+	}
+	return Event{Text: fmt.Sprintf("%s is Ready with %s (%s)", m.Name, c.goal, took)}
 }
 
 // Observe returns the frame of all clusters, and what has happened in this one since its last status.
@@ -135,15 +147,11 @@ func (k *cluster) followMachines(c reconcile.ClusterStatus, now time.Time) (even
 		switch {
 		case step != "":
 			if m.Work.Step != "" || changing || !m.Managed || m.Reason == "Configuring" || m.Reason == "Joining" {
-				k.changing[m.Name] = change{cmp.Or(was.since, now), cmp.Or(m.Work.Goal, was.goal)}
+				k.changing[m.Name] = change{cmp.Or(was.since, now), cmp.Or(m.Work.Goal, was.goal), cmp.Or(m.Work.Talos, was.talos)}
 			}
 			k.frame.Rows = append(k.frame.Rows, Row{m.Name, step, calm(m.Message)})
 		case changing && m.Ready:
-			// An upgrade may have been given up, so only the machine's own report counts.
-			if was.goal == "" || was.goal == reconcile.GoalTalos {
-				was.goal = "Talos " + m.TalosVersion
-			}
-			events = append(events, Event{Text: fmt.Sprintf("%s is Ready with %s (%s)", m.Name, was.goal, now.Sub(was.since).Truncate(time.Second))})
+			events = append(events, was.outcome(m, now))
 			delete(k.changing, m.Name)
 		}
 	}
@@ -174,7 +182,11 @@ func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, fir
 			events = append(events, Event{Text: fmt.Sprintf("%s: finished step %q (%s)", subject, stepname.Text(op.Steps[n].Name), to.Sub(from))})
 		}
 		if k.operations[op.Digest] = max(len(op.Steps)-1, 0); active {
-			k.frame.Rows = append(k.frame.Rows, Row{subject, "at step " + cmp.Or(stepname.Text(op.Step), "waiting to start"), calm(op.Message)})
+			row := Row{subject, "waiting", calm(op.Message)}
+			if op.Step != "" {
+				row.Step = fmt.Sprintf("at step %q", stepname.Text(op.Step))
+			}
+			k.frame.Rows = append(k.frame.Rows, row)
 			continue
 		}
 		k.operations[op.Digest] = -1

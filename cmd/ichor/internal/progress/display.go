@@ -52,7 +52,9 @@ type Options struct {
 const (
 	// A pipe is told what the work waits for after firstReminder of silence, then at twice the interval, up to lastReminder.
 	firstReminder, lastReminder = 2 * time.Minute, 16 * time.Minute
-	barWidth                    = 24
+	// A terminal shows what a row waits for once the row is this old.
+	detailAfter = 20 * time.Second
+	barWidth    = 24
 )
 
 // Display prints events, and shows the latest frame below them. It is safe for concurrent use.
@@ -195,7 +197,7 @@ func (d *Display) render(columns, height int) (lines []string) {
 	}
 	for _, row := range shown {
 		step := row.Step
-		if row.Detail != "" && (step == "waiting" || d.elapsed(d.since[row.Subject]) >= firstReminder) {
+		if row.Detail != "" && (step == "waiting" || d.elapsed(d.since[row.Subject]) >= detailAfter) {
 			step += ": " + row.Detail
 		}
 		lines = append(lines, fit(fmt.Sprintf("  %-*s %7s  %s", width, printable.Text(row.Subject), d.elapsed(d.since[row.Subject]), printable.Text(step)), columns))

@@ -84,7 +84,7 @@ func TestTracker_ReportsOnlyWhatTheStatusShows(t *testing.T) {
 		return fmt.Sprint(frame.Rows, events)
 	}
 	upgrading := reconcile.MachineStatus{Reason: "Upgrading"}
-	upgrading.Work.Step, upgrading.Work.Goal = "draining", reconcile.GoalTalos
+	upgrading.Work.Step, upgrading.Work.Goal, upgrading.Work.Talos = "draining", reconcile.GoalTalos, "v1.13.6"
 	down := reconcile.MachineStatus{Reason: "Unreachable", Message: "w-1 is unreachable; remove it"}
 	fault := reconcile.Problem{ID: "a", Title: "w-1 is unreachable", Reason: "Unreachable", Severity: reason.Fault, Machines: []string{"w-1"}}
 
@@ -94,4 +94,8 @@ func TestTracker_ReportsOnlyWhatTheStatusShows(t *testing.T) {
 	require.Equal(t, "[] []", observe(3*time.Second, down, fault))
 	require.Equal(t, "[] [{w-1 is Ready with Talos v1.13.6 (1m0s) 0}]", observe(time.Minute, reconcile.MachineStatus{Reason: "Ready"}))
 	require.Equal(t, "[] []", observe(time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
+
+	upgrading.Work.Talos = "v1.14.1"
+	observe(time.Hour, upgrading)
+	require.Equal(t, "[] [{w-1 was not upgraded to Talos v1.14.1; it is Ready with v1.13.6 (1h0m0s) 2}]", observe(2*time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
 }
