@@ -15,6 +15,8 @@ import (
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
+
+	"ichor.maesh.dev/schema"
 )
 
 // printCluster prints a cluster's two verdicts, its problems, and a line for each machine. Without
@@ -41,15 +43,31 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 	for _, m := range c.Machines {
 		said[m.Message] = !m.Ready && !strings.Contains(c.Message, m.Message)
 	}
-	if a.verbose || len(c.Problems) > 0 {
+	if a.verbose || slices.ContainsFunc(c.Machines, hasUnreadyVolume) {
 		a.printVolumeStatus(c.Machines)
+	}
+	if a.verbose || mayConcernEtcd(c) {
 		a.printEtcdStatus(c.Etcd)
-	} else {
+	}
+	if !a.verbose {
 		c.Operations, c.OperationsRefusedMore = slices.DeleteFunc(slices.Clone(c.Operations), a.settledOperation), 0
 		c.Backups = slices.DeleteFunc(slices.Clone(c.Backups), settledBackup)
 	}
 	a.printOperationStatus(c, said)
 	a.printBackupStatus(c.Backups)
+}
+
+func hasUnreadyVolume(m reconcile.MachineStatus) bool {
+	return slices.ContainsFunc(m.Volumes, func(v statefile.VolumeSummary) bool { return !v.Ready })
+}
+
+// mayConcernEtcd reports whether a problem names a control plane, or no machine at all.
+func mayConcernEtcd(c reconcile.ClusterStatus) bool {
+	return slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool {
+		return len(p.Machines) == 0 || slices.ContainsFunc(c.Machines, func(m reconcile.MachineStatus) bool {
+			return m.Role == string(schema.RoleControlPlane) && slices.Contains(p.Machines, m.Name)
+		})
+	})
 }
 
 // printOutcome prints a cluster at the end of a run. The progress has shown machines that are all well.
@@ -65,7 +83,7 @@ func (a *app) printOutcome(c reconcile.ClusterStatus) {
 // settledOperation reports whether an operation needs no attention. A refusal does for a day.
 func (a *app) settledOperation(op reconcile.OperationStatus) bool {
 	ended, err := time.Parse(time.RFC3339, op.FinishedAt)
-	return err == nil && (op.Phase != string(statefile.OperationRefused) || a.clock.Since(ended) > 24*time.Hour)
+	return err == nil && op.WayOut == "" && (op.Phase != string(statefile.OperationRefused) || a.clock.Since(ended) > 24*time.Hour)
 }
 
 func settledBackup(b reconcile.BackupStatus) bool {
@@ -90,7 +108,7 @@ func (a *app) printSummary(c reconcile.ClusterStatus) {
 		line("%s", describeCAs(c.CAs))
 	}
 	for _, b := range c.Backups {
-		if settledBackup(b) && !a.verbose && len(c.Problems) == 0 {
+		if settledBackup(b) && !a.verbose {
 			line("backup %s: %s, the last at %s", b.Name, plural.Count(len(b.Snapshots), "snapshot"), b.LastSuccess)
 		}
 	}
