@@ -68,7 +68,11 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		}
 	}
 	if err != nil {
-		failed, waiting = nil, errors.New("stopped before the commit had an outcome")
+		cause := "interrupted"
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			cause = fmt.Sprintf("--timeout %s passed", f.timeout)
+		}
+		failed, waiting = nil, fmt.Errorf("%s before the commit had an outcome", cause)
 	}
 	if failed == nil && waiting != nil {
 		return &exitError{code: exitWaiting, err: waiting, hint: "'ichor apply' or an agent continues from here"}
