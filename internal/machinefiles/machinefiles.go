@@ -31,12 +31,7 @@ func Replacement(path, op string) (kind, name string) {
 
 // Effect lists what a config writes, whichever form it uses. It includes secrets.
 func Effect(c config.Provider) (written []string) {
-	files, _ := c.Machine().Files() // It never fails.
-	for _, file := range files {
-		if file.Path() != Containerd {
-			written = append(written, fmt.Sprintf("%s %s %o %q", file.Path(), file.Op(), file.Permissions(), file.Content()))
-		}
-	}
+	written = entriesExcept(c, Containerd+" ")
 	for _, document := range c.Documents() {
 		if file, is := document.(*runtime.EtcFileConfigV1Alpha1); is {
 			written = append(written, fmt.Sprintf("/etc/%s overwrite %o %q", file.Name(), file.Mode(), file.Content()))
@@ -55,16 +50,18 @@ func WithoutLive(fields []string, version string, before, after config.Provider)
 	if !talosrelease.AtLeast(version, "v1.14") {
 		return fields
 	}
+	const live = Containerd + " create "
 	return slices.DeleteFunc(fields, func(field string) bool {
-		return field == "machine.udev" || field == "machine.files" && slices.Equal(writtenAtBoot(before), writtenAtBoot(after))
+		return field == "machine.udev" || field == "machine.files" && slices.Equal(entriesExcept(before, live), entriesExcept(after, live))
 	})
 }
 
-func writtenAtBoot(c config.Provider) (entries []string) {
+// entriesExcept lists machine.files as "PATH OP MODE CONTENT", without the entries that have a prefix.
+func entriesExcept(c config.Provider, prefix string) (entries []string) {
 	files, _ := c.Machine().Files() // It never fails.
 	for _, file := range files {
-		if file.Path() != Containerd || file.Op() != "create" {
-			entries = append(entries, fmt.Sprintf("%s %s %o %q", file.Path(), file.Op(), file.Permissions(), file.Content()))
+		if entry := fmt.Sprintf("%s %s %o %q", file.Path(), file.Op(), file.Permissions(), file.Content()); !strings.HasPrefix(entry, prefix) {
+			entries = append(entries, entry)
 		}
 	}
 	return entries
