@@ -116,9 +116,9 @@ func (c *clusterPlan) operations() {
 			continue
 		}
 		namespace := operation.Namespaces(o.Spec, false)[0]
-		sign := fmt.Sprintf("it needs a signature for namespace %s in %s.sig", namespace, o.Source.File)
+		sign := fmt.Sprintf("it runs only with a signature for namespace %s in %s.sig", namespace, o.Source.File)
 		if o.Spec.Type().Target == schema.TargetOperation {
-			namespace, sign = "", fmt.Sprintf("it needs a signature in %s.sig, for the same namespace as the operation that it names", o.Source.File)
+			namespace, sign = "", fmt.Sprintf("it runs only with a signature in %s.sig, for the same namespace as the operation that it names", o.Source.File)
 		}
 		c.out.Operations = append(c.out.Operations, Operation{Name: o.Metadata.Name, Kind: string(o.Spec.Kind), Namespace: namespace,
 			Sentence: c.clean(operation.Sentence(o.Spec) + "; " + sign)})

@@ -373,7 +373,7 @@ spec:
 	report := r.planned(base, nil)
 	shown := text(t, report.WriteText)
 	require.Contains(t, shown, "backup hourly is new: etcd snapshots are uploaded to s3://etcd-backups/prod at https://s3.example.com on schedule \"15 * * * *\" (UTC); retention keeps the last 24")
-	require.Contains(t, shown, "operation 20261130-reboot-w-1 reboots w-1 (11111111-1111-4111-8111-111111111121) of prod; it needs a signature for namespace "+
+	require.Contains(t, shown, "operation 20261130-reboot-w-1 reboots w-1 (11111111-1111-4111-8111-111111111121) of prod; it runs only with a signature for namespace "+
 		"ichor-operation@prod in operations/20261130-reboot-w-1.yaml.sig")
 	require.True(t, report.Changes)
 }

@@ -206,7 +206,8 @@ func dryRunText(l *Live) string {
 	if l.DryRun == "" || l.DryRun == "ok" || l.DryRunMessage == "" {
 		return ""
 	}
-	return fmt.Sprintf("dry run %s: %s", l.DryRun, l.DryRunMessage)
+	result := map[string]string{"not-sent": "no dry run was sent", "refused": "it refused the dry run", "unknown": "the dry run had no result"}[l.DryRun]
+	return result + ": " + l.DryRunMessage
 }
 
 // notInEffect lists the changes that the rollout does not bring into effect, grouping machines.

@@ -56,7 +56,7 @@ func TestLaptop_ApplyDoesOnlyWhatItShowed(t *testing.T) {
 	restore := signed(t, l.run(0, "cd fleet; ichor restore --live --follow=false --confirm prod --local-data-loss accepted"))
 	out := l.run(0, "cd fleet; ichor apply --dry-run")
 	require.Regexp(t, `^DATA LOSS in cluster prod: operation \S+ will restore etcd from a snapshot, and may wipe cp-1\n`, out)
-	require.NotContains(t, out, "needs a signature")
+	require.NotContains(t, out, "with a signature")
 	require.Regexp(t, `(?s)Type prod to apply.*"y" does not match prod.*ichor operation cancel `+restore, l.typed(1, "cd fleet; ichor apply", "y"))
 	require.Contains(t, l.run(0, "cd fleet; ichor operation cancel "+restore+" --yes --follow"), "cancelled "+restore)
 

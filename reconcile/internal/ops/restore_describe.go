@@ -267,7 +267,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 			d.step("%s joins etcd", forecast.Holder)
 		}
 	default:
-		d.step("all control planes are wiped, because %s: %s reset together (EPHEMERAL)", forecast.Full, isOrAreList(forecast.Machines))
+		d.step("all control planes are wiped, because %s: %s reset (EPHEMERAL)", forecast.Full, isOrAreList(forecast.Machines))
 		d.step("%s recovers etcd from the snapshot, %s; the result is verified against the snapshot", forecast.Target, raised)
 		if len(forecast.Machines) > 1 {
 			d.step("the other control planes join one at a time")
