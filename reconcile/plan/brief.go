@@ -81,37 +81,53 @@ func briefImages(a reconcile.Action) string {
 	if a.Component == talos.Talos {
 		return ""
 	}
-	var names []string
-	for c := range core.ImagesOf(a) {
-		names = append(names, strings.TrimPrefix(string(c), "kube-"))
+	var releases, moves []string
+	components := map[string][]string{}
+	for c, image := range core.ImagesOf(a) {
+		release := talos.ReleaseOf(image)
+		if components[release] = append(components[release], strings.TrimPrefix(string(c), "kube-")); len(components[release]) == 1 {
+			releases = append(releases, release)
+		}
 	}
-	if len(names) == len(core.KubernetesComponents) {
-		names = []string{"Kubernetes"}
+	for _, release := range releases {
+		names := components[release]
+		if len(names) == len(core.KubernetesComponents) {
+			names = []string{"Kubernetes"}
+		}
+		moves = append(moves, plural.Join(names, "and")+" to "+release)
 	}
-	return fmt.Sprintf("upgrade %s to %s", plural.Join(names, "and"), talos.ReleaseOf(a.Image))
+	return "upgrade " + strings.Join(moves, ", and ")
 }
 
-// turn is the consecutive steps of one machine or wave. A step of the cluster is a turn without machines.
+// turn is the steps of one machine or wave. A step of the cluster is a turn without machines.
 type turn struct {
 	machines []string
 	steps    map[string][]string
+	wave     bool
 }
 
 func (c *Cluster) turns() (turns []turn) {
-	waves := c.Waves
+	waves := slices.Clone(c.Waves)
 	for _, s := range c.Steps {
-		if len(turns) == 0 || !slices.Contains(turns[len(turns)-1].machines, s.Machine) {
+		inWave := s.Action != string(core.ActUpdateNode) && s.Action != string(core.ActFirstConfig)
+		has := func(machines []string) bool { return slices.Contains(machines, s.Machine) }
+		at := len(turns) - 1
+		// A wave can still run when the next one has started.
+		for inWave && at > 0 && turns[at].wave && !has(turns[at].machines) && (len(waves) == 0 || !has(waves[0])) && turns[at-1].wave {
+			at--
+		}
+		if at < 0 || !has(turns[at].machines) {
 			next := turn{steps: map[string][]string{}}
-			if n := slices.IndexFunc(waves, func(wave []string) bool { return slices.Contains(wave, s.Machine) }); n >= 0 && s.Action != string(core.ActUpdateNode) && s.Action != string(core.ActFirstConfig) {
-				next.machines, waves = waves[n], waves[n+1:]
+			if n := slices.IndexFunc(waves, has); n >= 0 && inWave {
+				next.machines, next.wave = waves[n], true
+				waves = slices.Delete(waves, n, n+1)
 			} else if s.Machine != "" {
 				next.machines = []string{s.Machine}
 			}
-			turns = append(turns, next)
+			at, turns = len(turns), append(turns, next)
 		}
-		if brief := s.brief; brief != "" || s.Machine == "" {
-			steps := turns[len(turns)-1].steps
-			steps[s.Machine] = append(steps[s.Machine], cmp.Or(brief, s.Sentence))
+		if s.brief != "" || s.Machine == "" {
+			turns[at].steps[s.Machine] = append(turns[at].steps[s.Machine], cmp.Or(s.brief, s.Sentence))
 		}
 	}
 	return turns

@@ -28,3 +28,24 @@ func TestBrief_NamesEveryRebootOnOneScreen(t *testing.T) {
 		require.LessOrEqual(t, strings.Count(printed, "\n"), 15, printed)
 	}
 }
+
+func TestBrief_KeepsOverlappingWavesApart(t *testing.T) {
+	base := newRepository(t)
+	for n := 3; n <= 7; n++ {
+		base.machine(fmt.Sprint("w-", n), "worker", 20+n)
+	}
+	base.spec("  rollout: {parallelWorkers: 3, maxUnavailableWorkers: 3}\n")
+	r := base.copy()
+	r.edit("clusters/prod/cluster.yaml", "v1.13.6", "v1.13.7")
+	r.spec("  patches: {all: [{inline: {machine: {env: {A: b}}}}]}\n")
+	require.Contains(t, text(t, r.planned(base, r.identities).WriteBrief),
+		"4. w-1 to w-7, in 5 waves of up to 2: drain, stage the config, install Talos v1.13.7, reboot\n")
+}
+
+func TestBrief_NamesTheVersionOfAPinnedComponent(t *testing.T) {
+	base := newRepository(t)
+	r := base.copy()
+	r.edit("clusters/prod/cluster.yaml", "v1.36.2", "v1.36.4")
+	r.spec("  patches: {all: [{inline: {machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.36.3'}}}}]}\n")
+	require.Regexp(t, "cp-1: upgrade apiserver.* to v1.36.4, and kubelet to v1.36.3\n", text(t, r.planned(base, r.identities).WriteBrief))
+}
