@@ -55,6 +55,12 @@ func (d *clusterDisplay) wait(cluster, why string) {
 	d.Show(d.tracker.Wait(cluster, why))
 }
 
+func (d *clusterDisplay) fail(text string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.Show(d.tracker.Frame(), progress.Event{Text: text, Kind: progress.Failed})
+}
+
 // showSteps displays work that reports each step as it starts. It prints a wait only if that is long.
 func (a *app) showSteps(subject string) (start func(step string), stop func()) {
 	d, stop := a.startDisplay(a.err)

@@ -145,18 +145,26 @@ func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Lo
 }
 
 // following returns what a follower needs to show an operation. Its messages matter only while the
-// status cannot be read or lacks the operation.
+// status lacks the operation.
 func (d *clusterDisplay) following(look runop.Look, cluster, digest string) (runop.Look, func(time.Time, string)) {
-	shown := false
+	unseen, failure := false, ""
 	observe := func(ctx context.Context) (*reconcile.ClusterStatus, error) {
 		status, err := look(ctx)
-		if shown = err == nil && slices.ContainsFunc(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest }); shown {
+		if unseen = false; err != nil {
+			if failure != err.Error() && ctx.Err() == nil {
+				d.fail("cannot read the status, and will try again: " + err.Error())
+			}
+			failure = err.Error()
+			return nil, err
+		}
+		failure = ""
+		if unseen = !slices.ContainsFunc(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest }); !unseen {
 			d.observe(*status)
 		}
-		return status, err
+		return status, nil
 	}
 	return observe, func(_ time.Time, text string) {
-		if !shown {
+		if unseen {
 			d.wait(cluster, text)
 		}
 	}

@@ -30,8 +30,9 @@ type cluster struct {
 	frame Frame
 	// changing has the machines whose change has not been seen to finish.
 	changing map[string]change
-	// operations counts the finished steps of each operation, or is -1 once it has ended.
+	// operations counts the finished steps of each operation. stopped has the phases of those that do not run.
 	operations map[string]int
+	stopped    map[string]string
 	problems   map[string]bool
 	snapshots  map[string]string
 }
@@ -39,6 +40,8 @@ type cluster struct {
 type change struct {
 	since       time.Time
 	goal, talos string
+	// doubtful is set once the change has met a problem or observe mode, which may end it short of its goal.
+	doubtful bool
 }
 
 // outcome describes a machine that is Ready again. An upgrade may have been given up, so only the machine's own report counts.
@@ -46,6 +49,9 @@ func (c change) outcome(m reconcile.MachineStatus, now time.Time) Event {
 	took := now.Sub(c.since).Truncate(time.Second)
 	if c.talos != "" && c.talos != m.TalosVersion {
 		return Event{fmt.Sprintf("%s was not upgraded to Talos %s; it is Ready with %s (%s)", m.Name, c.talos, m.TalosVersion, took), Started}
+	}
+	if c.doubtful && c.goal != "" {
+		return Event{fmt.Sprintf("%s is Ready again, and runs Talos %s (%s)", m.Name, m.TalosVersion, took), Started}
 	}
 	if c.goal == "" || c.goal == reconcile.GoalTalos {
 		c.goal = "Talos " + m.TalosVersion
@@ -62,21 +68,21 @@ func (t *Tracker) Observe(c reconcile.ClusterStatus, now time.Time) (Frame, []Ev
 		events = slices.Concat(events, known.followMachines(c, now), known.followBackups(c, first))
 		known.frame.Label, known.frame.Done, known.frame.Total = countOf(c)
 	}
-	events = append(events, known.followProblems(c, first)...)
+	events = append(events, known.followProblems(c, first && t.Only == nil)...)
 	if len(known.frame.Rows) == 0 && t.Only == nil && !c.Ready && c.Message != "" {
 		known.frame.Rows = []Row{{Subject: c.Name, Step: "waiting", Detail: calm(c.Message)}}
 	}
 	for n := range events {
 		events[n].Text = t.prefix(c.Name) + events[n].Text
 	}
-	return t.frame(), events
+	return t.Frame(), events
 }
 
 // Wait returns the frame of all clusters, in which one has nothing but a wait.
 func (t *Tracker) Wait(name, why string) Frame {
 	known, _ := t.cluster(name)
 	known.frame = Frame{Rows: []Row{{Subject: name, Step: "waiting", Detail: why}}}
-	return t.frame()
+	return t.Frame()
 }
 
 func (t *Tracker) cluster(name string) (known *cluster, first bool) {
@@ -84,7 +90,7 @@ func (t *Tracker) cluster(name string) (known *cluster, first bool) {
 		t.clusters = map[string]*cluster{}
 	}
 	if t.clusters[name] == nil {
-		t.clusters[name] = &cluster{changing: map[string]change{}, operations: map[string]int{}, snapshots: map[string]string{}}
+		t.clusters[name] = &cluster{changing: map[string]change{}, operations: map[string]int{}, stopped: map[string]string{}, snapshots: map[string]string{}}
 	}
 	return t.clusters[name], t.clusters[name].problems == nil
 }
@@ -96,7 +102,8 @@ func (t *Tracker) prefix(name string) string {
 	return ""
 }
 
-func (t *Tracker) frame() (all Frame) {
+// Frame returns the latest frame of all clusters.
+func (t *Tracker) Frame() (all Frame) {
 	for _, name := range slices.Sorted(maps.Keys(t.clusters)) {
 		one := t.clusters[name].frame
 		for _, row := range one.Rows {
@@ -139,7 +146,12 @@ var startup = map[string]string{
 func (k *cluster) followMachines(c reconcile.ClusterStatus, now time.Time) (events []Event) {
 	for _, m := range c.Machines {
 		was, changing := k.changing[m.Name]
-		troubled := slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return slices.Contains(p.Machines, m.Name) })
+		troubled := slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool {
+			return slices.Contains(p.Machines, m.Name) || len(p.Machines) == 0 && p.Reason == m.Reason // A problem of etcd names no machine.
+		})
+		if was.doubtful = was.doubtful || troubled && m.Work.Step == "" || c.Observing; changing {
+			k.changing[m.Name] = was
+		}
 		step := cmp.Or(m.Work.Step, startup[m.Reason])
 		if step == "" && !troubled && reason.Status.Of(m.Reason).Severity >= reason.Fault {
 			step = "starting" // Without a problem, this is expected downtime.
@@ -147,7 +159,7 @@ func (k *cluster) followMachines(c reconcile.ClusterStatus, now time.Time) (even
 		switch {
 		case step != "":
 			if m.Work.Step != "" || changing || !m.Managed || m.Reason == "Configuring" || m.Reason == "Joining" {
-				k.changing[m.Name] = change{cmp.Or(was.since, now), cmp.Or(m.Work.Goal, was.goal), cmp.Or(m.Work.Talos, was.talos)}
+				k.changing[m.Name] = change{cmp.Or(was.since, now), cmp.Or(m.Work.Goal, was.goal), cmp.Or(m.Work.Talos, was.talos), was.doubtful && m.Work.Step == ""}
 			}
 			k.frame.Rows = append(k.frame.Rows, Row{m.Name, step, calm(m.Message)})
 		case changing && m.Ready:
@@ -165,17 +177,15 @@ func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, fir
 		if only != nil && !named {
 			continue
 		}
-		if first && !named && !active || k.operations[op.Digest] < 0 && !active {
-			k.operations[op.Digest] = -1
+		if first && !named && !active || k.stopped[op.Digest] == op.Phase {
+			k.operations[op.Digest], k.stopped[op.Digest] = max(len(op.Steps)-1, 0), op.Phase
 			continue
 		}
 		subject := cmp.Or(strings.TrimSpace(op.Action+" "+op.Target), op.Name)
 		if op.Action == "" {
 			subject = op.Name
 		}
-		if k.operations[op.Digest] < 0 { // It was resumed.
-			k.operations[op.Digest] = max(len(op.Steps)-1, 0)
-		}
+		delete(k.stopped, op.Digest)
 		for n := k.operations[op.Digest]; n < len(op.Steps)-1; n++ {
 			from, _ := time.Parse(time.RFC3339, op.Steps[n].At) // The state has valid times.
 			to, _ := time.Parse(time.RFC3339, op.Steps[n+1].At)
@@ -189,8 +199,11 @@ func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, fir
 			k.frame.Rows = append(k.frame.Rows, row)
 			continue
 		}
-		k.operations[op.Digest] = -1
+		k.stopped[op.Digest] = op.Phase
 		end := Event{runop.Sentence(op), Failed}
+		if len(only) != 1 {
+			end.Text = subject + ": " + end.Text
+		}
 		if phase == statefile.OperationCompleted || phase == statefile.OperationShutDown {
 			end.Kind = Finished
 		}
@@ -209,15 +222,15 @@ func (k *cluster) followBackups(c reconcile.ClusterStatus, first bool) (events [
 	return events
 }
 
-// followProblems reports each new fault once. The final status has its remedy, and the lesser problems.
-func (k *cluster) followProblems(c reconcile.ClusterStatus, first bool) (events []Event) {
+// followProblems reports each new fault once. If a final status follows, it has the older ones, and quiet is set at first.
+func (k *cluster) followProblems(c reconcile.ClusterStatus, quiet bool) (events []Event) {
 	open := map[string]bool{}
 	for _, p := range c.Problems {
 		text := fmt.Sprintf("%s (%s)", p.Title, p.Reason)
 		if p.Severity < reason.Fault || open[text] {
 			continue
 		}
-		if open[text] = true; !first && !k.problems[text] {
+		if open[text] = true; !quiet && !k.problems[text] {
 			events = append(events, Event{text, Failed})
 		}
 	}

@@ -92,10 +92,34 @@ func TestTracker_ReportsOnlyWhatTheStatusShows(t *testing.T) {
 	require.Equal(t, "[{w-1 starting w-1 does not respond yet}] []", observe(time.Second, down))
 	require.Equal(t, "[] [{w-1 is unreachable (Unreachable) 1}]", observe(2*time.Second, down, fault))
 	require.Equal(t, "[] []", observe(3*time.Second, down, fault))
-	require.Equal(t, "[] [{w-1 is Ready with Talos v1.13.6 (1m0s) 0}]", observe(time.Minute, reconcile.MachineStatus{Reason: "Ready"}))
+	require.Equal(t, "[] [{w-1 is Ready again, and runs Talos v1.13.6 (1m0s) 2}]", observe(time.Minute, reconcile.MachineStatus{Reason: "Ready"}))
 	require.Equal(t, "[] []", observe(time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
+
+	observe(time.Hour, upgrading)
+	require.Equal(t, "[] [{w-1 is Ready with Talos v1.13.6 (0s) 0}]", observe(time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
+	require.Equal(t, "[] [{etcd is full (EtcdNoSpace) 1}]", observe(time.Hour, reconcile.MachineStatus{Reason: "EtcdNoSpace"},
+		reconcile.Problem{Title: "etcd is full", Reason: "EtcdNoSpace", Severity: reason.Critical}), "the machine is not starting")
 
 	upgrading.Work.Talos = "v1.14.1"
 	observe(time.Hour, upgrading)
 	require.Equal(t, "[] [{w-1 was not upgraded to Talos v1.14.1; it is Ready with v1.13.6 (1h0m0s) 2}]", observe(2*time.Hour, reconcile.MachineStatus{Reason: "Ready"}))
+}
+
+func TestTracker_NamesEachEndOfAnOperation(t *testing.T) {
+	var tracker Tracker
+	observe := func(phase string) string {
+		op := reconcile.OperationStatus{Name: "a", Digest: "d", Action: "reboot", Target: "w-1", Phase: phase}
+		_, events := tracker.Observe(reconcile.ClusterStatus{Name: "prod", Ready: true, Operations: []reconcile.OperationStatus{op}}, noon)
+		return fmt.Sprint(events)
+	}
+	require.Equal(t, "[]", observe("Running"))
+	require.Equal(t, "[{reboot w-1: Paused 1}]", observe("Paused"))
+	require.Equal(t, "[]", observe("Paused"))
+	require.Equal(t, "[{reboot w-1: Cancelled 1}]", observe("Cancelled"))
+}
+
+func TestTracker_TellsAFollowerOfOlderFaults(t *testing.T) {
+	c := reconcile.ClusterStatus{Name: "prod", Problems: []reconcile.Problem{{Title: "cp-1 is down", Reason: "Down", Severity: reason.Fault}}}
+	_, events := (&Tracker{Only: []string{"d"}}).Observe(c, noon)
+	require.Equal(t, []Event{{"cp-1 is down (Down)", Failed}}, events)
 }
