@@ -102,6 +102,7 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 		return usageError(errors.New("--state requires --live if --base is set"), "add --live")
 	}
 	scrubber := scrub.New()
+	f.comment.cluster = f.only
 	comment, err := a.commenter(&f.comment, path, scrubber)
 	if err != nil {
 		return err

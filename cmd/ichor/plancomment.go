@@ -22,6 +22,8 @@ type commentFlags struct {
 	enabled     bool
 	pullRequest int
 	forge       forgeFlags
+	// cluster is set if the plan covers only that one.
+	cluster string
 }
 
 func (f *commentFlags) add(flags *pflag.FlagSet) {
@@ -66,7 +68,13 @@ func (a *app) commenter(f *commentFlags, path string, scrubber *scrub.Scrubber) 
 	case token == "":
 		return nil, usageError(errors.New("--comment needs a token"), "set --forge-token-file or "+client.TokenVariable())
 	}
-	return func(ctx context.Context, report *plan.Report) error { return a.postPlan(ctx, client, number, report) }, nil
+	marker := plan.Marker
+	if f.cluster != "" { // With a job for each cluster, none may replace the plan of another.
+		marker = strings.Replace(marker, " -->", " for "+f.cluster+" -->", 1)
+	}
+	return func(ctx context.Context, report *plan.Report) error {
+		return a.postPlan(ctx, client, number, marker, report)
+	}, nil
 }
 
 // locate prefers the flags, then the CI job, then the checkout's remote.
@@ -81,13 +89,13 @@ func (f *commentFlags) locate(job forge.Job, path string) forge.Config {
 	return config
 }
 
-func (a *app) postPlan(ctx context.Context, client *forge.Client, number int, report *plan.Report) error {
+func (a *app) postPlan(ctx context.Context, client *forge.Client, number int, marker string, report *plan.Report) error {
 	var body strings.Builder
 	if err := report.WriteMarkdown(&body); err != nil {
 		return cannot(err, "")
 	}
 	for attempt := 1; ; attempt++ {
-		done, err := client.Comment(ctx, number, plan.Marker, body.String())
+		done, err := client.Comment(ctx, number, marker, strings.Replace(body.String(), plan.Marker, marker, 1))
 		wait, again := forge.Retry(err)
 		switch {
 		case err == nil:

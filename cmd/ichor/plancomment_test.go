@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -12,6 +14,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile/plan"
 )
 
@@ -53,4 +56,32 @@ func TestPlanComment_InGitHubActions(t *testing.T) {
 			require.EqualValues(t, len(c.answers), posts.Load())
 		})
 	}
+}
+
+func TestPlanComment_KeepsThePlanOfAnotherCluster(t *testing.T) {
+	tier.Integration(t)
+	var written []string
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			var sent struct{ Body string }
+			_ = json.NewDecoder(r.Body).Decode(&sent)
+			marker, _, _ := strings.Cut(sent.Body, "\n")
+			written = append(written, r.Method+" "+marker)
+		}
+		if strings.HasSuffix(r.URL.Path, "/user") {
+			fmt.Fprint(w, `{"id": 1, "login": "ci"}`)
+			return
+		}
+		fmt.Fprint(w, `[{"id": 7, "user": {"id": 1, "login": "ci"}, "body": "<!-- ichor plan for prod -->"}]`)
+	}))
+	defer server.Close()
+	env := map[string]string{"GITHUB_ACTIONS": "true", "GITHUB_API_URL": server.URL + "/api/v3", "GITHUB_REPOSITORY": "infra/fleet",
+		"GITHUB_REF": "refs/pull/5/merge", "GITHUB_TOKEN": "job-token"}
+	a := &app{terminal: &terminal{err: &bytes.Buffer{}}, clock: clock.RealClock{}, getenv: func(name string) string { return env[name] }}
+	for _, cluster := range []string{"staging", "prod"} {
+		comment, err := a.commenter(&commentFlags{enabled: true, cluster: cluster}, t.TempDir(), scrub.New())
+		require.NoError(t, err)
+		require.NoError(t, comment(t.Context(), &plan.Report{}))
+	}
+	require.Equal(t, []string{"POST <!-- ichor plan for staging -->", "PATCH <!-- ichor plan for prod -->"}, written)
 }
