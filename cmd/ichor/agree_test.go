@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -75,4 +77,32 @@ func TestOutput_YAMLHasTheFieldsOfTheJSON(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, printed("json"), string(converted))
 	require.NotContains(t, printed("yaml"), "{")
+}
+
+func TestCommands_EmptyClusterDoesNotSelectAll(t *testing.T) {
+	for _, command := range []string{"apply", "plan", "validate", "status"} {
+		a, _ := quietApp()
+		cmd, _, err := a.rootCommand().Find([]string{command})
+		require.NoError(t, err)
+		require.ErrorContains(t, cmd.ParseFlags([]string{"--cluster", ""}), "name a cluster", command)
+	}
+}
+
+func TestOutput_FileGetsYAMLToo(t *testing.T) {
+	a, _ := quietApp()
+	file := filepath.Join(t.TempDir(), "findings")
+	a.execute(t.Context(), []string{"validate", t.TempDir(), "-o", "yaml", "--output-file", file})
+	written, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.Regexp(t, "(?m)^findings:", string(written))
+}
+
+func TestNextCommand_RepeatsTypedFlags(t *testing.T) {
+	a, _ := quietApp()
+	apply, _, err := a.rootCommand().Find([]string{"apply"})
+	require.NoError(t, err)
+	require.NoError(t, apply.ParseFlags([]string{"--yes", "--state", "file:///my state", "--age-identity", "a,b", "--fleet", "f"}))
+	a.typed = typedFlags(apply)
+	require.Equal(t, "ichor status --age-identity a --age-identity b --fleet f --state 'file:///my state'", a.nextCommand("status"))
+	require.Equal(t, "ichor kubeconfig prod --age-identity a --age-identity b --fleet f", a.nextCommand("kubeconfig prod"))
 }

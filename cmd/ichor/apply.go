@@ -224,6 +224,9 @@ func (a *app) prepareState(state *stateFlags) error {
 			return cannot(errors.New("cannot find your home directory"), "set --state file:///PATH")
 		}
 		fmt.Fprintf(a.err, "Using the state %s. For other commands, run: ichor config set state %s\n", a.clean(state.url), a.clean(quoted(state.url)))
+		if a.typed != nil {
+			a.typed["state"] = []string{state.url}
+		}
 	}
 	if where, _ := statefile.ParseStoreURL(state.url); where.Folder != "" {
 		return os.MkdirAll(where.Folder, 0o700)

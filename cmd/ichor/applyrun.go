@@ -43,7 +43,7 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		}
 	}
 	var failed, waiting error
-	next := "ichor status"
+	next := "status"
 	for _, cluster := range report.Clusters {
 		if cluster.Blocked && err == nil {
 			failed = cmp.Or(failed, answerNo(fmt.Errorf("%s: %s: %s", cluster.Name, cluster.Ready.Reason, cluster.Ready.Message),
@@ -57,7 +57,7 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		fmt.Fprintln(a.out)
 		a.printOutcome(c)
 		if b := cluster.State.Bootstrap; b != nil && !b.Done.Before(started) {
-			next = fmt.Sprintf("ichor kubeconfig %s --out ~/%[1]s.kubeconfig", c.Name)
+			next = fmt.Sprintf("kubeconfig %s --out ~/%[1]s.kubeconfig", c.Name)
 		}
 		failed = cmp.Or(failed, applyFailure(c, started))
 		if c.Sync.Result == statefile.ResultPending {
@@ -78,7 +78,7 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		return &exitError{code: exitWaiting, err: waiting, hint: "'ichor apply' or an agent continues from here"}
 	}
 	if failed == nil {
-		fmt.Fprintf(a.err, "Done in %s. Next: %s\n", a.clock.Since(started).Truncate(time.Second), a.clean(next))
+		fmt.Fprintf(a.err, "Done in %s. Next: %s\n", a.clock.Since(started).Truncate(time.Second), a.clean(a.nextCommand(next)))
 	}
 	return failed
 }

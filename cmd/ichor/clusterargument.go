@@ -23,8 +23,22 @@ import (
 // default, and did so with that variable set before it had the flag.
 const noEnvironmentNote = "no-environment"
 
+// clusterFilter refuses an empty name, so that an unset shell variable does not select every cluster.
+type clusterFilter string
+
+func (f *clusterFilter) String() string { return string(*f) }
+func (f *clusterFilter) Type() string   { return "string" }
+
+func (f *clusterFilter) Set(name string) error {
+	if name == "" {
+		return errors.New("name a cluster, or omit the flag")
+	}
+	*f = clusterFilter(name)
+	return nil
+}
+
 func addClusterFilter(flags *pflag.FlagSet, to *string) {
-	flags.StringVar(to, "cluster", "", "the cluster, instead of the argument; not read from the environment")
+	flags.Var((*clusterFilter)(to), "cluster", "the cluster, instead of the argument; not read from the environment")
 	flags.Lookup("cluster").Annotations = map[string][]string{noEnvironmentNote: {"true"}}
 }
 

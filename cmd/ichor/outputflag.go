@@ -71,6 +71,7 @@ func (a *app) checkOutput(cmd *cobra.Command) error {
 // convertToYAML makes a command that prints JSON print YAML, once it has ended.
 func (a *app) convertToYAML(cmd *cobra.Command) {
 	run := cmd.RunE
+	a.asYAML = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		out, printed := a.out, &bytes.Buffer{}
 		a.out = printed

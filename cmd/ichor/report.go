@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/plural"
@@ -72,6 +73,10 @@ func (a *app) writeReport(engine *validate.Engine, fleet *schema.Fleet, f *valid
 	}
 	var text bytes.Buffer
 	err := write(&text)
+	if encoded := text.String(); err == nil && a.asYAML {
+		text.Reset()
+		err = writeAsYAML(&text, strings.NewReader(encoded))
+	}
 	if err == nil {
 		err = wholefile.Save(f.outputFile, text.Bytes(), 0o644, true)
 	}

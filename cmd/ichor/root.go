@@ -26,6 +26,9 @@ type app struct {
 	rules func() (*validate.Engine, error)
 	// configured lists the flags that the config file set.
 	configured []string
+	// typed is the result of typedFlags, and asYAML is set if JSON output must become YAML.
+	typed  map[string][]string
+	asYAML bool
 	// verbose prints every step, message and table.
 	verbose bool
 }
@@ -102,6 +105,7 @@ cannot run.`,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			sealed.UseTerminal(a.keyTerminal(cmd))
+			a.typed = typedFlags(cmd)
 			if err := flagsFromEnvironment(cmd, a.getenv); err != nil {
 				return err
 			}
