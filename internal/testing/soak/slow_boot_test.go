@@ -20,6 +20,7 @@ func TestFirstInstall_FailsAfterPartitioning(t *testing.T) {
 		s.sleep(time.Hour)
 		require.Empty(s.t, s.calls("bootstrap"))
 		require.False(s.t, s.state().Machines["cp-1"].Managed)
+		require.NotContains(s.t, s.state().Ready.Message, "not configured by this Ichor instance")
 	}, asReference, func(s *scenario) {
 		s.unready, s.unreported, s.machine("cp-1").InstallFailsLate = true, true, true
 		s.breakImage(":"+s.cluster.versions.talos, model.ImageFailsInstall)

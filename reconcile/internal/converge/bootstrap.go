@@ -111,7 +111,7 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 		case !ok || seen.Mode == talos.ModeUnknown:
 			return fmt.Sprintf("%s (%s) is unreachable; every desired control plane must first report that it has no etcd data",
 				name, in.Endpoint(name))
-		case seen.Mode != talos.ModeConfigured:
+		case seen.Mode != talos.ModeConfigured, memory != nil && !memory.Managed && memory.Installs:
 			if v, said := says[name]; said && !v.None() {
 				return fmt.Sprintf("%s is not configured yet (%s): %s", name, v.Reason, v.Message)
 			}
