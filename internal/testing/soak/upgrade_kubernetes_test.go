@@ -2,6 +2,7 @@ package soak
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -139,5 +140,20 @@ func TestKubernetesUpgrade_BrokenKubeletStopsAtOneMachine(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.2")
 		s.awaitReady()
 		require.Equal(s.t, "v1.36.2 v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(talos.Kubelet)))
+	})
+}
+
+func TestKubernetesUpgrade_PullsForTheFirstMachineFirst(t *testing.T) {
+	t.Parallel()
+	const pull = 4 * time.Minute
+	pulled := func(m *model.Machine) string { return fmt.Sprint(m.HasImage("registry.k8s.io/kube-apiserver:v1.36.3")) }
+	play(t, 3, 0, func(s *scenario) {
+		s.each(func(m *model.Machine) string { m.Delays[model.DelayPull] = pull; return "" })
+		s.bump("v1.13.6", "v1.36.3")
+		s.sleep(pull * 3 / 2)
+		require.Equal(s.t, 1, strings.Count(s.each(pulled), "true"), "the other pulls would slow the first step down")
+		s.sleep(pull)
+		require.Equal(s.t, "true true true", s.each(pulled), "the others pull while the first machine changes")
+		s.awaitUpgraded()
 	})
 }

@@ -127,9 +127,11 @@ type change struct {
 	image     string
 }
 
-// pullImages pulls ahead. It waits for the first step's pull and, before the stage has changed
-// anything, for one pull of each other image, so that a missing one stops nothing halfway.
+// pullImages waits for the first step's pull and, before the stage has changed anything, for one pull
+// of each other image, so that a missing one stops nothing halfway. It pulls ahead only after those,
+// because all pulls share the registry and the uplink.
 func pullImages(d *steps.Decision, queue []change, wave int) (r steps.Result) {
+	var ahead []change
 	images, turns := map[string]bool{"": true}, map[string]int{}
 	for n, c := range queue {
 		required := n == 0 || !images[c.image] && d.Next.Upgrade.Done == 0
@@ -137,11 +139,18 @@ func pullImages(d *steps.Decision, queue []change, wave int) (r steps.Result) {
 		if turns[c.machine] == 0 {
 			turns[c.machine] = len(turns) + 1
 		}
-		if c.image == "" || !required && turns[c.machine] > max(pullAhead, 3*wave) { // The next wave may be twice as large.
-			continue
-		}
-		if _, one := pull(d, c, 0); required {
+		switch {
+		case c.image == "":
+		case required:
+			_, one := pull(d, c, 0)
 			r = worse(r, one)
+		case turns[c.machine] <= max(pullAhead, 3*wave): // The next wave may be twice as large.
+			ahead = append(ahead, c)
+		}
+	}
+	if r.None() {
+		for _, c := range ahead {
+			pull(d, c, 0)
 		}
 	}
 	return r
