@@ -80,6 +80,12 @@ func AwaitHandover(d *Decision, name string, pending func(other string) bool) Pr
 		Why: fmt.Sprintf("moving the controller manager's lease off %s, to test a changed one", name)}}
 }
 
+// RestartedByHandover reports whether a machine's quiet period began when its controller manager lost the lease to a release.
+func RestartedByHandover(d *Decision, name string) bool {
+	h, unhealthy := d.Next.Handover, d.Next.Machines[name].Unhealthy
+	return h != nil && h.Machine == name && h.Releases > 0 && unhealthy != nil && unhealthy.Since.Sub(h.ReleasedAt).Abs() < d.In.Timing.Quiet
+}
+
 // isLastManager reports whether no other controller manager is known to work after a machine's change.
 func isLastManager(d *Decision, name string, others []string, pending func(other string) bool) bool {
 	if h := d.Next.Handover; h != nil && h.Failed {

@@ -212,8 +212,8 @@ func checkComponent(d *steps.Decision, c change) string {
 		return v.Message
 	}
 	seen, refuse := d.CheckManaged(m)
-	// The quiet period of the step also covers the kubelet restart that has moved the virtual IP for it.
-	moved := d.Next.Machines[c.machine].VIPMoves > 0 && core.RunsReady(seen)
+	// The quiet period of the step also covers the restarts that have moved the virtual IP or the controller manager's lease for it.
+	moved := (d.Next.Machines[c.machine].VIPMoves > 0 || steps.RestartedByHandover(d, c.machine)) && core.RunsReady(seen)
 	switch why := core.Unhealthy(d.In, d.Next, c.machine); {
 	case refuse != "":
 		return refuse
