@@ -77,6 +77,8 @@ func (c *clusterPlan) describeOperations(in reconcile.Input, f reconcile.Forecas
 		switch {
 		case runs && refusal == nil && !op.AcceptedAt.IsZero():
 			c.listOperation(in, op, read.Spec)
+		case before != nil && before.Phase != op.Phase && op.Phase == statefile.OperationCompleted:
+			c.note("operation %s has made its calls, and is only recorded as completed", op.Name)
 		case before == nil || before.Phase != op.Phase:
 			c.note("operation %s does not run (%s): %s", op.Name, op.Phase, c.clean(op.Message))
 		}

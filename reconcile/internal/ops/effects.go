@@ -34,7 +34,9 @@ func Disruptions(c core.Cluster, s *statefile.State, op *statefile.OperationStat
 			add(contract.Install, name)
 			add(contract.Reboot, name)
 		case schema.ActionRemove, schema.ActionReclaim, schema.ActionEtcdRejoin:
-			add(contract.Wipe, name)
+			if !spec.Node.Gone {
+				add(contract.Wipe, name)
+			}
 		}
 	}
 	return list
