@@ -41,6 +41,9 @@ func TestCommands_TakeAClusterBothWays(t *testing.T) {
 		require.NoError(t, cmd.ValidateArgs([]string{"prod"}), cmd.CommandPath())
 		require.NoError(t, cmd.Flags().Set("cluster", "prod"))
 		require.NoError(t, cmd.ValidateArgs(nil), "%s --cluster prod", cmd.CommandPath())
+		if strings.HasSuffix(cmd.Use, " [CLUSTER]") {
+			require.ErrorContains(t, cmd.ValidateArgs([]string{"other"}), `but --cluster names "prod"`, cmd.CommandPath())
+		}
 	})
 	require.Greater(t, checked, 20)
 }

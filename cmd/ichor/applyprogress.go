@@ -31,7 +31,9 @@ func (a *app) startRunProgress(target applyTarget, agreed agreement) runProgress
 		case report.Blocked:
 			d.wait(report.Name, report.Ready.Message)
 		default:
-			d.observe(report.Status(a.clock.Now()))
+			c := report.Status(a.clock.Now())
+			c.Freshness = nil // This process does the work.
+			d.observe(c)
 		}
 	}}
 }

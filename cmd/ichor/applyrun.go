@@ -72,7 +72,7 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			cause = fmt.Sprintf("--timeout %s passed", f.timeout)
 		}
-		failed, waiting = nil, fmt.Errorf("%s before the commit had an outcome", cause)
+		failed, waiting = nil, fmt.Errorf("%s before the work had an outcome", cause)
 	}
 	if failed == nil && waiting != nil {
 		return &exitError{code: exitWaiting, err: waiting, hint: "'ichor apply' or an agent continues from here"}

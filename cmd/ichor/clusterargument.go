@@ -57,6 +57,9 @@ func alignCommands(cmd *cobra.Command) {
 		addClusterFilter(cmd.Flags(), &named)
 		rewriteArguments(cmd, func(args []string) ([]string, error) {
 			if named != "" && !slices.Contains(args, named) {
+				if len(args) == 1 && strings.Trim(usage, "[]") == "CLUSTER" {
+					return nil, errTwoClusters(args[0], named)
+				}
 				args = append(slices.Clip(args), named)
 			}
 			return args, nil
@@ -77,10 +80,17 @@ func acceptCluster(cmd *cobra.Command, is func(arg string) bool) {
 			return args, nil
 		}
 		if flag := cmd.Flags().Lookup("cluster"); flag.Changed && flag.Value.String() != args[0] {
-			return args, nil // The command reports the argument.
+			if strings.Contains(cmd.Use, "NAME") {
+				return args, nil
+			}
+			return nil, errTwoClusters(args[0], flag.Value.String())
 		}
 		return nil, cmd.Flags().Set("cluster", args[0])
 	})
+}
+
+func errTwoClusters(argument, flag string) error {
+	return usageError(fmt.Errorf("the argument names cluster %q, but --cluster names %q", argument, flag), "name the cluster once")
 }
 
 // rewriteArguments changes the arguments before they are checked, which precedes reading the environment.

@@ -139,7 +139,7 @@ func (a *app) followOperation(ctx context.Context, f *followFlags, look runop.Lo
 	case err != nil && ctx.Err() == nil:
 		return context.Cause(waiting)
 	case err != nil:
-		return cannot(fmt.Errorf("stopped following %s; the operation continues", name), "to follow it again, run 'ichor operation get "+name+" --follow'")
+		return cannot(fmt.Errorf("stopped following %s; that does not cancel it", name), "to follow it again, run 'ichor operation get "+name+" --follow'")
 	}
 	return a.reportOperation(cluster, op)
 }

@@ -290,7 +290,7 @@ func TestWhoStopsFollowingDoesNotStopTheOperation(t *testing.T) {
 	code, out, errText := b.runFor(ctx, hurried{}, &cueWriter{cues: map[string]func(){"drain): shop/cart": cancel}}, b.withState("op", "show", op.Name, "--follow")...)
 	require.Equal(t, exitCannot, code)
 	require.Contains(t, out, "Running (drain)")
-	require.Contains(t, errText, "stopped following 20261130-reboot-w-1; the operation continues")
+	require.Contains(t, errText, "stopped following 20261130-reboot-w-1; that does not cancel it")
 }
 
 func TestAnAgentsOwnAnswerIsFollowedWhereTheStateCannotBeRead(t *testing.T) {

@@ -109,7 +109,13 @@ func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Ve
 	case verdict.Pending != "" && f.wait == 0:
 		result = answerNo(errors.New("still waiting for "+verdict.Pending), "add --wait 30m")
 	case verdict.Pending != "":
-		result = answerNo(errors.New("timed out waiting for "+verdict.Pending), "wait longer or follow that message; if the agent has not seen the commit, run 'ichor check'")
+		hint := "wait longer or follow that message; if the agent has not seen the commit, run 'ichor check'"
+		for _, c := range cmp.Or(status, &reconcile.Status{}).Clusters {
+			if c.Freshness != nil {
+				hint = cmp.Or(c.Freshness.Problem, hint)
+			}
+		}
+		result = answerNo(errors.New("timed out waiting for "+verdict.Pending), hint)
 	}
 	return cmp.Or(a.printStatus(f.output, status), result)
 }

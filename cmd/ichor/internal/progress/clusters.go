@@ -117,6 +117,9 @@ func (t *Tracker) Frame() (all Frame) {
 		}
 		all.Label, all.Done, all.Total = cmp.Or(one.Label, all.Label), all.Done+one.Done, all.Total+one.Total
 	}
+	if all.Done == all.Total { // The work has not begun, or is not that of machines, so a full bar would mislead.
+		all.Label, all.Done, all.Total = "", 0, 0
+	}
 	return all
 }
 
@@ -232,6 +235,12 @@ func (k *cluster) followProblems(c reconcile.ClusterStatus, quiet bool) (events 
 		}
 		if open[text] = true; !quiet && !k.problems[text] {
 			events = append(events, Event{text, Failed})
+		}
+	}
+	// Work that is under way stands still without an agent.
+	if f := c.Freshness; f != nil && !f.Running && f.Problem != "" && len(k.frame.Rows) > 0 {
+		if open[f.Problem] = true; !k.problems[f.Problem] {
+			events = append(events, Event{f.Problem, Failed})
 		}
 	}
 	k.problems = open

@@ -123,3 +123,22 @@ func TestTracker_TellsAFollowerOfOlderFaults(t *testing.T) {
 	_, events := (&Tracker{Only: []string{"d"}}).Observe(c, noon)
 	require.Equal(t, []Event{{"cp-1 is down (Down)", Failed}}, events)
 }
+
+func TestTracker_SaysOnceThatNoAgentRuns(t *testing.T) {
+	tracker := Tracker{Only: []string{"d"}}
+	c := reconcile.ClusterStatus{Name: "prod", Operations: []reconcile.OperationStatus{{Digest: "d", Phase: "Running"}},
+		Freshness: &reconcile.Freshness{Problem: "no agent is running"}}
+	_, events := tracker.Observe(c, noon)
+	require.Equal(t, []Event{{"no agent is running", Failed}}, events)
+	_, events = tracker.Observe(c, noon)
+	require.Empty(t, events)
+}
+
+func TestTracker_ShowsNoFullBarBeforeTheWork(t *testing.T) {
+	c := reconcile.ClusterStatus{Name: "prod", Ready: true, Machines: []reconcile.MachineStatus{{Name: "a", Reason: "Ready", Ready: true}, {Name: "b", Reason: "Ready", Ready: true}}}
+	frame, _ := new(Tracker).Observe(c, noon)
+	require.Zero(t, frame.Total)
+	c.Machines[1].Ready = false
+	frame, _ = new(Tracker).Observe(c, noon)
+	require.Equal(t, Frame{Label: "machines done", Done: 1, Total: 2}, frame)
+}
