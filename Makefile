@@ -14,6 +14,8 @@ FUZZTIME ?= 30s
 # The Kubernetes whose own servers the tests of the Kubernetes side run. test/kube/servers/go.mod names it too.
 KUBERNETES := v1.36.3
 
+# The linters analyze every dependency once. Fewer collections save CPU, and the limit bounds their memory.
+FEW_COLLECTIONS := GOGC=400 GOMEMLIMIT=3GiB
 # Tests allocate heavily and keep little, so fewer collections save CPU.
 GOTEST := GOGC=400 $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
 # These flags of gotestsum keep the log in bin/TARGET.json, and name the tests that lacked a program.
@@ -33,8 +35,8 @@ LONG := AgentKilled|Histories|^TestLong_
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # These packages have tests that need Kubernetes's own servers, which take minutes to build.
 KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
-# The slowest packages start first.
-SLOWEST := ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/soak
+# These packages play whole scenarios, or build each release. They cost three times as much as all others, and the slowest start first.
+SCENARIOS := ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/soak ./test/compat
 # The soak only computes, so it comes last, where it does not starve the tests that run in real time.
 SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim ./internal/testing/talossim/conformance ./reconcile ./internal/testing/soak
 # Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
@@ -52,7 +54,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION)"
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist
-.PHONY: build test test-unit test-unit-tagged test-long test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
+.PHONY: build test test-unit test-unit-tagged test-long test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -85,13 +87,17 @@ test-unit: ## tests without servers or network; unchanged packages come from Go'
 test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
 	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
-test: test-programs lint ## lint, and every feature end to end
-	$(INTEGRATION) -skip '$(LONG)' $(SLOWEST) $$(go list ./... | grep -v /test/kube)
+test: test-programs lint ## lint, and the tests of each package; of SCENARIOS, only the unit tests
+	$(MAKE) --no-print-directory test-unit UNIT="./cmd/ichor ./reconcile"
+	$(INTEGRATION) -skip '$(LONG)' $$(go list ./... | grep -vxF "$$(go list $(SCENARIOS) ./test/kube/...)")
 
 test-programs:
 	go build -ldflags=-s -o bin/test-programs/ ./cmd/...
 
-test-long: test-programs cross test-kube ## seeded histories, crash samples, further scenarios on real servers, and all of test-kube and cross
+test-scenarios: test-programs ## every feature end to end, and compatibility with each release
+	$(INTEGRATION) -skip '$(LONG)' $(SCENARIOS)
+
+test-long: test-programs cross test-scenarios test-kube ## seeded histories, crash samples, and all of cross, test-scenarios and test-kube
 	$(WITH_KUBE) $(INTEGRATION) -run '$(LONG)' $(SLOWEST_LONG) $(LONG_PACKAGES)
 
 # The soak's scenarios take an hour under the race detector, so its histories, foreground runs and waves stand in for them.
@@ -136,8 +142,8 @@ restore-matrix: kube-servers ## every scenario of a restore on simulated machine
 
 lint: ## formatting, vet, staticcheck
 	@test -z "$$(gofmt -l .)" || { echo "not formatted:"; gofmt -l .; exit 1; }
-	go vet ./...
-	go run $(STATICCHECK) ./...
+	$(FEW_COLLECTIONS) go vet ./...
+	$(FEW_COLLECTIONS) go run $(STATICCHECK) ./...
 
 lint-new: $(filter bin/%,$(GOLANGCI_LINT)) ## golangci-lint on new code, installed with micromamba (or GOLANGCI_LINT=golangci-lint)
 	$(GOLANGCI_LINT) run ./...

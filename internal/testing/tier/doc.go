@@ -22,8 +22,10 @@
 // test of the simulator itself.
 //
 // `make test-long` passes the pattern to -run, and links only the packages that declare such a
-// test. `make test` and `make test-unit` pass it to -skip, so every feature needs an end-to-end test
-// that is not long.
+// test. The other targets pass it to -skip, so every feature needs an end-to-end test that is not long.
+//
+// `make test` runs only the unit tier of the Makefile's SCENARIOS packages. `make test-scenarios`, which
+// is part of `make test-long`, runs all their tests that are not long.
 //
 // `make test` does not build Kubernetes's servers, so it skips the tests that need them. `make test-long`
 // runs those in the Makefile's KUBE packages. Elsewhere, such a test must be long.
