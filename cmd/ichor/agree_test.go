@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+	"k8s.io/utils/clock"
 	"sigs.k8s.io/yaml"
 )
 
@@ -22,7 +23,7 @@ func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 
 func quietApp() (*app, *bytes.Buffer) {
 	out := &bytes.Buffer{}
-	return &app{terminal: &terminal{out: out, err: &bytes.Buffer{}}, getenv: func(string) string { return "" }}, out
+	return &app{terminal: &terminal{out: out, err: &bytes.Buffer{}}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}, out
 }
 
 func TestCommands_TakeAClusterBothWays(t *testing.T) {
@@ -41,9 +42,6 @@ func TestCommands_TakeAClusterBothWays(t *testing.T) {
 		require.NoError(t, cmd.ValidateArgs([]string{"prod"}), cmd.CommandPath())
 		require.NoError(t, cmd.Flags().Set("cluster", "prod"))
 		require.NoError(t, cmd.ValidateArgs(nil), "%s --cluster prod", cmd.CommandPath())
-		if strings.HasSuffix(cmd.Use, " [CLUSTER]") {
-			require.ErrorContains(t, cmd.ValidateArgs([]string{"other"}), `but --cluster names "prod"`, cmd.CommandPath())
-		}
 	})
 	require.Greater(t, checked, 20)
 }
@@ -82,6 +80,14 @@ func TestOutput_YAMLHasTheFieldsOfTheJSON(t *testing.T) {
 	require.NotContains(t, printed("yaml"), "{")
 }
 
+func TestCommands_NameBothClustersOfAConflict(t *testing.T) {
+	for _, command := range []string{"apply", "backup list"} {
+		a, _ := quietApp()
+		require.NotEqual(t, exitOK, a.execute(t.Context(), strings.Fields(command+" other --cluster prod")))
+		require.Contains(t, a.err.(*bytes.Buffer).String(), `the argument is "other", but --cluster is "prod"`, command)
+	}
+}
+
 func TestCommands_EmptyClusterDoesNotSelectAll(t *testing.T) {
 	for _, command := range []string{"apply", "plan", "validate", "status"} {
 		a, _ := quietApp()
@@ -94,7 +100,7 @@ func TestCommands_EmptyClusterDoesNotSelectAll(t *testing.T) {
 func TestOutput_FileGetsYAMLToo(t *testing.T) {
 	a, _ := quietApp()
 	file := filepath.Join(t.TempDir(), "findings")
-	a.execute(t.Context(), []string{"validate", t.TempDir(), "-o", "yaml", "--output-file", file})
+	a.execute(t.Context(), []string{"validate", "../../examples/single-node", "-o", "yaml", "--output-file", file})
 	written, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Regexp(t, "(?m)^findings:", string(written))

@@ -58,7 +58,7 @@ func alignCommands(cmd *cobra.Command) {
 		rewriteArguments(cmd, func(args []string) ([]string, error) {
 			if named != "" && !slices.Contains(args, named) {
 				if len(args) == 1 && strings.Trim(usage, "[]") == "CLUSTER" {
-					return nil, errTwoClusters(args[0], named)
+					return nil, twoClusters(args[0], named)
 				}
 				args = append(slices.Clip(args), named)
 			}
@@ -83,14 +83,16 @@ func acceptCluster(cmd *cobra.Command, is func(arg string) bool) {
 			if strings.Contains(cmd.Use, "NAME") {
 				return args, nil
 			}
-			return nil, errTwoClusters(args[0], flag.Value.String())
+			return nil, twoClusters(args[0], flag.Value.String())
 		}
 		return nil, cmd.Flags().Set("cluster", args[0])
 	})
 }
 
-func errTwoClusters(argument, flag string) error {
-	return usageError(fmt.Errorf("the argument names cluster %q, but --cluster names %q", argument, flag), "name the cluster once")
+var errTwoClusters = errors.New("two clusters are named")
+
+func twoClusters(argument, flag string) error {
+	return fmt.Errorf("%w: the argument is %q, but --cluster is %q", errTwoClusters, argument, flag)
 }
 
 // rewriteArguments changes the arguments before they are checked, which precedes reading the environment.

@@ -7,14 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/reconcile"
 )
 
 func TestFollow_PrintsEachReadErrorAtOnce(t *testing.T) {
 	a, out := quietApp()
-	a.clock = clock.RealClock{}
 	display, stop := a.startDisplay(out)
 	var failure error
 	look, _ := (&clusterDisplay{Display: display, app: a}).following(func(context.Context) (*reconcile.ClusterStatus, error) {

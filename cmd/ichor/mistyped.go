@@ -36,6 +36,8 @@ func mistyped(cmd *cobra.Command, given []string, err error) error {
 	_, wants, _ := strings.Cut(cmd.Use, " ")
 	wants = strings.TrimSpace(wants)
 	switch {
+	case errors.Is(err, errTwoClusters):
+		hint = "name one of them"
 	case wants == "":
 		err = fmt.Errorf("%s takes no arguments, got %s", cmd.CommandPath(), quotedAll(given))
 	case len(given) == 0:
