@@ -59,7 +59,7 @@ var statuses = []Info{
 	{"NotConfigured", Fault, 0, "The first config was not delivered, and is retried", "if this persists, fix the cause in the message", ""},
 	{"Waiting", Progress, 0, "The machine waits for its first config", "", ""},
 	{"Configuring", Progress, 0, "The machine is receiving its first config or installing Talos", "", ""},
-	{"InstallFailed", Fault, NeedsOperator | FailsCommit, "The installer failed, in the first install or an upgrade", "repair the image or the disk; a first install is retried, and 'ichor node upgrade MACHINE --cluster CLUSTER' retries an upgrade; if the cause names the boot entry, check that first and add --boot-entry-checked", "guides/troubleshooting.md#the-first-install-fails"},
+	{"InstallFailed", Fault, NeedsOperator | FailsCommit, "The installer failed, in the first install or an upgrade", "repair the image or the disk; a first install is retried, and 'ichor node upgrade MACHINE --cluster CLUSTER' retries an upgrade; if the cause names the boot entry, check that and run 'ichor node upgrade MACHINE --cluster CLUSTER --boot-entry-checked'", "guides/troubleshooting.md#the-first-install-fails"},
 	{"Booting", Progress, 0, "The machine is booting", "", ""},
 	{"Joining", Progress, 0, "The control plane has not joined etcd yet", "", "guides/troubleshooting.md#a-member-does-not-join"},
 	{"JoinStuck", Fault, 0, "The control plane cannot join etcd; Ichor repairs this where it is safe", "if this persists, follow the message", "guides/troubleshooting.md#a-member-does-not-join"},

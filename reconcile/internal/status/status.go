@@ -139,11 +139,11 @@ type MachineStatus struct {
 	// Volumes are those that the machine's config declares. It is nil unless a running agent has read them.
 	Volumes []statefile.VolumeSummary `json:"volumes,omitempty"`
 
-	// starting is set during the machine's first install, and excused whenever it may be down on purpose.
 	// Cordoned is set if the Node takes no new pods, and Work is the change that advances on the machine.
 	Cordoned bool `json:"-"`
 	Work     Work `json:"-"`
 
+	// starting is set during the machine's first install, and excused whenever it may be down on purpose.
 	starting, excused bool
 }
 
