@@ -237,6 +237,7 @@ func TestDrain_AfterAnInstallIsRetried(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
+				s.slowInstaller("w-1")
 				s.bump("v1.13.7", "v1.36.2")
 				s.awaitStatus("w-1", "installing")
 				s.enterObserveMode()

@@ -372,6 +372,7 @@ func TestFailure_SurvivesObserveMode(t *testing.T) {
 	})
 	t.Run("an installed worker is drained again", func(t *testing.T) {
 		play(t, 1, 2, func(s *scenario) {
+			s.slowInstaller("w-1")
 			s.bump("v1.13.7", "v1.36.2")
 			s.awaitStatus("w-1", "installing")
 			s.enterObserveMode()

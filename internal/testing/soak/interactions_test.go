@@ -134,6 +134,7 @@ func TestUpgrade_InstallSurvivesAPauseAndARevert(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.cluster.paused = "w-2"
+		s.slowInstaller("w-1")
 		s.bump("v1.13.7", "v1.36.2")
 		s.await("the install", func(state *statefile.State) bool { return state.Machines["w-1"].InstalledOn != "" })
 		s.cluster.paused = "w-1"

@@ -34,6 +34,11 @@ func (s *scenario) bump(talos, kubernetes string) {
 	s.push(fmt.Sprint("versions: ", s.cluster.versions))
 }
 
+// slowInstaller makes an install outlast the agent's next read of Git.
+func (s *scenario) slowInstaller(name string) {
+	s.locked(func() { s.machine(name).Delays[model.DelayInstaller] = 2 * time.Minute })
+}
+
 func (s *scenario) breakImage(suffix string, fault model.ImageFault) {
 	s.locked(func() { s.cluster.c.Images[suffix] = fault })
 }
