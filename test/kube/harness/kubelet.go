@@ -17,14 +17,22 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/kubernetes"
+	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/ptr"
 )
 
+// kubeletClient is the part of a clientset that a kubelet uses.
+type kubeletClient interface {
+	CoreV1() coreclient.CoreV1Interface
+	CoordinationV1() coordinationclient.CoordinationV1Interface
+}
+
 // Kubelet is a fake kubelet. It registers its node once per boot, renews the Lease, reports every
 // pod as running and ready, and finalizes deleted pods. It runs no containers.
 type Kubelet struct {
-	client kubernetes.Interface
+	client kubeletClient
 	node   corev1.Node
 	state  func() kubeletState
 	cancel context.CancelFunc
@@ -66,7 +74,7 @@ func StartKubelet(t testing.TB, client kubernetes.Interface, name string, change
 	return k
 }
 
-func newKubelet(client kubernetes.Interface, name string, state func() kubeletState) *Kubelet {
+func newKubelet(client kubeletClient, name string, state func() kubeletState) *Kubelet {
 	k := &Kubelet{client: client, state: state, done: make(chan struct{}), held: map[string]bool{}}
 	k.node = corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelOSStable: "linux"}}, Status: corev1.NodeStatus{
 		NodeInfo:  corev1.NodeSystemInfo{SystemUUID: "uuid-" + name, KubeletVersion: "v1.36.3"},

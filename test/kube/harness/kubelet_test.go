@@ -7,12 +7,38 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
+	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	coordinationfake "k8s.io/client-go/kubernetes/typed/coordination/v1/fake"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	corefake "k8s.io/client-go/kubernetes/typed/core/v1/fake"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/utils/ptr"
 )
 
+// fakeAPI has two API groups, because the fakes of all groups take minutes to compile.
+type fakeAPI struct{ clienttesting.Fake }
+
+func newFakeAPI(t *testing.T, objects ...runtime.Object) *fakeAPI {
+	t.Helper()
+	tracker := clienttesting.NewObjectTracker(scheme.Scheme, scheme.Codecs.UniversalDecoder())
+	for _, object := range objects {
+		require.NoError(t, tracker.Add(object))
+	}
+	api := &fakeAPI{}
+	api.AddReactor("*", "*", clienttesting.ObjectReaction(tracker))
+	return api
+}
+
+func (f *fakeAPI) CoreV1() coreclient.CoreV1Interface { return &corefake.FakeCoreV1{Fake: &f.Fake} }
+
+func (f *fakeAPI) CoordinationV1() coordinationclient.CoordinationV1Interface {
+	return &coordinationfake.FakeCoordinationV1{Fake: &f.Fake}
+}
+
 func TestAKubeletRegistersItsNodeOnceABootAndKeepsWhatOthersWroteThere(t *testing.T) {
-	api := fake.NewClientset()
+	api := newFakeAPI(t)
 	k := newKubelet(api, "w-1", nil)
 	k.node.Labels["mine"] = "yes"
 	require.NoError(t, k.register(t.Context(), "boot-1"))
@@ -33,7 +59,7 @@ func TestAKubeletRegistersItsNodeOnceABootAndKeepsWhatOthersWroteThere(t *testin
 }
 
 func TestAKubeletSaysThatItsNodeIsReadyAndRenewsItsLease(t *testing.T) {
-	api := fake.NewClientset()
+	api := newFakeAPI(t)
 	k := newKubelet(api, "w-1", nil)
 	require.NoError(t, k.register(t.Context(), "boot-1"))
 	k.beat(t.Context(), kubeletState{})
@@ -65,7 +91,7 @@ func TestAKubeletRunsPodsAndLetsGoOfThoseThatWereDeletedUnlessTheyAreHeld(t *tes
 		}
 		return p
 	}
-	api := fake.NewClientset(pod("new", corev1.PodPending, false), pod("done", corev1.PodSucceeded, false), pod("going", corev1.PodRunning, true),
+	api := newFakeAPI(t, pod("new", corev1.PodPending, false), pod("done", corev1.PodSucceeded, false), pod("going", corev1.PodRunning, true),
 		pod("held", corev1.PodRunning, true))
 	k := newKubelet(api, "w-1", nil)
 	k.Hold("default", "held")
@@ -95,7 +121,7 @@ func TestAKubeletRunsPodsAndLetsGoOfThoseThatWereDeletedUnlessTheyAreHeld(t *tes
 }
 
 func TestAKubeletDoesNothingWhileItsMachineIsOff(t *testing.T) {
-	api := fake.NewClientset()
+	api := newFakeAPI(t)
 	looked := make(chan struct{})
 	n := 0
 	k := newKubelet(api, "w-1", func() kubeletState {

@@ -3,6 +3,7 @@ package kubeapi_test
 import (
 	"context"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -10,8 +11,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/watch"
-	"k8s.io/client-go/informers"
+	listerscorev1 "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
 )
 
@@ -114,15 +117,14 @@ func TestAWatchAheadOfEtcdNeverErrsAndSeesNothing(t *testing.T) {
 func TestAnInformerFollows(t *testing.T) {
 	b := newBench(t, "127.0.76.14", clock.RealClock{})
 	b.node("w-1", nil)
-	factory := informers.NewSharedInformerFactory(b, 0)
-	lister := factory.Core().V1().Nodes().Lister()
-	synced := factory.Core().V1().Nodes().Informer().HasSynced
-	ctx, cancel := context.WithCancel(t.Context())
-	factory.Start(ctx.Done())
-	defer factory.Shutdown()
-	defer cancel()
+	nodes := cache.NewListWatchFromClient(b.CoreV1().RESTClient(), "nodes", metav1.NamespaceAll, fields.Everything())
+	informer := cache.NewSharedIndexInformer(nodes, &corev1.Node{}, 0, cache.Indexers{})
+	lister := listerscorev1.NewNodeLister(informer.GetIndexer())
+	var running sync.WaitGroup
+	running.Go(func() { informer.RunWithContext(t.Context()) })
+	t.Cleanup(running.Wait)
 	b.eventually("the informer has read", func(context.Context) error {
-		if !synced() {
+		if !informer.HasSynced() {
 			return errNotYet
 		}
 		return nil
