@@ -160,7 +160,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	if v := cmp.Or(kubeProxy, d.Results[activity.Manifests].Verdict); !v.None() {
 		return v
 	}
-	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + caveats(d.Next.Machines) + statusSuffix(d)}
+	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + missingMembers(d) + caveats(d.Next.Machines) + statusSuffix(d)}
 }
 
 // rollingOut reports whether machines are not Ready only because a change has not reached them.

@@ -9,6 +9,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+
+	"ichor.maesh.dev/internal/plural"
 )
 
 // describeTransition describes a control plane replacement that is in progress, or returns "".
@@ -33,6 +35,16 @@ func describeTransition(d *steps.Decision) string {
 		return fmt.Sprintf("%s; once %s has joined etcd, %s", message, d.Wanted[n], core.FinishReplacement)
 	}
 	return message + "; " + core.FinishReplacement
+}
+
+// missingMembers returns a message suffix if etcd is healthy, but smaller than Git declares.
+func missingMembers(d *steps.Decision) string {
+	count := d.In.Cluster.Object.Spec.ControlPlane.Count
+	missing := count - len(d.Etcd.Members)
+	if missing <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("; spec.controlPlane.count is %d, so add and approve %s", count, plural.Count(missing, "more control plane"))
 }
 
 // notJoined is the status of a control plane that is not a healthy etcd voter.
