@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -178,11 +179,32 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 		reader.Observe = f.observer(store, &f.state, f.fleet, scrubber)
 	}
 	status, err := reader.Read(ctx, clusters)
+	if errors.Is(err, statefile.ErrNotFound) {
+		if known, _ := statefile.Clusters(ctx, store); len(known) > 0 {
+			for _, name := range clusters {
+				if !slices.Contains(known, name) {
+					return nil, cannot(unknownClusterError{name, known}, "check the name and --state; a new cluster appears after 'ichor apply', or once an agent has read it")
+				}
+			}
+		}
+	}
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}
 	return status, nil
 }
+
+// unknownClusterError is a [statefile.ErrNotFound] for a cluster, in a state that has others.
+type unknownClusterError struct {
+	name  string
+	known []string
+}
+
+func (e unknownClusterError) Error() string {
+	return fmt.Sprintf("the state contains no cluster %q, only %s", e.name, plural.List(e.known, 10))
+}
+
+func (unknownClusterError) Unwrap() error { return statefile.ErrNotFound }
 
 // sealer makes the sealer of a cluster from a checkout and an identity.
 func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
