@@ -49,6 +49,18 @@ func TestImports(t *testing.T) {
 	require.Greater(t, checked, 100)
 }
 
+// Each of these packages imports generic code for every Kubernetes API group. Together they add
+// about 10 CPU minutes to the first `make test`. Use tools/cache, or the fake of one group.
+func TestImports_AvoidEveryKubernetesGroup(t *testing.T) {
+	out, err := exec.Command("go", "list", "-e", "-deps", "-test", module+"...").Output()
+	require.NoError(t, err)
+	imported := strings.Split(string(out), "\n")
+	require.True(t, slices.Contains(imported, "k8s.io/client-go/tools/cache"), "the list lacks the imports of tests")
+	for _, costly := range []string{"k8s.io/client-go/informers", "k8s.io/client-go/kubernetes/fake"} {
+		require.False(t, slices.Contains(imported, costly), "find the importer with: go mod why %s", costly)
+	}
+}
+
 // forbidden returns the reason why from may not depend on to, or "".
 func forbidden(from, to string) string {
 	top, _, _ := strings.Cut(from, "/")
