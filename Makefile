@@ -35,8 +35,10 @@ LONG := AgentKilled|Histories|^TestLong_
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # These packages have tests that need Kubernetes's own servers, which take minutes to build.
 KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
-# These packages play whole scenarios, or build each release. They cost three times as much as all others, and the slowest start first.
-SCENARIOS := ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/soak ./test/compat
+# These packages play whole scenarios, or build each release. The slowest start first.
+SCENARIOS := ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/soak ./test/compat ./talos ./recovery
+# These packages are the simulator and the other development tools. Most link all of the product for a few tests.
+TOOLS := ./internal/testing/... ./cmd/talossim ./internal/dev/bench ./internal/dev/demo ./test/acceptance
 # The soak only computes, so it comes last, where it does not starve the tests that run in real time.
 SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim ./internal/testing/talossim/conformance ./reconcile ./internal/testing/soak
 # Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
@@ -87,15 +89,16 @@ test-unit: ## tests without servers or network; unchanged packages come from Go'
 test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
 	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
-test: test-programs lint ## lint, and the tests of each package; of SCENARIOS, only the unit tests
-	$(MAKE) --no-print-directory test-unit UNIT="./cmd/ichor ./reconcile"
-	$(INTEGRATION) -skip '$(LONG)' $$(go list ./... | grep -vxF "$$(go list $(SCENARIOS) ./test/kube/...)")
+test: test-programs ## the tests of all packages but SCENARIOS and TOOLS, the unit tests of the command and of talos, and lint
+	$(INTEGRATION) -skip '$(LONG)' $$(go list ./... | grep -vxF "$$(go list $(SCENARIOS) $(TOOLS) ./test/kube/...)")
+	GOGC=400 go test -short -skip '$(LONG)' $(TESTFLAGS) ./cmd/ichor ./talos
+	$(MAKE) --no-print-directory lint
 
 test-programs:
 	go build -ldflags=-s -o bin/test-programs/ ./cmd/...
 
-test-scenarios: test-programs ## every feature end to end, and compatibility with each release
-	$(INTEGRATION) -skip '$(LONG)' $(SCENARIOS)
+test-scenarios: test-programs ## every feature end to end, compatibility with each release, and the tests of TOOLS
+	$(INTEGRATION) -skip '$(LONG)' $(SCENARIOS) $(TOOLS)
 
 test-long: test-programs cross test-scenarios test-kube ## seeded histories, crash samples, and all of cross, test-scenarios and test-kube
 	$(WITH_KUBE) $(INTEGRATION) -run '$(LONG)' $(SLOWEST_LONG) $(LONG_PACKAGES)

@@ -274,7 +274,7 @@ func beforePushes(server *gittest.Server, before func(n int64)) {
 	}))
 }
 
-func TestABranchThatMovesDuringThePushIsPushedToAgain(t *testing.T) {
+func TestLong_PushIsRetriedIfTheBranchMoves(t *testing.T) {
 	asAda(t)
 	for _, name := range []string{"from a checkout", "without one"} {
 		t.Run(name, func(t *testing.T) {

@@ -30,7 +30,7 @@ func (f *forever) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestAServerInTheBucketsPlaceFillsNoMemory(t *testing.T) {
+func TestLong_HostileBucketFillsNoMemory(t *testing.T) {
 	tier.Integration(t)
 	const begin = `<?xml version="1.0"?><ListBucketResult>`
 	for name, text := range map[string]string{

@@ -84,7 +84,7 @@ func TestAnUploadNeverReplacesAnotherObject(t *testing.T) {
 	}
 }
 
-func TestAnUploadThroughABadConnectionIsDoneOnce(t *testing.T) {
+func TestLong_UploadThroughBadConnectionIsDoneOnce(t *testing.T) {
 	t.Parallel()
 	server := startS3(t)
 	box := startMiddlebox(t, server)

@@ -64,7 +64,7 @@ func nested(depth int, list string) string {
 	return text
 }
 
-func TestAHostileRuleEndsInAFindingAndTakesNeitherTimeNorMemory(t *testing.T) {
+func TestLong_HostileRuleIsBounded(t *testing.T) {
 	tier.Integration(t)
 	var text strings.Builder
 	text.WriteString("cluster a\n")

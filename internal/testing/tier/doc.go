@@ -18,14 +18,15 @@
 //	AgentKilled|Histories|^TestLong_
 //
 // Crash samples contain AgentKilled, and seeded histories contain Histories. Any other test joins
-// the tier through the prefix TestLong_: a further scenario of a feature on real servers, or a slow
-// test of the simulator itself.
+// the tier through the prefix TestLong_: a further scenario of a feature on real servers, a stress
+// test that needs seconds of CPU, or a slow test of the simulator itself.
 //
 // `make test-long` passes the pattern to -run, and links only the packages that declare such a
 // test. The other targets pass it to -skip, so every feature needs an end-to-end test that is not long.
 //
-// `make test` runs only the unit tier of the Makefile's SCENARIOS packages. `make test-scenarios`, which
-// is part of `make test-long`, runs all their tests that are not long.
+// `make test` leaves out the Makefile's SCENARIOS and TOOLS packages, apart from the unit tests of
+// cmd/ichor and talos. `make test-scenarios`, which is part of `make test-long`, runs all their tests
+// that are not long.
 //
 // `make test` does not build Kubernetes's servers, so it skips the tests that need them. `make test-long`
 // runs those in the Makefile's KUBE packages. Elsewhere, such a test must be long.

@@ -71,8 +71,8 @@ func changedAtRandom(t *testing.T, random *rand.Rand) core.Input {
 	return s.Drive.Input()
 }
 
-// TestForecast_CostIsLinear counts how many machines the decisions examine, for a change to each of them.
-func TestForecast_CostIsLinear(t *testing.T) {
+// TestLong_Forecast_CostIsLinear counts how many machines the decisions examine, for a change to each of them.
+func TestLong_Forecast_CostIsLinear(t *testing.T) {
 	tier.Integration(t)
 	for _, reboots := range []bool{false, true} {
 		few, fewCost := forecast.Run(changedCluster(100, reboots), true)

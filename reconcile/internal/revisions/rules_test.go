@@ -114,7 +114,7 @@ func newRecordingHistory(t *testing.T) (*History, *recordingEngine) {
 }
 
 // One History serves all sequences, so each also meets what the others have cached.
-func TestCheckChanged_AgreesWithFullValidation(t *testing.T) {
+func TestLong_CheckChanged_AgreesWithFullValidation(t *testing.T) {
 	const clusters, commits = 3, 4
 	sequences := uint64(1000)
 	if testing.Short() {

@@ -60,7 +60,7 @@ func TestPrepare_KeepsTheInstallerBesideAPatchedDisk(t *testing.T) {
 }
 
 // Import deletes each generated setting that the imported config lacks.
-func TestPrepare_ConvertsTheDeletionOfEachDefault(t *testing.T) {
+func TestLong_Prepare_ConvertsTheDeletionOfEachDefault(t *testing.T) {
 	for _, contract := range []string{"v1.11", "v1.13"} {
 		fleet := newFleet(contract, "").load(t)
 		configs, err := renderAll(fleet, fleet.Cluster("prod"), key.Identities)

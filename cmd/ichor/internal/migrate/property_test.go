@@ -235,7 +235,7 @@ func exclusive(a, b sample) bool {
 	return a.field == b.field || a.field == "machine" && changed(b) || b.field == "machine" && changed(a)
 }
 
-func TestPrepare_FindsRandomSettingsAgain(t *testing.T) {
+func TestLong_Prepare_FindsRandomSettingsAgain(t *testing.T) {
 	used := map[sample]bool{}
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 14))
@@ -250,7 +250,7 @@ func TestPrepare_FindsRandomSettingsAgain(t *testing.T) {
 	require.Len(t, used, len(samples), "some samples were never chosen")
 }
 
-func TestPrepare_NeedsEveryRowOfTheTable(t *testing.T) {
+func TestLong_Prepare_NeedsEveryRowOfTheTable(t *testing.T) {
 	table := moves.Table
 	t.Cleanup(func() { moves.Table = table })
 	for n, row := range table {
