@@ -6,11 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-
-	"ichor.maesh.dev/internal/plural"
 )
 
 // describeTransition describes a control plane replacement that is in progress, or returns "".
