@@ -192,3 +192,17 @@ func TestObserveHistories(t *testing.T) {
 		require.False(t, result.Failed(), "%s\n%q %q\nreplay it with: %s", result.History, result.Broken, result.Unsettled, command(seed, options))
 	}
 }
+
+func TestObserve_DoesNotAskForAControlPlane(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.die("cp-3")
+		s.awaitStatus("cp-3", "^Unreachable")
+		s.promptly(s.follow("remove cp-3 --gone"))
+		s.awaitCluster("^Ready: .*count is 3, so approve 1 more control plane")
+		s.enterObserveMode()
+		s.awaitReady()
+		require.Contains(s.t, s.state().Ready.Message, "spec.controlPlane.count is 3")
+		require.NotContains(s.t, s.state().Ready.Message, "approve")
+	})
+}

@@ -40,10 +40,13 @@ func describeTransition(d *steps.Decision) string {
 func missingMembers(d *steps.Decision) string {
 	count := d.In.Cluster.Object.Spec.ControlPlane.Count
 	missing := count - len(d.Etcd.Members)
-	if missing <= 0 {
+	switch {
+	case missing <= 0:
 		return ""
+	case d.In.Observes(): // An approval would install nothing.
+		return fmt.Sprintf("; spec.controlPlane.count is %d", count)
 	}
-	return fmt.Sprintf("; spec.controlPlane.count is %d, so add and approve %s", count, plural.Count(missing, "more control plane"))
+	return fmt.Sprintf("; spec.controlPlane.count is %d, so approve %s", count, plural.Count(missing, "more control plane"))
 }
 
 // notJoined is the status of a control plane that is not a healthy etcd voter.
