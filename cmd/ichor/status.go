@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -180,12 +181,8 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 	}
 	status, err := reader.Read(ctx, clusters)
 	if errors.Is(err, statefile.ErrNotFound) {
-		if known, _ := statefile.Clusters(ctx, store); len(known) > 0 {
-			for _, name := range clusters {
-				if !slices.Contains(known, name) {
-					return nil, cannot(unknownClusterError{name, known}, "check the name and --state; a new cluster appears after 'ichor apply', or once an agent has read it")
-				}
-			}
+		if unknown := checkClusterNames(ctx, store, clusters); unknown != nil {
+			return nil, unknown
 		}
 	}
 	if err != nil {
@@ -194,14 +191,24 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 	return status, nil
 }
 
-// unknownClusterError is a [statefile.ErrNotFound] for a cluster, in a state that has others.
+// checkClusterNames returns an error for the first name that the state is known to lack.
+func checkClusterNames(ctx context.Context, store statefile.Store, names []string) error {
+	known, err := statefile.Clusters(ctx, store)
+	n := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) })
+	if err != nil || n < 0 {
+		return nil
+	}
+	return cannot(unknownClusterError{names[n], known}, "check the name and --state; a new cluster appears after 'ichor apply', or once an agent has read it")
+}
+
+// unknownClusterError is a [statefile.ErrNotFound] that lists the clusters of the state.
 type unknownClusterError struct {
 	name  string
 	known []string
 }
 
 func (e unknownClusterError) Error() string {
-	return fmt.Sprintf("the state contains no cluster %q, only %s", e.name, plural.List(e.known, 10))
+	return fmt.Sprintf("the state contains no cluster %q; it has %s", e.name, cmp.Or(plural.List(e.known, 10), "none"))
 }
 
 func (unknownClusterError) Unwrap() error { return statefile.ErrNotFound }
