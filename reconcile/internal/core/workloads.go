@@ -53,11 +53,6 @@ func HeldBy(s *statefile.State, name string) (by *statefile.WorkloadCheck) {
 	return by
 }
 
-// HasLastManager reports whether a machine has the only controller manager that is known to work.
-func HasLastManager(s *statefile.State, name string) bool {
-	return s.Handover != nil && s.Handover.Failed && s.Handover.Machine == name
-}
-
 // WorkloadsMoment names the moments of a machine's check.
 func WorkloadsMoment(machine string) string { return "workloads " + machine }
 

@@ -16,59 +16,6 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 )
 
-// kubernetesQueue returns the remaining steps in order. open is false once no machine, not even a
-// paused one, can be behind.
-func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
-	machines := affectedFirst(d, holdersLast(d))
-	for _, c := range core.KubernetesComponents {
-		for _, m := range machines {
-			name := m.Metadata.Name
-			// A control plane is never skipped, or kubelets would overtake its API server.
-			member := slices.Contains(d.Wanted, name) || d.Etcd.Holds(name)
-			if memory := d.Next.Machines[name]; !member && (c != talos.Kubelet || !enrolled(memory)) {
-				continue
-			}
-			seen, _ := d.In.Observed(name)
-			unknown := seen.Config.Active == "" || seen.Config.Wanted == ""
-			if !unknown && compareComponent(seen, c) != behind {
-				continue
-			}
-			step := change{machine: name, component: c}
-			if !unknown && d.Eligible(name) {
-				step.image = seen.Config.Targets.Of(c)
-			}
-			if open = true; member || step.image != "" {
-				queue = append(queue, step)
-			}
-		}
-	}
-	return laggardsFirst(d, queue), open
-}
-
-// holdersLast orders the machines so that a virtual IP moves once, to an upgraded control plane.
-func holdersLast(d *steps.Decision) []*schema.TalosMachine {
-	var controlPlanes, holders, last, workers []*schema.TalosMachine
-	for _, m := range d.InOrder() {
-		switch seen, _ := d.In.Observed(m.Metadata.Name); {
-		case !core.IsControlPlane(m):
-			workers = append(workers, m)
-		case core.HasLastManager(d.Next, m.Metadata.Name):
-			last = append(last, m)
-		case core.HeldVIP(seen) != "":
-			holders = append(holders, m)
-		default:
-			controlPlanes = append(controlPlanes, m)
-		}
-	}
-	return slices.Concat(controlPlanes, holders, last, workers)
-}
-
-// affectedFirst gives each component first to the machines whose workloads have regressed.
-func affectedFirst(d *steps.Decision, machines []*schema.TalosMachine) []*schema.TalosMachine {
-	affected := func(m *schema.TalosMachine) bool { return core.Affected(d.Next, m.Metadata.Name) }
-	return append(xslices.Filter(machines, affected), slices.DeleteFunc(machines, affected)...)
-}
-
 // leadsToRepair reports whether a step must precede a newer Kubernetes version on the machine that
 // holds it, as the API servers precede every kubelet.
 func leadsToRepair(d *steps.Decision, step change) bool {

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"golang.org/x/mod/semver"
-
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -14,66 +12,6 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
-
-// The order of a Talos upgrade.
-const (
-	affectedTurn = iota // it holds all others, and the upgrade may repair it
-	followerTurn
-	leaderTurn // late, so that etcd holds one election
-	agentControlPlaneTurn
-	lastManagerTurn
-	cordonedTurn // already unavailable, so the other workers may be waiting for it
-	workerTurn
-	agentWorkerTurn
-	failingWorkerTurn
-)
-
-// talosQueue returns the machines that wait for a Talos upgrade, in order.
-func talosQueue(d *steps.Decision) (queue []*schema.TalosMachine) {
-	turns := map[*schema.TalosMachine]int{}
-	for _, m := range d.In.Cluster.Machines {
-		memory := d.Next.Machines[m.Metadata.Name]
-		if memory.Upgrade == nil || !d.Excluded(m).None() {
-			continue
-		}
-		if seen, _ := d.In.Observed(m.Metadata.Name); NeedsInstall(seen, memory.Upgrade) || !compared(seen) && awaited(d, m, memory) {
-			queue, turns[m] = append(queue, m), turnOf(d, m, seen)
-		}
-	}
-	slices.SortStableFunc(queue, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
-	return queue
-}
-
-// awaited reports whether the queue waits for a machine that does not respond. If not, the machine
-// keeps its request and joins the queue when it returns.
-func awaited(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) bool {
-	if memory.Upgrade.From == "" && d.Next.Upgrade.Stage == "" {
-		return false // It is new, and probably needs no upgrade.
-	}
-	return core.IsControlPlane(m) || semver.Compare(memory.TalosVersion, d.In.Cluster.Object.Spec.Target(m.Spec).Version) < 0
-}
-
-func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
-	switch controlPlane, agent := core.IsControlPlane(m), m.Metadata.Name == d.Next.AgentOn; {
-	case core.Affected(d.Next, m.Metadata.Name):
-		return affectedTurn
-	case core.HasLastManager(d.Next, m.Metadata.Name):
-		return lastManagerTurn
-	case controlPlane && agent:
-		return agentControlPlaneTurn
-	case seen.Leads():
-		return leaderTurn
-	case controlPlane:
-		return followerTurn
-	case !core.RunsReady(seen):
-		return failingWorkerTurn
-	case seen.Unschedulable == talos.Yes:
-		return cordonedTurn
-	case agent:
-		return agentWorkerTurn
-	}
-	return workerTurn
-}
 
 // startTalos starts the upgrade of the first machine and its wave.
 func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
