@@ -263,6 +263,8 @@ type WorkloadsSpec struct {
 	Enabled *bool `json:"enabled,omitempty"`
 	// Timeout is how long the workloads may take to recover after a machine has changed. Default 10m.
 	Timeout Duration `json:"timeout,omitempty"`
+	// Settle is how long the workloads are watched after the last machine has changed, before the commit succeeds. Default 90s.
+	Settle Duration `json:"settle,omitempty"`
 	// Ignore lists what is not compared: workloads as NAMESPACE/NAME, devices such as nvidia.com/gpu, CSI drivers and kernel settings. A * matches any text without a slash.
 	Ignore []string `json:"ignore,omitempty"`
 }

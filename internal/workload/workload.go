@@ -15,25 +15,67 @@ const (
 	CSIDriver   = "CSI driver"
 )
 
-// Ref identifies an owner of pods. Name is NAMESPACE/NAME.
+// Ref identifies an owner of pods. Name is NAMESPACE/NAME. The Kind of an operator's object is
+// KIND.GROUP, such as Cluster.postgresql.cnpg.io.
 type Ref struct{ Kind, Name string }
 
-// Query selects the Nodes to read. The view then has the owners of their pods, and those in Owners.
+// OfOperator reports whether the owner has no status that Ichor can read, so that only its pods describe it.
+func (r Ref) OfOperator() bool {
+	return r.Kind != DaemonSet && r.Kind != Deployment && r.Kind != StatefulSet
+}
+
+// Query selects what to read. The cost of Cluster does not depend on the number of pods.
 type Query struct {
-	Nodes  []string
+	// Cluster reads the status of every DaemonSet, Deployment and StatefulSet, and the devices and
+	// drivers of every Node.
+	Cluster bool
+	// Nodes are those whose pods and images are read. The view also has the owners of those pods.
+	Nodes []string
+	// Owners are those whose pods are read, wherever they run.
 	Owners []Ref
-	// Manager also reads the controller manager's lease.
+	// Manager reads the controller manager's lease.
 	Manager bool
 }
 
 // Empty reports whether the query selects nothing.
-func (q Query) Empty() bool { return len(q.Nodes) == 0 && !q.Manager }
+func (q Query) Empty() bool { return Query{}.Covers(q) }
+
+// Covers reports whether the query selects all that another one does.
+func (q Query) Covers(other Query) bool {
+	if other.Cluster && !q.Cluster {
+		return false
+	}
+	if other.Manager && !q.Manager {
+		return false
+	}
+	return len(missing(q.Nodes, other.Nodes)) == 0 && len(missing(q.Owners, other.Owners)) == 0
+}
 
 // Merge returns a query for what either one selects.
 func (q Query) Merge(other Query) Query {
-	nodes := slices.Concat(q.Nodes, other.Nodes)
+	nodes := slices.Concat(q.Nodes, missing(q.Nodes, other.Nodes))
 	slices.Sort(nodes)
-	return Query{Nodes: slices.Compact(nodes), Owners: slices.Concat(q.Owners, other.Owners), Manager: q.Manager || other.Manager}
+	return Query{
+		Cluster: q.Cluster || other.Cluster,
+		Nodes:   nodes,
+		Owners:  slices.Concat(q.Owners, missing(q.Owners, other.Owners)),
+		Manager: q.Manager || other.Manager,
+	}
+}
+
+// missing returns each wanted item that is not in the list, once.
+func missing[T comparable](list, wanted []T) (absent []T) {
+	known := make(map[T]bool, len(list))
+	for _, item := range list {
+		known[item] = true
+	}
+	for _, item := range wanted {
+		if !known[item] {
+			known[item] = true
+			absent = append(absent, item)
+		}
+	}
+	return absent
 }
 
 // View is the answer to a Query. It lacks the Nodes and owners that do not exist.
@@ -55,23 +97,32 @@ type Lease struct {
 
 // Node is what runs on a Kubernetes Node.
 type Node struct {
-	// Devices are the allocatable extended resources, and Drivers the registered CSI drivers.
+	// Devices counts the allocatable extended resources by name, and the devices in the Node's
+	// ResourceSlices by driver.
 	Devices map[string]int64
+	// Drivers are the registered CSI drivers.
 	Drivers []string
-	Pods    []Pod
+	// Pods and Images are read only for Query.Nodes. Pods includes those that have ended.
+	Pods []Pod
+	// Images has, by registry host, one small image that a running pod has pulled without a pull secret.
+	Images map[string]string
 }
 
-// Owner is a DaemonSet, Deployment or StatefulSet.
+// Owner is a DaemonSet, a Deployment, a StatefulSet or an operator's object.
 type Owner struct {
 	Generation int64
+	// Template is a digest of the pod template. Neither scaling nor 'kubectl rollout restart' changes it.
+	// It is empty for an operator's object.
+	Template string
 	// Updating is set until all pods have the current template.
 	Updating bool
+	// Desired counts the pods that it should have, and Ready those that are ready. An operator's
+	// object desires the pods that it has and that are not leaving.
+	Desired, Ready int
 	// Missing counts the replicas that are not ready. For a DaemonSet, it counts the Nodes that lack a pod.
 	Missing int
-	// Desired counts the Nodes that a DaemonSet is meant to run on.
-	Desired int
-	// Unready has some of the pods that are not ready. It is read only for the Deployments and
-	// StatefulSets in Query.Owners.
+	// Unready has a bounded number of the pods that are not ready or have Restarted set, and have not
+	// ended. It is read only for Query.Owners.
 	Unready []Pod
 }
 
@@ -82,6 +133,11 @@ type Pod struct {
 	Created    time.Time
 	// Started is set once any container has run, and Leaving for a pod that is deleted or has ended.
 	Ready, Started, Leaving bool
+	// Ended is set for a pod that has stopped although nobody deleted it, as when its kubelet has killed it.
+	Ended bool
+	// Rejected is set for an ended pod that its kubelet refused to run, other than during a shutdown or
+	// for a device that was not registered yet.
+	Rejected bool
 	// Containers changes whenever a container starts. It is empty if the kubelet reports no IDs.
 	Containers string
 	// Restarted is when a container started again after it had run for only LastRun.

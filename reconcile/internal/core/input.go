@@ -89,6 +89,12 @@ type ConfigView struct {
 	LinkHarm    bool
 	// DeclaresKernel is set if the desired config has sysctls, sysfs values or modules.
 	DeclaresKernel bool
+	// ActiveSettings and WantedSettings are digests of the two configs without their versions, so that an
+	// upgrade changes neither. They are empty if the config is not known.
+	ActiveSettings, WantedSettings string
+	// Registries lists the hosts whose mirrors, credentials or TLS settings change, separated by
+	// spaces. A * stands for every host.
+	Registries string
 	// ChangesManager is set if the change reconfigures the controller manager.
 	ChangesManager bool
 	// ChangesKubernetes is set if it changes settings that only some Kubernetes versions may accept.
