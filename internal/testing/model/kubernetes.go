@@ -22,7 +22,8 @@ type Node struct {
 	NotReady string
 	Silent   bool
 
-	boot int // the boot that BootID was computed for
+	created time.Time
+	boot    int // the boot that BootID was computed for
 	// reported is what the kubelet last wrote.
 	reported kube.Fact
 }
@@ -38,7 +39,7 @@ func (m *Machine) Register() *Node {
 	if m.registrations++; m.registrations > 1 && !m.Cluster.scripted {
 		uid += fmt.Sprint("-", m.registrations)
 	}
-	m.Node = &Node{Node: kube.Node{Name: m.Hostname, UID: uid, SystemUUID: m.UUID,
+	m.Node = &Node{created: m.now(), Node: kube.Node{Name: m.Hostname, UID: uid, SystemUUID: m.UUID,
 		Ready: kube.Yes, ControlPlane: m.ControlPlane(), Addresses: []string{m.IP}, KubeletVersion: "v1.36.2"}}
 	if m.Active != nil {
 		m.Node.Taints, m.Node.Metadata = m.Active.taints, m.Active.taints

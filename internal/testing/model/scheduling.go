@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/kube"
 )
 
@@ -29,12 +30,21 @@ type Workload struct {
 	Pinned string
 	// Fails keeps the pods from becoming ready. Busy has a user redeploy and scale it every few minutes.
 	Fails, Busy bool
-	generation  int64
-	replicas    []replica
+	// Operator makes the pods those of an operator's object, of the kind OperatorKind.
+	Operator bool
+
+	generation, template int64
+	replicas             []replica
+	// created counts the pods that it has ever had.
+	created int
+	// ended has the pods that a kubelet has killed or rejected, oldest first.
+	ended []workload.Pod
 }
 
 // replica is a pod. on is nil while it is pending.
 type replica struct {
+	// name is empty until the controller has created the pod.
+	name                        string
 	on                          *Machine
 	created, scheduled, lastRan time.Time
 	// stuck is set while its machine keeps it from starting, and fails if it never becomes ready.
@@ -110,25 +120,59 @@ func (c *Cluster) schedule() {
 	}
 	for _, w := range c.Workloads {
 		for n := range w.replicas {
-			r := &w.replicas[n]
-			if r.on != nil && r.on.RunsPods() {
-				r.lastRan, r.stuck = c.now(), r.stuck && r.on.Hurt() == SettingStopsMounts
-			}
-			if r.on != nil && r.on.Node != nil && c.now().Sub(r.lastRan) < podToleration {
-				continue
-			}
-			if r.on != nil || r.created.IsZero() {
-				r.created = c.now()
-			}
-			r.on = nil
-			var best *Machine
-			for _, m := range c.Machines {
-				if m.RunsPods() && !m.Node.Unschedulable && w.Fits(m) && (best == nil || w.count(m) < w.count(best)) {
-					best = m
-				}
-			}
-			*r = replica{on: best, created: r.created, scheduled: c.now(), lastRan: c.now(), fails: w.Fails, stuck: best != nil && best.Hurt() == SettingStopsMounts}
+			w.stepPod(&w.replicas[n], c.now())
 		}
+		if w.Pending() {
+			c.bind(w)
+		}
+	}
+}
+
+// newPod returns a pending pod with a name that no other has had.
+func (w *Workload) newPod(now time.Time) replica {
+	w.created++
+	return replica{name: fmt.Sprint(w.Name, "-", w.created-1), created: now}
+}
+
+// stepPod creates a missing pod, and replaces one whose Node is lost.
+func (w *Workload) stepPod(r *replica, now time.Time) {
+	switch {
+	case r.name == "":
+		*r = w.newPod(now)
+	case r.on == nil:
+	case r.on.RunsPods():
+		r.lastRan = now
+		r.stuck = r.stuck && r.on.Hurt() == SettingStopsMounts
+	case r.on.Node == nil || now.Sub(r.lastRan) >= podToleration:
+		*r = w.newPod(now)
+	}
+}
+
+func (c *Cluster) bind(w *Workload) {
+	var open []*Machine
+	for _, m := range c.Machines {
+		if m.RunsPods() && !m.Node.Unschedulable && w.Fits(m) {
+			open = append(open, m)
+		}
+	}
+	if len(open) == 0 {
+		return
+	}
+	load := map[*Machine]int{}
+	for _, r := range w.replicas {
+		load[r.on]++
+	}
+	for n := range w.replicas {
+		r := &w.replicas[n]
+		if r.on != nil {
+			continue
+		}
+		r.on = slices.MinFunc(open, func(a, b *Machine) int { return load[a] - load[b] })
+		r.scheduled = c.now()
+		r.lastRan = c.now()
+		r.fails = w.Fails
+		r.stuck = r.on.Hurt() == SettingStopsMounts
+		load[r.on]++
 	}
 }
 
@@ -139,9 +183,9 @@ func (m *Machine) evictReplicas() (found []kube.Pod) {
 			if r.on != m {
 				continue
 			}
-			pod := kube.Pod{Namespace: "shop", Name: fmt.Sprint(w.Name, "-", n), Terminating: !w.protects(r)}
+			pod := kube.Pod{Namespace: "shop", Name: r.name, Terminating: !w.protects(r)}
 			if pod.Terminating {
-				w.replicas[n] = replica{created: m.now()}
+				w.replicas[n] = w.newPod(m.now())
 			} else {
 				pod.Why, pod.Budgets = "is held by the budget shop/"+w.Name, []kube.Budget{w.budget()}
 			}

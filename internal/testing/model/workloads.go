@@ -1,13 +1,8 @@
 package model
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"time"
-
-	"ichor.maesh.dev/internal/workload"
-	"ichor.maesh.dev/kube"
 )
 
 // Settings that leave a machine healthy, but hurt its pods. They have an effect wherever they appear in a config.
@@ -70,78 +65,38 @@ func (c *Cluster) stepWorkloads() {
 	}
 }
 
-// Redeploy replaces all pods. If fails is set, the new ones never become ready.
+// Redeploy changes the template and replaces all pods. If fails is set, the new ones never become ready.
 func (w *Workload) Redeploy(replicas int, fails bool) {
-	w.generation, w.Fails, w.replicas = w.generation+1, fails, make([]replica, replicas)
+	w.generation++
+	w.template++
+	w.Fails = fails
+	w.replicas = make([]replica, replicas)
 }
 
-// Workloads answers as [kube.Client.Workloads] does.
-func (k Kubernetes) Workloads(ctx context.Context, q workload.Query) (view workload.View, err error) {
-	err = k.call(ctx, "Workloads", func() error {
-		if k.Cluster.WorkloadReads++; k.Cluster.WorkloadsDown != "" {
-			return unavailable(k.Cluster.WorkloadsDown)
+// Scale adds replicas, or removes them if more is negative. Like a ReplicaSet, it removes unready pods first.
+func (w *Workload) Scale(more int) {
+	w.generation++
+	w.replicas = append(w.replicas, make([]replica, max(0, more))...)
+	for range min(-more, len(w.replicas)) {
+		n := slices.IndexFunc(w.replicas, func(r replica) bool { return !r.ready() })
+		if n < 0 {
+			n = len(w.replicas) - 1
 		}
-		view = workload.View{Nodes: map[string]workload.Node{}, Owners: map[workload.Ref]workload.Owner{}}
-		for _, m := range k.Cluster.Machines {
-			if m.Node != nil && slices.Contains(q.Nodes, m.Node.Name) {
-				view.Nodes[m.Node.Name] = m.plugins()
-			}
-		}
-		if k.Cluster.Plugins {
-			view.Owners[workload.Ref{Kind: workload.DaemonSet, Name: NodeAgent}] = workload.Owner{Generation: 1}
-		}
-		if lease := k.Cluster.election.Lease; q.Manager && !lease.Renewed.IsZero() {
-			view.Manager = &lease
-		}
-		for _, w := range k.Cluster.Workloads {
-			w.show(view)
-		}
-		return nil
-	})
-	return view, err
+		w.replicas = slices.Delete(w.replicas, n, n+1)
+	}
 }
 
-// plugins returns what the kubelet last reported, which is from the previous boot until it reports again.
-func (m *Machine) plugins() workload.Node {
-	if !m.Cluster.Plugins {
-		return workload.Node{}
+// FailWhere keeps the selected pods running but not ready, and lets the others recover.
+func (w *Workload) FailWhere(fails func(replica int, on *Machine, age time.Duration) bool) {
+	for n := range w.replicas {
+		if r := &w.replicas[n]; r.on != nil {
+			r.fails = fails(n, r.on, r.on.now().Sub(r.scheduled))
+		}
 	}
-	ready, hurt := m.PluginsReady(), m.Hurt()
-	pod := workload.Pod{Owner: workload.Ref{Kind: workload.DaemonSet, Name: NodeAgent}, Name: "node-agent-" + m.Name, Node: m.Node.Name, Started: true,
-		Ready: m.Node.Ready == kube.Yes && (ready && hurt != SettingCrashesPods || m.pluginBoot != m.Boot), Containers: fmt.Sprint(m.pluginBoot), Cause: "container agent is not ready"}
-	if hurt == SettingCrashesPods {
-		pod.Cause = "container agent exits with code 1 (Error)"
-	}
-	node := workload.Node{Devices: map[string]int64{GPU: 0}, Pods: []workload.Pod{pod}}
-	if ready && hurt != SettingLosesDevice {
-		node.Devices[GPU] = 2
-	}
-	if ready && hurt != SettingLosesDriver {
-		node.Drivers = []string{CSIDriver}
-	}
-	return node
 }
 
-func (w *Workload) show(view workload.View) {
-	ref, owner := workload.Ref{Kind: workload.Deployment, Name: "shop/" + w.Name}, workload.Owner{Generation: w.generation + 1}
-	for n, r := range w.replicas {
-		pod := workload.Pod{Owner: ref, Name: fmt.Sprint(w.Name, "-", n), Created: r.created.Truncate(time.Second), Ready: r.ready(), Cause: "it cannot be scheduled"}
-		if r.on != nil && r.on.Node != nil {
-			pod.Node, pod.Started, pod.Cause = r.on.Node.Name, !r.stuck && r.on.now().Sub(r.scheduled) >= containerStart, "container app is not ready"
-		}
-		if r.stuck {
-			pod.Cause = "container app waits in ContainerCreating: MountVolume.MountDevice failed"
-		}
-		if node, asked := view.Nodes[pod.Node]; asked {
-			node.Pods = append(node.Pods, pod)
-			view.Nodes[pod.Node] = node
-		}
-		if !pod.Ready {
-			owner.Missing, owner.Unready = owner.Missing+1, append(owner.Unready, pod)
-		}
-	}
-	view.Owners[ref] = owner
-}
+// Ready returns the number of ready replicas, and of all replicas.
+func (w *Workload) Ready() (ready, all int) { return int(w.budget().Healthy), len(w.replicas) }
 
 // Stuck reports whether a pod of a workload cannot start on the machine.
 func (m *Machine) Stuck() bool {
