@@ -48,6 +48,8 @@ type Comparer struct {
 	// earlier is what was rendered for the revision before, if it was of the same cluster, and earlierDigests what was hashed then.
 	earlier        map[renderKey]renderResult
 	earlierDigests map[[sha256.Size]byte]string
+	// settings has the settings digests by config digest, and earlierSettings those of the revision before.
+	settings, earlierSettings map[string]string
 
 	// previous has the target of each machine's rollback. Only the worker uses it.
 	previous map[string]*previousConfig
@@ -92,7 +94,8 @@ type viewKey struct {
 // machines.
 func NewComparer(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle, identities *sealed.Identities, mark string) *Comparer {
 	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark, state: &statefile.State{},
-		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]ConfigView{}}
+		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]ConfigView{},
+		settings: map[string]string{}}
 }
 
 // follow takes over from the comparer of the revision before: what a commit doesn't touch is not rendered again.
@@ -100,6 +103,7 @@ func (c *Comparer) follow(before *Comparer) {
 	before.mu.Lock()
 	defer before.mu.Unlock()
 	c.earlierDigests = maps.Clone(before.digests)
+	c.earlierSettings = maps.Clone(before.settings)
 	if before.bundle == c.bundle && before.mark == c.mark && reflect.DeepEqual(before.cluster, c.cluster) {
 		c.earlier = maps.Clone(before.rendered)
 	}
@@ -208,12 +212,14 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	var v ConfigView
 	v.Owner = talos.StateAnnotationOf(o.Active)
 	v.Active, v.Persistent = c.digest(o.Active), c.digest(o.Persistent)
+	v.ActiveSettings = c.settingsDigest(v.Active, o.Active)
 	wanted, err := c.Desired(m, o)
 	if err != nil {
 		v.Problem = err.Error()
 		return v
 	}
 	v.Wanted, v.NeedsTalos = wanted.Digest, talos.OldestRelease(wanted.Config)
+	v.WantedSettings = c.settingsOf(wanted)
 	v.Installer, v.Images, v.Targets = wanted.Installer, talos.ImagesOf(o.Active), wanted.Desired
 	v.LinkProblem, v.LinkHarm = o.CheckLinks(m.Metadata.Name, wanted)
 	v.LinkHarm = v.LinkHarm && !transition.MissingLink.AllowedBy(c.cluster)
@@ -263,6 +269,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	before, after := meaning.Of(o.Active), meaning.Of(wanted.Config)
 	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), transition.Refusal(c.cluster, before, after))
 	v.ChangesKubernetes = slices.ContainsFunc(before.Changes(after), meaning.Change.ConfiguresKubernetes)
+	v.Registries = strings.Join(before.ChangedRegistries(after), " ")
 	v.Keys.Wanted, v.Keys.Change = core.KeysOf(wanted.Config), core.ChangesKeys(o.Active, wanted.Config)
 	var err error
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {

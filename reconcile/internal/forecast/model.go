@@ -230,6 +230,8 @@ func (w *clusterModel) boot(s *core.Seen) {
 func arrive(c *core.ConfigView) {
 	c.Diff, c.BareSame, c.NeedsReboot, c.Why = "", true, false, ""
 	c.Keys.Active, c.Keys.Change, c.Forecast = c.Keys.Wanted, false, true
+	c.ActiveSettings = c.WantedSettings
+	c.Registries = ""
 }
 
 // live advances boots, etcd joins and promotions. It reports whether anything changed.

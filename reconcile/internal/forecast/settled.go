@@ -18,6 +18,7 @@ const unseenFingerprint = "(not probed)"
 // Waiting returns an assumed observation of the declared machine in maintenance mode.
 func Waiting(m *schema.TalosMachine, config core.ConfigView) core.Seen {
 	config.Active, config.Persistent, config.Owner, config.Disk, config.DiskProblem = "", "", "", "", ""
+	config.ActiveSettings = ""
 	return core.Seen{Config: config, Observation: talos.Observation{
 		Mode: talos.ModeMaintenance, UUID: m.Spec.UUID, Fingerprint: cmp.Or(m.Spec.Fingerprint, unseenFingerprint), Stage: "maintenance",
 		Ready: true, Addresses: []string{m.Spec.Host()},

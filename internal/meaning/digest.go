@@ -1,0 +1,43 @@
+package meaning
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Digest returns 12 hex digits that identify the settings apart from what upgrades change.
+// It returns "" for nil settings.
+func (s Settings) Digest() string {
+	if s == nil {
+		return ""
+	}
+	var text []byte
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		if s[name].zero {
+			continue
+		}
+		value := s[name].text
+		switch name {
+		case "UnattendedInstallConfig.installer.image", "cluster.etcd.image", "KubeCoreDNSConfig.image":
+			// A Talos upgrade can also move these to another repository.
+			continue
+		case "KubeletConfig.image", "KubeAPIServerConfig.image", "KubeControllerManagerConfig.image",
+			"KubeSchedulerConfig.image", "KubeProxyConfig.image":
+			value = repositoryOf(value)
+		}
+		text = fmt.Appendf(text, "%d:%s%d:%s", len(name), name, len(value), value)
+	}
+	return fmt.Sprintf("%.6x", sha256.Sum256(text))
+}
+
+// repositoryOf returns an image's name without its tag and digest.
+func repositoryOf(image string) string {
+	name, _, _ := strings.Cut(image, "@")
+	if colon := strings.LastIndex(name, ":"); colon > strings.LastIndex(name, "/") {
+		return name[:colon]
+	}
+	return name
+}
