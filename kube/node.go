@@ -104,9 +104,11 @@ const maxPages = 400
 func pages[Page metav1.ListInterface, T any](ctx context.Context, c *Client,
 	list func(context.Context, metav1.ListOptions) (Page, error), options metav1.ListOptions, itemsOf func(Page) []T,
 ) ([]T, error) {
-	options.Limit = pageSize
+	if options.Limit == 0 {
+		options.Limit = pageSize
+	}
 	var all []T
-	for range maxPages {
+	for range maxPages * pageSize / options.Limit {
 		call, cancel := c.call(ctx)
 		page, err := list(call, options)
 		cancel()
@@ -114,8 +116,8 @@ func pages[Page metav1.ListInterface, T any](ctx context.Context, c *Client,
 			return nil, err
 		}
 		items := itemsOf(page)
-		if len(items) > pageSize {
-			return nil, fmt.Errorf("a list page has %d objects, but the limit was %d", len(items), pageSize)
+		if int64(len(items)) > options.Limit {
+			return nil, fmt.Errorf("a list page has %d objects, but the limit was %d", len(items), options.Limit)
 		}
 		all = append(all, items...)
 		if options.Continue = page.GetContinue(); options.Continue == "" {

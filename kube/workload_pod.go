@@ -8,9 +8,7 @@ import (
 	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"ichor.maesh.dev/internal/workload"
 )
@@ -23,8 +21,10 @@ const shortRun = 2 * time.Minute
 func workloadPod(object *corev1.Pod) workload.Pod {
 	status := object.Status
 	pod := workload.Pod{Owner: ownerOf(object), Name: clean(object.Name), Node: clean(object.Spec.NodeName), Created: object.CreationTimestamp.Time,
-		Leaving: object.DeletionTimestamp != nil || status.Phase == corev1.PodFailed || status.Phase == corev1.PodSucceeded,
+		Leaving: object.DeletionTimestamp != nil || hasStopped(object),
 		Started: status.Phase == corev1.PodRunning}
+	pod.Ended = hasEnded(object)
+	pod.Rejected = pod.Ended && wasRejected(status)
 	var ids, crashed, waiting, unready string
 	for _, c := range slices.Concat(status.InitContainerStatuses, status.ContainerStatuses) {
 		ids += c.ContainerID
@@ -64,18 +64,31 @@ func lastExit(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 	return exit
 }
 
-// ownerOf returns the zero Ref for the pod of a Job, a static pod, or any other kind.
-func ownerOf(pod *corev1.Pod) workload.Ref {
-	owner := metav1.GetControllerOf(pod)
-	if owner == nil || owner.APIVersion != appsv1.SchemeGroupVersion.String() {
-		return workload.Ref{}
+func hasStopped(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
+}
+
+// hasEnded returns Pod.Ended. A pod that its kubelet kills is often Succeeded, without a reason.
+func hasEnded(pod *corev1.Pod) bool {
+	if !hasStopped(pod) || pod.DeletionTimestamp != nil {
+		return false
 	}
-	if owner.Kind == workload.DaemonSet || owner.Kind == workload.StatefulSet {
-		return workload.Ref{Kind: owner.Kind, Name: clean(pod.Namespace + "/" + owner.Name)}
+	// KubeVirt leaves a completed pod behind when a virtual machine migrates or shuts down.
+	completed := mayComplete(pod) && pod.Status.Phase == corev1.PodSucceeded && pod.Status.Reason == ""
+	return !completed
+}
+
+// wasRejected reports whether a kubelet refused a pod for a reason that a harmless reboot does not cause.
+func wasRejected(status corev1.PodStatus) bool {
+	switch {
+	case !strings.HasPrefix(status.Message, "Pod was rejected"):
+		return false
+	case status.Reason == "NodeShutdown":
+		return false
+	case status.Reason == "UnexpectedAdmissionError" && strings.Contains(status.Message, "device"):
+		return false
+	case strings.HasPrefix(status.Reason, "OutOf") && strings.Contains(status.Reason, "/"):
+		return false // The reason names an extended resource.
 	}
-	// A Deployment names each ReplicaSet after itself and the hash of the template.
-	if name, found := strings.CutSuffix(owner.Name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey]); found && owner.Kind == "ReplicaSet" {
-		return workload.Ref{Kind: workload.Deployment, Name: clean(pod.Namespace + "/" + name)}
-	}
-	return workload.Ref{}
+	return true
 }

@@ -10,6 +10,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	resourcev1 "k8s.io/api/resource/v1"
 	schedulingv1 "k8s.io/api/scheduling/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -112,7 +113,8 @@ func resources(secretsKey *[32]byte) []*resource {
 // definitionKind keeps only its metadata, and defines nothing.
 var definitionKind = schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"}
 
-// storedOnly are the kinds that a CNI or a GitOps controller is installed with. Nothing acts on them.
+// storedOnly are the kinds that a CNI or a GitOps controller is installed with, and those that
+// the workload check lists. Nothing acts on them.
 func storedOnly() (all []*resource) {
 	add := func(group, kind, plural string, namespaced bool, empty object) {
 		all = append(all, &resource{group: group, version: "v1", kind: kind, plural: plural, namespaced: namespaced, prefix: registry + plural + "/",
@@ -128,6 +130,8 @@ func storedOnly() (all []*resource) {
 	add(networkingv1.GroupName, "NetworkPolicy", "networkpolicies", true, &networkingv1.NetworkPolicy{})
 	add(schedulingv1.GroupName, "PriorityClass", "priorityclasses", false, &schedulingv1.PriorityClass{})
 	add(storagev1.GroupName, "StorageClass", "storageclasses", false, &storagev1.StorageClass{})
+	add(storagev1.GroupName, "CSINode", "csinodes", false, &storagev1.CSINode{})
+	add(resourcev1.GroupName, "ResourceSlice", "resourceslices", false, &resourcev1.ResourceSlice{})
 	add(definitionKind.Group, definitionKind.Kind, "customresourcedefinitions", false, &metav1.PartialObjectMetadata{})
 	return all
 }
@@ -196,7 +200,7 @@ func newScheme() (*runtime.Scheme, serializer.CodecFactory, error) {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
 		corev1.AddToScheme, coordinationv1.AddToScheme, policyv1.AddToScheme, appsv1.AddToScheme, storagev1.AddToScheme, rbacv1.AddToScheme,
-		batchv1.AddToScheme, networkingv1.AddToScheme, schedulingv1.AddToScheme,
+		batchv1.AddToScheme, networkingv1.AddToScheme, schedulingv1.AddToScheme, resourcev1.AddToScheme,
 	} {
 		if err := add(s); err != nil {
 			return nil, serializer.CodecFactory{}, err
