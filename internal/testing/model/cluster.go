@@ -56,6 +56,8 @@ type Cluster struct {
 	WorkloadsDown string
 	// HurtingImages maps Talos versions and Kubernetes images to one of Hurts, or to FlagStopsManager.
 	HurtingImages map[string]string
+	// LateAfter is how long pods survive SettingFailsLate.
+	LateAfter time.Duration
 	// Journal lists the mutating calls that succeeded.
 	Journal []Call
 
@@ -72,7 +74,8 @@ type Cluster struct {
 // New returns a cluster that runs at the pace of Talos, with delays derived from the seed.
 // Use it under testing/synctest and tick it every second.
 func New(name string, seed uint64) *Cluster {
-	return &Cluster{Locker: &sync.Mutex{}, Name: name, NextID: 0x100, Images: map[string]ImageFault{}, HurtingImages: map[string]string{}, now: time.Now, seed: seed}
+	return &Cluster{Locker: &sync.Mutex{}, Name: name, NextID: 0x100, Images: map[string]ImageFault{}, HurtingImages: map[string]string{},
+		LateAfter: 40 * time.Second, now: time.Now, seed: seed}
 }
 
 // NewScripted returns a cluster for tests that step their own clock. Delays default to zero, calls

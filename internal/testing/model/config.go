@@ -41,6 +41,10 @@ type Config struct {
 	// vip is the virtual IP, if any.
 	vip  string
 	zone string
+	// hurt is what it does to pods, or "".
+	hurt string
+	// labels are those that Talos gives its Node, as KEY=VALUE.
+	labels []string
 	// taints are those that its Node is created with.
 	taints     []string
 	lines      []string
@@ -85,6 +89,7 @@ func ParseConfig(data []byte) (*Config, error) {
 	}
 	parsed.readVolumes()
 	parsed.readScheduling()
+	parsed.readHurt()
 	for line := range strings.Lines(string(data)) {
 		parsed.lines = append(parsed.lines, strings.TrimPrefix(strings.TrimSpace(line), "- "))
 	}

@@ -152,6 +152,19 @@ func (m *Machine) etcdImage() string {
 	return cmp.Or(m.Active.Images.Etcd, defaults.Etcd)
 }
 
+// cannotPull reports whether the config leaves only DeadMirror for the images of a registry.
+func (c *Config) cannotPull(registry string) bool {
+	if c == nil || c.Provider == nil {
+		return false
+	}
+	mirror := c.Provider.RegistryMirrorConfigs()[registry]
+	if mirror == nil || !mirror.SkipFallback() {
+		return false
+	}
+	endpoints := mirror.Endpoints()
+	return len(endpoints) == 1 && endpoints[0].Endpoint() == DeadMirror
+}
+
 // PullImage does not ask the registry for a name that the machine has.
 func (s *Session) PullImage(ctx context.Context, _ talos.ImageStore, name string) (pulled string, err error) {
 	delay, err := read(ctx, s, "ImagePull "+name, func(m *Machine) time.Duration {
@@ -164,7 +177,10 @@ func (s *Session) PullImage(ctx context.Context, _ talos.ImageStore, name string
 		return "", err
 	}
 	err = s.wait(ctx, "ImagePull "+name, delay, func(m *Machine) error {
-		image, _ := m.resolve(name)
+		image, stored := m.resolve(name)
+		if host, _, _ := strings.Cut(name, "/"); !stored && m.Active.cannotPull(host) {
+			return failure(codes.Unknown, "failed to pull "+name+": "+DeadMirror+": no such host")
+		}
 		if image.fault == ImageMissing {
 			return failure(codes.NotFound, name+": not found")
 		}

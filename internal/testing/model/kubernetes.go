@@ -23,7 +23,9 @@ type Node struct {
 	Silent   bool
 
 	created time.Time
-	boot    int // the boot that BootID was computed for
+	// labels are the entries of Metadata that came from the config.
+	labels []string
+	boot   int // the boot that BootID was computed for
 	// reported is what the kubelet last wrote.
 	reported kube.Fact
 }
@@ -93,6 +95,7 @@ func (m *Machine) heartbeat() {
 		n.Ready = kube.No
 	}
 	n.reported = n.Ready
+	n.applyLabels(m.Active.labels)
 	if !m.Cluster.scripted && !n.Unschedulable && n.Pods < 2 && Draw(m.Cluster.seed, "pods", m.UUID, m.now().Unix())%20 == 0 {
 		n.Pods++
 	}

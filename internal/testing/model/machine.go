@@ -137,6 +137,9 @@ type Machine struct {
 	// pluginBoot is the last boot in which its node agent started, at pluginSince.
 	pluginBoot  int
 	pluginSince time.Time
+	// hurt is the result of Hurt at the last tick, which it has had since hurtSince.
+	hurt      string
+	hurtSince time.Time
 }
 
 func (m *Machine) now() time.Time { return m.Cluster.now() }

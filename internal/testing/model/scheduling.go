@@ -18,6 +18,8 @@ const (
 	containerStart = 3 * time.Second
 	// podToleration is how long a pod stays bound to a Node that is not Ready.
 	podToleration = 5 * time.Minute
+	// stubbornTries is how often the scheduler returns to a Node that is the emptiest because it rejects pods.
+	stubbornTries = 3
 )
 
 // Workload is a Deployment with a PodDisruptionBudget. It tolerates no taint.
@@ -30,6 +32,10 @@ type Workload struct {
 	Pinned string
 	// Fails keeps the pods from becoming ready. Busy has a user redeploy and scale it every few minutes.
 	Fails, Busy bool
+	// Selector, if set, is a label that a Node needs for new pods, as KEY=VALUE.
+	Selector string
+	// Autoscaled varies the replicas between two and eight. Flaps makes each pod unready a fifth of the time.
+	Autoscaled, Flaps bool
 	// Operator makes the pods those of an operator's object, of the kind OperatorKind.
 	Operator bool
 
@@ -47,8 +53,12 @@ type replica struct {
 	name                        string
 	on                          *Machine
 	created, scheduled, lastRan time.Time
-	// stuck is set while its machine keeps it from starting, and fails if it never becomes ready.
-	stuck, fails bool
+	// hurt is the fault of a change that keeps it from being ready, or "".
+	hurt string
+	// fails and flapping keep it from being ready for reasons of its own.
+	fails, flapping bool
+	// rejections counts its predecessors in a row that a kubelet has ended.
+	rejections int
 }
 
 // Deploy adds a workload, whose pods are scheduled at the next tick.
@@ -58,9 +68,25 @@ func (c *Cluster) Deploy(w Workload, replicas int) *Workload {
 	return &w
 }
 
-// Fits reports whether the zone and taints of a machine's Node permit the workload's pods.
+// Fits reports whether the labels and taints of a machine's Node permit the workload's pods.
 func (w *Workload) Fits(m *Machine) bool {
-	return m.Node != nil && len(m.Node.Taints) == 0 && (w.Pinned == "" || w.Pinned == m.Name) && (w.Zone == "" || m.Active != nil && m.Active.zone == w.Zone)
+	if m.Node == nil || !w.accepts(&m.Node.Node) {
+		return false
+	}
+	return w.placedOn(m)
+}
+
+// accepts reports whether the Node has the selected label, and no taint.
+func (w *Workload) accepts(node *kube.Node) bool {
+	return len(node.Taints) == 0 && (w.Selector == "" || slices.Contains(node.Metadata, w.Selector))
+}
+
+// placedOn reports whether Pinned and Zone permit the machine.
+func (w *Workload) placedOn(m *Machine) bool {
+	if w.Pinned != "" && w.Pinned != m.Name {
+		return false
+	}
+	return w.Zone == "" || m.Active != nil && m.Active.zone == w.Zone
 }
 
 // Pending reports whether a pod has no Node.
@@ -76,7 +102,10 @@ func (w *Workload) count(on *Machine) (n int) {
 }
 
 func (r replica) ready() bool {
-	return r.on != nil && r.on.RunsPods() && !r.stuck && !r.fails && r.on.now().Sub(r.scheduled) >= podStart
+	if r.hurt != "" || r.fails || r.flapping {
+		return false
+	}
+	return r.on != nil && r.on.RunsPods() && r.on.now().Sub(r.scheduled) >= podStart
 }
 
 // budget returns the status of the workload's budget.
@@ -134,19 +163,22 @@ func (w *Workload) newPod(now time.Time) replica {
 	return replica{name: fmt.Sprint(w.Name, "-", w.created-1), created: now}
 }
 
-// stepPod creates a missing pod, and replaces one whose Node is lost.
+// stepPod creates a missing pod, and replaces one whose Node is lost or evicts it.
 func (w *Workload) stepPod(r *replica, now time.Time) {
 	switch {
 	case r.name == "":
 		*r = w.newPod(now)
 	case r.on == nil:
+	case r.on.Node != nil && slices.ContainsFunc(r.on.Node.Taints, evicts):
+		*r = w.newPod(now)
 	case r.on.RunsPods():
-		r.lastRan = now
-		r.stuck = r.stuck && r.on.Hurt() == SettingStopsMounts
+		w.runPod(r, now)
 	case r.on.Node == nil || now.Sub(r.lastRan) >= podToleration:
 		*r = w.newPod(now)
 	}
 }
+
+func evicts(taint string) bool { return strings.HasSuffix(taint, ":NoExecute") }
 
 func (c *Cluster) bind(w *Workload) {
 	var open []*Machine
@@ -168,10 +200,15 @@ func (c *Cluster) bind(w *Workload) {
 			continue
 		}
 		r.on = slices.MinFunc(open, func(a, b *Machine) int { return load[a] - load[b] })
+		if r.rejections > stubbornTries {
+			r.on = open[r.rejections%len(open)]
+		}
 		r.scheduled = c.now()
 		r.lastRan = c.now()
 		r.fails = w.Fails
-		r.stuck = r.on.Hurt() == SettingStopsMounts
+		if startFailures[r.on.hurt] != "" {
+			r.hurt = r.on.hurt
+		}
 		load[r.on]++
 	}
 }
@@ -179,6 +216,7 @@ func (c *Cluster) bind(w *Workload) {
 // evictReplicas evicts the workloads' pods that their budgets release, and returns all that it found.
 func (m *Machine) evictReplicas() (found []kube.Pod) {
 	for _, w := range m.Cluster.Workloads {
+		w.ended = slices.DeleteFunc(w.ended, func(pod workload.Pod) bool { return pod.Node == m.Node.Name })
 		for n, r := range w.replicas {
 			if r.on != m {
 				continue
@@ -195,10 +233,14 @@ func (m *Machine) evictReplicas() (found []kube.Pod) {
 	return found
 }
 
-// readScheduling reads the zone, and the taints that a Node is created with.
+// readScheduling reads the labels, and the taints that a Node is created with.
 func (c *Config) readScheduling() {
 	if node := c.Provider.K8sNodeConfig(); node != nil {
 		c.zone = node.Labels()["topology.kubernetes.io/zone"]
+		for key, value := range node.Labels() {
+			c.labels = append(c.labels, key+"="+value)
+		}
+		slices.Sort(c.labels)
 		const controlPlane = "node-role.kubernetes.io/control-plane"
 		if _, tainted := node.Taints()[controlPlane]; tainted {
 			c.taints = append(c.taints, controlPlane+":NoSchedule")
@@ -211,6 +253,16 @@ func (c *Config) readScheduling() {
 			c.taints = append(c.taints, strings.Replace(fmt.Sprintf("%v=%v:%v", taint["key"], taint["value"], taint["effect"]), "=:", ":", 1))
 		}
 	}
+}
+
+// applyLabels replaces the labels that came from the previous config.
+func (n *Node) applyLabels(labels []string) {
+	if slices.Equal(n.labels, labels) {
+		return
+	}
+	kept := slices.DeleteFunc(slices.Clone(n.Metadata), func(entry string) bool { return slices.Contains(n.labels, entry) || slices.Contains(labels, entry) })
+	n.Metadata = append(kept, labels...)
+	n.labels = labels
 }
 
 // UpdateNode sets and removes labels and taints. Every taint of the model repels pods.

@@ -11,10 +11,19 @@ const (
 	SettingLosesDevice = "soak.loses-device"
 	SettingLosesDriver = "soak.loses-driver"
 	SettingStopsMounts = "soak.stops-mounts" // no new pod of a workload starts
+	SettingFailsLate   = "soak.fails-late"   // the pods of workloads turn unready after [Cluster.LateAfter]
+	SettingRejectsPods = "soak.rejects-pods" // the kubelet kills the pods of workloads, and rejects new ones
 )
 
-// Hurts lists those settings.
-var Hurts = []string{SettingCrashesPods, SettingLosesDevice, SettingLosesDriver, SettingStopsMounts}
+const (
+	// DeadMirror is a registry mirror that does not answer. Running pods do not need it.
+	DeadMirror = "https://dead-mirror.example.com"
+	// FlagBreaksServices is a flag of kube-proxy with which no workload is ready, once the manifests are synced.
+	FlagBreaksServices = "soak-breaks-services"
+)
+
+// Hurts lists the settings that hurt pods.
+var Hurts = []string{SettingCrashesPods, SettingLosesDevice, SettingLosesDriver, SettingStopsMounts, SettingFailsLate, SettingRejectsPods}
 
 // What [Cluster.Plugins] puts on each Node.
 const (
@@ -23,11 +32,20 @@ const (
 	CSIDriver = "csi.example.com"
 )
 
-// HurtBy returns the setting, or that of the image in [Cluster.HurtingImages], by which a config
+// readHurt reads what the config does to pods.
+func (c *Config) readHurt() {
+	if n := slices.IndexFunc(Hurts, c.Has); n >= 0 {
+		c.hurt = Hurts[n]
+	} else if c.cannotPull(Registry) {
+		c.hurt = DeadMirror
+	}
+}
+
+// HurtBy returns the setting or mirror, or that of the image in [Cluster.HurtingImages], by which a config
 // and a Talos image hurt the pods of a machine. It returns "" if they do not.
 func (c *Cluster) HurtBy(config *Config, image string) string {
-	if n := slices.IndexFunc(Hurts, config.Has); n >= 0 {
-		return Hurts[n]
+	if config != nil && config.hurt != "" {
+		return config.hurt
 	}
 	if config != nil && c.HurtingImages[config.Images.Kubelet] != "" {
 		return c.HurtingImages[config.Images.Kubelet]
@@ -39,11 +57,13 @@ func (c *Cluster) HurtBy(config *Config, image string) string {
 }
 
 // Hurt is HurtBy for what the machine runs.
-func (m *Machine) Hurt() string {
-	if m.HurtsWith != "" && m.Active.Has(m.HurtsWith) {
+func (m *Machine) Hurt() string { return m.hurtWith(m.Active, m.Version) }
+
+func (m *Machine) hurtWith(config *Config, version string) string {
+	if m.HurtsWith != "" && config.Has(m.HurtsWith) {
 		return SettingLosesDevice
 	}
-	return m.Cluster.HurtBy(m.Active, m.Version)
+	return m.Cluster.HurtBy(config, version)
 }
 
 // PluginsReady reports whether the node agent has had its time to start in this boot.
@@ -51,14 +71,21 @@ func (m *Machine) PluginsReady() bool {
 	return m.Cluster.Plugins && m.RunsPods() && m.pluginBoot == m.Boot && m.now().Sub(m.pluginSince) >= podStart
 }
 
-// stepWorkloads starts the node agents, and does what the users of busy workloads do.
+// stepWorkloads starts the node agents, and does what autoscalers and the users of busy workloads do.
 func (c *Cluster) stepWorkloads() {
 	for _, m := range c.Machines {
+		if hurt := m.Hurt(); hurt != m.hurt {
+			m.hurt = hurt
+			m.hurtSince = c.now()
+		}
 		if c.Plugins && m.RunsPods() && m.pluginBoot != m.Boot && m.Node.boot == m.Boot {
 			m.pluginBoot, m.pluginSince = m.Boot, c.now()
 		}
 	}
 	for _, w := range c.Workloads {
+		if w.Autoscaled && Draw(c.seed, "scale", w.Name, c.now().Unix())%45 == 0 {
+			w.Scale(2 + int(Draw(c.seed, "load", w.Name, c.now().Unix())%7) - len(w.replicas))
+		}
 		if w.Busy && Draw(c.seed, "deploy", w.Name, c.now().Unix())%90 == 0 {
 			w.Redeploy(int(Draw(c.seed, "replicas", w.Name, c.now().Unix())%5), Draw(c.seed, "fails", w.Name, c.now().Unix())%3 == 0)
 		}
@@ -101,6 +128,6 @@ func (w *Workload) Ready() (ready, all int) { return int(w.budget().Healthy), le
 // Stuck reports whether a pod of a workload cannot start on the machine.
 func (m *Machine) Stuck() bool {
 	return slices.ContainsFunc(m.Cluster.Workloads, func(w *Workload) bool {
-		return slices.ContainsFunc(w.replicas, func(r replica) bool { return r.on == m && r.stuck })
+		return slices.ContainsFunc(w.replicas, func(r replica) bool { return r.on == m && r.stuck() })
 	})
 }

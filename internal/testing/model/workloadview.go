@@ -203,8 +203,8 @@ func (w *Workload) pod(r replica) workload.Pod {
 		pod.Cause = "it cannot be scheduled"
 		return pod
 	}
-	if r.stuck {
-		pod.Cause = "container app waits in ContainerCreating: MountVolume.MountDevice failed"
+	if r.stuck() {
+		pod.Cause = startFailures[r.hurt]
 		return pod
 	}
 	if r.on.now().Sub(r.scheduled) >= containerStart {

@@ -1,0 +1,70 @@
+package model
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/workload"
+)
+
+const (
+	// flapSeconds is how long a flapping pod keeps its readiness, at least.
+	flapSeconds = 20
+	// mostEnded is how many ended pods of a workload survive garbage collection.
+	mostEnded = 100
+)
+
+// startFailures has what a new pod reports, by the hurt that keeps it from starting.
+var startFailures = map[string]string{
+	SettingStopsMounts: "container app waits in ContainerCreating: MountVolume.MountDevice failed",
+	DeadMirror:         "container app waits in ImagePullBackOff: " + DeadMirror + ": no such host",
+	SettingRejectsPods: "it has not started",
+}
+
+// stuck reports whether the pod's machine keeps it from starting.
+func (r replica) stuck() bool { return startFailures[r.hurt] != "" }
+
+// runPod does what the kubelet of a running machine does with a pod.
+func (w *Workload) runPod(r *replica, now time.Time) {
+	m := r.on
+	r.lastRan = now
+	r.flapping = w.Flaps && Draw(m.Cluster.seed, "flap", r.name, now.Unix()/flapSeconds)%5 == 0
+	switch {
+	case m.hurt == SettingRejectsPods:
+		w.endPod(r, now)
+	case r.stuck() && r.hurt == m.hurt:
+	case m.hurt == SettingFailsLate && min(now.Sub(m.hurtSince), now.Sub(r.scheduled)) >= m.Cluster.LateAfter:
+		r.hurt = SettingFailsLate
+	case m.Cluster.servicesBroken():
+		r.hurt = FlagBreaksServices
+	default:
+		r.hurt = ""
+		r.rejections = 0
+	}
+}
+
+// endPod kills a running pod or rejects a new one, and replaces it. As in Kubernetes, a killed pod gives no reason.
+func (w *Workload) endPod(r *replica, now time.Time) {
+	pod := w.pod(*r)
+	pod.Ready = false
+	pod.Leaving = true
+	pod.Ended = true
+	pod.Rejected = r.hurt == SettingRejectsPods
+	pod.Cause = "it has ended"
+	if pod.Rejected {
+		pod.Cause = "SysctlForbidden: Pod was rejected"
+	}
+	w.ended = append(w.ended, pod)
+	if len(w.ended) > mostEnded {
+		oldest := max(0, slices.IndexFunc(w.ended, func(pod workload.Pod) bool { return pod.Rejected }))
+		w.ended = slices.Delete(w.ended, oldest, oldest+1)
+	}
+	rejections := r.rejections + 1
+	*r = w.newPod(now)
+	r.rejections = rejections
+}
+
+func (c *Cluster) servicesBroken() bool {
+	return strings.Contains(c.Synced["10-kube-proxy"], FlagBreaksServices)
+}
