@@ -19,7 +19,7 @@ type features struct {
 	encrypted bool
 	// images gives each raised version a new schematic, and the setting that it needs.
 	images bool
-	// busy adds plugins on every Node, and workloads that are pinned, broken or often deployed.
+	// busy adds plugins on every Node, and workloads that are pinned, broken, autoscaled, flapping or often deployed.
 	busy bool
 	// calm leaves out the faults that are not aimed at work, so that they explain no failure.
 	calm bool
@@ -100,6 +100,7 @@ func (r *run) configure(c *wantedCluster) {
 	}
 	if f.busy {
 		c.deployBusy()
+		c.deployVaried("")
 	}
 	if f.windows {
 		c.reboots = "window"
@@ -120,6 +121,16 @@ func (c *wantedCluster) deployBusy() {
 	c.c.Deploy(model.Workload{Name: "pinned", Pinned: "w-1"}, 1)
 	c.c.Deploy(model.Workload{Name: "broken", Fails: true}, 2)
 	c.c.Deploy(model.Workload{Name: "ci", Busy: true}, 3)
+}
+
+// deployVaried adds workloads that are autoscaled, flap, belong to an operator or select a label. The suffix
+// of their names determines when they scale and flap.
+func (c *wantedCluster) deployVaried(suffix string) {
+	c.poolKey = "pool"
+	c.c.Deploy(model.Workload{Name: "scaled" + suffix, Autoscaled: true}, 3)
+	c.c.Deploy(model.Workload{Name: "flapping" + suffix, Flaps: true}, 3)
+	c.c.Deploy(model.Workload{Name: "postgres" + suffix, Operator: true}, 2)
+	c.c.Deploy(model.Workload{Name: "selective" + suffix, Selector: "pool=apps"}, 2)
 }
 
 func afterStaging() string {

@@ -60,6 +60,8 @@ type wantedCluster struct {
 	// dedicated keeps pods off the control planes, and tainted names a worker with a taint.
 	dedicated bool
 	tainted   string
+	// poolKey, if set, is a label that every worker has, with the value "apps".
+	poolKey string
 	// paused is the name of the cluster, or of a machine, with the pause annotation.
 	paused string
 	// frozen is set while a freeze is in force.
@@ -177,8 +179,8 @@ spec:
 				approved = m.at
 			}
 			files[folder+"machines/"+name+".yaml"] = fleettest.Machine(c.c.Name, name, m.m.IP, m.m.UUID, approved)
-			if zone := c.c.zoneOf(name); zone != "" {
-				files[folder+"machines/"+name+".yaml"] += "  labels: {topology.kubernetes.io/zone: " + zone + "}\n"
+			if labels := c.labelsOf(m.m); len(labels) > 0 {
+				files[folder+"machines/"+name+".yaml"] += "  labels: {" + strings.Join(labels, ", ") + "}\n"
 			}
 		}
 		c.addFeatures(files, folder)
@@ -186,6 +188,20 @@ spec:
 	maps.Copy(files, f.operations)
 	maps.Copy(files, f.bad)
 	return files
+}
+
+// labelsOf returns the entries of a machine's spec.labels.
+func (c *wantedCluster) labelsOf(m *model.Machine) (labels []string) {
+	if zone := c.c.zoneOf(m.Name); zone != "" {
+		labels = append(labels, "topology.kubernetes.io/zone: "+zone)
+	}
+	if c.poolKey == "" || m.ControlPlane() {
+		return labels
+	}
+	if c.harmful.mislabels && slices.Contains(c.harmful.pool, m.Name) {
+		return append(labels, c.poolKey+": app")
+	}
+	return append(labels, c.poolKey+": apps")
 }
 
 // freeze returns the field of spec.rollout for a freeze that covers the whole history, or "".

@@ -46,7 +46,7 @@ func works() []work {
 			return f.Rollout != nil && f.Rollout.Stopped != ""
 		}},
 		{"held rollout", starts{(*run).hurtWorkloads}, func(s *statefile.State, _ statefile.Flight, m *model.Machine) bool {
-			return slices.ContainsFunc(s.Workloads, func(c *statefile.WorkloadCheck) bool { return c.Machine == m.Name && c.Holds })
+			return regressed(s, m.Name) || s.Machines[m.Name] != nil && s.Machines[m.Name].Ready.Reason == "CheckingWorkloads"
 		}},
 		{"stopped upgrade", starts{(*run).breakUpgrade}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
 			return f.Rollout == nil && stopOf(f) != ""
@@ -89,7 +89,11 @@ func (r *run) machineAt(c *wantedCluster, w work) (found *model.Machine) {
 			}
 		}
 		for _, m := range c.c.Machines {
-			if found == nil && s != nil && w.name == "held rollout" && m.Hurt() != "" && w.at(s, statefile.Flight{}, m) { // It has no flight.
+			hurt := m.Hurt() != "" || c.harmful.mislabels
+			if found != nil || s == nil || !hurt {
+				continue
+			}
+			if w.name == "held rollout" && w.at(s, statefile.Flight{}, m) { // It has no flight.
 				found = m
 			}
 		}
@@ -140,6 +144,8 @@ type harmful struct {
 	patch string
 	// pool has the machines that get it.
 	pool []string
+	// mislabels also gives them a wrong value for [wantedCluster.poolKey].
+	mislabels bool
 }
 
 func (r *run) breakBoot(c *wantedCluster) {
@@ -167,7 +173,8 @@ func (r *run) commitHarm(c *wantedCluster, patch string) {
 	} else if n == 1 && len(pool) > 1 {
 		pool = pool[1:]
 	}
-	if c.harmful = (harmful{patch, pool}); r.lot.IntN(2) == 0 && strings.Contains(patch, model.SettingStopsBoot) {
+	c.harmful = harmful{patch: patch, pool: pool}
+	if r.lot.IntN(2) == 0 && strings.Contains(patch, model.SettingStopsBoot) {
 		c.reboot++
 	}
 	r.w.befell("harmful config")
@@ -177,7 +184,11 @@ func (r *run) commitHarm(c *wantedCluster, patch string) {
 // hurtWorkloads commits a config or a release with which machines are healthy, but their pods are not.
 func (r *run) hurtWorkloads(c *wantedCluster) {
 	hurt := model.Hurts[r.lot.IntN(len(model.Hurts))]
-	switch r.lot.IntN(4) {
+	switch r.lot.IntN(6) {
+	case 5:
+		r.mislabelWorkers(c)
+	case 4:
+		r.commitHarm(c, mirrorPatch(model.DeadMirror))
 	case 3:
 		r.raiseTalos(c)
 		r.w.say("the controller manager of Talos %s stops when it leads", c.declared().talos)
@@ -192,6 +203,18 @@ func (r *run) hurtWorkloads(c *wantedCluster) {
 		r.locked(func() { c.c.HurtingImages[c.declared().talos] = hurt })
 	}
 	r.w.befell("hurt workloads")
+}
+
+// mislabelWorkers commits a mistyped label together with a file, whose reboots displace the pods that select the label.
+func (r *run) mislabelWorkers(c *wantedCluster) {
+	const patch = "machine: {files: [{path: /var/label, op: create, permissions: 0o644, content: 'mislabelled: 1'}]}\n"
+	c.harmful = harmful{patch: patch, pool: c.approved(schema.RoleWorker), mislabels: true}
+	r.push("the workers of " + c.c.Name + " get a mistyped label and a file")
+}
+
+// mirrorPatch makes a mirror the only source of the workloads' images.
+func mirrorPatch(url string) string {
+	return fmt.Sprintf("apiVersion: v1alpha1\nkind: RegistryMirrorConfig\nname: %s\nendpoints: [{url: %q}]\nskipFallback: true\n", model.Registry, url)
 }
 
 // breakUpgrade commits a release whose installer or one of whose components is broken.

@@ -335,6 +335,7 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 	}
 	o.operations(what, cluster, before, after)
 	o.success(what, cluster, before, after)
+	o.followChange(o.w.cluster(cluster), after)
 	o.reports.wrote(cluster, after)
 }
 

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
@@ -130,9 +129,6 @@ func (v *clusterReports) checkOutcome(commit string, outcome statefile.CommitOut
 	switch {
 	case outcome.Result == statefile.ResultSuccess:
 		v.checked["successful commit"]++
-		if m := v.hurtByCommit(d, nil, time.Now().Add(-steady)); m != nil && d == v.applied {
-			v.breach("workloads: commit %.16s is a success on %s, but has hurt %s", commit, v.c.Name, m.Name)
-		}
 		if !d.ran && !d.opaque {
 			v.breach("commit %.16s is a success on %s, but the machines never ran it: %s", commit, v.c.Name, v.difference(d))
 		}

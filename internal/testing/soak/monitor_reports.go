@@ -111,17 +111,26 @@ type serverStore struct{ statefile.Store }
 
 func (serverStore) Skew() time.Duration { return 0 }
 
-// read returns the status as 'ichor status' reads it.
+// statusOf returns the status as 'ichor status' reads it.
+func (w *World) statusOf(c *cluster) (*reconcile.ClusterStatus, error) {
+	reader := reconcile.StatusReader{Store: serverStore{w.store}, History: true, Sealer: func(string) (*statefile.Sealer, error) { return c.keys.Sealer, nil }}
+	status, err := reader.Read(context.Background(), []string{c.Name})
+	if err != nil {
+		return nil, err
+	}
+	return &status.Clusters[0], nil
+}
+
+// read returns the status, which is empty if it cannot be read.
 func (v *clusterReports) read() *reconcile.ClusterStatus {
-	reader := reconcile.StatusReader{Store: serverStore{v.w.store}, History: true, Sealer: func(string) (*statefile.Sealer, error) { return v.c.keys.Sealer, nil }}
-	status, err := reader.Read(context.Background(), []string{v.c.Name})
+	status, err := v.w.statusOf(v.c)
 	if err != nil {
 		if !errors.Is(err, statefile.ErrNotFound) { // There is no state before the first pass.
 			v.breach("cannot read the status of %s: %v", v.c.Name, err)
 		}
 		return &reconcile.ClusterStatus{}
 	}
-	return &status.Clusters[0]
+	return status
 }
 
 // sample applies the rules to the status of this moment.

@@ -27,7 +27,8 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 	if hurt != "" {
 		t.lastHurt = time.Now()
 	}
-	visible := hurt != "" && hurt != model.SettingStopsMounts && m.PluginsReady() && observable && m.BeforeTry == nil && machineSymptom(m).cause == ""
+	hurtsPlugins := hurt == model.SettingCrashesPods || hurt == model.SettingLosesDevice || hurt == model.SettingLosesDriver
+	visible := hurtsPlugins && m.PluginsReady() && observable && m.BeforeTry == nil && machineSymptom(m).cause == ""
 	switch {
 	case !visible || v.applied == nil || slices.Contains(v.applied.paused, m.Name) || !v.approved(m):
 		t.shownSince = time.Time{}
@@ -88,18 +89,31 @@ func (v *clusterReports) checkLastManager(m *model.Machine) {
 	}
 }
 
+// regressed reports whether a machine shows the condition WorkloadsRegressed.
+func regressed(s *statefile.State, machine string) bool {
+	m := s.Machines[machine]
+	return m != nil && slices.ContainsFunc(m.Conditions, func(c statefile.Condition) bool { return c.Type == "WorkloadsRegressed" && c.Status })
+}
+
 // checkHolds enforces that no regression is reported without a cause.
 func (v *clusterReports) checkHolds(s *statefile.State) {
 	for _, m := range v.c.Machines {
 		t := v.track(m)
-		held := slices.ContainsFunc(s.Workloads, func(c *statefile.WorkloadCheck) bool { return c.Machine == m.Name && c.Regressed })
-		recently := func(at time.Time) bool { return time.Since(at) < steady }
+		held := regressed(s, m.Name)
 		if held && !t.held {
 			v.checked["held rollout"]++
-			if v.noteDisturbance(); !recently(v.disturbed) && !slices.ContainsFunc(v.c.Machines, func(m *model.Machine) bool { return recently(v.track(m).lastHurt) }) {
+			v.noteDisturbance()
+			if !v.holdHasCause() {
 				v.breach("needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, s.Ready.Message)
 			}
 		}
 		t.held = held
 	}
+}
+
+func (v *clusterReports) holdHasCause() bool {
+	if time.Since(v.disturbed) < steady || len(v.c.DamageSince(v.c.change.baseline)) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(v.c.Machines, func(m *model.Machine) bool { return time.Since(v.track(m).lastHurt) < steady })
 }

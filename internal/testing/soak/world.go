@@ -72,6 +72,7 @@ type cluster struct {
 	// state is stateData, decoded.
 	state     *statefile.State
 	stateData []byte
+	change    change
 }
 
 func newWorld(seed uint64, keys *Keys) *World {
@@ -136,6 +137,7 @@ func (w *World) run(stop <-chan struct{}) {
 			for _, c := range w.clusters {
 				c.Tick()
 				w.monitor.oneEtcd(c)
+				w.monitor.sampleDamage(c)
 			}
 			w.monitor.reports.tick()
 			w.mu.Unlock()
