@@ -3,6 +3,7 @@ package soak
 import (
 	"flag"
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -12,37 +13,152 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-var busySeeds = flag.Uint64("soak.busyseeds", 3, "how many rollouts beside busy workloads are run")
+var (
+	busySeeds    = flag.Uint64("soak.busyseeds", uint64(len(harmlessChanges)), "how many harmless changes beside busy workloads are run")
+	harmfulSeeds = flag.Uint64("soak.harmfulseeds", uint64(len(harms)), "how many harmful changes are run")
+)
 
-// TestBusyHistories makes one good change to a small cluster whose users deploy, scale and break their workloads.
+var harmlessChanges = []func(*scenario){
+	func(s *scenario) { s.changeLive(s.cluster) },
+	func(s *scenario) { s.changeAtBoot(s.cluster) },
+	func(s *scenario) { s.raiseTalos(s.cluster) },
+	func(s *scenario) { s.raiseKubernetes(s.cluster) },
+	func(s *scenario) { s.commit(mirrorPatch("https://mirror.example.com")) },
+	func(s *scenario) { s.commit(ipvs) },
+}
+
+// TestBusyHistories makes one good change to a small cluster whose workloads are deployed, scale, flap and break.
+// Consecutive seeds take the kinds of change in turn.
 func TestBusyHistories(t *testing.T) {
 	t.Parallel()
-	changes := []func(*run, *wantedCluster){(*run).changeLive, (*run).changeAtBoot, (*run).raiseTalos, (*run).raiseKubernetes}
 	for seed := *first; seed < *first+*busySeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			lot := lotOf(seed, 0)
 			workers := 2 + lot.IntN(3)
 			play(t, 1, workers, func(s *scenario) {
-				checked := false
 				s.sleep(time.Duration(30+lot.IntN(120)) * time.Second)
-				s.forbidStops(func(state *statefile.State) {
-					for _, c := range state.Workloads {
-						if checked = true; c.Regressed || c.From != "" {
-							s.w.monitor.breach("%s is held: %s", c.Machine, state.Ready.Message)
-						}
-					}
-				})
-				changes[lot.IntN(len(changes))](s.run, s.cluster)
-				s.requireSuccess()
-				s.locked(func() { require.True(t, checked, "no workloads were compared") })
+				s.forbidHolds()
+				s.locked(func() { s.cluster.c.WorkloadReads = 0 })
+				harmlessChanges[seed%uint64(len(harmlessChanges))](s)
+				s.requireVerdict(statefile.ResultSuccess, "")
+				s.locked(func() { require.Positive(s.t, s.cluster.c.WorkloadReads, "no workloads were compared") })
 			}, withWorkloads, unreported, func(s *scenario) {
 				s.cluster.inWaves(1 + lot.IntN(workers-1))
+				s.cluster.deployVaried(fmt.Sprint("-", seed))
 				s.cluster.c.Deploy(model.Workload{Name: "api", MinAvailable: 2}, 3)
 				for n := range 1 + lot.IntN(4) { // The name determines when it is deployed.
 					s.cluster.c.Deploy(model.Workload{Name: fmt.Sprint("app-", seed, "-", n), Busy: true}, 1+lot.IntN(5))
 				}
 			})
 		})
+	}
+}
+
+// carrier is a kind of commit that brings a harm, with a commit that removes it again.
+type carrier struct {
+	name   string
+	commit func(s *scenario, harm string)
+	repair func(s *scenario)
+}
+
+var (
+	byLiveConfig = carrier{"live", func(s *scenario, harm string) { s.commit(sysctl(harm)) }, (*scenario).revertOrCorrect}
+	byReboot     = carrier{"reboot", func(s *scenario, harm string) { s.commit(fileWith(harm)) }, (*scenario).revertOrCorrect}
+	byTalos      = carrier{"talos", (*scenario).hurtingUpgrade, func(s *scenario) { s.bump("v1.13.8", "v1.36.2") }}
+	byKubelet    = carrier{"kubelet", (*scenario).hurtingKubelet, func(s *scenario) { s.bump("v1.13.6", "v1.36.4") }}
+	anyCarrier   = []carrier{byLiveConfig, byReboot, byTalos, byKubelet}
+)
+
+func byConfig(commit func(*scenario)) []carrier {
+	return []carrier{{"config", func(s *scenario, _ string) { commit(s) }, (*scenario).revertOrCorrect}}
+}
+
+// harms lists each harm with the commits by which it shows.
+var harms = []struct {
+	name     string
+	carriers []carrier
+}{
+	{model.SettingCrashesPods, anyCarrier},
+	{model.SettingLosesDevice, anyCarrier},
+	{model.SettingLosesDriver, anyCarrier},
+	{model.SettingRejectsPods, anyCarrier},
+	{model.SettingFailsLate, anyCarrier},
+	{model.SettingStopsMounts, []carrier{byReboot, byTalos}},
+	{"dead-mirror", byConfig(func(s *scenario) { s.commit(mirrorPatch(model.DeadMirror)) })},
+	{"mistyped-label", byConfig(func(s *scenario) { s.mislabelWorkers(s.cluster) })},
+	{"evicting-taint", byConfig(func(s *scenario) { s.taintNoExecute(s.workerNames()...) })},
+	{"broken-proxy", byConfig(func(s *scenario) { s.commit(brokenProxy) })},
+}
+
+// harmOf gives consecutive seeds each harm in turn, and then each harm its next carrier.
+func harmOf(seed uint64) (string, carrier) {
+	round, n := seed/uint64(len(harms)), seed%uint64(len(harms))
+	carriers := harms[n].carriers
+	return harms[n].name, carriers[(round+n)%uint64(len(carriers))]
+}
+
+// revertOrCorrect removes every harmful config. In half of the cases, the commit has a new setting too.
+func (s *scenario) revertOrCorrect() {
+	s.cluster.harmful = harmful{}
+	s.cluster.live += s.lot.IntN(2)
+	s.commit("")
+}
+
+// TestHarmfulHistories makes one harmful change beside busy workloads. It must fail, and its repair must succeed.
+func TestHarmfulHistories(t *testing.T) {
+	t.Parallel()
+	for seed := *first; seed < *first+*harmfulSeeds; seed++ {
+		harm, by := harmOf(seed)
+		t.Run(fmt.Sprint(seed, "-", harm, "-", by.name), func(t *testing.T) {
+			t.Parallel()
+			lot := lotOf(seed, 0)
+			workers := 2 + lot.IntN(2)
+			play(t, 1, workers, func(s *scenario) {
+				s.lot = lot
+				s.deployVictim(seed, 2*workers)
+				s.sleep(time.Duration(lot.IntN(60)) * time.Second)
+				var before model.Baseline
+				s.locked(func() { before = s.cluster.c.Baseline() })
+				by.commit(s, harm)
+				s.requireRegressed()
+				by.repair(s)
+				s.requireVerdict(statefile.ResultSuccess, "")
+				require.Empty(s.t, s.hurtMachines())
+				require.Empty(s.t, s.each(cordonOf))
+				s.locked(func() { require.Empty(s.t, s.cluster.c.DamageSince(before)) })
+			}, inWavesOf(1+lot.IntN(workers-1)), onTrial, unreported, func(s *scenario) {
+				s.cluster.poolKey = "pool"
+				s.cluster.c.LateAfter = time.Duration(20+lot.IntN(41)) * time.Second
+			})
+		})
+	}
+}
+
+// deployVictim adds one workload that can show a harm. A second, steady one would hide what the check misses in the first.
+func (s *scenario) deployVictim(seed uint64, replicas int) {
+	victims := []model.Workload{{}, {Operator: true}, {Autoscaled: true}, {Flaps: true}, {Autoscaled: true, Flaps: true}}
+	victim := victims[s.lot.IntN(len(victims))]
+	victim.Name = fmt.Sprint("web-", seed)
+	victim.Selector = s.cluster.poolKey + "=apps"
+	s.locked(func() { s.cluster.c.Deploy(model.Workload{Name: "broken", Fails: true}, 2) })
+	s.startWorkload(victim, replicas)
+}
+
+func TestHarmfulSeeds_CoverEveryHarmAndCarrier(t *testing.T) {
+	t.Parallel()
+	count, err := strconv.ParseUint(flag.Lookup("soak.harmfulseeds").DefValue, 10, 64)
+	require.NoError(t, err)
+	var drawn []string
+	for seed := uint64(1); seed <= count; seed++ {
+		harm, by := harmOf(seed)
+		drawn = append(drawn, harm, by.name)
+	}
+	require.Subset(t, drawn, model.Hurts)
+	for _, harm := range harms {
+		require.Contains(t, drawn, harm.name)
+		for _, by := range harm.carriers {
+			require.Contains(t, drawn, by.name)
+		}
 	}
 }
