@@ -68,6 +68,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.noteRebootPolicy(in)
 	c.noteMoves(in)
 	c.noteEndpoint(in, f)
+	c.noteUnchecked(in, f)
 	c.describeTerms(in, f)
 }
 

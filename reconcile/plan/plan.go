@@ -202,6 +202,8 @@ type clusterPlan struct {
 	refusedBefore       []contract.Disruption
 	// schematics caches the schematic files of both sides by ID.
 	schematics map[string]schematic.Contents
+	// unchecked grows as each machine is described.
+	unchecked unchecked
 }
 
 // side is a cluster in one of the two fleets, with what renders its configs.

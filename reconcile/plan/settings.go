@@ -34,6 +34,7 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 			c.note("%s", danger.Message)
 		}
 	}
+	c.unchecked.addConfig(from, to, diff)
 	whole, _ := talos.DiffSince(nil, wanted, before) // Without it, more names are hidden.
 	lines := c.schematicChanges(seen)
 	explained := len(lines) > 0
