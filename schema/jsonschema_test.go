@@ -55,6 +55,7 @@ func TestTheJSONSchemaTakesWhatDecodingTakes(t *testing.T) {
 		edited(operationYAML, "action: reboot", "action: shutdown"),
 		clusterYAML+"  rollout: {maxUnavailableWorkers: 3}\n",
 		clusterYAML+"  rollout: {maxUnavailableWorkers: \"3\"}\n",
+		clusterYAML+"  rollout: {workloads: {settle: 2m}}\n",
 		clusterYAML+"  rollout: {drain: {timeout: 1h30m}}\n")
 	for _, document := range documents {
 		_, problems := loadAll(map[string]string{"a.yaml": document})
