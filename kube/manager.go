@@ -40,11 +40,15 @@ func (c *Client) managerLease(ctx context.Context) (*workload.Lease, error) {
 	return &workload.Lease{Holder: clean(ptr.Deref(spec.HolderIdentity, "")), Acquired: ptr.Deref(spec.AcquireTime, *spec.RenewTime).Time, Renewed: spec.RenewTime.Time}, nil
 }
 
-// ReleaseManagerLease frees the controller manager's lease for the next candidate, as a leader does
-// that stops. It does nothing unless holder still has it.
+// ReleaseManagerLease makes the controller manager's lease expire. It does nothing unless holder
+// still has it.
+//
+// It writes a placeholder as the holder. The leader then cannot renew, and exits at its renew
+// deadline, while the candidates wait for the longer lease duration. They would take a lease without
+// a holder at once, and work beside the old leader.
 func (c *Client) ReleaseManagerLease(ctx context.Context, holder string) error {
 	const path = "/spec/holderIdentity"
-	patch, err := json.Marshal([]map[string]string{{"op": "test", "path": path, "value": holder}, {"op": "replace", "path": path, "value": ""}})
+	patch, err := json.Marshal([]map[string]string{{"op": "test", "path": path, "value": holder}, {"op": "replace", "path": path, "value": workload.ExpiringHolder}})
 	if err != nil {
 		return err
 	}

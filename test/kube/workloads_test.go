@@ -157,5 +157,5 @@ func TestManagerLease(t *testing.T) {
 	require.NoError(t, client.ReleaseManagerLease(within(t), "cp-3_earlier"))
 	require.Equal(t, "cp-3_a", read().Holder, "a late call has no effect")
 	require.NoError(t, client.ReleaseManagerLease(within(t), "cp-3_a"))
-	require.Empty(t, read().Holder)
+	require.Equal(t, workload.ExpiringHolder, read().Holder)
 }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -23,6 +24,8 @@ type election struct {
 	workload.Lease
 	// leader is the machine whose process believes that it leads.
 	leader *Machine
+	// overlaps counts the leaders that were elected while the previous one still worked.
+	overlaps int
 }
 
 // manager is a machine's controller manager.
@@ -43,12 +46,27 @@ func (m *Machine) ManagerIsFatal() bool {
 // Leader returns the machine whose controller manager leads, or nil.
 func (c *Cluster) Leader() *Machine { return c.election.leader }
 
+// LeaderOverlaps returns how often two controller managers have worked at once.
+func (c *Cluster) LeaderOverlaps() int { return c.election.overlaps }
+
 func (m *Machine) managerRuns() bool {
 	return m.manager.settings != "" && !m.now().Before(m.manager.started)
 }
 
 func (m *Machine) managerIdentity() string {
 	return fmt.Sprint(m.Hostname, "_", m.manager.started.Unix())
+}
+
+// mayTakeLease reports whether the controller manager is a candidate. A new process does not trust
+// the times in a held lease, and watches it for a whole duration.
+func (m *Machine) mayTakeLease() bool {
+	if !m.managerRuns() || !m.manager.exits.IsZero() {
+		return false
+	}
+	if !m.Serves() || m.Cluster.ReadOnly() {
+		return false
+	}
+	return m.Cluster.election.Holder == "" || m.now().Sub(m.manager.started) >= leaseDuration
 }
 
 func (c *Cluster) electManager() {
@@ -59,21 +77,30 @@ func (c *Cluster) electManager() {
 	var candidates []*Machine
 	for _, m := range c.Machines {
 		m.stepManager()
-		if m.managerRuns() && m.manager.exits.IsZero() && m.Serves() && !c.ReadOnly() {
+		if m.mayTakeLease() {
 			candidates = append(candidates, m)
 		}
 	}
 	if m := e.leader; m != nil && e.Holder == m.managerIdentity() && m.Serves() && !c.ReadOnly() {
 		e.Renewed = now
 	}
+	if m := e.leader; m != nil && e.Holder != m.managerIdentity() {
+		m.manager.exits = cmp.Or(m.manager.exits, now.Add(leaseDeadline))
+	}
 	if len(candidates) == 0 || e.Holder != "" && now.Sub(e.Renewed) < leaseDuration {
 		return
 	}
 	winner := candidates[Draw(c.seed, "election", now.Unix())%uint64(len(candidates))]
 	if e.leader != nil && e.leader != winner {
-		e.leader.manager.exits = now.Add(leaseDeadline)
+		// A leader works until its next renewal has failed for the whole deadline.
+		if now.Sub(e.Renewed) < leaseRetry+leaseDeadline {
+			e.overlaps++
+		}
+		e.leader.manager.exits = cmp.Or(e.leader.manager.exits, now.Add(leaseDeadline))
 	}
-	if *e = (election{workload.Lease{Holder: winner.managerIdentity(), Acquired: now, Renewed: now}, winner}); winner.ManagerIsFatal() {
+	e.Lease = workload.Lease{Holder: winner.managerIdentity(), Acquired: now, Renewed: now}
+	e.leader = winner
+	if winner.ManagerIsFatal() {
 		winner.manager.exits = now.Add(leaseRetry)
 	}
 }
@@ -97,13 +124,13 @@ func (m *Machine) stepManager() {
 	}
 }
 
-// ReleaseManagerLease frees the lease if holder has it.
+// ReleaseManagerLease makes the lease expire if holder has it.
 func (k Kubernetes) ReleaseManagerLease(ctx context.Context, holder string) error {
 	host, _, _ := strings.Cut(holder, "_")
 	return k.around(ctx, nil, Call{Method: "ReleaseManagerLease", Action: "release-lease", Note: host}, func(ctx context.Context) error {
 		return k.call(ctx, "ReleaseManagerLease", func() error {
 			if e := &k.Cluster.election; e.Holder == holder {
-				e.Holder = ""
+				e.Holder = workload.ExpiringHolder
 				k.Cluster.Releases++
 			}
 			return nil

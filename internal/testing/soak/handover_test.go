@@ -71,6 +71,7 @@ func TestHandover_GoodChangeRaisesNoAlarm(t *testing.T) {
 			s.requireSuccess()
 		}
 		require.Positive(t, s.cluster.c.Releases, "the last control plane never led")
+		require.Zero(t, s.cluster.c.LeaderOverlaps())
 		s.sleep(time.Minute)
 		require.Nil(t, s.state().Handover)
 	}, withElection)

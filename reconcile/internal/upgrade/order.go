@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -40,6 +41,7 @@ func talosQueue(d *steps.Decision) (queue []*schema.TalosMachine) {
 		}
 	}
 	slices.SortStableFunc(queue, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
+	handover.Reorder(d, queue, func(string) bool { return true })
 	return queue
 }
 
@@ -78,6 +80,7 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 // paused one, can be behind.
 func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
 	machines := affectedFirst(d, holdersLast(d))
+	handover.Reorder(d, machines, func(name string) bool { return compareComponent(d.In.Seen[name], talos.ControllerManager) == behind })
 	for _, c := range core.KubernetesComponents {
 		for _, m := range machines {
 			name := m.Metadata.Name
