@@ -25,6 +25,15 @@ func (c *Client) ControllerManagerRenewed(ctx context.Context) (time.Time, error
 	return lease.Renewed, nil
 }
 
+// viewManagerLease returns a failure as part of the lease, so that the workloads can still be compared.
+func (c *Client) viewManagerLease(ctx context.Context) *workload.Lease {
+	lease, err := c.managerLease(ctx)
+	if err != nil {
+		return &workload.Lease{Problem: err.Error()}
+	}
+	return lease
+}
+
 // managerLease returns nil if there is none.
 func (c *Client) managerLease(ctx context.Context) (*workload.Lease, error) {
 	ctx, cancel := c.call(ctx)

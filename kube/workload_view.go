@@ -36,11 +36,10 @@ func (c *Client) Workloads(ctx context.Context, q workload.Query) (workload.View
 			return workload.View{}, failure("listing the pods of "+list.owners[0].Name, err)
 		}
 	}
-	var err error
 	if q.Manager {
-		r.view.Manager, err = c.managerLease(ctx)
+		r.view.Manager = c.viewManagerLease(ctx)
 	}
-	return r.view, err
+	return r.view, nil
 }
 
 // workloadReader builds one view.

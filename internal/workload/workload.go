@@ -93,6 +93,8 @@ const ManagerLease = "kube-system/kube-controller-manager"
 type Lease struct {
 	Holder            string
 	Acquired, Renewed time.Time
+	// Problem is why the lease cannot be read. The rest of the view is still valid.
+	Problem string
 }
 
 // Node is what runs on a Kubernetes Node.

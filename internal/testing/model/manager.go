@@ -49,6 +49,16 @@ func (c *Cluster) Leader() *Machine { return c.election.leader }
 // LeaderOverlaps returns how often two controller managers have worked at once.
 func (c *Cluster) LeaderOverlaps() int { return c.election.overlaps }
 
+// FailLeaseReads makes each read of the controller manager's lease fail, unless problem is empty.
+func (c *Cluster) FailLeaseReads(problem string) { c.election.Problem = problem }
+
+// TakeManagerLease makes the machine's controller manager the leader.
+func (m *Machine) TakeManagerLease() {
+	e := &m.Cluster.election
+	e.Lease = workload.Lease{Holder: m.managerIdentity(), Acquired: m.now(), Renewed: m.now(), Problem: e.Problem}
+	e.leader = m
+}
+
 func (m *Machine) managerRuns() bool {
 	return m.manager.settings != "" && !m.now().Before(m.manager.started)
 }
@@ -98,8 +108,7 @@ func (c *Cluster) electManager() {
 		}
 		e.leader.manager.exits = cmp.Or(e.leader.manager.exits, now.Add(leaseDeadline))
 	}
-	e.Lease = workload.Lease{Holder: winner.managerIdentity(), Acquired: now, Renewed: now}
-	e.leader = winner
+	winner.TakeManagerLease()
 	if winner.ManagerIsFatal() {
 		winner.manager.exits = now.Add(leaseRetry)
 	}

@@ -57,6 +57,9 @@ func observeLease(d *steps.Decision, old string) lease {
 	if stored == nil {
 		return lease{state: unused}
 	}
+	if stored.Problem != "" {
+		return lease{state: unreadable, problem: stored.Problem}
+	}
 	if stored.Holder == workload.ExpiringHolder {
 		return lease{state: electing}
 	}
