@@ -73,7 +73,7 @@ var unredacted = map[string]string{
 	"Upgrade":          "SkippedSoaks Stage Reason Snapshot",
 	"UpgradeRequest":   "From",
 	"KernelBaseline":   "Failed Loaded",
-	"Handover":         "Machine Commit Leader LostBy",
+	"Handover":         "Machine Commit Phase Leader LostBy",
 	"Workload":         "Kind Name Containers",
 	"WorkloadCheck":    "Machine BootID Config Versions Placement Target Component From Suspect",
 	"Writer":           "ID",

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
@@ -101,8 +102,8 @@ func (f *roller) advance() steps.Result {
 	changed, staged := f.survey()
 	calls := f.resumeWave()
 	forgetRevertedCanaries(f.Decision)
-	sortRollout(f.In, f.Next, changed)
-	sortRollout(f.In, f.Next, staged)
+	sortRollout(f.Decision, changed)
+	sortRollout(f.Decision, staged)
 	if core.AnyRollout(f.Next) == nil {
 		TrackProofs(f.Decision) // The next wave counts the one that has just finished.
 	}
@@ -307,10 +308,10 @@ func (f *roller) change(name string) *core.Action {
 
 // handOver is done once the machine's controller manager may change.
 func (f *roller) handOver(name string) (call *core.Action, done bool) {
-	p := steps.AwaitHandover(f.Decision, name, func(other string) bool { return f.In.Seen[other].Config.ChangesManager })
+	p := handover.Await(f.Decision, name, func(other string) bool { return f.In.Seen[other].Config.ChangesManager })
 	switch {
 	case p.Stuck != "":
-		f.verdicts[name] = core.Verdict{Reason: steps.ReasonManagerUnproved, Message: p.Stuck}
+		f.verdicts[name] = core.Verdict{Reason: handover.ReasonUnproved, Message: p.Stuck}
 	case p.Act != nil:
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Act.Why}
 	case p.Wait != "":

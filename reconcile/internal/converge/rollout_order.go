@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -23,12 +25,13 @@ const (
 )
 
 // sortRollout orders machines by turn. They must already be sorted by name.
-func sortRollout(in *core.Input, next *statefile.State, machines []*schema.TalosMachine) {
+func sortRollout(d *steps.Decision, machines []*schema.TalosMachine) {
 	turns := make(map[*schema.TalosMachine]int, len(machines))
 	for _, m := range machines {
-		turns[m] = TurnOf(in, next, m)
+		turns[m] = TurnOf(d.In, d.Next, m)
 	}
 	slices.SortStableFunc(machines, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
+	handover.Reorder(d, machines, func(name string) bool { return d.In.Seen[name].Config.ChangesManager })
 }
 
 func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {

@@ -46,6 +46,11 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; waiting: " + why}
 			continue
 		}
+		if seen.Config.ChangesManager && !f.repairs(name) { // A signed reboot stages its config before the handover.
+			if call, done := f.handOver(name); !done {
+				return appendCall(nil, call), call != nil
+			}
+		}
 		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 		wave := steps.NextWave(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" }), staged[n:])
 		calls = f.beginDrains(wave, len(wave) > 1)

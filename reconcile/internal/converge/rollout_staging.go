@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -155,7 +156,7 @@ func (f *roller) unstageSurplus() *core.Action {
 	if len(surplus) == 0 {
 		return nil
 	}
-	sortRollout(f.In, f.Next, surplus)
+	sortRollout(f.Decision, surplus)
 	_, calendar := f.In.CalendarWait(f.Next)
 	ahead := steps.Canaries(f.In.Cluster, f.Next)
 	for _, m := range slices.Backward(surplus) { // The next machine to reboot keeps its config.
@@ -165,6 +166,8 @@ func (f *roller) unstageSurplus() *core.Action {
 			return f.unstage(name, "a change has failed on "+failed)
 		case core.HeldBy(f.Next, name) != nil && core.Affected(f.Next, core.HeldBy(f.Next, name).Machine):
 			return f.unstage(name, f.workloadHold(name))
+		case f.In.Seen[name].Config.ChangesManager && handover.Stopped(f.Decision, name):
+			return f.unstage(name, "it has the last working controller manager")
 		case upgrade.NeedsImageFirst(f.Decision, name):
 			return f.unstage(name, "it is meant for another image")
 		case f.staysOutdated(m):

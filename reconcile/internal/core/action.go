@@ -59,7 +59,7 @@ const (
 	ActUncordon ActionKind = "uncordon"
 	// ActUpdateNode sets the labels and taints that a worker may not set itself. It is idempotent.
 	ActUpdateNode ActionKind = "update-node"
-	// ActReleaseLease frees the controller manager's lease if Owner holds it. It is idempotent.
+	// ActReleaseLease makes the controller manager's lease expire if Owner holds it. It is idempotent.
 	ActReleaseLease ActionKind = "release-lease"
 	// ActPatchStorage requests or undoes the eviction of a Longhorn Node. It is idempotent.
 	ActPatchStorage ActionKind = "patch-storage"

@@ -119,6 +119,7 @@ func moments(s *statefile.State) map[timeMark]bool {
 	if s.Soaks != nil {
 		add(SoakMoment, s.Soaks.ObservedAt)
 	}
+	handoverMoments(s, add)
 	gateMoments(s, add)
 	workloadMoments(s, add)
 	return all

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -36,7 +37,7 @@ func Decide(in core.Input) core.Plan {
 // decide fills in the plan. A step that blocks records why, and the later steps are skipped.
 func decide(d *steps.Decision) {
 	steps.ForgetProof(d)
-	steps.TrackHandover(d)
+	handover.Track(d)
 	upgrade.TrackRequests(d)
 	converge.TrackKubeProxy(d)
 	recordObservations(d)

@@ -29,6 +29,9 @@ func nextReboot(s Situation) move {
 	if s.sent(core.ActReboot) > 0 {
 		return s.finishReboot(name)
 	}
+	if p := s.awaitHandover(name); !p.Done() {
+		return move{Step: stepPrepare, act: p.Act, Wait: p.Wait, Pause: p.Stuck}
+	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseReboot), steps.StageCheck)
 	if step.Stage == steps.StageDrain {
 		s.report(name, "Rebooting", fmt.Sprintf("draining %s before its reboot (operation %s)", name, s.Op.Name))

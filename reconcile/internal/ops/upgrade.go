@@ -66,7 +66,7 @@ func nextUpgrade(s Situation) move {
 		held, _ := s.held(name, r.Message, "")
 		return held
 	case n == nil || n.Operation != s.Op.Digest:
-		return move{Step: stepPrepare, Wait: r.Message}
+		return move{Step: stepPrepare, act: r.Action, Wait: r.Message}
 	default:
 		return move{Step: n.Phase, act: r.Action, Wait: r.Message}
 	}

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -160,7 +161,7 @@ func checkComponent(d *steps.Decision, c change) string {
 	}
 	seen, refuse := d.CheckManaged(m)
 	// The quiet period of the step also covers the restarts that have moved the virtual IP or the controller manager's lease for it.
-	moved := (d.Next.Machines[c.machine].VIPMoves > 0 || steps.RestartedByHandover(d, c.machine)) && core.RunsReady(seen)
+	moved := (d.Next.Machines[c.machine].VIPMoves > 0 || handover.Restarted(d, c.machine)) && core.RunsReady(seen)
 	switch why := core.Unhealthy(d.In, d.Next, c.machine); {
 	case refuse != "":
 		return refuse

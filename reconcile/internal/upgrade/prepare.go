@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -86,9 +87,9 @@ func awaitWorkloads(d *steps.Decision, name string) steps.Result {
 
 // awaitHandover returns the zero Result once the controller manager of a machine may change.
 func awaitHandover(d *steps.Decision, name string, pending func(other string) bool) steps.Result {
-	switch p := steps.AwaitHandover(d, name, pending); {
+	switch p := handover.Await(d, name, pending); {
 	case p.Stuck != "":
-		return steps.Result{Verdict: core.Verdict{Reason: steps.ReasonManagerUnproved, Message: p.Stuck}}
+		return steps.Result{Verdict: core.Verdict{Reason: handover.ReasonUnproved, Message: p.Stuck}}
 	case p.Act != nil:
 		return sending(d.Queued(activity.Upgrade), p.Act)
 	case p.Wait != "":

@@ -126,6 +126,9 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if r := awaitGates(d, name, steps.GateRequest{Operation: op.Digest, Skip: spec.SkipGates, SkipDrain: spec.SkipDrain}); !r.None() {
 		return r
 	}
+	if r := awaitSignedHandover(d, name, spec); !r.None() {
+		return r
+	}
 	if seen, _ := d.In.Observed(name); core.IsControlPlane(m) && d.Etcd.Known || entersUntested(seen) {
 		if r := snapshot(d, fmt.Sprintf("%.12s-%d", op.Digest, op.Pause)); !r.None() {
 			return r

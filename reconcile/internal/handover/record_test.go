@@ -1,4 +1,4 @@
-package steps
+package handover
 
 import (
 	"testing"
@@ -7,10 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 )
 
-func TestRestartedByHandover(t *testing.T) {
+func TestRestarted(t *testing.T) {
 	released := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		handover *statefile.Handover
@@ -25,8 +26,8 @@ func TestRestartedByHandover(t *testing.T) {
 		"no handover":                {nil, 20 * time.Second, false},
 	} {
 		memory := &statefile.MachineState{Unhealthy: &statefile.Unhealthy{Since: released.Add(c.after)}}
-		d := &Decision{In: &core.Input{Timing: core.Timing{Quiet: 30 * time.Second}},
+		d := &steps.Decision{In: &core.Input{Timing: core.Timing{Quiet: 30 * time.Second}},
 			Next: &statefile.State{Handover: c.handover, Machines: map[string]*statefile.MachineState{"a": memory}}}
-		require.Equal(t, c.want, RestartedByHandover(d, "a"), name)
+		require.Equal(t, c.want, Restarted(d, "a"), name)
 	}
 }

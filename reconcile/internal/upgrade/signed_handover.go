@@ -1,0 +1,34 @@
+package upgrade
+
+import (
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+)
+
+// awaitSignedHandover returns the zero Result unless a signed upgrade would replace the last working
+// controller manager.
+func awaitSignedHandover(d *steps.Decision, name string, spec *schema.NodeOperation) steps.Result {
+	changesTalos := func(machine string) bool {
+		seen, _ := d.In.Observed(machine)
+		return NeedsInstall(seen, d.Next.Machines[machine].Upgrade) || isAhead(seen)
+	}
+	changesConfig := func(machine string) bool { return d.In.Seen[machine].Config.ChangesManager }
+	pending := changesTalos
+	if !changesTalos(name) {
+		pending = changesConfig // A reinstall also boots the config in Git.
+	}
+	if spec.SkipGates || !pending(name) {
+		return steps.Result{}
+	}
+	switch p := handover.AwaitSigned(d, name, pending); {
+	case p.Stuck != "":
+		return steps.Result{Verdict: core.Verdict{Reason: handover.ReasonUnproved, Message: p.Stuck}}
+	case p.Act != nil:
+		return sending("", p.Act)
+	case p.Wait != "":
+		return working("waiting: %s", p.Wait)
+	}
+	return steps.Result{}
+}
