@@ -97,7 +97,7 @@ var statuses = []Info{
 	{"WorkloadsRegressed", Fault, NeedsOperator | FailsCommit | Degrades | SlowPoll, "Workloads are worse than before the change", "follow the message", "workloads.md#when-workloads-are-worse"},
 	{"Reverted", Notice, 0, "The change that made workloads worse is reverted; only the condition WorkloadsRegressed has this reason", "follow the message", "workloads.md#when-workloads-are-worse"},
 	{"WorkloadsUnchecked", Warning, NeedsOperator | OutOfSync, "The workloads cannot be read after the change, so the rollout waits", "repair the Kubernetes API, or turn the check off", "workloads.md#limits"},
-	{"ControllerManagerUnproved", Fault, NeedsOperator | FailsCommit | OutOfSync, "No changed controller manager keeps the lease, so the last working one is not changed", "revert or correct the commit", "workloads.md#the-controller-manager"},
+	{"ControllerManagerUnproved", Fault, NeedsOperator | FailsCommit | OutOfSync, "No changed controller manager keeps the lease, or the lease cannot be read, so the last working one is not changed", "follow the message", "controller-manager.md#when-the-change-stops"},
 	{"GateError", Fault, NeedsOperator | FailsCommit, "A health gate cannot be evaluated", "correct spec.rollout, and test it with 'ichor plan --live'", "gates.md#when-a-gate-does-not-pass"},
 	{"GateBlocked", Fault, NeedsOperator | SlowPoll, "A health gate has timed out", "fix the objects in the message, or change spec.rollout", "gates.md#when-a-gate-does-not-pass"},
 
