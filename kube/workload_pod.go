@@ -28,6 +28,7 @@ func workloadPod(object *corev1.Pod) workload.Pod {
 	var ids, crashed, waiting, unready string
 	for _, c := range slices.Concat(status.InitContainerStatuses, status.ContainerStatuses) {
 		ids += c.ContainerID
+		pod.Restarts = max(pod.Restarts, int(c.RestartCount))
 		pod.Started = pod.Started || c.State.Waiting == nil || c.RestartCount > 0
 		switch exit, w := lastExit(c), c.State.Waiting; {
 		case exit != nil:

@@ -8,6 +8,8 @@
 //	reclaim    which disks and partitions a signed wipe covers
 //	activity   the table of what may run together
 //	steps      checks and sequences that rollouts and operations share
+//	trial      the record of a change, and the check of its workloads
+//	admit      whether a machine may be changed now
 //	upgrade    Talos and Kubernetes upgrades
 //	converge   the table of what the agent does on its own to match Git
 //	ops        signed operations, one file per kind

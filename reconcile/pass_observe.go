@@ -107,6 +107,7 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 	}
 	w.observePrevious(in)
 	w.observeReverts(in)
+	w.observeSettings(in)
 	in.SetOutside(w.observeOutside(ctx, desired, in))
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
 	w.agent.hideOpened(w.compare.identities)

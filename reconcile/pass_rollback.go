@@ -76,9 +76,6 @@ func configBeforeChange(s *statefile.State, name string) string {
 	case f.Rollout == nil && memory != nil && memory.StagedDigest != "":
 		return memory.ConfigDigest
 	}
-	if c := core.WorkloadsOf(s, name); c != nil && c.Regressed && c.Component == "" {
-		return c.Config
-	}
 	return ""
 }
 

@@ -31,3 +31,22 @@ func (w *worker) readWorkloads(ctx context.Context, desired Cluster, into *core.
 		into.Problem, into.Readable = w.agent.scrubber.Text(err.Error()), !errors.Is(err, errors.ErrUnsupported)
 	}
 }
+
+// observeSettings renders the config in Git for the changed machines that do not respond, so that a
+// revert ends their hold too. The digest leaves out the versions, so it needs no observation.
+func (w *worker) observeSettings(in *core.Input) {
+	if in.State.Trial == nil {
+		return
+	}
+	for name := range in.State.Trial.Machines {
+		m := in.Cluster.Machine(name)
+		seen, probed := in.Seen[name]
+		if m == nil || !probed || seen.Config.WantedSettings != "" {
+			continue
+		}
+		if rendered, err := w.compare.Render(m, nil, true); err == nil {
+			seen.Config.WantedSettings = w.compare.settingsOf(rendered)
+			in.Seen[name] = seen
+		}
+	}
+}

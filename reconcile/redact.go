@@ -78,6 +78,14 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 			redact(&f.Component.Stopped)
 		}
 	}
+	if t := s.Trial; t != nil {
+		for n := range t.Findings {
+			redact(&t.Findings[n].Message)
+		}
+		if t.Unread != nil {
+			redact(&t.Unread.Problem)
+		}
+	}
 	if s.Manifests != nil {
 		redact(&s.Manifests.Unsynced)
 	}

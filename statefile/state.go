@@ -1,6 +1,7 @@
 package statefile
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -50,10 +51,11 @@ type State struct {
 	// GateWaits are the waits for health gates. Evictions are the Longhorn Nodes to restore.
 	GateWaits []*GateWait       `json:"gateWaits,omitempty"`
 	Evictions []ReplicaEviction `json:"evictions,omitempty"`
-	// Workloads has a record for each machine whose workloads have not passed the check after its change.
+	// Trial is set while the effect of a change on the workloads is being checked.
+	Trial *Trial `json:"trial,omitempty"`
+	// Workloads and Changed are what earlier releases wrote instead. The next decision converts them.
 	Workloads []*WorkloadCheck `json:"workloads,omitempty"`
-	// Changed lists the machines that have had a baseline since the cluster was last in sync.
-	Changed []string `json:"changed,omitempty"`
+	Changed   []string         `json:"changed,omitempty"`
 	// Handover is set while the last working controller manager waits for a changed one.
 	Handover *Handover `json:"handover,omitempty"`
 	// Operations lists the signed operations in the order first seen. Finished ones are kept until
@@ -385,6 +387,11 @@ func (s *State) hole() string {
 	}
 	if slices.Contains(s.Workloads, nil) {
 		return "a workload check"
+	}
+	if t := s.Trial; t != nil {
+		if hole := cmp.Or(emptyIn("the changed machine", t.Machines), emptyIn("the suspect", t.Suspects)); hole != "" {
+			return hole
+		}
 	}
 	if slices.Contains(s.GateWaits, nil) {
 		return "a gate wait"

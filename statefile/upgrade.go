@@ -35,10 +35,21 @@ type Upgrade struct {
 	Reason string `json:"reason,omitempty"`
 	// Snapshot is the last BackupRequest.Digest of this upgrade that succeeded.
 	Snapshot string `json:"snapshot,omitempty"`
+	// Order is absent unless a step has failed with a config that Git has replaced.
+	Order UpgradeOrder `json:"order,omitempty"`
 	// At most one of Node and Component is set.
 	Node      *NodeUpgrade      `json:"node,omitempty"`
 	Component *ComponentUpgrade `json:"component,omitempty"`
 }
+
+// UpgradeOrder is what a machine gets first, if it awaits both a Kubernetes version and a config.
+type UpgradeOrder string
+
+// The version normally goes first, because the config may have flags that only it accepts.
+const (
+	VersionFirst UpgradeOrder = ""
+	ConfigFirst  UpgradeOrder = "ConfigFirst"
+)
 
 // UpgradeSnapshotPrefix starts the BackupRequest.Digest of a snapshot that precedes an upgrade.
 const UpgradeSnapshotPrefix = "upgrade:"

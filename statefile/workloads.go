@@ -2,8 +2,7 @@ package statefile
 
 import "time"
 
-// WorkloadCheck is what worked on a machine before its change. It is stored before the first call,
-// and deleted once all of that works again.
+// WorkloadCheck is what worked on a machine before its change, as earlier releases stored it. See [Trial].
 type WorkloadCheck struct {
 	Machine string     `json:"machine"`
 	Before  []Workload `json:"before"`
@@ -36,16 +35,16 @@ type WorkloadCheck struct {
 	Holds bool `json:"holds,omitempty"`
 }
 
-// Workload is a DaemonSet, Deployment, StatefulSet, device or CSI driver in a WorkloadCheck.
+// Workload is an owner of pods, a device or a CSI driver that worked on a machine, or the machine itself.
 type Workload struct {
 	Kind       string `json:"kind"`
 	Name       string `json:"name"`
 	Generation int64  `json:"generation,omitempty"`
-	// Count is the number of devices, or of a DaemonSet's Nodes.
+	// Count is the number of devices, of a DaemonSet's Nodes, or of another owner's ended pods on the machine.
 	Count int64 `json:"count,omitempty"`
 	// Containers is a digest of the container IDs of a DaemonSet's pod.
 	Containers string `json:"containers,omitempty"`
-	// Worse is set once it has been reported. An update of it then no longer excuses it.
+	// Worse is set in a WorkloadCheck once it has been reported.
 	Worse bool `json:"worse,omitempty"`
 }
 

@@ -13,6 +13,8 @@ const (
 	StatefulSet = "StatefulSet"
 	Device      = "device"
 	CSIDriver   = "CSI driver"
+	Machine     = "machine"
+	Registry    = "registry"
 )
 
 // Ref identifies an owner of pods. Name is NAMESPACE/NAME. The Kind of an operator's object is
@@ -145,6 +147,8 @@ type Pod struct {
 	// Restarted is when a container started again after it had run for only LastRun.
 	Restarted time.Time
 	LastRun   time.Duration
+	// Restarts is the highest restart count of its containers.
+	Restarts int
 	// Cause says why the pod is not ready, or why it was restarted.
 	Cause string
 }

@@ -1,16 +1,13 @@
 package plan
 
 import (
-	"cmp"
 	"reflect"
-	"slices"
-	"strings"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
-
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
-
 	"ichor.maesh.dev/talos"
 )
 
@@ -46,13 +43,10 @@ func (c *clusterPlan) noteWorkloads(in reconcile.Input) {
 			c.note("the last change failed on %s (%s); no other machine gets it until the patch is corrected", name, c.clean(problems.String()))
 		}
 	}
-	for _, check := range in.State.Workloads {
-		spec := in.Cluster.Object.Spec.Rollout.Workloads
-		open := spec.On() && slices.ContainsFunc(check.Before, func(w statefile.Workload) bool { return w.Worse && !spec.Ignores(w.Name) })
-		if memory := in.State.Machines[check.Machine]; memory != nil && check.Holds && check.Regressed && open {
-			finding, _, _ := strings.Cut(cmp.Or(core.FindCondition(memory, core.WorkloadsRegressed), &statefile.Condition{}).Message, ";")
-			c.note("workloads were worse after the last change of %s (%s); no other machine is changed until they recover or are ignored", check.Machine, c.clean(finding))
-		}
+	spec := in.Cluster.Object.Spec.Rollout.Workloads
+	worse := xslices.Filter(trial.Holding(in.State.Trial), func(f statefile.Finding) bool { return f.Phase.Reported() && !spec.Ignores(f.Name) })
+	if spec.On() && len(worse) > 0 {
+		c.note("workloads were worse after the last change of %s (%s); no other machine is changed until they recover or are ignored", worse[0].Machine, c.clean(trial.Describe(worse)))
 	}
 }
 

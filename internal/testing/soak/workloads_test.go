@@ -64,7 +64,7 @@ func (s *scenario) requireHeld(cause string, names ...string) {
 func (s *scenario) requireRecovered() {
 	s.t.Helper()
 	s.requireSuccess()
-	require.Empty(s.t, s.state().Workloads)
+	require.Empty(s.t, s.state().Trial)
 	require.Equal(s.t, "Healthy", s.problems())
 }
 
@@ -153,7 +153,7 @@ func TestWorkloads_WaysOut(t *testing.T) {
 				s.hurtingUpgrade(model.SettingLosesDevice)
 				s.requireHeld("cp-1 had 2", "cp-1")
 				end(s)
-				s.await("the end of the hold", func(state *statefile.State) bool { return state.Workloads == nil })
+				s.await("the end of the hold", func(state *statefile.State) bool { return state.Trial == nil })
 				s.requireRecovered()
 			}, withWorkloads, unreported)
 		})

@@ -9,8 +9,10 @@ import (
 	"ichor.maesh.dev/internal/noderestriction"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -25,6 +27,7 @@ func updateNodes(d *steps.Decision) steps.Result {
 		return steps.Result{}
 	}
 	var updates []core.Action
+	evicting := false // A taint that evicts pods goes to one machine at a time.
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		memory, want := d.Next.Machines[name], noderestriction.Forbidden(&m.Spec)
@@ -39,9 +42,19 @@ func updateNodes(d *steps.Decision) steps.Result {
 		if !registered {
 			continue
 		}
-		if action := updateNode(name, memory, node, want); action != nil && d.In.Deferred[name] == "" {
-			updates = append(updates, *action)
+		owned := memory.Node
+		action := updateNode(name, memory, node, want)
+		if action == nil || d.In.Deferred[name] != "" {
+			continue
 		}
+		if trial.Checks(d) && trial.Evicts(d, *action) {
+			if evicting || !admit.Ask(d, admit.Request{Step: admit.Taints, Machine: name}).Admitted() {
+				memory.Node = owned
+				continue
+			}
+			evicting = true
+		}
+		updates = append(updates, *action)
 	}
 	return steps.Calls(updates)
 }

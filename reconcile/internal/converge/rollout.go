@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -217,7 +218,7 @@ func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.
 	if f.In.Elapsed(core.RolloutMoment(r), r.Since) < 12*f.In.Timing.Retry {
 		return nil
 	}
-	if why := f.mayNotRoll(m); why != "" {
+	if why := f.ask(admit.Config, m).Message; why != "" {
 		f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 		return nil
 	}
@@ -268,7 +269,7 @@ func (f *roller) begin(changed []*schema.TalosMachine) []core.Action {
 	for n, m := range changed {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
-		if why := cmp.Or(f.mayNotRoll(m), outOfTurn(f.In, f.Next, f.Wanted, changed[0], m)); why != "" {
+		if why := cmp.Or(f.ask(admit.Config, m).Message, outOfTurn(f.In, f.Next, f.Wanted, changed[0], m)); why != "" {
 			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 			continue
 		}

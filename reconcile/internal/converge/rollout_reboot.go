@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -34,7 +35,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 		if seen.Config.Active == seen.Config.Wanted {
 			stored = fmt.Sprintf("%s needs another reboot: %s", name, keyBoot)
 		}
-		if why := f.mayNotRebootYet(m); why != "" {
+		if why := describeRebootWait(f.ask(admit.Reboot, m)); why != "" {
 			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; " + why}
 			continue
 		}
@@ -52,7 +53,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 			}
 		}
 		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
-		wave := steps.NextWave(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" }), staged[n:])
+		wave := steps.NextWave(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.ask(admit.Reboot, m).Admitted() }), staged[n:])
 		calls = f.beginDrains(wave, len(wave) > 1)
 		return calls, core.FlightOf(f.Next, name).Rollout != nil || len(wave) > 1
 	}
@@ -81,38 +82,6 @@ func (f *roller) beginDrains(wave []*schema.TalosMachine, together bool) (calls 
 // awaitGates returns what the health gates wait for, or "". It precedes taking the lock.
 func (f *roller) awaitGates(name string) string {
 	return steps.AwaitGates(f.Decision, name, CordonForRollout, steps.GateRequest{}).Wait
-}
-
-// mayNotRebootYet returns why a machine with a staged config must wait, or "".
-func (f *roller) mayNotRebootYet(m *schema.TalosMachine) string {
-	name := m.Metadata.Name
-	policy := f.In.Cluster.Object.Spec.Rollout
-	// Older releases never rebooted a failing machine and did not record StagedDigest. Installing
-	// this one must not reboot the machines that they left waiting.
-	byHand := policy.RebootPolicy() == schema.RebootsManual || f.Next.Machines[name].StagedDigest == ""
-	if byHand && core.NeedsRepair(f.In, f.Next, name) {
-		return fmt.Sprintf("it is failing (%s); reboot it with 'ichor node reboot %s --skip-drain'", core.Unhealthy(f.In, f.Next, name), name)
-	}
-	switch policy.RebootPolicy() {
-	case schema.RebootsManual:
-		return fmt.Sprintf("reboot it with 'ichor node reboot %s'", name)
-	default:
-		if preposition, what := f.In.CalendarWait(f.Next); what != "" && !rollsBack(f.Next, name) {
-			return fmt.Sprintf("it reboots %s %s, or when you run 'ichor node reboot %s'", preposition, what, name)
-		}
-	}
-	if why := f.mayNotRoll(m); why != "" {
-		return "waiting: " + why
-	}
-	if why, wait := f.CheckReboot(m, false); why != "" || wait != "" {
-		return "waiting: " + cmp.Or(why, wait)
-	}
-	if !core.IsControlPlane(m) {
-		if why := steps.TooManyWorkersDown(f.Decision, name, true); why != "" {
-			return "waiting: " + why
-		}
-	}
-	return ""
 }
 
 // reboot continues with a machine, even outside a window. done ends the rollout there.
@@ -153,7 +122,7 @@ func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (acti
 				name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.FailedDrainHint(f.In, schema.ActionReboot, name))
 			return nil, false
 		}
-		why := f.mayNotRebootYet(m)
+		why := describeRebootWait(f.ask(admit.Reboot, m))
 		if why == "" && compared && state == configStaged {
 			why = f.awaitGates(name)
 		}
@@ -195,7 +164,7 @@ func (f *roller) disrupt(m *schema.TalosMachine, r *statefile.RolloutState, from
 	seen, _ := f.In.Observed(name)
 	_, compared := f.states[name]
 	x := steps.Disruption{Machine: name, Owner: CordonForRollout, Record: &r.Evacuation, Boot: r.BootID, Drain: steps.Drain, Queued: f.Queued(activity.Rollout)}
-	x.Spreads = !f.repairs(name)
+	x.Admit = admit.WhileDrained(f.Decision, f.request(admit.DrainedForConfig, name))
 	x.Check = func() (refuse, wait string) {
 		if refuse, wait = f.CheckReboot(m, false); !compared {
 			refuse = cmp.Or(refuse, wait, name+" is unreachable")

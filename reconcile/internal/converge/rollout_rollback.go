@@ -23,16 +23,6 @@ func setRollback(s *statefile.State, name string, b *statefile.Rollback) {
 	core.EditFlight(s, name, func(f *statefile.Flight) { f.Rollback = b })
 }
 
-// firstRollback returns the rollback of any machine, or nil.
-func firstRollback(s *statefile.State) *statefile.Rollback {
-	for _, f := range s.AllFlights() {
-		if f.Rollback != nil {
-			return f.Rollback
-		}
-	}
-	return nil
-}
-
 // startRollback rejects the config that the rollout is applying. A rollback is never rolled back.
 func startRollback(next *statefile.State, r *statefile.RolloutState, cause string) bool {
 	if rollsBack(next, r.Machine) || r.From == "" || r.From == r.Digest {

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-
-	"ichor.maesh.dev/reconcile/internal/upgrade"
 )
 
 // A staged config takes effect at any boot, also after a power cut. It is therefore staged only
@@ -161,15 +161,18 @@ func (f *roller) unstageSurplus() *core.Action {
 	ahead := steps.Canaries(f.In.Cluster, f.Next)
 	for _, m := range slices.Backward(surplus) { // The next machine to reboot keeps its config.
 		name := m.Metadata.Name
+		held := admit.Decide(f.Decision, f.request(admit.StagedConfig, name))
 		switch failed, other := steps.FailedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
 		case failed != "":
 			return f.unstage(name, "a change has failed on "+failed)
-		case core.HeldBy(f.Next, name) != nil && core.Affected(f.Next, core.HeldBy(f.Next, name).Machine):
-			return f.unstage(name, f.workloadHold(name))
 		case f.In.Seen[name].Config.ChangesManager && handover.Stopped(f.Decision, name):
 			return f.unstage(name, "it has the last working controller manager")
+		case held.Outcome == admit.Stop:
+			return f.unstage(name, held.Message)
 		case upgrade.NeedsImageFirst(f.Decision, name):
 			return f.unstage(name, "it is meant for another image")
+		case upgrade.InstallFailed(f.Next, name) && upgrade.HoldsConfig(f.Decision, name) != "":
+			return f.unstage(name, "the install of its image has failed")
 		case f.staysOutdated(m):
 			return f.unstage(name, "Git no longer has it")
 		case calendar != "":
@@ -184,7 +187,7 @@ func (f *roller) unstageSurplus() *core.Action {
 // staysOutdated reports whether Git has dropped the staged config, and the rollout cannot replace it now.
 func (f *roller) staysOutdated(m *schema.TalosMachine) bool {
 	view := f.In.Seen[m.Metadata.Name].Config
-	return view.Wanted != "" && view.Persistent != view.Wanted && f.mayNotRoll(m) != ""
+	return view.Wanted != "" && view.Persistent != view.Wanted && !f.ask(admit.Config, m).Admitted()
 }
 
 func (f *roller) unstage(name, why string) *core.Action {
@@ -213,49 +216,4 @@ func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		return steps.Ineffective("the call had no effect")
 	}
 	return steps.Waiting("waiting for the machine to report the config")
-}
-
-// StageForReboot plans the calls that give a machine its config before a signed reboot. It returns
-// what the reboot waits for, or "" if it can start, with that config or without.
-func StageForReboot(d *steps.Decision, name string) string {
-	if d.In.OnlyOperations { // This staging is part of the operation.
-		d.In.OnlyOperations = false
-		defer func() { d.In.OnlyOperations = true }()
-	}
-	f := newRoller(d)
-	changed, _ := f.survey()
-	n := slices.IndexFunc(changed, func(m *schema.TalosMachine) bool { return m.Metadata.Name == name })
-	toStage := n >= 0 && f.needsStaging(name)
-	if why, regressed := steps.WorkloadHold(d, name); why != "" && (toStage || f.hasOwnStaged(name)) {
-		if regressed && !f.hasOwnStaged(name) {
-			return ""
-		}
-		if regressed && d.Signed.Action == nil && f.Queued(activity.Rollout) == "" {
-			d.Signed.Action = f.unstage(name, why)
-		}
-		return why
-	}
-	if !toStage {
-		return ""
-	}
-	wait := fmt.Sprintf("staging the config change on %s first", name)
-	if d.Signed.Action != nil || retries(core.FlightOf(d.Next, name)) {
-		return wait
-	}
-	// The operation's own check has decided whether another worker may go down.
-	if why := f.mayNotRoll(changed[n]); core.AnyRollout(d.Next) != nil || why != "" && why != steps.TooManyWorkersDown(d, name, false) {
-		return ""
-	}
-	call := f.change(name)
-	if other := firstOther(steps.Canaries(d.In.Cluster, d.Next)[string(changed[n].Spec.Role)], name); steps.SpreadObjection(d.In.Cluster, d.Next, *call) != "" {
-		if other != "" && hasSignedReboot(d.Next, other) && d.Next.Machines[other].StagedDigest != "" {
-			return fmt.Sprintf("%s tests the config change first; wait for its reboot, or cancel that operation", other)
-		}
-		if other == "" || !f.canUnstage(other) {
-			return ""
-		}
-		call = f.unstage(other, name+" is rebooted first")
-	}
-	d.Signed.Action = call
-	return wait
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -19,7 +20,7 @@ func (f *roller) beginWave(queue []*schema.TalosMachine) (calls []core.Action) {
 	}
 	wave := queue[:1]
 	if first := kind(queue[0]); first != core.ActConfirm {
-		wave = steps.NextWave(f.Decision, f.wave(first == core.ActStage, func(m *schema.TalosMachine) bool { return kind(m) == first && f.mayNotRoll(m) == "" }), queue)
+		wave = steps.NextWave(f.Decision, f.wave(first == core.ActStage, func(m *schema.TalosMachine) bool { return kind(m) == first && f.ask(admit.Config, m).Admitted() }), queue)
 	}
 	for _, m := range wave {
 		calls = appendCall(calls, f.change(m.Metadata.Name))
@@ -42,13 +43,13 @@ func (f *roller) refill(changed, staged []*schema.TalosMachine, planned []core.A
 	started := func(m *schema.TalosMachine) bool {
 		return core.FlightOf(f.Next, m.Metadata.Name).Rollout != nil || slices.ContainsFunc(planned, func(a core.Action) bool { return a.Machine == m.Metadata.Name })
 	}
-	wave := f.wave(true, func(m *schema.TalosMachine) bool { return f.mayNotRebootYet(m) == "" })
+	wave := f.wave(true, func(m *schema.TalosMachine) bool { return f.ask(admit.Reboot, m).Admitted() })
 	wave.Running = running
 	if staged = slices.DeleteFunc(slices.Clone(staged), started); len(staged) > 0 {
 		calls = f.beginDrains(steps.NextWave(f.Decision, wave, staged), true)
 	} else if changed = slices.DeleteFunc(slices.Clone(changed), started); len(changed) > 0 && f.needsStaging(changed[0].Metadata.Name) {
 		wave.MayStart = func(m *schema.TalosMachine) bool {
-			return f.needsStaging(m.Metadata.Name) && f.mayNotRebootYet(m) == ""
+			return f.needsStaging(m.Metadata.Name) && f.ask(admit.Reboot, m).Admitted()
 		}
 		for _, m := range steps.NextWave(f.Decision, wave, changed) {
 			calls = appendCall(calls, f.change(m.Metadata.Name))

@@ -129,6 +129,8 @@ type Action struct {
 	// if the machine is failing, so that the config need not wait for such proof.
 	Change string
 	Repair bool
+	// Exceptions are those under which the machine was admitted.
+	Exceptions []Exception
 	// Member is the etcd member that the action is about.
 	Member uint64
 	// Lock is the holder of the cluster lock during the call, or "".
@@ -178,6 +180,9 @@ type Action struct {
 	Stage talos.CAStage
 	Port  int
 }
+
+// Exception is a circumstance in which some rules of admission do not apply. Package admit lists them.
+type Exception string
 
 // Recipient returns the machine that receives the call.
 func Recipient(a Action) string {

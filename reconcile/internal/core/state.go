@@ -46,6 +46,7 @@ func CloneState(s *statefile.State) *statefile.State {
 	c.Cordons, c.Changed, c.Handover = slices.Clone(s.Cordons), slices.Clone(s.Changed), clonePointer(s.Handover)
 	c.GateWaits, c.Evictions = cloneGateWaits(s.GateWaits), slices.Clone(s.Evictions)
 	c.Operations, c.Workloads = cloneOperations(s.Operations), cloneWorkloads(s.Workloads)
+	c.Trial = cloneTrial(s.Trial)
 	c.Revision.NotYet = slices.Clone(s.Revision.NotYet)
 	if c.Revision.Refused = clonePointer(s.Revision.Refused); c.Revision.Refused != nil {
 		c.Revision.Refused.Findings = slices.Clone(s.Revision.Refused.Findings)

@@ -1,11 +1,13 @@
 package core
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // Workloads is the workload check's part of an Input.
@@ -25,42 +27,71 @@ const (
 	WorkloadsUnchecked      = "WorkloadsUnchecked"
 )
 
-// WorkloadsOf returns the check of a machine, or nil.
-func WorkloadsOf(s *statefile.State, name string) *statefile.WorkloadCheck {
-	if n := slices.IndexFunc(s.Workloads, func(c *statefile.WorkloadCheck) bool { return c.Machine == name }); n >= 0 {
-		return s.Workloads[n]
-	}
-	return nil
-}
+// RegistryProbe is the component of a pull that only tests a registry.
+const RegistryProbe talos.Component = "probe"
 
-// Affected reports whether a change has made a machine's workloads worse. The next change goes there first.
+// TrialMoment names the moments of the workload check.
+const TrialMoment = "trial"
+
+// Affected reports whether workloads are damaged on a machine, so that the next change goes there first.
 func Affected(s *statefile.State, name string) bool {
-	c := WorkloadsOf(s, name)
-	return c != nil && c.Holds && (c.Regressed || c.From != "")
-}
-
-// HeldBy returns the check that keeps a machine from being changed, or nil. A machine that has the
-// suspect change is never held, because the next one may repair it.
-func HeldBy(s *statefile.State, name string) (by *statefile.WorkloadCheck) {
-	if Affected(s, name) {
-		return nil
+	if s.Trial == nil || s.Trial.Suspects[name] == nil {
+		return false
 	}
-	for _, c := range s.Workloads {
-		if c.Holds && c.Machine != name && (by == nil || c.Regressed && !by.Regressed) {
-			by = c
+	corrected := len(s.Trial.Suspects[name].Corrections) > 0
+	for _, f := range s.Trial.Findings {
+		if f.Machine != name && !slices.Contains(f.On, name) {
+			continue
+		}
+		if f.Phase == statefile.FindingReverted {
+			continue
+		}
+		if corrected || f.Machine == name && f.Phase.Reported() {
+			return true
 		}
 	}
-	return by
+	return false
 }
 
-// WorkloadsMoment names the moments of a machine's check.
-func WorkloadsMoment(machine string) string { return "workloads " + machine }
-
 func workloadMoments(s *statefile.State, add func(string, time.Time)) {
-	for _, c := range s.Workloads {
-		add(WorkloadsMoment(c.Machine), c.Since)
-		add(WorkloadsMoment(c.Machine), c.Drained)
+	t := s.Trial
+	if t == nil {
+		return
 	}
+	add(TrialMoment, t.Since)
+	for _, f := range t.Findings {
+		add(TrialMoment, f.Since)
+	}
+	if t.Unread != nil {
+		add(TrialMoment, t.Unread.Since)
+	}
+}
+
+func cloneTrial(t *statefile.Trial) *statefile.Trial {
+	if t == nil {
+		return nil
+	}
+	c := *t
+	c.Baseline = slices.Clone(t.Baseline)
+	c.Absent = slices.Clone(t.Absent)
+	c.Pulled = slices.Clone(t.Pulled)
+	c.Unread = clonePointer(t.Unread)
+	c.Findings = slices.Clone(t.Findings)
+	for n, f := range t.Findings {
+		c.Findings[n].On = slices.Clone(f.On)
+		c.Findings[n].Parts = slices.Clone(f.Parts)
+	}
+	c.Machines = cloneMap(t.Machines, func(m *statefile.TrialMachine) *statefile.TrialMachine {
+		clone := *m
+		clone.Parts = slices.Clone(m.Parts)
+		clone.Before = slices.Clone(m.Before)
+		clone.Pulls = slices.Clone(m.Pulls)
+		return &clone
+	})
+	c.Suspects = cloneMap(t.Suspects, func(s *statefile.Suspect) *statefile.Suspect {
+		return &statefile.Suspect{Declared: maps.Clone(s.Declared), Corrections: slices.Clone(s.Corrections)}
+	})
+	return &c
 }
 
 func cloneWorkloads(checks []*statefile.WorkloadCheck) (clones []*statefile.WorkloadCheck) {

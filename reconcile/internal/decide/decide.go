@@ -5,12 +5,14 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -24,7 +26,9 @@ func Decide(in core.Input) core.Plan {
 	steps.RestartHungKubelet(d)
 	converge.ExpectInitialManifests(d)
 	steps.EndGateWaits(d)
-	steps.TrackWorkloads(d)
+	admit.NoteExceptions(d, d.Plan.Actions)
+	admit.NoteExceptions(d, d.In.RequestedJobs())
+	trial.Track(d)
 	steps.TrackKernel(d)
 	reportCordons(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
@@ -43,6 +47,7 @@ func decide(d *steps.Decision) {
 	recordObservations(d)
 	converge.TrackProofs(d)
 	converge.FollowRollbacks(d)
+	trial.Follow(d)
 	converge.AdoptEtcd(d.In, d.Next, d.Etcd)
 	ops.FollowRotation(d)
 	ops.Admit(d)

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/talosrelease"
@@ -16,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -40,7 +42,7 @@ func writeStatus(d *steps.Decision) {
 				name, at, m.Spec.Endpoint)
 		}
 		if v.Reason == "Ready" {
-			v = cmp.Or(steps.WorkloadVerdict(d, name), v)
+			v = cmp.Or(trial.MachineVerdict(d, name), v)
 		}
 		if b := f.Rollback; b != nil {
 			v = converge.RollingBack(b, v)
@@ -113,7 +115,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	sort.Strings(notReady)
 	transition := describeTransition(d)
-	gates, initial, kubeProxy := cmp.Or(steps.RegressionVerdict(d.Next), steps.GateVerdict(d.Next)), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
+	unread := trial.UnreadVerdict(d)
+	gates, initial, kubeProxy := cmp.Or(trial.FailureVerdict(d), steps.GateVerdict(d.Next)), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
 	switch {
 	case !d.Cluster.None():
 		return d.Cluster
@@ -127,6 +130,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 		return gates
 	case initial.Reason == "InitialManifestFailed":
 		return initial
+	case !unread.None() && etcdOK && apiServerRuns(d):
+		return unread
 	case transition != "" && ready < total:
 		return core.Verdictf("Transitioning", "%s; not Ready: %s%s", transition, strings.Join(notReady, ", "), statusSuffix(d))
 	case transition != "":
@@ -157,10 +162,15 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	if why := ops.ClockSkew(d); why != "" {
 		return core.Verdict{Reason: "ClockSkew", Message: why}
 	}
-	if v := cmp.Or(kubeProxy, d.Results[activity.Manifests].Verdict); !v.None() {
+	if v := cmp.Or(kubeProxy, d.Results[activity.Manifests].Verdict, trial.SettlingVerdict(d)); !v.None() {
 		return v
 	}
 	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + missingMembers(d) + caveats(d.Next.Machines) + statusSuffix(d)}
+}
+
+// apiServerRuns is false if the machines' own failures explain why Kubernetes cannot be read.
+func apiServerRuns(d *steps.Decision) bool {
+	return slices.ContainsFunc(d.Wanted, func(name string) bool { return !core.Problems(d.In.Seen[name]).Has(health.APIServer) })
 }
 
 // rollingOut reports whether machines are not Ready only because a change has not reached them.

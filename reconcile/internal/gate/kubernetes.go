@@ -16,7 +16,8 @@ var ErrNoKubernetes = errors.New("this agent has no Kubernetes client")
 
 // doIdempotent makes a call that needs a fresh lease but no intent.
 func (g *Gate) doIdempotent(ctx context.Context, c Call, spec callSpec) error {
-	if why := refuseLease(Attempt{Action: c.Action, State: c.Base, LeaseAge: leaseAge(g.Lease), LeaseHeld: held(g.Lease)}); why != "" {
+	a := Attempt{Action: c.Action, Cluster: c.Cluster, State: c.Base, LeaseAge: leaseAge(g.Lease), LeaseHeld: held(g.Lease)}
+	if why := cmp.Or(refuseLease(a), refuseSpread(a)); why != "" {
 		return fmt.Errorf("%s on %s is %w: %s", c.Action.Kind, c.Action.Machine, ErrRefused, why)
 	}
 	if g.Kubernetes == nil {

@@ -4,14 +4,14 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/drain"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 )
 
-// refuseSpread keeps an untested or failed config from reaching a second machine.
+// refuseSpread keeps an untested or failed change from reaching a further machine.
 func refuseSpread(a Attempt) string {
-	return steps.SpreadObjection(core.Cluster{Object: a.Cluster, Machines: a.Machines}, a.State, a.Action)
+	return admit.Recheck(core.Cluster{Object: a.Cluster, Machines: a.Machines}, a.State, a.Action).Message
 }
 
 // refuseUndrained lets a rollout, an upgrade or a signed reboot or shutdown take a machine down only

@@ -22,7 +22,10 @@ var errInstallerFailed = errors.New("the installer exited")
 
 func sendPull(ctx context.Context, d delivery) (err error) {
 	store := talos.CRIImages
-	if c := d.Action.Component; c == talos.Talos || c == talos.Kubelet || c == talos.Etcd {
+	switch d.Action.Component {
+	case talos.Talos, talos.Kubelet, talos.Etcd:
+		store = talos.SystemImages
+	case core.RegistryProbe: // The pods' own copy must stay, because the registry may not answer.
 		store = talos.SystemImages
 	}
 	pull := d.session.PullImage

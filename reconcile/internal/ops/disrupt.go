@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -24,8 +25,8 @@ func (s Situation) disruption(check func(Situation) (refuse, wait string)) steps
 		Machine: node.MachineRef.Name, Owner: cordonOwner(s.Op), Record: &s.Op.Evacuation, Boot: s.Op.BootID,
 		Check: func() (string, string) { return check(s) }, Drain: steps.Drain, Gates: s.gateRequest(),
 	}
-	if view := s.In.Seen[x.Machine].Config; node.Action == schema.ActionReboot && !node.SkipGates && !core.NeedsRepair(s.In, s.Next, x.Machine) {
-		x.Spreads = view.Persistent != "" && view.Persistent != view.Active
+	if node.Action == schema.ActionReboot && steps.HasStaged(s.In.Seen[x.Machine]) {
+		x.Admit = admit.WhileDrained(s.Decision, admit.Request{Step: admit.DrainedForConfig, Machine: x.Machine, Signed: node})
 	}
 	switch m := s.In.Cluster.Machine(x.Machine); {
 	case node.SkipDrain:

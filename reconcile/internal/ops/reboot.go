@@ -6,9 +6,9 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/schema"
-
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/schema"
 )
 
 const StepRebooted = "reboot"
@@ -26,6 +26,9 @@ func refuseReboot(s Situation) (refuse, wait string) {
 // nextReboot drains the machine, reboots it once and waits for it.
 func nextReboot(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
+	if s.Spec.Node.SkipGates && s.untouched() {
+		trial.Accept(s.Decision, name)
+	}
 	if s.sent(core.ActReboot) > 0 {
 		return s.finishReboot(name)
 	}

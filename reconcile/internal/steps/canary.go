@@ -60,9 +60,6 @@ func SpreadObjection(cluster core.Cluster, s *statefile.State, a core.Action) st
 	if failed := FailedElsewhere(s, a.Machine); failed != "" {
 		return "a config change has failed on " + failed + "; revert or correct the commit"
 	}
-	if c := core.HeldBy(s, a.Machine); c != nil && !a.Repair {
-		return "the workloads of " + c.Machine + " have not recovered from its change"
-	}
 	if a.Kind == core.ActTry || a.Repair || Proved(s, Change(a.Change)) || s.Machines[a.Machine] == nil {
 		return ""
 	}

@@ -12,8 +12,7 @@ import (
 
 // NewDecision copies the state and derives the views that all steps share.
 func NewDecision(in *core.Input) *Decision {
-	d := &Decision{In: in, Next: core.CloneState(in.State), Verdicts: map[string]core.Verdict{}, Results: map[activity.Work]Result{},
-		checked: map[string]workloadResult{}}
+	d := &Decision{In: in, Next: core.CloneState(in.State), Verdicts: map[string]core.Verdict{}, Results: map[activity.Work]Result{}}
 	d.prepare()
 	d.Etcd = core.ViewEtcd(d.In)
 	d.Held = Hold(d.In, d.Etcd)
@@ -42,8 +41,8 @@ type Decision struct {
 	Verifications int
 	// awaited holds the waits for health gates that this decision has continued.
 	awaited []*statefile.GateWait
-	// checked has what this decision found in the workloads of each machine that it compared.
-	checked map[string]workloadResult
+	// Comparison is nil until this decision needs the workloads.
+	Comparison *Comparison
 	// Upgrade is the cluster's status while an upgrade is due.
 	Upgrade core.Verdict
 	counted *workerCount

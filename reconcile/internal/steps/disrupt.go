@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -93,8 +94,9 @@ type Disruption struct {
 	Drain DrainFunc
 	// Boot is the boot ID that the call ends.
 	Boot string
-	// Spreads is set if the call gives the machine a change that it can still do without.
-	Spreads bool
+	// Admit is set if the call gives the machine a change that it can still do without. A refusal
+	// gives the drain up, and a wait delays only the call.
+	Admit func() (refuse, wait string)
 	// IgnoreNode lets the machine return without a Ready Node.
 	IgnoreNode bool
 	// Queued is why the caller must not plan a call now. The stages that need one wait.
@@ -117,8 +119,8 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 		case StageGates:
 			if x.Drain != nil && *x.Record == nil {
 				p = AwaitGates(d, x.Machine, x.Owner, x.Gates)
-			} else if c := core.HeldBy(d.Next, x.Machine); x.Spreads && c != nil && core.Affected(d.Next, c.Machine) {
-				p.Wait, _ = WorkloadHold(d, x.Machine)
+			} else if x.Admit != nil {
+				p.Wait, _ = x.Admit()
 			}
 			if x.Gates.Operation != "" && *x.Record != nil && p.Wait != "" { // An operation cannot return to a queue.
 				return Step{Stage: StageDrain, Progress: Progress{Stuck: p.Wait}}
@@ -127,8 +129,8 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 			if p.Wait = x.Queued; p.Done() && x.Drain != nil {
 				p = x.Drain(d.In, x.Machine, x.Owner, x.Record)
 			}
-			if e := *x.Record; p.Done() && x.Spreads && e != nil && e.Drained {
-				p = awaitDisplaced(d, x.Machine)
+			if p.Done() && x.Admit != nil {
+				p.Wait = cmp.Or(x.Admit())
 			}
 		case StageReturn:
 			p = x.awaitReturn(d)

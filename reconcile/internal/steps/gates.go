@@ -42,9 +42,6 @@ type GateRequest struct {
 func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	spec := d.In.Cluster.Object.Spec.Rollout
 	gates := healthgate.Of(spec)
-	if op := core.AcceptedOperation(d.Next, r.Operation); r.Skip && op != nil && op.Action == schema.ActionReboot {
-		acceptRegression(d, machine)
-	}
 	if len(gates) == 0 || r.Skip || d.In.Gates.AssumeOpen || r.Purpose == ForReboot && urgentRepair(d, machine) {
 		return Progress{}
 	}

@@ -14,7 +14,7 @@ func TrackKernel(d *Decision) {
 			continue
 		}
 		m, seen := d.In.Cluster.Machine(name), d.In.Seen[name]
-		open := core.FlightOf(d.Next, name) != (statefile.Flight{}) || beingChanged(d.Next, name) || memory.StagedDigest != "" ||
+		open := core.FlightOf(d.Next, name) != (statefile.Flight{}) || BeingChanged(d.Next, name) || memory.StagedDigest != "" ||
 			seen.Active == nil || len(core.KernelProblems(d.In, memory.Kernel, seen)) > 0
 		if m == nil || !d.Excluded(m).None() || seen.Mode == talos.ModeMaintenance || !open {
 			memory.Kernel = nil
@@ -23,7 +23,7 @@ func TrackKernel(d *Decision) {
 	for _, a := range d.Plan.Actions {
 		seen, memory := d.In.Seen[a.Machine], d.Next.Machines[a.Machine]
 		declares := seen.Kernel != nil && (len(seen.Kernel) > 0 || seen.Config.DeclaresKernel)
-		if declares && memory.Kernel == nil && (a.Kind == core.ActStage || changesMachine(d, a)) {
+		if declares && memory.Kernel == nil && (a.Kind == core.ActStage || ChangesMachine(d, a)) {
 			memory.Kernel = core.KernelBaselineOf(seen)
 		}
 	}

@@ -105,6 +105,17 @@ func rename(s *statefile.State, old, name string) {
 	for _, w := range s.GateWaits {
 		to(&w.Machine)
 	}
+	if t := s.Trial; t != nil {
+		to(&t.Last)
+		moveKey(t.Machines, old, name)
+		moveKey(t.Suspects, old, name)
+		for n := range t.Findings {
+			to(&t.Findings[n].Machine)
+			for on := range t.Findings[n].On {
+				to(&t.Findings[n].On[on])
+			}
+		}
+	}
 	for _, c := range s.Workloads {
 		to(&c.Machine)
 		to(&c.From)
@@ -124,8 +135,12 @@ func rename(s *statefile.State, old, name string) {
 	for _, join := range s.Joins {
 		to(&join.Machine)
 	}
-	if join := s.Joins[core.MachineKey(old)]; join != nil {
-		delete(s.Joins, core.MachineKey(old))
-		s.Joins[core.MachineKey(name)] = join
+	moveKey(s.Joins, core.MachineKey(old), core.MachineKey(name))
+}
+
+func moveKey[T any](entries map[string]T, from, to string) {
+	if entry, found := entries[from]; found {
+		delete(entries, from)
+		entries[to] = entry
 	}
 }

@@ -83,7 +83,7 @@ func ForgetProof(d *Decision) {
 		}
 		maps.DeleteFunc(s.Proved, func(change string, _ int) bool { return !staged[change] })
 	}
-	regressed := slices.ContainsFunc(s.Workloads, func(c *statefile.WorkloadCheck) bool { return core.Affected(s, c.Machine) })
+	regressed := s.Trial != nil && slices.ContainsFunc(s.Trial.Findings, func(f statefile.Finding) bool { return core.Affected(s, f.Machine) })
 	if len(s.Proved) == 0 || regressed || slices.ContainsFunc(s.AllFlights(), core.Failed) || s.Ready.Status && s.Upgrade == nil {
 		s.Proved = nil
 	}

@@ -85,3 +85,12 @@ func acceptsPods(in *core.Input, name string) bool {
 	problems := core.Problems(seen)
 	return ok && seen.Unschedulable != talos.Yes && !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)
 }
+
+// WorkerDown reports whether a machine is a worker that is unreachable or needs repair.
+func WorkerDown(d *Decision, name string) bool {
+	if m := d.In.Cluster.Machine(name); m == nil || core.IsControlPlane(m) {
+		return false
+	}
+	_, responds := d.In.Observed(name)
+	return !responds || core.NeedsRepair(d.In, d.Next, name)
+}

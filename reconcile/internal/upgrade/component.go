@@ -82,11 +82,18 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 		}
 		return sending(d.Queued(activity.Upgrade), set)
 	}
+	needsConfig := stepNeedsConfig(d, c, seen)
+	if needsConfig {
+		u.Order = statefile.ConfigFirst
+	}
 	if c.Stopped == "" && late && !d.In.Stabilizing(c.Machine) {
 		c.Stopped = fmt.Sprintf("%s did not finish within %s: %s; repair the machine, or revert the commit", doing, d.In.Timing.ComeBack, missing)
 	}
 	if c.Stopped != "" {
 		return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Stopped}}
+	}
+	if needsConfig {
+		return waiting(fmt.Sprintf("%s first gets the config in Git, which may repair it (%s)", c.Machine, missing))
 	}
 	return working("%s (%s)", doing, missing)
 }

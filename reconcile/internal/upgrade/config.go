@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/talosrelease"
-	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -138,7 +138,11 @@ func liveChangeFirst(d *steps.Decision, queue []*schema.TalosMachine) string {
 	for _, m := range queue {
 		name := m.Metadata.Name
 		seen, _ := d.In.Observed(name)
-		if m.Spec.Role == queue[0].Spec.Role && timingOf(d, name) == beforeUpgrade && unsettled(name, seen) == "" && core.HeldBy(d.Next, name) == nil {
+		if m.Spec.Role != queue[0].Spec.Role || timingOf(d, name) != beforeUpgrade || steps.HasStaged(seen) {
+			continue
+		}
+		// Only a correction gets here during a hold, and it must not wait for a machine that is held.
+		if admit.Ask(d, admit.Request{Step: admit.StagedConfig, Machine: name}).Admitted() {
 			return fmt.Sprintf("%s first gets its config change, in try mode", name)
 		}
 	}
@@ -173,44 +177,4 @@ func StagedForInstall(d *steps.Decision, name string) bool {
 func NeedsImageFirst(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
 	return seen.Config.Wanted != seen.Config.Active && !seen.Config.OnlyInstaller && changesContents(d.Next.Machines[name], seen) && !core.RollingBack(d.Next) && !d.Etcd.ReadOnly()
-}
-
-// HoldsConfig returns why the config rollout must leave a machine's change to the upgrade, or "".
-func HoldsConfig(d *steps.Decision, name string) string {
-	memory := d.Next.Machines[name]
-	if d.Next.Upgrade == nil && core.FindCondition(memory, core.ConditionAhead) == nil {
-		return ""
-	}
-	seen, _ := d.In.Observed(name)
-	paired := NeedsImageFirst(d, name)
-	switch {
-	case StagedForInstall(d, name):
-		return "it takes effect when the machine boots its new image"
-	case paired && seen.Config.Installer.LosesExtensions(seen.Installation):
-		return fmt.Sprintf("it is meant for an image without the machine's extensions; to drop them, declare a schematic file with only 'customization: {}' and, if the machine is not Ready, run 'ichor node upgrade %s'", name)
-	case paired && seen.Config.NeedsReboot: // No try mode would undo it.
-		command := "ichor node upgrade " + name
-		if isAhead(seen) {
-			command += " --allow-downgrade"
-		}
-		return fmt.Sprintf("it boots only with the image in Git; to install both now, run '%s', or to apply the config alone, declare the image that the machine runs", command)
-	case core.RollingBack(d.Next) || d.Etcd.ReadOnly() || core.NeedsRepair(d.In, d.Next, name):
-		return ""
-	}
-	for _, f := range core.Upgrades(d.Next) {
-		if n := f.Node; n != nil && n.Machine != name && n.Config != "" && n.Phase == core.UpgradeReboot && n.Stopped != "" && steps.IsCanary(d.Next, n.Machine) {
-			return fmt.Sprintf("the upgrade has stopped at %s, which booted with the change", n.Machine)
-		}
-	}
-	if memory.Upgrade == nil || !NeedsInstall(seen, memory.Upgrade) || d.Results[activity.Upgrade].NeedsConfig {
-		return ""
-	}
-	if seen.Config.NeedsReboot && defaultUnknown(memory, seen) {
-		return "its reboot may start a half-installed system, so " + bootEntryHint(d.In, name)
-	}
-	stagesEarly := seen.Config.NeedsReboot && seen.Config.Persistent != seen.Config.Wanted && d.Upgrade.None() && postponed(d, true) != ""
-	if stagesEarly || paired {
-		return fmt.Sprintf("it is staged with its upgrade, which 'ichor node upgrade %s' starts now", name)
-	}
-	return ""
 }

@@ -3,7 +3,7 @@ package upgrade
 import (
 	"fmt"
 
-	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -39,8 +39,8 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 			continue
 		}
 		entry := memory.DefaultEntry
-		if why := clusterBusy(d, activity.Upgrade); why != "" {
-			return waiting(why)
+		if v := askTalos(d, admit.InstalledTalos, m, nil); !v.Admitted() {
+			return waiting(v.Message)
 		}
 		if !d.In.Job(*action(d, core.ActAwaitInstaller, name, talos.Talos, entry.Image)).Done {
 			return working("waiting for the previous installer on %s", name)

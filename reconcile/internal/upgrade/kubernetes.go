@@ -1,32 +1,18 @@
 package upgrade
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
-
-	"ichor.maesh.dev/internal/xslices"
 )
-
-// leadsToRepair reports whether a step must precede a newer Kubernetes version on the machine that
-// holds it, as the API servers precede every kubelet.
-func leadsToRepair(d *steps.Decision, step change) bool {
-	c := core.HeldBy(d.Next, step.machine)
-	if c == nil || !core.Affected(d.Next, c.Machine) || step.component == talos.Kubelet || !c.Retried && !steps.Retargeted(d, c) {
-		return false
-	}
-	precedesSuspect := c.Component == "" || c.Component == string(talos.Talos) || slices.Index(core.KubernetesComponents, step.component) < slices.Index(core.KubernetesComponents, talos.Component(c.Component))
-	return precedesSuspect && hasComponent(d.In.Seen[c.Machine], behind)
-}
 
 // kubernetesObjection returns why the queue must not start, however long it waits.
 func kubernetesObjection(d *steps.Decision, queue []change) core.Verdict {
@@ -49,18 +35,18 @@ func kubernetesObjection(d *steps.Decision, queue []change) core.Verdict {
 }
 
 func startKubernetes(d *steps.Decision, queue []change) steps.Result {
-	if r := admitKubernetes(d, queue, nil); !r.None() {
+	if r := prepareKubernetes(d, queue, nil); !r.None() {
 		return r
 	}
 	return advanceWave(d)
 }
 
-// admitKubernetes creates the flights of the next step beside those that are running, or returns why it does not.
-func admitKubernetes(d *steps.Decision, queue []change, running []statefile.Flight) steps.Result {
+// prepareKubernetes creates the flights of the next step beside those that are running, or returns why it does not.
+func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Flight) steps.Result {
 	if v := kubernetesObjection(d, queue); !v.None() {
 		return steps.Result{Verdict: v}
 	}
-	if postponed(d, false) != "" {
+	if admit.Postponement(d, admit.Kubernetes) != "" {
 		return steps.Result{}
 	}
 	u, next := d.Next.Upgrade, queue[0]
@@ -68,9 +54,12 @@ func admitKubernetes(d *steps.Decision, queue []change, running []statefile.Flig
 	if len(wave) == 0 {
 		return steps.Result{}
 	}
-	step, held := []change{next}, awaitWorkloads(d, next.machine)
-	if held.None() { // Otherwise only the step that leads to a repair may pass.
-		step = append(step, companions(d, queue)...)
+	verdict := askKubernetes(d, next)
+	step := []change{next}
+	for _, c := range companions(d, queue) {
+		if !verdict.Admitted() || askKubernetes(d, c).Admitted() { // A step that waits only pulls its images.
+			step = append(step, c)
+		}
 	}
 	changes := func(c talos.Component) bool {
 		return slices.ContainsFunc(step, func(s change) bool { return s.component == c })
@@ -83,11 +72,10 @@ func admitKubernetes(d *steps.Decision, queue []change, running []statefile.Flig
 	if Failed(pulled) {
 		return failUnlessChanging(d, pulled.Verdict)
 	}
-	if why := cmp.Or(clusterBusy(d, activity.Upgrade), checkComponent(d, next)); why != "" {
-		return waiting(why)
-	}
-	if !held.None() && !leadsToRepair(d, next) {
-		return held
+	if !verdict.Admitted() {
+		r := waiting(verdict.Message)
+		r.NeedsConfig = verdict.Reason == admit.ConfigFirst
+		return r
 	}
 	if !pulled.None() {
 		return pulled
@@ -142,7 +130,7 @@ func kubeletWave(d *steps.Decision, queue []change, running []statefile.Flight) 
 		},
 		MayStart: func(m *schema.TalosMachine) bool {
 			c := stepOf(d, m, talos.Kubelet)
-			return checkComponent(d, c) == "" && skewObjection(d, c).None() && awaitWorkloads(d, c.machine).None()
+			return askKubernetes(d, c).Admitted() && skewObjection(d, c).None()
 		},
 		Running: running,
 	}, machines)
@@ -151,26 +139,4 @@ func kubeletWave(d *steps.Decision, queue []change, running []statefile.Flight) 
 // stepOf returns the step that gives a machine the component's image in Git.
 func stepOf(d *steps.Decision, m *schema.TalosMachine, c talos.Component) change {
 	return change{m.Metadata.Name, c, d.In.Seen[m.Metadata.Name].Config.Targets.Of(c)}
-}
-
-// checkComponent returns why a component must not restart now, or "".
-func checkComponent(d *steps.Decision, c change) string {
-	m := d.In.Cluster.Machine(c.machine)
-	if v := d.Excluded(m); !v.None() {
-		return v.Message
-	}
-	seen, refuse := d.CheckManaged(m)
-	// The quiet period of the step also covers the restarts that have moved the virtual IP or the controller manager's lease for it.
-	moved := (d.Next.Machines[c.machine].VIPMoves > 0 || handover.Restarted(d, c.machine)) && core.RunsReady(seen)
-	switch why := core.Unhealthy(d.In, d.Next, c.machine); {
-	case refuse != "":
-		return refuse
-	case c.image == "":
-		return fmt.Sprintf("cannot compare %s with Git: %s", c.machine, seen.Config.Problem)
-	case why != "" && !moved:
-		return fmt.Sprintf("%s is not Ready: %s", c.machine, why)
-	case core.IsControlPlane(m):
-		return cmp.Or(unsettled(c.machine, seen), core.OtherAPIServerDown(d.In, d.Next, d.Wanted, c.machine))
-	}
-	return cmp.Or(unsettled(c.machine, seen), steps.TooManyWorkersDown(d, c.machine, false))
 }

@@ -1,11 +1,11 @@
 package upgrade
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -46,8 +46,15 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	if len(d.Wanted) == 0 || mixedVersions(d) || d.Next.Upgrade != nil && d.Next.Revision.Refused != nil {
 		return steps.Result{}
 	}
-	if why := cmp.Or(clusterBusy(d, activity.Manifests), manifestsUnsettled(d, checkOnly || policy == schema.ManifestsAll)); why != "" {
-		return steps.Resultf("SyncingManifests", "waiting to sync the bootstrap manifests: %s", why)
+	request := admit.Request{Step: admit.Manifests, Obstacle: manifestsUnsettled(d, checkOnly || policy == schema.ManifestsAll)}
+	if checkOnly {
+		request.Step = admit.ManifestCheck
+	}
+	switch v := admit.Ask(d, request); {
+	case v.Reason == admit.VersionReverted: // The machines report that they are ahead of Git.
+		return steps.Result{}
+	case !v.Admitted():
+		return steps.Resultf("SyncingManifests", "waiting to sync the bootstrap manifests: %s", v.Message)
 	}
 	result := syncJob(d, policy, checkOnly)
 	if result.Failure != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -110,6 +111,7 @@ func (n node) queued() string {
 func (n node) call(kind core.ActionKind, format string, args ...any) *core.Action {
 	a := action(n.Decision, kind, n.Machine, talos.Talos, n.Image)
 	a.Why = fmt.Sprintf(format, args...)
+	a.Exceptions = n.exceptions()
 	return a
 }
 
@@ -118,8 +120,8 @@ func (n node) disrupt(from steps.Stage) steps.Step {
 	x := steps.Disruption{
 		Machine: n.Machine, Owner: cordonOwner, Record: &n.Evacuation, Boot: n.BootID, Drain: steps.DrainIfPossible(m, n.seen()),
 		Gates: steps.GateRequest{Operation: n.Operation, Skip: n.signed != nil && n.signed.SkipGates, SkipDrain: n.signed != nil && n.signed.SkipDrain},
-		Check: func() (string, string) { return checkMachine(n.Decision, m, n.signed) }, Queued: n.queued(),
-		Spreads: (n.signed == nil || !n.signed.SkipGates && !n.signed.AllowDowngrade) && (n.Phase == core.UpgradeDrain || n.Phase == core.UpgradeInstall),
+		Check: func() (string, string) { return askTalos(n.Decision, admit.Install, m, n.signed).Split() }, Queued: n.queued(),
+		Admit: admit.WhileDrained(n.Decision, admit.Request{Step: admit.DrainedForTalos, Machine: n.Machine, Signed: n.signed, Exceptions: n.exceptions()}),
 	}
 	if n.signed != nil && n.signed.SkipDrain {
 		x.Drain = steps.WithoutDrain("the operation sets skipDrain")
@@ -138,7 +140,7 @@ func (n node) wanted() bool {
 	seen := n.seen()
 	switch {
 	case !compared(seen):
-		return true // checkMachine waits.
+		return true // Admission waits.
 	case n.retargeted() || n.configOutdated() || !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None() || defaultUnknown(n.Next.Machines[n.Machine], seen):
 		return false
 	case n.signed != nil:

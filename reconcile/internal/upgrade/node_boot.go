@@ -2,12 +2,12 @@ package upgrade
 
 import (
 	"cmp"
+	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/talos"
-
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // These are the steps of a drained machine: install, reboot and verify.
@@ -141,6 +141,8 @@ func (n node) verify() steps.Result {
 		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s%s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine), n.configNote()))
 	case n.overdue(n.In.Timing.Return) && !step.NeedKubernetes:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console%s", n.Machine, n.In.Timing.Return, step.Wait, n.configNote()))
+	case n.signed == nil && n.bootNeedsConfig():
+		return waiting(fmt.Sprintf("%s first gets the config in Git, which may repair it (%s)", n.Machine, step.Wait))
 	}
 	return stepResult(steps.Step{Progress: steps.Progress{Wait: step.Wait + steps.WaitNote(n.In, n.Machine, n.Since)}}, "waiting for "+n.Machine)
 }

@@ -19,7 +19,13 @@ func (n node) stageConfig() steps.Result {
 	if n.Config == "" || n.seen().Config.Persistent == n.Config {
 		return steps.Result{}
 	}
-	return sending(n.queued(), stageCall(n.Decision, n.In.Cluster.Machine(n.Machine)))
+	return sending(n.queued(), n.stageCall())
+}
+
+func (n node) stageCall() *core.Action {
+	call := stageCall(n.Decision, n.In.Cluster.Machine(n.Machine))
+	call.Exceptions = n.exceptions()
+	return call
 }
 
 // restageConfig returns the zero Result once an installed machine would not boot a config that Git
@@ -30,7 +36,7 @@ func (n node) restageConfig() steps.Result {
 	if view.Wanted == "" || view.Active == "" || n.Config == "" && stored != memory.StagedDigest {
 		return steps.Result{}
 	}
-	call := stageCall(n.Decision, m)
+	call := n.stageCall()
 	unstage := func(why string) steps.Result {
 		call.Digest, call.Change, call.Facts[steps.FactUnstage] = view.Active, "", "yes"
 		call.Why = fmt.Sprintf("removing the staged config from %s, because %s", n.Machine, why)

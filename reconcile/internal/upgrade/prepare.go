@@ -9,55 +9,12 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
 // pullAhead is how many machines of the queue have their images pulled in advance.
 const pullAhead = 8
-
-// postponed returns the policy under which no step starts now, or "".
-func postponed(d *steps.Decision, reboots bool) string {
-	if d.Next.Revision.Refused != nil {
-		// That commit may have been meant to stop the upgrade.
-		return "it is on hold because the newest commit is refused"
-	}
-	if p := d.In.Promotion(); reboots && p.TalosWait != "" {
-		return p.TalosWait
-	} else if !reboots && p.KubernetesWait != "" {
-		return p.KubernetesWait
-	}
-	if reboots && d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
-		return "reboots are manual, so run 'ichor node upgrade MACHINE'"
-	}
-	if _, what := d.In.CalendarWait(d.Next); what != "" {
-		return "it waits for " + what
-	}
-	return ""
-}
-
-// clusterBusy returns why the cluster is not ready for the next step of the work, or "".
-func clusterBusy(d *steps.Decision, w activity.Work) string {
-	healthy, why := d.Etcd.Healthy(d.Wanted)
-	// A worker that is down between two attempts of its config change follows when it returns.
-	rolling := core.FindRollout(d.Next, func(r *statefile.RolloutState) bool {
-		return core.Advances(r) || r.Stopped == "" && (d.In.Cluster.Machine(r.Machine) == nil || !workerDown(d, r.Machine))
-	})
-	switch {
-	case d.Next.Revision.Problem != "":
-		return "Git cannot be read, so a revert would go unnoticed"
-	case d.In.QueuedOperation() != "":
-		return fmt.Sprintf("operation %s runs first", d.In.QueuedOperation())
-	case core.RollingBack(d.Next):
-		return "a config change is being rolled back"
-	case rolling != nil:
-		return "a config change is rolling out to " + rolling.Machine
-	case !healthy:
-		return "etcd is not healthy: " + why + core.DeadMemberHint(d.In, d.Etcd)
-	}
-	return d.Queued(w)
-}
 
 // awaitGates returns the zero Result once the health gates have passed. Config changes go ahead
 // only if that takes long.
@@ -71,18 +28,6 @@ func awaitGates(d *steps.Decision, name string, request steps.GateRequest) steps
 		return r
 	}
 	return steps.Result{}
-}
-
-// awaitWorkloads returns the zero Result unless the workloads of another machine hold this one.
-// Config changes go ahead only after a regression, which one of them may repair.
-func awaitWorkloads(d *steps.Decision, name string) steps.Result {
-	why, regressed := steps.WorkloadHold(d, name)
-	if why == "" {
-		return steps.Result{}
-	}
-	r := waiting(why)
-	r.Active = !regressed && !core.Affected(d.Next, core.HeldBy(d.Next, name).Machine)
-	return r
 }
 
 // awaitHandover returns the zero Result once the controller manager of a machine may change.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -145,7 +146,11 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 		}
 		return pending, newer
 	}
-	next := cmp.Or(postponed(d, install), "it is queued")
+	step := admit.Kubernetes
+	if install {
+		step = admit.Talos
+	}
+	next := cmp.Or(admit.Postponement(d, step), "it is queued")
 	switch f := core.FlightOf(d.Next, name); {
 	case f.Node != nil || f.Component != nil:
 		next = "it has started"

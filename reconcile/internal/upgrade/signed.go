@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -13,47 +14,47 @@ import (
 
 // CheckSigned returns why a signed upgrade cannot start.
 func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) (refuse, wait string) {
+	v := askTalos(d, admit.SignedTalos, m, spec)
+	if v.Outcome == admit.Stop && v.Reason.OfWorkloads() {
+		v.Message += "; to upgrade another machine anyway, sign with --skip-gates"
+	}
+	if v.Outcome == admit.Stop || v.Reason == admit.UpgradeInFlight {
+		return v.Split()
+	}
+	if why := signedObjection(d, m, spec); why != "" {
+		return why, ""
+	}
+	return v.Split()
+}
+
+// signedObjection returns why an operation's image must not be installed on its machine, or "".
+func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) string {
 	name := m.Metadata.Name
-	own := core.FlightOf(d.Next, name).Node
-	for _, f := range core.Upgrades(d.Next) {
-		switch n := f.Node; {
-		case n == nil:
-			return "", "waiting for the Kubernetes upgrade of " + f.Component.Machine
-		case n == own || own != nil && n.Stopped != "":
-		case n.Stopped != "":
-			return fmt.Sprintf("the upgrade is stopped at %s; retry or pause that machine first, or revert the commit", n.Machine), ""
-		default:
-			return "", "waiting for the upgrade of " + n.Machine
-		}
-	}
-	if refuse, wait = checkMachine(d, m, spec); refuse != "" {
-		return refuse, ""
-	}
-	started := own != nil && own.Image == spec.Image
-	if why, regressed := steps.WorkloadHold(d, name); why != "" && !started && !spec.SkipGates && !spec.AllowDowngrade && !core.NeedsRepair(d.In, d.Next, name) {
-		if regressed {
-			return why + "; to upgrade another machine anyway, sign with --skip-gates", ""
-		}
-		wait = cmp.Or(wait, why)
-	}
-	_, configObjection := configToStage(d, m, true)
-	switch seen, _ := d.In.Observed(name); {
-	case spec.Image != seen.Config.Installer.Image:
+	seen, _ := d.In.Observed(name)
+	if spec.Image != seen.Config.Installer.Image {
 		return fmt.Sprintf("the operation names %s, and Git declares %s for %s; sign a new one, and if a patch sets the image, move it to spec.install.image",
-			spec.Image, seen.Config.Installer.Image, name), ""
-	case started && (node{Decision: d, NodeUpgrade: own}).arrived() && !core.RunsReady(seen):
-		return fmt.Sprintf("%s already runs %s, and installing it again would overwrite the last working version; %s", name, spec.Image, goBack(name)), ""
-	case isAhead(seen) && !spec.AllowDowngrade:
-		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion), ""
-	case configObjection != "" && !started:
-		return "its new image boots with the config in Git, but " + configObjection, ""
-	case !spec.SkipGates && !started && talosSoakWait(d, name) != "":
-		return talosSoakWait(d, name), ""
-	case spec.BootEntryChecked:
-		return objection(d, m, seen).Message, wait
-	default:
-		return cmp.Or(objection(d, m, seen), bootEntryObjection(d, name, seen)).Message, wait
+			spec.Image, seen.Config.Installer.Image, name)
 	}
+	started := hasStarted(d.Next, name, spec)
+	own := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, name).Node}
+	if started && own.arrived() && !core.RunsReady(seen) {
+		return fmt.Sprintf("%s already runs %s, and installing it again would overwrite the last working version; %s", name, spec.Image, goBack(name))
+	}
+	if isAhead(seen) && !spec.AllowDowngrade {
+		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion)
+	}
+	if !started {
+		if _, why := configToStage(d, m, true); why != "" {
+			return "its new image boots with the config in Git, but " + why
+		}
+		if why := talosSoakWait(d, name); why != "" && !spec.SkipGates {
+			return why
+		}
+	}
+	if spec.BootEntryChecked {
+		return objection(d, m, seen).Message
+	}
+	return cmp.Or(objection(d, m, seen), bootEntryObjection(d, name, seen)).Message
 }
 
 // AdvanceSigned takes the next step of a signed upgrade, which holds the cluster lock. It returns

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -15,7 +15,7 @@ import (
 
 // startTalos starts the upgrade of the first machine and its wave.
 func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
-	if r := admitTalos(d, queue, nil); !r.None() {
+	if r := prepareTalos(d, queue, nil); !r.None() {
 		return r
 	}
 	return advanceWave(d)
@@ -34,15 +34,15 @@ func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefil
 		},
 		MayStart: func(m *schema.TalosMachine) bool {
 			_, objection := configToStage(d, m, false)
-			return imageOf(m) == imageOf(first) && objection == "" && cmp.Or(checkMachine(d, m, nil)) == "" && awaitWorkloads(d, m.Metadata.Name).None()
+			return imageOf(m) == imageOf(first) && objection == "" && askTalos(d, admit.Talos, m, nil).Admitted()
 		},
 		Drains: true, Running: running,
 	}
 }
 
-// admitTalos creates the flights of the next machines beside those that are running, or returns why
+// prepareTalos creates the flights of the next machines beside those that are running, or returns why
 // it does not. An objection to any machine holds them all.
-func admitTalos(d *steps.Decision, queue []*schema.TalosMachine, running []statefile.Flight) steps.Result {
+func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []statefile.Flight) steps.Result {
 	var pulls []change
 	for _, m := range queue {
 		if seen, _ := d.In.Observed(m.Metadata.Name); compared(seen) && d.Eligible(m.Metadata.Name) {
@@ -54,7 +54,7 @@ func admitTalos(d *steps.Decision, queue []*schema.TalosMachine, running []state
 			pulls = append(pulls, change{m.Metadata.Name, talos.Talos, seen.Config.Installer.Image})
 		}
 	}
-	if postponed(d, true) != "" {
+	if admit.Postponement(d, admit.Talos) != "" {
 		return steps.Result{}
 	}
 	m := queue[0]
@@ -79,11 +79,8 @@ func admitTalos(d *steps.Decision, queue []*schema.TalosMachine, running []state
 	if Failed(pulled) {
 		return failUnlessChanging(d, pulled.Verdict)
 	}
-	if why := cmp.Or(clusterBusy(d, activity.Upgrade), cmp.Or(checkMachine(d, m, nil))); why != "" {
-		return waiting(why)
-	}
-	if r := awaitWorkloads(d, m.Metadata.Name); !r.None() {
-		return r
+	if v := askTalos(d, admit.Talos, m, nil); !v.Admitted() {
+		return waiting(v.Message)
 	}
 	if _, objection := configToStage(d, m, false); cmp.Or(objection, liveChangeFirst(d, queue)) != "" {
 		return waiting(cmp.Or(objection, liveChangeFirst(d, queue)))
@@ -118,30 +115,4 @@ func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {
 		return stageTalos
 	}
 	return ""
-}
-
-// checkMachine returns why a machine must not go down for its upgrade now. A signed upgrade also
-// accepts a failing machine, since the upgrade may be what repairs it.
-func checkMachine(d *steps.Decision, m *schema.TalosMachine, signed *schema.NodeOperation) (refuse, wait string) {
-	name := m.Metadata.Name
-	seen, refuse := d.CheckManaged(m)
-	switch {
-	case refuse != "":
-		return refuse, ""
-	case !compared(seen) || seen.BootID == "":
-		return fmt.Sprintf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting")), ""
-	case unsettledForInstall(d, m, signed != nil) != "":
-		return unsettled(name, seen), ""
-	case signed != nil && core.NeedsRepair(d.In, d.Next, name):
-		return d.CheckFailing(m)
-	case !core.RunsReady(seen) && signed != nil:
-		return d.CheckRepair(m)
-	case !core.RunsReady(seen):
-		return fmt.Sprintf("%s is not Ready: %s; to upgrade it anyway, run 'ichor node upgrade %s'", name, core.Unhealthy(d.In, d.Next, name), name), ""
-	case core.IsControlPlane(m):
-		return d.CheckControlPlane(name)
-	case signed != nil:
-		return d.CheckCapacity(name, schema.ActionUpgrade, signed.SkipDrain), ""
-	}
-	return d.CheckCapacity(name, schema.ActionUpgrade, false), steps.TooManyWorkersDown(d, name, true)
 }

@@ -115,8 +115,8 @@ func start(d *steps.Decision) steps.Result {
 		return compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != ""
 	}
 	// A worker that is down follows when it recovers. The version skew is checked at every step.
-	stalled := !slices.ContainsFunc(machines, func(m *schema.TalosMachine) bool { return !workerDown(d, m.Metadata.Name) })
-	others := slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return workerDown(d, c.machine) })
+	stalled := !slices.ContainsFunc(machines, func(m *schema.TalosMachine) bool { return !steps.WorkerDown(d, m.Metadata.Name) })
+	others := slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return steps.WorkerDown(d, c.machine) })
 	switch {
 	case len(others) > 0 && stalled:
 		enterStage(u, stageKubernetes, len(changes))
@@ -146,12 +146,6 @@ func dropIfFinished(d *steps.Decision) {
 		len(core.Upgrades(d.Next)) == 0 {
 		d.Next.Upgrade = nil
 	}
-}
-
-// workerDown reports whether a machine is a worker that is unreachable or needs repair.
-func workerDown(d *steps.Decision, name string) bool {
-	_, responds := d.In.Observed(name)
-	return !core.IsControlPlane(d.In.Cluster.Machine(name)) && (!responds || core.NeedsRepair(d.In, d.Next, name))
 }
 
 // Interrupt stops an upgrade that waits for the machine. It continues if the machine recovers.

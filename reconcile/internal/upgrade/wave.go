@@ -60,11 +60,11 @@ func refill(d *steps.Decision) {
 	machines := slices.DeleteFunc(talosQueue(d), func(m *schema.TalosMachine) bool { return started(m.Metadata.Name) })
 	switch {
 	case running[0].Node != nil && len(machines) > 0:
-		admitTalos(d, machines, running)
+		prepareTalos(d, machines, running)
 	case running[0].Component != nil && len(machines) == 0:
 		queue, _ := kubernetesQueue(d)
 		if queue = slices.DeleteFunc(queue, func(c change) bool { return started(c.machine) }); len(queue) > 0 {
-			admitKubernetes(d, queue, running)
+			prepareKubernetes(d, queue, running)
 		}
 	}
 }

@@ -1,0 +1,142 @@
+// Package admit decides whether a machine may be changed now. It does no I/O.
+//
+// Rollouts, upgrades, the manifest sync and signed operations all ask here. table.go lists the rules of
+// each step, and every exception to them. An admitted machine may still need preparation, which
+// makes calls of its own: image pulls, health gates, a snapshot, and the move of a lease or a virtual IP.
+package admit
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// Step is what a machine is admitted to.
+type Step int
+
+const (
+	// Config tries, stages or stores the config in Git.
+	Config Step = iota + 1
+	// Reboot drains the machine, and boots its staged config.
+	Reboot
+	// StagedConfig leaves a staged config in place for whichever reboot comes next.
+	StagedConfig
+	// Talos starts an upgrade of Talos, and SignedTalos one that an operation requests.
+	Talos
+	SignedTalos
+	// InstalledTalos resumes an upgrade whose install is on the disk.
+	InstalledTalos
+	// Install is repeated throughout an upgrade's drain.
+	Install
+	// DrainedForConfig and DrainedForTalos continue a drain that can still be given up.
+	DrainedForConfig
+	DrainedForTalos
+	// Kubernetes changes the image of a component.
+	Kubernetes
+	// Taints adds a taint that evicts pods.
+	Taints
+	// Manifests applies the bootstrap manifests, and ManifestCheck only reads them. Neither has a machine.
+	Manifests
+	ManifestCheck
+)
+
+// Request asks for the admission of one machine.
+type Request struct {
+	Step    Step
+	Machine string
+	// Component is set for Kubernetes.
+	Component talos.Component
+	// Signed is the operation that requests the step, or nil.
+	Signed *schema.NodeOperation
+	// Obstacle is why the config or image itself cannot be sent, or "".
+	Obstacle string
+	// Exceptions are those that only the caller knows.
+	Exceptions []core.Exception
+}
+
+// Outcome is the answer to a Request.
+type Outcome int
+
+const (
+	// Go admits the machine.
+	Go Outcome = iota
+	// Wait has a cause that can end by itself.
+	Wait
+	// Stop has a cause that needs a person. An operation is refused, and other work asks again.
+	Stop
+)
+
+// Verdict is an Outcome, and the first rule that objects.
+type Verdict struct {
+	Outcome Outcome
+	Reason  Reason
+	Message string
+}
+
+// Admitted reports whether the step may start.
+func (v Verdict) Admitted() bool { return v.Outcome == Go }
+
+// Split returns the message as a refusal or as a wait, which is how the checks of operations answer.
+func (v Verdict) Split() (refuse, wait string) {
+	if v.Outcome == Stop {
+		return v.Message, ""
+	}
+	return "", v.Message
+}
+
+// Decide answers a request from what the decision already knows. It changes nothing.
+func Decide(d *steps.Decision, r Request) Verdict {
+	r.Exceptions = exceptionsOf(d, r)
+	return evaluate(d, r, rulesOf[r.Step])
+}
+
+// Ask is Decide, after a comparison of the workloads if only that can change the answer.
+func Ask(d *steps.Decision, r Request) Verdict {
+	v := Decide(d, r)
+	if !v.Reason.OfWorkloads() || trial.Compared(d) {
+		return v
+	}
+	trial.Compare(d)
+	return Decide(d, r)
+}
+
+func evaluate(d *steps.Decision, r Request, reasons []Reason) Verdict {
+	for _, reason := range reasons {
+		waived := slices.ContainsFunc(r.Exceptions, func(e core.Exception) bool { return slices.Contains(waivedBy[e], reason) })
+		if waived {
+			continue
+		}
+		if v := checks[reason](d, r); !v.Admitted() {
+			v.Reason = reason
+			return v
+		}
+	}
+	return Verdict{}
+}
+
+func waitf(format string, args ...any) Verdict {
+	return Verdict{Outcome: Wait, Message: fmt.Sprintf(format, args...)}
+}
+
+func stopf(format string, args ...any) Verdict {
+	return Verdict{Outcome: Stop, Message: fmt.Sprintf(format, args...)}
+}
+
+// waitIf admits the machine if why is empty.
+func waitIf(why string) Verdict { return verdictOf("", why) }
+
+// verdictOf is the inverse of Verdict.Split.
+func verdictOf(refuse, wait string) Verdict {
+	switch {
+	case refuse != "":
+		return Verdict{Outcome: Stop, Message: refuse}
+	case wait != "":
+		return Verdict{Outcome: Wait, Message: wait}
+	}
+	return Verdict{}
+}

@@ -1,0 +1,143 @@
+package admit
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// These rules require a machine that can take the step, and a cluster that can do without it meanwhile.
+
+func checkEtcd(d *steps.Decision, _ Request) Verdict {
+	if healthy, why := d.Etcd.Healthy(d.Wanted); !healthy {
+		return waitf("etcd is not healthy: %s%s", why, core.DeadMemberHint(d.In, d.Etcd))
+	}
+	return Verdict{}
+}
+
+func checkRunning(d *steps.Decision, r Request) Verdict {
+	if seen, _ := d.In.Observed(r.Machine); seen.Stage != "running" && seen.Stage != "booting" {
+		return waitf("%s is %s", r.Machine, cmp.Or(seen.Stage, "in an unknown stage"))
+	}
+	return Verdict{}
+}
+
+func checkWorkers(d *steps.Decision, r Request) Verdict {
+	if core.IsControlPlane(d.In.Cluster.Machine(r.Machine)) {
+		return Verdict{}
+	}
+	return waitIf(steps.TooManyWorkersDown(d, r.Machine, false))
+}
+
+// checkControlPlane protects etcd and the API from a config change.
+func checkControlPlane(d *steps.Decision, r Request) Verdict {
+	name := r.Machine
+	if !core.IsControlPlane(d.In.Cluster.Machine(name)) || d.Next.Bootstrap == nil {
+		return Verdict{}
+	}
+	seen, _ := d.In.Observed(name)
+	failing := core.NeedsRepair(d.In, d.Next, name)
+	outsideQuorum := seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil
+	if failing && outsideQuorum {
+		return Verdict{} // Its config may be the reason.
+	}
+	if d.Next.Bootstrap.Done.IsZero() {
+		return waitf("etcd is being bootstrapped")
+	}
+	members := d.Wanted
+	if failing {
+		// The removal of a surplus member waits for this machine's API server, so it cannot go first.
+		members = slices.Concat(members, slices.Sorted(maps.Values(d.Etcd.Machine)))
+	}
+	if ok, why := d.Etcd.Intact(members); !ok {
+		return waitf("control planes are changed only while etcd is healthy, but %s%s%s", why, core.DeadMemberHint(d.In, d.Etcd), surplusHint(d.In, d.Etcd, d.Wanted))
+	}
+	if seen.FoundAt != "" && d.Etcd.Voters() == 2 {
+		return stopf("changing its address could cost a two-member etcd its quorum; add a third control plane first")
+	}
+	count := d.In.Cluster.Object.Spec.ControlPlane.Count
+	removalWaits := failing || d.Etcd.ReadOnly()
+	if len(d.Etcd.Members) > count && !removalWaits {
+		return stopf("etcd has %d members and count is %d; %s", len(d.Etcd.Members), count, core.FinishReplacement)
+	}
+	return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name))
+}
+
+func checkReboot(d *steps.Decision, r Request) Verdict {
+	m := d.In.Cluster.Machine(r.Machine)
+	if v := verdictOf(d.CheckReboot(m, false)); !v.Admitted() || core.IsControlPlane(m) {
+		return v
+	}
+	return waitIf(steps.TooManyWorkersDown(d, r.Machine, true))
+}
+
+// checkInstall accepts a failing machine only for a signed upgrade, which may be what repairs it.
+func checkInstall(d *steps.Decision, r Request) Verdict {
+	name := r.Machine
+	m := d.In.Cluster.Machine(name)
+	seen, refuse := d.CheckManaged(m)
+	signed := r.Signed != nil
+	switch {
+	case refuse != "":
+		return stopf("%s", refuse)
+	case r.Obstacle != "":
+		return stopf("%s", r.Obstacle)
+	case signed && core.NeedsRepair(d.In, d.Next, name):
+		return verdictOf(d.CheckFailing(m))
+	case signed && !core.RunsReady(seen):
+		return verdictOf(d.CheckRepair(m))
+	case !core.RunsReady(seen):
+		return stopf("%s is not Ready: %s; to upgrade it anyway, run 'ichor node upgrade %s'", name, core.Unhealthy(d.In, d.Next, name), name)
+	case core.IsControlPlane(m):
+		return verdictOf(d.CheckControlPlane(name))
+	case signed:
+		return verdictOf(d.CheckCapacity(name, schema.ActionUpgrade, r.Signed.SkipDrain), "")
+	}
+	return verdictOf(d.CheckCapacity(name, schema.ActionUpgrade, false), steps.TooManyWorkersDown(d, name, true))
+}
+
+// checkRestart guards the restart of a Kubernetes component.
+func checkRestart(d *steps.Decision, r Request) Verdict {
+	name := r.Machine
+	m := d.In.Cluster.Machine(name)
+	if v := d.Excluded(m); !v.None() {
+		return stopf("%s", v.Message)
+	}
+	seen, refuse := d.CheckManaged(m)
+	if refuse != "" {
+		return stopf("%s", refuse)
+	}
+	if seen.Config.Wanted == "" {
+		return waitf("cannot compare %s with Git: %s", name, seen.Config.Problem)
+	}
+	// The quiet period of the step also covers the restarts that have moved the virtual IP or the controller manager's lease for it.
+	prepared := d.Next.Machines[name].VIPMoves > 0 || handover.Restarted(d, name)
+	if why := core.Unhealthy(d.In, d.Next, name); why != "" && !(prepared && core.RunsReady(seen)) {
+		return waitf("%s is not Ready: %s", name, why)
+	}
+	if r.Obstacle != "" {
+		return waitIf(r.Obstacle)
+	}
+	if core.IsControlPlane(m) {
+		return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name))
+	}
+	return checkWorkers(d, r)
+}
+
+// surplusHint returns the remedy for a member that is not desired while etcd refuses the writes
+// that its removal needs.
+func surplusHint(in *core.Input, etcd core.EtcdView, wanted []string) string {
+	for _, name := range core.ControlPlaneNames(in) {
+		if etcd.ReadOnly() && etcd.Holds(name) && !slices.Contains(wanted, name) {
+			return fmt.Sprintf("; approve %s until etcd is repaired, and raise spec.controlPlane.count if that is necessary", name)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,79 @@
+package admit
+
+import (
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// checkManualReboots leaves the reboot to an operator.
+func checkManualReboots(d *steps.Decision, r Request) Verdict {
+	name := r.Machine
+	manual := d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
+	// Older releases never rebooted a failing machine and did not record StagedDigest. Installing
+	// this one must not reboot the machines that they left waiting.
+	stagedByOlderRelease := d.Next.Machines[name].StagedDigest == ""
+	if (manual || stagedByOlderRelease) && core.NeedsRepair(d.In, d.Next, name) {
+		return stopf("it is failing (%s); reboot it with 'ichor node reboot %s --skip-drain'", core.Unhealthy(d.In, d.Next, name), name)
+	}
+	if manual {
+		return stopf("reboot it with 'ichor node reboot %s'", name)
+	}
+	return Verdict{}
+}
+
+// checkCalendar keeps a reboot within the windows and out of the freezes.
+func checkCalendar(d *steps.Decision, r Request) Verdict {
+	if preposition, what := d.In.CalendarWait(d.Next); what != "" {
+		return waitf("it reboots %s %s, or when you run 'ichor node reboot %s'", preposition, what, r.Machine)
+	}
+	return Verdict{}
+}
+
+func checkPostponed(d *steps.Decision, r Request) Verdict { return waitIf(Postponement(d, r.Step)) }
+
+// Postponement returns the policy under which no machine starts the step Talos or Kubernetes now, or "".
+func Postponement(d *steps.Decision, step Step) string {
+	if d.Next.Revision.Refused != nil {
+		// That commit may have been meant to stop the upgrade.
+		return "it is on hold because the newest commit is refused"
+	}
+	soak := d.In.Promotion().KubernetesWait
+	if step == Talos {
+		soak = d.In.Promotion().TalosWait
+	}
+	if soak != "" {
+		return soak
+	}
+	if step == Talos && d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
+		return "reboots are manual, so run 'ichor node upgrade MACHINE'"
+	}
+	if _, what := d.In.CalendarWait(d.Next); what != "" {
+		return "it waits for " + what
+	}
+	return ""
+}
+
+func checkGitRead(d *steps.Decision, _ Request) Verdict {
+	if d.Next.Revision.Problem != "" {
+		return waitf("Git cannot be read, so a revert would go unnoticed")
+	}
+	return Verdict{}
+}
+
+// checkVersionsDeclared keeps the manifests of a version that Git has reverted from reaching the whole cluster.
+func checkVersionsDeclared(d *steps.Decision, _ Request) Verdict {
+	newer := func(running, declared string) bool { return declared != "" && semver.Compare(running, declared) > 0 }
+	for _, name := range d.Wanted {
+		seen := d.In.Seen[name]
+		talosAhead := newer(seen.TalosVersion, seen.Config.Installer.Version)
+		proxyAhead := newer(talos.ReleaseOf(seen.Config.Images.Proxy), talos.ReleaseOf(seen.Config.Targets.Proxy))
+		if talosAhead || proxyAhead {
+			return stopf("%s renders the manifests of a newer version than Git declares", name)
+		}
+	}
+	return Verdict{}
+}

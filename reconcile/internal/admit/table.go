@@ -1,0 +1,177 @@
+package admit
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Reason names a rule.
+type Reason int
+
+// The rules. Each is described at its function in checks.
+const (
+	ManualReboots Reason = iota + 1
+	Calendar
+	Postponed
+	GitUnread
+	Queued
+	OperationFirst
+	RollingBack
+	RolloutInFlight
+	UpgradeInFlight
+	ConfigFirst
+	VersionReverted
+	EtcdUnhealthy
+	Obstacle
+	NotRunning
+	ControlPlaneNeeded
+	WorkersDown
+	UnfitToReboot
+	UnfitToInstall
+	UnfitToRestart
+	WorkloadsWorse
+	CorrectionUntested
+	WorkloadsUnread
+	WorkloadsNotCompared
+)
+
+var checks = map[Reason]func(*steps.Decision, Request) Verdict{
+	ManualReboots:        checkManualReboots,
+	Calendar:             checkCalendar,
+	Postponed:            checkPostponed,
+	GitUnread:            checkGitRead,
+	Queued:               checkQueue,
+	OperationFirst:       checkOperations,
+	RollingBack:          checkRollbacks,
+	RolloutInFlight:      checkRollouts,
+	UpgradeInFlight:      checkUpgrades,
+	ConfigFirst:          checkConfigFirst,
+	VersionReverted:      checkVersionsDeclared,
+	EtcdUnhealthy:        checkEtcd,
+	Obstacle:             func(_ *steps.Decision, r Request) Verdict { return waitIf(r.Obstacle) },
+	NotRunning:           checkRunning,
+	ControlPlaneNeeded:   checkControlPlane,
+	WorkersDown:          checkWorkers,
+	UnfitToReboot:        checkReboot,
+	UnfitToInstall:       checkInstall,
+	UnfitToRestart:       checkRestart,
+	WorkloadsWorse:       checkWorkloads,
+	CorrectionUntested:   checkCorrection,
+	WorkloadsUnread:      checkRead,
+	WorkloadsNotCompared: checkCompared,
+}
+
+var (
+	configRules = []Reason{RollingBack, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded}
+	// clusterRules require a cluster in which nothing else happens.
+	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
+	// workloadRules come last, because only they need further reads.
+	workloadRules = []Reason{WorkloadsWorse, CorrectionUntested, WorkloadsUnread, WorkloadsNotCompared}
+)
+
+// OfWorkloads reports whether the rule belongs to the workload check.
+func (r Reason) OfWorkloads() bool { return slices.Contains(workloadRules, r) }
+
+// rulesOf lists the rules of each step, in order.
+var rulesOf = map[Step][]Reason{
+	Config:           slices.Concat(configRules, workloadRules),
+	Reboot:           slices.Concat([]Reason{ManualReboots, Calendar}, configRules, []Reason{UnfitToReboot}, workloadRules),
+	StagedConfig:     workloadRules,
+	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{UnfitToInstall}, workloadRules),
+	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, UnfitToInstall}, workloadRules),
+	InstalledTalos:   clusterRules,
+	Install:          {UnfitToInstall},
+	DrainedForConfig: workloadRules,
+	DrainedForTalos:  workloadRules,
+	Kubernetes:       slices.Concat([]Reason{Postponed}, clusterRules, []Reason{UnfitToRestart, ConfigFirst}, workloadRules),
+	Taints:           workloadRules,
+	Manifests:        slices.Concat([]Reason{VersionReverted}, clusterRules, []Reason{Obstacle}, workloadRules),
+	ManifestCheck:    slices.Concat(clusterRules, []Reason{Obstacle}),
+}
+
+// The exceptions.
+const (
+	// Unchecked means that the workload check is off, or that the cluster is new or only forecast.
+	Unchecked core.Exception = "unchecked"
+	// Alarm means that etcd refuses writes. Only changes that may repair it ask for admission then.
+	Alarm core.Exception = "alarm"
+	// Repair means that the machine is failing, and the change may be what repairs it.
+	Repair core.Exception = "repair"
+	// Rollback means that the machine returns to the config with which it worked.
+	Rollback core.Exception = "rollback"
+	// Correction means that the change may repair the workloads.
+	Correction core.Exception = "correction"
+	// Started means that the machine already has the change, or a part that cannot be taken back.
+	Started core.Exception = "started"
+	// Override means that an operator has signed with --skip-gates or --allow-downgrade.
+	Override core.Exception = "override"
+	// SignedReboot means that an operation reboots the machine, and has its own check of the other workers.
+	SignedReboot core.Exception = "signed reboot"
+	// Restore means that the sync is the last step of an etcd restore.
+	Restore core.Exception = "restore"
+)
+
+// waivedBy has every exception, and the rules that do not apply with it.
+var waivedBy = map[core.Exception][]Reason{
+	Unchecked:    workloadRules,
+	Alarm:        workloadRules,
+	Repair:       workloadRules,
+	Rollback:     slices.Concat([]Reason{Calendar}, workloadRules),
+	Correction:   {WorkloadsWorse, WorkloadsUnread},
+	Started:      workloadRules,
+	Override:     workloadRules,
+	SignedReboot: {WorkersDown},
+	Restore:      slices.Concat([]Reason{VersionReverted}, workloadRules),
+}
+
+// exceptionsOf returns the caller's exceptions, and those that follow from the decision.
+func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
+	found := slices.Clone(r.Exceptions)
+	addIf := func(e core.Exception, applies bool) {
+		if applies {
+			found = append(found, e)
+		}
+	}
+	t := d.Next.Trial
+	flight := core.FlightOf(d.Next, r.Machine)
+	addIf(Unchecked, !trial.Checks(d))
+	addIf(Alarm, d.Etcd.ReadOnly())
+	addIf(Rollback, flight.Rollback != nil)
+	addIf(Correction, trial.MayRepair(t, r.Machine, partOf(r.Step)))
+	addIf(Override, Overrides(r.Signed))
+	addIf(Repair, r.Signed != nil && core.NeedsRepair(d.In, d.Next, r.Machine))
+	switch partOf(r.Step) {
+	case statefile.PartConfig:
+		addIf(Repair, flight.Component != nil && !core.RunsReady(d.In.Seen[r.Machine]))
+	case statefile.PartTalos: // The image boots with the config in Git.
+		addIf(Correction, core.Affected(d.Next, r.Machine))
+	case statefile.PartManifests:
+		addIf(Started, t != nil && t.Sync == statefile.SyncRunning)
+		addIf(Restore, trial.SyncEndsRestore(d))
+	}
+	return found
+}
+
+// Overrides reports whether an operation, which may be nil, has the exception Override.
+func Overrides(signed *schema.NodeOperation) bool {
+	return signed != nil && (signed.SkipGates || signed.AllowDowngrade)
+}
+
+func partOf(step Step) statefile.PartKind {
+	switch step {
+	case Config, Reboot, StagedConfig, DrainedForConfig:
+		return statefile.PartConfig
+	case Kubernetes:
+		return statefile.PartKubernetes
+	case Taints:
+		return statefile.PartNode
+	case Manifests, ManifestCheck:
+		return statefile.PartManifests
+	}
+	return statefile.PartTalos
+}

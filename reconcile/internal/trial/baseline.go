@@ -1,0 +1,145 @@
+package trial
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/regression"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// maxBaseline bounds the owners in a baseline, apart from those on the machines that are being changed.
+const maxBaseline = 5000
+
+// baselineQuery adds to queryFor the owners whose count of ready pods may mislead.
+func baselineQuery(d *steps.Decision, t *statefile.Trial, machines []string) workload.Query {
+	q := queryFor(d, t, machines)
+	failed := map[workload.Ref]bool{}
+	for _, b := range t.Baseline {
+		failed[regression.RefOf(b)] = b.Failing > 0
+	}
+	owners := d.In.Workloads.View.Owners
+	for _, ref := range sortedOwners(owners) {
+		owner := owners[ref]
+		if owner.Ready > 0 && (owner.Ready < owner.Desired || failed[ref]) {
+			q.Owners = append(q.Owners, ref)
+		}
+	}
+	return q
+}
+
+func sortedOwners(owners map[workload.Ref]workload.Owner) []workload.Ref {
+	return slices.SortedFunc(maps.Keys(owners), func(a, b workload.Ref) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+// startBaseline records the cluster's time and its absent Nodes at the start of a change.
+func startBaseline(t *statefile.Trial, scene regression.Scene) {
+	t.Taken = clusterTime(scene)
+	t.Absent = nil
+	for _, name := range slices.Sorted(maps.Keys(scene.Places)) {
+		if absent(scene.Places[name].Node) {
+			t.Absent = append(t.Absent, name)
+		}
+	}
+}
+
+// clusterTime is the latest heartbeat, with the precision of a pod's creation time.
+func clusterTime(scene regression.Scene) (latest time.Time) {
+	for _, place := range scene.Places {
+		if place.Heartbeat.After(latest) {
+			latest = place.Heartbeat
+		}
+	}
+	return core.Stamp(latest).Truncate(time.Second)
+}
+
+// extendBaseline adds new owners, and follows the scaling of those that are no worse. An owner that is
+// worse, or whose pods are on their way, keeps its entry, so the change's own damage never becomes the baseline.
+func extendBaseline(t *statefile.Trial, scene regression.Scene) {
+	known := map[workload.Ref]bool{}
+	for n, b := range t.Baseline {
+		ref := regression.RefOf(b)
+		known[ref] = true
+		_, exists := scene.Owners[ref]
+		_, displaced := scene.Displaced[ref]
+		worse := scene.Worse[ref] || len(scene.CompareOwner(b)) > 0
+		if exists && !displaced && !worse {
+			t.Baseline[n] = scene.OwnerBaseline(ref)
+		}
+	}
+	onChanging := map[workload.Ref]bool{}
+	for _, node := range scene.Nodes {
+		for _, pod := range node.Pods {
+			onChanging[pod.Owner] = true
+		}
+	}
+	for _, ref := range sortedOwners(scene.Owners) {
+		owner := scene.Owners[ref]
+		switch {
+		case known[ref], scene.Ignores(ref.Name), owner.Desired == 0:
+		case owner.Updating: // Its pods may fail without any change to a machine.
+		case len(t.Baseline) < maxBaseline, onChanging[ref]:
+			t.Baseline = append(t.Baseline, scene.OwnerBaseline(ref))
+		}
+	}
+}
+
+// takeBefore records what works on a machine. What an earlier change has broken there stays in the record.
+func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regression.Scene) {
+	m := t.Machines[name]
+	if !runsPods(d, name) {
+		return
+	}
+	node, _ := core.NodeOf(d.In, name)
+	worse := worseIn(findingsOf(t, name))
+	var before []statefile.Workload
+	kept := map[workload.Ref]bool{}
+	for _, w := range m.Before {
+		if ref := (workload.Ref{Kind: w.Kind, Name: w.Name}); worse[ref] && canRecover(w) {
+			w.Containers = ""
+			before = append(before, w)
+			kept[ref] = true
+		}
+	}
+	working := scene.NodeBaseline(node.Name)
+	if core.RunsReady(d.In.Seen[name]) {
+		working = append(working, healthOf(name))
+	}
+	for _, w := range working {
+		if !kept[workload.Ref{Kind: w.Kind, Name: w.Name}] {
+			before = append(before, w)
+		}
+	}
+	m.Before = before
+	m.Taken = clusterTime(scene)
+	m.BootID = node.BootID
+	m.Placement = placementOf(d, name, d.In.Record(name))
+	planPulls(d, t, name, scene.Nodes[node.Name].Images)
+}
+
+// canRecover is false for an entry that counts killed pods, which stay dead after a correction.
+func canRecover(w statefile.Workload) bool {
+	return slices.Contains([]string{workload.Machine, workload.Device, workload.CSIDriver, workload.DaemonSet}, w.Kind)
+}
+
+// hasWorkloads reports whether anything works that a change could make worse.
+func hasWorkloads(scene regression.Scene) bool {
+	for ref, owner := range scene.Owners {
+		if owner.Ready > 0 && !scene.Ignores(ref.Name) {
+			return true
+		}
+	}
+	for name, node := range scene.Nodes {
+		if len(node.Images) > 0 || len(scene.NodeBaseline(name)) > 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,269 @@
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/regression"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// maxFindings bounds the findings that hold a change. Further ones are recorded as these end.
+const maxFindings = 200
+
+// Compared reports whether the record reflects the workloads and the work of this decision.
+func Compared(d *steps.Decision) bool {
+	if d.Comparison == nil || !d.Comparison.Answered {
+		return false
+	}
+	return !slices.ContainsFunc(d.Comparison.Changing, func(name string) bool { return changeEnded(d, name) })
+}
+
+// Compare compares all changed machines with the baseline, unless this decision has done so. It does so
+// again once a machine has finished, so that the next one can start in the same decision.
+func Compare(d *steps.Decision) {
+	if Compared(d) || d.Comparison != nil && !d.Comparison.Answered {
+		return
+	}
+	t := recordOf(d)
+	endChanges(d, t)
+	d.Comparison = &steps.Comparison{Changing: inPhase(t, statefile.MachineChanging)}
+	unproved := slices.Concat(inPhase(t, statefile.MachineChecking), inPhase(t, statefile.MachineFailed), inPhase(t, statefile.MachineReverted))
+	switch ask(d, queryFor(d, t, unproved)) {
+	case requested:
+		return
+	case unreadable:
+		t.Unread = cmp.Or(t.Unread, &statefile.Unread{Since: d.In.Timestamp(), Problem: readProblem(d)})
+	case read:
+		if t.Unread != nil && Age(d, t.Unread.Since) >= d.In.Timing.Quiet {
+			t.Since = d.In.Timestamp() // Pods cannot recover while the API is down.
+		}
+		t.Unread = nil
+		compare(d, t, sceneOf(d, t))
+	}
+	d.Comparison.Answered = true
+}
+
+// recordOf returns the cluster's record. It creates a closed one if there is none.
+func recordOf(d *steps.Decision) *statefile.Trial {
+	if d.Next.Trial == nil {
+		d.Next.Trial = &statefile.Trial{Phase: statefile.TrialClosed, Since: d.In.Timestamp()}
+	}
+	return d.Next.Trial
+}
+
+// changeEnded is false for a machine that its change has broken, which the stopped work holds and reports.
+func changeEnded(d *steps.Decision, name string) bool {
+	if steps.BeingChanged(d.Next, name) {
+		return false
+	}
+	return core.Stopped(core.FlightOf(d.Next, name)).None() || core.RunsReady(d.In.Seen[name])
+}
+
+// endChanges starts the check of each machine whose change has ended.
+func endChanges(d *steps.Decision, t *statefile.Trial) {
+	for _, name := range inPhase(t, statefile.MachineChanging) {
+		if !changeEnded(d, name) {
+			continue
+		}
+		t.Machines[name].Phase = statefile.MachineChecking
+		if len(t.Machines[name].Parts) == 0 && len(findingsOf(t, name)) == 0 {
+			delete(t.Machines, name) // It was only drained.
+		}
+	}
+}
+
+func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
+	dropReplaced(t, scene)
+	t.Findings = carryOver(d, t, currentFindings(d, t, scene))
+	byMachine := map[string][]statefile.Finding{}
+	for n := range t.Findings {
+		f := &t.Findings[n]
+		f.Phase = nextFindingPhase(f.Phase, factsOf(d, t, *f))
+		byMachine[f.Machine] = append(byMachine[f.Machine], *f)
+	}
+	overflows := len(Holding(t)) >= maxFindings
+	for name, m := range t.Machines {
+		if m.Phase == statefile.MachineChanging || m.Phase == statefile.MachineAccepted {
+			continue
+		}
+		phase := comparedPhase(byMachine[name])
+		if phase == statefile.MachinePassed && m.Phase != statefile.MachinePassed {
+			if overflows {
+				continue
+			}
+			node, _ := core.NodeOf(d.In, name)
+			*m = statefile.TrialMachine{Parts: m.Parts, Before: scene.Plugins(node.Name, m.Before)}
+		}
+		m.Phase = phase
+	}
+}
+
+// dropReplaced forgets the owners that users have deleted or updated.
+func dropReplaced(t *statefile.Trial, scene regression.Scene) {
+	pluginReplaced := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return b.Kind == workload.DaemonSet && scene.Replaced(b) })
+	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return !scene.Replaced(b) })
+	if pluginReplaced { // It may have registered their devices or drivers.
+		for _, name := range inPhase(t, statefile.MachinePassed) {
+			t.Machines[name].Before = nil
+		}
+	}
+}
+
+// currentFindings returns what is worse now, without phases. It can name one thing more than once.
+func currentFindings(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (found []statefile.Finding) {
+	for _, name := range slices.Sorted(maps.Keys(t.Machines)) {
+		m := t.Machines[name]
+		if m.Phase != statefile.MachineChanging {
+			found = append(found, checkHealth(d, name, m)...)
+		}
+		node, _ := core.NodeOf(d.In, name)
+		if place := scene.Places[node.Name]; place.Standing == regression.Changed {
+			found = append(found, scene.CompareNode(place, m)...)
+			found = append(found, checkPulls(d, t, name)...)
+		} else {
+			// Nothing shows that a machine which is down or being changed has recovered.
+			found = append(found, xslices.Filter(findingsOf(t, name), func(f statefile.Finding) bool {
+				return f.Symptom != statefile.SymptomElsewhere || m.Phase == statefile.MachineChanging
+			})...)
+		}
+	}
+	for _, b := range t.Baseline {
+		found = append(found, scene.CompareOwner(b)...)
+	}
+	return found
+}
+
+// checkHealth keeps a machine that worked before its change from passing while it is down, because the
+// change may be the cause.
+func checkHealth(d *steps.Decision, name string, m *statefile.TrialMachine) []statefile.Finding {
+	worked := slices.ContainsFunc(m.Before, func(w statefile.Workload) bool { return w.Kind == workload.Machine })
+	if !worked || settings(d).Ignores(name) {
+		return nil
+	}
+	why := core.Unhealthy(d.In, d.Next, name)
+	if why == "" && runsPods(d, name) {
+		return nil
+	}
+	message := fmt.Sprintf("%s is not healthy after its change: %s", name, cmp.Or(why, "its Node is not Ready"))
+	if _, responds := d.In.Observed(name); !responds {
+		message = name + " went down before it had passed the check"
+	}
+	return []statefile.Finding{{Machine: name, Kind: workload.Machine, Name: name, Symptom: statefile.SymptomFails, Message: message}}
+}
+
+// healthOf is the entry of a baseline which says that the machine itself worked.
+func healthOf(name string) statefile.Workload {
+	return statefile.Workload{Kind: workload.Machine, Name: name}
+}
+
+// findingKey identifies a finding across comparisons. A failure elsewhere has no machine.
+type findingKey struct {
+	subject workload.Ref
+	machine string
+}
+
+func keyOf(f statefile.Finding) findingKey {
+	if f.Symptom == statefile.SymptomElsewhere {
+		return findingKey{subject: subjectOf(f)}
+	}
+	return findingKey{subjectOf(f), f.Machine}
+}
+
+// carryOver returns the current findings, with the history of those that the record already has.
+func carryOver(d *steps.Decision, t *statefile.Trial, current []statefile.Finding) (next []statefile.Finding) {
+	fresh := map[findingKey]statefile.Finding{}
+	for _, f := range slices.Backward(current) {
+		fresh[keyOf(f)] = f
+	}
+	ended := map[workload.Ref]statefile.Finding{}
+	for _, f := range t.Findings {
+		now, persists := fresh[keyOf(f)]
+		if !persists {
+			ended[subjectOf(f)] = f
+			continue
+		}
+		delete(fresh, keyOf(f))
+		f.Symptom = now.Symptom
+		f.On = now.On
+		f.Message = now.Message
+		next = append(next, f)
+	}
+	room := maxFindings - len(Holding(&statefile.Trial{Findings: next}))
+	for _, f := range current {
+		if _, isNew := fresh[keyOf(f)]; !isNew || room <= 0 {
+			continue
+		}
+		delete(fresh, keyOf(f))
+		f.Machine = cmp.Or(f.Machine, ended[subjectOf(f)].Machine, lastChanged(t))
+		if f.Machine == "" {
+			continue
+		}
+		f = open(d, t, f)
+		if moved, found := ended[subjectOf(f)]; found { // A pod that moves from one failure to the next gains no time.
+			f.Phase = moved.Phase
+			f.Since = moved.Since
+			f.Commit = moved.Commit
+			if f.Machine == moved.Machine {
+				f.Parts = slices.Clone(moved.Parts)
+			}
+		}
+		next = append(next, f)
+		room--
+	}
+	return next
+}
+
+// lastChanged returns the machine that answers for a failure elsewhere, or "" if none has a change.
+func lastChanged(t *statefile.Trial) string {
+	if m := t.Machines[t.Last]; m != nil && m.Phase != statefile.MachineAccepted {
+		return t.Last
+	}
+	last := ""
+	for name, m := range t.Machines {
+		if len(m.Parts) > 0 {
+			last = max(last, name)
+		}
+	}
+	return last
+}
+
+// open completes a new finding.
+func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.Finding {
+	f.Phase = statefile.FindingOpen
+	f.Since = d.In.Timestamp()
+	f.Commit = d.In.Cluster.Commit
+	f.Parts = slices.Clone(t.Machines[f.Machine].Parts)
+	followReverts(d, &f)
+	// Where many pods flap, each would otherwise extend the wait for the previous one.
+	waitedLong := len(Holding(t)) > 0 && Age(d, t.Since) >= d.In.Timing.Patience
+	if waitedLong && t.Phase != statefile.TrialWorking && f.Kind != workload.Machine {
+		f.Phase = statefile.FindingNoticed
+	}
+	return f
+}
+
+func factsOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) findingFacts {
+	return findingFacts{
+		persists:         Age(d, f.Since) >= d.In.Timing.Patience,
+		overdue:          overdue(d, t, f),
+		reverted:         reverted(f),
+		awaitsCorrection: awaitsAnyCorrection(t, f.Machine),
+	}
+}
+
+func overdue(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
+	if t.Phase == statefile.TrialWorking || d.Next.Lock != nil {
+		return false
+	}
+	if d.In.Stabilizing(f.Machine) {
+		return false
+	}
+	return min(Age(d, f.Since), Age(d, t.Since)) >= settings(d).Limit()
+}

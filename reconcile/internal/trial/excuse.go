@@ -1,0 +1,48 @@
+package trial
+
+import (
+	"maps"
+
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/regression"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// Accept ends the findings of a machine, because an operator has signed for that.
+func Accept(d *steps.Decision, name string) {
+	t := d.Next.Trial
+	if t == nil || len(findingsOf(t, name)) == 0 {
+		return
+	}
+	writeOff(t, name)
+	t.Machines[name] = &statefile.TrialMachine{Phase: statefile.MachineAccepted}
+}
+
+// dropExcused forgets what Git ignores, and the machines that it has paused or no longer has.
+func dropExcused(d *steps.Decision, t *statefile.Trial) {
+	keepFindings(t, func(f statefile.Finding) bool { return !settings(d).Ignores(f.Name) })
+	for name := range t.Machines {
+		if setAside(d, name) {
+			writeOff(t, name)
+			delete(t.Machines, name)
+		}
+	}
+	maps.DeleteFunc(t.Suspects, func(name string, _ *statefile.Suspect) bool { return setAside(d, name) })
+}
+
+func setAside(d *steps.Decision, name string) bool {
+	m := d.In.Cluster.Machine(name)
+	return m == nil || !d.Excluded(m).None()
+}
+
+// writeOff drops the findings of a machine. An owner whose pods fail elsewhere also loses its baseline,
+// because another machine would be blamed for them. It gets a new one before the next machine changes.
+func writeOff(t *statefile.Trial, name string) {
+	elsewhere := worseIn(xslices.Filter(findingsOf(t, name), func(f statefile.Finding) bool { return f.Symptom == statefile.SymptomElsewhere }))
+	keepFindings(t, func(f statefile.Finding) bool { return f.Machine != name })
+	stillWorse := worseIn(t.Findings)
+	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool {
+		return !elsewhere[regression.RefOf(b)] || stillWorse[regression.RefOf(b)]
+	})
+}

@@ -1,0 +1,91 @@
+package trial
+
+import (
+	"ichor.maesh.dev/statefile"
+)
+
+// findingFacts decide the next phase of a finding that a comparison still has.
+type findingFacts struct {
+	// persists is set once it is older than a pod's usual restart.
+	persists bool
+	// overdue is set once it has lasted for the timeout while Ichor disrupted nothing.
+	overdue bool
+	// reverted is set if Git has reverted all of its parts.
+	reverted bool
+	// awaitsCorrection is set if Git has something new that its machine does not run yet.
+	awaitsCorrection bool
+}
+
+// nextFindingPhase has every transition but the one to Retrying, which a call makes.
+func nextFindingPhase(phase statefile.FindingPhase, f findingFacts) statefile.FindingPhase {
+	switch phase {
+	case statefile.FindingNoticed:
+		if f.persists {
+			return statefile.FindingOpen
+		}
+	case statefile.FindingOpen, statefile.FindingRetrying:
+		if f.overdue {
+			return nextFindingPhase(statefile.FindingFailed, f)
+		}
+	case statefile.FindingFailed:
+		if f.reverted && !f.awaitsCorrection {
+			return statefile.FindingReverted
+		}
+	case statefile.FindingReverted:
+		if !f.reverted {
+			return statefile.FindingFailed
+		}
+	}
+	return phase
+}
+
+// comparedPhase returns the phase of a compared machine that has these findings.
+func comparedPhase(findings []statefile.Finding) statefile.MachinePhase {
+	if len(findings) == 0 {
+		return statefile.MachinePassed
+	}
+	phase := statefile.MachineReverted
+	for _, f := range findings {
+		if f.Phase == statefile.FindingFailed {
+			return statefile.MachineFailed
+		}
+		if f.Phase != statefile.FindingReverted {
+			phase = statefile.MachineChecking
+		}
+	}
+	return phase
+}
+
+// trialFacts decide the next phase of a whole change.
+type trialFacts struct {
+	// disrupting is set while Ichor's own work can keep pods from running.
+	disrupting bool
+	// settled is set once the phase has lasted for the settling time.
+	settled bool
+	// noWorse is set if this decision has compared the workloads, and no finding remains to be awaited.
+	noWorse bool
+	// unfinished is set while a machine has yet to get something that Git declares.
+	unfinished bool
+}
+
+// nextTrialPhase has every transition but the one from any phase to Working, which a call makes.
+func nextTrialPhase(phase statefile.TrialPhase, f trialFacts) statefile.TrialPhase {
+	switch phase {
+	case statefile.TrialWorking:
+		if !f.disrupting {
+			return statefile.TrialWatching
+		}
+	case statefile.TrialWatching:
+		if f.disrupting {
+			return statefile.TrialWorking
+		}
+		if f.settled && f.noWorse {
+			return nextTrialPhase(statefile.TrialWaiting, f)
+		}
+	case statefile.TrialWaiting:
+		if f.noWorse && !f.unfinished {
+			return statefile.TrialClosed
+		}
+	}
+	return phase
+}

@@ -1,0 +1,187 @@
+package trial
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/regression"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// reading is the result of asking for the workloads.
+type reading int
+
+const (
+	// requested means that the decision is repeated once they are read.
+	requested reading = iota
+	unreadable
+	read
+)
+
+// ask reports whether the decision's input answers a query, and requests that if it does not.
+func ask(d *steps.Decision, q workload.Query) reading {
+	d.In.RequestKubernetes()
+	switch {
+	case d.In.Kubernetes == nil:
+		return requested
+	case readProblem(d) != "":
+		return unreadable
+	case !d.In.Workloads.Query.Covers(q):
+		d.Plan.NeedWorkloads = d.Plan.NeedWorkloads.Merge(q)
+		return requested
+	}
+	return read
+}
+
+func readProblem(d *steps.Decision) string {
+	if d.Etcd.ReadOnly() {
+		return "etcd refuses writes, so their status is not updated"
+	}
+	return cmp.Or(d.In.Kubernetes.Problem, d.In.Workloads.Problem)
+}
+
+// queryFor selects the pods of some machines, and of the owners whose status is not enough. What one
+// read shows can add owners to the next.
+func queryFor(d *steps.Decision, t *statefile.Trial, machines []string) workload.Query {
+	view := d.In.Workloads.View
+	q := workload.Query{Cluster: true}
+	for _, name := range machines {
+		node, registered := core.NodeOf(d.In, name)
+		if !registered {
+			continue
+		}
+		q.Nodes = append(q.Nodes, node.Name)
+		for _, pod := range view.Nodes[node.Name].Pods {
+			if !pod.Restarted.IsZero() {
+				q.Owners = append(q.Owners, pod.Owner)
+			}
+		}
+	}
+	worse := worseIn(t.Findings)
+	for _, b := range t.Baseline {
+		ref := regression.RefOf(b)
+		lacksPods := view.Owners[ref].Ready < view.Owners[ref].Desired
+		if worse[ref] || ref.OfOperator() {
+			q.Owners = append(q.Owners, ref)
+		} else if b.Ready > 0 && lacksPods {
+			q.Owners = append(q.Owners, ref)
+		}
+	}
+	return q
+}
+
+// sceneOf relates the workloads, which must have been read, to the record.
+func sceneOf(d *steps.Decision, t *statefile.Trial) regression.Scene {
+	s := regression.Scene{
+		View:      d.In.Workloads.View,
+		Places:    placesOf(d, t),
+		Ignores:   settings(d).Ignores,
+		Quiet:     d.In.Timing.Quiet,
+		Began:     t.Taken,
+		Recent:    t.Phase == statefile.TrialWorking || t.Phase == statefile.TrialWatching,
+		Displaced: map[workload.Ref]time.Time{},
+		Worse:     worseIn(t.Findings),
+		Reported:  worseIn(xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Phase.Reported() })),
+	}
+	s.LostRoom = lostRoom(t, s.Places)
+	for _, name := range inPhase(t, statefile.MachineChanging) {
+		m := t.Machines[name]
+		if !steps.BeingChanged(d.Next, name) {
+			continue
+		}
+		for _, w := range m.Before {
+			ref := workload.Ref{Kind: w.Kind, Name: w.Name}
+			if first, known := s.Displaced[ref]; !known || m.Taken.Before(first) {
+				s.Displaced[ref] = m.Taken
+			}
+		}
+	}
+	return s
+}
+
+func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place {
+	places := make(map[string]regression.Place, len(d.In.Kubernetes.Nodes))
+	for _, node := range d.In.Kubernetes.Strangers {
+		place := regression.Place{Node: node, Standing: regression.Excused}
+		if node.Ready == kube.Yes {
+			place.Standing = regression.Unchanged
+		}
+		places[node.Name] = place
+	}
+	for name, node := range d.In.Kubernetes.Nodes {
+		place := regression.Place{Node: node, Machine: name, Standing: standingOf(d, t, name)}
+		if m := t.Machines[name]; place.Standing == regression.Changed && m.Placement != "" {
+			place.Relabeled = m.Placement != placementOf(d, name, d.Next.Machines[name])
+		}
+		places[node.Name] = place
+	}
+	return places
+}
+
+func standingOf(d *steps.Decision, t *statefile.Trial, name string) regression.Standing {
+	m := t.Machines[name]
+	switch {
+	case setAside(d, name):
+		return regression.Excused
+	case steps.BeingChanged(d.Next, name):
+		return regression.Changing
+	case !runsPods(d, name):
+		return regression.Excused
+	case m == nil:
+		return regression.Unchanged
+	case m.Phase == statefile.MachineAccepted, m.Phase == statefile.MachineChanging:
+		return regression.Excused
+	}
+	return regression.Changed
+}
+
+func runsPods(d *steps.Decision, name string) bool {
+	seen, _ := d.In.Observed(name)
+	node, _ := core.NodeOf(d.In, name)
+	return seen.Stage == "running" && node.Ready == kube.Yes
+}
+
+// lostRoom reports whether something other than the change has taken room for pods away since the baseline.
+func lostRoom(t *statefile.Trial, places map[string]regression.Place) (lost bool) {
+	for _, place := range places {
+		if place.Relabeled {
+			return false // That is the likelier reason why a pod fits nowhere.
+		}
+		if !absent(place.Node) || place.Standing == regression.Changing {
+			continue
+		}
+		if place.Standing == regression.Changed {
+			// A user's cordon keeps the drained pods from returning, whenever it was set.
+			lost = lost || place.CordonedBy == ""
+		} else if !slices.Contains(t.Absent, place.Name) {
+			lost = true
+		}
+	}
+	return lost
+}
+
+func absent(node kube.Node) bool { return node.Ready != kube.Yes || node.Unschedulable }
+
+// placementOf covers only the labels and taints that Git sets. Those of a feature discovery
+// disappear with a device, and must not excuse its DaemonSet.
+func placementOf(d *steps.Decision, name string, memory *statefile.MachineState) string {
+	var labels, taints map[string]string
+	if active := d.In.Seen[name].Active; active != nil && active.K8sNodeConfig() != nil {
+		labels = active.K8sNodeConfig().Labels()
+		taints = active.K8sNodeConfig().Taints()
+	}
+	return shortDigest(labels, taints, ownedMetadata(memory))
+}
+
+func ownedMetadata(memory *statefile.MachineState) []string {
+	if memory.Node == nil {
+		return nil
+	}
+	return memory.Node.Owned
+}

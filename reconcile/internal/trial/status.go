@@ -1,0 +1,177 @@
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// maxNamed is how many findings a message names.
+const maxNamed = 3
+
+// The reasons of the condition WorkloadsRegressed while it does not fail the applied commit.
+const (
+	reasonChangePending = "ChangePending"
+	reasonReverted      = "Reverted"
+)
+
+// report keeps the condition of each machine that has reported findings.
+func report(d *steps.Decision) {
+	for name, memory := range d.Next.Machines {
+		outdated := d.In.Previous() != nil && len(d.Plan.Actions) == 0 && !steps.BeingChanged(d.Next, name)
+		if outdated || memory.Removed {
+			core.DropCondition(memory, core.WorkloadsUnchecked)
+		}
+		v := regressionOf(d, name)
+		if v.None() {
+			core.DropCondition(memory, core.WorkloadsRegressed)
+			continue
+		}
+		since := d.In.Timestamp()
+		if had := core.FindCondition(memory, core.WorkloadsRegressed); had != nil {
+			since = had.Since
+		}
+		core.SetCondition(memory, statefile.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Message: v.Message, Since: since})
+	}
+}
+
+// regressionOf describes the reported findings of a machine, or returns the zero Verdict. Its reason is
+// WorkloadsRegressed only if they fail the applied commit.
+func regressionOf(d *steps.Decision, name string) core.Verdict {
+	t := d.Next.Trial
+	if t == nil {
+		return core.Verdict{}
+	}
+	findings := xslices.Filter(findingsOf(t, name), func(f statefile.Finding) bool { return f.Phase.Reported() })
+	if len(findings) == 0 {
+		return core.Verdict{}
+	}
+	if failing := xslices.Filter(findings, func(f statefile.Finding) bool { return failsCommit(d, t, f) }); len(failing) > 0 {
+		return core.Verdictf(core.WorkloadsRegressed, "%s; %s", Describe(failing), holdRemedy(d, name, failing))
+	}
+	if comparedPhase(findings) == statefile.MachineReverted {
+		return core.Verdictf(reasonReverted, "%s; %s", Describe(findings), revertedRemedy(d, name, findings))
+	}
+	return core.Verdictf(reasonChangePending, "%s; the next change goes to the affected machines first", Describe(findings))
+}
+
+// failsCommit is false for a commit that reverts the change, or that has yet to try to repair the finding.
+func failsCommit(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
+	if f.Phase != statefile.FindingFailed || reverted(f) {
+		return false
+	}
+	if f.Commit == d.In.Cluster.Commit {
+		return true
+	}
+	for name := range t.Suspects {
+		if !awaitsAnyCorrection(t, name) {
+			continue
+		}
+		// A failure on a changed machine keeps a correction from the unchanged ones.
+		if t.Machines[name] != nil || f.Symptom == statefile.SymptomElsewhere {
+			return false
+		}
+	}
+	return true
+}
+
+// Describe names the first few findings.
+func Describe(findings []statefile.Finding) string {
+	var texts []string
+	for _, f := range findings[:min(len(findings), maxNamed)] {
+		texts = append(texts, f.Message)
+	}
+	if more := len(findings) - maxNamed; more > 0 {
+		texts = append(texts, fmt.Sprintf("%d more are worse", more))
+	}
+	return strings.Join(texts, "; ")
+}
+
+func ignoreHint(findings []statefile.Finding) string {
+	if len(worseIn(findings)) == 1 {
+		return fmt.Sprintf("add %s to spec.rollout.workloads.ignore", findings[0].Name)
+	}
+	return "add their names to spec.rollout.workloads.ignore"
+}
+
+func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) string {
+	if _, responds := d.In.Observed(name); !responds {
+		return name + " is unreachable, and holds the other machines until you start it, pause it or revert the commit"
+	}
+	return fmt.Sprintf("no other machine is changed until that recovers, or until you revert or correct the commit, %s, "+
+		"or accept it with 'ichor node reboot %s --skip-gates --cluster %s'", ignoreHint(findings), name, d.In.Cluster.Name())
+}
+
+func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) string {
+	repair := "repair that"
+	if seen := d.In.Seen[name]; older(seen.Config.Installer.Version, seen.TalosVersion) {
+		repair = fmt.Sprintf("run 'ichor node upgrade %s --allow-downgrade --cluster %s'", name, d.In.Cluster.Name())
+	}
+	return fmt.Sprintf("the change is reverted, and holds no other machine; %s, or %s", repair, ignoreHint(findings))
+}
+
+// MachineVerdict returns the status of a machine that is otherwise Ready, or the zero Verdict.
+func MachineVerdict(d *steps.Decision, name string) core.Verdict {
+	t := d.Next.Trial
+	if t == nil || t.Machines[name] == nil {
+		return core.Verdict{}
+	}
+	switch t.Machines[name].Phase {
+	case statefile.MachinePassed, statefile.MachineAccepted, statefile.MachineReverted:
+		return core.Verdict{}
+	}
+	if v := regressionOf(d, name); v.Reason == core.WorkloadsRegressed {
+		return v
+	}
+	if v := UnreadVerdict(d); !v.None() {
+		return v
+	}
+	detail := cmp.Or(Describe(findingsOf(t, name)), "they are being compared")
+	if t.Unread != nil {
+		detail = t.Unread.Problem
+	}
+	return core.Verdictf(core.ReasonCheckingWorkloads, "waiting for the workloads of %s to recover from its change: %s", name, detail)
+}
+
+// FailureVerdict returns the cluster's status while a finding fails the applied commit, or the zero Verdict.
+func FailureVerdict(d *steps.Decision) core.Verdict {
+	for _, f := range Holding(d.Next.Trial) {
+		if failsCommit(d, d.Next.Trial, f) {
+			return regressionOf(d, f.Machine)
+		}
+	}
+	return core.Verdict{}
+}
+
+// UnreadVerdict returns the cluster's status once the workloads have been unreadable for the timeout, or the zero Verdict.
+func UnreadVerdict(d *steps.Decision) core.Verdict {
+	t := d.Next.Trial
+	if t == nil || t.Unread == nil {
+		return core.Verdict{}
+	}
+	if d.Etcd.ReadOnly() || Age(d, t.Unread.Since) < settings(d).Limit() {
+		return core.Verdict{} // An alarm has its own status.
+	}
+	return core.Verdictf(core.WorkloadsUnchecked, "cannot read the workloads, so the change waits: %s; "+
+		"let Ichor reach the Kubernetes API, or set spec.rollout.workloads.enabled to false", t.Unread.Problem)
+}
+
+// SettlingVerdict keeps a cluster whose machines are all Ready from being Ready before the last comparison.
+func SettlingVerdict(d *steps.Decision) core.Verdict {
+	t := d.Next.Trial
+	if t == nil || t.Phase == statefile.TrialClosed {
+		return core.Verdict{}
+	}
+	if t.Unread != nil {
+		return core.Verdictf(core.ReasonCheckingWorkloads, "waiting to read the workloads: %s", t.Unread.Problem)
+	}
+	if t.Phase == statefile.TrialWaiting {
+		return core.Verdict{}
+	}
+	return core.Verdictf(core.ReasonCheckingWorkloads, "watching the workloads for %s after the last change", core.FormatDuration(settlingTime(d)))
+}

@@ -1,0 +1,204 @@
+package trial
+
+import (
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/regression"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// Follow brings the record up to date with Git. It runs before any work, and reads no workloads.
+func Follow(d *steps.Decision) {
+	convertChecks(d)
+	if !settings(d).On() {
+		d.Next.Trial = nil
+	}
+	t := d.Next.Trial
+	if t == nil {
+		return
+	}
+	dropExcused(d, t)
+	followCorrections(d, t)
+	for n := range t.Findings {
+		followReverts(d, &t.Findings[n])
+	}
+	if !d.In.Workloads.Readable {
+		assumeRecovery(d, t)
+	}
+}
+
+// assumeRecovery is the check of a forecast. It keeps only what orders the machines of a correction.
+func assumeRecovery(d *steps.Decision, t *statefile.Trial) {
+	keepFindings(t, func(f statefile.Finding) bool { return awaitsAnyCorrection(t, f.Machine) })
+	if len(t.Findings) == 0 {
+		d.Next.Trial = nil
+	}
+}
+
+// Track records the decision's calls, advances the phases and reports the findings.
+func Track(d *steps.Decision) {
+	if Checks(d) {
+		if needsComparison(d) {
+			Compare(d)
+		}
+		recordCalls(d)
+		if t := d.Next.Trial; t != nil {
+			followSuspects(d, t)
+			advance(d, t)
+		}
+	}
+	if t := d.Next.Trial; t != nil {
+		dropEmptyMaps(t)
+	}
+	report(d)
+}
+
+// needsComparison reports whether the workloads must be read although no machine has asked for admission.
+func needsComparison(d *steps.Decision) bool {
+	t := d.Next.Trial
+	if t == nil {
+		return false
+	}
+	endChanges(d, t)
+	if len(t.Findings) > 0 || t.Unread != nil || len(inPhase(t, statefile.MachineChecking)) > 0 {
+		return true
+	}
+	if t.Phase == statefile.TrialWaiting {
+		return !unfinished(d)
+	}
+	return t.Phase == statefile.TrialWatching
+}
+
+func advance(d *steps.Decision, t *statefile.Trial) {
+	facts := trialFacts{
+		disrupting: disrupting(d, t),
+		settled:    Age(d, t.Since) >= settlingTime(d),
+		noWorse:    noWorse(d, t),
+		unfinished: unfinished(d),
+	}
+	setPhase(d, t, nextTrialPhase(t.Phase, facts))
+	if t.Phase != statefile.TrialClosed {
+		return
+	}
+	keepOnlyReverted(t)
+	if !facts.unfinished && !d.Next.Manifests.Pending() {
+		t.Unread = nil // Nothing waits for a baseline.
+	}
+	if len(t.Findings) == 0 && t.Unread == nil {
+		d.Next.Trial = nil
+	}
+}
+
+func setPhase(d *steps.Decision, t *statefile.Trial, phase statefile.TrialPhase) {
+	if t.Phase != phase {
+		t.Phase = phase
+		t.Since = d.In.Timestamp()
+	}
+}
+
+// settlingTime is 90 seconds by default, which covers three failures of a probe with a long period.
+func settlingTime(d *steps.Decision) time.Duration {
+	if spec := settings(d); spec != nil && spec.Settle > 0 {
+		return time.Duration(spec.Settle)
+	}
+	return 3 * d.In.Timing.Quiet
+}
+
+func disrupting(d *steps.Decision, t *statefile.Trial) bool {
+	if d.Next.Lock != nil || t.Sync == statefile.SyncRunning {
+		return true
+	}
+	return slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return enters(d, a) })
+}
+
+func noWorse(d *steps.Decision, t *statefile.Trial) bool {
+	if !Compared(d) || t.Unread != nil {
+		return false
+	}
+	// In a large cluster, some pod may always have just failed.
+	waitedEnough := Age(d, t.Since) >= settlingTime(d)+settings(d).Limit()
+	for _, f := range t.Findings {
+		if f.Phase == statefile.FindingNoticed && waitedEnough {
+			continue
+		}
+		if f.Phase != statefile.FindingReverted {
+			return false
+		}
+	}
+	return true
+}
+
+// unfinished reports whether a machine is being changed, or responds and has yet to get a change.
+func unfinished(d *steps.Decision) bool {
+	if len(inPhase(d.Next.Trial, statefile.MachineChanging)) > 0 {
+		return true
+	}
+	if d.In.Observes() {
+		return false
+	}
+	for _, m := range d.In.Cluster.Machines {
+		lacksPart := func(kind statefile.PartKind) bool { return lacks(d, m, kind) }
+		if d.Eligible(m.Metadata.Name) && slices.ContainsFunc(machineParts, lacksPart) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepOnlyReverted reduces a closed record to what shows whether its reverted findings have recovered.
+func keepOnlyReverted(t *statefile.Trial) {
+	keepFindings(t, func(f statefile.Finding) bool { return f.Phase.Reported() })
+	worse := worseIn(t.Findings)
+	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return worse[regression.RefOf(b)] })
+	for name := range t.Machines {
+		if len(findingsOf(t, name)) == 0 {
+			delete(t.Machines, name)
+		}
+	}
+	t.Sync = statefile.SyncNone
+	t.Pulled = nil
+}
+
+// dropEmptyMaps makes the record equal to its decoded form, so that an idle pass writes nothing.
+func dropEmptyMaps(t *statefile.Trial) {
+	if len(t.Machines) == 0 {
+		t.Machines = nil
+	}
+	if len(t.Suspects) == 0 {
+		t.Suspects = nil
+	}
+}
+
+// inPhase returns the sorted machines that are in a phase.
+func inPhase(t *statefile.Trial, phase statefile.MachinePhase) (names []string) {
+	for name, m := range t.Machines {
+		if m.Phase == phase {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func findingsOf(t *statefile.Trial, name string) []statefile.Finding {
+	return xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Machine == name })
+}
+
+func keepFindings(t *statefile.Trial, keep func(statefile.Finding) bool) {
+	t.Findings = xslices.Filter(t.Findings, keep)
+}
+
+func subjectOf(f statefile.Finding) workload.Ref { return workload.Ref{Kind: f.Kind, Name: f.Name} }
+
+func worseIn(findings []statefile.Finding) map[workload.Ref]bool {
+	worse := map[workload.Ref]bool{}
+	for _, f := range findings {
+		worse[subjectOf(f)] = true
+	}
+	return worse
+}

@@ -1,0 +1,49 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// askTalos asks for a step of a machine's Talos upgrade. signed may be nil.
+func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed *schema.NodeOperation) admit.Verdict {
+	name := m.Metadata.Name
+	r := admit.Request{Step: step, Machine: name, Signed: signed}
+	if seen, _ := d.In.Observed(name); !compared(seen) || seen.BootID == "" {
+		r.Obstacle = fmt.Sprintf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting"))
+	} else {
+		r.Obstacle = unsettledForInstall(d, m, signed != nil)
+	}
+	if signed != nil && hasStarted(d.Next, name, signed) {
+		r.Exceptions = append(r.Exceptions, admit.Started)
+	}
+	return admit.Ask(d, r)
+}
+
+// hasStarted reports whether a machine is already being upgraded to an operation's image.
+func hasStarted(s *statefile.State, name string, signed *schema.NodeOperation) bool {
+	n := core.FlightOf(s, name).Node
+	return n != nil && n.Image == signed.Image
+}
+
+func askKubernetes(d *steps.Decision, c change) admit.Verdict {
+	seen, _ := d.In.Observed(c.machine)
+	return admit.Ask(d, admit.Request{Step: admit.Kubernetes, Machine: c.machine, Component: c.component, Obstacle: unsettled(c.machine, seen)})
+}
+
+// exceptions are those of the flight's calls that the decision cannot derive.
+func (n node) exceptions() []core.Exception {
+	if n.Phase != core.UpgradeDrain && n.Phase != core.UpgradeInstall {
+		return []core.Exception{admit.Started}
+	}
+	if admit.Overrides(n.signed) {
+		return []core.Exception{admit.Override}
+	}
+	return nil
+}

@@ -1,0 +1,162 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/statefile"
+)
+
+// The upgrade and the config rollout take turns in each decision. This file keeps the rollout from
+// overtaking an upgrade that only waits, which would run a combination that the plan did not show.
+
+// HoldsConfig returns why the config rollout must leave a machine's change to the upgrade, or "".
+func HoldsConfig(d *steps.Decision, name string) string {
+	seen, _ := d.In.Observed(name)
+	if d.Next.Upgrade == nil && !isAhead(seen) && !hasComponent(seen, ahead) {
+		return ""
+	}
+	if why := needsItsImage(d, name, seen); why != "" {
+		return why
+	}
+	if core.RollingBack(d.Next) || d.Etcd.ReadOnly() || core.NeedsRepair(d.In, d.Next, name) {
+		return "" // The config may be a repair.
+	}
+	if stopped := stoppedWithConfig(d.Next, name); stopped != "" {
+		return fmt.Sprintf("the upgrade has stopped at %s, which booted with the change", stopped)
+	}
+	if d.Results[activity.Upgrade].NeedsConfig {
+		return ""
+	}
+	if request := d.Next.Machines[name].Upgrade; request != nil && NeedsInstall(seen, request) {
+		if why := followsTalos(d, name, seen); why != "" || timingOf(d, name) != afterUpgrade {
+			return why
+		}
+	}
+	return followsKubernetes(d, name, seen)
+}
+
+// needsItsImage holds a config that must not run on the current image, even as a repair.
+func needsItsImage(d *steps.Decision, name string, seen core.Seen) string {
+	if StagedForInstall(d, name) {
+		return "it takes effect when the machine boots its new image"
+	}
+	if !NeedsImageFirst(d, name) {
+		return ""
+	}
+	if seen.Config.Installer.LosesExtensions(seen.Installation) {
+		return fmt.Sprintf("it is meant for an image without the machine's extensions; to drop them, declare a schematic file with only 'customization: {}' and, if the machine is not Ready, run 'ichor node upgrade %s'", name)
+	}
+	if !seen.Config.NeedsReboot {
+		return "" // Try mode would undo it.
+	}
+	command := "ichor node upgrade " + name
+	if isAhead(seen) {
+		command += " --allow-downgrade"
+	}
+	return fmt.Sprintf("it boots only with the image in Git; to install both now, run '%s', or to apply the config alone, declare the image that the machine runs", command)
+}
+
+// stoppedWithConfig returns another machine whose upgrade has stopped after it booted an untested config, or "".
+func stoppedWithConfig(s *statefile.State, name string) string {
+	for _, f := range core.Upgrades(s) {
+		n := f.Node
+		if n == nil || n.Machine == name || n.Config == "" {
+			continue
+		}
+		if n.Phase == core.UpgradeReboot && n.Stopped != "" && steps.IsCanary(s, n.Machine) {
+			return n.Machine
+		}
+	}
+	return ""
+}
+
+// followsTalos holds the config of a machine that awaits an install.
+func followsTalos(d *steps.Decision, name string, seen core.Seen) string {
+	if seen.Config.NeedsReboot && defaultUnknown(d.Next.Machines[name], seen) {
+		return "its reboot may start a half-installed system, so " + bootEntryHint(d.In, name)
+	}
+	unstaged := seen.Config.NeedsReboot && seen.Config.Persistent != seen.Config.Wanted
+	postponed := d.Upgrade.None() && admit.Postponement(d, admit.Talos) != ""
+	if unstaged && postponed || NeedsImageFirst(d, name) {
+		return fmt.Sprintf("it is staged with its upgrade, which 'ichor node upgrade %s' starts now", name)
+	}
+	if timingOf(d, name) == withUpgrade && underWay(d) && !mayRepairWorkloads(d, name) {
+		return "it boots with the machine's upgrade; to apply it alone, declare the version that the machine runs"
+	}
+	return ""
+}
+
+// followsKubernetes holds the config of a machine whose Kubernetes upgrade has only been interrupted. During
+// a long wait, a config goes ahead unless it may have flags for the next version.
+func followsKubernetes(d *steps.Decision, name string, seen core.Seen) string {
+	u := d.Next.Upgrade
+	if u == nil || !u.Kubernetes || u.Order == statefile.ConfigFirst {
+		return ""
+	}
+	if !hasComponent(seen, behind) || !underWay(d) || mayRepairWorkloads(d, name) {
+		return ""
+	}
+	if awaitsKubernetes(seen) || interrupted(d) {
+		return "it follows the Kubernetes upgrade; to apply it first, declare the version that the machine runs"
+	}
+	return ""
+}
+
+func mayRepairWorkloads(d *steps.Decision, name string) bool {
+	return d.Next.Trial != nil && trial.AwaitsCorrection(d.Next.Trial, name, statefile.PartConfig) && len(d.Next.Trial.Findings) > 0
+}
+
+// underWay is false for an upgrade that is postponed or cannot start, which a plan shows.
+func underWay(d *steps.Decision) bool {
+	r := d.Results[activity.Upgrade]
+	return len(core.Upgrades(d.Next)) > 0 || !r.None() && !Failed(r)
+}
+
+// interrupted reports whether the upgrade may be waiting for something that usually ends within minutes.
+func interrupted(d *steps.Decision) bool {
+	if d.Next.Revision.Problem != "" {
+		return true
+	}
+	return slices.ContainsFunc(d.Wanted, func(name string) bool {
+		record := d.Next.Machines[name].Unhealthy
+		return record != nil && !record.Since.IsZero() && d.In.Elapsed(core.UnhealthyMoment(name), record.Since) < d.In.Timing.Patience
+	})
+}
+
+// InstallFailed reports whether a machine's upgrade has stopped at its install.
+func InstallFailed(s *statefile.State, name string) bool {
+	n := core.FlightOf(s, name).Node
+	return n != nil && n.Reason == reasonInstallFailed
+}
+
+// stepNeedsConfig reports whether a Kubernetes step fails on a machine whose config Git has replaced.
+func stepNeedsConfig(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) bool {
+	if seen.Config.Active == "" || seen.Config.Wanted == "" || seen.Config.WantedSettings == seen.Config.ActiveSettings {
+		return false
+	}
+	failsForLong := core.NeedsRepair(d.In, d.Next, c.Machine)
+	return slices.ContainsFunc(core.Problems(seen), func(p health.Problem) bool {
+		if p.Component == health.APIServer && c.Stopped == "" {
+			return p.CrashLoop // It can take two minutes to restart.
+		}
+		// The other components exit whenever their API server restarts.
+		return failsForLong && (c.Stopped != "" || !core.Problems(seen).Has(health.APIServer))
+	})
+}
+
+// bootNeedsConfig reports whether a machine fails with its new image, and Git has replaced its config.
+func (n node) bootNeedsConfig() bool {
+	view := n.seen().Config
+	if view.Wanted == "" || view.WantedSettings == view.ActiveSettings {
+		return false
+	}
+	fails := core.NeedsRepair(n.In, n.Next, n.Machine) && !core.Booting(n.In, n.Next, n.Machine)
+	return n.booted() && n.arrived() && fails
+}

@@ -1,0 +1,187 @@
+package statefile
+
+import "time"
+
+// Trial is the record of a change whose effect on the workloads is being checked. It starts with the
+// first call that changes a machine. Later commits join it until the workloads have settled.
+type Trial struct {
+	Phase TrialPhase `json:"phase"`
+	Since time.Time  `json:"since"`
+	// Taken is when the baseline was first read, by the cluster's clock.
+	Taken time.Time `json:"taken,omitzero"`
+	// Baseline describes each owner of pods. An entry is never renewed while its owner is worse.
+	Baseline []OwnerBaseline `json:"baseline,omitempty"`
+	// Absent lists the Nodes that were down or cordoned at Taken.
+	Absent []string `json:"absent,omitempty"`
+	// Machines are those that the change has reached, and Last is the latest of them.
+	Machines map[string]*TrialMachine `json:"machines,omitempty"`
+	Last     string                   `json:"last,omitempty"`
+	// Sync is absent unless the change has reached the manifest sync.
+	Sync SyncPhase `json:"sync,omitempty"`
+	// Pulled lists the Pull.Proof of each pull that has succeeded.
+	Pulled []string `json:"pulled,omitempty"`
+	// Findings are what is worse than in the baseline.
+	Findings []Finding `json:"findings,omitempty"`
+	// Suspects are the machines that a correction may have to reach.
+	Suspects map[string]*Suspect `json:"suspects,omitempty"`
+	// Unread is set while the workloads cannot be read.
+	Unread *Unread `json:"unread,omitempty"`
+}
+
+// TrialPhase is the phase of a whole change.
+type TrialPhase string
+
+const (
+	// TrialWorking means that Ichor is disrupting the cluster, so no timeout runs.
+	TrialWorking TrialPhase = "Working"
+	// TrialWatching means that the timeout and the settling time run.
+	TrialWatching TrialPhase = "Watching"
+	// TrialWaiting means that the workloads have settled, and further machines await the change.
+	TrialWaiting TrialPhase = "Waiting"
+	// TrialClosed means that no change is checked. The record only has reverted findings, or Unread.
+	TrialClosed TrialPhase = "Closed"
+)
+
+// SyncPhase is the phase of a change's manifest sync.
+type SyncPhase string
+
+// The phases of a sync.
+const (
+	SyncNone    SyncPhase = ""
+	SyncRunning SyncPhase = "Running"
+	SyncEnded   SyncPhase = "Ended"
+)
+
+// OwnerBaseline is the state of a Deployment, or of another owner of pods, before a change.
+type OwnerBaseline struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Template is a digest of the pod template, if it is known.
+	Template string `json:"template,omitempty"`
+	// Ready counts the pods that worked, and Failing those that did not although their Node was up.
+	Ready   int `json:"ready,omitempty"`
+	Failing int `json:"failing,omitempty"`
+}
+
+// TrialMachine is one machine's part in a Trial.
+type TrialMachine struct {
+	Phase MachinePhase `json:"phase"`
+	// Parts has the latest change of each kind that the machine was sent.
+	Parts []Part `json:"parts,omitempty"`
+	// Before is what worked on the machine. Only devices and drivers remain once it has passed.
+	Before []Workload `json:"before,omitempty"`
+	// Taken is when Before was read, by the cluster's clock. BootID is the machine's boot at that time,
+	// and Placement a digest of the labels and taints that Git had given it.
+	Taken     time.Time `json:"taken,omitzero"`
+	BootID    string    `json:"bootID,omitempty"`
+	Placement string    `json:"placement,omitempty"`
+	// Pulls must succeed before the machine passes.
+	Pulls []Pull `json:"pulls,omitempty"`
+}
+
+// MachinePhase is the phase of a machine in a Trial.
+type MachinePhase string
+
+// The phases of a machine. Checking, Passed, Failed and Reverted follow from its findings.
+const (
+	MachineChanging MachinePhase = "Changing"
+	MachineChecking MachinePhase = "Checking"
+	MachinePassed   MachinePhase = "Passed"
+	MachineFailed   MachinePhase = "Failed"
+	MachineReverted MachinePhase = "Reverted"
+	MachineAccepted MachinePhase = "Accepted"
+)
+
+// Part is one thing that a change replaces on a machine.
+type Part struct {
+	Kind PartKind `json:"kind"`
+	// Component is set for PartKubernetes.
+	Component string `json:"component,omitempty"`
+	// From and To are images for a version, and digests otherwise. From is absent if it is not known.
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+	// Reverted is set in a Finding once Git has reverted the part.
+	Reverted bool `json:"reverted,omitempty"`
+}
+
+// PartKind is a kind of change.
+type PartKind string
+
+// The kinds. PartNode is the labels and taints that Ichor sets through the Kubernetes API.
+const (
+	PartConfig     PartKind = "config"
+	PartTalos      PartKind = "talos"
+	PartKubernetes PartKind = "kubernetes"
+	PartNode       PartKind = "node"
+	PartManifests  PartKind = "manifests"
+)
+
+// Pull is an image that tests a machine's new settings for a registry.
+type Pull struct {
+	Registry string `json:"registry"`
+	Image    string `json:"image"`
+	// Proof identifies the registry and the config change, which other machines may share.
+	Proof string `json:"proof"`
+}
+
+// Finding is something that worked before a change, and does not now.
+type Finding struct {
+	// Machine is the changed machine that it is reported on.
+	Machine string  `json:"machine"`
+	Kind    string  `json:"kind"`
+	Name    string  `json:"name"`
+	Symptom Symptom `json:"symptom"`
+	// On lists the unchanged machines on which its pods fail.
+	On      []string     `json:"on,omitempty"`
+	Message string       `json:"message"`
+	Phase   FindingPhase `json:"phase"`
+	// Since is when it was first seen. Commit was applied then, and Machine had Parts.
+	Since  time.Time `json:"since"`
+	Commit string    `json:"commit,omitempty"`
+	Parts  []Part    `json:"parts,omitempty"`
+}
+
+// Symptom is how a finding shows.
+type Symptom string
+
+const (
+	// SymptomFails is a failure on the changed machine.
+	SymptomFails Symptom = "Fails"
+	// SymptomNotStarted is a pod on the changed machine that has started no container.
+	SymptomNotStarted Symptom = "NotStarted"
+	// SymptomElsewhere is a pod that has no Node, or that fails on an unchanged machine.
+	SymptomElsewhere Symptom = "Elsewhere"
+)
+
+// FindingPhase is the phase of a Finding.
+type FindingPhase string
+
+const (
+	// FindingNoticed is recent, and began long after the last change.
+	FindingNoticed FindingPhase = "Noticed"
+	// FindingOpen has until the timeout to recover.
+	FindingOpen FindingPhase = "Open"
+	// FindingFailed has outlasted the timeout.
+	FindingFailed FindingPhase = "Failed"
+	// FindingRetrying had failed, and has another timeout because a correction was sent.
+	FindingRetrying FindingPhase = "Retrying"
+	// FindingReverted has outlasted the revert of its change.
+	FindingReverted FindingPhase = "Reverted"
+)
+
+// Reported reports whether the finding has outlasted a timeout.
+func (p FindingPhase) Reported() bool { return p != FindingNoticed && p != FindingOpen }
+
+// Suspect tells a correction from the rest of the change that a machine is suspected of.
+type Suspect struct {
+	// Declared has a digest of each kind of part that Git declared for the machine.
+	Declared map[PartKind]string `json:"declared,omitempty"`
+	// Corrections are the kinds that Git has changed since, and that the machine does not run yet.
+	Corrections []PartKind `json:"corrections,omitempty"`
+}
+
+// Unread is a failure to read the workloads.
+type Unread struct {
+	Since   time.Time `json:"since"`
+	Problem string    `json:"problem"`
+}
