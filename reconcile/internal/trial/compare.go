@@ -206,18 +206,27 @@ func carryOver(d *steps.Decision, t *statefile.Trial, current []statefile.Findin
 			continue
 		}
 		f = open(d, t, f)
-		if moved, found := ended[subjectOf(f)]; found { // A pod that moves from one failure to the next gains no time.
-			f.Phase = moved.Phase
-			f.Since = moved.Since
-			f.Commit = moved.Commit
-			if f.Machine == moved.Machine {
-				f.Parts = slices.Clone(moved.Parts)
-			}
+		if moved, found := ended[subjectOf(f)]; found {
+			f = inherit(f, moved)
 		}
 		next = append(next, f)
 		room--
 	}
 	return next
+}
+
+// inherit keeps a pod that moves from one failure to the next from gaining time. A report does not
+// follow it to another machine, where it may be starting.
+func inherit(f, moved statefile.Finding) statefile.Finding {
+	if f.Machine == moved.Machine {
+		f.Parts = slices.Clone(moved.Parts)
+	} else if moved.Phase.Reported() {
+		return f
+	}
+	f.Phase = moved.Phase
+	f.Since = moved.Since
+	f.Commit = moved.Commit
+	return f
 }
 
 // lastChanged returns the machine that answers for a failure elsewhere, or "" if none has a change.
