@@ -115,5 +115,10 @@ func (v *clusterReports) holdHasCause() bool {
 	if time.Since(v.disturbed) < steady || len(v.c.DamageSince(v.c.change.baseline)) > 0 {
 		return true
 	}
+	for _, w := range v.c.Workloads { // An earlier commit may have removed the label.
+		if w.Selector != "" && w.Pending() && !slices.ContainsFunc(v.c.Machines, w.Fits) {
+			return true
+		}
+	}
 	return slices.ContainsFunc(v.c.Machines, func(m *model.Machine) bool { return time.Since(v.track(m).lastHurt) < steady })
 }
