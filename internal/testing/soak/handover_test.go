@@ -2,6 +2,7 @@ package soak
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -31,6 +32,7 @@ func (s *scenario) requireWorkingManager() {
 	s.locked(func() {
 		leader := s.cluster.c.Leader()
 		require.True(s.t, leader != nil && !leader.ManagerIsFatal(), "no controller manager works")
+		require.Zero(s.t, s.cluster.c.LeaderOverlaps())
 	})
 	require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result, s.read().Sync.Message)
 }
@@ -55,10 +57,10 @@ func TestHandover_FailedReadDoesNotEndTheStop(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		fatalManagers[0].commit(s, model.FlagStopsManager)
-		s.awaitStatus("cp-3", "^ControllerManagerUnproved")
+		s.awaitCluster("ControllerManagerUnproved")
 		s.locked(func() { s.cluster.c.WorkloadsDown = "timeout" })
 		s.requireWorkingManager()
-		require.Equal(t, []string{"cp-1", "cp-2"}, s.having(model.FlagStopsManager))
+		require.Len(t, s.having(model.FlagStopsManager), 2)
 	}, withElection, unreported)
 }
 
@@ -75,6 +77,109 @@ func TestHandover_GoodChangeRaisesNoAlarm(t *testing.T) {
 		s.sleep(time.Minute)
 		require.Nil(t, s.state().Handover)
 	}, withElection)
+}
+
+func TestHandover_UnreadableLeaseWaitsAndStops(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.locked(func() { s.cluster.c.FailLeaseReads("timeout") })
+		fatalManagers[0].commit(s, "harmless")
+		s.await("the handover", func(state *statefile.State) bool { return state.Handover != nil })
+		s.sleep(9 * time.Minute)
+		require.Equal(t, statefile.ResultPending, s.read().Sync.Result)
+		s.sleep(2 * time.Minute)
+		require.Equal(t, "ControllerManagerUnproved", s.read().Sync.Reason)
+		require.Contains(t, s.read().Sync.Message, "cannot be read")
+		require.Len(t, s.calls("config-try"), 2)
+
+		s.locked(func() { s.cluster.c.FailLeaseReads("") })
+		s.sleep(10 * time.Minute)
+		s.requireSuccess()
+	}, withElection, unreported)
+}
+
+// leaderLast returns the control planes, ending with the one whose controller manager leads.
+func (s *scenario) leaderLast() []string {
+	var leader string
+	s.locked(func() { leader = s.cluster.c.Leader().Name })
+	return append(slices.DeleteFunc([]string{"cp-1", "cp-2", "cp-3"}, func(name string) bool { return name == leader }), leader)
+}
+
+func TestHandover_LeaseHolderIsNotLast(t *testing.T) {
+	t.Parallel()
+	for _, h := range fatalManagers {
+		t.Run(h.name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 3, 0, func(s *scenario) {
+				s.requireApplied(statefile.ResultSuccess, "")
+				holder, action := "cp-3", "config-try"
+				switch h.name {
+				case "Talos":
+					holder, action = "cp-1", "install" // It leads etcd.
+					s.bump("v1.13.7", "v1.36.2")
+				case "Kubernetes":
+					action = "set-image"
+					s.bump("v1.13.6", "v1.36.3")
+				default:
+					h.commit(s, "harmless")
+				}
+				s.locked(func() { s.machine(holder).TakeManagerLease() })
+				s.requireApplied(statefile.ResultSuccess, "")
+				require.False(t, s.stopped, "the contract does not depend on the order")
+				require.Equal(t, holder, slices.Compact(s.calls(action))[1])
+			}, withElection, withoutAgent)
+		})
+	}
+}
+
+func TestHandover_SignedOperations(t *testing.T) {
+	t.Parallel()
+	for _, action := range []string{"upgrade", "reboot"} {
+		for _, flag := range []string{model.FlagStopsManager, "harmless"} {
+			t.Run(action+"/"+flag, func(t *testing.T) {
+				t.Parallel()
+				play(t, 3, 0, func(s *scenario) {
+					sign := func(name, more string) string { return s.signUpgrade(s.cluster, name, more) }
+					switch {
+					case action == "reboot":
+						sign = func(name, more string) string { return s.signAction(action, name, more) }
+						s.commit("cluster: {controllerManager: {extraArgs: {" + flag + ": x}}}\n" + fileWith("valid"))
+					case flag == "harmless":
+						s.bump("v1.13.7", "v1.36.2")
+					default:
+						s.hurtingUpgrade(flag)
+					}
+					s.sleep(2 * time.Minute)
+					order := s.leaderLast()
+					s.awaitOperation(sign(order[0], ""), statefile.OperationCompleted)
+					s.awaitOperation(sign(order[1], ""), statefile.OperationCompleted)
+					last := sign(order[2], "")
+					if flag == "harmless" {
+						s.awaitOperation(last, statefile.OperationCompleted)
+						require.Equal(t, 1, s.cluster.c.Releases)
+						require.Zero(t, s.cluster.c.LeaderOverlaps())
+						return
+					}
+					require.Contains(t, s.awaitOperation(last, statefile.OperationPaused).Message, "the last working one")
+					s.sleep(10 * time.Minute)
+					require.NotContains(t, s.calls("reboot"), order[2])
+					require.NotContains(t, s.having(flag), order[2], "a power cut would apply a staged config")
+				}, withElection, manualReboots, unreported)
+			})
+		}
+	}
+}
+
+func TestHandover_SkipGates(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.sleep(2 * time.Minute)
+		for _, name := range s.leaderLast() {
+			s.awaitOperation(s.signUpgrade(s.cluster, name, "    skipGates: true\n"), statefile.OperationCompleted)
+		}
+		require.Zero(t, s.cluster.c.Releases)
+	}, withElection, manualReboots)
 }
 
 func TestHandover_AgentKilled(t *testing.T) {
@@ -97,9 +202,9 @@ func TestHandover_AgentKilled(t *testing.T) {
 					}
 				})
 				fatalManagers[0].commit(s, model.FlagStopsManager)
-				s.awaitStatus("cp-3", "^ControllerManagerUnproved")
+				s.awaitCluster("ControllerManagerUnproved")
 				killed = first.isDead()
-				require.Equal(t, []string{"cp-1", "cp-2"}, s.having(model.FlagStopsManager))
+				require.Len(t, s.having(model.FlagStopsManager), 2)
 			}, withElection, unreported)
 		})
 		if killed {

@@ -127,10 +127,10 @@ func TestHold_AbandonedLeaseDoesNotHangApply(t *testing.T) {
 
 func TestHold_SecondBadVersionKeepsAManager(t *testing.T) {
 	playHold(t, 3, 0, func(s *scenario) {
+		s.locked(s.machine("cp-1").TakeManagerLease) // It leads etcd, so an etcd follower goes last.
 		s.hurtingUpgrade(model.FlagStopsManager)
 		s.awaitCluster("^ControllerManagerUnproved")
-		last := s.state().Handover.Machine
-		s.awaitOperation(s.signAction("etcd-forfeit-leadership", last, ""), statefile.OperationCompleted)
+		require.Equal(t, "cp-3", s.state().Handover.Machine)
 		s.locked(func() { s.cluster.c.HurtingImages["v1.13.8"] = model.FlagStopsManager })
 		s.bump("v1.13.8", "v1.36.2")
 		s.sleep(time.Hour)
