@@ -31,8 +31,8 @@ type Run struct {
 	Commit   string
 	Clusters []string
 	Progress func(ClusterReport)
-	// Contracts limit the clusters, by name, to their confirmed plans. A cluster stops at the first
-	// call that its contract refuses.
+	// Contracts limit the clusters, by name, to their confirmed plans. After the first call that its
+	// contract refuses, a cluster starts nothing new, and finishes what is in flight.
 	Contracts map[string]*contract.Contract
 	// Operations, if set, end the run as soon as those with these digests need no more passes and
 	// no machine is being changed. Such a run starts no other change.
@@ -120,14 +120,7 @@ func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
 		w.mu.Lock()
 		w.stop = &contract.Stop{Commit: run.Commit, Refused: refused}
 		w.mu.Unlock()
-		// The other workers of a wave finish first, so that none stays drained.
-		others := unfinished(s, func(machine string) bool {
-			return !slices.ContainsFunc(refused, func(d contract.Disruption) bool { return d.Machine == machine })
-		})
-		if len(others)+len(s.Intents()) > 0 {
-			return status.Rest{Reached: true, Hold: a.timing.ComeBack}
-		}
-		return status.Rest{Reached: true}
+		return restAfterRefusal(report, refused, a.timing)
 	}
 	if report.Blocked {
 		return status.RestOfBlocked(report.Ready.Reason, a.timing)
@@ -138,18 +131,54 @@ func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
 	return status.RestOf(report.Status(a.clock.Now()), s, a.timing)
 }
 
-// Unfinished describes what stays on the machines if nothing continues from a state.
-func Unfinished(s *statefile.State) []string { return unfinished(s, func(string) bool { return true }) }
+// restAfterRefusal ends a run whose contract has refused a call, once the work in flight has ended.
+func restAfterRefusal(report ClusterReport, refused []contract.Disruption, timing core.Timing) status.Rest {
+	s := report.State
+	if s == nil || report.Blocked && report.Ready.Reason != "NotDone" {
+		return status.RestOfBlocked(report.Ready.Reason, timing)
+	}
+	if permittedWorkRuns(s, refused) {
+		return status.Rest{} // Each step has its own deadline.
+	}
+	if len(Unfinished(s)) > 0 {
+		return status.Rest{Reached: true, Hold: timing.ComeBack} // An uncordon usually ends sooner.
+	}
+	// The next passes withdraw the refused work, and start any rollback.
+	return status.Rest{Reached: true, Hold: 5 * timing.Busy}
+}
 
-func unfinished(s *statefile.State, include func(machine string) bool) (lines []string) {
+// permittedWorkRuns reports whether a call, an operation or the change of a machine is under way
+// that the contract has not refused.
+func permittedWorkRuns(s *statefile.State, refused []contract.Disruption) bool {
+	if len(s.Intents()) > 0 {
+		return true
+	}
+	if op := core.LockOwner(s); op != nil {
+		isRefused := slices.ContainsFunc(refused, func(d contract.Disruption) bool { return d.Operation == op.Digest })
+		return op.Phase == statefile.OperationRunning && !isRefused
+	}
+	return slices.ContainsFunc(s.AllFlights(), func(f statefile.Flight) bool {
+		if slices.ContainsFunc(refused, func(d contract.Disruption) bool { return d.Machine == f.Machine() }) {
+			return false
+		}
+		upgrades := f.Node != nil || f.Component != nil
+		if upgrades && core.Stopped(f).None() {
+			return activity.Upgrade.HasLock(s) // Without the lock, it waits for a window or a repair.
+		}
+		return core.Advances(f.Rollout)
+	})
+}
+
+// Unfinished describes what stays on the machines if nothing continues from a state.
+func Unfinished(s *statefile.State) (lines []string) {
 	cordon := func(machine string, e *statefile.Evacuation) {
-		if drain.CordonPending(e) && include(machine) {
+		if drain.CordonPending(e) {
 			lines = append(lines, machine+" may be cordoned until the work continues")
 		}
 	}
 	for _, f := range s.AllFlights() {
 		if r := f.Rollout; r != nil {
-			if cordon(r.Machine, r.Evacuation); core.Trying(s, r.Machine) && include(r.Machine) {
+			if cordon(r.Machine, r.Evacuation); core.Trying(s, r.Machine) {
 				lines = append(lines, r.Machine+" is trying a config, which Talos rolls back within minutes")
 			}
 		}

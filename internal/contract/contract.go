@@ -1,4 +1,4 @@
-// Package contract limits a foreground run to the disruptions that its confirmed plan listed.
+// Package contract limits a foreground run to the changes that its confirmed plan listed.
 package contract
 
 import (
@@ -21,10 +21,22 @@ const (
 	Reboot   Kind = "reboot"
 )
 
+// The changes that leave a machine running. [Terms] lists them apart from the disruptions.
+const (
+	Kubernetes Kind = "Kubernetes upgrade"
+	// Change is a config that needs no reboot, or a restart that prepares for other work.
+	Change Kind = "change"
+)
+
+// Step is the upgrade of one Kubernetes component on a machine.
+type Step struct {
+	Machine, Component string
+}
+
 // DestroysData reports whether a user must type a name to confirm the disruption.
 func (k Kind) DestroysData() bool { return k == Restore || k == Wipe }
 
-// Disruption is one reboot, shutdown, install, wipe or restore.
+// Disruption is one reboot, shutdown, install, wipe or restore. A refusal also uses it for the other kinds.
 type Disruption struct {
 	Kind Kind `json:"kind"`
 	// Machine is empty for a restore.
@@ -42,6 +54,8 @@ type Terms struct {
 	Disruptions []Disruption
 	// Changing are the machines that get a config, and may be rolled back.
 	Changing []string
+	// Steps are those of a Kubernetes upgrade. Each may be repeated or reverted.
+	Steps []Step
 	// InProgress are the machines that an earlier run was changing. Any run continues with them.
 	InProgress []string
 	// Operations are the digests of the operation files that the plan considered.
@@ -54,9 +68,18 @@ func (t Terms) OnlyFor(digests ...string) Terms {
 	return t
 }
 
-// Call is a request to disrupt a machine, or to prepare for that.
+// Lists reports whether the plan changes a machine in any way.
+func (t Terms) Lists(machine string) bool {
+	return slices.Contains(t.Changing, machine) ||
+		slices.ContainsFunc(t.Steps, func(s Step) bool { return s.Machine == machine }) ||
+		slices.ContainsFunc(t.Disruptions, func(d Disruption) bool { return d.Machine == machine })
+}
+
+// Call is a request to change a machine, or to prepare for that.
 type Call struct {
 	Disruption
+	// Component is set for a step of a Kubernetes upgrade.
+	Component string
 	// Boot identifies the machine's boot. Calls to one boot are attempts at the same disruption.
 	Boot string
 	// Prepares is set for a cordon, which is refused early so that no machine is drained in vain.
@@ -100,6 +123,10 @@ func (c *Contract) Permit(call Call) error {
 
 func (c *Contract) covers(call Call) bool {
 	switch {
+	case call.Kind == Kubernetes:
+		return slices.Contains(c.terms.Steps, Step{Machine: call.Machine, Component: call.Component})
+	case call.Kind == Change:
+		return c.terms.Lists(call.Machine)
 	case call.Rollback && slices.Contains(c.terms.Changing, call.Machine):
 		return true
 	case call.Stages:

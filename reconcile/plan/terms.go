@@ -84,6 +84,7 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 			if a.Operation == "" {
 				terms.Disruptions = append(terms.Disruptions, gate.DisruptionsOf(*a)...)
 			}
+			terms.Steps = append(terms.Steps, gate.StepsOf(*a)...)
 			if gate.CallSpecs[a.Kind].Mode != "" || a.Kind == core.ActReboot {
 				terms.Changing = append(terms.Changing, a.Machine)
 			}
@@ -98,6 +99,7 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 	if c.options.Look.Foreground != nil {
 		c.describeUncertain(in)
 		c.describeQueued(in, f)
+		c.describeLiveChanges(in, f)
 	}
 	c.out.Disruptions = terms.Disruptions
 	c.countOperated()
@@ -142,7 +144,7 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input) {
 // describeQueued lists the disruptions that the forecast did not reach while a machine is being
 // changed. What blocks them, such as an API server that is still starting, usually ends with that change.
 func (c *clusterPlan) describeQueued(in reconcile.Input, f reconcile.Forecast) {
-	if !slices.ContainsFunc(in.State.AllFlights(), func(f statefile.Flight) bool { return f.Machine() != "" && core.Stopped(f).None() }) {
+	if !changeInProgress(in.State) {
 		return
 	}
 	const when = "once the work in progress has finished"
@@ -158,6 +160,10 @@ func (c *clusterPlan) describeQueued(in reconcile.Input, f reconcile.Forecast) {
 			c.permit(when+", for its config", name, contract.Reboot)
 		}
 	}
+}
+
+func changeInProgress(s *statefile.State) bool {
+	return slices.ContainsFunc(s.AllFlights(), func(f statefile.Flight) bool { return f.Machine() != "" && core.Stopped(f).None() })
 }
 
 var verbs = map[contract.Kind]string{contract.Restore: "restore", contract.Wipe: "wipe", contract.Install: "install Talos on",

@@ -36,6 +36,7 @@ const (
 type callSpec struct {
 	lock   lockPolicy
 	Quorum quorumPolicy
+	class  contractClass
 	// facts must be part of the decision, and are read again on the call's connection.
 	facts   []string
 	timeout func(core.Timing) time.Duration
@@ -76,162 +77,162 @@ func kubernetesTimeout(core.Timing) time.Duration { return time.Minute }
 // CallSpecs lists every call that the agent makes outside of a restore.
 var CallSpecs = map[core.ActionKind]callSpec{
 	core.ActFirstConfig: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: []string{"mode"}, timeout: callTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: installsTalos, facts: []string{"mode"}, timeout: callTimeout,
 		Mode: talos.ApplyNoReboot, send: sendConfig,
 	},
 	core.ActTry: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: changes, facts: configFacts, timeout: callTimeout,
 		Mode: talos.ApplyTry, send: sendConfig,
 	},
 	core.ActConfirm: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: unlimited, facts: configFacts, timeout: callTimeout,
 		Mode: talos.ApplyNoReboot, send: sendConfig,
 	},
 	core.ActStage: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: stagesConfig, facts: configFacts, timeout: callTimeout,
 		Mode: talos.ApplyStaged, send: sendConfig,
 	},
 	core.ActBootstrap: { // There is no quorum yet; refuseBootstrap guards it.
-		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"data"}, timeout: callTimeout,
+		lock: lockRequired, Quorum: LeavesEtcdAlone, class: unlimited, facts: []string{"data"}, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.Bootstrap(ctx) },
 	},
 	core.ActRemoveMember: {
-		lock: lockRequired, Quorum: removesMember, facts: []string{"member"}, timeout: callTimeout,
+		lock: lockRequired, Quorum: removesMember, class: unlimited, facts: []string{"member"}, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.RemoveMember(ctx, d.Action.Member) },
 	},
 	core.ActReset: {
-		lock: lockRequired, Quorum: erasesMember, facts: []string{"data"}, timeout: callTimeout,
+		lock: lockRequired, Quorum: erasesMember, class: wipes, facts: []string{"data"}, timeout: callTimeout,
 		Partitions: []Wipe{{Label: "EPHEMERAL", Wipe: true}}, send: sendReset,
 	},
 	core.ActResetMachine: {
-		lock: lockRequired, Quorum: erasesFormerMember, facts: noFacts, timeout: callTimeout,
+		lock: lockRequired, Quorum: erasesFormerMember, class: wipes, facts: noFacts, timeout: callTimeout,
 		// Talos stops at the first wipe that fails. With STATE last, maintenance mode proves both.
 		Partitions: []Wipe{{Label: "EPHEMERAL", Wipe: true}, {Label: "STATE", Wipe: true}},
 		send:       sendReset,
 	},
 	core.ActWipeDisks: { // etcd's data is on a volume, and Talos refuses to wipe those.
-		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"mode", "devices"}, timeout: wipeTimeout,
+		lock: lockRequired, Quorum: LeavesEtcdAlone, class: wipes, facts: []string{"mode", "devices"}, timeout: wipeTimeout,
 		send: sendWipeDisks,
 	},
 	core.ActReboot: {
-		lock: lockRequired, Quorum: stopsMember, facts: noFacts, timeout: callTimeout,
+		lock: lockRequired, Quorum: stopsMember, class: reboots, facts: noFacts, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.Reboot(ctx, rebootMode(d)) },
 	},
 	core.ActShutdown: {
-		lock: lockRequired, Quorum: stopsMember, facts: noFacts, timeout: callTimeout,
+		lock: lockRequired, Quorum: stopsMember, class: shutsDown, facts: noFacts, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.Shutdown(ctx, d.Action.Force) },
 	},
 	core.ActRestartService: { // Talos does not restart etcd through this call.
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: []string{"started"}, timeout: callTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: changes, facts: []string{"started"}, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.RestartService(ctx, d.Action.Service) },
 	},
 	core.ActDefragment: {
-		lock: lockRequired, Quorum: pausesMember, facts: []string{"leads"},
+		lock: lockRequired, Quorum: pausesMember, class: unlimited, facts: []string{"leads"},
 		timeout: func(t core.Timing) time.Duration { return t.Defragment },
 		send:    func(ctx context.Context, d delivery) error { return d.session.Defragment(ctx) },
 	},
 	core.ActForfeit: {
-		lock: lockRequired, Quorum: pausesMember, facts: []string{"leads"}, timeout: callTimeout,
+		lock: lockRequired, Quorum: pausesMember, class: unlimited, facts: []string{"leads"}, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.ForfeitLeadership(ctx) },
 	},
 	core.ActDisarm: {
-		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"alarms"}, timeout: callTimeout,
+		lock: lockRequired, Quorum: LeavesEtcdAlone, class: unlimited, facts: []string{"alarms"}, timeout: callTimeout,
 		send: func(ctx context.Context, d delivery) error { return d.session.DisarmAlarms(ctx) },
 	},
 	core.ActInstall: { // The member stops only at the reboot, but that must be possible.
-		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: core.InstallTimeout,
+		lock: lockRequired, Quorum: stopsMember, class: installsTalos, facts: configFacts, timeout: core.InstallTimeout,
 		send: sendInstall,
 	},
 	core.ActLegacyUpgrade: {
-		lock: lockRequired, Quorum: stopsMember, facts: configFacts, timeout: core.LegacyUpgradeTimeout,
+		lock: lockRequired, Quorum: stopsMember, class: installsAndReboots, facts: configFacts, timeout: core.LegacyUpgradeTimeout,
 		send: sendLegacyUpgrade,
 	},
 	core.ActSetImage: {
-		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		lock: lockRequired, Quorum: LeavesEtcdAlone, class: setsImage, facts: configFacts, timeout: callTimeout,
 		Mode: talos.ApplyNoReboot, send: sendConfig,
 	},
 	core.ActPull: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: pullTimeout,
 		onNode: true, send: sendPull,
 	},
 	core.ActRefreshImage: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: pullTimeout,
 		onNode: true, send: sendPull,
 	},
 	core.ActAwaitFirstInstall: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout, inObserveMode: true,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: pullTimeout, inObserveMode: true,
 		onNode: true, send: sendAwaitFirstInstall,
 	},
 	core.ActAwaitInstaller: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: callTimeout, inObserveMode: true,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: callTimeout, inObserveMode: true,
 		onNode: true, send: sendAwaitInstaller,
 	},
 	core.ActSettleInstall: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: pullTimeout, inObserveMode: true,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: pullTimeout, inObserveMode: true,
 		onNode: true, send: sendSettleInstall,
 	},
 	core.ActCheckKubernetes: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: core.InstallTimeout,
 		send: sendCheckKubernetes,
 	},
 	core.ActSyncManifests: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: core.InstallTimeout,
 		send: sendSyncManifests,
 	},
 	core.ActCreateManifests: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: core.InstallTimeout,
 		send: sendCreateManifests,
 	},
 	core.ActDeleteKubeProxy: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: []string{core.FactDaemonSet}, timeout: callTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: unlimited, facts: []string{core.FactDaemonSet}, timeout: callTimeout,
 		send: sendDeleteKubeProxy,
 	},
 	core.ActTryCAs: {
-		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		lock: lockRequired, Quorum: LeavesEtcdAlone, class: unlimited, facts: configFacts, timeout: callTimeout,
 		Mode: talos.ApplyTry, send: sendConfig,
 	},
 	core.ActSetCAs: {
-		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: configFacts, timeout: callTimeout,
+		lock: lockRequired, Quorum: LeavesEtcdAlone, class: unlimited, facts: configFacts, timeout: callTimeout,
 		Mode: talos.ApplyNoReboot, send: sendConfig,
 	},
 	core.ActProbeCAs: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: callTimeout, inObserveMode: true,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: callTimeout, inObserveMode: true,
 		send: sendProbeCAs,
 	},
 	core.ActRestartPods: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: core.InstallTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: core.InstallTimeout,
 		send: sendRestartPods,
 	},
 	core.ActPruneClientCAs: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendPruneClientCAs,
 	},
 	core.ActDeleteNode: {
-		lock: lockRequired, Quorum: LeavesEtcdAlone, facts: []string{"node"}, timeout: callTimeout,
+		lock: lockRequired, Quorum: LeavesEtcdAlone, class: unlimited, facts: []string{"node"}, timeout: callTimeout,
 		send: sendDeleteNode,
 	},
 	core.ActCordon: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: cordons, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendCordon,
 	},
 	core.ActEvict: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendEvict,
 	},
 	core.ActUncordon: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout, inObserveMode: true,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout, inObserveMode: true,
 		send: sendUncordon,
 	},
 	core.ActPatchStorage: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout, inObserveMode: true,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout, inObserveMode: true,
 		send: sendPatchStorage,
 	},
 	core.ActReleaseLease: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: changes, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendReleaseLease,
 	},
 	core.ActUpdateNode: {
-		lock: lockOptional, Quorum: LeavesEtcdAlone, facts: noFacts, timeout: kubernetesTimeout,
+		lock: lockOptional, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendUpdateNode,
 	},
 }
@@ -243,6 +244,8 @@ func (s callSpec) missing() string {
 		return "lock policy"
 	case s.Quorum == 0:
 		return "quorum policy"
+	case s.class == 0:
+		return "contract class"
 	case s.facts == nil:
 		return "facts"
 	case s.timeout == nil:

@@ -36,10 +36,11 @@ func TestGate_RefusesUndeclaredCall(t *testing.T) {
 	require.ErrorIs(t, err, ErrRefused)
 
 	for want, omit := range map[string]func(*callSpec){
-		"lock policy":   func(s *callSpec) { s.lock = 0 },
-		"quorum policy": func(s *callSpec) { s.Quorum = 0 },
-		"facts":         func(s *callSpec) { s.facts = nil },
-		"timeout":       func(s *callSpec) { s.timeout = nil },
+		"lock policy":    func(s *callSpec) { s.lock = 0 },
+		"quorum policy":  func(s *callSpec) { s.Quorum = 0 },
+		"contract class": func(s *callSpec) { s.class = 0 },
+		"facts":          func(s *callSpec) { s.facts = nil },
+		"timeout":        func(s *callSpec) { s.timeout = nil },
 	} {
 		spec := CallSpecs[core.ActShutdown]
 		omit(&spec)

@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/talos"
+)
+
+// describeLiveChanges lists the configs and Kubernetes steps that a run may need although the
+// forecast does not reach them.
+func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Forecast) {
+	for _, flight := range in.State.AllFlights() {
+		if step := flight.Component; step != nil {
+			var components []talos.Component
+			for _, change := range core.ImageChanges(step) {
+				components = append(components, change.Component)
+			}
+			c.mayUpgrade("to finish or revert the step in progress", step.Machine, components)
+		}
+	}
+	busy := changeInProgress(in.State) || len(in.State.Joins) > 0 || len(c.out.Operations) > 0
+	upgrading := f.End.Next.Upgrade != nil && f.End.Next.Upgrade.Kubernetes
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		if _, paused := core.Paused(m.Metadata); paused || !m.Spec.Approved {
+			continue
+		}
+		if in.Seen[name].Mode == talos.ModeMaintenance && len(c.out.Terms.Steps) > 0 {
+			c.mayUpgrade("after it has joined", name, componentsOf(core.IsControlPlane(m)))
+		}
+		const when = "once the work in progress has finished"
+		view := f.Seen[name].Config
+		if busy && upgrading {
+			c.mayUpgrade(when, name, outdated(view.Images, view.Targets))
+		}
+		if busy && view.Active != view.Wanted && !view.NeedsReboot {
+			c.mayChange(when, name)
+		}
+	}
+	const why = "because the previous run stopped before that"
+	for _, d := range c.refusedBefore {
+		view := f.Seen[d.Machine].Config
+		switch d.Kind {
+		case contract.Kubernetes:
+			c.mayUpgrade(why, d.Machine, outdated(view.Images, view.Targets))
+		case contract.Change:
+			c.mayChange(why, d.Machine)
+		}
+	}
+}
+
+func componentsOf(controlPlane bool) []talos.Component {
+	if controlPlane {
+		return core.KubernetesComponents
+	}
+	return []talos.Component{talos.Kubelet}
+}
+
+// outdated returns the components whose images differ from their targets.
+func outdated(images, targets talos.Images) []talos.Component {
+	return slices.DeleteFunc(slices.Clone(core.KubernetesComponents), func(c talos.Component) bool { return images.Of(c) == targets.Of(c) })
+}
+
+// mayUpgrade permits the steps that the plan does not list yet, and says so.
+func (c *clusterPlan) mayUpgrade(when, machine string, components []talos.Component) {
+	terms := &c.out.Terms
+	listed := len(terms.Steps)
+	for _, component := range components {
+		if step := (contract.Step{Machine: machine, Component: string(component)}); !slices.Contains(terms.Steps, step) {
+			terms.Steps = append(terms.Steps, step)
+		}
+	}
+	if len(terms.Steps) > listed {
+		c.note("this run may upgrade Kubernetes on %s, %s", machine, when)
+	}
+}
+
+// mayChange permits a config for a machine that the plan does not list yet, and says so.
+func (c *clusterPlan) mayChange(when, machine string) {
+	if !c.out.Terms.Lists(machine) {
+		c.out.Terms.Changing = append(c.out.Terms.Changing, machine)
+		c.note("this run may change the config of %s, %s", machine, when)
+	}
+}
