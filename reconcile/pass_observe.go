@@ -30,6 +30,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
 	w.observePromotion(ctx, &in, identities)
 	in.SetPrevious(w.previous(state))
+	in.Unlisted = w.contract.Refused()
 	in.SetJobResults(w.jobs.results(w.agent.clocks.Now()))
 	targets := core.Targets(desired, state)
 	if err := w.look(ctx, desired, targets, &in); err != nil {

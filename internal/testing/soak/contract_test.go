@@ -2,6 +2,8 @@ package soak
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -22,13 +24,7 @@ func TestContract_StopsBeforeAMachineThatReturned(t *testing.T) {
 		s.requireApplied(statefile.ResultSuccess, "")
 		s.power(false, "w-2")
 		s.commit(fileWith("valid"))
-		s.apply(func(*process) {
-			time.AfterFunc(2*time.Minute, func() {
-				s.w.befell("a machine returns")
-				s.power(true, "w-2")
-			})
-		})
-		require.True(s.t, s.stopped)
+		s.applyUntilRefused("w-2")
 		require.NotContains(s.t, s.calls("reboot"), "w-2")
 		require.Empty(s.t, s.each(cordonOf), "it stops before the drain")
 		s.requireApplied(statefile.ResultSuccess, "")
@@ -36,13 +32,82 @@ func TestContract_StopsBeforeAMachineThatReturned(t *testing.T) {
 	}, withoutAgent)
 }
 
+// applyUntilRefused starts a machine that was off during the plan, and requires a clean stop.
+func (s *scenario) applyUntilRefused(returns string) {
+	s.t.Helper()
+	s.apply(func(*process) {
+		time.AfterFunc(2*time.Minute, func() {
+			s.w.befell("a machine returns")
+			s.power(true, returns)
+		})
+	})
+	require.True(s.t, s.stopped)
+	require.Empty(s.t, s.each(cordonOf))
+	require.Empty(s.t, reconcile.Unfinished(s.state()))
+	require.Nil(s.t, s.state().Lock)
+}
+
+func TestContract_RefusalFinishesTheWaveAndStartsNoOther(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*scenario){
+		"config": func(s *scenario) { s.commit(fileWith("valid")) },
+		"Talos":  func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
+	} {
+		for _, away := range []time.Duration{3 * time.Minute, 12 * time.Minute} {
+			t.Run(fmt.Sprint(name, "/", away), func(t *testing.T) {
+				play(t, 1, 9, func(s *scenario) {
+					s.requireApplied(statefile.ResultSuccess, "")
+					s.power(false, "w-5")
+					s.locked(func() {
+						for _, m := range s.cluster.c.Machines {
+							maps.Copy(m.Delays, steadyDelays)
+							if m.Name != "w-5" {
+								m.Delays["away"] = away
+							}
+						}
+					})
+					change(s)
+					s.applyUntilRefused("w-5")
+					rebooted := s.calls("reboot")
+					require.Contains(t, rebooted, "w-4", "it is in the wave of w-5")
+					require.NotContains(t, rebooted, "w-5")
+					require.NotContains(t, rebooted, "w-8", "it is in the next wave")
+					require.Subset(t, rebooted, s.having("valid"), "no config stays staged")
+					s.requireApplied(statefile.ResultSuccess, "")
+				}, withoutAgent, inWavesOf(4))
+			})
+		}
+	}
+}
+
+func TestContract_RefusesUnlistedLiveChanges(t *testing.T) {
+	t.Parallel()
+	for action, change := range map[string]func(*scenario){
+		"set-image":  func(s *scenario) { s.bump("v1.13.6", "v1.36.2") },
+		"config-try": func(s *scenario) { s.commit(apiServerFlag("valid")) },
+	} {
+		t.Run(action, func(t *testing.T) {
+			play(t, 3, 1, func(s *scenario) {
+				s.requireApplied(statefile.ResultSuccess, "")
+				s.power(false, "cp-3")
+				change(s)
+				s.applyUntilRefused("cp-3")
+				require.Empty(t, s.calls(action))
+				s.requireApplied(statefile.ResultSuccess, "")
+				require.Contains(t, s.calls(action), "cp-3")
+			}, withoutAgent, startingAt("v1.13.6", "v1.35.2"))
+		})
+	}
+}
+
 // A run that is stopped at any point leaves a plan that covers the rest.
 func TestContract_AgentKilledGracefully(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*scenario){
-		"try":    func(s *scenario) { s.pushLive() },
-		"reboot": func(s *scenario) { s.commit(fileWith("valid")) },
-		"Talos":  func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
+		"try":        func(s *scenario) { s.pushLive() },
+		"reboot":     func(s *scenario) { s.commit(fileWith("valid")) },
+		"Talos":      func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
+		"Kubernetes": func(s *scenario) { s.bump("v1.13.6", "v1.36.3") },
 	} {
 		for _, after := range []time.Duration{5 * time.Second, 40 * time.Second, 100 * time.Second} {
 			for _, away := range []time.Duration{0, 10 * time.Minute} {
@@ -184,6 +249,13 @@ func TestContract_CoversTheUpgradeOfANewMachine(t *testing.T) {
 		s.want(s.cluster, "w-2", schema.RoleWorker, true)
 		s.sleep(5 * time.Minute)
 		s.bump("v1.13.7", "v1.36.2")
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.False(s.t, s.stopped)
+
+		s.want(s.cluster, "w-3", schema.RoleWorker, true)
+		s.sleep(5 * time.Minute)
+		s.bump("v1.13.7", "v1.36.3")
+		s.pushLive()
 		s.requireApplied(statefile.ResultSuccess, "")
 		require.False(s.t, s.stopped)
 	}, withoutAgent)

@@ -37,6 +37,9 @@ func checkPostponed(d *steps.Decision, r Request) Verdict { return waitIf(Postpo
 
 // Postponement returns the policy under which no machine starts the step Talos or Kubernetes now, or "".
 func Postponement(d *steps.Decision, step Step) string {
+	if d.In.Unlisted.EndsRun() {
+		return core.NextRunContinues
+	}
 	if d.Next.Revision.Refused != nil {
 		// That commit may have been meant to stop the upgrade.
 		return "it is on hold because the newest commit is refused"
@@ -55,6 +58,24 @@ func Postponement(d *steps.Decision, step Step) string {
 		return "it waits for " + what
 	}
 	return ""
+}
+
+// checkListed leaves a machine alone once the contract of this run has refused a call to it.
+func checkListed(d *steps.Decision, r Request) Verdict {
+	if d.In.Unlisted.Has(r.Machine) {
+		return stopf(core.NextRunContinues)
+	}
+	return Verdict{}
+}
+
+// checkRunContinues lets a run that its contract is ending finish only the configs that it has sent.
+func checkRunContinues(d *steps.Decision, r Request) Verdict {
+	view := d.In.Seen[r.Machine].Config
+	sent := view.Wanted == view.Active || view.Wanted == view.Persistent
+	if d.In.Unlisted.EndsRun() && !sent {
+		return stopf(core.NextRunContinues)
+	}
+	return Verdict{}
 }
 
 func checkGitRead(d *steps.Decision, _ Request) Verdict {

@@ -18,6 +18,8 @@ const (
 	ManualReboots Reason = iota + 1
 	Calendar
 	Postponed
+	Unlisted
+	RunEnding
 	GitUnread
 	Queued
 	OperationFirst
@@ -44,6 +46,8 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	ManualReboots:        checkManualReboots,
 	Calendar:             checkCalendar,
 	Postponed:            checkPostponed,
+	Unlisted:             checkListed,
+	RunEnding:            checkRunContinues,
 	GitUnread:            checkGitRead,
 	Queued:               checkQueue,
 	OperationFirst:       checkOperations,
@@ -67,7 +71,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 }
 
 var (
-	configRules = []Reason{RollingBack, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded}
+	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded}
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
 	// workloadRules come last, because only they need further reads.
@@ -121,7 +125,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Unchecked:    workloadRules,
 	Alarm:        workloadRules,
 	Repair:       workloadRules,
-	Rollback:     slices.Concat([]Reason{Calendar}, workloadRules),
+	Rollback:     slices.Concat([]Reason{Calendar, RunEnding}, workloadRules),
 	Correction:   {WorkloadsWorse, WorkloadsUnread},
 	Started:      workloadRules,
 	Override:     workloadRules,

@@ -144,6 +144,8 @@ type Input struct {
 	Operations *Operations
 	// OnlyOperations keeps other changes from starting, in a run that is for an operation.
 	OnlyOperations bool
+	// Unlisted is what the contract of this run has refused.
+	Unlisted Unlisted
 	// turn names the operation that comes before any other change.
 	turn string
 	Now  time.Time

@@ -134,6 +134,9 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	if IsControl(spec.Kind) {
 		return controlWaits(d, spec)
 	}
+	if d.In.Unlisted.EndsRun() {
+		return core.NextRunContinues
+	}
 	if why := cmp.Or(beingCancelled(d, op), targetPaused(d, spec)); why != "" {
 		return why
 	}

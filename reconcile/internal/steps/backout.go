@@ -15,6 +15,9 @@ func BacksOut(d *Decision, wave []statefile.Flight, name string) bool {
 	if d.In.Frozen(d.Next) || slices.ContainsFunc(wave, func(f statefile.Flight) bool { return f.Machine() != name && core.Failed(f) }) {
 		return true
 	}
+	if d.In.Unlisted.Has(name) {
+		return true
+	}
 	e := core.DrainOf(core.FlightOf(d.Next, name))
 	// A single drain keeps its progress through a brief outage, and its timeout bounds the wait.
 	if len(wave) < 2 || e == nil || drain.Over(e) || d.In.Elapsed(core.DrainMoment(name, e), e.Since) < d.In.Timing.Patience {

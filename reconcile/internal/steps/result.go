@@ -56,7 +56,9 @@ func (d *Decision) Queued(w activity.Work) string {
 	case w == "", w.HasLock(d.Next): // The holder must be able to finish.
 		return ""
 	case d.In.OnlyOperations && slices.Contains([]activity.Work{activity.FirstConfig, activity.Join, activity.Upgrade, activity.Rollout, activity.KubeProxy}, w):
-		return "the next 'ichor apply' continues"
+		return core.NextRunContinues
+	case d.In.Unlisted.EndsRun() && !slices.Contains([]activity.Work{activity.Upgrade, activity.Rollout, activity.Upkeep}, w):
+		return core.NextRunContinues // Upgrades and rollouts finish their machines, and admit no others.
 	}
 	return cmp.Or(activity.Check(d.Next, activity.Holds, w, nil).Why, activity.Check(d.Next, activity.Queues, w, nil).Why)
 }

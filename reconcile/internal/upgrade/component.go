@@ -49,7 +49,7 @@ func describeStep(c *statefile.ComponentUpgrade) string {
 // expiry would be an unplanned downgrade. It returns the zero Result once the step has ended.
 func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Result {
 	u := d.Next.Upgrade
-	if m := d.In.Cluster.Machine(c.Machine); m == nil || !d.Excluded(m).None() {
+	if m := d.In.Cluster.Machine(c.Machine); m == nil || !d.Excluded(m).None() || d.In.Unlisted.Has(c.Machine) {
 		setComponent(d.Next, c.Machine, nil)
 		return steps.Result{}
 	}
