@@ -48,7 +48,7 @@ func (m *Machine) StepAPIServer(now time.Time) {
 		a.flags, a.Revision, a.changed = flags, a.Revision+1, now
 	}
 	if (a.Running == 0 || a.Running != a.Revision && now.Sub(a.changed) >= podFetch+podGrace) && m.pullLeft(m.Active.Images.APIServer) == 0 {
-		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer)
+		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer) || m.Active.hasRemovedFlag()
 		a.image, a.CAs = m.Active.Images.APIServer, m.Active.kubernetesCAs
 		a.badImage = !a.Crashes && m.Cluster.imageFault(a.image) == ImageNeverReady
 		a.Crashes, a.blocked = a.Crashes || a.badImage, m.Cluster.ReadOnly()

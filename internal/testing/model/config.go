@@ -22,8 +22,10 @@ const (
 	SettingLocksOut    = "soak.locks-out" // makes the machine unreachable
 	SettingStopsBoot   = "soak-stops-boot"
 	FlagStopsAPIServer = "soak-stops-apiserver"
-	FlagStopsKubelet   = "soak-stops-kubelet"
-	FlagStopsEtcd      = "soak-stops-etcd" // read at boot only
+	// FlagRemovedIn136 stops only an API server of Kubernetes 1.36.
+	FlagRemovedIn136 = "soak-removed-flag"
+	FlagStopsKubelet = "soak-stops-kubelet"
+	FlagStopsEtcd    = "soak-stops-etcd" // read at boot only
 )
 
 // Config is an immutable machine config. An opaque one has only a digest.

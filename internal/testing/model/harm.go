@@ -1,6 +1,10 @@
 package model
 
-import "ichor.maesh.dev/talos"
+import (
+	"strings"
+
+	"ichor.maesh.dev/talos"
+)
 
 // Harm returns the setting or image by which a config breaks a machine that runs it, or "".
 func (c *Cluster) Harm(config *Config) string {
@@ -11,6 +15,9 @@ func (c *Cluster) Harm(config *Config) string {
 		if config.Has(key) {
 			return key
 		}
+	}
+	if config.hasRemovedFlag() {
+		return FlagRemovedIn136
 	}
 	for _, component := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
 		if image := config.Images.Of(component); c.imageFault(image) == ImageNeverReady {
@@ -27,3 +34,7 @@ func (m *Machine) Harmed() bool {
 
 // RunsBrokenImage reports whether the installed Talos never becomes ready.
 func (m *Machine) RunsBrokenImage() bool { return m.Cluster.imageFault(m.Image) == ImageNeverReady }
+
+func (c *Config) hasRemovedFlag() bool {
+	return strings.Contains(c.Images.APIServer, ":v1.36.") && c.Has(FlagRemovedIn136)
+}

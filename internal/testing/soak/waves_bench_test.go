@@ -51,6 +51,12 @@ func upgradeWorkers(t *testing.T, workers, parallel int, before ...func(*scenari
 	return took, cpu
 }
 
+// withPods gives the workload check a DaemonSet, devices and a Deployment to compare on every worker.
+func withPods(s *scenario) {
+	s.locked(func() { s.cluster.c.Plugins = true })
+	s.startWeb(len(s.workerNames()))
+}
+
 // unevenly spreads the workers' upgrades over four minutes, from three minutes on.
 func unevenly(s *scenario) {
 	s.locked(func() {
@@ -73,10 +79,10 @@ func TestWaveTimes(t *testing.T) {
 		fmt.Printf("BenchmarkWaveTimes/%s 1 %.0f s-virtual %d %s\n", name, took.Seconds(), cpu.Milliseconds(), cputime.Unit)
 	}
 	for _, workers := range []int{100, 1000} {
-		took, cpu := upgradeWorkers(t, workers, workers/10)
+		took, cpu := upgradeWorkers(t, workers, workers/10, withPods)
 		report(fmt.Sprint(workers), took, cpu)
 	}
-	serial, cpu := upgradeWorkers(t, 100, 1)
+	serial, cpu := upgradeWorkers(t, 100, 1, withPods)
 	report("serial", serial, cpu)
 	refilled, cpu := upgradeWorkers(t, 100, 10, unevenly)
 	report("refilled", refilled, cpu)

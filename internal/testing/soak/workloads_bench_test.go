@@ -13,7 +13,9 @@ import (
 	"ichor.maesh.dev/reconcile"
 )
 
-// rolloutTime returns the virtual time of a healthy change, with or without the workload check.
+const defaultSettlingTime = 90 * time.Second
+
+// rolloutTime returns the virtual time of a healthy change, with or without the workload check, less the settling time.
 func rolloutTime(t *testing.T, workers int, checked bool, change func(*scenario)) (took time.Duration) {
 	play(t, 3, workers, func(s *scenario) {
 		s.locked(func() {
@@ -26,6 +28,9 @@ func rolloutTime(t *testing.T, workers int, checked bool, change func(*scenario)
 		change(s)
 		s.requireSuccess()
 		took = time.Since(began)
+		if checked {
+			took -= defaultSettlingTime
+		}
 	}, func(s *scenario) {
 		s.cluster.dedicated, s.cluster.c.Plugins, s.cluster.rollout = true, true, fmt.Sprintf("workloads: {enabled: %t}", checked)
 		s.cluster.c.Deploy(model.Workload{Name: "web"}, 2*workers)

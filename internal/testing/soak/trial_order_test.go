@@ -1,0 +1,91 @@
+package soak
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestOrder_CorrectedConfigPrecedesTheUpgrade(t *testing.T) {
+	t.Parallel()
+	for _, controlPlanes := range []int{1, 3} {
+		t.Run(fmt.Sprint(controlPlanes), func(t *testing.T) {
+			t.Parallel()
+			play(t, controlPlanes, 0, func(s *scenario) {
+				s.commit("cluster: {apiServer: {extraArgs: {" + model.FlagRemovedIn136 + ": x}}}")
+				s.requireSuccess()
+				crashedFor := map[string]time.Duration{}
+				s.eachSecond(func() {
+					for _, m := range s.cluster.c.Machines {
+						if m.API.Crashes {
+							crashedFor[m.Name] += time.Second
+						}
+					}
+				})
+				s.bump("v1.13.6", "v1.36.2")
+				s.await("a crash loop", func(*statefile.State) bool { return len(crashedFor) > 0 })
+				s.sleep(time.Minute)
+				s.commit("")
+				s.requireVerdict(statefile.ResultSuccess, "")
+				s.locked(func() {
+					require.Len(t, crashedFor, 1, "a second API server got the version with the flag")
+					for _, down := range crashedFor {
+						require.Less(t, down, 4*time.Minute, "the correction waited for the failing step")
+					}
+				})
+			}, startingAt("v1.13.6", "v1.35.2"), withElection)
+		})
+	}
+}
+
+// interruptPull commits an upgrade, and fails the health of the control plane while it pulls the images.
+func (s *scenario) interruptPull(talos, kubernetes string) {
+	s.locked(func() { s.machine("cp-1").Delays[model.DelayPull] = 2 * time.Minute })
+	s.bump(talos, kubernetes)
+	s.awaitCluster("pulling")
+	s.w.befell("a busy API server")
+	s.locked(func() { s.machine("cp-1").API.Started = time.Now() })
+	s.requireVerdict(statefile.ResultSuccess, "")
+}
+
+func TestOrder_FailedHealthCheckKeepsTheConfigWithItsImage(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.cluster.reboot++
+		s.interruptPull("v1.13.7", "v1.36.2")
+		require.Equal(t, []string{"config-stage cp-1", "install cp-1", "reboot cp-1"}, s.journal(changingCalls...))
+	})
+}
+
+func TestOrder_FailedHealthCheckKeepsTheConfigAfterKubernetes(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.cluster.live++
+		s.eachSecond(func() {
+			if m := s.machine("cp-1"); m.Active.Has("vm.max_map_count") && !strings.HasSuffix(m.Active.Images.APIServer, "v1.36.3") {
+				s.w.monitor.breach("the config has overtaken the upgrade")
+			}
+		})
+		s.interruptPull("v1.13.6", "v1.36.3")
+		require.Equal(t, []string{"cp-1"}, s.having("vm.max_map_count"))
+	})
+}
+
+func TestOrder_FailedInstallLeavesNothingStaged(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageFailsInstall)
+		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+		s.commit(fileWith("valid"))
+		s.awaitCluster("^InstallFailed: ")
+		s.sleep(15 * time.Minute)
+		require.Empty(t, s.having("valid"))
+		require.Empty(t, s.calls("reboot"))
+	})
+}

@@ -1,0 +1,73 @@
+package admit
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+func TestTable_HasEveryRuleAndStep(t *testing.T) {
+	used := slices.Concat(slices.Collect(maps.Values(rulesOf))...)
+	for reason := ManualReboots; reason <= WorkloadsNotCompared; reason++ {
+		require.Contains(t, checks, reason)
+		require.Contains(t, used, reason)
+	}
+	for step := Config; step <= ManifestCheck; step++ {
+		require.NotEmpty(t, rulesOf[step], "step %d admits every machine", step)
+	}
+}
+
+var changingCalls = []core.Action{
+	{Kind: core.ActTry, Machine: "w-2"},
+	{Kind: core.ActStage, Machine: "w-2"},
+	{Kind: core.ActReboot, Machine: "w-2", Digest: "staged"},
+	{Kind: core.ActInstall, Machine: "w-2"},
+	{Kind: core.ActLegacyUpgrade, Machine: "w-2"},
+	{Kind: core.ActSetImage, Machine: "w-2", Component: talos.Kubelet},
+	{Kind: core.ActSyncManifests},
+}
+
+func recheck(record *statefile.Trial, a core.Action) Verdict {
+	s := &statefile.State{Trial: record, Revision: statefile.RevisionState{Applied: "new"}}
+	return Recheck(core.Cluster{Object: &schema.TalosCluster{}}, s, a)
+}
+
+func TestRecheck_RefusesEveryChangeDuringAHold(t *testing.T) {
+	held := &statefile.Trial{Findings: []statefile.Finding{{Machine: "w-1", Phase: statefile.FindingFailed}}}
+	unread := &statefile.Trial{Unread: &statefile.Unread{Problem: "timeout"}}
+	for _, a := range changingCalls {
+		require.True(t, recheck(nil, a).Admitted(), a.Kind)
+		require.Equal(t, WorkloadsWorse, recheck(held, a).Reason, a.Kind)
+		require.Equal(t, WorkloadsUnread, recheck(unread, a).Reason, a.Kind)
+		a.Exceptions = []core.Exception{Repair}
+		require.True(t, recheck(held, a).Admitted(), a.Kind)
+	}
+	require.True(t, recheck(held, core.Action{Kind: core.ActUncordon, Machine: "w-2"}).Admitted())
+}
+
+func TestRecheck_Correction(t *testing.T) {
+	for name, c := range map[string]struct {
+		machine  string
+		finding  statefile.Finding
+		admitted bool
+	}{
+		"its own damage":                 {"w-1", statefile.Finding{Commit: "new", Symptom: statefile.SymptomFails}, true},
+		"older damage on another":        {"w-2", statefile.Finding{Commit: "old", Symptom: statefile.SymptomFails}, true},
+		"damage by the correction":       {"w-2", statefile.Finding{Commit: "new", Symptom: statefile.SymptomFails}, false},
+		"unchanged, with failing pods":   {"w-3", statefile.Finding{Commit: "new", Symptom: statefile.SymptomElsewhere, On: []string{"w-3"}}, true},
+		"unchanged, beside a bad change": {"w-3", statefile.Finding{Commit: "old", Symptom: statefile.SymptomFails}, false},
+	} {
+		c.finding.Machine = "w-1"
+		c.finding.Phase = statefile.FindingFailed
+		record := &statefile.Trial{Findings: []statefile.Finding{c.finding}, Machines: map[string]*statefile.TrialMachine{"w-1": {}, "w-2": {}}}
+		call := core.Action{Kind: core.ActTry, Machine: c.machine, Exceptions: []core.Exception{Correction}}
+		require.Equal(t, c.admitted, recheck(record, call).Admitted(), name)
+	}
+}
