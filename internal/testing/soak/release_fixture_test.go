@@ -30,7 +30,8 @@ type checkpoint struct {
 	// Remaining lists the Talos calls that the release went on to make for the procedure.
 	// With an Outcome, it lists only reboots and installs.
 	Remaining []string
-	Outcome   *outcome `json:",omitempty"`
+	Outcome   *outcome        `json:",omitempty"`
+	Workloads *savedWorkloads `json:",omitempty"`
 
 	State, Backups []*statefile.Object
 	Labels         map[string]map[string]string
@@ -72,6 +73,8 @@ type savedMachine struct {
 	Install                   *savedInstall `json:",omitempty"`
 	// Active is the running config, if Config is only staged.
 	Active []byte `json:",omitempty"`
+	// StopsBootWith is a setting that stops the boot of only this machine.
+	StopsBootWith string `json:",omitempty"`
 }
 
 // savedInstall is an install that a machine accepted in its current boot.

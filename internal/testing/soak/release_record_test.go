@@ -43,6 +43,10 @@ func TestRecordReleaseFixture(t *testing.T) {
 		time.Sleep(time.Until(epoch))
 		f.recordRollouts(t, &keys)
 	})
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(epoch))
+		f.recordWorkloads(t, &keys)
+	})
 	data, err := json.Marshal(f)
 	require.NoError(t, err)
 	// Checkpoints repeat each other at distances beyond gzip's window.
@@ -221,7 +225,7 @@ func saveCheckpoint(t *testing.T, w *World, name, op string, installs map[string
 			Service: m.Service, ServiceMessage: m.ServiceMessage, ServiceChanged: m.ServiceChanged,
 			ServesUntil: m.ServesUntil, KubeletStarted: m.KubeletStarted, Node: m.Node.Node, Pods: m.Node.Pods,
 			Version: m.Version, Image: m.Image, Schematic: m.Schematic, Off: !m.Powered, PersistentShown: m.PersistentShown,
-			Install: installs[m.BootID()],
+			Install: installs[m.BootID()], StopsBootWith: m.StopsBootWith,
 		})
 		if m.BeforeTry != nil {
 			p.Machines[len(p.Machines)-1].Tried = m.Active.Bytes

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -72,15 +71,14 @@ func (f *releaseFixture) recordRollouts(t *testing.T, keys *Keys) {
 	r.record("freeze", false, nil, func() { r.commitInFreeze("second") })
 
 	r.record("failed-wave", true, r.afterRollbackCall, func() {
-		files := r.fleet.files()
-		r.fleet.bad["clusters/prod/all.yaml"] = fileWith("third")
-		r.fleet.bad["clusters/prod/bad.yaml"] = strings.Replace(fileWith(model.SettingStopsBoot), "/var/f", "/var/bad", 1)
-		for _, name := range []string{"clusters/prod/machines/w-2.yaml", "clusters/prod/machines/w-3.yaml"} {
-			r.fleet.bad[name] = files[name] + "  patches: [{file: ../bad.yaml}]\n"
-		}
-		r.push("stop the boot of w-2 and w-3")
+		// The config must pass its canary, w-1, to reach a wave.
+		r.locked(func() {
+			r.machine("w-2").StopsBootWith = "third"
+			r.machine("w-3").StopsBootWith = "third"
+		})
+		r.commit(fileWith("third"))
 	})
-	r.commit(fileWith("third"))
+	r.commit(fileWith("fourth"))
 	r.awaitReady()
 	r.record("failed-freeze", true, nil, func() { r.commitInFreeze(model.SettingStopsBoot) })
 	r.locked(func() { require.Empty(t, r.w.monitor.broken) })
@@ -90,7 +88,7 @@ func (f *releaseFixture) recordRollouts(t *testing.T, keys *Keys) {
 func (r *rolloutRecorder) record(procedure string, fails bool, due func(string) string, start func()) {
 	r.locked(func() { r.procedure, r.due, r.saved, r.cluster.c.Journal = procedure, due, map[*checkpoint]int{}, nil })
 	start()
-	r.sleep(2 * time.Hour)
+	r.sleep(time.Hour)
 	require.Equal(r.t, !fails, r.state().Ready.Status, procedure)
 	r.locked(func() {
 		require.NotEmpty(r.t, r.saved, procedure)
@@ -176,8 +174,15 @@ func testOutcome(t *testing.T, keys *Keys, p *checkpoint) {
 	p.loadStorage(r.w)
 	p.loadCluster(t, r.w, c)
 	audit := verifiedAudit(t, r.w, c)
+	if p.Workloads != nil {
+		p.loadWorkloads(c)
+	}
 	defer startFixtureRun(t, r)()
-	r.sleep(2 * time.Hour)
+	if p.Workloads != nil {
+		p.finishWorkloads(&scenario{run: r, t: t, cluster: &wantedCluster{c: c}})
+	} else {
+		r.sleep(time.Hour)
+	}
 
 	r.locked(func() {
 		require.Empty(t, r.w.monitor.broken)

@@ -218,6 +218,7 @@ func (p *checkpoint) loadCluster(t *testing.T, w *World, c *cluster) {
 		}
 		m.Version, m.Image, m.Schematic = cmp.Or(s.Version, m.Version), s.Image, s.Schematic
 		m.Powered, m.PersistentShown = !s.Off, s.PersistentShown
+		m.StopsBootWith = s.StopsBootWith
 		if s.Tried != nil {
 			tried, err := model.ParseConfig(s.Tried)
 			require.NoError(t, err)
