@@ -27,6 +27,17 @@ func StartControllers(t testing.TB, secrets *Secrets, url string) {
 		"--kubeconfig="+secrets.kubeconfig(t, dir, "system:kube-scheduler", url), "--leader-elect=false", "--secure-port=0", "--profiling=false")
 }
 
+// StartJobController starts a controller manager that runs Jobs while it holds the lease. The
+// election has Kubernetes's default times.
+func StartJobController(t testing.TB, secrets *Secrets, url string) {
+	t.Helper()
+	dir := t.TempDir()
+	keep(t, dir, "kube-controller-manager",
+		"--kubeconfig="+secrets.kubeconfig(t, dir, "system:kube-controller-manager", url),
+		"--controllers=job-controller,serviceaccount-controller", "--use-service-account-credentials=true",
+		"--leader-elect=true", "--secure-port=0", "--profiling=false")
+}
+
 // PublishRootCA starts a controller manager that only publishes a CA for pods.
 func PublishRootCA(t testing.TB, secrets *Secrets, url string, ca []byte) {
 	t.Helper()
