@@ -17,6 +17,7 @@ const (
 	configUnstored             // the desired config is active but not persisted
 	configStaged               // the desired config awaits a reboot
 	configForeign              // a config that Ichor did not send is staged or tried
+	configUnknown              // the machine could not be compared with Git
 )
 
 // CompareConfigs classifies a machine's configs. One that is both active and persistent is ordinary

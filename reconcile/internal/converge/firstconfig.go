@@ -104,7 +104,8 @@ func refusalOr(memory *statefile.MachineState, digest string, progress core.Verd
 // Untrusted returns why a machine in maintenance mode must not get a config where it responded, or "".
 func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.Prefix) string {
 	found := *m
-	if found.Spec.Endpoint = cmp.Or(seen.FoundAt, m.Spec.Endpoint); Trusted(&found, seen.Fingerprint, networks) {
+	found.Spec.Endpoint = cmp.Or(seen.FoundAt, m.Spec.Endpoint)
+	if Trusted(&found, seen.Fingerprint, networks) {
 		return ""
 	}
 	return fmt.Sprintf("%s has fingerprint %s, which is not its spec.fingerprint, and %s is not in a trusted network; "+
@@ -148,9 +149,13 @@ func recordFirstConfig(s *statefile.State, a core.Action, _ statefile.Intent) {
 	if m.ConfigDigest != a.Digest { // A refusal stays in the status while the same config is retried.
 		core.DropCondition(m, conditionRefused)
 	}
-	m.ConfigSentFor, m.ConfigSentTo, m.ConfigDigest, m.PersistentDigest = a.Approval, a.Boot, a.Digest, a.Digest
+	m.ConfigSentFor = a.Approval
+	m.ConfigSentTo = a.Boot
+	m.ConfigDigest = a.Digest
+	m.PersistentDigest = a.Digest
 	m.TalosVersion, m.DefaultEntry = "", nil // They describe the system that is replaced.
-	m.Installs, m.Keys = a.Facts[factInstalls] != "", nil
+	m.Installs = a.Facts[factInstalls] != ""
+	m.Keys = nil
 	core.DropCondition(m, conditionInstallFailed)
 }
 
@@ -174,7 +179,8 @@ func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome ste
 		// An unchanged fingerprint proves the same boot. A new one proves nothing.
 		return steps.TimedOut("the machine is in maintenance mode with a new certificate, so it may have accepted the config and lost it")
 	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.WriterQuiet):
-		memory.ConfigSentFor, memory.ConfigSentTo = "", ""
+		memory.ConfigSentFor = ""
+		memory.ConfigSentTo = ""
 		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
 			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
 			core.SetCondition(memory, statefile.Condition{Type: conditionRefused, Status: true, Reason: conditionRefused, Since: d.In.Timestamp(),

@@ -85,9 +85,11 @@ func SettleOrigin(d *steps.Decision) bool {
 		return true
 	}
 	var unknown string
-	switch d.Next.Origin, unknown = decideOrigin(d); d.Next.Origin {
+	d.Next.Origin, unknown = decideOrigin(d)
+	switch d.Next.Origin {
 	case "":
-		d.Cluster, d.Plan.Busy = core.Verdict{Reason: "OriginUnknown", Message: unknown}, true
+		d.Cluster = core.Verdict{Reason: "OriginUnknown", Message: unknown}
+		d.Plan.Busy = true
 		return false
 	case statefile.OriginLost:
 		spendApprovals(d.In, d.Next)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
@@ -12,7 +11,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 var phaseDescriptions = map[string]string{
@@ -60,42 +58,50 @@ func rollout(d *steps.Decision) steps.Result {
 func (f *roller) survey() (changed, staged []*schema.TalosMachine) {
 	for _, m := range f.In.Cluster.Machines {
 		name := m.Metadata.Name
-		seen, ok := f.In.Observed(name)
-		if !f.Eligible(name) || !ok || seen.Mode != talos.ModeConfigured || seen.Config.Problem != "" || seen.Config.Active == "" {
+		seen, _ := f.In.Observed(name)
+		if !f.Eligible(name) || seen.Config.Problem != "" {
 			continue
 		}
 		f.states[name] = CompareConfigs(f.Next, name, seen.Config)
-		if seen.Config.Unsafe != "" {
-			f.verdicts[name] = UnsafeChange(name, seen)
+		if v := f.leftOut(name, seen); !v.None() {
+			f.verdicts[name] = v
 			continue
-		}
-		if state := f.states[name]; state != ConfigSame && state != configForeign && heldByAlarm(f.Decision, name) {
-			f.verdicts[name] = waitsForAlarm(f.Decision, name)
-			continue
-		}
-		if state := f.states[name]; state == configChange || state == configStaged || state == configUnstored && upgrade.StagedForInstall(f.Decision, name) {
-			if why := upgrade.HoldsConfig(f.Decision, name); why != "" {
-				f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; %s", name, why)
-				continue
-			}
 		}
 		switch f.states[name] {
-		case configForeign:
-			f.verdicts[name] = core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s); "+
-				"apply or revert it, or boot the stored config with 'ichor node reboot %[1]s' so that Ichor can replace it",
-				name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent))
 		case configStaged:
 			staged = append(staged, m)
 		case configChange, configUnstored:
-			if v := heldForKubeProxy(f.Decision, name); !v.None() && f.states[name] == configChange {
-				f.verdicts[name] = v
-				continue
-			}
 			f.verdicts[name] = Queued(f.Next, name, seen)
 			changed = append(changed, m)
 		}
 	}
 	return changed, staged
+}
+
+// leftOut returns why a compared machine does not join the queue, or the zero Verdict.
+func (f *roller) leftOut(name string, seen core.Seen) core.Verdict {
+	state := f.states[name]
+	switch {
+	case seen.Config.Unsafe != "":
+		return UnsafeChange(name, seen)
+	case state == ConfigSame:
+		return core.Verdict{}
+	case state == configForeign:
+		return core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s); "+
+			"apply or revert it, or boot the stored config with 'ichor node reboot %[1]s' so that Ichor can replace it",
+			name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent))
+	case heldByAlarm(f.Decision, name):
+		return waitsForAlarm(f.Decision, name)
+	case state == configUnstored && !upgrade.StagedForInstall(f.Decision, name):
+		return core.Verdict{} // Storing what it runs changes nothing.
+	}
+	if why := upgrade.HoldsConfig(f.Decision, name); why != "" {
+		return core.Verdictf("ChangePending", "the config of %s differs from Git; %s", name, why)
+	}
+	if state == configChange {
+		return heldForKubeProxy(f.Decision, name)
+	}
+	return core.Verdict{}
 }
 
 // advance continues with the machines in flight, and then starts the next ones.
@@ -129,76 +135,6 @@ func (f *roller) start(changed, staged []*schema.TalosMachine) []core.Action {
 	return f.begin(f.withoutEarlyStaging(changed, staged))
 }
 
-// resume continues with one machine, and ends the rollout there once it is done.
-func (f *roller) resume(r *statefile.RolloutState) *core.Action {
-	if yieldsToAlarm(f.Decision, r) || r.Stopped != "" && f.In.Seen[r.Machine].Reverted {
-		endRollout(f.Next, r)
-		return nil
-	}
-	step := f.apply
-	if rebooting(r) {
-		step = f.reboot
-	}
-	if m := f.In.Cluster.Machine(r.Machine); m != nil && f.Excluded(m).None() {
-		if action, done := step(m, r); !done {
-			return action
-		}
-		f.rollBackBesideMates(r)
-		f.keepAsCanary(r)
-	}
-	endRollout(f.Next, r) // An excluded machine reverts a tried config by itself.
-	return nil
-}
-
-// apply continues the config change of a machine. done ends the rollout there.
-func (f *roller) apply(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
-	name := m.Metadata.Name
-	seen, ok := f.In.Observed(name)
-	state, compared := f.states[name]
-	late := f.In.Elapsed(core.RolloutMoment(r), r.Since) > f.In.Timing.ComeBack
-	if compared && seen.Config.Wanted != r.Digest {
-		if tries(r, seen.Config) && !late {
-			if seen.Config.Wanted == r.From && !seen.Config.NeedsReboot && f.Queued(activity.Rollout) == "" {
-				action := configAction(f.In, core.ActConfirm, name, seen)
-				action.Why = fmt.Sprintf("rolling %s back to its previous config", name)
-				return action, false
-			}
-			// A second try would revert to the first, not to the original config.
-			f.verdicts[name] = core.Verdictf("RollingOut", "Git changed while %s was trying the previous change; waiting for it to roll back", name)
-			return nil, false
-		}
-		return nil, true
-	}
-	if r.Stopped == "" && r.Phase == core.PhaseAgain && compared && state == configForeign {
-		return nil, true
-	}
-	f.verdicts[name] = core.Verdictf("RollingOut", "rolling out a config change to %s (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
-	back := ok && seen.Mode == talos.ModeConfigured && recovered(f.In, f.Next, r, seen)
-	arrived := compared && (state == ConfigSame || state == configStaged)
-	switch {
-	case r.Stopped != "" && back && arrived:
-		return nil, true
-	case r.Stopped != "":
-		f.verdicts[name] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
-		return nil, false
-	case r.Phase == core.PhaseAgain && compared && !arrived:
-		return f.retry(m, r), false
-	case r.Phase == core.PhaseTried && compared && state == configUnstored && !late:
-		return f.verifyTry(m, r, seen), false
-	case (r.Phase == core.PhaseTried || r.Phase == core.PhaseTry) && compared && state == configChange:
-		f.revertedTry(r, seen)
-		return nil, false
-	case r.Phase == core.PhaseSettle && back, r.Phase == core.PhaseStage && compared && state == configStaged, compared && state == ConfigSame && back:
-		return nil, true
-	case late && !f.In.Stabilizing(name):
-		f.stop(r, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, f.In.Timing.ComeBack,
-			cmp.Or(core.Unhealthy(f.In, f.Next, name), DescribePhase(r.Phase)), stoppedRemedy))
-	case r.Phase == core.PhaseTried && !ok && r.Cause != noNewConnection:
-		r.Cause = noResponse
-	}
-	return nil, false
-}
-
 const noResponse = "the Talos API did not respond"
 
 // Interrupt stops a rollout that waits for the machine. It continues if the machine recovers.
@@ -211,52 +147,6 @@ func Interrupt(next *statefile.State, name, why string) {
 
 // stoppedRemedy is the advice for a rollout stopped at an unavailable machine.
 const stoppedRemedy = "the rollout is stopped until you repair the machine, correct the commit, or pause the machine"
-
-// retry repeats an ineffective call after a delay, if the guards still hold.
-func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.Action {
-	name := m.Metadata.Name
-	if f.In.Elapsed(core.RolloutMoment(r), r.Since) < 12*f.In.Timing.Retry {
-		return nil
-	}
-	if why := f.ask(admit.Config, m).Message; why != "" {
-		f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
-		return nil
-	}
-	if !hasSignedReboot(f.Next, name) && len(f.withoutEarlyStaging([]*schema.TalosMachine{m}, nil)) == 0 {
-		endRollout(f.Next, r)
-		return nil
-	}
-	return f.change(name)
-}
-
-// again records an ineffective call and schedules a retry, up to maxFailures attempts.
-func again(in *core.Input, next *statefile.State, r *statefile.RolloutState, why string) {
-	r.Failures++
-	if r.Failures >= maxFailures {
-		r.Stopped = fmt.Sprintf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
-			r.Failures, why)
-	}
-	r.Phase, r.Since = core.PhaseAgain, in.Timestamp()
-	releaseLock(next)
-}
-
-// revertedTry handles a try that reverted unconfirmed. It retries if the agent missed the
-// confirmation or the machine rebooted. Otherwise the change made the machine unreachable or
-// unhealthy, and the rollout stops.
-func (f *roller) revertedTry(r *statefile.RolloutState, seen core.Seen) {
-	switch {
-	case r.Epoch != f.Next.Writer.Epoch, r.Phase == core.PhaseTried && r.Cause == "" && seen.BootID == r.BootID:
-		again(f.In, f.Next, r, "the agent did not confirm it in time")
-	case r.BootID != "" && seen.BootID != "" && seen.BootID != r.BootID:
-		again(f.In, f.Next, r, "the machine rebooted while it was trying the change")
-	default:
-		f.stop(r, rolledBack(r.Machine, cmp.Or(r.Cause, noResponse)))
-		return
-	}
-	if r.Stopped != "" {
-		f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
-	}
-}
 
 func (f *roller) stop(r *statefile.RolloutState, why string) {
 	r.Stopped = why
@@ -301,7 +191,8 @@ func (f *roller) change(name string) *core.Action {
 		}
 	}
 	action := configAction(f.In, kind, name, seen)
-	if action.Repair = f.repairs(name); !action.Repair && kind != core.ActConfirm {
+	action.Repair = f.repairs(name)
+	if !action.Repair && kind != core.ActConfirm {
 		action.Change = steps.CountedChange(f.Decision, f.In.Cluster.Machine(name), kind == core.ActStage)
 	}
 	return action

@@ -35,5 +35,8 @@ func yieldsToAlarm(d *steps.Decision, r *statefile.RolloutState) bool {
 		seen, _ := d.In.Observed(name)
 		return core.ChangesEtcd(seen)
 	})
-	return r.Stopped == "" && r.Phase != core.PhaseReboot || r.Stopped != "" && repairDue
+	if phaseOf(r).stopped() {
+		return repairDue
+	}
+	return phaseOf(r) != returning
 }

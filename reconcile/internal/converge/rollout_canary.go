@@ -24,9 +24,10 @@ func TrackStaged(s *statefile.State, name string, view core.ConfigView) {
 
 // keepAsCanary remembers that a machine has failed, when a commit other than a revert ends its rollout.
 func (f *roller) keepAsCanary(r *statefile.RolloutState) {
-	view := f.In.Seen[r.Machine].Config
-	if r.WasReady && rebooting(r) && view.Active == r.Digest && view.Wanted != r.Digest && view.Wanted != r.From &&
-		core.NeedsRepair(f.In, f.Next, r.Machine) && !rollsBack(f.Next, r.Machine) {
+	if !rebooting(r) || rollsBack(f.Next, r.Machine) {
+		return
+	}
+	if f.brokenByOutdated(r) && f.In.Seen[r.Machine].Config.Wanted != r.From {
 		f.Next.Machines[r.Machine].Unproved = &statefile.UnprovedChange{Digest: r.Digest}
 	}
 }
@@ -35,7 +36,8 @@ func (f *roller) keepAsCanary(r *statefile.RolloutState) {
 func forgetRevertedCanaries(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		if d.In.Seen[name].Reverted && core.FlightOf(d.Next, name) == (statefile.Flight{}) {
-			memory.StagedDigest, memory.Unproved = "", nil
+			memory.StagedDigest = ""
+			memory.Unproved = nil
 		}
 	}
 }

@@ -21,9 +21,12 @@ func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
 		r = newRollout(s, a, core.PhaseStage, intent)
 	case core.ActConfirm:
 		r = cmp.Or(r, newRollout(s, a, core.PhaseConfirm, intent))
-		r.Phase, r.Since = core.PhaseConfirm, intent.At
+		r.Phase = core.PhaseConfirm
+		r.Since = intent.At
 	case core.ActReboot:
-		r.Phase, r.Since, r.BootID = core.PhaseReboot, intent.At, a.Boot
+		r.Phase = core.PhaseReboot
+		r.Since = intent.At
+		r.BootID = a.Boot
 	}
 	setRollout(s, a.Machine, r)
 	if a.Kind != core.ActReboot {
@@ -37,7 +40,9 @@ func newRollout(s *statefile.State, a core.Action, phase string, intent statefil
 		From: cmp.Or(a.Facts["persistent"], a.Facts["active"]), WasReady: a.Facts["ready"] == "yes", Failing: a.Facts["failing"],
 		Passed: a.Facts["passed"], Epoch: s.Writer.Epoch}
 	if had := core.FlightOf(s, a.Machine).Rollout; had != nil && had.Digest == a.Digest {
-		r.Failures, r.WasReady, r.Failing = had.Failures, had.WasReady, had.Failing
+		r.Failures = had.Failures
+		r.WasReady = had.WasReady
+		r.Failing = had.Failing
 	}
 	return r
 }
@@ -73,44 +78,63 @@ func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 	seen, ok := d.In.Observed(intent.Machine)
 	view := seen.Config
 	answered := ok && seen.Mode == talos.ModeConfigured && view.Active != ""
-	kind := core.ActionKind(intent.Action)
-	switch {
-	case answered && kind == core.ActTry && view.Active == intent.Digest:
-		r.Phase, r.Since = core.PhaseTried, d.In.Timestamp()
-		core.RestartQuietPeriod(d.In, intent.Machine, memory)
-		return steps.Done("the config is active in try mode")
-	case answered && kind == core.ActConfirm && view.Active == intent.Digest && view.Persistent == intent.Digest:
-		memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest = intent.Digest, intent.Digest, ""
-		r.Phase, r.Since = core.PhaseSettle, d.In.Timestamp()
-		return steps.Done("the config is confirmed")
-	case answered && kind == core.ActStage && view.Persistent == intent.Digest:
-		memory.ConfigDigest, memory.PersistentDigest = view.Active, intent.Digest
-		return steps.Done("the config is staged for the next boot")
-	case answered && intent.Outcome == statefile.OutcomeRefused:
-		return refusedConfig(d, r, intent)
-	case answered && steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):
-		if kind == core.ActConfirm && intent.Outcome != statefile.OutcomeOK && tries(r, view) && view.Active != memory.ConfigDigest {
-			r.Phase = core.PhaseTried // The try is still running, and its timeout bounds the retries.
-			return steps.Ineffective("the call had no effect")
+	if !answered {
+		if d.In.IntentAge(intent) <= d.In.Timing.ComeBack {
+			return steps.Waiting("waiting for the machine to report the config")
 		}
-		if kind == core.ActTry && intent.Outcome == statefile.OutcomeOK {
-			// The try reverted before it was observed. The rollout determines why.
-			if d.In.SuspendedSince(intent.At) {
-				r.Epoch = 0 // Nobody watched it, so that is not the change's fault.
-			}
-			return steps.Ineffective("the tried config is no longer active")
-		}
-		again(d.In, d.Next, r, "the call had no effect")
-		if kind != core.ActTry && intent.Writer.Epoch != d.Next.Writer.Epoch && r.Stopped == "" {
-			r.Failures-- // The agent died, and this non-disruptive call was not the cause.
-		}
-		return steps.Ineffective("the call had no effect")
-	case !answered && d.In.IntentAge(intent) > d.In.Timing.ComeBack:
 		r.Stopped = fmt.Sprintf("%s has been unreachable for %s since its config changed (%s); %s", intent.Machine, d.In.Timing.ComeBack,
 			intent.Action, stoppedRemedy)
 		return steps.TimedOut("no response")
 	}
+	active := view.Active == intent.Digest
+	stored := view.Persistent == intent.Digest
+	switch kind := core.ActionKind(intent.Action); {
+	case kind == core.ActTry && active:
+		r.Phase = core.PhaseTried
+		r.Since = d.In.Timestamp()
+		core.RestartQuietPeriod(d.In, intent.Machine, memory)
+		return steps.Done("the config is active in try mode")
+	case kind == core.ActConfirm && active && stored:
+		memory.ConfigDigest = intent.Digest
+		memory.PersistentDigest = intent.Digest
+		memory.StagedDigest = ""
+		r.Phase = core.PhaseSettle
+		r.Since = d.In.Timestamp()
+		return steps.Done("the config is confirmed")
+	case kind == core.ActStage && stored:
+		memory.ConfigDigest = view.Active
+		memory.PersistentDigest = intent.Digest
+		return steps.Done("the config is staged for the next boot")
+	case intent.Outcome == statefile.OutcomeRefused:
+		return refusedConfig(d, r, intent)
+	case steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):
+		return ineffectiveConfig(d, r, intent, view)
+	}
 	return steps.Waiting("waiting for the machine to report the config")
+}
+
+// ineffectiveConfig handles a config that the machine has neither refused nor shown.
+func ineffectiveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent, view core.ConfigView) steps.Outcome {
+	kind := core.ActionKind(intent.Action)
+	accepted := intent.Outcome == statefile.OutcomeOK
+	stillTrying := tries(r, view) && view.Active != d.Next.Machines[intent.Machine].ConfigDigest
+	if kind == core.ActConfirm && !accepted && stillTrying {
+		r.Phase = core.PhaseTried // The timeout of the try bounds the retries.
+		return steps.Ineffective("the call had no effect")
+	}
+	if kind == core.ActTry && accepted {
+		// The try reverted before it was observed. The rollout determines why.
+		if d.In.SuspendedSince(intent.At) {
+			r.Epoch = 0 // Nobody watched it, so that is not the change's fault.
+		}
+		return steps.Ineffective("the tried config is no longer active")
+	}
+	again(d.In, d.Next, r, "the call had no effect")
+	agentDied := intent.Writer.Epoch != d.Next.Writer.Epoch
+	if kind != core.ActTry && agentDied && !phaseOf(r).stopped() {
+		r.Failures-- // This call disrupts nothing, so it was not the cause.
+	}
+	return steps.Ineffective("the call had no effect")
 }
 
 // refusedConfig handles a config that the machine rejected or that Ichor did not send.
@@ -122,7 +146,8 @@ func refusedConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 	case intent.Action == string(core.ActConfirm):
 		r.Phase = core.PhaseTried // The try reverts unless it is confirmed soon.
 	case r.Failures > 0:
-		r.Phase, r.Since = core.PhaseAgain, d.In.Timestamp()
+		r.Phase = core.PhaseAgain
+		r.Since = d.In.Timestamp()
 	default:
 		setRollout(d.Next, r.Machine, nil)
 	}
@@ -135,7 +160,9 @@ func resolveRolledReboot(d *steps.Decision, r *statefile.RolloutState, intent st
 		r.Phase = core.PhaseDrain
 		if failure := steps.RefusedByMachine(intent).Failure; failure != "" {
 			r.Failures++
-			r.Phase, r.Since, r.Cause = core.PhaseUncordon, d.In.Timestamp(), failure
+			r.Phase = core.PhaseUncordon
+			r.Since = d.In.Timestamp()
+			r.Cause = failure
 			if r.Failures >= maxFailures {
 				r.Stopped = failure + "; the rollout is stopped until Git changes"
 			}

@@ -52,12 +52,16 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 				return appendCall(nil, call), call != nil
 			}
 		}
-		f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
+		f.lockForReboot(name)
 		wave := steps.NextWave(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.ask(admit.Reboot, m).Admitted() }), staged[n:])
 		calls = f.beginDrains(wave, len(wave) > 1)
 		return calls, core.FlightOf(f.Next, name).Rollout != nil || len(wave) > 1
 	}
 	return nil, false
+}
+
+func (f *roller) lockForReboot(name string) {
+	f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
 }
 
 // beginDrains creates the flights of machines that reboot for their staged configs.
@@ -84,78 +88,118 @@ func (f *roller) awaitGates(name string) string {
 	return steps.AwaitGates(f.Decision, name, CordonForRollout, steps.GateRequest{}).Wait
 }
 
-// reboot continues with a machine, even outside a window. done ends the rollout there.
+// reboot continues the phases that boot a staged config, even outside a window. done ends the rollout on the machine.
 func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
-	name := m.Metadata.Name
-	state, compared := f.states[name]
-	seen, _ := f.In.Observed(name)
-	if (r.Stopped != "" || r.Phase == core.PhaseLater) && r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
-		return nil, true // The new settings may let the drain succeed, so start again at once.
+	phase := phaseOf(r)
+	newDrainSettings := r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In)
+	if newDrainSettings && (phase == stoppedAtReboot || phase == awaitingDrain) {
+		return nil, true // They may let the drain succeed, so start again at once.
 	}
-	if r.Stopped != "" {
-		if act := f.disrupt(m, r, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
-			return act, false
-		}
-		f.verdicts[name] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
-		if !compared || seen.Config.Wanted == r.Digest && (state != ConfigSame || core.Unhealthy(f.In, f.Next, name) != "") {
-			return nil, false
-		}
-		return nil, true
+	if phase == stoppedAtReboot {
+		return f.watchStoppedReboot(m, r)
 	}
-	f.verdicts[name] = core.Verdictf("RollingOut", "%s has a config change that needs a reboot (%s since %s)", name, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
-	switch r.Phase {
-	case core.PhaseDrain:
-		if compared && state != configStaged || f.backsOut(r) {
-			f.phase(r, core.PhaseUncordon) // Git changed, somebody rebooted it, or it must not wait with its cordon.
-			r.Failures = 0
-			return f.reboot(m, r)
+	f.verdicts[r.Machine] = core.Verdictf("RollingOut", "%s has a config change that needs a reboot (%s since %s)", r.Machine, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
+	switch phase {
+	case draining:
+		if f.needsNoReboot(r.Machine) || f.backsOut(r) {
+			return f.startUncordon(m, r)
 		}
+		seen, _ := f.In.Observed(r.Machine)
 		return f.drain(m, r, seen), false
-	case core.PhaseReboot:
+	case returning:
 		return f.awaitReturn(m, r)
-	case core.PhaseLater:
-		if _, calendar := f.In.CalendarWait(f.Next); calendar != "" && !rollsBack(f.Next, name) {
-			return nil, true // Its config must not stay staged meanwhile.
-		}
-		if f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.ComeBack && (!compared || state == configStaged) {
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
-				name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.FailedDrainHint(f.In, schema.ActionReboot, name))
-			return nil, false
-		}
-		why := describeRebootWait(f.ask(admit.Reboot, m))
-		if why == "" && compared && state == configStaged {
-			why = f.awaitGates(name)
-		}
-		if why != "" && otherNeedsRepair(f.Decision, name) {
-			return nil, true // It may be waiting for that machine, whose repair is queued behind it.
-		}
-		if why != "" {
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s has a config change that needs a reboot; %s", name, why)
-		} else if compared && state == configStaged {
-			r.Evacuation, r.Cause, r.DrainSettings = nil, "", ""
-			f.Next.Lock = &statefile.Lock{Holder: core.LockRollout, Reason: "the reboot of " + name + " for a config change", Since: f.In.Timestamp()}
-			f.phase(r, core.PhaseDrain)
-			return f.reboot(m, r)
-		}
-		if compared && state != configStaged || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
-			delete(f.verdicts, name)
-			return nil, true
-		}
-		return nil, false
+	case awaitingDrain:
+		return f.awaitNextDrain(m, r)
 	}
-	if step := f.disrupt(m, r, steps.StageUncordon); !step.Done() && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Timing.Patience {
+	return f.uncordon(m, r)
+}
+
+// needsNoReboot reports whether Git has changed, or somebody else has rebooted the machine.
+func (f *roller) needsNoReboot(name string) bool {
+	state := f.stateOf(name)
+	return state != configUnknown && state != configStaged
+}
+
+// startUncordon leads to the end of the rollout on a machine.
+func (f *roller) startUncordon(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	r.Failures = 0
+	f.phase(r, core.PhaseUncordon)
+	return f.reboot(m, r)
+}
+
+// uncordon is done unless a failed drain is to be repeated.
+func (f *roller) uncordon(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	step := f.disrupt(m, r, steps.StageUncordon)
+	if !step.Done() && f.timeInPhase(r) < f.In.Timing.Patience {
 		return step.Act, false
 	}
-	if r.Failures > 0 && compared && state == configStaged {
-		f.phase(r, core.PhaseLater)
-		releaseLock(f.Next)
+	if r.Failures == 0 || f.stateOf(r.Machine) != configStaged {
+		return nil, true
+	}
+	f.phase(r, core.PhaseLater)
+	releaseLock(f.Next)
+	return nil, false
+}
+
+// watchStoppedReboot is done once Git has changed, or the machine is healthy with the config.
+func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	if act := f.disrupt(m, r, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
+		return act, false
+	}
+	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
+	state := f.stateOf(r.Machine)
+	if state == configUnknown {
 		return nil, false
 	}
-	return nil, true
+	if f.In.Seen[r.Machine].Config.Wanted != r.Digest {
+		return nil, true
+	}
+	return nil, state == ConfigSame && core.Unhealthy(f.In, f.Next, r.Machine) == ""
+}
+
+// awaitNextDrain repeats a failed drain after a delay, once the machine is admitted again.
+func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	name := r.Machine
+	if _, calendar := f.In.CalendarWait(f.Next); calendar != "" && !rollsBack(f.Next, name) {
+		return nil, true // Its config must not stay staged meanwhile.
+	}
+	if f.timeInPhase(r) < f.In.Timing.ComeBack && !f.needsNoReboot(name) {
+		f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
+			name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.FailedDrainHint(f.In, schema.ActionReboot, name))
+		return nil, false
+	}
+	why := describeRebootWait(f.ask(admit.Reboot, m))
+	if why == "" && f.stateOf(name) == configStaged {
+		why = f.awaitGates(name)
+		if why == "" {
+			return f.drainAgain(m, r)
+		}
+	}
+	if why != "" {
+		if otherNeedsRepair(f.Decision, name) {
+			return nil, true // It may be waiting for that machine, whose repair is queued behind it.
+		}
+		f.verdicts[name] = core.Verdictf("RebootRequired", "%s has a config change that needs a reboot; %s", name, why)
+	}
+	if f.needsNoReboot(name) || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
+		delete(f.verdicts, name)
+		return nil, true
+	}
+	return nil, false
+}
+
+func (f *roller) drainAgain(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	r.Evacuation = nil
+	r.Cause = ""
+	r.DrainSettings = ""
+	f.lockForReboot(r.Machine)
+	f.phase(r, core.PhaseDrain)
+	return f.reboot(m, r)
 }
 
 func (f *roller) phase(r *statefile.RolloutState, phase string) {
-	r.Phase, r.Since = phase, f.In.Timestamp()
+	r.Phase = phase
+	r.Since = f.In.Timestamp()
 }
 
 // disrupt continues the reboot of m from a stage.
@@ -193,7 +237,7 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 		endRollout(f.Next, r)
 		f.yielded = true
 		return nil
-	case checking && f.In.Elapsed(core.RolloutMoment(r), r.Since) < f.In.Cluster.Object.Spec.Rollout.Drain.Limit():
+	case checking && f.timeInPhase(r) < f.In.Cluster.Object.Spec.Rollout.Drain.Limit():
 		f.verdicts[name] = core.Verdictf("RollingOut", "waiting to reboot %s for a config change: %s", name, why)
 		return nil
 	case checking, step.Stuck != "":
@@ -209,7 +253,8 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 	if seen.Config.Active == r.Digest {
 		action = steps.RebootAction(name, seen, keyBoot)
 	}
-	action.Lock, action.Digest = core.LockRollout, r.Digest
+	action.Lock = core.LockRollout
+	action.Digest = r.Digest
 	return action
 }
 
@@ -217,7 +262,8 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 func (f *roller) giveUp(m *schema.TalosMachine, r *statefile.RolloutState, why string) *core.Action {
 	name := m.Metadata.Name
 	r.Failures++
-	r.Cause, r.DrainSettings = why, steps.DrainSettings(f.In)
+	r.Cause = why
+	r.DrainSettings = steps.DrainSettings(f.In)
 	if r.Failures >= maxFailures {
 		f.stop(r, fmt.Sprintf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes; %s",
 			name, r.Failures, why, steps.FailedDrainHint(f.In, schema.ActionReboot, name)))

@@ -42,3 +42,10 @@ func bootstrapAwaitsRepair(d *steps.Decision) bool {
 	differs := seen.Config.Wanted != "" && seen.Config.Wanted != seen.Config.Active
 	return seen.Etcd.Data == talos.No && seen.Etcd.Service != "Preparing" && differs && core.NeedsRepair(d.In, d.Next, b.Machine)
 }
+
+// brokenByOutdated reports whether the rollout's config has broken its machine, and Git has replaced it since.
+func (f *roller) brokenByOutdated(r *statefile.RolloutState) bool {
+	view := f.In.Seen[r.Machine].Config
+	outdated := view.Active == r.Digest && view.Wanted != r.Digest
+	return outdated && r.WasReady && core.NeedsRepair(f.In, f.Next, r.Machine)
+}

@@ -35,8 +35,7 @@ func startRollback(next *statefile.State, r *statefile.RolloutState, cause strin
 // rollBackBesideMates rolls back a broken machine whose rollout ends because Git has changed. The
 // new config would wait for the rest of the wave, which may never finish.
 func (f *roller) rollBackBesideMates(r *statefile.RolloutState) {
-	view := f.In.Seen[r.Machine].Config
-	if view.Active == r.Digest && view.Wanted != r.Digest && core.NeedsRepair(f.In, f.Next, r.Machine) && r.WasReady && len(core.Rollouts(f.Next)) > 1 {
+	if f.brokenByOutdated(r) && len(core.Rollouts(f.Next)) > 1 {
 		startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, r.Machine))
 	}
 }

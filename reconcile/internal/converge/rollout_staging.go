@@ -207,7 +207,9 @@ func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	case memory == nil:
 		return steps.TimedOut("the machine is no longer in the state")
 	case cmp.Or(view.Persistent, view.Active) == intent.Digest:
-		memory.PersistentDigest, memory.StagedDigest, memory.Unproved = intent.Digest, "", nil
+		memory.PersistentDigest = intent.Digest
+		memory.StagedDigest = ""
+		memory.Unproved = nil
 		return steps.Done("the machine has no staged config")
 	case intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn():
 		memory.StagedDigest = "" // Repeating the call would hold up the rollout forever.

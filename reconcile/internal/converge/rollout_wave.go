@@ -87,7 +87,10 @@ func (f *roller) resumeWave() (calls []core.Action) {
 }
 
 func retries(f statefile.Flight) bool {
-	return f.Rollback == nil && f.Rollout != nil && f.Rollout.Stopped == "" && !core.Advances(f.Rollout)
+	if f.Rollback != nil || f.Rollout == nil {
+		return false
+	}
+	return phaseOf(f.Rollout) == awaitingRetry || phaseOf(f.Rollout) == awaitingDrain
 }
 
 // retryAlone continues with one retry of a wave that has finished, and returns the other retries to
@@ -124,7 +127,8 @@ func uncordonBesideWave(d *steps.Decision) {
 			continue
 		}
 		if call := uncordonLeftover(d, left.Machine, &d.Next.Cordons[n].Evacuation); call != nil {
-			d.Plan.Actions, d.Plan.Busy = append(d.Plan.Actions, *call), true
+			d.Plan.Actions = append(d.Plan.Actions, *call)
+			d.Plan.Busy = true
 			for n := range d.Plan.Actions {
 				d.Plan.Actions[n].InWave = true
 			}

@@ -107,7 +107,8 @@ func Advance(d *steps.Decision) {
 			continue
 		}
 		result := r.next(d)
-		if d.Results[r.work] = result; d.Queued(r.work) != "" {
+		d.Results[r.work] = result
+		if d.Queued(r.work) != "" {
 			continue // Queued work only reports, and must not hold up the work that it waits for.
 		}
 		active = active || result.Active

@@ -23,7 +23,8 @@ func Withdraw(d *steps.Decision) {
 	}
 	core.ReleaseLock(d.Next, core.LockRollout)
 	upgrade.Suspend(d)
-	d.Next.Joins, d.Next.GateWaits = nil, nil
+	d.Next.Joins = nil
+	d.Next.GateWaits = nil
 	core.ReleaseLock(d.Next, core.LockJoins)
 	d.PlanCalls(d.Signed)
 	if !d.Etcd.ReadOnly() {
@@ -36,14 +37,27 @@ func Withdraw(d *steps.Decision) {
 // no longer needs it. Without the record, a failure would spread when the mode ends.
 func suspendRollout(d *steps.Decision, flight statefile.Flight) {
 	r := flight.Rollout
-	m, view := d.In.Cluster.Machine(r.Machine), d.In.Seen[r.Machine].Config
-	unsent := r.Stopped == "" && (r.Phase == core.PhaseStage || r.Phase == core.PhaseDrain || r.Phase == core.PhaseLater)
-	survived := view.Active == r.Digest && !tries(r, view)
-	reverted := view.Wanted != r.Digest && view.Active != r.Digest
-	if m == nil || !d.Excluded(m).None() || unsent || view.Wanted != "" && core.Unhealthy(d.In, d.Next, r.Machine) == "" && (survived || reverted) {
+	if !needsRecord(d, r) {
 		endRollout(d.Next, r)
 		return
 	}
 	steps.ReleaseCordon(d.Next, r.Machine, r.Evacuation)
 	r.Evacuation, r.Epoch = nil, 0 // An unconfirmed try reverts, which is not the change's fault.
+}
+
+func needsRecord(d *steps.Decision, r *statefile.RolloutState) bool {
+	if m := d.In.Cluster.Machine(r.Machine); m == nil || !d.Excluded(m).None() {
+		return false
+	}
+	switch phaseOf(r) {
+	case staging, draining, awaitingDrain:
+		return false // The machine does not run the change.
+	}
+	view := d.In.Seen[r.Machine].Config
+	if view.Wanted == "" || core.Unhealthy(d.In, d.Next, r.Machine) != "" {
+		return true
+	}
+	survived := view.Active == r.Digest && !tries(r, view)
+	reverted := view.Wanted != r.Digest && view.Active != r.Digest
+	return !survived && !reverted
 }

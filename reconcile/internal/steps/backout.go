@@ -20,7 +20,7 @@ func BacksOut(d *Decision, wave []statefile.Flight, name string) bool {
 	}
 	e := core.DrainOf(core.FlightOf(d.Next, name))
 	// A single drain keeps its progress through a brief outage, and its timeout bounds the wait.
-	if len(wave) < 2 || e == nil || drain.Over(e) || d.In.Elapsed(core.DrainMoment(name, e), e.Since) < d.In.Timing.Patience {
+	if len(wave) < 2 || !drainsSlowly(d.In, name, e) {
 		return false
 	}
 	// Each cordon takes away room that the others' pods may need, so only the first drain continues.

@@ -84,5 +84,7 @@ func FailedElsewhere(s *statefile.State, name string) string {
 // RecordStaged notes a config that a call stages. The machine may not respond again before the call is forgotten.
 func RecordStaged(s *statefile.State, a core.Action) {
 	m := s.Machines[a.Machine]
-	m.ConfigDigest, m.PersistentDigest, m.StagedDigest = a.Facts["active"], a.Facts["persistent"], a.Digest
+	m.ConfigDigest = a.Facts["active"]
+	m.PersistentDigest = a.Facts["persistent"]
+	m.StagedDigest = a.Digest
 }

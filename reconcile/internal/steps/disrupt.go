@@ -126,7 +126,8 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 				return Step{Stage: StageDrain, Progress: Progress{Stuck: p.Wait}}
 			}
 		case StageDrain:
-			if p.Wait = x.Queued; p.Done() && x.Drain != nil {
+			p.Wait = x.Queued
+			if p.Done() && x.Drain != nil {
 				p = x.Drain(d.In, x.Machine, x.Owner, x.Record)
 			}
 			if p.Done() && x.Admit != nil {
@@ -135,7 +136,8 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 		case StageReturn:
 			p = x.awaitReturn(d)
 		case StageUncordon:
-			if p.Wait = x.Queued; p.Done() || !drain.CordonPending(*x.Record) {
+			p.Wait = x.Queued
+			if p.Done() || !drain.CordonPending(*x.Record) {
 				p = Uncordon(d.In, x.Machine, *x.Record)
 			}
 			if p.Act != nil && d.Etcd.ReadOnly() { // The call would fail in every pass, and take the turn of etcd's repair.

@@ -137,11 +137,14 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result) statefil
 		result = healthgate.Result{Message: "Rook has not checked Ceph's health since " + result.Checked.Format(time.RFC3339)}
 	}
 	state := "is closed"
-	switch g.Error = result.Error; {
+	g.Error = result.Error
+	switch {
 	case result.Open:
 		g.OpenSince = cmp.Or(g.OpenSince, now)
 		if w.In.ElapsedAtLeast(core.GateMoment(w.GateWait), g.OpenSince) >= gate.Hold {
-			g.Message, g.Since, g.Blocked = "", time.Time{}, false
+			g.Message = ""
+			g.Since = time.Time{}
+			g.Blocked = false
 			return g
 		}
 		state, result.Message = "is open", "it must stay open for "+core.FormatDuration(gate.Hold)
@@ -152,7 +155,8 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result) statefil
 	}
 	g.Since = cmp.Or(g.Since, now)
 	// A gate that has opened in time may finish its hold.
-	if g.Blocked = w.age(g.Since) >= gate.Timeout && (g.Blocked || !result.Open); g.Blocked {
+	g.Blocked = w.age(g.Since) >= gate.Timeout && (g.Blocked || !result.Open)
+	if g.Blocked {
 		state = "has not passed within " + core.FormatDuration(gate.Timeout)
 	}
 	w.Plan.Busy = w.Plan.Busy || result.Open || !g.Blocked
@@ -166,9 +170,11 @@ func (w gateWait) fresh(g *statefile.GateStatus, checked time.Time) bool {
 	limit := w.In.Timing.ComeBack
 	switch {
 	case g.Checked.IsZero() || checked.Before(g.Checked):
-		g.Checked, g.Advanced = checked, time.Time{}
+		g.Checked = checked
+		g.Advanced = time.Time{}
 	case checked.After(g.Checked) && (g.Advanced.IsZero() || w.age(g.Advanced) >= limit/2):
-		g.Checked, g.Advanced = checked, w.In.Timestamp()
+		g.Checked = checked
+		g.Advanced = w.In.Timestamp()
 	}
 	return !g.Advanced.IsZero() && w.age(g.Advanced) < limit
 }

@@ -58,9 +58,17 @@ func NextWave(d *Decision, w Wave, queue []*schema.TalosMachine) []*schema.Talos
 		return alone // The zones are unknown.
 	}
 	wave, zone := alone, zoneOf(d.In, slices.Concat(running, queue[:1])[0])
+	joins := func(m *schema.TalosMachine) bool {
+		if zoneOf(d.In, m) != zone || !mayJoinWave(d, m) {
+			return false
+		}
+		if w.Change(m) != change || !w.MayStart(m) {
+			return false
+		}
+		return !w.Drains || leavesRoom(d.In, slices.Concat(running, wave, []*schema.TalosMachine{m}), zone)
+	}
 	for n, m := range queue[len(alone):] {
-		if len(wave) < size && zoneOf(d.In, m) == zone && mayJoinWave(d, m) && w.Change(m) == change && w.MayStart(m) &&
-			(!w.Drains || leavesRoom(d.In, slices.Concat(running, wave, []*schema.TalosMachine{m}), zone)) {
+		if len(wave) < size && joins(m) {
 			wave = append(wave, m)
 		} else if n == 0 && len(running) > 0 {
 			return nil // Nobody overtakes it, so its turn comes.
@@ -79,13 +87,29 @@ func MayRefill(d *Decision, running []statefile.Flight) bool {
 	if parallel, _ := spec.ParallelWorkers.Of(d.workers().total); len(running) >= parallel || len(healthgate.Of(spec)) > 0 || len(running) != len(core.Flights(d.Next)) {
 		return false
 	}
-	return !slices.ContainsFunc(running, func(f statefile.Flight) bool {
-		name, e := f.Machine(), core.DrainOf(f)
-		m := d.In.Cluster.Machine(name)
-		slow := e != nil && !drain.Over(e) && d.In.Elapsed(core.DrainMoment(name, e), e.Since) >= d.In.Timing.Patience
-		idle := f.Rollout != nil && !core.Advances(f.Rollout) || f.Node != nil && f.Node.Evacuation == nil
-		return m == nil || !goesInWaves(d, m) || core.Failed(f) || slow || idle || heldByBudget(d.In, f) || missing(d, f) || core.NeedsRepair(d.In, d.Next, name)
-	})
+	return !slices.ContainsFunc(running, func(f statefile.Flight) bool { return !onCourse(d, f) })
+}
+
+// onCourse reports whether a worker's flight advances without any sign of trouble.
+func onCourse(d *Decision, f statefile.Flight) bool {
+	name := f.Machine()
+	if m := d.In.Cluster.Machine(name); m == nil || !goesInWaves(d, m) {
+		return false
+	}
+	if core.Failed(f) || missing(d, f) || core.NeedsRepair(d.In, d.Next, name) {
+		return false
+	}
+	awaitsRetry := f.Rollout != nil && !core.Advances(f.Rollout)
+	awaitsDrain := f.Node != nil && f.Node.Evacuation == nil
+	if awaitsRetry || awaitsDrain {
+		return false
+	}
+	return !drainsSlowly(d.In, name, core.DrainOf(f)) && !heldByBudget(d.In, f)
+}
+
+// drainsSlowly reports whether a drain, which may be nil, takes longer than usual.
+func drainsSlowly(in *core.Input, name string, e *statefile.Evacuation) bool {
+	return e != nil && !drain.Over(e) && in.Elapsed(core.DrainMoment(name, e), e.Since) >= in.Timing.Patience
 }
 
 // missing reports whether a machine in flight does not respond, and no recent reboot explains that.

@@ -30,7 +30,8 @@ func (d *Decision) workers() *workerCount {
 		// Talos learns of an uncordon later than the API server.
 		node, known := core.NodeOf(d.In, name)
 		if core.Unavailable(d.In, m, !known || node.Unschedulable) {
-			if c.downOrCordoned = append(c.downOrCordoned, name); core.Unavailable(d.In, m, false) {
+			c.downOrCordoned = append(c.downOrCordoned, name)
+			if core.Unavailable(d.In, m, false) {
 				c.down = append(c.down, name)
 			}
 		}

@@ -39,7 +39,7 @@ func askKubernetes(d *steps.Decision, c change) admit.Verdict {
 
 // exceptions are those of the flight's calls that the decision cannot derive.
 func (n node) exceptions() []core.Exception {
-	if n.Phase != core.UpgradeDrain && n.Phase != core.UpgradeInstall {
+	if n.phase() != preparing {
 		return []core.Exception{admit.Started}
 	}
 	if admit.Overrides(n.signed) {

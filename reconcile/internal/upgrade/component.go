@@ -45,10 +45,37 @@ func describeStep(c *statefile.ComponentUpgrade) string {
 	return fmt.Sprintf("%s %s on %s to %s", verb, core.DescribeImages(c), c.Machine, talos.ReleaseOf(c.To))
 }
 
+// stepPhase is the phase of a Kubernetes step whose machine has not shown the result yet.
+type stepPhase int
+
+const (
+	// settingImages has images to set, and a machine that can take them.
+	settingImages stepPhase = iota
+	// restarting waits for the components until the deadline.
+	restarting
+	// stepFailed has missed the deadline, or its calls were refused. It ends if the machine recovers.
+	stepFailed
+)
+
+func stepPhaseOf(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) stepPhase {
+	takesImages := d.Eligible(c.Machine) && !steps.HasStaged(seen)
+	backsOff := c.Failures >= maxFailures && !stepIsLate(d, c)
+	if takesImages && !backsOff && len(dueChanges(c, seen)) > 0 {
+		return settingImages
+	}
+	if c.Stopped != "" {
+		return stepFailed
+	}
+	return restarting
+}
+
+func stepIsLate(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
+	return d.In.Elapsed(core.UpgradeMoment(c.Machine), c.Since) >= d.In.Timing.ComeBack
+}
+
 // advanceComponent sets the images and waits for their effect. It does not use try mode, whose
 // expiry would be an unplanned downgrade. It returns the zero Result once the step has ended.
 func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Result {
-	u := d.Next.Upgrade
 	if m := d.In.Cluster.Machine(c.Machine); m == nil || !d.Excluded(m).None() || d.In.Unlisted.Has(c.Machine) {
 		setComponent(d.Next, c.Machine, nil)
 		return steps.Result{}
@@ -56,46 +83,57 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	seen, _ := d.In.Observed(c.Machine)
 	missing := awaitComponent(d, c, seen)
 	if missing == "" {
-		for _, i := range core.ImageChanges(c) {
-			if i.To == seen.Config.Targets.Of(i.Component) && i.To != i.From {
-				u.Done++
-				steps.ProveImage(d, c.Machine, i.Component, i.To)
-				requestSync(d)
-			}
-		}
-		setComponent(d.Next, c.Machine, nil)
+		finishStep(d, c, seen)
 		return steps.Result{}
 	}
 	revertIfSuperseded(d, c, seen)
-	doing, due := describeStep(c), dueChanges(c, seen)
-	late := d.In.Elapsed(core.UpgradeMoment(c.Machine), c.Since) >= d.In.Timing.ComeBack
-	if d.Eligible(c.Machine) && len(due) > 0 && unsettled(c.Machine, seen) == "" && (c.Failures < maxFailures || late) {
-		if late && c.Stopped == "" && c.Failures < maxFailures {
-			c.Since = d.In.Timestamp() // The component has not had its time yet, as after an agent's absence.
-		}
-		set := withConfig(action(d, core.ActSetImage, c.Machine, due[0].Component, due[0].To), seen)
-		for _, with := range due[1:] {
-			set.With = set.With.With(with.Component, with.To)
-		}
-		if set.Scheduler, set.Why = set.With.Scheduler, doing; string(set.Component) != c.Component {
-			set.Facts[factComponent] = string(set.Component)
-		}
-		return sending(d.Queued(activity.Upgrade), set)
+	phase := stepPhaseOf(d, c, seen)
+	if phase == settingImages {
+		return setImages(d, c, seen)
 	}
 	needsConfig := stepNeedsConfig(d, c, seen)
 	if needsConfig {
-		u.Order = statefile.ConfigFirst
+		d.Next.Upgrade.Order = statefile.ConfigFirst
 	}
-	if c.Stopped == "" && late && !d.In.Stabilizing(c.Machine) {
-		c.Stopped = fmt.Sprintf("%s did not finish within %s: %s; repair the machine, or revert the commit", doing, d.In.Timing.ComeBack, missing)
-	}
-	if c.Stopped != "" {
-		return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Stopped}}
-	}
-	if needsConfig {
+	switch {
+	case phase == stepFailed:
+	case stepIsLate(d, c) && !d.In.Stabilizing(c.Machine):
+		c.Stopped = fmt.Sprintf("%s did not finish within %s: %s; repair the machine, or revert the commit", describeStep(c), d.In.Timing.ComeBack, missing)
+	case needsConfig:
 		return waiting(fmt.Sprintf("%s first gets the config in Git, which may repair it (%s)", c.Machine, missing))
+	default:
+		return working("%s (%s)", describeStep(c), missing)
 	}
-	return working("%s (%s)", doing, missing)
+	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Stopped}}
+}
+
+func setImages(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) steps.Result {
+	if stepIsLate(d, c) && c.Stopped == "" && c.Failures < maxFailures {
+		c.Since = d.In.Timestamp() // The component has not had its time yet, as after an agent's absence.
+	}
+	due := dueChanges(c, seen)
+	set := withConfig(action(d, core.ActSetImage, c.Machine, due[0].Component, due[0].To), seen)
+	for _, with := range due[1:] {
+		set.With = set.With.With(with.Component, with.To)
+	}
+	set.Scheduler = set.With.Scheduler
+	set.Why = describeStep(c)
+	if string(set.Component) != c.Component {
+		set.Facts[factComponent] = string(set.Component)
+	}
+	return sending(d.Queued(activity.Upgrade), set)
+}
+
+// finishStep counts the images that have reached their target. A reverted step has none.
+func finishStep(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) {
+	for _, i := range core.ImageChanges(c) {
+		if i.To == seen.Config.Targets.Of(i.Component) && i.To != i.From {
+			d.Next.Upgrade.Done++
+			steps.ProveImage(d, c.Machine, i.Component, i.To)
+			requestSync(d)
+		}
+	}
+	setComponent(d.Next, c.Machine, nil)
 }
 
 // revertIfSuperseded turns an unfinished step back if Git lowers its target. After a failure, any

@@ -32,7 +32,13 @@ const (
 func timingOf(d *steps.Decision, name string) configTiming {
 	seen, _ := d.In.Observed(name)
 	switch c := seen.Config; {
-	case !compared(seen) || c.Wanted == "" || c.Wanted == c.Active || c.OnlyInstaller || c.Problem != "" || TooOldForConfig(seen) || !d.Eligible(name):
+	case !compared(seen) || !d.Eligible(name):
+		return afterUpgrade
+	case c.Wanted == "" || c.Problem != "": // It cannot be rendered.
+		return afterUpgrade
+	case c.Wanted == c.Active || c.OnlyInstaller:
+		return afterUpgrade
+	case TooOldForConfig(seen):
 		return afterUpgrade
 	case c.EtcdChanges, seen.FoundAt != "", d.Next.KubeProxy != nil && slices.Contains(d.Wanted, name): // The rollout has guards for these.
 		return afterUpgrade
@@ -71,7 +77,8 @@ func stageCall(d *steps.Decision, m *schema.TalosMachine) *core.Action {
 	seen, _ := d.In.Observed(name)
 	call := withConfig(action(d, core.ActStage, name, talos.Talos, seen.Config.Installer.Image), seen)
 	call.Digest, call.Why = seen.Config.Wanted, fmt.Sprintf("staging the new config on %s for the boot of its new image", name)
-	if call.Repair = core.NeedsRepair(d.In, d.Next, name) || core.Affected(d.Next, name); !call.Repair {
+	call.Repair = core.NeedsRepair(d.In, d.Next, name) || core.Affected(d.Next, name)
+	if !call.Repair {
 		call.Change = steps.CountedChange(d, m, true)
 	}
 	return call

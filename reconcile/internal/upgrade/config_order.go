@@ -133,7 +133,7 @@ func interrupted(d *steps.Decision) bool {
 // InstallFailed reports whether a machine's upgrade has stopped at its install.
 func InstallFailed(s *statefile.State, name string) bool {
 	n := core.FlightOf(s, name).Node
-	return n != nil && n.Reason == reasonInstallFailed
+	return n != nil && phaseOf(n) == installFailed
 }
 
 // stepNeedsConfig reports whether a Kubernetes step fails on a machine whose config Git has replaced.

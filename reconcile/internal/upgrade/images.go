@@ -32,7 +32,8 @@ func trackImages(memory *statefile.MachineState, seen core.Seen) {
 			holds[string(c)] = ""
 		}
 	}
-	if memory.HeldImages = holds; !memory.Managed {
+	memory.HeldImages = holds
+	if !memory.Managed {
 		memory.HeldImages = nil
 	}
 }
@@ -102,5 +103,6 @@ func snapshotForEtcdImage(d *steps.Decision) {
 	}
 	current(d)
 	r := snapshot(d, etcdImageOccasion)
-	d.Upgrade, d.Plan.Busy = r.Verdict, d.Plan.Busy || r.Active
+	d.Upgrade = r.Verdict
+	d.Plan.Busy = d.Plan.Busy || r.Active
 }

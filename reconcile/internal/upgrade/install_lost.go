@@ -36,7 +36,8 @@ func (n node) readLostInstall(intent statefile.Intent) (_ statefile.Intent, wait
 	case result.Output == core.InstallerExited(0):
 		intent.Outcome = statefile.OutcomeOK
 	default:
-		intent.Outcome, intent.Message = statefile.OutcomeFailed, result.Output+", and its output was lost"
+		intent.Outcome = statefile.OutcomeFailed
+		intent.Message = result.Output + ", and its output was lost"
 	}
 	return intent, ""
 }

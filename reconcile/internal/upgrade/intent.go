@@ -37,12 +37,15 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 			s.Machines[n.Machine].DefaultEntry = entryOf(n)
 		}
 		n.Installs++
-		n.Phase, n.Since, n.BootID = core.UpgradeInstalling, intent.At, intent.BootID
+		n.Phase = core.UpgradeInstalling
+		n.Since = intent.At
+		n.BootID = intent.BootID
 		if kind == core.ActLegacyUpgrade {
 			n.Phase = core.UpgradeReboot
 		}
 	case core.ActReboot:
-		n.Phase, n.Since = core.UpgradeReboot, intent.At
+		n.Phase = core.UpgradeReboot
+		n.Since = intent.At
 	}
 }
 
@@ -95,8 +98,10 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	}
 	if c := core.FlightOf(d.Next, intent.Machine).Component; c != nil {
 		if refused {
-			if c.Failures++; c.Failures >= maxFailures {
-				c.Since, c.Stopped = d.In.Timestamp(), outcome.Failure+"; revert or correct the commit"
+			c.Failures++
+			if c.Failures >= maxFailures {
+				c.Since = d.In.Timestamp()
+				c.Stopped = outcome.Failure + "; revert or correct the commit"
 			}
 		}
 		return outcome
@@ -104,7 +109,8 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	n := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, intent.Machine).Node}
 	switch core.ActionKind(intent.Action) {
 	case core.ActInstall, core.ActLegacyUpgrade:
-		d.Next.Machines[n.Machine].InstalledOn, d.Next.Machines[n.Machine].DefaultEntry = "", nil
+		d.Next.Machines[n.Machine].InstalledOn = ""
+		d.Next.Machines[n.Machine].DefaultEntry = nil
 		n.Installs--
 		n.setPhase(core.UpgradeInstall)
 	case core.ActReboot:
@@ -118,7 +124,8 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		return outcome // The upgrade succeeds without the other calls.
 	}
 	if refused {
-		if n.Failures++; n.Failures >= maxFailures {
+		n.Failures++
+		if n.Failures >= maxFailures {
 			n.stopForRetry(core.Verdict{Reason: reasonInstallFailed, Message: outcome.Failure})
 		}
 	}
@@ -204,17 +211,21 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	switch seen, _ := d.In.Observed(intent.Machine); {
 	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && unsettled(intent.Machine, seen) == "":
 		memory := d.Next.Machines[intent.Machine]
-		memory.ConfigDigest, memory.PersistentDigest = seen.Config.Active, seen.Config.Active
+		memory.ConfigDigest = seen.Config.Active
+		memory.PersistentDigest = seen.Config.Active
 		if c != nil && (c.Component != string(talos.Proxy) || len(core.ImageChanges(c)) > 1) { // The installer and kube-proxy restart nothing.
 			core.RestartQuietPeriod(d.In, intent.Machine, memory)
 		}
 		if c != nil && c.Failures > 0 {
-			c.Failures, c.Stopped, c.Since = 0, "", d.In.Timestamp()
+			c.Failures = 0
+			c.Stopped = ""
+			c.Since = d.In.Timestamp()
 		}
 		return steps.Done("its config has the image")
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		if c != nil && intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
-			if c.Failures++; c.Failures >= maxFailures {
+			c.Failures++
+			if c.Failures >= maxFailures {
 				c.Since, c.Stopped = d.In.Timestamp(), fmt.Sprintf("%s did not accept the %s image in %d attempts (%s); Ichor retries every %s; repair the machine, or revert the commit",
 					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), core.FormatDuration(d.In.Timing.ComeBack))
 			}

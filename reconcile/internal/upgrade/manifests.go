@@ -61,7 +61,8 @@ func SyncManifests(d *steps.Decision) steps.Result {
 		return steps.Resultf("ManifestSyncFailed", "cannot sync the bootstrap manifests: %s; Ichor retries, unless you set spec.rollout.manifests to none", result.Failure)
 	}
 	if result.Done {
-		if d.Next.Manifests = nil; result.Output != "" {
+		d.Next.Manifests = nil
+		if result.Output != "" {
 			d.Next.Manifests = &statefile.ManifestSync{Unsynced: result.Output, Acknowledged: acknowledged}
 		}
 		for _, name := range d.Wanted {

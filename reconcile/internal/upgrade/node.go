@@ -26,6 +26,8 @@ const maxInstalls = 2
 const (
 	reasonRolledBack    = "RolledBack"
 	reasonInstallFailed = "InstallFailed"
+	reasonDrainFailed   = "DrainFailed"
+	reasonNeedsApproval = "NeedsApproval"
 )
 
 // node is the state machine that upgrades Talos on one machine.
@@ -47,7 +49,8 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 	if pulled != target.Image {
 		n.Pulled = pulled
 	}
-	if n.Config, _ = configToStage(d, m, signed); n.Config != "" {
+	n.Config, _ = configToStage(d, m, signed)
+	if n.Config != "" {
 		n.NeedsConfig = changesContents(d.Next.Machines[n.Machine], seen) || len(refusedFlags(seen, n.Version)) > 0
 		if core.RunsReady(seen) {
 			n.ConfigFrom = seen.Config.Active
@@ -55,28 +58,6 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 	}
 	setNode(d.Next, n.Machine, n)
 	return node{Decision: d, NodeUpgrade: n}
-}
-
-// advance returns the next step, or the zero Result once the machine is finished or abandoned.
-func (n node) advance() steps.Result {
-	m := n.In.Cluster.Machine(n.Machine)
-	switch {
-	case m == nil || !n.Excluded(m).None():
-		return n.setAside()
-	case n.Stopped != "" && core.FlightOf(n.Next, n.Machine).Rollback != nil: // The decision sees the previous commit for this machine.
-		return steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
-	case n.Stopped != "":
-		return n.watchStopped()
-	}
-	switch n.Phase {
-	case core.UpgradeDrain, core.UpgradeInstall:
-		return n.prepare()
-	case core.UpgradeInstalling, core.UpgradeInstalled:
-		return n.reboot()
-	case core.UpgradeReboot:
-		return n.verify()
-	}
-	return n.finish()
 }
 
 func (n node) seen() core.Seen {
@@ -141,14 +122,19 @@ func (n node) wanted() bool {
 	switch {
 	case !compared(seen):
 		return true // Admission waits.
-	case n.retargeted() || n.configOutdated() || !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None() || defaultUnknown(n.Next.Machines[n.Machine], seen):
+	case n.retargeted(), n.configOutdated():
+		return false
+	case !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None():
+		return false
+	case defaultUnknown(n.Next.Machines[n.Machine], seen):
 		return false
 	case n.signed != nil:
 		return n.signed.Image == n.Image
+	case n.Next.Revision.Refused != nil, n.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual:
+		return false
 	}
 	request := n.Next.Machines[n.Machine].Upgrade
-	return request != nil && NeedsInstall(seen, request) && n.Next.Revision.Refused == nil &&
-		n.In.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsManual
+	return request != nil && NeedsInstall(seen, request)
 }
 
 // prepare drains the machine. That precedes the install, so that a stuck drain leaves the next
@@ -196,7 +182,8 @@ func (n node) prepareReboot() steps.Result {
 		return steps.Result{}
 	case step.Stage != steps.StageDrain:
 		r := working("waiting to reboot %s: %s", n.Machine, why)
-		if r.Active = !n.overdue(n.In.Timing.Patience); !r.Active {
+		r.Active = !n.overdue(n.In.Timing.Patience)
+		if !r.Active {
 			n.releaseCordon()
 		}
 		return r
@@ -226,12 +213,13 @@ func (n node) secondDrainWaits() string {
 func (n node) stopDrain(why string) steps.Result {
 	n.Failures++
 	n.DrainSettings = steps.DrainSettings(n.In)
-	return n.stop(core.Verdictf("DrainFailed", "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.FailedDrainHint(n.In, schema.ActionUpgrade, n.Machine)))
+	return n.stop(core.Verdictf(reasonDrainFailed, "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.FailedDrainHint(n.In, schema.ActionUpgrade, n.Machine)))
 }
 
 func stepResult(step steps.Step, doing string) steps.Result {
 	r := working("%s", doing)
-	if r.Action = step.Act; step.Wait != "" {
+	r.Action = step.Act
+	if step.Wait != "" {
 		r.Message += " (" + step.Wait + ")"
 	}
 	return r

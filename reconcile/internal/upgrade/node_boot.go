@@ -43,7 +43,8 @@ func (n node) install() steps.Result {
 	}
 	install := n.call(core.ActInstall, "installing Talos %s on %s", withDigest(n.Version, name), n.Machine)
 	if seen.NeedsLegacyUpgrade() {
-		install.Kind, install.Why = core.ActLegacyUpgrade, install.Why+" and rebooting it"
+		install.Kind = core.ActLegacyUpgrade
+		install.Why = install.Why + " and rebooting it"
 	}
 	install.Pulled = name
 	return sending(n.queued(), withConfig(install, seen))
@@ -75,7 +76,8 @@ func (n node) reboot() steps.Result {
 	}
 	call := n.call(core.ActReboot, "rebooting %s", n.Machine)
 	if rebootsBeforeInstall(n.Next, n.Machine) {
-		call.Why, call.Facts[FactBeforeInstall] = call.Why+" before a second install", "yes"
+		call.Why = call.Why + " before a second install"
+		call.Facts[FactBeforeInstall] = "yes"
 	}
 	return sending(n.queued(), call)
 }
@@ -114,32 +116,74 @@ func (n node) rolledBack() bool {
 	return n.booted() && !n.arrived() && (installed || defaultUnknown(n.Next.Machines[n.Machine], n.seen()))
 }
 
+// bootResult is what a machine shows after the upgrade's reboot.
+type bootResult int
+
+const (
+	notBack bootResult = iota
+	inMaintenance
+	newImage
+	// previousImage follows an install that may have succeeded.
+	previousImage
+	// notInstalled follows a reboot that only ended an earlier install, or a reinstall whose result was lost.
+	notInstalled
+)
+
+func (n node) bootResult() bootResult {
+	switch {
+	case n.seen().Mode == talos.ModeMaintenance:
+		return inMaintenance
+	case n.arrived():
+		return newImage
+	case n.rolledBack():
+		return previousImage
+	case n.booted():
+		return notInstalled
+	}
+	return notBack
+}
+
 // verify waits for the machine and reads what it has booted.
 func (n node) verify() steps.Result {
-	seen, step := n.seen(), n.disrupt(steps.StageReturn)
-	booted := n.booted()
-	switch returned := step.Stage > steps.StageReturn; {
-	case seen.Mode == talos.ModeMaintenance:
-		return n.stop(core.Verdictf("NeedsApproval", "%s came back from its upgrade in maintenance mode; check its console and boot media, then %s", n.Machine,
+	step := n.disrupt(steps.StageReturn)
+	returned := step.Stage > steps.StageReturn
+	switch n.bootResult() {
+	case inMaintenance:
+		return n.stop(core.Verdictf(reasonNeedsApproval, "%s came back from its upgrade in maintenance mode; check its console and boot media, then %s", n.Machine,
 			steps.ReapproveRemedy(n.In.Cluster.Name(), n.Machine)))
-	case returned && n.arrived():
-		return n.enter(core.UpgradeUncordon)
-	case n.rolledBack() && core.Booting(n.In, n.Next, n.Machine): // A stopped upgrade no longer explains its downtime.
-		return waiting(n.Machine + " is booting its previous installation")
-	case n.rolledBack():
+	case newImage:
+		if returned {
+			return n.enter(core.UpgradeUncordon)
+		}
+	case previousImage:
+		if core.Booting(n.In, n.Next, n.Machine) { // A stopped upgrade no longer explains its downtime.
+			return waiting(n.Machine + " is booting its previous installation")
+		}
 		return n.stopRolledBack()
-	case booted && !n.arrived() && n.Installs >= maxInstalls:
-		return n.stopForRetry(core.Verdictf("UpgradeStopped", "the results of %d installs on %s were lost, and it cannot report which custom image it runs; "+
-			"make sure that the agent runs on another machine", n.Installs, n.Machine))
-	case booted && !n.arrived() && (returned || n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)):
-		return n.enter(core.UpgradeDrain)
+	case notInstalled:
+		if n.Installs >= maxInstalls {
+			return n.stopForRetry(core.Verdictf("UpgradeStopped", "the results of %d installs on %s were lost, and it cannot report which custom image it runs; "+
+				"make sure that the agent runs on another machine", n.Installs, n.Machine))
+		}
+		repairs := n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)
+		if returned || repairs {
+			return n.enter(core.UpgradeDrain)
+		}
+	}
+	return n.awaitHealth(step)
+}
+
+// awaitHealth waits for a machine that is not Ready after its reboot, and stops the upgrade at the deadline.
+func (n node) awaitHealth(step steps.Step) steps.Result {
+	late := n.overdue(n.In.Timing.Return) && !step.NeedKubernetes
+	switch {
 	case n.configFailed():
 		n.rollBackConfig()
 		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready with its new image and config (%s), so %s; if it stays unhealthy, %s",
 			n.Machine, step.Wait, n.rollbackNote(), goBack(n.Machine)))
-	case n.overdue(n.In.Timing.Return) && !step.NeedKubernetes && n.arrived():
+	case late && n.arrived():
 		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s%s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine), n.configNote()))
-	case n.overdue(n.In.Timing.Return) && !step.NeedKubernetes:
+	case late:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console%s", n.Machine, n.In.Timing.Return, step.Wait, n.configNote()))
 	case n.signed == nil && n.bootNeedsConfig():
 		return waiting(fmt.Sprintf("%s first gets the config in Git, which may repair it (%s)", n.Machine, step.Wait))

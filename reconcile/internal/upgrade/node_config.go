@@ -38,7 +38,9 @@ func (n node) restageConfig() steps.Result {
 	}
 	call := n.stageCall()
 	unstage := func(why string) steps.Result {
-		call.Digest, call.Change, call.Facts[steps.FactUnstage] = view.Active, "", "yes"
+		call.Digest = view.Active
+		call.Change = ""
+		call.Facts[steps.FactUnstage] = "yes"
 		call.Why = fmt.Sprintf("removing the staged config from %s, because %s", n.Machine, why)
 		return sending(n.queued(), call)
 	}
@@ -53,8 +55,11 @@ func (n node) restageConfig() steps.Result {
 	case stored != view.Active && (!n.NeedsConfig || view.Wanted == view.Active || view.OnlyInstaller):
 		return unstage("Git no longer has it")
 	}
-	if n.Config = stored; stored == view.Active {
-		n.Config, n.ConfigFrom, memory.Unproved = "", "", nil
+	n.Config = stored
+	if stored == view.Active {
+		n.Config = ""
+		n.ConfigFrom = ""
+		memory.Unproved = nil
 	}
 	memory.StagedDigest = n.Config
 	return steps.Result{}
@@ -91,7 +96,8 @@ func resolveStage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	switch view := n.seen().Config; {
 	case view.Active != "" && cmp.Or(view.Persistent, view.Active) == intent.Digest:
 		memory := d.Next.Machines[n.Machine]
-		memory.ConfigDigest, memory.PersistentDigest = view.Active, intent.Digest
+		memory.ConfigDigest = view.Active
+		memory.PersistentDigest = intent.Digest
 		return steps.Done("the config is staged for the next boot")
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		if intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
@@ -103,7 +109,8 @@ func resolveStage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 }
 
 func (n node) stageFailed(why string) {
-	if n.Failures++; n.Failures >= maxFailures && n.Phase != core.UpgradeInstalled {
+	n.Failures++
+	if n.Failures >= maxFailures && n.Phase != core.UpgradeInstalled {
 		n.stop(core.Verdictf(reasonInstallFailed, "%s did not store the config for its new image (%s), so nothing was installed; "+
 			"correct the config, or commit the image without it first", n.Machine, why))
 	}
@@ -112,10 +119,18 @@ func (n node) stageFailed(why string) {
 // configFailed reports whether a machine fails with the config that its upgrade staged, and the
 // previous one is known to suit the image that it runs.
 func (n node) configFailed() bool {
-	view, f := n.seen().Config, core.FlightOf(n.Next, n.Machine)
-	unchanged := view.Active == n.Config && (view.Wanted == view.Active || view.OnlyInstaller)
-	return n.ConfigFrom != "" && unchanged && f.Rollout == nil && f.Rollback == nil && n.booted() && !(n.NeedsConfig && n.arrived()) &&
-		core.FailingFor(n.In, n.Next, n.Machine, n.In.Timing.ComeBack)
+	if n.ConfigFrom == "" || !n.booted() {
+		return false
+	}
+	if n.NeedsConfig && n.arrived() {
+		return false // The new image may not work with the previous config.
+	}
+	if f := core.FlightOf(n.Next, n.Machine); f.Rollout != nil || f.Rollback != nil {
+		return false
+	}
+	view := n.seen().Config
+	stillDeclared := view.Wanted == view.Active || view.OnlyInstaller
+	return view.Active == n.Config && stillDeclared && core.FailingFor(n.In, n.Next, n.Machine, n.In.Timing.ComeBack)
 }
 
 // rollBackConfig has the config rollout restore the previous config.

@@ -11,7 +11,9 @@ import (
 
 // stop ends the rollout at this machine.
 func (n node) stop(v core.Verdict) steps.Result {
-	n.Reason, n.Stopped, n.Since = v.Reason, v.Message, n.In.Timestamp()
+	n.Reason = v.Reason
+	n.Stopped = v.Message
+	n.Since = n.In.Timestamp()
 	return steps.Result{Verdict: v}
 }
 
@@ -38,59 +40,93 @@ func goBack(machine string) string {
 
 // giveUp ends a stopped upgrade whose target has changed. The machine may run the failed image.
 func (n node) giveUp() steps.Result {
-	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && n.Phase == core.UpgradeReboot && n.Reason != reasonRolledBack && n.Reason != reasonInstallFailed {
+	mayRunImage := n.phase() == bootFailed || n.phase() == bootedMaintenance
+	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && mayRunImage {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
 	}
 	return n.end()
 }
 
-// watchStopped waits for the machine to reach its target or for the target to change. It uncordons
-// a machine that is healthy on its previous installation.
+// watchStopped waits for the machine to reach its target, or for the target to change.
 func (n node) watchStopped() steps.Result {
-	stopped := steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
-	healthy := core.Unhealthy(n.In, n.Next, n.Machine) == ""
 	switch {
+	case core.FlightOf(n.Next, n.Machine).Rollback != nil: // The decision sees the previous commit for this machine.
+		return n.failure()
 	case n.signed != nil:
-		return stopped
-	case awaitsSecondDrain(n.NodeUpgrade):
-		booted := n.seen().BootID != "" && n.seen().BootID != n.BootID
-		if n.releaseCordon(); booted || n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) || n.DrainSettings != steps.DrainSettings(n.In) {
-			n.Reason, n.Stopped, n.Evacuation = "", "", nil
-			return n.enter(core.UpgradeInstalled)
-		}
+		return n.failure()
+	case n.phase() == secondDrainFailed:
+		return n.watchSecondDrain()
 	case n.retargeted():
 		return n.giveUp()
-	case n.Config != "" && n.Installs == 0 && n.seen().Config.Wanted != "" && n.seen().Config.Wanted != n.Config:
-		return n.end() // Git has corrected the config that could not be staged.
+	case n.configCorrected():
+		return n.end()
 	case n.configFailed():
 		n.rollBackConfig()
 	case n.arrived():
 		if n.disrupt(steps.StageReturn).Stage == steps.StageReturn {
-			return stopped
+			return n.failure()
 		}
-		n.Reason, n.Stopped = "", ""
-		return n.enter(core.UpgradeUncordon)
-	case n.Reason == "UpgradeStopped" && n.Phase == core.UpgradeReboot && n.rolledBack():
+		return n.resumeAt(core.UpgradeUncordon)
+	case n.phase() == bootFailed && n.rolledBack():
 		return n.stopRolledBack()
-	case healthy && n.Reinstall && n.Next.Machines[n.Machine].Upgrade == nil:
-		return n.end() // A signed reinstall failed, and the machine matches Git.
-	case n.Phase == core.UpgradeDrain && n.DrainSettings != steps.DrainSettings(n.In):
+	case n.reinstallUnneeded():
 		return n.end()
-	case n.Phase == core.UpgradeDrain && n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) && len(core.Upgrades(n.Next)) == 1:
+	case n.phase() == drainFailed && n.drainSettingsChanged():
+		return n.end()
+	case n.phase() == drainFailed && n.retryDue() && len(core.Upgrades(n.Next)) == 1:
 		return n.retryDrain()
 	}
-	// A reboot that has not happened may still happen.
-	if pending := n.Phase == core.UpgradeReboot && n.seen().BootID == n.BootID; healthy && !pending {
+	return n.stayStopped()
+}
+
+func (n node) watchSecondDrain() steps.Result {
+	n.releaseCordon()
+	rebooted := n.seen().BootID != "" && n.seen().BootID != n.BootID
+	if rebooted || n.retryDue() || n.drainSettingsChanged() {
+		n.Evacuation = nil
+		return n.resumeAt(core.UpgradeInstalled)
+	}
+	return n.stayStopped()
+}
+
+// stayStopped uncordons a machine that is healthy on its previous installation.
+func (n node) stayStopped() steps.Result {
+	mayStillReboot := n.Phase == core.UpgradeReboot && n.seen().BootID == n.BootID
+	if n.healthy() && !mayStillReboot {
 		steps.ReleaseCordon(n.Next, n.Machine, n.Evacuation)
 		n.Evacuation = nil
 	}
-	return stopped
+	return n.failure()
 }
 
-// awaitsSecondDrain reports whether a machine could not be drained again after its install. It boots
-// that install next even after a revert, so its record must stay.
-func awaitsSecondDrain(n *statefile.NodeUpgrade) bool {
-	return n.Phase == core.UpgradeInstalled && n.Reason == "DrainFailed"
+func (n node) resumeAt(step string) steps.Result {
+	n.Reason = ""
+	n.Stopped = ""
+	return n.enter(step)
+}
+
+func (n node) failure() steps.Result {
+	return steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
+}
+
+func (n node) healthy() bool { return core.Unhealthy(n.In, n.Next, n.Machine) == "" }
+
+func (n node) retryDue() bool { return n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) }
+
+func (n node) drainSettingsChanged() bool { return n.DrainSettings != steps.DrainSettings(n.In) }
+
+// configCorrected reports whether Git has replaced the config that could not be staged.
+func (n node) configCorrected() bool {
+	if n.Config == "" || n.Installs > 0 {
+		return false
+	}
+	wanted := n.seen().Config.Wanted
+	return wanted != "" && wanted != n.Config
+}
+
+// reinstallUnneeded reports whether a signed reinstall has failed on a machine that matches Git.
+func (n node) reinstallUnneeded() bool {
+	return n.Reinstall && n.healthy() && n.Next.Machines[n.Machine].Upgrade == nil
 }
 
 // retryDrain starts over under the usual preconditions, and keeps the count of failures.
@@ -103,7 +139,7 @@ func (n node) retryDrain() steps.Result {
 		wave[0].Node.Failures = n.Failures
 	case len(wave) == 0 && n.Next.Upgrade != nil:
 		setNode(n.Next, n.Machine, n.NodeUpgrade)
-		r = steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
+		r = n.failure()
 	}
 	return r
 }

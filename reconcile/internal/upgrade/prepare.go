@@ -45,7 +45,7 @@ func awaitHandover(d *steps.Decision, name string, pending func(other string) bo
 
 // unsettled returns a message if the machine would boot with a config other than its active one.
 func unsettled(name string, seen core.Seen) string {
-	if c := seen.Config; c.Persistent != "" && c.Persistent != c.Active {
+	if steps.HasStaged(seen) {
 		return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor node reboot %s' first", name, name)
 	}
 	return ""

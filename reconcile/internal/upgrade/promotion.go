@@ -28,7 +28,8 @@ func trackPromotion(d *steps.Decision) {
 	for _, m := range talosQueue(d) {
 		seen, _ := d.In.Observed(m.Metadata.Name)
 		if p.KubernetesWait != "" && compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != "" {
-			p.TalosWait, p.KubernetesFirst = p.KubernetesWait, true
+			p.TalosWait = p.KubernetesWait
+			p.KubernetesFirst = true
 		}
 		if p.TalosWait == "" {
 			p.TalosWait = talosSoakWait(d, m.Metadata.Name)

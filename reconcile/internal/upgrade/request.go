@@ -30,7 +30,8 @@ func TrackRequests(d *steps.Decision) {
 			continue
 		}
 		if seen.BootID != "" && seen.BootID != memory.InstalledOn {
-			if memory.InstalledOn = ""; memory.DefaultEntry != nil {
+			memory.InstalledOn = ""
+			if memory.DefaultEntry != nil {
 				memory.DefaultEntry.Image = ""
 			}
 		}
@@ -65,7 +66,7 @@ func requestChanges(d *steps.Decision, previous *core.Previous) {
 		if from := before.Target(spec).Image; from != after.Target(m.Spec).Image {
 			restart(d)
 			memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{From: from})
-			if n := core.FlightOf(d.Next, name).Node; n != nil && n.Stopped != "" && !awaitsSecondDrain(n) {
+			if n := core.FlightOf(d.Next, name).Node; n != nil && phaseOf(n).stopped() && phaseOf(n) != secondDrainFailed {
 				node{Decision: d, NodeUpgrade: n}.giveUp() // The machine need not respond.
 			}
 		}
@@ -122,7 +123,8 @@ func current(d *steps.Decision) *statefile.Upgrade {
 // restart gives a new target its own count and its own snapshots.
 func restart(d *steps.Decision) *statefile.Upgrade {
 	u := current(d)
-	u.Since, u.Done = d.In.Timestamp(), 0
+	u.Since = d.In.Timestamp()
+	u.Done = 0
 	return u
 }
 

@@ -60,7 +60,8 @@ func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.Nod
 // AdvanceSigned takes the next step of a signed upgrade, which holds the cluster lock. It returns
 // the zero Result once the machine runs the new installation.
 func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.OperationState, spec *schema.NodeOperation) steps.Result {
-	if current(d); drivenBy(d.Next, op.Digest) == nil {
+	current(d)
+	if drivenBy(d.Next, op.Digest) == nil {
 		if r := startSigned(d, m, op, spec); !r.None() || drivenBy(d.Next, op.Digest) == nil {
 			return r
 		}
@@ -145,6 +146,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 		skipSoak(u, stageTalos, talos.TagOf(spec.Image))
 	}
 	n := newNode(d, m, installer, true)
-	n.Operation, op.Reinstall = op.Digest, n.Reinstall
+	n.Operation = op.Digest
+	op.Reinstall = n.Reinstall
 	return steps.Result{}
 }

@@ -43,8 +43,14 @@ func (n node) settled() bool {
 	if n.Phase == core.UpgradeDrain || n.Phase == core.UpgradeInstall {
 		return n.Stopped == "" || n.retargeted()
 	}
+	if !n.healthy() {
+		return false
+	}
+	if n.phase().stopped() && n.retargeted() {
+		return true
+	}
 	overtaken := semver.Compare(n.seen().TalosVersion, n.Version) > 0
-	return core.Unhealthy(n.In, n.Next, n.Machine) == "" && (n.booted() && (n.arrived() || overtaken) || n.Stopped != "" && n.retargeted())
+	return n.booted() && (n.arrived() || overtaken)
 }
 
 // componentSettled reports whether a step has worked or was not sent, or someone else has replaced its image.

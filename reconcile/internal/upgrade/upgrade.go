@@ -69,7 +69,8 @@ func advanceRequests(d *steps.Decision) steps.Result {
 	} else {
 		recount(d)
 	}
-	if takeLock(d, r); !r.Active {
+	takeLock(d, r)
+	if !r.Active {
 		core.ReleaseLock(d.Next, core.LockUpgrade)
 	}
 	reportProgress(d, r)
@@ -158,10 +159,10 @@ func Interrupt(d *steps.Decision, name, why string) {
 	switch n := (node{Decision: d, NodeUpgrade: f.Node}); {
 	case f.Node == nil:
 		f.Component.Stopped = cmp.Or(f.Component.Stopped, why+"; repair the machine, or revert the commit")
-	case n.Stopped != "":
-	case n.Phase == core.UpgradeDrain || n.Phase == core.UpgradeInstall:
+	case n.phase().stopped():
+	case n.phase() == preparing:
 		n.end()
-	case n.Phase == core.UpgradeReboot || !responds: // Otherwise its installer may still be running.
+	case n.phase() == booting || !responds: // Otherwise its installer may still be running.
 		n.stopForRetry(core.Verdict{Reason: "UpgradeStopped", Message: why})
 	default:
 		return
@@ -173,7 +174,8 @@ func Interrupt(d *steps.Decision, name, why string) {
 
 func enterStage(u *statefile.Upgrade, stage string, left int) {
 	if u.Stage != stage {
-		u.Stage, u.Done = stage, 0
+		u.Stage = stage
+		u.Done = 0
 	}
 	u.Left = left
 }

@@ -44,7 +44,8 @@ func advanceWave(d *steps.Decision) steps.Result {
 	for _, f := range slices.Backward(wave) {
 		r.Verdict = cmp.Or(core.Stopped(f), r.Verdict)
 	}
-	r.Active, d.Plan.Busy = active, d.Plan.Busy || active
+	r.Active = active
+	d.Plan.Busy = d.Plan.Busy || active
 	return r
 }
 
