@@ -8,6 +8,10 @@
 //	reclaim    which disks and partitions a signed wipe covers
 //	activity   the table of what may run together
 //	steps      checks and sequences that rollouts and operations share
+//	canary     which machines test a config, and what they have proved
+//	waves      which workers go together
+//	virtualip  moving the virtual IP before an API server restarts
+//	handover   the proof that a changed controller manager can lead
 //	trial      the record of a change, and the check of its workloads
 //	admit      whether a machine may be changed now
 //	upgrade    Talos and Kubernetes upgrades

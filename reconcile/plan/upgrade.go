@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -24,7 +25,7 @@ func upgradeSentence(s reconcile.Step, in reconcile.Input) string {
 	case core.ActInstall:
 		return fmt.Sprintf("%s installs %s", s.Machine, a.Image)
 	case core.ActStage:
-		if a.Facts[steps.FactUnstage] != "" {
+		if a.Facts[canary.FactUnstage] != "" {
 			return s.Machine + " removes its staged config"
 		}
 		return s.Machine + " stages the new config for the same boot"

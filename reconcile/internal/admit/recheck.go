@@ -3,6 +3,7 @@ package admit
 import (
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -15,7 +16,7 @@ var storedRules = []Reason{WorkloadsWorse, CorrectionUntested, WorkloadsUnread}
 
 // Recheck is the gate's admission of a call, in case the work that planned it did not ask.
 func Recheck(cluster core.Cluster, s *statefile.State, a core.Action) Verdict {
-	if why := steps.SpreadObjection(cluster, s, a); why != "" {
+	if why := canary.SpreadObjection(cluster, s, a); why != "" {
 		return stopf("%s", why)
 	}
 	r, changes := requestOf(a)
@@ -34,7 +35,7 @@ func requestOf(a core.Action) (r Request, changes bool) {
 	case core.ActTry:
 		r.Step = Config
 	case core.ActStage:
-		if a.Facts[steps.FactUnstage] != "" {
+		if a.Facts[canary.FactUnstage] != "" {
 			return r, false
 		}
 		r.Step = Config

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -31,7 +32,7 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	} else {
 		s.Intent = &intent
 	}
-	steps.CountVIPMove(s, intent)
+	virtualip.CountMove(s, intent)
 	steps.RecordKubeletRestart(s, intent)
 	if a.Lock != "" && s.Lock == nil {
 		s.Lock = &statefile.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}

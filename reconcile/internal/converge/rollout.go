@@ -5,10 +5,13 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
+	"ichor.maesh.dev/reconcile/internal/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -124,7 +127,7 @@ func (f *roller) advance() steps.Result {
 	}
 	calls = append(calls, f.refill(changed, staged, calls)...)
 	calls = append(calls, f.startRollbacks(changed, staged, calls)...)
-	return steps.Together(f.Decision, core.LockRollout, core.Rollouts(f.Next), calls)
+	return waves.Together(f.Decision, core.LockRollout, core.Rollouts(f.Next), calls)
 }
 
 // start begins with the next machine or wave. A staged config is rebooted before another is staged.
@@ -182,7 +185,7 @@ func (f *roller) change(name string) *core.Action {
 		}
 	}
 	if kind == core.ActTry && seen.Config.RestartsAPIServer {
-		if move := steps.MoveVIP(f.In, f.Next, f.Wanted, name); move.Act != nil {
+		if move := virtualip.Move(f.In, f.Next, f.Wanted, name); move.Act != nil {
 			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: move.Act.Why}
 			return move.Act
 		} else if !move.Done() {
@@ -193,7 +196,7 @@ func (f *roller) change(name string) *core.Action {
 	action := configAction(f.In, kind, name, seen)
 	action.Repair = f.repairs(name)
 	if !action.Repair && kind != core.ActConfirm {
-		action.Change = steps.CountedChange(f.Decision, f.In.Cluster.Machine(name), kind == core.ActStage)
+		action.Change = canary.CountedChange(f.Decision, f.In.Cluster.Machine(name), kind == core.ActStage)
 	}
 	return action
 }

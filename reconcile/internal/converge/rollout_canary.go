@@ -3,6 +3,7 @@ package converge
 import (
 	"cmp"
 
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -65,7 +66,7 @@ func TrackProofs(d *steps.Decision) {
 			memory.Unproved = nil
 		case core.Unhealthy(d.In, d.Next, name) == "":
 			if u.Change != "" {
-				steps.Prove(d.Next, steps.Change(u.Change))
+				canary.Prove(d.Next, canary.Change(u.Change))
 			}
 			memory.Unproved = nil
 		default:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -17,7 +18,7 @@ func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
 	case core.ActTry:
 		r = newRollout(s, a, core.PhaseTry, intent)
 	case core.ActStage:
-		steps.RecordStaged(s, a)
+		canary.RecordStaged(s, a)
 		r = newRollout(s, a, core.PhaseStage, intent)
 	case core.ActConfirm:
 		r = cmp.Or(r, newRollout(s, a, core.PhaseConfirm, intent))
@@ -30,7 +31,7 @@ func recordRollout(s *statefile.State, a core.Action, intent statefile.Intent) {
 	}
 	setRollout(s, a.Machine, r)
 	if a.Kind != core.ActReboot {
-		steps.RecordUnproved(s, a, r.From)
+		canary.RecordUnproved(s, a, r.From)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -53,7 +54,7 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 			}
 		}
 		f.lockForReboot(name)
-		wave := steps.NextWave(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.ask(admit.Reboot, m).Admitted() }), staged[n:])
+		wave := waves.Next(f.Decision, f.wave(true, func(m *schema.TalosMachine) bool { return f.ask(admit.Reboot, m).Admitted() }), staged[n:])
 		calls = f.beginDrains(wave, len(wave) > 1)
 		return calls, core.FlightOf(f.Next, name).Rollout != nil || len(wave) > 1
 	}
@@ -72,7 +73,7 @@ func (f *roller) beginDrains(wave []*schema.TalosMachine, together bool) (calls 
 		r := &statefile.RolloutState{Machine: m.Metadata.Name, Digest: seen.Config.Wanted, Phase: core.PhaseDrain, Since: f.In.Timestamp(),
 			BootID: seen.BootID, From: seen.Config.Active, WasReady: core.RunsReady(seen), Failing: problemKeys(seen), Epoch: f.Next.Writer.Epoch}
 		if together {
-			r.Evacuation = steps.NewDrain(f.Decision, CordonForRollout)
+			r.Evacuation = waves.NewDrain(f.Decision, CordonForRollout)
 		}
 		setRollout(f.Next, r.Machine, r)
 		records = append(records, r)

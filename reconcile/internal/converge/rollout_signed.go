@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -60,11 +61,11 @@ func (f *roller) stageForReboot(m *schema.TalosMachine) string {
 		return ""
 	}
 	call := f.change(name)
-	if steps.SpreadObjection(f.In.Cluster, f.Next, *call) == "" {
+	if canary.SpreadObjection(f.In.Cluster, f.Next, *call) == "" {
 		f.Signed.Action = call
 		return wait
 	}
-	other := firstOther(steps.Canaries(f.In.Cluster, f.Next)[string(m.Spec.Role)], name)
+	other := firstOther(canary.ByRole(f.In.Cluster, f.Next)[string(m.Spec.Role)], name)
 	switch {
 	case other == "":
 		return ""

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -66,7 +67,7 @@ func (f *roller) repairs(name string) bool {
 func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*schema.TalosMachine {
 	preposition, calendar := f.In.CalendarWait(f.Next)
 	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
-	ahead := steps.Canaries(f.In.Cluster, f.Next)
+	ahead := canary.ByRole(f.In.Cluster, f.Next)
 	return slices.DeleteFunc(slices.Clone(changed), func(m *schema.TalosMachine) bool {
 		name := m.Metadata.Name
 		if !f.needsStaging(name) {
@@ -75,7 +76,7 @@ func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*
 		first := ""
 		if len(staged) > 0 && !manual && calendar == "" {
 			first = staged[0].Metadata.Name
-		} else if !steps.Proved(f.Next, steps.ConfigChange(f.In, m)) {
+		} else if !canary.Proved(f.Next, canary.ConfigChange(f.In, m)) {
 			first = firstOther(ahead[string(m.Spec.Role)], name)
 		}
 		signed := fmt.Sprintf("run 'ichor node reboot %s'", name)
@@ -149,7 +150,7 @@ func (f *roller) unstageSurplus() *core.Action {
 	var surplus []*schema.TalosMachine
 	for _, m := range f.In.Cluster.Machines {
 		// A config that Git has reverted is replaced by the rollout, unless that has stopped or waits.
-		if name := m.Metadata.Name; f.canUnstage(name) && (f.states[name] != configUnstored || steps.FailedElsewhere(f.Next, name) != "" || f.staysOutdated(m)) {
+		if name := m.Metadata.Name; f.canUnstage(name) && (f.states[name] != configUnstored || canary.FailedElsewhere(f.Next, name) != "" || f.staysOutdated(m)) {
 			surplus = append(surplus, m)
 		}
 	}
@@ -158,11 +159,11 @@ func (f *roller) unstageSurplus() *core.Action {
 	}
 	sortRollout(f.Decision, surplus)
 	_, calendar := f.In.CalendarWait(f.Next)
-	ahead := steps.Canaries(f.In.Cluster, f.Next)
+	ahead := canary.ByRole(f.In.Cluster, f.Next)
 	for _, m := range slices.Backward(surplus) { // The next machine to reboot keeps its config.
 		name := m.Metadata.Name
 		held := admit.Decide(f.Decision, f.request(admit.StagedConfig, name))
-		switch failed, other := steps.FailedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
+		switch failed, other := canary.FailedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
 		case failed != "":
 			return f.unstage(name, "a change has failed on "+failed)
 		case f.In.Seen[name].Config.ChangesManager && handover.Stopped(f.Decision, name):
@@ -177,7 +178,7 @@ func (f *roller) unstageSurplus() *core.Action {
 			return f.unstage(name, "Git no longer has it")
 		case calendar != "":
 			return f.unstage(name, "its reboot waits for "+calendar)
-		case other != "" && steps.IsCanary(f.Next, name):
+		case other != "" && canary.Is(f.Next, name):
 			return f.unstage(name, other+" must be healthy with it first")
 		}
 	}
@@ -193,12 +194,12 @@ func (f *roller) staysOutdated(m *schema.TalosMachine) bool {
 func (f *roller) unstage(name, why string) *core.Action {
 	seen := f.In.Seen[name]
 	return &core.Action{Kind: core.ActStage, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Active, Lock: core.LockRollout, Attempt: 1,
-		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, steps.FactUnstage: "yes"},
+		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, canary.FactUnstage: "yes"},
 		Why:   fmt.Sprintf("removing the staged config from %s, because %s", name, why)}
 }
 
 // Unstages reports whether a call stages the machine's active config.
-func Unstages(a core.Action) bool { return a.Facts[steps.FactUnstage] != "" }
+func Unstages(a core.Action) bool { return a.Facts[canary.FactUnstage] != "" }
 
 func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	memory := d.Next.Machines[intent.Machine]

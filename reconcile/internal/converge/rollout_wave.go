@@ -6,8 +6,10 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -20,7 +22,7 @@ func (f *roller) beginWave(queue []*schema.TalosMachine) (calls []core.Action) {
 	}
 	wave := queue[:1]
 	if first := kind(queue[0]); first != core.ActConfirm {
-		wave = steps.NextWave(f.Decision, f.wave(first == core.ActStage, func(m *schema.TalosMachine) bool { return kind(m) == first && f.ask(admit.Config, m).Admitted() }), queue)
+		wave = waves.Next(f.Decision, f.wave(first == core.ActStage, func(m *schema.TalosMachine) bool { return kind(m) == first && f.ask(admit.Config, m).Admitted() }), queue)
 	}
 	for _, m := range wave {
 		calls = appendCall(calls, f.change(m.Metadata.Name))
@@ -28,15 +30,15 @@ func (f *roller) beginWave(queue []*schema.TalosMachine) (calls []core.Action) {
 	return calls
 }
 
-func (f *roller) wave(reboots bool, mayStart func(*schema.TalosMachine) bool) steps.Wave {
-	return steps.Wave{Drains: reboots, MayStart: mayStart, Change: func(m *schema.TalosMachine) steps.Change { return steps.ConfigChange(f.In, m) }}
+func (f *roller) wave(reboots bool, mayStart func(*schema.TalosMachine) bool) waves.Wave {
+	return waves.Wave{Drains: reboots, MayStart: mayStart, Change: func(m *schema.TalosMachine) canary.Change { return canary.ConfigChange(f.In, m) }}
 }
 
 // refill starts further workers in the free slots of a wave that reboots. A live change takes about
 // equally long on every worker. planned are the calls that this decision already has.
 func (f *roller) refill(changed, staged []*schema.TalosMachine, planned []core.Action) (calls []core.Action) {
 	running := core.Rollouts(f.Next)
-	if f.yielded || !activity.Rollout.HasLock(f.Next) || !steps.MayRefill(f.Decision, running) ||
+	if f.yielded || !activity.Rollout.HasLock(f.Next) || !waves.MayRefill(f.Decision, running) ||
 		!slices.ContainsFunc(running, func(flight statefile.Flight) bool { return rebooting(flight.Rollout) }) {
 		return nil
 	}
@@ -46,12 +48,12 @@ func (f *roller) refill(changed, staged []*schema.TalosMachine, planned []core.A
 	wave := f.wave(true, func(m *schema.TalosMachine) bool { return f.ask(admit.Reboot, m).Admitted() })
 	wave.Running = running
 	if staged = slices.DeleteFunc(slices.Clone(staged), started); len(staged) > 0 {
-		calls = f.beginDrains(steps.NextWave(f.Decision, wave, staged), true)
+		calls = f.beginDrains(waves.Next(f.Decision, wave, staged), true)
 	} else if changed = slices.DeleteFunc(slices.Clone(changed), started); len(changed) > 0 && f.needsStaging(changed[0].Metadata.Name) {
 		wave.MayStart = func(m *schema.TalosMachine) bool {
 			return f.needsStaging(m.Metadata.Name) && f.ask(admit.Reboot, m).Admitted()
 		}
-		for _, m := range steps.NextWave(f.Decision, wave, changed) {
+		for _, m := range waves.Next(f.Decision, wave, changed) {
 			calls = appendCall(calls, f.change(m.Metadata.Name))
 		}
 	}
@@ -112,7 +114,7 @@ func (f *roller) retryAlone(r *statefile.RolloutState) *core.Action {
 // backsOut reports whether a machine must give up its drain. A rollback continues.
 func (f *roller) backsOut(r *statefile.RolloutState) bool {
 	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
-	return manual || !rollsBack(f.Next, r.Machine) && steps.BacksOut(f.Decision, core.Rollouts(f.Next), r.Machine)
+	return manual || !rollsBack(f.Next, r.Machine) && waves.BacksOut(f.Decision, core.Rollouts(f.Next), r.Machine)
 }
 
 // uncordonBesideWave adds the calls that uncordon the machines which have left a wave. The wave

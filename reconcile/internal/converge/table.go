@@ -2,9 +2,11 @@ package converge
 
 import (
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -58,7 +60,7 @@ var table = []row{
 	// The rollout, or a signed reboot, removes a staged config.
 	{owns: []call{{core.ActStage, forUnstaging}}, resolve: resolveUnstage},
 	// These kubelet restarts prepare the call of other work, which plans them.
-	{owns: []call{{kind: core.ActRestartService}}, resolve: steps.ResolveVIPMove},
+	{owns: []call{{kind: core.ActRestartService}}, resolve: virtualip.ResolveMove},
 	{owns: []call{{core.ActRestartService, forHungKubelet}}, resolve: steps.ResolveKubeletRestart},
 }
 
@@ -86,7 +88,7 @@ func callOf(intent statefile.Intent) call {
 		return call{kind, forOperation}
 	case kind == core.ActReboot && intent.Digest != "":
 		return call{kind, forConfig}
-	case kind == core.ActStage && intent.Facts[steps.FactUnstage] != "":
+	case kind == core.ActStage && intent.Facts[canary.FactUnstage] != "":
 		return call{kind, forUnstaging}
 	case kind == core.ActRestartService && intent.Facts[steps.FactHung] != "":
 		return call{kind, forHungKubelet}

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
@@ -40,7 +41,7 @@ func Decide(in core.Input) core.Plan {
 
 // decide fills in the plan. A step that blocks records why, and the later steps are skipped.
 func decide(d *steps.Decision) {
-	steps.ForgetProof(d)
+	canary.ForgetProof(d)
 	handover.Track(d)
 	upgrade.TrackRequests(d)
 	converge.TrackKubeProxy(d)

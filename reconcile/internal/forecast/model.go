@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -126,7 +127,7 @@ func (w *clusterModel) apply(a core.Action) {
 		w.drained[a.Drain] = &kube.Drain{}
 		return
 	case core.ActRestartService:
-		w.moveVIP(a.Machine, a.Facts[steps.FactVIP])
+		w.moveVIP(a.Machine, a.Facts[virtualip.Fact])
 		return
 	}
 	s := w.seen[a.Machine]

@@ -5,13 +5,12 @@ import (
 	"math"
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
-
-	"ichor.maesh.dev/reconcile/internal/steps"
 )
 
 // minTurns is how many queued workers a subset holds at first.
@@ -129,7 +128,7 @@ func (f *forecaster) standsBy(m *schema.TalosMachine, window bool) (waits, inLin
 	state, name := f.in.State, m.Metadata.Name
 	seen := f.in.Seen[name]
 	if core.IsControlPlane(m) || name == state.Rollout.Machine || name == state.AgentOn || seen.Mode == talos.ModeMaintenance ||
-		seen.Etcd.MemberID != 0 || state.Machines[name] == nil || steps.IsCanary(state, name) {
+		seen.Etcd.MemberID != 0 || state.Machines[name] == nil || canary.Is(state, name) {
 		return false, false
 	}
 	switch state.Machines[name].Ready.Reason {

@@ -27,8 +27,8 @@ func podsCanMove(in *core.Input, machine string) bool {
 	return slices.ContainsFunc(in.Kubernetes.Strangers, func(node kube.Node) bool { return node.TakesPodsOf(from) })
 }
 
-// nodeOf returns a machine's Node, or what Git declares of it if that could not be read.
-func nodeOf(in *core.Input, m *schema.TalosMachine) kube.Node {
+// NodeOf returns a machine's Node, or what Git declares of it if that could not be read.
+func NodeOf(in *core.Input, m *schema.TalosMachine) kube.Node {
 	if node, known := core.NodeOf(in, m.Metadata.Name); known {
 		return node
 	}
@@ -38,9 +38,9 @@ func nodeOf(in *core.Input, m *schema.TalosMachine) kube.Node {
 // hasRoom reports whether another machine is Ready and can take a machine's pods.
 func hasRoom(in *core.Input, name string) bool {
 	in.RequestKubernetes() // A Node can have taints that are not in Git.
-	from := nodeOf(in, in.Cluster.Machine(name))
+	from := NodeOf(in, in.Cluster.Machine(name))
 	return in.Aside().TakesPods || slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
-		return m.Metadata.Name != name && core.TakesPods(in, m) && nodeOf(in, m).TakesPodsOf(from)
+		return m.Metadata.Name != name && core.TakesPods(in, m) && NodeOf(in, m).TakesPodsOf(from)
 	})
 }
 

@@ -45,7 +45,7 @@ type Decision struct {
 	Comparison *Comparison
 	// Upgrade is the cluster's status while an upgrade is due.
 	Upgrade core.Verdict
-	counted *workerCount
+	counted *WorkerCount
 }
 
 // prepare creates records for the machines in Git and drops obsolete ones.

@@ -4,35 +4,37 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
-// workerCount has the number of approved workers, and the names of those that are unavailable.
-type workerCount struct {
-	total                int
-	down, downOrCordoned []string
+// WorkerCount has the number of approved workers, and the names of those that are unavailable.
+type WorkerCount struct {
+	Total                int
+	Down, DownOrCordoned []string
 }
 
-// workers counts once per decision, because every worker of a wave asks.
-func (d *Decision) workers() *workerCount {
+// Workers counts once per decision, because every worker of a wave asks.
+func (d *Decision) Workers() *WorkerCount {
 	if d.counted != nil {
 		return d.counted
 	}
-	c := &workerCount{total: d.In.Aside().Approved}
+	c := &WorkerCount{Total: d.In.Aside().Approved}
 	for _, m := range d.In.Cluster.Machines {
 		if core.IsControlPlane(m) || !m.Spec.Approved || d.In.Record(m.Metadata.Name).Removed {
 			continue
 		}
-		c.total++
+		c.Total++
 		name := m.Metadata.Name
 		// Talos learns of an uncordon later than the API server.
 		node, known := core.NodeOf(d.In, name)
 		if core.Unavailable(d.In, m, !known || node.Unschedulable) {
-			c.downOrCordoned = append(c.downOrCordoned, name)
+			c.DownOrCordoned = append(c.DownOrCordoned, name)
 			if core.Unavailable(d.In, m, false) {
-				c.down = append(c.down, name)
+				c.Down = append(c.Down, name)
 			}
 		}
 	}
@@ -48,9 +50,9 @@ func TooManyWorkersDown(d *Decision, name string, drain bool) string {
 	if repair && (!drain || !acceptsPods(in, name)) || drain && drained(next, name) {
 		return ""
 	}
-	total, down, others := d.workers().total, in.Aside().Down, d.workers().down
+	total, down, others := d.Workers().Total, in.Aside().Down, d.Workers().Down
 	if drain {
-		down, others = in.Aside().DownOrCordoned, d.workers().downOrCordoned
+		down, others = in.Aside().DownOrCordoned, d.Workers().DownOrCordoned
 	}
 	// Workers that share a minor failure must not wait for each other forever.
 	others = slices.DeleteFunc(slices.Clone(others), func(other string) bool { return other == name || repair && acceptsPods(in, other) })
@@ -94,4 +96,22 @@ func WorkerDown(d *Decision, name string) bool {
 	}
 	_, responds := d.In.Observed(name)
 	return !responds || core.NeedsRepair(d.In, d.Next, name)
+}
+
+// drained reports whether a rollout or upgrade has drained the machine, so that its reboot takes
+// no further capacity from the cluster.
+func drained(s *statefile.State, name string) bool {
+	e := core.DrainOf(core.FlightOf(s, name))
+	return e != nil && e.Drained && !(e.Cordoned && e.Lifted)
+}
+
+// waitsForMate reports whether another worker of the machine's wave is down. A disruption budget
+// may block this machine's drain until that one is back. One that is long overdue does not count,
+// because its repair needs the lock.
+func waitsForMate(in *core.Input, name string) bool {
+	overdue := in.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(in.Timing) + in.Timing.Return
+	return core.InWave(in.State, name) && slices.ContainsFunc(in.State.Flights, func(f statefile.Flight) bool {
+		e := core.DrainOf(f)
+		return f.Machine() != name && !core.Failed(f) && drain.Over(e) && in.Elapsed(core.DrainMoment(f.Machine(), e), e.Since) < overdue
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -23,7 +24,7 @@ func planPulls(d *steps.Decision, t *statefile.Trial, name string, images map[st
 		if !slices.Contains(changed, registry) && !slices.Contains(changed, "*") {
 			continue
 		}
-		proof := shortDigest(registry, d.In.Cluster.Commit, steps.ConfigChange(d.In, d.In.Cluster.Machine(name)))
+		proof := shortDigest(registry, d.In.Cluster.Commit, canary.ConfigChange(d.In, d.In.Cluster.Machine(name)))
 		planned := slices.ContainsFunc(m.Pulls, func(p statefile.Pull) bool { return p.Registry == registry })
 		if !planned && !slices.Contains(t.Pulled, proof) {
 			m.Pulls = append(m.Pulls, statefile.Pull{Registry: registry, Image: images[registry], Proof: proof})

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -129,7 +130,7 @@ func finishStep(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen
 	for _, i := range core.ImageChanges(c) {
 		if i.To == seen.Config.Targets.Of(i.Component) && i.To != i.From {
 			d.Next.Upgrade.Done++
-			steps.ProveImage(d, c.Machine, i.Component, i.To)
+			canary.ProveImage(d, c.Machine, i.Component, i.To)
 			requestSync(d)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -79,7 +80,7 @@ func stageCall(d *steps.Decision, m *schema.TalosMachine) *core.Action {
 	call.Digest, call.Why = seen.Config.Wanted, fmt.Sprintf("staging the new config on %s for the boot of its new image", name)
 	call.Repair = core.NeedsRepair(d.In, d.Next, name) || core.Affected(d.Next, name)
 	if !call.Repair {
-		call.Change = steps.CountedChange(d, m, true)
+		call.Change = canary.CountedChange(d, m, true)
 	}
 	return call
 }
@@ -95,7 +96,7 @@ func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (dige
 	own := core.FlightOf(d.Next, name)
 	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != "" && own.Rollout.Digest == seen.Config.Wanted
 	paired := changesContents(d.Next.Machines[name], seen)
-	switch objection = steps.SpreadObjection(d.In.Cluster, d.Next, *stageCall(d, m)); {
+	switch objection = canary.SpreadObjection(d.In.Cluster, d.Next, *stageCall(d, m)); {
 	case seen.Config.Unsafe != "":
 		objection = fmt.Sprintf("the config in Git is unsafe for %s: %s; revert or correct the commit", name, seen.Config.Unsafe)
 	case failedHere && (!signed || !paired): // It may have failed only for lack of its image, which an operator can judge.
@@ -139,7 +140,7 @@ func liveChangeFirst(d *steps.Decision, queue []*schema.TalosMachine) string {
 		seen, _ := d.In.Observed(m.Metadata.Name)
 		return seen.Config.Wanted != seen.Config.Active && (awaitsKubernetes(seen) || seen.Config.EtcdChanges)
 	}
-	if steps.FailedElsewhere(d.Next, "") != "" || slices.ContainsFunc(d.In.Cluster.Machines, tooEarly) {
+	if canary.FailedElsewhere(d.Next, "") != "" || slices.ContainsFunc(d.In.Cluster.Machines, tooEarly) {
 		return ""
 	}
 	for _, m := range queue {

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -70,7 +71,7 @@ func stoppedWithConfig(s *statefile.State, name string) string {
 		if n == nil || n.Machine == name || n.Config == "" {
 			continue
 		}
-		if n.Phase == core.UpgradeReboot && n.Stopped != "" && steps.IsCanary(s, n.Machine) {
+		if n.Phase == core.UpgradeReboot && n.Stopped != "" && canary.Is(s, n.Machine) {
 			return n.Machine
 		}
 	}

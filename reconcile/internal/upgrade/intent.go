@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -29,8 +30,8 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 	case core.ActForfeit:
 		n.Forfeited = true
 	case core.ActStage:
-		steps.RecordStaged(s, a)
-		steps.RecordUnproved(s, a, a.Facts["active"])
+		canary.RecordStaged(s, a)
+		canary.RecordUnproved(s, a, a.Facts["active"])
 	case core.ActInstall, core.ActLegacyUpgrade:
 		s.Machines[n.Machine].InstalledOn = intent.BootID
 		if !n.Reinstall {

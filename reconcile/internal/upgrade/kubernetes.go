@@ -7,8 +7,11 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
+	"ichor.maesh.dev/reconcile/internal/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -102,7 +105,7 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 		}
 	}
 	if changes(talos.APIServer) || changes(talos.Scheduler) { // Both restart the API server.
-		if move := steps.MoveVIP(d.In, d.Next, d.Wanted, next.machine); move.Act != nil {
+		if move := virtualip.Move(d.In, d.Next, d.Wanted, next.machine); move.Act != nil {
 			return sending(d.Queued(activity.Upgrade), move.Act)
 		}
 	}
@@ -124,9 +127,9 @@ func kubeletWave(d *steps.Decision, queue []change, running []statefile.Flight) 
 			machines = append(machines, d.In.Cluster.Machine(c.machine))
 		}
 	}
-	return steps.NextWave(d, steps.Wave{
-		Change: func(m *schema.TalosMachine) steps.Change {
-			return steps.ImageChange(talos.Kubelet, stepOf(d, m, talos.Kubelet).image)
+	return waves.Next(d, waves.Wave{
+		Change: func(m *schema.TalosMachine) canary.Change {
+			return canary.ImageChange(talos.Kubelet, stepOf(d, m, talos.Kubelet).image)
 		},
 		MayStart: func(m *schema.TalosMachine) bool {
 			c := stepOf(d, m, talos.Kubelet)

@@ -8,9 +8,11 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -143,7 +145,7 @@ func (n node) prepare() steps.Result {
 	if r := n.watchEarlyBoot(); !r.None() {
 		return r
 	}
-	if !n.wanted() || n.signed == nil && steps.BacksOut(n.Decision, core.Upgrades(n.Next), n.Machine) {
+	if !n.wanted() || n.signed == nil && waves.BacksOut(n.Decision, core.Upgrades(n.Next), n.Machine) {
 		return n.end()
 	}
 	step := n.disrupt(steps.StageCheck)
@@ -246,7 +248,7 @@ func (n node) finish() steps.Result {
 	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c statefile.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
 	if !n.retargeted() {
 		n.Next.Upgrade.Done++
-		steps.ProveImage(n.Decision, n.Machine, talos.Talos, n.Image)
+		canary.ProveImage(n.Decision, n.Machine, talos.Talos, n.Image)
 		if slices.Contains(n.Wanted, n.Machine) { // Only control planes render manifests.
 			requestSync(n.Decision)
 		}

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/statefile"
-
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // The config is staged before the install. Talos then refuses it while nothing has changed, and an
@@ -40,7 +40,7 @@ func (n node) restageConfig() steps.Result {
 	unstage := func(why string) steps.Result {
 		call.Digest = view.Active
 		call.Change = ""
-		call.Facts[steps.FactUnstage] = "yes"
+		call.Facts[canary.FactUnstage] = "yes"
 		call.Why = fmt.Sprintf("removing the staged config from %s, because %s", n.Machine, why)
 		return sending(n.queued(), call)
 	}

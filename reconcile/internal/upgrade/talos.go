@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/waves"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -22,13 +24,13 @@ func startTalos(d *steps.Decision, queue []*schema.TalosMachine) steps.Result {
 }
 
 // talosWave describes the workers that are upgraded together with first.
-func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefile.Flight) steps.Wave {
+func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefile.Flight) waves.Wave {
 	imageOf := func(m *schema.TalosMachine) string { return d.In.Seen[m.Metadata.Name].Config.Installer.Image }
-	return steps.Wave{
-		Change: func(m *schema.TalosMachine) steps.Change {
-			image := steps.ImageChange(talos.Talos, imageOf(m))
-			if timingOf(d, m.Metadata.Name) == withUpgrade && steps.Proved(d.Next, image) {
-				return steps.ConfigChange(d.In, m)
+	return waves.Wave{
+		Change: func(m *schema.TalosMachine) canary.Change {
+			image := canary.ImageChange(talos.Talos, imageOf(m))
+			if timingOf(d, m.Metadata.Name) == withUpgrade && canary.Proved(d.Next, image) {
+				return canary.ConfigChange(d.In, m)
 			}
 			return image
 		},
@@ -65,7 +67,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 		}
 		return waiting(fmt.Sprintf("%s is unreachable, and is upgraded when it returns; %s", m.Metadata.Name, remedy))
 	}
-	wave := steps.NextWave(d, talosWave(d, m, running), queue)
+	wave := waves.Next(d, talosWave(d, m, running), queue)
 	if len(wave) == 0 {
 		return steps.Result{}
 	}
@@ -101,7 +103,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 	}
 	for _, m := range wave {
 		if n := newNode(d, m, installers[m], false); len(wave)+len(running) > 1 {
-			n.Evacuation = steps.NewDrain(d, cordonOwner)
+			n.Evacuation = waves.NewDrain(d, cordonOwner)
 		}
 	}
 	return steps.Result{}

@@ -8,9 +8,9 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/statefile"
-
+	"ichor.maesh.dev/reconcile/internal/waves"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // matesOf returns the upgrades of the other machines.
@@ -39,7 +39,7 @@ func advanceWave(d *steps.Decision) steps.Result {
 	if len(wave) == 0 || len(turns) == 1 && turns[0].Intent == nil {
 		return last
 	}
-	r := steps.Together(d, core.LockUpgrade, wave, calls)
+	r := waves.Together(d, core.LockUpgrade, wave, calls)
 	r.Verdict = core.Verdictf("Upgrading", "upgrading %s", plural.List(xslices.Map(wave, statefile.Flight.Machine), 10))
 	for _, f := range slices.Backward(wave) {
 		r.Verdict = cmp.Or(core.Stopped(f), r.Verdict)
@@ -52,7 +52,7 @@ func advanceWave(d *steps.Decision) steps.Result {
 // refill starts further workers in the free slots of a wave. Whatever holds them is reported once the wave has ended.
 func refill(d *steps.Decision) {
 	running := core.Upgrades(d.Next)
-	if !steps.MayRefill(d, running) {
+	if !waves.MayRefill(d, running) {
 		return
 	}
 	started := func(name string) bool {

@@ -1,4 +1,5 @@
-package steps
+// Package virtualip moves the virtual IP off a control plane before its API server restarts.
+package virtualip
 
 import (
 	"fmt"
@@ -6,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -18,17 +20,17 @@ import (
 // a correction.
 const maxVIPMoves = 3
 
-// FactVIP marks the intent of a move, and holds the address.
-const FactVIP = "vip"
+// Fact marks the intent of a move, and holds the address.
+const Fact = "vip"
 
-// MoveVIP takes the virtual IP off a machine whose API server is about to restart. It is done at
+// Move takes the virtual IP off a machine whose API server is about to restart. It is done at
 // once if there is nothing to gain.
-func MoveVIP(in *core.Input, next *statefile.State, controlPlanes []string, name string) Progress {
+func Move(in *core.Input, next *statefile.State, controlPlanes []string, name string) steps.Progress {
 	seen, _ := in.Observed(name)
 	moves, vip := next.Machines[name].VIPMoves, core.HeldVIP(seen)
 	if problems := core.Problems(seen); moves > 0 && len(problems) > 0 && !core.NeedsRepair(in, next, name) {
 		// A change is verified less strictly on a machine that was not ready before it.
-		return Progress{Wait: fmt.Sprintf("%s is recovering from the kubelet restart that moves the virtual IP: %s", name, problems)}
+		return steps.Progress{Wait: fmt.Sprintf("%s is recovering from the kubelet restart that moves the virtual IP: %s", name, problems)}
 	}
 	hasStatus := slices.ContainsFunc(seen.StaticPods, func(pod talos.StaticPod) bool {
 		return pod.Name == health.APIServer && !pod.Started.IsZero() && !pod.Mirrored
@@ -39,43 +41,43 @@ func MoveVIP(in *core.Input, next *statefile.State, controlPlanes []string, name
 		return other != name && ok && core.MayHold(candidate, vip) && !problems.Has(health.APIServer) && !problems.Has(health.Etcd) && !problems.Has(health.Boot)
 	})
 	if !hasSuccessor || !hasStatus || moves >= maxVIPMoves {
-		return Progress{}
+		return steps.Progress{}
 	}
-	action := RestartAction(name, seen, health.Kubelet, fmt.Sprintf("moving the virtual IP %s off %s before its API server restarts, by restarting its kubelet", vip, name))
-	action.Attempt, action.Facts[FactVIP] = moves+1, vip
+	action := steps.RestartAction(name, seen, health.Kubelet, fmt.Sprintf("moving the virtual IP %s off %s before its API server restarts, by restarting its kubelet", vip, name))
+	action.Attempt, action.Facts[Fact] = moves+1, vip
 	if next.Lock != nil {
 		action.Lock = next.Lock.Holder
 	}
-	return Progress{Act: action}
+	return steps.Progress{Act: action}
 }
 
-// CountVIPMove updates a machine's count of moves for a new intent. The next change starts again.
-func CountVIPMove(s *statefile.State, intent statefile.Intent) {
-	if memory := s.Machines[intent.Machine]; memory != nil && intent.Facts[FactVIP] != "" {
+// CountMove updates a machine's count of moves for a new intent. The next change starts again.
+func CountMove(s *statefile.State, intent statefile.Intent) {
+	if memory := s.Machines[intent.Machine]; memory != nil && intent.Facts[Fact] != "" {
 		memory.VIPMoves++
 	} else if memory != nil && intent.Action != string(core.ActStage) { // The count also explains a kubelet that is restarting.
 		memory.VIPMoves = 0
 	}
 }
 
-// ResolveVIPMove waits until the machine has released the address and another one holds it. While
+// ResolveMove waits until the machine has released the address and another one holds it. While
 // both hold it, clients may still reach the old holder.
-func ResolveVIPMove(d *Decision, intent statefile.Intent) Outcome {
-	vip := intent.Facts[FactVIP]
+func ResolveMove(d *steps.Decision, intent statefile.Intent) steps.Outcome {
+	vip := intent.Facts[Fact]
 	holders := slices.DeleteFunc(core.ControlPlaneNames(d.In), func(name string) bool {
 		seen, _ := d.In.Observed(name)
 		return !slices.Contains(seen.Addresses, vip)
 	})
-	late := Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2)
+	late := steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2)
 	switch released := !slices.Contains(holders, intent.Machine); {
 	case released && len(holders) > 0:
-		return Done(fmt.Sprintf("%s holds the virtual IP %s", holders[0], vip))
+		return steps.Done(fmt.Sprintf("%s holds the virtual IP %s", holders[0], vip))
 	case late && len(holders) > 1:
-		return TimedOut(fmt.Sprintf("%s has not released the virtual IP %s, so the endpoint may be interrupted", intent.Machine, vip))
+		return steps.TimedOut(fmt.Sprintf("%s has not released the virtual IP %s, so the endpoint may be interrupted", intent.Machine, vip))
 	case late:
-		return TimedOut(fmt.Sprintf("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip))
+		return steps.TimedOut(fmt.Sprintf("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip))
 	case len(holders) > 1:
-		return Waiting(fmt.Sprintf("waiting for %s to release the virtual IP %s", intent.Machine, vip))
+		return steps.Waiting(fmt.Sprintf("waiting for %s to release the virtual IP %s", intent.Machine, vip))
 	}
-	return Waiting(fmt.Sprintf("waiting for another control plane to take the virtual IP %s", vip))
+	return steps.Waiting(fmt.Sprintf("waiting for another control plane to take the virtual IP %s", vip))
 }

@@ -1,4 +1,4 @@
-package steps
+package waves
 
 import (
 	"slices"
@@ -6,12 +6,13 @@ import (
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 )
 
 // BacksOut reports whether a machine that is at most drained must be uncordoned and return to the
 // queue, instead of waiting with its cordon. wave has the flights of its work, including its own.
-func BacksOut(d *Decision, wave []statefile.Flight, name string) bool {
+func BacksOut(d *steps.Decision, wave []statefile.Flight, name string) bool {
 	if d.In.Frozen(d.Next) || slices.ContainsFunc(wave, func(f statefile.Flight) bool { return f.Machine() != name && core.Failed(f) }) {
 		return true
 	}
@@ -25,7 +26,7 @@ func BacksOut(d *Decision, wave []statefile.Flight, name string) bool {
 	}
 	// Each cordon takes away room that the others' pods may need, so only the first drain continues.
 	deadlocked := wave[0].Machine() != name && !slices.ContainsFunc(wave, func(f statefile.Flight) bool { return !heldByBudget(d.In, f) })
-	return deadlocked || TooManyWorkersDown(d, name, true) != ""
+	return deadlocked || steps.TooManyWorkersDown(d, name, true) != ""
 }
 
 // heldByBudget reports whether a disruption budget blocked the flight's last round of evictions.
@@ -36,11 +37,4 @@ func heldByBudget(in *core.Input, f statefile.Flight) bool {
 	}
 	last := in.Kubernetes.LastDrain(core.DrainKey(f.Machine(), e))
 	return last != nil && slices.ContainsFunc(last.Left, func(pod kube.Pod) bool { return len(pod.Budgets) > 0 })
-}
-
-// drained reports whether a rollout or upgrade has drained the machine, so that its reboot takes
-// no further capacity from the cluster.
-func drained(s *statefile.State, name string) bool {
-	e := core.DrainOf(core.FlightOf(s, name))
-	return e != nil && e.Drained && !(e.Cordoned && e.Lifted)
 }

@@ -1,4 +1,5 @@
-package steps
+// Package waves selects the workers that are changed together.
+package waves
 
 import (
 	"cmp"
@@ -10,11 +11,12 @@ import (
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-
-	"ichor.maesh.dev/reconcile/internal/healthgate"
 )
 
 // A wave is a group of workers that start a change together. The next wave starts when all have
@@ -27,7 +29,7 @@ const maxWave = 100
 // Wave describes the machines that may start together.
 type Wave struct {
 	// Change returns what a machine would get. A wave has one pool.
-	Change func(*schema.TalosMachine) Change
+	Change func(*schema.TalosMachine) canary.Change
 	// MayStart has the caller's conditions for all machines but the first.
 	MayStart func(*schema.TalosMachine) bool
 	// Drains is set if the change takes the machines down.
@@ -36,9 +38,9 @@ type Wave struct {
 	Running []statefile.Flight
 }
 
-// NextWave returns the first machine of a queue, which the caller has checked, and the workers
+// Next returns the first machine of a queue, which the caller has checked, and the workers
 // that start with it. It is empty if that machine cannot join the running ones.
-func NextWave(d *Decision, w Wave, queue []*schema.TalosMachine) []*schema.TalosMachine {
+func Next(d *steps.Decision, w Wave, queue []*schema.TalosMachine) []*schema.TalosMachine {
 	var running, alone []*schema.TalosMachine
 	for _, f := range w.Running {
 		running = append(running, d.In.Cluster.Machine(f.Machine()))
@@ -79,19 +81,19 @@ func NextWave(d *Decision, w Wave, queue []*schema.TalosMachine) []*schema.Talos
 
 // MayRefill reports whether further workers may start beside the running ones. A drain that waits
 // for a disruption budget needs the other workers to come back.
-func MayRefill(d *Decision, running []statefile.Flight) bool {
+func MayRefill(d *steps.Decision, running []statefile.Flight) bool {
 	if len(running) == 0 || len(d.Next.Proved) == 0 {
 		return false
 	}
 	spec := d.In.Cluster.Object.Spec.Rollout
-	if parallel, _ := spec.ParallelWorkers.Of(d.workers().total); len(running) >= parallel || len(healthgate.Of(spec)) > 0 || len(running) != len(core.Flights(d.Next)) {
+	if parallel, _ := spec.ParallelWorkers.Of(d.Workers().Total); len(running) >= parallel || len(healthgate.Of(spec)) > 0 || len(running) != len(core.Flights(d.Next)) {
 		return false
 	}
 	return !slices.ContainsFunc(running, func(f statefile.Flight) bool { return !onCourse(d, f) })
 }
 
 // onCourse reports whether a worker's flight advances without any sign of trouble.
-func onCourse(d *Decision, f statefile.Flight) bool {
+func onCourse(d *steps.Decision, f statefile.Flight) bool {
 	name := f.Machine()
 	if m := d.In.Cluster.Machine(name); m == nil || !goesInWaves(d, m) {
 		return false
@@ -113,7 +115,7 @@ func drainsSlowly(in *core.Input, name string, e *statefile.Evacuation) bool {
 }
 
 // missing reports whether a machine in flight does not respond, and no recent reboot explains that.
-func missing(d *Decision, f statefile.Flight) bool {
+func missing(d *steps.Decision, f statefile.Flight) bool {
 	if _, responds := d.In.Observed(f.Machine()); responds {
 		return false
 	}
@@ -132,11 +134,11 @@ func leavesRoom(in *core.Input, wave []*schema.TalosMachine, zone string) bool {
 	var outside []kube.Node
 	for _, m := range in.Cluster.Machines {
 		if !slices.Contains(wave, m) && (core.TakesPods(in, m) || justUncordoned(in, m)) && zoneOf(in, m) == zone {
-			outside = append(outside, nodeOf(in, m))
+			outside = append(outside, steps.NodeOf(in, m))
 		}
 	}
 	return !slices.ContainsFunc(wave, func(m *schema.TalosMachine) bool {
-		from := nodeOf(in, m)
+		from := steps.NodeOf(in, m)
 		return !slices.ContainsFunc(outside, func(to kube.Node) bool { return to.TakesPodsOf(from) })
 	})
 }
@@ -148,17 +150,17 @@ func justUncordoned(in *core.Input, m *schema.TalosMachine) bool {
 }
 
 // waveSize returns how many workers may start. One more than have finished doubles a wave each time.
-func waveSize(d *Decision, c Change, w Wave) int {
+func waveSize(d *steps.Decision, c canary.Change, w Wave) int {
 	spec, proved := d.In.Cluster.Object.Spec.Rollout, d.Next.Proved[string(c)]
 	// Storage rebuilds its replicas after each reboot, and its gates judge one machine at a time.
 	storage := spec.Storage != nil && (spec.Storage.Longhorn != nil || spec.Storage.RookCeph != nil)
 	if proved == 0 || len(d.Next.Flights) > len(w.Running) || storage && w.Drains {
 		return 0
 	}
-	workers := d.workers()
-	parallel, _ := spec.ParallelWorkers.Of(workers.total) // An invalid limit is 0.
-	unavailable, _ := spec.MaxUnavailableWorkers.Of(workers.total)
-	for _, name := range workers.downOrCordoned {
+	workers := d.Workers()
+	parallel, _ := spec.ParallelWorkers.Of(workers.Total) // An invalid limit is 0.
+	unavailable, _ := spec.MaxUnavailableWorkers.Of(workers.Total)
+	for _, name := range workers.DownOrCordoned {
 		if !slices.ContainsFunc(w.Running, func(f statefile.Flight) bool { return f.Machine() == name }) {
 			unavailable--
 		}
@@ -171,11 +173,11 @@ func waveSize(d *Decision, c Change, w Wave) int {
 }
 
 // goesInWaves is false for the machines that always go alone.
-func goesInWaves(d *Decision, m *schema.TalosMachine) bool {
+func goesInWaves(d *steps.Decision, m *schema.TalosMachine) bool {
 	return !core.IsControlPlane(m) && !d.Etcd.Holds(m.Metadata.Name) && m.Metadata.Name != d.Next.AgentOn
 }
 
-func mayJoinWave(d *Decision, m *schema.TalosMachine) bool {
+func mayJoinWave(d *steps.Decision, m *schema.TalosMachine) bool {
 	return goesInWaves(d, m) && !core.Unavailable(d.In, m, true) && core.Unhealthy(d.In, d.Next, m.Metadata.Name) == ""
 }
 
@@ -196,29 +198,18 @@ func zoneOf(in *core.Input, m *schema.TalosMachine) string {
 
 // NewDrain returns the record of a drain that starts without checking the gates again, because
 // the first machine of its wave has just passed them.
-func NewDrain(d *Decision, owner string) *statefile.Evacuation {
+func NewDrain(d *steps.Decision, owner string) *statefile.Evacuation {
 	return &statefile.Evacuation{Owner: owner, Since: d.In.Timestamp()}
 }
 
 // Together returns the result that plans one call for each of some flights of a wave. The calls of
 // a wave of one block all other work until they are resolved.
-func Together(d *Decision, holder string, wave []statefile.Flight, calls []core.Action) Result {
+func Together(d *steps.Decision, holder string, wave []statefile.Flight, calls []core.Action) steps.Result {
 	for n := range calls {
 		calls[n].InWave = calls[n].InWave || len(calls) > 1 || core.InWave(d.Next, calls[n].Machine) || core.InWave(d.In.State, calls[n].Machine)
 	}
 	if l := d.Next.Lock; len(wave) > 1 && l != nil && l.Holder == holder {
 		l.Reason = "a wave of " + plural.Of(len(wave), "worker", "workers")
 	}
-	return Calls(calls)
-}
-
-// waitsForMate reports whether another worker of the machine's wave is down. A disruption budget
-// may block this machine's drain until that one is back. One that is long overdue does not count,
-// because its repair needs the lock.
-func waitsForMate(in *core.Input, name string) bool {
-	overdue := in.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(in.Timing) + in.Timing.Return
-	return core.InWave(in.State, name) && slices.ContainsFunc(in.State.Flights, func(f statefile.Flight) bool {
-		e := core.DrainOf(f)
-		return f.Machine() != name && !core.Failed(f) && drain.Over(e) && in.Elapsed(core.DrainMoment(f.Machine(), e), e.Since) < overdue
-	})
+	return steps.Calls(calls)
 }

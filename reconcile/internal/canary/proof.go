@@ -1,4 +1,4 @@
-package steps
+package canary
 
 import (
 	"crypto/sha256"
@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -48,7 +49,7 @@ func NeedsProof(in *core.Input, m *schema.TalosMachine, staged bool) bool {
 }
 
 // CountedChange returns the value of Action.Change for a call that sends a machine's config.
-func CountedChange(d *Decision, m *schema.TalosMachine, staged bool) string {
+func CountedChange(d *steps.Decision, m *schema.TalosMachine, staged bool) string {
 	if change := ConfigChange(d.In, m); NeedsProof(d.In, m, staged) || Proved(d.Next, change) {
 		return string(change)
 	}
@@ -64,7 +65,7 @@ func Prove(s *statefile.State, c Change) {
 }
 
 // ProveImage is Prove for a worker that has finished an upgrade.
-func ProveImage(d *Decision, name string, c talos.Component, image string) {
+func ProveImage(d *steps.Decision, name string, c talos.Component, image string) {
 	if NeedsProof(d.In, d.In.Cluster.Machine(name), false) {
 		Prove(d.Next, ImageChange(c, image))
 	}
@@ -72,7 +73,7 @@ func ProveImage(d *Decision, name string, c talos.Component, image string) {
 
 // ForgetProof starts again with one machine after a failure, a finished change or a new commit. A
 // commit keeps the proof of the configs that are already staged.
-func ForgetProof(d *Decision) {
+func ForgetProof(d *steps.Decision) {
 	s := d.Next
 	if d.In.Previous() != nil {
 		staged := map[string]bool{}

@@ -1,4 +1,5 @@
-package steps
+// Package canary keeps an untested config on one machine of each pool, and records the changes that machines have survived.
+package canary
 
 import (
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -17,15 +18,15 @@ func isCanary(s *statefile.State, memory *statefile.MachineState) bool {
 	return memory.StagedDigest != ""
 }
 
-// IsCanary reports whether a machine keeps the others of its role from staging an untested config.
-func IsCanary(s *statefile.State, name string) bool {
+// Is reports whether a machine keeps the others of its role from staging an untested config.
+func Is(s *statefile.State, name string) bool {
 	memory := s.Machines[name]
 	return memory != nil && isCanary(s, memory)
 }
 
-// Canaries returns the sorted canaries of each role. It omits the machines that the operator has
+// ByRole returns the sorted canaries of each role. It omits the machines that the operator has
 // set aside, and those that are no longer in Git.
-func Canaries(c core.Cluster, s *statefile.State) map[string][]string {
+func ByRole(c core.Cluster, s *statefile.State) map[string][]string {
 	found := map[string][]string{}
 	for _, m := range c.Machines {
 		memory := s.Machines[m.Metadata.Name]
@@ -63,7 +64,7 @@ func SpreadObjection(cluster core.Cluster, s *statefile.State, a core.Action) st
 	if a.Kind == core.ActTry || a.Repair || Proved(s, Change(a.Change)) || s.Machines[a.Machine] == nil {
 		return ""
 	}
-	for _, other := range Canaries(cluster, s)[s.Machines[a.Machine].Role] {
+	for _, other := range ByRole(cluster, s)[s.Machines[a.Machine].Role] {
 		if other != a.Machine {
 			return other + " has an untested config, and must be healthy with it first"
 		}
