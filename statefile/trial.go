@@ -11,11 +11,14 @@ type Trial struct {
 	Taken time.Time `json:"taken,omitzero"`
 	// Baseline describes each owner of pods. An entry is never renewed while its owner is worse.
 	Baseline []OwnerBaseline `json:"baseline,omitempty"`
-	// Absent lists the Nodes that were down or cordoned at Taken.
+	// Nodes counts the Nodes before the change, and Absent lists those that were down or cordoned.
+	Nodes  int      `json:"nodes,omitempty"`
 	Absent []string `json:"absent,omitempty"`
 	// Machines are those that the change has reached, and Last is the latest of them.
 	Machines map[string]*TrialMachine `json:"machines,omitempty"`
 	Last     string                   `json:"last,omitempty"`
+	// Commit was applied when the latest part was sent.
+	Commit string `json:"commit,omitempty"`
 	// Sync is absent unless the change has reached the manifest sync.
 	Sync SyncPhase `json:"sync,omitempty"`
 	// Pulled lists the Pull.Proof of each pull that has succeeded.
@@ -66,7 +69,7 @@ type OwnerBaseline struct {
 // TrialMachine is one machine's part in a Trial.
 type TrialMachine struct {
 	Phase MachinePhase `json:"phase"`
-	// Parts has the latest change of each kind that the machine was sent.
+	// Parts has what the machine was sent, from before the trial to its latest change.
 	Parts []Part `json:"parts,omitempty"`
 	// Before is what worked on the machine. Only devices and drivers remain once it has passed.
 	Before []Workload `json:"before,omitempty"`
@@ -100,9 +103,21 @@ type Part struct {
 	// From and To are images for a version, and digests otherwise. From is absent if it is not known.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
-	// Reverted is set in a Finding once Git has reverted the part.
-	Reverted bool `json:"reverted,omitempty"`
+	// Revert is set only in a Finding.
+	Revert RevertPhase `json:"revert,omitempty"`
 }
+
+// RevertPhase is how far a part has been reverted.
+type RevertPhase string
+
+const (
+	// NotReverted means that Git declares the part, or something that may contain it.
+	NotReverted RevertPhase = ""
+	// RevertDeclared lasts while Git declares what the machine had before.
+	RevertDeclared RevertPhase = "Declared"
+	// RevertDone means that nothing of the revert is left to send. It lasts until Git declares the same part again.
+	RevertDone RevertPhase = "Done"
+)
 
 // PartKind is a kind of change.
 type PartKind string
@@ -135,7 +150,7 @@ type Finding struct {
 	On      []string     `json:"on,omitempty"`
 	Message string       `json:"message"`
 	Phase   FindingPhase `json:"phase"`
-	// Since is when it was first seen. Commit was applied then, and Machine had Parts.
+	// Since is when it was first seen. Commit is the one that it is attributed to, and Parts are what Machine had then.
 	Since  time.Time `json:"since"`
 	Commit string    `json:"commit,omitempty"`
 	Parts  []Part    `json:"parts,omitempty"`
@@ -174,7 +189,7 @@ func (p FindingPhase) Reported() bool { return p != FindingNoticed && p != Findi
 
 // Suspect tells a correction from the rest of the change that a machine is suspected of.
 type Suspect struct {
-	// Declared has a digest of each kind of part that Git declared for the machine.
+	// Declared identifies each kind of part that Git declared for the machine.
 	Declared map[PartKind]string `json:"declared,omitempty"`
 	// Corrections are the kinds that Git has changed since, and that the machine does not run yet.
 	Corrections []PartKind `json:"corrections,omitempty"`

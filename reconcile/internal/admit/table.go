@@ -126,7 +126,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Alarm:        workloadRules,
 	Repair:       workloadRules,
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding}, workloadRules),
-	Correction:   {WorkloadsWorse, WorkloadsUnread},
+	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      workloadRules,
 	Override:     workloadRules,
 	SignedReboot: {WorkersDown},

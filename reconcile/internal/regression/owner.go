@@ -88,7 +88,7 @@ func (s Scene) failuresOf(ref workload.Ref) (f failures) {
 		case moving: // It may depend on a pod that cannot leave the drained machine.
 		case standing == Changed:
 			f.onChanged = append(f.onChanged, pod)
-		case pod.Node == "" && s.LostRoom:
+		case pod.Node == "" && s.LostRoom && !s.Reported[ref]:
 		case pod.Node == "", !pod.Created.Before(s.Began):
 			f.replacements = append(f.replacements, pod)
 		case pod.Restarts >= chronicRestarts && !s.Worse[ref]: // The baseline saw it between two crashes.

@@ -40,7 +40,7 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 		return Rest{true, timing.ComeBack} // A rollback or an uncordon usually ends sooner.
 	case c.Sync.Result == statefile.ResultFailure:
 		return Rest{true, settle}
-	case unfinished, len(s.Intents()) > 0:
+	case unfinished, len(s.Intents()) > 0, settling(s.Trial):
 		return Rest{}
 	case c.Reason == "SyncingManifests":
 		return Rest{true, timing.Return}
@@ -69,6 +69,14 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 	}
 	// A fault such as an unreachable machine may pass, but a run must not wait for that forever.
 	return Rest{reason.Status.Of(c.Sync.WaitingFor).Severity > reason.Progress || c.anyMachine(core.WorkloadsRegressed), timing.Return}
+}
+
+// settling reports whether the workloads are watched after a change, and have shown no harm. t may be nil.
+func settling(t *statefile.Trial) bool {
+	if t == nil || t.Phase != statefile.TrialWatching {
+		return false
+	}
+	return len(t.Findings) == 0 && t.Unread == nil
 }
 
 func waitsForOperator(why string) bool {

@@ -41,7 +41,10 @@ func sortedOwners(owners map[workload.Ref]workload.Owner) []workload.Ref {
 
 // startBaseline records the cluster's time and its absent Nodes at the start of a change.
 func startBaseline(t *statefile.Trial, scene regression.Scene) {
-	t.Taken = clusterTime(scene)
+	if len(t.Findings) == 0 { // Otherwise their pods would become older than the change.
+		t.Taken = clusterTime(scene)
+	}
+	t.Nodes = len(scene.Places)
 	t.Absent = nil
 	for _, name := range slices.Sorted(maps.Keys(scene.Places)) {
 		if absent(scene.Places[name].Node) {
@@ -58,6 +61,18 @@ func clusterTime(scene regression.Scene) (latest time.Time) {
 		}
 	}
 	return core.Stamp(latest).Truncate(time.Second)
+}
+
+// countAccepted makes the accepted failures of machines that change again a part of the baseline, because
+// their pods are no longer excused afterwards.
+func countAccepted(t *statefile.Trial, scene regression.Scene, machines []string) {
+	for node, place := range scene.Places {
+		m := t.Machines[place.Machine]
+		if m != nil && m.Phase == statefile.MachineAccepted && slices.Contains(machines, place.Machine) {
+			place.Standing = regression.Changing
+			scene.Places[node] = place
+		}
+	}
 }
 
 // extendBaseline adds new owners, and follows the scaling of those that are no worse. An owner that is

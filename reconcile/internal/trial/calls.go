@@ -81,12 +81,13 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 		return scene, false
 	}
 	scene = sceneOf(d, t)
-	if t.Phase == statefile.TrialClosed && len(t.Findings) == 0 {
-		if !hasWorkloads(scene) {
+	if t.Phase == statefile.TrialClosed {
+		if len(t.Findings) == 0 && !hasWorkloads(scene) {
 			return scene, false
 		}
 		startBaseline(t, scene)
 	}
+	countAccepted(t, scene, machines)
 	dropReplaced(t, scene)
 	extendBaseline(t, scene)
 	setPhase(d, t, statefile.TrialWorking)
@@ -136,8 +137,13 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 		return
 	}
 	for _, part := range partsOf(d, a) {
-		m.Parts = slices.DeleteFunc(m.Parts, func(p statefile.Part) bool { return p.Kind == part.Kind && p.Component == part.Component })
-		m.Parts = append(m.Parts, part)
+		earlier := xslices.Find(m.Parts, func(p statefile.Part) bool { return p.Kind == part.Kind && p.Component == part.Component })
+		if earlier == nil {
+			m.Parts = append(m.Parts, part)
+		} else {
+			earlier.To = part.To // Either change may cause a late fault, so a revert must undo both.
+		}
+		t.Commit = d.In.Cluster.Commit
 		t.Last = a.Machine
 	}
 	if a.Kind == core.ActUpdateNode { // No flight gives its evictions the time to show.
@@ -190,6 +196,7 @@ func recordSync(d *steps.Decision) {
 	}
 	setPhase(d, t, statefile.TrialWorking)
 	t.Sync = statefile.SyncRunning
+	t.Commit = d.In.Cluster.Commit
 	retry(t)
 	for _, name := range d.Wanted {
 		if !setAside(d, name) {

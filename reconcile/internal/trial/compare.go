@@ -209,6 +209,9 @@ func carryOver(d *steps.Decision, t *statefile.Trial, current []statefile.Findin
 		if moved, found := ended[subjectOf(f)]; found {
 			f = inherit(f, moved)
 		}
+		if t.Phase == statefile.TrialClosed && !f.Phase.Reported() {
+			continue // No change is being checked.
+		}
 		next = append(next, f)
 		room--
 	}
@@ -247,7 +250,13 @@ func lastChanged(t *statefile.Trial) string {
 func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.Finding {
 	f.Phase = statefile.FindingOpen
 	f.Since = d.In.Timestamp()
-	f.Commit = d.In.Cluster.Commit
+	f.Commit = t.Commit
+	for _, earlier := range t.Findings {
+		if subjectOf(earlier) == subjectOf(f) && earlier.Phase != statefile.FindingReverted {
+			f.Commit = earlier.Commit // The workload was damaged before the latest part.
+			break
+		}
+	}
 	f.Parts = slices.Clone(t.Machines[f.Machine].Parts)
 	followReverts(d, &f)
 	// Where many pods flap, each would otherwise extend the wait for the previous one.

@@ -23,6 +23,7 @@ func convertChecks(d *steps.Decision) {
 	}
 	t := recordOf(d)
 	t.Phase = statefile.TrialWatching
+	t.Commit = d.In.State.Revision.Applied
 	t.Taken = checks[0].Taken
 	t.Suspects = map[string]*statefile.Suspect{}
 	for _, name := range changed {
@@ -79,5 +80,9 @@ func partOfCheck(d *steps.Decision, c *statefile.WorkloadCheck) statefile.Part {
 		image := d.In.Seen[c.Machine].Config.Images.Of(talos.Component(c.Component))
 		return statefile.Part{Kind: statefile.PartKubernetes, Component: c.Component, To: cmp.Or(image, c.Component+":"+memory.Kubernetes)}
 	}
-	return statefile.Part{Kind: statefile.PartConfig, From: c.Config, To: c.Suspect, Reverted: c.Reverted}
+	part := statefile.Part{Kind: statefile.PartConfig, From: c.Config, To: c.Suspect}
+	if c.Reverted {
+		part.Revert = statefile.RevertDone
+	}
+	return part
 }

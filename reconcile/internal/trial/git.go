@@ -30,7 +30,7 @@ func declared(d *steps.Decision, m *schema.TalosMachine, kind statefile.PartKind
 	case statefile.PartConfig:
 		return view.WantedSettings, view.WantedSettings != ""
 	case statefile.PartTalos:
-		return shortDigest(view.Installer.Image), view.Wanted != ""
+		return view.Installer.Image, view.Wanted != ""
 	case statefile.PartKubernetes:
 		return shortDigest(xslices.Map(core.KubernetesComponents, view.Targets.Of)), view.Wanted != ""
 	}
@@ -68,34 +68,47 @@ func older(version, than string) bool {
 func followReverts(d *steps.Decision, f *statefile.Finding) {
 	m := d.In.Cluster.Machine(f.Machine)
 	for n, part := range f.Parts {
-		f.Parts[n].Reverted = partReverted(d, m, part)
+		switch {
+		case part.Kind == statefile.PartConfig, part.Kind == statefile.PartNode:
+			f.Parts[n].Revert = settingsRevert(d, m, part)
+		case versionReverted(d, m, part):
+			f.Parts[n].Revert = statefile.RevertDeclared
+		default:
+			f.Parts[n].Revert = statefile.NotReverted
+		}
 	}
 }
 
-// partReverted needs no response from the machine. A version is reverted while Git declares an older
-// one. Anything else is reverted from the commit that restores it until one declares the same change again.
-func partReverted(d *steps.Decision, m *schema.TalosMachine, p statefile.Part) bool {
+// versionReverted reports whether Git declares an older version, or the previous image. The machine need not respond.
+func versionReverted(d *steps.Decision, m *schema.TalosMachine, p statefile.Part) bool {
 	spec := d.In.Cluster.Object.Spec
 	view := d.In.Seen[m.Metadata.Name].Config
-	switch p.Kind {
-	case statefile.PartTalos:
-		image := cmp.Or(view.Installer.Image, spec.Target(m.Spec).Image)
-		restored := image == p.From && image != p.To
-		return restored || older(talos.ReleaseOf(image), talos.ReleaseOf(p.To))
-	case statefile.PartKubernetes:
+	if p.Kind == statefile.PartKubernetes {
 		version := cmp.Or(talos.ReleaseOf(view.Targets.Of(talos.Component(p.Component))), spec.KubernetesVersion)
 		return older(version, talos.ReleaseOf(p.To))
 	}
+	image := cmp.Or(view.Installer.Image, spec.Target(m.Spec).Image)
+	restored := image == p.From && image != p.To
+	return restored || older(talos.ReleaseOf(image), talos.ReleaseOf(p.To))
+}
+
+// settingsRevert returns the next phase of the revert of a config or of taints. The machine need not respond.
+func settingsRevert(d *steps.Decision, m *schema.TalosMachine, p statefile.Part) statefile.RevertPhase {
 	digest, known := declared(d, m, p.Kind)
-	if !known {
-		return p.Reverted
+	whole := cmp.Or(d.In.Seen[m.Metadata.Name].Config.Wanted, digest) // A converted record has the digests of whole configs.
+	switch {
+	case !known:
+		return p.Revert
+	case p.To == digest, p.To == whole:
+		return statefile.NotReverted
+	case p.Revert == statefile.RevertDone:
+		return statefile.RevertDone
+	case p.From != digest && p.From != whole:
+		return statefile.NotReverted
+	case lacks(d, m, p.Kind):
+		return statefile.RevertDeclared
 	}
-	// A converted record has the digests of whole configs.
-	declares := func(value string) bool { return value == digest || value != "" && value == view.Wanted }
-	if declares(p.To) {
-		return false
-	}
-	return p.Reverted || declares(p.From)
+	return statefile.RevertDone
 }
 
 // followCorrections finds the parts of each suspect that Git has changed.
@@ -147,8 +160,10 @@ func followSuspects(d *steps.Decision, t *statefile.Trial) {
 		switch m.Phase {
 		case statefile.MachineAccepted:
 		case statefile.MachinePassed:
-			if anyMachine {
-				suspected[name] = t.Suspects[name] != nil || !lacks(d, d.In.Cluster.Machine(name), statefile.PartConfig)
+			mayHideAPI := t.Unread != nil && slices.Contains(d.Wanted, name)
+			if anyMachine || mayHideAPI {
+				hasLatest := unsent(d, t, statefile.PartConfig) || !lacks(d, d.In.Cluster.Machine(name), statefile.PartConfig)
+				suspected[name] = t.Suspects[name] != nil || hasLatest
 			}
 		default:
 			suspected[name] = true
@@ -161,20 +176,48 @@ func followSuspects(d *steps.Decision, t *statefile.Trial) {
 		}
 		suspects[name] = t.Suspects[name]
 		if suspects[name] == nil {
-			suspects[name] = newSuspect(d, d.In.Cluster.Machine(name))
+			suspects[name] = newSuspect(d, t, d.In.Cluster.Machine(name))
 		}
 	}
 	t.Suspects = suspects
 }
 
-func newSuspect(d *steps.Decision, m *schema.TalosMachine) *statefile.Suspect {
+func newSuspect(d *steps.Decision, t *statefile.Trial, m *schema.TalosMachine) *statefile.Suspect {
 	suspect := &statefile.Suspect{}
 	for _, kind := range machineParts {
-		if digest, known := declared(d, m, kind); known {
-			declare(suspect, kind, digest)
+		digest, known := declared(d, m, kind)
+		if !known {
+			continue
 		}
+		// A user may see the damage, and correct it, before a comparison does.
+		if sent, found := sentTo(t, m.Metadata.Name, kind); found && unsent(d, t, kind) {
+			digest = sent.To
+		}
+		declare(suspect, kind, digest)
 	}
 	return suspect
+}
+
+// unsent reports whether Git has replaced a part since the last machine got it, so that no machine has the new one.
+func unsent(d *steps.Decision, t *statefile.Trial, kind statefile.PartKind) bool {
+	part, found := sentTo(t, t.Last, kind)
+	if !found || t.Commit == d.In.Cluster.Commit {
+		return false
+	}
+	target, known := declared(d, d.In.Cluster.Machine(t.Last), kind)
+	if kind == statefile.PartKubernetes {
+		target = d.In.Seen[t.Last].Config.Targets.Of(talos.Component(part.Component))
+	}
+	return known && target != part.To
+}
+
+func sentTo(t *statefile.Trial, name string, kind statefile.PartKind) (part statefile.Part, found bool) {
+	if m := t.Machines[name]; m != nil {
+		if p := xslices.Find(m.Parts, func(p statefile.Part) bool { return p.Kind == kind }); p != nil {
+			return *p, true
+		}
+	}
+	return part, false
 }
 
 func shortDigest(parts ...any) string {

@@ -33,7 +33,7 @@ func reverted(f statefile.Finding) bool {
 	if len(f.Parts) == 0 {
 		return false // It followed a manifest sync alone.
 	}
-	return !slices.ContainsFunc(f.Parts, func(p statefile.Part) bool { return !p.Reverted })
+	return !slices.ContainsFunc(f.Parts, func(p statefile.Part) bool { return p.Revert == statefile.NotReverted })
 }
 
 // AwaitsCorrection reports whether Git has changed a part of a machine since that became a suspect.

@@ -52,9 +52,9 @@ func TestNextTrialPhase(t *testing.T) {
 }
 
 func TestHolding_EndsOnlyWhenEveryPartIsReverted(t *testing.T) {
-	parts := []statefile.Part{{Kind: statefile.PartTalos, Reverted: true}, {Kind: statefile.PartConfig}}
+	parts := []statefile.Part{{Kind: statefile.PartTalos, Revert: statefile.RevertDeclared}, {Kind: statefile.PartConfig}}
 	record := &statefile.Trial{Findings: []statefile.Finding{{Phase: statefile.FindingFailed, Parts: parts}}}
 	require.Len(t, Holding(record), 1)
-	parts[1].Reverted = true
+	parts[1].Revert = statefile.RevertDone
 	require.Empty(t, Holding(record))
 }

@@ -148,7 +148,8 @@ func runsPods(d *steps.Decision, name string) bool {
 }
 
 // lostRoom reports whether something other than the change has taken room for pods away since the baseline.
-func lostRoom(t *statefile.Trial, places map[string]regression.Place) (lost bool) {
+func lostRoom(t *statefile.Trial, places map[string]regression.Place) bool {
+	lost := len(places) < t.Nodes
 	for _, place := range places {
 		if place.Relabeled {
 			return false // That is the likelier reason why a pod fits nowhere.

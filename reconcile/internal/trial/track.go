@@ -155,7 +155,8 @@ func keepOnlyReverted(t *statefile.Trial) {
 	keepFindings(t, func(f statefile.Finding) bool { return f.Phase.Reported() })
 	worse := worseIn(t.Findings)
 	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return worse[regression.RefOf(b)] })
-	for name := range t.Machines {
+	for name, m := range t.Machines {
+		m.Before = xslices.Filter(m.Before, func(w statefile.Workload) bool { return worse[workload.Ref{Kind: w.Kind, Name: w.Name}] })
 		if len(findingsOf(t, name)) == 0 {
 			delete(t.Machines, name)
 		}
