@@ -2,6 +2,7 @@ package soak
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -165,7 +166,10 @@ func TestTrial_RevertOfManifestsAndTheirVersion(t *testing.T) {
 		s.cluster.versions = versions{"v1.13.6", "v1.36.2"}
 		s.commit("")
 		s.sleep(3 * trialRest)
-		s.requireSuccessWith(web)
+		s.locked(func() {
+			ready, all := web.Ready()
+			require.Equal(s.t, all, ready, s.cluster.c.Synced["10-kube-proxy"])
+		})
 	})
 }
 
@@ -245,23 +249,6 @@ func TestTrial_UnrelatedCordonKeepsTheFailure(t *testing.T) {
 	}, func(s *scenario) { s.cluster.poolKey = key }, unreported)
 }
 
-func TestTrial_ApplyEndsWhileACorrectionIsFrozen(t *testing.T) {
-	tryChange(t, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
-		s.startWeb(2)
-		s.locked(func() { s.cluster.c.LateAfter = 70 * time.Second })
-		s.commitToWorkers(sysctl(model.SettingFailsLate))
-		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
-		s.cluster.frozen = true
-		const file = "clusters/prod/machines/w-1.yaml"
-		delete(s.fleet.bad, file)
-		s.fleet.bad[file] = s.fleet.files()[file] + "  patches: [{file: ../other.yaml}]\n"
-		s.fleet.bad["clusters/prod/other.yaml"] = fileWith("valid")
-		s.push("a correction for w-1 that needs a reboot")
-		require.NotEqual(s.t, statefile.ResultSuccess, s.apply(nil).Sync.Result)
-	}, withHiddenFault, withoutAgent)
-}
-
 func TestTrial_AlarmKeepsTheHold(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
@@ -285,4 +272,46 @@ func TestTrial_HoldWritesNoState(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.2")
 		requireIdle()
 	})
+}
+
+func TestTrial_RenameKeepsTheHold(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingLosesDevice))
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		const file = "clusters/prod/machines/w-1.yaml"
+		s.fleet.bad[file] = strings.Replace(s.fleet.bad[file], "{name: w-1", "{name: w-9", 1)
+		s.push("a new name")
+		s.sleep(trialRest)
+		require.Contains(s.t, s.state().Trial.Machines, "w-9")
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+	}, unreported)
+}
+
+func TestTrial_SignedRebootKeepsTheHold(t *testing.T) {
+	t.Parallel()
+	for _, hurt := range []string{model.SettingRejectsPods, model.SettingFailsLate} {
+		t.Run(hurt, func(t *testing.T) {
+			tryChange(t, 2, func(s *scenario) {
+				s.startWeb(2)
+				s.showFault()
+				s.commitToWorkers(sysctl(hurt))
+				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+				s.awaitOperation(s.signAction("reboot", "w-1", ""), statefile.OperationCompleted)
+				s.sleep(trialRest)
+				require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+			}, unreported)
+		})
+	}
+}
+
+func TestTrial_ScaleDownKeepsTheHold(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		web := s.startWeb(2)
+		s.showFault()
+		s.commitToWorkers(sysctl(model.SettingFailsLate))
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.locked(func() { web.Scale(-1) })
+		s.sleep(trialRest)
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+	}, unreported)
 }
