@@ -74,7 +74,7 @@ var unredacted = map[string]string{
 	"Trial":            "Phase Absent Commit Last Sync Pulled",
 	"TrialMachine":     "Phase BootID Placement",
 	"OwnerBaseline":    "Kind Name Template",
-	"Part":             "Kind Component From To Revert",
+	"Part":             "Kind Component From To Lines Revert",
 	"Pull":             "Registry Image Proof",
 	"Finding":          "Machine Kind Name Symptom On Phase Commit",
 	"Suspect":          "Declared Corrections",

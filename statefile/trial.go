@@ -103,6 +103,8 @@ type Part struct {
 	// From and To are images for a version, and digests otherwise. From is absent if it is not known.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
+	// Lines has a digest of each line that one config adds or removes, unless there are many.
+	Lines string `json:"lines,omitempty"`
 	// Revert is set only in a Finding.
 	Revert RevertPhase `json:"revert,omitempty"`
 }
@@ -146,7 +148,7 @@ type Finding struct {
 	Kind    string  `json:"kind"`
 	Name    string  `json:"name"`
 	Symptom Symptom `json:"symptom"`
-	// On lists the unchanged machines on which its pods fail.
+	// On lists the unchanged machines on which its new pods fail.
 	On      []string     `json:"on,omitempty"`
 	Message string       `json:"message"`
 	Phase   FindingPhase `json:"phase"`
@@ -154,6 +156,8 @@ type Finding struct {
 	Since  time.Time `json:"since"`
 	Commit string    `json:"commit,omitempty"`
 	Parts  []Part    `json:"parts,omitempty"`
+	// Amended is set from a change that may have removed the cause until the next timeout.
+	Amended bool `json:"amended,omitempty"`
 }
 
 // Symptom is how a finding shows.
@@ -180,8 +184,8 @@ const (
 	FindingFailed FindingPhase = "Failed"
 	// FindingRetrying had failed, and has another timeout because a correction was sent.
 	FindingRetrying FindingPhase = "Retrying"
-	// FindingReverted has outlasted the revert of its change.
-	FindingReverted FindingPhase = "Reverted"
+	// FindingOutlasted has outlasted the revert of its change. Its hold ended earlier, with Part.Revert.
+	FindingOutlasted FindingPhase = "Outlasted"
 )
 
 // Reported reports whether the finding has outlasted a timeout.

@@ -105,14 +105,13 @@ func TestCordon_OfAPausedMachineIsReported(t *testing.T) {
 	})
 }
 
-func TestRemedy_UpgradeWaitsForAStagedConfig(t *testing.T) {
+func TestRemedy_UpgradeWaitsForAConfigChange(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageFailsInstall)
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("retry with 'ichor node upgrade cp-1'")
-		s.holdDrain("cp-1")
-		s.commit(fileWith("good"))
+		s.commit(sysctl("good"))
 		s.awaitCluster(`'ichor node upgrade cp-1' \(once its config change has finished\)`)
 	})
 }

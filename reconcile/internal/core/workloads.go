@@ -43,7 +43,7 @@ func Affected(s *statefile.State, name string) bool {
 		if f.Machine != name && !slices.Contains(f.On, name) {
 			continue
 		}
-		if f.Phase == statefile.FindingReverted {
+		if f.Phase == statefile.FindingOutlasted {
 			continue
 		}
 		if corrected || f.Machine == name && f.Phase.Reported() {

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -115,7 +116,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	sort.Strings(notReady)
 	transition := describeTransition(d)
-	unread := trial.UnreadVerdict(d)
+	unread := cmp.Or(handover.UnreadVerdict(d), trial.UnreadVerdict(d))
 	gates, initial, kubeProxy := cmp.Or(trial.FailureVerdict(d), steps.GateVerdict(d.Next)), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
 	switch {
 	case !d.Cluster.None():

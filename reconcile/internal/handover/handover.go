@@ -119,3 +119,16 @@ func stopMessage(d *steps.Decision, h *statefile.Handover, l lease) string {
 	return fmt.Sprintf("%s, so the last working one, on %s, is not changed; %s, or add %s to spec.rollout.workloads.ignore",
 		cause, h.Machine, remedy, workload.ManagerLease)
 }
+
+// UnreadVerdict keeps a stop reported while the workloads cannot be read, when no machine is admitted
+// as far as Await. It returns the zero Verdict otherwise.
+func UnreadVerdict(d *steps.Decision) core.Verdict {
+	h, t := d.Next.Handover, d.Next.Trial
+	if h == nil || t == nil || t.Unread == nil {
+		return core.Verdict{}
+	}
+	if !Stopped(d, h.Machine) {
+		return core.Verdict{}
+	}
+	return core.Verdict{Reason: ReasonUnproved, Message: stopMessage(d, h, lease{state: unreadable, problem: t.Unread.Problem})}
+}

@@ -156,7 +156,7 @@ func (s Scene) elsewhere(b statefile.OwnerBaseline, f failures) statefile.Findin
 		return finding
 	}
 	finding.Message = describe(pods[0])
-	for _, pod := range pods {
+	for _, pod := range f.replacements {
 		if machine := s.Places[pod.Node].Machine; machine != "" && !slices.Contains(finding.On, machine) {
 			finding.On = append(finding.On, machine)
 		}

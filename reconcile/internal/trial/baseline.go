@@ -117,7 +117,7 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 	var before []statefile.Workload
 	kept := map[workload.Ref]bool{}
 	for _, w := range m.Before {
-		if ref := (workload.Ref{Kind: w.Kind, Name: w.Name}); worse[ref] && canRecover(w) {
+		if ref := (workload.Ref{Kind: w.Kind, Name: w.Name}); worse[ref] {
 			w.Containers = ""
 			before = append(before, w)
 			kept[ref] = true
@@ -137,11 +137,6 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 	m.BootID = node.BootID
 	m.Placement = placementOf(d, name, d.In.Record(name))
 	planPulls(d, t, name, scene.Nodes[node.Name].Images)
-}
-
-// canRecover is false for an entry that counts killed pods, which stay dead after a correction.
-func canRecover(w statefile.Workload) bool {
-	return slices.Contains([]string{workload.Machine, workload.Device, workload.CSIDriver, workload.DaemonSet}, w.Kind)
 }
 
 // hasWorkloads reports whether anything works that a change could make worse.

@@ -140,11 +140,13 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 		earlier := xslices.Find(m.Parts, func(p statefile.Part) bool { return p.Kind == part.Kind && p.Component == part.Component })
 		if earlier == nil {
 			m.Parts = append(m.Parts, part)
-		} else {
+		} else if earlier.To != part.To {
 			earlier.To = part.To // Either change may cause a late fault, so a revert must undo both.
+			earlier.Lines = ""   // Any config may amend one of the two.
 		}
 		t.Commit = d.In.Cluster.Commit
 		t.Last = a.Machine
+		recordAmendments(d, t, a)
 	}
 	if a.Kind == core.ActUpdateNode { // No flight gives its evictions the time to show.
 		core.RestartQuietPeriod(d.In, a.Machine, d.Next.Machines[a.Machine])
@@ -155,6 +157,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 func partsOf(d *steps.Decision, a core.Action) (parts []statefile.Part) {
 	seen := d.In.Seen[a.Machine]
 	config := statefile.Part{Kind: statefile.PartConfig, From: seen.Config.ActiveSettings, To: seen.Config.WantedSettings}
+	config.Lines = joinLines(linesOf(seen.Config.Diff))
 	switch a.Kind {
 	case core.ActTry:
 		if !seen.Config.OnlyInstaller {

@@ -86,6 +86,9 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 	for n := range t.Findings {
 		f := &t.Findings[n]
 		f.Phase = nextFindingPhase(f.Phase, factsOf(d, t, *f))
+		if f.Phase == statefile.FindingFailed {
+			f.Amended = false
+		}
 		byMachine[f.Machine] = append(byMachine[f.Machine], *f)
 	}
 	overflows := len(Holding(t)) >= maxFindings
@@ -126,6 +129,7 @@ func currentFindings(d *steps.Decision, t *statefile.Trial, scene regression.Sce
 		node, _ := core.NodeOf(d.In, name)
 		if place := scene.Places[node.Name]; place.Standing == regression.Changed {
 			found = append(found, scene.CompareNode(place, m)...)
+			found = append(found, vacated(t, scene, place)...)
 			found = append(found, checkPulls(d, t, name)...)
 		} else {
 			// Nothing shows that a machine which is down or being changed has recovered.
@@ -223,6 +227,7 @@ func carryOver(d *steps.Decision, t *statefile.Trial, current []statefile.Findin
 func inherit(f, moved statefile.Finding) statefile.Finding {
 	if f.Machine == moved.Machine {
 		f.Parts = slices.Clone(moved.Parts)
+		f.Amended = moved.Amended
 	} else if moved.Phase.Reported() {
 		return f
 	}
@@ -252,7 +257,7 @@ func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.
 	f.Since = d.In.Timestamp()
 	f.Commit = t.Commit
 	for _, earlier := range t.Findings {
-		if subjectOf(earlier) == subjectOf(f) && earlier.Phase != statefile.FindingReverted {
+		if subjectOf(earlier) == subjectOf(f) && earlier.Phase != statefile.FindingOutlasted {
 			f.Commit = earlier.Commit // The workload was damaged before the latest part.
 			break
 		}

@@ -39,7 +39,7 @@ func convertChecks(d *steps.Decision) {
 func convertCheck(d *steps.Decision, t *statefile.Trial, c *statefile.WorkloadCheck) {
 	m := addMachine(t, c.Machine)
 	*m = statefile.TrialMachine{Phase: statefile.MachineChanging, Parts: []statefile.Part{partOfCheck(d, c)}, Taken: c.Taken, BootID: c.BootID, Placement: c.Placement}
-	m.Before = append(xslices.Filter(c.Before, canRecover), healthOf(c.Machine))
+	m.Before = append(xslices.Filter(c.Before, func(w statefile.Workload) bool { return !movesPods(w.Kind) }), healthOf(c.Machine))
 	t.Last = c.Machine
 	t.Suspects[c.Machine] = &statefile.Suspect{}
 	if view := d.In.Seen[c.Machine].Config; c.Regressed && view.ActiveSettings != "" {
@@ -48,7 +48,7 @@ func convertCheck(d *steps.Decision, t *statefile.Trial, c *statefile.WorkloadCh
 	for _, w := range c.Before {
 		// Those records listed only the owners that had all their replicas.
 		b := statefile.OwnerBaseline{Kind: w.Kind, Name: w.Name, Ready: math.MaxInt32}
-		if !canRecover(w) && !slices.Contains(t.Baseline, b) {
+		if movesPods(w.Kind) && !slices.Contains(t.Baseline, b) {
 			t.Baseline = append(t.Baseline, b)
 		}
 		if w.Worse && c.Regressed {
@@ -60,6 +60,7 @@ func convertCheck(d *steps.Decision, t *statefile.Trial, c *statefile.WorkloadCh
 func findingOfCheck(d *steps.Decision, c *statefile.WorkloadCheck, w statefile.Workload, parts []statefile.Part) statefile.Finding {
 	f := statefile.Finding{Machine: c.Machine, Kind: w.Kind, Name: w.Name, Symptom: statefile.SymptomFails, Phase: statefile.FindingFailed,
 		Message: fmt.Sprintf("%s %s is worse on %s", w.Kind, w.Name, c.Machine), Since: d.In.Timestamp(), Commit: d.In.State.Revision.Applied, Parts: slices.Clone(parts)}
+	f.Amended = true // Those records did not say whether the pods failed on this machine.
 	if c.Retried {
 		f.Phase = statefile.FindingRetrying
 	}

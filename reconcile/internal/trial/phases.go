@@ -29,9 +29,9 @@ func nextFindingPhase(phase statefile.FindingPhase, f findingFacts) statefile.Fi
 		}
 	case statefile.FindingFailed:
 		if f.reverted && !f.awaitsCorrection {
-			return statefile.FindingReverted
+			return statefile.FindingOutlasted
 		}
-	case statefile.FindingReverted:
+	case statefile.FindingOutlasted:
 		if !f.reverted {
 			return statefile.FindingFailed
 		}
@@ -49,7 +49,7 @@ func comparedPhase(findings []statefile.Finding) statefile.MachinePhase {
 		if f.Phase == statefile.FindingFailed {
 			return statefile.MachineFailed
 		}
-		if f.Phase != statefile.FindingReverted {
+		if f.Phase != statefile.FindingOutlasted {
 			phase = statefile.MachineChecking
 		}
 	}

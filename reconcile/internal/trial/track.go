@@ -126,7 +126,7 @@ func noWorse(d *steps.Decision, t *statefile.Trial) bool {
 		if f.Phase == statefile.FindingNoticed && waitedEnough {
 			continue
 		}
-		if f.Phase != statefile.FindingReverted {
+		if f.Phase != statefile.FindingOutlasted {
 			return false
 		}
 	}
