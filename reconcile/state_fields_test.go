@@ -72,7 +72,7 @@ var unredacted = map[string]string{
 	"UnlistedRefusals": "Signers",
 	"Upgrade":          "SkippedSoaks Stage Reason Snapshot Order",
 	"Trial":            "Phase Absent Commit Last Sync Pulled",
-	"TrialMachine":     "Phase BootID Placement",
+	"TrialMachine":     "Phase Commit BootID Placement",
 	"OwnerBaseline":    "Kind Name Template",
 	"Part":             "Kind Component From To Lines Revert",
 	"Pull":             "Registry Image Proof",

@@ -71,6 +71,8 @@ type TrialMachine struct {
 	Phase MachinePhase `json:"phase"`
 	// Parts has what the machine was sent, from before the trial to its latest change.
 	Parts []Part `json:"parts,omitempty"`
+	// Commit was applied when the machine got its latest part.
+	Commit string `json:"commit,omitempty"`
 	// Before is what worked on the machine. Only devices and drivers remain once it has passed.
 	Before []Workload `json:"before,omitempty"`
 	// Taken is when Before was read, by the cluster's clock. BootID is the machine's boot at that time,

@@ -111,6 +111,8 @@ func TestRemedy_UpgradeWaitsForAConfigChange(t *testing.T) {
 		s.breakImage(":v1.13.7", model.ImageFailsInstall)
 		s.bump("v1.13.7", "v1.36.2")
 		s.awaitCluster("retry with 'ichor node upgrade cp-1'")
+		s.commit(sysctl("first")) // Talos shows a stored config only once one was applied in this boot.
+		s.sleep(3 * time.Minute)
 		s.commit(sysctl("good"))
 		s.awaitCluster(`'ichor node upgrade cp-1' \(once its config change has finished\)`)
 	})

@@ -209,12 +209,12 @@ func TestHealth_ChangeGetsThroughWithoutTheAPI(t *testing.T) {
 		s.commit("machine: {sysctls: {valid: '1'}}")
 		s.await("the worker's try", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Machine == "w-1" })
 		s.locked(func() { s.cluster.c.KubernetesDown = "no route" })
-		s.await("the change", func(state *statefile.State) bool {
-			return state.Rollout == nil && s.machine("w-1").Persistent.Has("valid")
-		})
 		s.awaitCluster("^WorkloadsUnchecked: .*workloads.enabled to false")
 		require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
 		s.declare("workloads: {enabled: false}")
+		s.await("the change", func(state *statefile.State) bool {
+			return state.Rollout == nil && s.machine("w-1").Persistent.Has("valid")
+		})
 		s.awaitStatus("w-1", "^Ready")
 		require.True(s.t, hasCondition(s.state(), "w-1", "NodeUnchecked"))
 	})

@@ -34,7 +34,7 @@ func TestLong_TrialMistypedRestrictedLabel(t *testing.T) {
 		s.commitToWorkers(fileWith("valid"))
 		require.Contains(s.t, s.requireRegressed(), "shop/web")
 		s.cluster.poolKey = key
-		s.push("the correction")
+		s.commitToWorkers(fileWith("valid"))
 		s.requireSuccessWith(web)
 	}, func(s *scenario) { s.cluster.poolKey = key })
 }

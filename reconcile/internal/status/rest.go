@@ -40,6 +40,8 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 		return Rest{true, timing.ComeBack} // A rollback or an uncordon usually ends sooner.
 	case c.Sync.Result == statefile.ResultFailure:
 		return Rest{true, settle}
+	case c.Reason == core.WorkloadsUnchecked && s.Lock == nil: // A retry waits for the same read.
+		return Rest{true, settle}
 	case unfinished, len(s.Intents()) > 0, settling(s.Trial):
 		return Rest{}
 	case c.Reason == "SyncingManifests":

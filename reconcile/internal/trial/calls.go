@@ -145,6 +145,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 			earlier.Lines = ""   // Any config may amend one of the two.
 		}
 		t.Commit = d.In.Cluster.Commit
+		m.Commit = d.In.Cluster.Commit
 		t.Last = a.Machine
 		recordAmendments(d, t, a)
 	}

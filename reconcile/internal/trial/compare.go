@@ -102,7 +102,7 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 				continue
 			}
 			node, _ := core.NodeOf(d.In, name)
-			*m = statefile.TrialMachine{Parts: m.Parts, Before: scene.Plugins(node.Name, m.Before)}
+			*m = statefile.TrialMachine{Parts: m.Parts, Commit: m.Commit, Before: scene.Plugins(node.Name, m.Before)}
 		}
 		m.Phase = phase
 	}
@@ -256,6 +256,9 @@ func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.
 	f.Phase = statefile.FindingOpen
 	f.Since = d.In.Timestamp()
 	f.Commit = t.Commit
+	if f.Symptom != statefile.SymptomElsewhere && t.Sync == statefile.SyncNone {
+		f.Commit = t.Machines[f.Machine].Commit
+	}
 	for _, earlier := range t.Findings {
 		if subjectOf(earlier) == subjectOf(f) && earlier.Phase != statefile.FindingOutlasted {
 			f.Commit = earlier.Commit // The workload was damaged before the latest part.

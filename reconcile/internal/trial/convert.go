@@ -38,7 +38,7 @@ func convertChecks(d *steps.Decision) {
 
 func convertCheck(d *steps.Decision, t *statefile.Trial, c *statefile.WorkloadCheck) {
 	m := addMachine(t, c.Machine)
-	*m = statefile.TrialMachine{Phase: statefile.MachineChanging, Parts: []statefile.Part{partOfCheck(d, c)}, Taken: c.Taken, BootID: c.BootID, Placement: c.Placement}
+	*m = statefile.TrialMachine{Phase: statefile.MachineChanging, Parts: []statefile.Part{partOfCheck(d, c)}, Commit: t.Commit, Taken: c.Taken, BootID: c.BootID, Placement: c.Placement}
 	m.Before = append(xslices.Filter(c.Before, func(w statefile.Workload) bool { return !movesPods(w.Kind) }), healthOf(c.Machine))
 	t.Last = c.Machine
 	t.Suspects[c.Machine] = &statefile.Suspect{}

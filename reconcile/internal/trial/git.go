@@ -162,7 +162,7 @@ func followSuspects(d *steps.Decision, t *statefile.Trial) {
 		case statefile.MachinePassed:
 			mayHideAPI := t.Unread != nil && slices.Contains(d.Wanted, name)
 			if anyMachine || mayHideAPI {
-				hasLatest := unsent(d, t, statefile.PartConfig) || !lacks(d, d.In.Cluster.Machine(name), statefile.PartConfig)
+				hasLatest := m.Commit == t.Commit || !lacks(d, d.In.Cluster.Machine(name), statefile.PartConfig)
 				suspected[name] = t.Suspects[name] != nil || hasLatest
 			}
 		default:
@@ -190,7 +190,7 @@ func newSuspect(d *steps.Decision, t *statefile.Trial, m *schema.TalosMachine) *
 			continue
 		}
 		// A user may see the damage, and correct it, before a comparison does.
-		if sent, found := sentTo(t, m.Metadata.Name, kind); found && unsent(d, t, kind) {
+		if sent := outdatedPart(d, t, m.Metadata.Name, kind); sent != nil {
 			digest = sent.To
 		}
 		declare(suspect, kind, digest)
@@ -198,26 +198,24 @@ func newSuspect(d *steps.Decision, t *statefile.Trial, m *schema.TalosMachine) *
 	return suspect
 }
 
-// unsent reports whether Git has replaced a part since the last machine got it, so that no machine has the new one.
-func unsent(d *steps.Decision, t *statefile.Trial, kind statefile.PartKind) bool {
-	part, found := sentTo(t, t.Last, kind)
-	if !found || t.Commit == d.In.Cluster.Commit {
-		return false
+// outdatedPart returns a part that a machine was sent and that Git has replaced since, or nil.
+func outdatedPart(d *steps.Decision, t *statefile.Trial, name string, kind statefile.PartKind) *statefile.Part {
+	m := t.Machines[name]
+	if m == nil || m.Commit == d.In.Cluster.Commit {
+		return nil
 	}
-	target, known := declared(d, d.In.Cluster.Machine(t.Last), kind)
+	part := xslices.Find(m.Parts, func(p statefile.Part) bool { return p.Kind == kind })
+	target, known := declared(d, d.In.Cluster.Machine(name), kind)
+	if part == nil || !known {
+		return nil
+	}
 	if kind == statefile.PartKubernetes {
-		target = d.In.Seen[t.Last].Config.Targets.Of(talos.Component(part.Component))
+		target = d.In.Seen[name].Config.Targets.Of(talos.Component(part.Component))
 	}
-	return known && target != part.To
-}
-
-func sentTo(t *statefile.Trial, name string, kind statefile.PartKind) (part statefile.Part, found bool) {
-	if m := t.Machines[name]; m != nil {
-		if p := xslices.Find(m.Parts, func(p statefile.Part) bool { return p.Kind == kind }); p != nil {
-			return *p, true
-		}
+	if target == part.To {
+		return nil
 	}
-	return part, false
+	return part
 }
 
 func shortDigest(parts ...any) string {
