@@ -37,6 +37,8 @@ LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|H
 KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
 # These packages play whole scenarios, or build each release. The slowest start first.
 SCENARIOS := ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/soak ./test/compat ./talos ./recovery
+# One scenario for each rule of docs/guarantees.md that no package's own tests cover.
+GUARANTEES := ^Test(Canary_ManualReboots|Trial_Autoscaler|Trial_LateFaultOnTheLastMachine|Cordon_DrainsBackOut|Failure_SurvivesObserveMode|Contract_RefusesUnlistedLiveChanges|Notices_FaultAfterASuccessfulCommit)$$
 # These packages are the simulator and the other development tools. Most link all of the product for a few tests.
 TOOLS := ./internal/testing/... ./cmd/talossim ./internal/dev/bench ./internal/dev/demo ./test/acceptance
 # The soak only computes, so it comes last, where it does not starve the tests that run in real time.
@@ -89,9 +91,10 @@ test-unit: ## tests without servers or network; unchanged packages come from Go'
 test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
 	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
-test: test-programs ## the tests of all packages but SCENARIOS and TOOLS, the unit tests of the command and of talos, and lint
+test: test-programs ## the tests of all packages but SCENARIOS and TOOLS, the unit tests of the command and of talos, GUARANTEES, and lint
 	$(INTEGRATION) -skip '$(LONG)' $$(go list ./... | grep -vxF "$$(go list $(SCENARIOS) $(TOOLS) ./test/kube/...)")
 	GOGC=400 go test -short -skip '$(LONG)' $(TESTFLAGS) ./cmd/ichor ./talos
+	GOGC=400 go test -run '$(GUARANTEES)' $(TESTFLAGS) ./internal/testing/soak
 	$(MAKE) --no-print-directory lint
 
 test-programs:
