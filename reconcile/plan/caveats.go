@@ -44,9 +44,9 @@ func (c *clusterPlan) noteWorkloads(in reconcile.Input) {
 		}
 	}
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
-	worse := xslices.Filter(trial.Holding(in.State.Trial), func(f statefile.Finding) bool { return f.Phase.Reported() && !spec.Ignores(f.Name) })
+	worse := xslices.Filter(trial.Holding(in.State.Trial), func(f statefile.Finding) bool { return !spec.Ignores(f.Name) })
 	if spec.On() && len(worse) > 0 {
-		c.note("workloads were worse after the last change of %s (%s); no other machine is changed until they recover or are ignored", worse[0].Machine, c.clean(trial.Describe(worse)))
+		c.note("workloads were worse after the last change of %s (%s); no other machine is changed until they recover or are ignored, or that change is reverted", worse[0].Machine, c.clean(trial.Describe(worse)))
 	}
 }
 

@@ -57,6 +57,9 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 	if comparedPhase(findings) == statefile.MachineReverted {
 		return core.Verdictf(reasonReverted, "%s; %s", Describe(findings), revertedRemedy(d, name, findings))
 	}
+	if !awaitsAnyCorrection(t, name) && comparedPhase(findings) == statefile.MachineChecking {
+		return core.Verdictf(reasonChangePending, "%s; wait up to %s for the latest change to repair that", Describe(findings), core.FormatDuration(settings(d).Limit()))
+	}
 	return core.Verdictf(reasonChangePending, "%s; the next change goes to the affected machines first", Describe(findings))
 }
 
