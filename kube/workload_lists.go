@@ -71,15 +71,28 @@ func (r *workloadReader) mergeIfCheaper(namespace string, lists []podList) []pod
 	return lists
 }
 
+// findOperators adds the owners of the pods that lack the labels of Kubernetes's own controllers. The API
+// server filters the list, so few pods are sent.
+func (r *workloadReader) findOperators(ctx context.Context) error {
+	options := metav1.ListOptions{LabelSelector: "!pod-template-hash,!controller-revision-hash,!job-name", FieldSelector: "status.phase!=Failed,status.phase!=Succeeded"}
+	return eachPage(ctx, r.Client, r.api.CoreV1().Pods(metav1.NamespaceAll).List, options, func(page *corev1.PodList) {
+		for n := range page.Items {
+			if ref := ownerOf(&page.Items[n]); ref.Kind != "" && ref.OfOperator() {
+				r.wanted[ref] = true
+			}
+		}
+	})
+}
+
 func (r *workloadReader) readOwnedPods(ctx context.Context, list podList) error {
 	owners := map[workload.Ref]bool{}
 	for _, ref := range list.owners {
 		owners[ref] = true
 	}
 	options := metav1.ListOptions{LabelSelector: list.selector}
-	// A stopped pod is needed only to show that an operator's object exists.
+	// A completed pod is needed only to show that an operator's object exists.
 	if !slices.ContainsFunc(list.owners, workload.Ref.OfOperator) {
-		options.FieldSelector = "status.phase!=Failed,status.phase!=Succeeded"
+		options.FieldSelector = "status.phase!=Succeeded"
 	}
 	return eachPage(ctx, r.Client, r.api.CoreV1().Pods(list.namespace).List, options, func(page *corev1.PodList) {
 		for n := range page.Items {
@@ -104,6 +117,9 @@ func (r *workloadReader) addOwnedPod(ctx context.Context, object *corev1.Pod) {
 	suspect := !pod.Ready || !pod.Restarted.IsZero()
 	if r.queried[pod.Owner] && suspect && !hasStopped(object) {
 		owner.Unready = keepUnready(owner.Unready, r.explain(ctx, pod, object))
+	}
+	if r.queried[pod.Owner] && pod.Rejected {
+		owner.AddRejected(pod)
 	}
 	r.view.Owners[pod.Owner] = owner
 }

@@ -31,6 +31,11 @@ func (c *Client) Workloads(ctx context.Context, q workload.Query) (workload.View
 	if err := r.readOwners(ctx); err != nil {
 		return workload.View{}, failure("listing the cluster's workloads", err)
 	}
+	if q.Operators {
+		if err := r.findOperators(ctx); err != nil {
+			return workload.View{}, failure("listing the pods of operators", err)
+		}
+	}
 	for _, list := range r.podLists() {
 		if err := r.readOwnedPods(ctx, list); err != nil {
 			return workload.View{}, failure("listing the pods of "+list.owners[0].Name, err)

@@ -7,9 +7,11 @@ import "time"
 type Trial struct {
 	Phase TrialPhase `json:"phase"`
 	Since time.Time  `json:"since"`
+	// Recovered is when a lasting finding last ended, which starts the settling time again.
+	Recovered time.Time `json:"recovered,omitzero"`
 	// Taken is when the baseline was first read, by the cluster's clock.
 	Taken time.Time `json:"taken,omitzero"`
-	// Baseline describes each owner of pods. An entry is never renewed while its owner is worse.
+	// Baseline describes each owner of pods. Only a failure on an unchanged machine lowers an entry.
 	Baseline []OwnerBaseline `json:"baseline,omitempty"`
 	// Nodes counts the Nodes before the change, and Absent lists those that were down or cordoned.
 	Nodes  int      `json:"nodes,omitempty"`
@@ -80,6 +82,8 @@ type TrialMachine struct {
 	Taken     time.Time `json:"taken,omitzero"`
 	BootID    string    `json:"bootID,omitempty"`
 	Placement string    `json:"placement,omitempty"`
+	// PassedAt is when the machine first passed with its latest part, by the cluster's clock.
+	PassedAt time.Time `json:"passedAt,omitzero"`
 	// Pulls must succeed before the machine passes.
 	Pulls []Pull `json:"pulls,omitempty"`
 }

@@ -31,6 +31,8 @@ type Query struct {
 	// Cluster reads the status of every DaemonSet, Deployment and StatefulSet, and the devices and
 	// drivers of every Node.
 	Cluster bool
+	// Operators finds the objects of operators that have pods anywhere in the cluster.
+	Operators bool
 	// Nodes are those whose pods and images are read. The view also has the owners of those pods.
 	Nodes []string
 	// Owners are those whose pods are read, wherever they run.
@@ -47,6 +49,9 @@ func (q Query) Covers(other Query) bool {
 	if other.Cluster && !q.Cluster {
 		return false
 	}
+	if other.Operators && !q.Operators {
+		return false
+	}
 	if other.Manager && !q.Manager {
 		return false
 	}
@@ -58,10 +63,11 @@ func (q Query) Merge(other Query) Query {
 	nodes := slices.Concat(q.Nodes, missing(q.Nodes, other.Nodes))
 	slices.Sort(nodes)
 	return Query{
-		Cluster: q.Cluster || other.Cluster,
-		Nodes:   nodes,
-		Owners:  slices.Concat(q.Owners, missing(q.Owners, other.Owners)),
-		Manager: q.Manager || other.Manager,
+		Cluster:   q.Cluster || other.Cluster,
+		Operators: q.Operators || other.Operators,
+		Nodes:     nodes,
+		Owners:    slices.Concat(q.Owners, missing(q.Owners, other.Owners)),
+		Manager:   q.Manager || other.Manager,
 	}
 }
 
@@ -128,6 +134,19 @@ type Owner struct {
 	// Unready has a bounded number of the pods that are not ready or have Restarted set, and have not
 	// ended. It is read only for Query.Owners.
 	Unready []Pod
+	// Rejected has, by Node, the two newest pods that its kubelet has rejected, the older one first. It
+	// is read only for Query.Owners.
+	Rejected map[string][]Pod
+}
+
+// AddRejected adds a pod to Rejected.
+func (o *Owner) AddRejected(pod Pod) {
+	if o.Rejected == nil {
+		o.Rejected = map[string][]Pod{}
+	}
+	pods := append(o.Rejected[pod.Node], pod)
+	slices.SortStableFunc(pods, func(a, b Pod) int { return a.Created.Compare(b.Created) })
+	o.Rejected[pod.Node] = pods[max(len(pods)-2, 0):]
 }
 
 // Pod is a pod of an Owner. Its times are those of the cluster's clocks.

@@ -100,6 +100,9 @@ func (b *viewBuilder) addWorkload(w *Workload) {
 	owner := workload.Owner{Generation: w.generation + 1, Template: fmt.Sprint("template-", w.template), Desired: len(w.replicas)}
 	listed := slices.Contains(b.query.Owners, w.Ref())
 	selected := listed || b.query.Cluster && !w.Operator
+	if b.query.Operators && w.Operator {
+		selected = true
+	}
 	pods := 0
 	for _, r := range w.replicas {
 		if r.name == "" {
@@ -117,13 +120,16 @@ func (b *viewBuilder) addWorkload(w *Workload) {
 		}
 	}
 	for _, pod := range w.ended {
+		if listed && pod.Rejected {
+			owner.AddRejected(pod)
+		}
 		if b.nodes[pod.Node] {
 			selected = true
 			b.addPod(pod)
 		}
 	}
 	if w.Operator {
-		owner = workload.Owner{Desired: pods, Ready: owner.Ready, Unready: owner.Unready}
+		owner = workload.Owner{Desired: pods, Ready: owner.Ready, Unready: owner.Unready, Rejected: owner.Rejected}
 		selected = selected && pods+len(w.ended) > 0
 	}
 	owner.Missing = owner.Desired - owner.Ready

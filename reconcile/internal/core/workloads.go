@@ -59,6 +59,7 @@ func workloadMoments(s *statefile.State, add func(string, time.Time)) {
 		return
 	}
 	add(TrialMoment, t.Since)
+	add(TrialMoment, t.Recovered)
 	for _, f := range t.Findings {
 		add(TrialMoment, f.Since)
 	}

@@ -2,6 +2,7 @@ package regression
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"ichor.maesh.dev/internal/workload"
@@ -10,35 +11,6 @@ import (
 
 // chronicRestarts is more than the kubelet's back-off permits in the minutes after a change.
 const chronicRestarts = 6
-
-// RefOf returns the owner that a baseline describes.
-func RefOf(b statefile.OwnerBaseline) workload.Ref { return workload.Ref{Kind: b.Kind, Name: b.Name} }
-
-// OwnerBaseline describes an owner as it is now.
-func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
-	owner := s.Owners[ref]
-	excused := 0
-	for _, pod := range owner.Unready {
-		if s.excuses(pod) && !pod.Leaving {
-			excused++
-		}
-	}
-	ready := s.working(owner)
-	return statefile.OwnerBaseline{Kind: ref.Kind, Name: ref.Name, Template: owner.Template, Ready: ready, Failing: max(owner.Desired-ready-excused, 0)}
-}
-
-// Replaced reports whether a user has deleted or updated an owner, so that its baseline says nothing
-// about its pods. An update does not excuse a failure that was already reported.
-func (s Scene) Replaced(b statefile.OwnerBaseline) bool {
-	owner, exists := s.Owners[RefOf(b)]
-	if !exists {
-		return !RefOf(b).OfOperator() // An operator may be about to create the next pod.
-	}
-	if b.Template == "" || s.Reported[RefOf(b)] {
-		return false
-	}
-	return owner.Template != b.Template
-}
 
 func (s Scene) excuses(pod workload.Pod) bool {
 	return pod.Node != "" && s.Places[pod.Node].Standing == Excused
@@ -116,8 +88,11 @@ func (s Scene) CompareOwner(b statefile.OwnerBaseline) (found []statefile.Findin
 		f.replacements = nil
 		f.uncreated = 0
 	}
-	if f.count() <= b.Failing {
-		return nil
+	found = s.rejections(ref)
+	// A scale-down removes the failing pods first.
+	tolerated := min(b.Failing, max(owner.Desired-b.Ready, 0))
+	if f.count() <= tolerated {
+		return found
 	}
 	for _, pod := range f.onChanged {
 		finding := statefile.Finding{Machine: s.Places[pod.Node].Machine, Kind: b.Kind, Name: b.Name, Symptom: statefile.SymptomFails, Message: describe(pod)}
@@ -128,6 +103,29 @@ func (s Scene) CompareOwner(b statefile.OwnerBaseline) (found []statefile.Findin
 	}
 	if s.blamesElsewhere(b, f) {
 		found = append(found, s.elsewhere(b, f))
+	}
+	return found
+}
+
+// rejections finds the machines that passed while they were empty, and now reject the owner's pods. One
+// rejection can be a race with the scheduler.
+func (s Scene) rejections(ref workload.Ref) (found []statefile.Finding) {
+	rejected := s.Owners[ref].Rejected
+	for _, node := range slices.Sorted(maps.Keys(rejected)) {
+		place, pods := s.Places[node], rejected[node]
+		if place.Standing != Changed || place.Passed == nil {
+			continue
+		}
+		if len(pods) < 2 || pods[0].Created.Before(*place.Passed) {
+			continue
+		}
+		accepts := slices.ContainsFunc(s.Nodes[node].Pods, func(pod workload.Pod) bool {
+			return pod.Owner == ref && s.works(pod) && !pod.Created.Before(*place.Passed)
+		})
+		if !accepts {
+			message := fmt.Sprintf("the kubelet of %s rejects the pods of %s %s: %s", place.Machine, ref.Kind, ref.Name, pods[1].Cause)
+			found = append(found, statefile.Finding{Machine: place.Machine, Kind: ref.Kind, Name: ref.Name, Symptom: statefile.SymptomNotStarted, Message: message})
+		}
 	}
 	return found
 }

@@ -32,6 +32,8 @@ type Place struct {
 	Standing Standing
 	// Relabeled is set if the change has given the machine other labels or taints.
 	Relabeled bool
+	// Passed is when the machine passed the check of its own pods, or nil.
+	Passed *time.Time
 }
 
 // Scene is one observation of a cluster's workloads.

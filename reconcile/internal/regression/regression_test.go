@@ -146,6 +146,7 @@ func TestCompareOwner(t *testing.T) {
 		"unscheduled for its labels": {nil, events{fails("", now), func(w *world) { w.place.Relabeled = true }}, "Elsewhere []"},
 		"no room left":               {nil, events{fails("", now), func(w *world) { w.LostRoom = true }}, ""},
 		"scale-up without room":      {nil, events{scale(1), fails("", now)}, ""},
+		"scale-down of failing pods": {events{fails("w-2", older)}, events{func(w *world) { w.web = workload.Owner{Desired: 1, Ready: 1} }, fails("w-1", older)}, "Fails w-1[]"},
 		"scale-down":                 {nil, events{scale(-2)}, ""},
 		"pod not created":            {nil, events{func(w *world) { w.web.Ready-- }}, "Elsewhere []"},
 		"displaced and started":      {nil, events{draining, fails("w-1", now)}, ""},

@@ -19,14 +19,11 @@ const maxBaseline = 5000
 // baselineQuery adds to queryFor the owners whose count of ready pods may mislead.
 func baselineQuery(d *steps.Decision, t *statefile.Trial, machines []string) workload.Query {
 	q := queryFor(d, t, machines)
-	failed := map[workload.Ref]bool{}
-	for _, b := range t.Baseline {
-		failed[regression.RefOf(b)] = b.Failing > 0
-	}
+	q.Operators = t.Phase == statefile.TrialClosed
 	owners := d.In.Workloads.View.Owners
 	for _, ref := range sortedOwners(owners) {
 		owner := owners[ref]
-		if owner.Ready > 0 && (owner.Ready < owner.Desired || failed[ref]) {
+		if owner.Ready > 0 && owner.Ready < owner.Desired {
 			q.Owners = append(q.Owners, ref)
 		}
 	}
@@ -75,17 +72,25 @@ func countAccepted(t *statefile.Trial, scene regression.Scene, machines []string
 	}
 }
 
-// extendBaseline adds new owners, and follows the scaling of those that are no worse. An owner that is
-// worse, or whose pods are on their way, keeps its entry, so the change's own damage never becomes the baseline.
-func extendBaseline(t *statefile.Trial, scene regression.Scene) {
+// extendBaseline adds new owners, and writes off what already fails on the machines that get their first
+// part. An owner that is worse keeps its entry, so the change's own damage never becomes the baseline.
+func extendBaseline(t *statefile.Trial, scene regression.Scene, machines []string) {
+	var unchanged []string
+	for node, place := range scene.Places {
+		m := t.Machines[place.Machine]
+		if slices.Contains(machines, place.Machine) && (m == nil || len(m.Parts) == 0) {
+			unchanged = append(unchanged, node)
+		}
+	}
 	known := map[workload.Ref]bool{}
 	for n, b := range t.Baseline {
 		ref := regression.RefOf(b)
 		known[ref] = true
-		_, exists := scene.Owners[ref]
-		_, displaced := scene.Displaced[ref]
-		worse := scene.Worse[ref] || len(scene.CompareOwner(b)) > 0
-		if exists && !displaced && !worse {
+		switch _, exists := scene.Owners[ref]; {
+		case !exists, scene.Worse[ref], len(scene.CompareOwner(b)) > 0:
+		case scene.Recent:
+			t.Baseline[n] = scene.WriteOff(b, unchanged)
+		default: // What has happened elsewhere since the workloads settled is not due to the change.
 			t.Baseline[n] = scene.OwnerBaseline(ref)
 		}
 	}

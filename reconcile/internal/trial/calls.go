@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -89,7 +90,7 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 	}
 	countAccepted(t, scene, machines)
 	dropReplaced(t, scene)
-	extendBaseline(t, scene)
+	extendBaseline(t, scene, machines)
 	setPhase(d, t, statefile.TrialWorking)
 	return scene, true
 }
@@ -145,6 +146,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 			earlier.Lines = ""   // Any config may amend one of the two.
 		}
 		t.Commit = d.In.Cluster.Commit
+		m.PassedAt = time.Time{}
 		m.Commit = d.In.Cluster.Commit
 		t.Last = a.Machine
 		recordAmendments(d, t, a)

@@ -64,13 +64,27 @@ func queryFor(d *steps.Decision, t *statefile.Trial, machines []string) workload
 		}
 	}
 	worse := worseIn(t.Findings)
+	displaced := displacedOwners(d, t)
 	for _, b := range t.Baseline {
 		ref := regression.RefOf(b)
-		lacksPods := view.Owners[ref].Ready < view.Owners[ref].Desired
-		if worse[ref] || ref.OfOperator() {
-			q.Owners = append(q.Owners, ref)
-		} else if b.Ready > 0 && lacksPods {
-			q.Owners = append(q.Owners, ref)
+		owner := view.Owners[ref]
+		_, moves := displaced[ref]
+		switch {
+		case worse[ref], ref.OfOperator():
+		case moves && movesPods(ref.Kind): // A changed machine may reject its pods.
+		case b.Ready > 0 && owner.Ready < owner.Desired:
+		case b.Failing > 0 && owner.Ready > 0: // A pod may be Ready only between its crashes.
+		default:
+			continue
+		}
+		q.Owners = append(q.Owners, ref)
+	}
+	// The pods of a Node show whether it accepts them again.
+	for _, ref := range q.Owners {
+		for node, pods := range view.Owners[ref].Rejected {
+			if !pods[0].Created.Before(t.Taken) {
+				q.Nodes = append(q.Nodes, node)
+			}
 		}
 	}
 	return q
@@ -85,11 +99,17 @@ func sceneOf(d *steps.Decision, t *statefile.Trial) regression.Scene {
 		Quiet:     d.In.Timing.Quiet,
 		Began:     t.Taken,
 		Recent:    t.Phase == statefile.TrialWorking || t.Phase == statefile.TrialWatching,
-		Displaced: map[workload.Ref]time.Time{},
+		Displaced: displacedOwners(d, t),
 		Worse:     worseIn(t.Findings),
 		Reported:  worseIn(xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Phase.Reported() })),
 	}
 	s.LostRoom = lostRoom(t, s.Places)
+	return s
+}
+
+// displacedOwners returns the value of Scene.Displaced.
+func displacedOwners(d *steps.Decision, t *statefile.Trial) map[workload.Ref]time.Time {
+	displaced := map[workload.Ref]time.Time{}
 	for _, name := range inPhase(t, statefile.MachineChanging) {
 		m := t.Machines[name]
 		if !steps.BeingChanged(d.Next, name) {
@@ -97,12 +117,12 @@ func sceneOf(d *steps.Decision, t *statefile.Trial) regression.Scene {
 		}
 		for _, w := range m.Before {
 			ref := workload.Ref{Kind: w.Kind, Name: w.Name}
-			if first, known := s.Displaced[ref]; !known || m.Taken.Before(first) {
-				s.Displaced[ref] = m.Taken
+			if first, known := displaced[ref]; !known || m.Taken.Before(first) {
+				displaced[ref] = m.Taken
 			}
 		}
 	}
-	return s
+	return displaced
 }
 
 func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place {
@@ -118,6 +138,9 @@ func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place
 		place := regression.Place{Node: node, Machine: name, Standing: standingOf(d, t, name)}
 		if m := t.Machines[name]; place.Standing == regression.Changed && m.Placement != "" {
 			place.Relabeled = m.Placement != placementOf(d, name, d.Next.Machines[name])
+		}
+		if m := t.Machines[name]; m != nil && !m.PassedAt.IsZero() {
+			place.Passed = new(m.PassedAt)
 		}
 		places[node.Name] = place
 	}

@@ -77,7 +77,7 @@ func needsComparison(d *steps.Decision) bool {
 func advance(d *steps.Decision, t *statefile.Trial) {
 	facts := trialFacts{
 		disrupting: disrupting(d, t),
-		settled:    Age(d, t.Since) >= settlingTime(d),
+		settled:    settled(d, t),
 		noWorse:    noWorse(d, t),
 		unfinished: unfinished(d),
 	}
@@ -107,6 +107,13 @@ func settlingTime(d *steps.Decision) time.Duration {
 		return time.Duration(spec.Settle)
 	}
 	return 3 * d.In.Timing.Quiet
+}
+
+func settled(d *steps.Decision, t *statefile.Trial) bool {
+	if t.Recovered.After(t.Since) {
+		return Age(d, t.Recovered) >= settlingTime(d)
+	}
+	return Age(d, t.Since) >= settlingTime(d)
 }
 
 func disrupting(d *steps.Decision, t *statefile.Trial) bool {

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -128,4 +129,13 @@ func holdersLast(d *steps.Decision) []*schema.TalosMachine {
 func affectedFirst(d *steps.Decision, machines []*schema.TalosMachine) []*schema.TalosMachine {
 	affected := func(m *schema.TalosMachine) bool { return core.Affected(d.Next, m.Metadata.Name) }
 	return append(xslices.Filter(machines, affected), slices.DeleteFunc(machines, affected)...)
+}
+
+// kubernetesCorrects reports whether the Kubernetes version in Git may repair the workloads that hold
+// the Talos upgrade, and can go first.
+func kubernetesCorrects(d *steps.Decision, queue []change) bool {
+	awaited := slices.ContainsFunc(trial.Holding(d.Next.Trial), func(f statefile.Finding) bool {
+		return trial.AwaitsCorrection(d.Next.Trial, f.Machine, statefile.PartKubernetes)
+	})
+	return awaited && kubernetesObjection(d, queue).None()
 }

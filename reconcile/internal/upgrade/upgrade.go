@@ -119,7 +119,7 @@ func start(d *steps.Decision) steps.Result {
 	stalled := !slices.ContainsFunc(machines, func(m *schema.TalosMachine) bool { return !steps.WorkerDown(d, m.Metadata.Name) })
 	others := slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return steps.WorkerDown(d, c.machine) })
 	switch {
-	case len(others) > 0 && stalled:
+	case len(others) > 0 && (stalled || kubernetesCorrects(d, others)):
 		enterStage(u, stageKubernetes, len(changes))
 		return startKubernetes(d, others)
 	case len(changes) > 0 && (len(machines) == 0 || slices.ContainsFunc(machines, tooOld)):

@@ -1,0 +1,70 @@
+package regression
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/statefile"
+)
+
+// RefOf returns the owner that a baseline describes.
+func RefOf(b statefile.OwnerBaseline) workload.Ref { return workload.Ref{Kind: b.Kind, Name: b.Name} }
+
+// OwnerBaseline describes an owner as it is now.
+func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
+	owner := s.Owners[ref]
+	excused := 0
+	for _, pod := range owner.Unready {
+		if s.excuses(pod) && !pod.Leaving {
+			excused++
+		}
+	}
+	ready := s.working(owner)
+	return statefile.OwnerBaseline{Kind: ref.Kind, Name: ref.Name, Template: owner.Template, Ready: ready, Failing: max(owner.Desired-ready-excused, 0)}
+}
+
+// Replaced reports whether a user has deleted or updated an owner, so that its baseline says nothing
+// about its pods. An update does not excuse a failure that was already reported.
+func (s Scene) Replaced(b statefile.OwnerBaseline) bool {
+	owner, exists := s.Owners[RefOf(b)]
+	if !exists {
+		return !RefOf(b).OfOperator() // An operator may be about to create the next pod.
+	}
+	if b.Template == "" || s.Reported[RefOf(b)] {
+		return false
+	}
+	return owner.Template != b.Template
+}
+
+// Improve raises a baseline once pods that failed in it have recovered, so that they excuse no later failure.
+func (s Scene) Improve(b statefile.OwnerBaseline) statefile.OwnerBaseline {
+	owner := s.Owners[RefOf(b)]
+	working := s.working(owner)
+	if working > b.Ready && owner.Desired-working < b.Failing {
+		b.Ready = working
+		b.Failing = max(owner.Desired-working, 0)
+	}
+	return b
+}
+
+// WriteOff lowers a baseline for the pods that fail on Nodes which have yet to change. It also follows a scale-up.
+func (s Scene) WriteOff(b statefile.OwnerBaseline, nodes []string) statefile.OwnerBaseline {
+	ref := RefOf(b)
+	displacedAt, displaced := s.Displaced[ref]
+	failing := 0
+	for _, pod := range s.Owners[ref].Unready {
+		if displaced && !pod.Created.Before(displacedAt) {
+			continue
+		}
+		if slices.Contains(nodes, pod.Node) && !pod.Leaving && !s.works(pod) {
+			failing++
+		}
+	}
+	now := s.OwnerBaseline(ref)
+	b.Ready = max(b.Ready, now.Ready)
+	if failing > 0 {
+		b.Failing = min(b.Failing+failing, now.Failing)
+		b.Ready = min(b.Ready, s.Owners[ref].Desired-b.Failing)
+	}
+	return b
+}
