@@ -53,7 +53,8 @@ func (r *workloadReader) readNodes(ctx context.Context) error {
 func extendedResources(allocatable corev1.ResourceList) map[string]int64 {
 	counts := map[string]int64{}
 	for resource, quantity := range allocatable {
-		if strings.Contains(string(resource), "/") {
+		// Resources under kubernetes.io are no devices, and some follow the load.
+		if strings.Contains(string(resource), "/") && !strings.HasPrefix(string(resource), "kubernetes.io/") {
 			counts[clean(string(resource))] = quantity.Value()
 		}
 	}

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
@@ -49,4 +50,15 @@ func (w *worker) observeSettings(in *core.Input) {
 			in.Seen[name] = seen
 		}
 	}
+}
+
+// testingRegistry reports whether the workload check of any cluster awaits a pull, whose result only this process would know.
+func (a *Agent) testingRegistry() bool {
+	return slices.ContainsFunc(a.current(), func(w *worker) bool {
+		r := w.report()
+		if r.State == nil || r.Blocked {
+			return false
+		}
+		return r.State.Trial != nil && w.jobs.awaited
+	})
 }

@@ -76,7 +76,7 @@ var unredacted = map[string]string{
 	"OwnerBaseline":    "Kind Name Template",
 	"Part":             "Kind Component From To Lines Revert",
 	"Pull":             "Registry Image Proof",
-	"Finding":          "Machine Kind Name Symptom On Phase Commit",
+	"Finding":          "Machine Kind Name Symptom Pods On Phase Commit",
 	"Suspect":          "Declared Corrections",
 	"UpgradeRequest":   "From",
 	"KernelBaseline":   "Failed Loaded",

@@ -154,6 +154,8 @@ type Finding struct {
 	Kind    string  `json:"kind"`
 	Name    string  `json:"name"`
 	Symptom Symptom `json:"symptom"`
+	// Pods are those that failed on Machine when it was first seen and have not worked since, unless there were many.
+	Pods []string `json:"pods,omitempty"`
 	// On lists the unchanged machines on which its new pods fail.
 	On      []string     `json:"on,omitempty"`
 	Message string       `json:"message"`

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Digest returns 12 hex digits that identify the settings apart from what upgrades change.
+// Digest returns 12 hex digits that identify the settings apart from what upgrades and CA rotations change.
 // It returns "" for nil settings.
 func (s Settings) Digest() string {
 	if s == nil {
@@ -16,7 +16,7 @@ func (s Settings) Digest() string {
 	}
 	var text []byte
 	for _, name := range slices.Sorted(maps.Keys(s)) {
-		if s[name].zero {
+		if s[name].zero || rotates(name) {
 			continue
 		}
 		value := s[name].text
@@ -31,6 +31,11 @@ func (s Settings) Digest() string {
 		text = fmt.Appendf(text, "%d:%s%d:%s", len(name), name, len(value), value)
 	}
 	return fmt.Sprintf("%.6x", sha256.Sum256(text))
+}
+
+func rotates(name string) bool {
+	prefixes := []string{"KubeAPIServerCAConfig.", "machine.security.issuingCA", "machine.security.acceptedCAs"}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // repositoryOf returns an image's name without its tag and digest.

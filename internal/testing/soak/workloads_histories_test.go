@@ -3,6 +3,7 @@ package soak
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -105,10 +106,19 @@ func (s *scenario) revertOrCorrect() {
 	s.commit("")
 }
 
+// subtleSeeds have an operator on unchanged machines, a kubelet that rejects pods only after a reboot,
+// and autoscalers that remove or replace the failing pods.
+var subtleSeeds = []uint64{19, 23, 55, 84, 124, 144, 153, 177}
+
 // TestHarmfulHistories makes one harmful change beside busy workloads. It must fail, and its repair must succeed.
 func TestHarmfulHistories(t *testing.T) {
 	t.Parallel()
+	seeds := slices.Clone(subtleSeeds)
 	for seed := *first; seed < *first+*harmfulSeeds; seed++ {
+		seeds = append(seeds, seed)
+	}
+	slices.Sort(seeds)
+	for _, seed := range slices.Compact(seeds) {
 		harm, by := harmOf(seed)
 		t.Run(fmt.Sprint(seed, "-", harm, "-", by.name), func(t *testing.T) {
 			t.Parallel()

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )
@@ -87,6 +88,9 @@ func blameCommit(f *finding, c *status.ClusterStatus) {
 	commit := c.Sync.Attempted
 	if f.ID != status.RefusedID {
 		applied := appliedEntry(c)
+		if f.Reason == core.WorkloadsRegressed {
+			applied = lastDecided(c) // The problem stays open while its correction is pending.
+		}
 		if applied == nil || applied.Result == statefile.ResultSuccess {
 			return
 		}
@@ -99,6 +103,16 @@ func blameCommit(f *finding, c *status.ClusterStatus) {
 func appliedEntry(c *status.ClusterStatus) *statefile.HistoryEntry {
 	for n, e := range slices.Backward(c.History) {
 		if e.Files != "" {
+			return &c.History[n]
+		}
+	}
+	return nil
+}
+
+// lastDecided is appliedEntry for the commits that have succeeded or failed.
+func lastDecided(c *status.ClusterStatus) *statefile.HistoryEntry {
+	for n, e := range slices.Backward(c.History) {
+		if e.Files != "" && (e.Result == statefile.ResultSuccess || e.Result == statefile.ResultFailure) {
 			return &c.History[n]
 		}
 	}

@@ -79,6 +79,7 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 	c.Unread = clonePointer(t.Unread)
 	c.Findings = slices.Clone(t.Findings)
 	for n, f := range t.Findings {
+		c.Findings[n].Pods = slices.Clone(f.Pods)
 		c.Findings[n].On = slices.Clone(f.On)
 		c.Findings[n].Parts = slices.Clone(f.Parts)
 	}

@@ -96,6 +96,7 @@ func (s Scene) CompareOwner(b statefile.OwnerBaseline) (found []statefile.Findin
 	}
 	for _, pod := range f.onChanged {
 		finding := statefile.Finding{Machine: s.Places[pod.Node].Machine, Kind: b.Kind, Name: b.Name, Symptom: statefile.SymptomFails, Message: describe(pod)}
+		finding.Pods = namesOn(f.onChanged, pod.Node)
 		if !pod.Started {
 			finding.Symptom = statefile.SymptomNotStarted
 		}
@@ -105,6 +106,26 @@ func (s Scene) CompareOwner(b statefile.OwnerBaseline) (found []statefile.Findin
 		found = append(found, s.elsewhere(b, f))
 	}
 	return found
+}
+
+// maxNamedPods bounds Finding.Pods.
+const maxNamedPods = 10
+
+func namesOn(pods []workload.Pod, node string) (names []string) {
+	for _, pod := range pods {
+		if pod.Node == node {
+			names = append(names, pod.Name)
+		}
+	}
+	if len(names) > maxNamedPods {
+		return nil
+	}
+	return names
+}
+
+// Recovered reports whether a pod works on a Node whose pods were read. One that is gone has not recovered.
+func (s Scene) Recovered(node string, owner workload.Ref, name string) bool {
+	return slices.ContainsFunc(s.Nodes[node].Pods, func(pod workload.Pod) bool { return pod.Owner == owner && pod.Name == name && s.works(pod) })
 }
 
 // rejections finds the machines that passed while they were empty, and now reject the owner's pods. One

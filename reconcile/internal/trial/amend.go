@@ -68,24 +68,41 @@ func recordAmendments(d *steps.Decision, t *statefile.Trial, a core.Action) {
 	}
 }
 
+// runsAmendment is false while a machine runs exactly the suspect change, as after the rollback of its correction.
+func runsAmendment(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
+	if !f.Amended {
+		return false
+	}
+	return slices.ContainsFunc(t.Machines[f.Machine].Parts, func(sent statefile.Part) bool {
+		running := sent.To
+		if sent.Kind == statefile.PartConfig {
+			running = d.In.Seen[f.Machine].Config.ActiveSettings
+		}
+		return !slices.ContainsFunc(f.Parts, func(suspect statefile.Part) bool { return suspect.To == running })
+	})
+}
+
 // movesPods reports whether a kind is that of an owner whose pods can run on any machine.
 func movesPods(kind string) bool {
 	return !slices.Contains([]string{workload.Machine, workload.Registry, workload.Device, workload.CSIDriver, workload.DaemonSet}, kind)
 }
 
-// vacated returns the reported findings of a machine whose failing pods have only left it.
-func vacated(t *statefile.Trial, scene regression.Scene, place regression.Place) (found []statefile.Finding) {
+// vacated returns the reported findings of a machine whose failing pods have only left it, or were only just replaced.
+func vacated(d *steps.Decision, t *statefile.Trial, scene regression.Scene, place regression.Place) (found []statefile.Finding) {
 	for _, f := range findingsOf(t, place.Machine) {
-		if !f.Phase.Reported() || f.Amended || reverted(f) {
+		if !f.Phase.Reported() || runsAmendment(d, t, f) || reverted(f) {
 			continue
 		}
 		if !movesPods(f.Kind) || f.Symptom == statefile.SymptomElsewhere {
 			continue
 		}
 		_, exists := scene.Owners[subjectOf(f)]
-		hasPod := slices.ContainsFunc(scene.Nodes[place.Name].Pods, func(pod workload.Pod) bool { return pod.Owner == subjectOf(f) && !pod.Leaving })
+		hasPod := slices.ContainsFunc(scene.Nodes[place.Name].Pods, func(pod workload.Pod) bool {
+			settled := place.Heartbeat.Sub(pod.Created) >= settlingTime(d)
+			return pod.Owner == subjectOf(f) && !pod.Leaving && settled
+		})
 		if exists && !hasPod {
-			f.Message = fmt.Sprintf("%s %s failed on %s, and none of its pods has run there since", f.Kind, f.Name, f.Machine)
+			f.Message = fmt.Sprintf("%s %s failed on %s, and none of its pods has run there for %s since", f.Kind, f.Name, f.Machine, core.FormatDuration(settlingTime(d)))
 			found = append(found, f)
 		}
 	}

@@ -28,7 +28,10 @@ func Evicts(d *steps.Decision, update core.Action) bool {
 		return false
 	}
 	node, _ := core.NodeOf(d.In, update.Machine)
-	owned := ownedMetadata(d.In.Record(update.Machine))
+	var owned []string // Restoring a taint that someone has removed is no change.
+	if record := d.In.Record(update.Machine).Node; record != nil && record.InSync {
+		owned = record.Owned
+	}
 	return slices.ContainsFunc(update.Set, func(entry string) bool {
 		isNew := !slices.Contains(node.Metadata, entry) && !slices.Contains(owned, entry)
 		return isNew && strings.HasSuffix(entry, ":NoExecute")

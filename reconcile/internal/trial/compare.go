@@ -85,7 +85,7 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 		t.Baseline[n] = scene.Improve(b)
 	}
 	before := t.Findings
-	t.Findings = carryOver(d, t, currentFindings(d, t, scene))
+	t.Findings = carryOver(d, t, scene, currentFindings(d, t, scene))
 	noteRecovery(d, t, before)
 	byMachine := map[string][]statefile.Finding{}
 	for n := range t.Findings {
@@ -149,7 +149,7 @@ func currentFindings(d *steps.Decision, t *statefile.Trial, scene regression.Sce
 		node, _ := core.NodeOf(d.In, name)
 		if place := scene.Places[node.Name]; place.Standing == regression.Changed {
 			found = append(found, scene.CompareNode(place, m)...)
-			found = append(found, vacated(t, scene, place)...)
+			found = append(found, vacated(d, t, scene, place)...)
 			found = append(found, checkPulls(d, t, name)...)
 		} else {
 			// Nothing shows that a machine which is down or being changed has recovered.

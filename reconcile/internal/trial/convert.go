@@ -60,7 +60,9 @@ func convertCheck(d *steps.Decision, t *statefile.Trial, c *statefile.WorkloadCh
 func findingOfCheck(d *steps.Decision, c *statefile.WorkloadCheck, w statefile.Workload, parts []statefile.Part) statefile.Finding {
 	f := statefile.Finding{Machine: c.Machine, Kind: w.Kind, Name: w.Name, Symptom: statefile.SymptomFails, Phase: statefile.FindingFailed,
 		Message: fmt.Sprintf("%s %s is worse on %s", w.Kind, w.Name, c.Machine), Since: d.In.Timestamp(), Commit: d.In.State.Revision.Applied, Parts: slices.Clone(parts)}
-	f.Amended = true // Those records did not say whether the pods failed on this machine.
+	if movesPods(w.Kind) && c.From == "" { // Those records did not say where the pods failed.
+		f.Symptom = statefile.SymptomElsewhere
+	}
 	if c.Retried {
 		f.Phase = statefile.FindingRetrying
 	}

@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/regression"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 )
@@ -23,13 +26,20 @@ func keyOf(f statefile.Finding) findingKey {
 }
 
 // carryOver returns the current findings, with the history of those that the record already has.
-func carryOver(d *steps.Decision, t *statefile.Trial, current []statefile.Finding) (next []statefile.Finding) {
+func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, current []statefile.Finding) (next []statefile.Finding) {
 	fresh := map[findingKey]statefile.Finding{}
 	for _, f := range slices.Backward(current) {
 		fresh[keyOf(f)] = f
 	}
 	ended := map[workload.Ref]statefile.Finding{}
 	for _, f := range t.Findings {
+		if len(f.Pods) > 0 && !f.Phase.Reported() {
+			node, _ := core.NodeOf(d.In, f.Machine)
+			f.Pods = xslices.Filter(f.Pods, func(pod string) bool { return !scene.Recovered(node.Name, subjectOf(f), pod) })
+			if len(f.Pods) == 0 {
+				continue // Other pods that fail now have their own timeout.
+			}
+		}
 		now, persists := fresh[keyOf(f)]
 		if !persists {
 			ended[subjectOf(f)] = f
@@ -130,8 +140,11 @@ func overdue(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
 	if t.Phase == statefile.TrialWorking || d.Next.Lock != nil {
 		return false
 	}
-	if d.In.Stabilizing(f.Machine) {
+	if f.Kind == workload.Machine && d.In.Stabilizing(f.Machine) {
 		return false
+	}
+	if f.Kind == workload.Registry && d.In.TimeAsWriter(d.Next) < d.In.Timing.Quiet {
+		return false // This process has only just repeated the pull.
 	}
 	return min(Age(d, f.Since), Age(d, t.Since)) >= settings(d).Limit()
 }
