@@ -68,8 +68,13 @@ func needsComparison(d *steps.Decision) bool {
 	if len(t.Findings) > 0 || t.Unread != nil || len(inPhase(t, statefile.MachineChecking)) > 0 {
 		return true
 	}
-	if t.Phase == statefile.TrialWaiting {
+	switch t.Phase {
+	case statefile.TrialWaiting:
 		return !unfinished(d)
+	case statefile.TrialWorking:
+		// A pod that failed in the baseline may recover and fail again before its machine is compared.
+		partlyReady := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return b.Ready > 0 && b.Failing > 0 })
+		return partlyReady && d.In.Kubernetes != nil
 	}
 	return t.Phase == statefile.TrialWatching
 }
