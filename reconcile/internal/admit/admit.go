@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -22,6 +23,9 @@ type Step int
 const (
 	// Config tries, stages or stores the config in Git.
 	Config Step = iota + 1
+	// SendTry and SendStaged are the calls that carry a config, whichever work has planned them.
+	SendTry
+	SendStaged
 	// Reboot drains the machine, and boots its staged config.
 	Reboot
 	// StagedConfig leaves a staged config in place for whichever reboot comes next.
@@ -51,6 +55,8 @@ type Request struct {
 	Machine string
 	// Component is set for Kubernetes.
 	Component talos.Component
+	// Change is set for SendStaged if several machines may have the config staged.
+	Change canary.Change
 	// Signed is the operation that requests the step, or nil.
 	Signed *schema.NodeOperation
 	// Obstacle is why the config or image itself cannot be sent, or "".

@@ -71,3 +71,30 @@ func TestRecheck_Correction(t *testing.T) {
 		require.Equal(t, c.admitted, recheck(record, call).Admitted(), name)
 	}
 }
+
+func TestRecheck_Canary(t *testing.T) {
+	first := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: "w-1"}, Spec: schema.MachineSpec{Approved: true}}
+	cluster := core.Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{first}}
+	for name, c := range map[string]struct {
+		call    core.Action
+		stopped bool
+		want    Reason
+	}{
+		"an untested config":       {call: core.Action{Kind: core.ActStage, Change: "untested"}, want: CanaryFirst},
+		"a tested config":          {call: core.Action{Kind: core.ActStage, Change: "tested"}},
+		"a repair":                 {call: core.Action{Kind: core.ActStage, Repair: true}},
+		"a try":                    {call: core.Action{Kind: core.ActTry}},
+		"a try after a failure":    {call: core.Action{Kind: core.ActTry}, stopped: true, want: FailedElsewhere},
+		"a repair after a failure": {call: core.Action{Kind: core.ActStage, Repair: true}, stopped: true, want: FailedElsewhere},
+	} {
+		s := &statefile.State{
+			Proved:   map[string]int{"tested": 1},
+			Machines: map[string]*statefile.MachineState{"w-1": {Role: "worker", StagedDigest: "new"}, "w-2": {Role: "worker"}},
+		}
+		if c.stopped {
+			s.Rollout = &statefile.RolloutState{Machine: "w-1", Stopped: "it is not Ready"}
+		}
+		c.call.Machine = "w-2"
+		require.Equal(t, c.want, Recheck(cluster, s, c.call).Reason, name)
+	}
+}

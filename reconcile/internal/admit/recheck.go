@@ -16,16 +16,17 @@ var storedRules = []Reason{WorkloadsWorse, CorrectionUntested, WorkloadsUnread}
 
 // Recheck is the gate's admission of a call, in case the work that planned it did not ask.
 func Recheck(cluster core.Cluster, s *statefile.State, a core.Action) Verdict {
-	if why := canary.SpreadObjection(cluster, s, a); why != "" {
-		return stopf("%s", why)
+	cluster.Commit = s.Revision.Applied
+	d := &steps.Decision{In: &core.Input{Cluster: cluster, State: s}, Next: s}
+	if v := Send(d, a); !v.Admitted() {
+		return v
 	}
 	r, changes := requestOf(a)
 	if !changes {
 		return Verdict{}
 	}
-	cluster.Commit = s.Revision.Applied
 	r.Exceptions = a.Exceptions
-	return evaluate(&steps.Decision{In: &core.Input{Cluster: cluster, State: s}, Next: s}, r, storedRules)
+	return evaluate(d, r, storedRules)
 }
 
 // requestOf returns the request for a call that sends a change.

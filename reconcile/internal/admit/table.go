@@ -24,6 +24,8 @@ const (
 	Queued
 	OperationFirst
 	RollingBack
+	FailedElsewhere
+	CanaryFirst
 	RolloutInFlight
 	UpgradeInFlight
 	ConfigFirst
@@ -52,6 +54,8 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	Queued:               checkQueue,
 	OperationFirst:       checkOperations,
 	RollingBack:          checkRollbacks,
+	FailedElsewhere:      checkNoFailure,
+	CanaryFirst:          checkCanary,
 	RolloutInFlight:      checkRollouts,
 	UpgradeInFlight:      checkUpgrades,
 	ConfigFirst:          checkConfigFirst,
@@ -84,6 +88,8 @@ func (r Reason) OfWorkloads() bool { return slices.Contains(workloadRules, r) }
 // rulesOf lists the rules of each step, in order.
 var rulesOf = map[Step][]Reason{
 	Config:           slices.Concat(configRules, workloadRules),
+	SendTry:          {FailedElsewhere},
+	SendStaged:       {FailedElsewhere, CanaryFirst},
 	Reboot:           slices.Concat([]Reason{ManualReboots, Calendar}, configRules, []Reason{UnfitToReboot}, workloadRules),
 	StagedConfig:     workloadRules,
 	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{UnfitToInstall}, workloadRules),
@@ -124,8 +130,8 @@ const (
 var waivedBy = map[core.Exception][]Reason{
 	Unchecked:    workloadRules,
 	Alarm:        workloadRules,
-	Repair:       workloadRules,
-	Rollback:     slices.Concat([]Reason{Calendar, RunEnding}, workloadRules),
+	Repair:       slices.Concat([]Reason{CanaryFirst}, workloadRules),
+	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      workloadRules,
 	Override:     workloadRules,
@@ -168,7 +174,7 @@ func Overrides(signed *schema.NodeOperation) bool {
 
 func partOf(step Step) statefile.PartKind {
 	switch step {
-	case Config, Reboot, StagedConfig, DrainedForConfig:
+	case Config, SendTry, SendStaged, Reboot, StagedConfig, DrainedForConfig:
 		return statefile.PartConfig
 	case Kubernetes:
 		return statefile.PartKubernetes

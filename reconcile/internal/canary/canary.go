@@ -52,26 +52,6 @@ func RecordUnproved(s *statefile.State, a core.Action, from string) {
 	}
 }
 
-// SpreadObjection returns why a call would give an untested or failed config to a second machine,
-// or "". The gate refuses such a call.
-func SpreadObjection(cluster core.Cluster, s *statefile.State, a core.Action) string {
-	if a.Kind != core.ActTry && a.Kind != core.ActStage || a.Facts[FactUnstage] != "" || core.FlightOf(s, a.Machine).Rollback != nil {
-		return ""
-	}
-	if failed := FailedElsewhere(s, a.Machine); failed != "" {
-		return "a config change has failed on " + failed + "; revert or correct the commit"
-	}
-	if a.Kind == core.ActTry || a.Repair || Proved(s, Change(a.Change)) || s.Machines[a.Machine] == nil {
-		return ""
-	}
-	for _, other := range ByRole(cluster, s)[s.Machines[a.Machine].Role] {
-		if other != a.Machine {
-			return other + " has an untested config, and must be healthy with it first"
-		}
-	}
-	return ""
-}
-
 // FailedElsewhere returns another machine on which the rollout has stopped or rolls back, or "".
 func FailedElsewhere(s *statefile.State, name string) string {
 	for _, f := range core.Rollouts(s) {

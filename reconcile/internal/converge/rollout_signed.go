@@ -61,7 +61,7 @@ func (f *roller) stageForReboot(m *schema.TalosMachine) string {
 		return ""
 	}
 	call := f.change(name)
-	if canary.SpreadObjection(f.In.Cluster, f.Next, *call) == "" {
+	if admit.Send(f.Decision, *call).Admitted() {
 		f.Signed.Action = call
 		return wait
 	}

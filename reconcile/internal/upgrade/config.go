@@ -96,7 +96,8 @@ func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (dige
 	own := core.FlightOf(d.Next, name)
 	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != "" && own.Rollout.Digest == seen.Config.Wanted
 	paired := changesContents(d.Next.Machines[name], seen)
-	switch objection = canary.SpreadObjection(d.In.Cluster, d.Next, *stageCall(d, m)); {
+	objection = admit.Send(d, *stageCall(d, m)).Message
+	switch {
 	case seen.Config.Unsafe != "":
 		objection = fmt.Sprintf("the config in Git is unsafe for %s: %s; revert or correct the commit", name, seen.Config.Unsafe)
 	case failedHere && (!signed || !paired): // It may have failed only for lack of its image, which an operator can judge.
