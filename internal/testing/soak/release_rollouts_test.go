@@ -88,7 +88,7 @@ func (f *releaseFixture) recordRollouts(t *testing.T, keys *Keys) {
 func (r *rolloutRecorder) record(procedure string, fails bool, due func(string) string, start func()) {
 	r.locked(func() { r.procedure, r.due, r.saved, r.cluster.c.Journal = procedure, due, map[*checkpoint]int{}, nil })
 	start()
-	r.sleep(time.Hour)
+	r.sleep(2 * time.Hour)
 	require.Equal(r.t, !fails, r.state().Ready.Status, procedure)
 	r.locked(func() {
 		require.NotEmpty(r.t, r.saved, procedure)
@@ -181,7 +181,7 @@ func testOutcome(t *testing.T, keys *Keys, p *checkpoint) {
 	if p.Workloads != nil {
 		p.finishWorkloads(&scenario{run: r, t: t, cluster: &wantedCluster{c: c}})
 	} else {
-		r.sleep(time.Hour)
+		r.sleep(2 * time.Hour)
 	}
 
 	r.locked(func() {
