@@ -110,6 +110,7 @@ func (r *workloadReader) addOwnedPod(ctx context.Context, object *corev1.Pod) {
 		owner.Desired++
 		if pod.Ready {
 			owner.Ready++
+			r.addPlacement(pod.Owner, object.Spec)
 		} else {
 			owner.Missing++
 		}

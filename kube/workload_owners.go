@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/siderolabs/go-kubernetes/kubernetes/ssa"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +33,7 @@ func (r *workloadReader) readOwners(ctx context.Context) error {
 	err = eachPage(ctx, r.Client, apps.Deployments(metav1.NamespaceAll).List, metav1.ListOptions{}, func(page *appsv1.DeploymentList) {
 		for _, o := range page.Items {
 			r.addOwner(workload.Deployment, o.ObjectMeta, o.Spec.Selector, deploymentOwner(&o))
+			r.addPlacement(ownerRef(workload.Deployment, o.ObjectMeta), o.Spec.Template.Spec)
 		}
 	})
 	if err != nil {
@@ -40,6 +42,7 @@ func (r *workloadReader) readOwners(ctx context.Context) error {
 	return eachPage(ctx, r.Client, apps.StatefulSets(metav1.NamespaceAll).List, metav1.ListOptions{}, func(page *appsv1.StatefulSetList) {
 		for _, o := range page.Items {
 			r.addOwner(workload.StatefulSet, o.ObjectMeta, o.Spec.Selector, statefulSetOwner(&o))
+			r.addPlacement(ownerRef(workload.StatefulSet, o.ObjectMeta), o.Spec.Template.Spec)
 		}
 	})
 }
@@ -50,13 +53,24 @@ func (r *workloadReader) addOwner(kind string, meta metav1.ObjectMeta, selector 
 	}
 	r.replicas[clean(meta.Namespace)] += owner.Desired
 	r.replicas[metav1.NamespaceAll] += owner.Desired
-	ref := workload.Ref{Kind: kind, Name: clean(meta.Namespace + "/" + meta.Name)}
+	ref := ownerRef(kind, meta)
 	if r.query.Cluster || r.wanted[ref] {
 		owner.Generation = meta.Generation
+		owner.FromManifests = meta.Annotations[ssa.InventoryAnnotationKey] == inventory.Name
 		r.view.Owners[ref] = owner
 	}
 	if r.queried[ref] {
 		r.selectors[ref] = selectorText(selector)
+	}
+}
+
+func ownerRef(kind string, meta metav1.ObjectMeta) workload.Ref {
+	return workload.Ref{Kind: kind, Name: clean(meta.Namespace + "/" + meta.Name)}
+}
+
+func (r *workloadReader) addPlacement(ref workload.Ref, spec corev1.PodSpec) {
+	if r.query.Placements {
+		r.view.Placements[ref] = workload.PlacementOf(spec)
 	}
 }
 

@@ -21,6 +21,9 @@ func (c *Client) Workloads(ctx context.Context, q workload.Query) (workload.View
 		replicas:  map[string]int{},
 		warnings:  map[types.UID]string{},
 	}
+	if q.Placements {
+		r.view.Placements = map[workload.Ref]workload.Placement{}
+	}
 	for _, ref := range q.Owners {
 		r.queried[ref] = true
 		r.wanted[ref] = true

@@ -85,6 +85,9 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 		if t.Unread != nil {
 			redact(&t.Unread.Problem)
 		}
+		if t.Stranding != nil {
+			redact(&t.Stranding.Message)
+		}
 	}
 	if s.Manifests != nil {
 		redact(&s.Manifests.Unsynced)

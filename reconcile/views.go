@@ -270,6 +270,8 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), transition.Refusal(c.cluster, before, after))
 	v.ChangesKubernetes = slices.ContainsFunc(before.Changes(after), meaning.Change.ConfiguresKubernetes)
 	v.Registries = strings.Join(before.ChangedRegistries(after), " ")
+	v.NodeGains = strings.Join(effect.AddedToNode(o.Active, wanted.Config), " ")
+	v.NodeLoses = strings.Join(effect.AddedToNode(wanted.Config, o.Active), " ")
 	v.Keys.Wanted, v.Keys.Change = core.KeysOf(wanted.Config), core.ChangesKeys(o.Active, wanted.Config)
 	var err error
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {

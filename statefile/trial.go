@@ -31,6 +31,8 @@ type Trial struct {
 	Suspects map[string]*Suspect `json:"suspects,omitempty"`
 	// Unread is set while the workloads cannot be read.
 	Unread *Unread `json:"unread,omitempty"`
+	// Stranding is set while the labels and taints in Git would leave a workload without a Node.
+	Stranding *Stranding `json:"stranding,omitempty"`
 }
 
 // TrialPhase is the phase of a whole change.
@@ -43,7 +45,7 @@ const (
 	TrialWatching TrialPhase = "Watching"
 	// TrialWaiting means that the workloads have settled, and further machines await the change.
 	TrialWaiting TrialPhase = "Waiting"
-	// TrialClosed means that no change is checked. The record only has reverted findings, or Unread.
+	// TrialClosed means that no change is checked. The record only has reverted findings, Unread or Stranding.
 	TrialClosed TrialPhase = "Closed"
 )
 
@@ -211,4 +213,12 @@ type Suspect struct {
 type Unread struct {
 	Since   time.Time `json:"since"`
 	Problem string    `json:"problem"`
+}
+
+// Stranding is a change that has not been sent, because it would evict pods that fit nowhere else.
+type Stranding struct {
+	Since time.Time `json:"since"`
+	// Machines are those whose change waits.
+	Machines []string `json:"machines"`
+	Message  string   `json:"message"`
 }

@@ -96,6 +96,7 @@ var statuses = []Info{
 	{"CheckingWorkloads", Progress, OutOfSync, "The workloads have not recovered from a change yet, or are settling", "", "workloads.md"},
 	{"WorkloadsRegressed", Fault, NeedsOperator | FailsCommit | Degrades | SlowPoll, "Workloads are worse than before the change", "follow the message", "workloads.md#when-workloads-are-worse"},
 	{"Reverted", Notice, 0, "The change that made workloads worse is reverted; only the condition WorkloadsRegressed has this reason", "follow the message", "workloads.md#when-workloads-are-worse"},
+	{"WouldStrandWorkloads", Fault, NeedsOperator | FailsCommit | SlowPoll, "The labels or taints in Git would leave a workload without a Node", "follow the message", "workloads.md#when-pods-would-have-no-node"},
 	{"WorkloadsUnchecked", Warning, NeedsOperator | OutOfSync, "The workloads cannot be read, so the change waits", "repair the Kubernetes API, or turn the check off", "workloads.md#when-workloads-cannot-be-read"},
 	{"ControllerManagerUnproved", Fault, NeedsOperator | FailsCommit | OutOfSync, "No changed controller manager keeps the lease, or the lease cannot be read, so the last working one is not changed", "follow the message", "controller-manager.md#when-the-change-stops"},
 	{"GateError", Fault, NeedsOperator | FailsCommit, "A health gate cannot be evaluated", "correct spec.rollout, and test it with 'ichor plan --live'", "gates.md#when-a-gate-does-not-pass"},

@@ -33,6 +33,8 @@ type Query struct {
 	Cluster bool
 	// Operators finds the objects of operators that have pods anywhere in the cluster.
 	Operators bool
+	// Placements reads where the pods of each owner in the view may run.
+	Placements bool
 	// Nodes are those whose pods and images are read. The view also has the owners of those pods.
 	Nodes []string
 	// Owners are those whose pods are read, wherever they run.
@@ -46,6 +48,9 @@ func (q Query) Empty() bool { return Query{}.Covers(q) }
 
 // Covers reports whether the query selects all that another one does.
 func (q Query) Covers(other Query) bool {
+	if other.Placements && !q.Placements {
+		return false
+	}
 	if other.Cluster && !q.Cluster {
 		return false
 	}
@@ -63,11 +68,12 @@ func (q Query) Merge(other Query) Query {
 	nodes := slices.Concat(q.Nodes, missing(q.Nodes, other.Nodes))
 	slices.Sort(nodes)
 	return Query{
-		Cluster:   q.Cluster || other.Cluster,
-		Operators: q.Operators || other.Operators,
-		Nodes:     nodes,
-		Owners:    slices.Concat(q.Owners, missing(q.Owners, other.Owners)),
-		Manager:   q.Manager || other.Manager,
+		Cluster:    q.Cluster || other.Cluster,
+		Operators:  q.Operators || other.Operators,
+		Placements: q.Placements || other.Placements,
+		Nodes:      nodes,
+		Owners:     slices.Concat(q.Owners, missing(q.Owners, other.Owners)),
+		Manager:    q.Manager || other.Manager,
 	}
 }
 
@@ -90,6 +96,8 @@ func missing[T comparable](list, wanted []T) (absent []T) {
 type View struct {
 	Nodes  map[string]Node
 	Owners map[Ref]Owner
+	// Placements lacks DaemonSets, whose pods do not move.
+	Placements map[Ref]Placement
 	// Manager is nil if there is no lease.
 	Manager *Lease
 }
@@ -124,6 +132,8 @@ type Owner struct {
 	// Template is a digest of the pod template. Neither scaling nor 'kubectl rollout restart' changes it.
 	// It is empty for an operator's object.
 	Template string
+	// FromManifests is set if the owner belongs to Talos's bootstrap manifests.
+	FromManifests bool
 	// Updating is set until all pods have the current template.
 	Updating bool
 	// Desired counts the pods that it should have, and Ready those that are ready. An operator's

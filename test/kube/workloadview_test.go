@@ -73,6 +73,11 @@ func viewOfDeployment(t *testing.T, w *world) {
 	}
 	before := w.awaitView(t, workload.Query{Cluster: true}, func(v workload.View) bool { return v.Owners[web].Ready == 1 }).Owners[web]
 
+	view, err := w.client(t).Workloads(within(t), workload.Query{Cluster: true, Placements: true})
+	require.NoError(t, err)
+	require.True(t, view.Placements[web].Permits(workload.NewHost("any", []string{"pool=view"})))
+	require.False(t, view.Placements[web].Permits(workload.NewHost("any", []string{"pool=other"})))
+
 	scaled := change(`{"replicas":3}`, func(o workload.Owner) bool {
 		require.False(t, o.Updating)
 		return o.Ready == 3
@@ -88,6 +93,11 @@ func viewOfDeployment(t *testing.T, w *world) {
 		return o.Updating && len(o.Unready) == 1 && o.Unready[0].Node == ""
 	})
 	require.NotEqual(t, before.Template, moved.Template)
+
+	const adopted = `{"metadata":{"annotations":{"config.k8s.io/owning-inventory":"talos-bootstrap-manifests-inventory"}}}`
+	_, err = w.api.AppsV1().Deployments("shop").Patch(t.Context(), "web", types.MergePatchType, []byte(adopted), metav1.PatchOptions{})
+	require.NoError(t, err)
+	w.awaitView(t, workload.Query{Cluster: true}, func(v workload.View) bool { return v.Owners[web].FromManifests })
 }
 
 func viewOfOperator(t *testing.T, w *world) {

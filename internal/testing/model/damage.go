@@ -100,6 +100,8 @@ func (b Baseline) blame(c *Cluster, w *Workload, r replica) (*Machine, string) {
 	switch {
 	case r.hurt == FlagBreaksServices && !b.servicesBroken:
 		return r.on, r.hurt
+	case r.hurt == SettingStopsWorkload, r.hurt == SettingCrashesWorkload:
+		return r.on, r.hurt
 	case hurt == SettingFailsLate:
 		return r.on, hurt
 	case hurt == SettingRejectsPods && r.rejections > stubbornTries+len(c.Machines): // It has tried every Node.

@@ -20,6 +20,9 @@ import (
 // SettingStopsWorkload, anywhere in a manifest, keeps its workload from rolling out.
 const SettingStopsWorkload = "soak-stops-workload"
 
+// SettingCrashesWorkload, anywhere in a manifest, lets its workload roll out and fail after [Cluster.LateAfter].
+const SettingCrashesWorkload = "soak-crashes-workload"
+
 // Manifests returns one object per manifest. Its spec is a summary of the settings.
 func (s *Session) Manifests(ctx context.Context) ([]talos.Manifest, error) {
 	return read(ctx, s, "Manifests", (*Machine).manifests)
@@ -91,7 +94,8 @@ func (k Kubernetes) SyncManifests(ctx context.Context, manifests kube.Manifests)
 			}
 			for _, o := range manifests.Selected {
 				delete(c.Deleted, o.GetName())
-				if c.Synced[o.GetName()] = o.Object["spec"].(string); strings.Contains(c.Synced[o.GetName()], SettingStopsWorkload) {
+				c.applyManifest(o.GetName(), o.Object["spec"].(string))
+				if strings.Contains(c.Synced[o.GetName()], SettingStopsWorkload) {
 					stuck = o.GetName()
 				}
 			}
@@ -103,6 +107,20 @@ func (k Kubernetes) SyncManifests(ctx context.Context, manifests kube.Manifests)
 		err = errors.New(stuck + " has not rolled out")
 	}
 	return report, err
+}
+
+// applyManifest stores a manifest, and replaces the pods of its workload if it has changed.
+func (c *Cluster) applyManifest(id, spec string) {
+	if c.Synced[id] == spec {
+		return
+	}
+	c.Synced[id] = spec
+	for _, w := range c.Workloads {
+		if w.Manifest == id {
+			w.generation++
+			w.replicas = make([]replica, len(w.replicas))
+		}
+	}
 }
 
 // RESTConfig returns nil: the model has no objects of removed APIs.

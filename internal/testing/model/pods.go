@@ -36,6 +36,10 @@ func (w *Workload) runPod(r *replica, now time.Time) {
 	case r.stuck() && r.hurt == m.hurt:
 	case m.hurt == SettingFailsLate && min(now.Sub(m.hurtSince), now.Sub(r.scheduled)) >= m.Cluster.LateAfter:
 		r.hurt = SettingFailsLate
+	case strings.Contains(m.Cluster.Synced[w.Manifest], SettingStopsWorkload):
+		r.hurt = SettingStopsWorkload
+	case strings.Contains(m.Cluster.Synced[w.Manifest], SettingCrashesWorkload) && now.Sub(r.scheduled) >= m.Cluster.LateAfter:
+		r.hurt = SettingCrashesWorkload
 	case m.Cluster.servicesBroken():
 		r.hurt = FlagBreaksServices
 	default:

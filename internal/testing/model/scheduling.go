@@ -34,6 +34,10 @@ type Workload struct {
 	Fails, Busy bool
 	// Selector, if set, is a label that a Node needs for new pods, as KEY=VALUE.
 	Selector string
+	// ByVolume makes Selector a requirement of the pods' volumes, which their spec does not show.
+	ByVolume bool
+	// Manifest, if set, is the ID of the bootstrap manifest that defines the workload.
+	Manifest string
 	// Autoscaled varies the replicas between two and eight. Flaps makes each pod unready a fifth of the time.
 	Autoscaled, Flaps bool
 	// Operator makes the pods those of an operator's object, of the kind OperatorKind.

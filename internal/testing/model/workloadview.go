@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/kube"
@@ -46,12 +49,15 @@ type viewBuilder struct {
 func (c *Cluster) answer(q workload.Query) workload.View {
 	b := viewBuilder{query: q, nodes: map[string]bool{}}
 	b.view = workload.View{Nodes: map[string]workload.Node{}, Owners: map[workload.Ref]workload.Owner{}}
+	if q.Placements {
+		b.view.Placements = map[workload.Ref]workload.Placement{}
+	}
 	b.addNodes(c)
 	if c.Plugins {
 		b.addNodeAgent(c)
 	}
 	for _, w := range c.Workloads {
-		b.addWorkload(w)
+		b.addWorkload(c, w)
 	}
 	if lease := c.election.Lease; q.Manager && !lease.Renewed.IsZero() {
 		b.view.Manager = &lease
@@ -96,8 +102,12 @@ func (b *viewBuilder) addNodeAgent(c *Cluster) {
 	}
 }
 
-func (b *viewBuilder) addWorkload(w *Workload) {
+func (b *viewBuilder) addWorkload(c *Cluster, w *Workload) {
 	owner := workload.Owner{Generation: w.generation + 1, Template: fmt.Sprint("template-", w.template), Desired: len(w.replicas)}
+	if w.Manifest != "" {
+		owner.FromManifests = true
+		owner.Template += fmt.Sprint("-", Draw(0, c.Synced[w.Manifest]))
+	}
 	listed := slices.Contains(b.query.Owners, w.Ref())
 	selected := listed || b.query.Cluster && !w.Operator
 	if b.query.Operators && w.Operator {
@@ -136,6 +146,21 @@ func (b *viewBuilder) addWorkload(w *Workload) {
 	if selected {
 		b.view.Owners[w.Ref()] = owner
 	}
+	if selected && b.query.Placements {
+		b.view.Placements[w.Ref()] = workload.PlacementOf(w.podSpec())
+	}
+}
+
+func (w *Workload) podSpec() corev1.PodSpec {
+	spec := corev1.PodSpec{NodeSelector: map[string]string{}}
+	if w.Selector != "" && !w.ByVolume {
+		key, value, _ := strings.Cut(w.Selector, "=")
+		spec.NodeSelector[key] = value
+	}
+	if w.Zone != "" {
+		spec.NodeSelector[corev1.LabelTopologyZone] = w.Zone
+	}
+	return spec
 }
 
 func (b *viewBuilder) addPod(pod workload.Pod) {

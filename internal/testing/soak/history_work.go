@@ -46,6 +46,9 @@ func works() []work {
 			return f.Rollout != nil && f.Rollout.Stopped != ""
 		}},
 		{"held rollout", starts{(*run).hurtWorkloads}, func(s *statefile.State, _ statefile.Flight, m *model.Machine) bool {
+			if s.Ready.Reason == "WouldStrandWorkloads" {
+				return true
+			}
 			return regressed(s, m.Name) || s.Machines[m.Name] != nil && s.Machines[m.Name].Ready.Reason == "CheckingWorkloads"
 		}},
 		{"stopped upgrade", starts{(*run).breakUpgrade}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {

@@ -105,14 +105,14 @@ func TestFeature_CorrectionIsNotNotifiedAsFailed(t *testing.T) {
 
 func TestFeature_RetriedTaintIsChecked(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
-		s.startWeb(3)
+		s.startWorkload(model.Workload{Name: "web", Pinned: "w-2"}, 3)
 		var repairs []func()
 		s.locked(func() {
 			for _, name := range s.workerNames() {
 				repairs = append(repairs, s.machine(name).Inject(model.Fault{Method: "UpdateNode", Kind: model.Fail, Text: "a webhook is down"}))
 			}
 		})
-		s.taintNoExecute(s.workerNames()...)
+		s.taintNoExecute("w-1", "w-2")
 		s.sleep(trialRest)
 		s.locked(func() {
 			for _, repair := range repairs {

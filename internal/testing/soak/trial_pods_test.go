@@ -12,9 +12,9 @@ import (
 
 // The tests in this file are of changes that hurt pods through the scheduler, the kubelet or the registry.
 
-func TestTrial_MistypedLabel(t *testing.T) {
+func TestTrial_MistypedLabelOfAVolume(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		web := s.startWorkload(model.Workload{Name: "web", Selector: "pool=apps"}, 2)
+		web := s.startWorkload(model.Workload{Name: "web", Selector: "pool=apps", ByVolume: true}, 2)
 		s.mislabelWorkers(s.cluster)
 		require.Contains(s.t, s.requireRegressed(), "shop/web")
 		s.cluster.harmful = harmful{}
@@ -78,10 +78,11 @@ func TestTrial_KilledPodsStartElsewhere(t *testing.T) {
 }
 
 func TestTrial_EvictedPodsMustBeReadyElsewhere(t *testing.T) {
-	tryChange(t, 2, func(s *scenario) {
-		web := s.startWeb(2)
+	tryChange(t, 3, func(s *scenario) {
+		web := s.startWorkload(model.Workload{Name: "web", Pinned: "w-2"}, 2)
+		moves := s.startWorkload(model.Workload{Name: "api"}, 3)
 		s.taintNoExecute("w-1")
-		s.requireSuccessWith(web)
+		s.requireSuccessWith(moves)
 		s.taintNoExecute("w-2")
 		require.Contains(s.t, s.requireRegressed(), "shop/web")
 		s.commit("")
@@ -115,4 +116,23 @@ func TestTrial_PodsOfAnOperator(t *testing.T) {
 		s.commit("")
 		s.requireSuccessWith(db)
 	})
+}
+
+func coreDNS(tag string) string {
+	return "cluster: {coreDNS: {image: 'registry.example.com/coredns:" + tag + "'}}"
+}
+
+func TestTrial_WorkloadOfTheManifests(t *testing.T) {
+	t.Parallel()
+	for harm, reason := range map[string]string{model.SettingCrashesWorkload: "WorkloadsRegressed", model.SettingStopsWorkload: "ManifestSyncFailed"} {
+		t.Run(harm, func(t *testing.T) {
+			tryChange(t, 2, func(s *scenario) {
+				dns := s.startWorkload(model.Workload{Name: "coredns", Manifest: "11-core-dns"}, 2)
+				s.commit(coreDNS(harm))
+				s.requireVerdict(statefile.ResultFailure, reason)
+				s.commit(coreDNS("v2"))
+				s.requireSuccessWith(dns)
+			}, func(s *scenario) { s.cluster.c.LateAfter = 40 * time.Second })
+		})
+	}
 }

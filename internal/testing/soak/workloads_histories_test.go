@@ -126,12 +126,16 @@ func TestHarmfulHistories(t *testing.T) {
 			workers := 2 + lot.IntN(2)
 			play(t, 1, workers, func(s *scenario) {
 				s.lot = lot
-				s.deployVictim(seed, 2*workers)
+				victim := s.deployVictim(seed, 2*workers)
 				s.sleep(time.Duration(lot.IntN(60)) * time.Second)
 				var before model.Baseline
 				s.locked(func() { before = s.cluster.c.Baseline() })
 				by.commit(s, harm)
-				s.requireRegressed()
+				if harm == "evicting-taint" || harm == "mistyped-label" && !victim.ByVolume {
+					s.requireStranding(victim)
+				} else {
+					s.requireRegressed()
+				}
 				by.repair(s)
 				s.requireVerdict(statefile.ResultSuccess, "")
 				require.Empty(s.t, s.hurtMachines())
@@ -146,13 +150,14 @@ func TestHarmfulHistories(t *testing.T) {
 }
 
 // deployVictim adds one workload that can show a harm. A second, steady one would hide what the check misses in the first.
-func (s *scenario) deployVictim(seed uint64, replicas int) {
+func (s *scenario) deployVictim(seed uint64, replicas int) *model.Workload {
 	victims := []model.Workload{{}, {Operator: true}, {Autoscaled: true}, {Flaps: true}, {Autoscaled: true, Flaps: true}}
 	victim := victims[s.lot.IntN(len(victims))]
 	victim.Name = fmt.Sprint("web-", seed)
 	victim.Selector = s.cluster.poolKey + "=apps"
+	victim.ByVolume = model.Draw(seed, "volume")%2 == 0
 	s.locked(func() { s.cluster.c.Deploy(model.Workload{Name: "broken", Fails: true}, 2) })
-	s.startWorkload(victim, replicas)
+	return s.startWorkload(victim, replicas)
 }
 
 func TestHarmfulSeeds_CoverEveryHarmAndCarrier(t *testing.T) {

@@ -86,6 +86,21 @@ func checkCorrection(d *steps.Decision, r Request) Verdict {
 	return Verdict{}
 }
 
+// checkStranding holds the steps that can give a machine the labels and taints in Git.
+func checkStranding(d *steps.Decision, r Request) Verdict {
+	t := d.Next.Trial
+	if t == nil || t.Stranding == nil {
+		return Verdict{}
+	}
+	if r.Step == Kubernetes || !slices.Contains(t.Stranding.Machines, r.Machine) {
+		return Verdict{}
+	}
+	if r.drained() || r.Step == StagedConfig {
+		return stopf("%s", t.Stranding.Message)
+	}
+	return waitf("%s", t.Stranding.Message)
+}
+
 // checkRead changes no machine without a baseline, and takes no failed read for a pass.
 func checkRead(d *steps.Decision, r Request) Verdict {
 	t := d.Next.Trial

@@ -40,6 +40,7 @@ const (
 	UnfitToRestart
 	WorkloadsWorse
 	CorrectionUntested
+	WouldStrand
 	WorkloadsUnread
 	WorkloadsNotCompared
 )
@@ -70,6 +71,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	UnfitToRestart:       checkRestart,
 	WorkloadsWorse:       checkWorkloads,
 	CorrectionUntested:   checkCorrection,
+	WouldStrand:          checkStranding,
 	WorkloadsUnread:      checkRead,
 	WorkloadsNotCompared: checkCompared,
 }
@@ -79,7 +81,7 @@ var (
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
 	// workloadRules come last, because only they need further reads.
-	workloadRules = []Reason{WorkloadsWorse, CorrectionUntested, WorkloadsUnread, WorkloadsNotCompared}
+	workloadRules = []Reason{WorkloadsWorse, CorrectionUntested, WouldStrand, WorkloadsUnread, WorkloadsNotCompared}
 )
 
 // OfWorkloads reports whether the rule belongs to the workload check.
@@ -132,7 +134,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Alarm:        workloadRules,
 	Repair:       slices.Concat([]Reason{CanaryFirst}, workloadRules),
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst}, workloadRules),
-	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
+	Correction:   {VersionReverted, WorkloadsWorse, WouldStrand, WorkloadsUnread},
 	Started:      workloadRules,
 	Override:     workloadRules,
 	SignedReboot: {WorkersDown},

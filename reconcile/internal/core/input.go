@@ -95,6 +95,9 @@ type ConfigView struct {
 	// Registries lists the hosts whose mirrors, credentials or TLS settings change, separated by
 	// spaces. A * stands for every host.
 	Registries string
+	// NodeGains and NodeLoses list the labels and taints that the desired config adds and removes, as
+	// in kube.Node.Metadata, separated by spaces.
+	NodeGains, NodeLoses string
 	// ChangesManager is set if the change reconfigures the controller manager.
 	ChangesManager bool
 	// ChangesKubernetes is set if it changes settings that only some Kubernetes versions may accept.

@@ -66,6 +66,9 @@ func workloadMoments(s *statefile.State, add func(string, time.Time)) {
 	if t.Unread != nil {
 		add(TrialMoment, t.Unread.Since)
 	}
+	if t.Stranding != nil {
+		add(TrialMoment, t.Stranding.Since)
+	}
 }
 
 func cloneTrial(t *statefile.Trial) *statefile.Trial {
@@ -77,6 +80,10 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 	c.Absent = slices.Clone(t.Absent)
 	c.Pulled = slices.Clone(t.Pulled)
 	c.Unread = clonePointer(t.Unread)
+	c.Stranding = clonePointer(t.Stranding)
+	if c.Stranding != nil {
+		c.Stranding.Machines = slices.Clone(t.Stranding.Machines)
+	}
 	c.Findings = slices.Clone(t.Findings)
 	for n, f := range t.Findings {
 		c.Findings[n].Pods = slices.Clone(f.Pods)

@@ -117,7 +117,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	sort.Strings(notReady)
 	transition := describeTransition(d)
 	unread := cmp.Or(handover.UnreadVerdict(d), trial.UnreadVerdict(d))
-	gates, initial, kubeProxy := cmp.Or(trial.FailureVerdict(d), steps.GateVerdict(d.Next)), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
+	gates, initial, kubeProxy := cmp.Or(trial.FailureVerdict(d), trial.StrandingVerdict(d), steps.GateVerdict(d.Next)), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
 	switch {
 	case !d.Cluster.None():
 		return d.Cluster

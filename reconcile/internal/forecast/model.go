@@ -233,6 +233,8 @@ func arrive(c *core.ConfigView) {
 	c.Keys.Active, c.Keys.Change, c.Forecast = c.Keys.Wanted, false, true
 	c.ActiveSettings = c.WantedSettings
 	c.Registries = ""
+	c.NodeGains = ""
+	c.NodeLoses = ""
 }
 
 // live advances boots, etcd joins and promotions. It reports whether anything changed.

@@ -3,7 +3,6 @@ package trial
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/xslices"
@@ -34,7 +33,7 @@ func Evicts(d *steps.Decision, update core.Action) bool {
 	}
 	return slices.ContainsFunc(update.Set, func(entry string) bool {
 		isNew := !slices.Contains(node.Metadata, entry) && !slices.Contains(owned, entry)
-		return isNew && strings.HasSuffix(entry, ":NoExecute")
+		return isNew && isEvicting(entry)
 	})
 }
 

@@ -35,17 +35,26 @@ func Compare(d *steps.Decision) {
 	endChanges(d, t)
 	d.Comparison = &steps.Comparison{Changing: inPhase(t, statefile.MachineChanging)}
 	unproved := slices.Concat(inPhase(t, statefile.MachineChecking), inPhase(t, statefile.MachineFailed), inPhase(t, statefile.MachineReverted))
-	switch ask(d, queryFor(d, t, unproved)) {
+	query := queryFor(d, t, unproved)
+	pending := relabelings(d)
+	if len(pending) > 0 {
+		query.Placements = true
+		query.Operators = true
+	}
+	switch ask(d, query) {
 	case requested:
 		return
 	case unreadable:
+		t.Stranding = nil
 		t.Unread = cmp.Or(t.Unread, &statefile.Unread{Since: d.In.Timestamp(), Problem: readProblem(d)})
 	case read:
 		if t.Unread != nil && Age(d, t.Unread.Since) >= d.In.Timing.Quiet {
 			t.Since = d.In.Timestamp() // Pods cannot recover while the API is down.
 		}
 		t.Unread = nil
-		compare(d, t, sceneOf(d, t))
+		scene := sceneOf(d, t)
+		compare(d, t, scene)
+		t.Stranding = predictStranding(d, t, scene, pending)
 	}
 	d.Comparison.Answered = true
 }
@@ -130,11 +139,24 @@ func noteRecovery(d *steps.Decision, t *statefile.Trial, before []statefile.Find
 
 // dropReplaced forgets the owners that users have deleted or updated.
 func dropReplaced(t *statefile.Trial, scene regression.Scene) {
+	followSync(t, scene)
 	pluginReplaced := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return b.Kind == workload.DaemonSet && scene.Replaced(b) })
 	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return !scene.Replaced(b) })
 	if pluginReplaced { // It may have registered their devices or drivers.
 		for _, name := range inPhase(t, statefile.MachinePassed) {
 			t.Machines[name].Before = nil
+		}
+	}
+}
+
+// followSync keeps the baseline of the owners that the manifest sync updates, because that update is a part of the change.
+func followSync(t *statefile.Trial, scene regression.Scene) {
+	if t.Sync == statefile.SyncNone {
+		return
+	}
+	for n, b := range t.Baseline {
+		if owner := scene.Owners[regression.RefOf(b)]; owner.FromManifests {
+			t.Baseline[n].Template = owner.Template
 		}
 	}
 }

@@ -15,5 +15,7 @@
 // Time alone ends no hold: the timeout only fails the commit (phases.go). A correction does not end
 // one either, but may pass it on the way to the damaged machines.
 //
+// A change that would leave a workload without a Node is held before it starts, for as long as that is so (stranding.go).
+//
 // Each decision calls [Follow] first, [Compare] before an admission, and [Track] once it has its calls.
 package trial

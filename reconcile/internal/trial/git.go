@@ -156,12 +156,13 @@ func followSuspects(d *steps.Decision, t *statefile.Trial) {
 			anyMachine = true
 		}
 	}
+	// The control planes answer for an unreadable API, and for a sync, whose damage is compared only when it ends.
+	controlPlanes := t.Unread != nil || t.Sync != statefile.SyncNone
 	for name, m := range t.Machines {
 		switch m.Phase {
 		case statefile.MachineAccepted:
 		case statefile.MachinePassed:
-			mayHideAPI := t.Unread != nil && slices.Contains(d.Wanted, name)
-			if anyMachine || mayHideAPI {
+			if anyMachine || controlPlanes && slices.Contains(d.Wanted, name) {
 				hasLatest := m.Commit == t.Commit || !lacks(d, d.In.Cluster.Machine(name), statefile.PartConfig)
 				suspected[name] = t.Suspects[name] != nil || hasLatest
 			}

@@ -34,6 +34,7 @@ func Follow(d *steps.Decision) {
 
 // assumeRecovery is the check of a forecast. It keeps only what orders the machines of a correction.
 func assumeRecovery(d *steps.Decision, t *statefile.Trial) {
+	t.Stranding = nil
 	keepFindings(t, func(f statefile.Finding) bool { return awaitsAnyCorrection(t, f.Machine) })
 	if len(t.Findings) == 0 {
 		d.Next.Trial = nil
@@ -65,7 +66,7 @@ func needsComparison(d *steps.Decision) bool {
 		return false
 	}
 	endChanges(d, t)
-	if len(t.Findings) > 0 || t.Unread != nil || len(inPhase(t, statefile.MachineChecking)) > 0 {
+	if hasObjection(t) || len(inPhase(t, statefile.MachineChecking)) > 0 {
 		return true
 	}
 	switch t.Phase {
@@ -94,9 +95,14 @@ func advance(d *steps.Decision, t *statefile.Trial) {
 	if !facts.unfinished && !d.Next.Manifests.Pending() {
 		t.Unread = nil // Nothing waits for a baseline.
 	}
-	if len(t.Findings) == 0 && t.Unread == nil {
+	if !hasObjection(t) {
 		d.Next.Trial = nil
 	}
+}
+
+// hasObjection reports whether the record has anything that only another comparison can end.
+func hasObjection(t *statefile.Trial) bool {
+	return len(t.Findings) > 0 || t.Unread != nil || t.Stranding != nil
 }
 
 func setPhase(d *steps.Decision, t *statefile.Trial, phase statefile.TrialPhase) {
