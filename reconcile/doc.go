@@ -10,7 +10,7 @@
 //	steps      checks and sequences that rollouts and operations share
 //	canary     which machines test a config, and what they have proved
 //	waves      which workers go together
-//	virtualip  moving the virtual IP before an API server restarts
+//	virtualip  who holds the virtual IP, and moving it before an API server restarts
 //	handover   the proof that a changed controller manager can lead
 //	trial      the record of a change, and the check of its workloads
 //	admit      whether a machine may be changed now

@@ -37,7 +37,7 @@ type knownFailure struct {
 func (w *worker) explainFailures(ctx context.Context, in *core.Input) {
 	before := w.failures
 	w.failures = map[string]knownFailure{}
-	for _, name := range core.Changing(in) {
+	for _, name := range changingMachines(in) {
 		seen, _ := in.Observed(name)
 		known := before[name]
 		if seen.BootID != "" && seen.ActiveDigest != "" {
@@ -118,4 +118,29 @@ func (n talosNodes) LastLines(ctx context.Context, target talos.Target, log heal
 		lines = append(lines[max(0, len(lines)+1-count):], line)
 	})
 	return lines, err
+}
+
+// changingMachines returns the machines that run a change which is not yet known to work.
+func changingMachines(in *core.Input) (names []string) {
+	for _, f := range in.State.AllFlights() {
+		// After a rollback, the failed component lingers for a while with the previous config.
+		if b := f.Rollback; b != nil {
+			if in.Seen[b.Machine].Config.Active == b.Digest {
+				names = append(names, b.Machine)
+			}
+		} else if r := f.Rollout; r != nil && in.Seen[r.Machine].Config.Active == r.Digest {
+			names = append(names, r.Machine)
+		}
+		if f.Node != nil {
+			names = append(names, f.Node.Machine)
+		}
+		if f.Component != nil {
+			names = append(names, f.Component.Machine)
+		}
+	}
+	if i := in.State.Intent; i != nil && i.Action == string(core.ActBootstrap) {
+		names = append(names, i.Machine)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

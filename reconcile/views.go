@@ -234,7 +234,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		return v
 	}
 	v.Upgrade = pendingUpgrade(wanted, o.Installation)
-	v.Keys.Active = core.KeysOf(o.Active)
+	v.Keys.Active = keysOf(o.Active)
 	v.Keys.Wanted = v.Keys.Active
 	if v.Active != "" {
 		v.Unsafe = effect.BreaksBoot(o.Active, wanted.Config, o.Installation)
@@ -260,7 +260,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		if c.state != nil && c.state.Machines[m.Metadata.Name] != nil {
 			change = core.FollowKeys(c.state.Machines[m.Metadata.Name].Keys, core.Seen{Observation: o, Config: known})
 		}
-		known.Unsafe = core.LocksOut(m.Metadata.Name, change, o, wanted.Config)
+		known.Unsafe = locksOut(m.Metadata.Name, change, o, wanted.Config)
 	}
 	return known
 }
@@ -272,14 +272,14 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.Registries = strings.Join(before.ChangedRegistries(after), " ")
 	v.NodeGains = strings.Join(effect.AddedToNode(o.Active, wanted.Config), " ")
 	v.NodeLoses = strings.Join(effect.AddedToNode(wanted.Config, o.Active), " ")
-	v.Keys.Wanted, v.Keys.Change = core.KeysOf(wanted.Config), core.ChangesKeys(o.Active, wanted.Config)
+	v.Keys.Wanted, v.Keys.Change = keysOf(wanted.Config), changesKeys(o.Active, wanted.Config)
 	var err error
 	if v.Diff, err = talos.Diff(o.Active, wanted); err != nil {
 		v.Problem = err.Error()
 		return
 	}
 	if c.state != nil && c.state.Machines[m.Metadata.Name] != nil && c.state.Machines[m.Metadata.Name].ConfigDigest != v.Active {
-		v.Fields = plural.List(effect.ChangedFields(o.Active, wanted.Config), core.MaxDriftFields)
+		v.Fields = plural.List(effect.ChangedFields(o.Active, wanted.Config), maxDriftFields)
 	}
 	change, err := effect.Classify(o.Active, wanted.Config, o.TalosVersion)
 	if err != nil {
@@ -405,3 +405,6 @@ func markUnwitnessed(ctx context.Context, found map[string]talos.Observation) {
 		found[name] = o
 	}
 }
+
+// maxDriftFields is how many fields the condition Drifted names.
+const maxDriftFields = 10

@@ -91,7 +91,7 @@ type worker struct {
 		bundle   *talos.Bundle
 		drains   map[string]*kube.Drain
 		endpoint endpointProbe
-		leases   core.Leases
+		leases   nodeLeases
 	}
 
 	// opFiles are the operation files of the newest revision, and inbox those delivered without Git.

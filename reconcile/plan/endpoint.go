@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/talos"
 )
 
@@ -20,7 +21,7 @@ func (c *clusterPlan) noteEndpoint(in reconcile.Input, f reconcile.Forecast) {
 	c.noteVIPAlarm(in, f, host)
 	var candidates []string
 	for name, seen := range in.Seen {
-		if core.MayHold(seen, host) {
+		if virtualip.MayHold(seen, host) {
 			candidates = append(candidates, name)
 		}
 	}
@@ -51,8 +52,8 @@ func (c *clusterPlan) noteVIPAlarm(in reconcile.Input, f reconcile.Forecast, hos
 		reboots := seen.Config.NeedsReboot || slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool {
 			return s.Machine == m.Metadata.Name && s.Action != nil && s.Refused == "" && s.Action.Kind == core.ActReboot
 		})
-		if reboots && core.MayHold(seen, host) && (len(seen.Etcd.Alarms) > 0 || strings.Contains(seen.Config.Diff, "quota-backend-bytes")) {
-			c.note("if etcd has an alarm, %s", core.VIPAlarmWarning(host))
+		if reboots && virtualip.MayHold(seen, host) && (len(seen.Etcd.Alarms) > 0 || strings.Contains(seen.Config.Diff, "quota-backend-bytes")) {
+			c.note("if etcd has an alarm, %s", virtualip.AlarmWarning(host))
 			return
 		}
 	}

@@ -40,12 +40,12 @@ func defragment(d *steps.Decision) (r steps.Result) {
 		endDefragmentation(d.In, d.Next)
 		return r
 	case !seen.Leads() || len(d.Etcd.Members) == 1:
-		r.Action = steps.DefragmentAction(name, seen, "on schedule")
-	case run.Forfeits >= steps.MostForfeits:
+		r.Action = DefragmentAction(name, seen, "on schedule")
+	case run.Forfeits >= mostForfeits:
 		failDefragmentation(d.In, d.Next, name, fmt.Sprintf("%s is the etcd leader after %d requests to forfeit leadership", name, run.Forfeits))
 		return r
 	default:
-		r.Action = steps.ForfeitAction(name, seen, "before its scheduled defragmentation")
+		r.Action = ForfeitAction(name, seen, "before its scheduled defragmentation")
 		r.Action.Attempt = run.Forfeits + 1
 	}
 	r.Action.Lock = core.LockDefragment
@@ -95,9 +95,9 @@ func resolveDefragmentation(d *steps.Decision, intent statefile.Intent) steps.Ou
 			run.Sent = slices.DeleteFunc(run.Sent, func(name string) bool { return name == intent.Machine })
 		}
 	case forfeit:
-		outcome = steps.ResolveForfeit(d.In, intent, "")
+		outcome = ResolveForfeit(d.In, intent, "")
 	default:
-		outcome = steps.ResolveDefragment(d.In, intent, "")
+		outcome = ResolveDefragment(d.In, intent, "")
 	}
 	if outcome.Failure != "" {
 		failDefragmentation(d.In, d.Next, intent.Machine, outcome.Failure)

@@ -33,7 +33,7 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 		s.Intent = &intent
 	}
 	virtualip.CountMove(s, intent)
-	steps.RecordKubeletRestart(s, intent)
+	recordKubeletRestart(s, intent)
 	if a.Lock != "" && s.Lock == nil {
 		s.Lock = &statefile.Lock{Holder: a.Lock, Reason: a.Why, Since: intent.At}
 	}

@@ -197,7 +197,7 @@ func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, 
 func claimed(in *core.Input, next *statefile.State, name string, member talos.EtcdMember) string {
 	for _, other := range core.ControlPlaneNames(in) {
 		memory := next.Machines[other]
-		if other != name && !steps.TookPlace(in, name, other) && (strings.EqualFold(in.Hostname(other), member.Name) || memory != nil && memory.MemberID == core.HexID(member.ID)) {
+		if other != name && !tookPlace(in, name, other) && (strings.EqualFold(in.Hostname(other), member.Name) || memory != nil && memory.MemberID == core.HexID(member.ID)) {
 			return other
 		}
 	}
@@ -263,4 +263,10 @@ func joinKeys(s *statefile.State) []string {
 	return slices.SortedFunc(maps.Keys(s.Joins), func(a, b string) int {
 		return cmp.Or(s.Joins[a].FirstSeen.Compare(s.Joins[b].FirstSeen), cmp.Compare(a, b))
 	})
+}
+
+// tookPlace reports whether name took over the name and address of other, which has left Git.
+func tookPlace(in *core.Input, name, other string) bool {
+	first, _, aside := strings.Cut(other, steps.AsideMark)
+	return aside && first == name && in.Cluster.Machine(other) == nil && core.Host(in.Record(other).Address) == core.Host(in.Endpoint(name))
 }

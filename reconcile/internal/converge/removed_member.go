@@ -6,6 +6,8 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -98,7 +100,7 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 		message += fmt.Sprintf("; etcd has %d of %d voters and needs %d, so one more failure loses quorum", healthy, voters, need)
 	}
 	remedy := RefuseRejoin(d, name)
-	if op := core.Rejoining(d.Next, name); op != nil {
+	if op := rejoining(d.Next, name); op != nil {
 		remedy = fmt.Sprintf("operation %s is %s", op.Name, op.Phase)
 	} else if remedy == "" {
 		remedy = "to wipe its EPHEMERAL partition and let it join again, run " + core.EtcdCommand(d.In.Cluster.Name(), "rejoin", name)
@@ -109,8 +111,15 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 // reportRemovedMembers replaces the status of work that waits for such a machine in vain.
 func reportRemovedMembers(d *steps.Decision) {
 	for _, name := range d.Wanted {
-		if v := RemovedMember(d, name); !v.None() && d.Eligible(name) && core.Rejoining(d.Next, name) == nil {
+		if v := RemovedMember(d, name); !v.None() && d.Eligible(name) && rejoining(d.Next, name) == nil {
 			d.Verdicts[name] = v
 		}
 	}
+}
+
+// rejoining returns the unfinished operation that lets a machine rejoin etcd, or nil.
+func rejoining(s *statefile.State, name string) *statefile.OperationState {
+	return core.FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Target == name && op.Action == schema.ActionEtcdRejoin && !op.Phase.Over()
+	})
 }

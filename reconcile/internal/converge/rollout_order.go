@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -39,13 +40,13 @@ func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
 	switch reboots := seen.Config.NeedsReboot; {
 	case core.Affected(s, m.Metadata.Name):
 		return affectedTurn
-	case core.HasLastManager(s, m.Metadata.Name):
+	case handover.HasLastManager(s, m.Metadata.Name):
 		return lastManagerTurn
 	case reboots && m.Metadata.Name == s.AgentOn:
 		return agentTurn
 	case reboots && seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader:
 		return leaderTurn
-	case core.HeldVIP(seen) != "":
+	case virtualip.HeldBy(seen) != "":
 		return vipTurn
 	case core.IsControlPlane(m):
 		return controlPlaneTurn

@@ -137,3 +137,8 @@ func uncordonBesideWave(d *steps.Decision) {
 		}
 	}
 }
+
+// runningRollout returns the rollout on any machine where it has not stopped, or nil.
+func runningRollout(s *statefile.State) *statefile.RolloutState {
+	return core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped == "" })
+}

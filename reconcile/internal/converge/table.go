@@ -61,7 +61,7 @@ var table = []row{
 	{owns: []call{{core.ActStage, forUnstaging}}, resolve: resolveUnstage},
 	// These kubelet restarts prepare the call of other work, which plans them.
 	{owns: []call{{kind: core.ActRestartService}}, resolve: virtualip.ResolveMove},
-	{owns: []call{{core.ActRestartService, forHungKubelet}}, resolve: steps.ResolveKubeletRestart},
+	{owns: []call{{core.ActRestartService, forHungKubelet}}, resolve: resolveKubeletRestart},
 }
 
 // call identifies the purpose of an intent. The mark tells apart the users of one kind.
@@ -90,7 +90,7 @@ func callOf(intent statefile.Intent) call {
 		return call{kind, forConfig}
 	case kind == core.ActStage && intent.Facts[canary.FactUnstage] != "":
 		return call{kind, forUnstaging}
-	case kind == core.ActRestartService && intent.Facts[steps.FactHung] != "":
+	case kind == core.ActRestartService && intent.Facts[factHung] != "":
 		return call{kind, forHungKubelet}
 	default:
 		return call{kind: kind}
@@ -120,5 +120,5 @@ func Advance(d *steps.Decision) {
 	}
 	uncordonBesideWave(d)
 	reportRemovedMembers(d)
-	d.Plan.Busy = d.Plan.Busy || core.RunningRollout(d.Next) != nil || len(d.Next.Joins) > 0
+	d.Plan.Busy = d.Plan.Busy || runningRollout(d.Next) != nil || len(d.Next.Joins) > 0
 }

@@ -5,9 +5,6 @@ import "strings"
 // ConditionDrifted marks a machine whose config was changed outside Ichor.
 const ConditionDrifted = "Drifted"
 
-// MaxDriftFields is how many fields that condition names.
-const MaxDriftFields = 10
-
 const driftPrefix = "its config was changed outside Ichor, and differs from Git in "
 
 // DriftMessage returns the message of ConditionDrifted.

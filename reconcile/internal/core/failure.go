@@ -27,28 +27,3 @@ func (f Failure) explain(problems health.Problems) health.Problems {
 	}
 	return problems
 }
-
-// Changing returns the machines that run a change which is not yet known to work.
-func Changing(in *Input) (names []string) {
-	for _, f := range in.State.AllFlights() {
-		// After a rollback, the failed component lingers for a while with the previous config.
-		if b := f.Rollback; b != nil {
-			if in.Seen[b.Machine].Config.Active == b.Digest {
-				names = append(names, b.Machine)
-			}
-		} else if r := f.Rollout; r != nil && in.Seen[r.Machine].Config.Active == r.Digest {
-			names = append(names, r.Machine)
-		}
-		if f.Node != nil {
-			names = append(names, f.Node.Machine)
-		}
-		if f.Component != nil {
-			names = append(names, f.Component.Machine)
-		}
-	}
-	if i := in.State.Intent; i != nil && i.Action == string(ActBootstrap) {
-		names = append(names, i.Machine)
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}

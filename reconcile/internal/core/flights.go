@@ -119,11 +119,6 @@ func AnyRollout(s *statefile.State) *statefile.RolloutState {
 	return FindRollout(s, func(*statefile.RolloutState) bool { return true })
 }
 
-// RunningRollout returns the rollout on any machine where it has not stopped, or nil.
-func RunningRollout(s *statefile.State) *statefile.RolloutState {
-	return FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped == "" })
-}
-
 // FlightOf returns the records of the work on one machine, wherever they are stored.
 func FlightOf(s *statefile.State, name string) (of statefile.Flight) {
 	add := func(f *statefile.Flight) {

@@ -6,11 +6,6 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// HasLastManager reports whether a machine has the only controller manager that is known to work.
-func HasLastManager(s *statefile.State, name string) bool {
-	return s.Handover != nil && s.Handover.Failed && s.Handover.Machine == name
-}
-
 // HandoverMoment names the start of a handover's deadline.
 const HandoverMoment = "handover"
 

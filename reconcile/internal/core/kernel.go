@@ -20,19 +20,6 @@ const kernelPrefix = "kernel/"
 // IsKernelProblem reports whether a problem is one of KernelProblems.
 func IsKernelProblem(p health.Problem) bool { return strings.HasPrefix(p.Component, kernelPrefix) }
 
-// KernelBaselineOf returns the state of a machine's settings.
-func KernelBaselineOf(seen Seen) *statefile.KernelBaseline {
-	b := &statefile.KernelBaseline{}
-	for _, name := range slices.Sorted(maps.Keys(seen.Kernel)) {
-		if seen.Kernel[name] != talos.Yes {
-			b.Failed = append(b.Failed, name)
-		} else if kernelsettings.IsModule(name) {
-			b.Loaded = append(b.Loaded, name)
-		}
-	}
-	return b
-}
-
 // KernelProblems returns the settings that have failed since a baseline, which may be nil.
 func KernelProblems(in *Input, before *statefile.KernelBaseline, seen Seen) (problems health.Problems) {
 	if before == nil || seen.Active == nil {

@@ -3,7 +3,6 @@ package core
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -50,7 +49,7 @@ type Operations struct {
 	Judged       map[string]bool
 	// Unbegun holds permanent errors from creating audit/once objects, by StartKey.
 	Unbegun map[string]string
-	// Refused caches refusals of the same bytes against the same Signers, by FileKey.
+	// Refused caches refusals of the same bytes against the same Signers, by content, signature and name.
 	Refused map[string]*operation.Refusal
 }
 
@@ -68,16 +67,6 @@ type Submitted struct {
 	Kind      schema.OperationKind
 	CreatedAt time.Time
 	ExpiresAt time.Time
-}
-
-// FileBase returns the file's printable base name.
-func FileBase(s Submitted) string { return BaseOf(s.File) }
-
-func BaseOf(file string) string { return printable.Text(path.Base(file)) }
-
-// FileKey identifies a file by all that verification depends on: content, signature and name.
-func FileKey(s Submitted) string {
-	return s.Digest + " " + operation.Digest(s.Signature) + " " + FileBase(s)
 }
 
 // FileName returns the file's name as stored in the state, without terminal control characters.
@@ -99,13 +88,6 @@ func IsOperationLock(l *statefile.Lock) bool {
 func AcceptedOperation(s *statefile.State, digest string) *statefile.OperationState {
 	return FindOperation(s, func(op *statefile.OperationState) bool {
 		return op.Digest == digest && !op.AcceptedAt.IsZero()
-	})
-}
-
-// RecordOfFile returns the state's record of a file, or nil.
-func RecordOfFile(s *statefile.State, f Submitted) *statefile.OperationState {
-	return FindOperation(s, func(op *statefile.OperationState) bool {
-		return op.Digest == f.Digest && BaseOf(op.File) == FileBase(f)
 	})
 }
 
@@ -137,20 +119,6 @@ func OperatedOn(s *statefile.State, name string) bool {
 func Removing(s *statefile.State, name string) *statefile.OperationState {
 	return FindOperation(s, func(op *statefile.OperationState) bool {
 		return op.Target == name && op.Action == schema.ActionRemove && !op.Phase.Over() && (op.Left || op.Sent[string(ActResetMachine)] > 0)
-	})
-}
-
-// Rejoining returns the unfinished operation that lets a machine rejoin etcd, or nil.
-func Rejoining(s *statefile.State, name string) *statefile.OperationState {
-	return FindOperation(s, func(op *statefile.OperationState) bool {
-		return op.Target == name && op.Action == schema.ActionEtcdRejoin && !op.Phase.Over()
-	})
-}
-
-// RepairingEtcd returns a running operation that is the remedy of an etcd alarm, or nil.
-func RepairingEtcd(s *statefile.State) *statefile.OperationState {
-	return FindOperation(s, func(op *statefile.OperationState) bool {
-		return op.Phase == statefile.OperationRunning && (op.Action == schema.ActionEtcdDefrag || op.Action == schema.ActionEtcdDisarm || op.Action == schema.ActionEtcdRejoin)
 	})
 }
 

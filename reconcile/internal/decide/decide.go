@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -24,13 +25,13 @@ import (
 func Decide(in core.Input) core.Plan {
 	d := steps.NewDecision(&in)
 	decide(d)
-	steps.RestartHungKubelet(d)
+	converge.RestartHungKubelet(d)
 	converge.ExpectInitialManifests(d)
 	steps.EndGateWaits(d)
 	admit.NoteExceptions(d, d.Plan.Actions)
 	admit.NoteExceptions(d, d.In.RequestedJobs())
 	trial.Track(d)
-	steps.TrackKernel(d)
+	trackKernel(d)
 	reportCordons(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
@@ -125,7 +126,7 @@ func recordObservations(d *steps.Decision) {
 		converge.TrackStaged(d.Next, name, seen.Config)
 		converge.TrackDrift(d, name, seen)
 		converge.TrackWithheld(d, name, seen)
-		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && core.HeldVIP(seen) == "" {
+		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && virtualip.HeldBy(seen) == "" {
 			memory.VIPMoves = 0
 		}
 		if memory.Unhealthy == nil {

@@ -8,6 +8,8 @@ import (
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 const conditionEtcdNearQuota = "EtcdNearQuota"
@@ -54,7 +56,7 @@ func alarmVerdict(d *steps.Decision, v core.Verdict, notReady []string) core.Ver
 		others = "; also not Ready: " + strings.Join(notReady, ", ")
 	}
 	remedy := core.AlarmRemedy(d.In, d.Etcd)
-	if op := core.RepairingEtcd(d.Next); op != nil {
+	if op := repairingEtcd(d.Next); op != nil {
 		remedy = fmt.Sprintf("operation %s is %s", op.Name, op.Phase)
 	}
 	return core.Verdict{Reason: alarmReason(d.Etcd), Message: alarm + "; " + remedy + others + statusSuffix(d)}
@@ -71,4 +73,11 @@ func quotaConditions(seen core.Seen) (near, over string) {
 		near = fmt.Sprintf("the etcd database exceeds 80%% of its quota of %s; defragment it (spec.etcd.defragment), or %s", bytesize.Text(quota), core.RaiseQuota(quota))
 	}
 	return near, over
+}
+
+// repairingEtcd returns a running operation that is the remedy of an etcd alarm, or nil.
+func repairingEtcd(s *statefile.State) *statefile.OperationState {
+	return core.FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Phase == statefile.OperationRunning && (op.Action == schema.ActionEtcdDefrag || op.Action == schema.ActionEtcdDisarm || op.Action == schema.ActionEtcdRejoin)
+	})
 }

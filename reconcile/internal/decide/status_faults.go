@@ -136,7 +136,7 @@ func describeSplit(d *steps.Decision) string {
 
 func describeAlarm(d *steps.Decision) string {
 	alarm := d.Etcd.DescribeAlarms() + " and refuses writes"
-	if !d.Cluster.None() || core.RepairingEtcd(d.Next) != nil {
+	if !d.Cluster.None() || repairingEtcd(d.Next) != nil {
 		return alarm + endpointSuffix(d) // No further repair can start.
 	}
 	return alarm + "; " + core.AlarmRemedy(d.In, d.Etcd) + endpointSuffix(d)

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -48,7 +49,7 @@ func describeEndpoint(d *steps.Decision) string {
 	if outside.EndpointAnswered {
 		state, remedy = "no longer answers", "check its load balancer, DNS name or virtual IP"
 	}
-	if vip, held := core.EndpointVIP(d.In); vip != "" && !held && d.Etcd.ReadOnly() {
+	if vip, held := virtualip.OfEndpoint(d.In); vip != "" && !held && d.Etcd.ReadOnly() {
 		remedy = fmt.Sprintf("no control plane can take the virtual IP %s during the alarm, and disarming it restores the endpoint", vip)
 	}
 	return fmt.Sprintf("the cluster endpoint %s %s (%s); %s", d.In.Cluster.Object.Spec.Endpoint, state, endpointCause(outside), remedy)
@@ -58,13 +59,13 @@ func describeEndpoint(d *steps.Decision) string {
 // that etcd's alarm endangers.
 func endpointSuffix(d *steps.Decision) string {
 	outside := d.In.Outside()
-	vip, held := core.EndpointVIP(d.In)
+	vip, held := virtualip.OfEndpoint(d.In)
 	endangered := vip != "" && d.Etcd.ReadOnly()
 	switch {
 	case outside != nil && (outside.EndpointDown || endangered && !held && outside.EndpointProblem != ""):
 		return "; " + describeEndpoint(d)
 	case endangered:
-		return "; " + core.VIPAlarmWarning(vip)
+		return "; " + virtualip.AlarmWarning(vip)
 	}
 	return ""
 }

@@ -169,7 +169,7 @@ func (w *clusterModel) apply(a core.Action) {
 // moveVIP gives a virtual IP to the first other candidate.
 func (w *clusterModel) moveVIP(from, vip string) {
 	for _, name := range w.etcds {
-		if to := w.seen[name]; name != from && core.MayHold(to, vip) {
+		if to := w.seen[name]; name != from && virtualip.MayHold(to, vip) {
 			holder := w.seen[from]
 			holder.Addresses = slices.DeleteFunc(slices.Clone(holder.Addresses), func(a string) bool { return a == vip })
 			to.Addresses = append(slices.Clone(to.Addresses), vip)

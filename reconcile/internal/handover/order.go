@@ -5,7 +5,9 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // Reorder swaps the last two control planes that await a change if the last one has the lease. Its
@@ -36,8 +38,13 @@ func Reorder(d *steps.Decision, queue []*schema.TalosMachine, pending func(name 
 
 // staysLast reports whether a machine's place matters more than avoiding a write to the lease.
 func staysLast(d *steps.Decision, name string) bool {
-	if core.HeldVIP(d.In.Seen[name]) != "" {
+	if virtualip.HeldBy(d.In.Seen[name]) != "" {
 		return true // The virtual IP could otherwise move twice.
 	}
-	return core.HasLastManager(d.Next, name) || name == d.Next.AgentOn
+	return HasLastManager(d.Next, name) || name == d.Next.AgentOn
+}
+
+// HasLastManager reports whether a machine has the only controller manager that is known to work.
+func HasLastManager(s *statefile.State, name string) bool {
+	return s.Handover != nil && s.Handover.Failed && s.Handover.Machine == name
 }

@@ -110,7 +110,7 @@ func dropOperations(d *steps.Decision) {
 		case !op.Phase.Over() || op.Evacuation != nil && !op.Evacuation.Lifted:
 			return false
 		case !op.ExpiresAt.IsZero() && now.After(op.ExpiresAt):
-		case d.In.Operations == nil, present[op.Digest+core.BaseOf(op.File)]:
+		case d.In.Operations == nil, present[op.Digest+baseOf(op.File)]:
 			return false // It would be verified and audited again.
 		}
 		return now.After(keptUntil(op))
@@ -173,8 +173,8 @@ func skipExisting(d *steps.Decision) bool {
 	}
 	now := operationTime(d)
 	for _, f := range ops.Files {
-		name := strings.TrimSuffix(core.FileBase(f), ".yaml")
-		if longOver(f, now) || ops.RunExisting[name] || core.RecordOfFile(d.Next, f) != nil {
+		name := strings.TrimSuffix(fileBase(f), ".yaml")
+		if longOver(f, now) || ops.RunExisting[name] || recordOfFile(d.Next, f) != nil {
 			continue
 		}
 		op := recordFile(d, f)
@@ -187,7 +187,7 @@ func skipExisting(d *steps.Decision) bool {
 
 // recordFile adds a record for a new file.
 func recordFile(d *steps.Decision, f core.Submitted) *statefile.OperationState {
-	name := printable.Text(strings.TrimSuffix(core.FileBase(f), ".yaml"))
+	name := printable.Text(strings.TrimSuffix(fileBase(f), ".yaml"))
 	op := &statefile.OperationState{Name: name[:min(len(name), 63)], Digest: f.Digest, Source: f.Source, File: core.FileName(f),
 		FirstSeen: operationTime(d), ExpiresAt: stampOf(f.ExpiresAt)}
 	if read, refusal := operation.Read(f.File, f.Data); refusal == nil {
@@ -219,11 +219,11 @@ func admitFiles(d *steps.Decision) {
 		if a, b := IsControl(files[i].Kind), IsControl(files[j].Kind); a != b {
 			return b
 		}
-		return core.FileBase(files[i]) < core.FileBase(files[j])
+		return fileBase(files[i]) < fileBase(files[j])
 	})
 	refused, taken, more := refusedOperations(d), 0, 0
 	for _, f := range files {
-		op := core.RecordOfFile(d.Next, f)
+		op := recordOfFile(d.Next, f)
 		switch {
 		case op == nil && (longOver(f, now) || taken == MaxNew):
 			d.Plan.Busy = d.Plan.Busy || taken == MaxNew
@@ -262,7 +262,7 @@ func admitFiles(d *steps.Decision) {
 
 // cachedVerdict is checkFile with cached refusals. judged is false once MaxVerified is reached.
 func cachedVerdict(d *steps.Decision, f core.Submitted) (admitted operation.Admitted, override bool, refusal *operation.Refusal, judged bool) {
-	key := core.FileKey(f)
+	key := fileKey(f)
 	if refusal := d.In.Operations.Refused[key]; refusal != nil {
 		return operation.Admitted{}, false, refusal, true
 	}

@@ -202,7 +202,7 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 		if !c.due(m) {
 			if c.Op.Step == step && c.Since() >= c.In.Timing.Return && c.In.WatchedFor(c.In.Timing.Silent) {
 				if c.In.Seen[m.Name].Unwitnessed {
-					return move{Pause: fmt.Sprintf("cannot confirm that %s is off: %s; then resume", m.Name, core.UnwitnessedSilence)}
+					return move{Pause: fmt.Sprintf("cannot confirm that %s is off: %s; then resume", m.Name, unwitnessedSilence)}
 				}
 				return move{Pause: fmt.Sprintf("%s is not off after %s; check its console, and resume once it is off", m.Name, core.FormatDuration(c.In.Timing.Return))}
 			}

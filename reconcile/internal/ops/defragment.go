@@ -3,6 +3,7 @@ package ops
 import (
 	"fmt"
 
+	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -55,13 +56,13 @@ func nextDefragment(s Situation) move {
 	seen, _ := s.In.Observed(name)
 	if s.sent(core.ActDefragment) > 0 {
 		core.DropCondition(s.Next.Machines[name], core.ConditionDefragmentFailed)
-		return move{Step: stepDefragment, Done: fmt.Sprintf("defragmented etcd on %s (%s)%s", name, steps.DatabaseSize(seen), s.alarmNote())}
+		return move{Step: stepDefragment, Done: fmt.Sprintf("defragmented etcd on %s (%s)%s", name, converge.DatabaseSize(seen), s.alarmNote())}
 	}
 	refuse, wait := refuseDefragment(s)
 	if held, is := s.held(name, refuse, wait); is {
 		return held
 	}
-	return move{Step: stepDefragment, act: steps.DefragmentAction(name, seen, "for operation "+s.Op.Name)}
+	return move{Step: stepDefragment, act: converge.DefragmentAction(name, seen, "for operation "+s.Op.Name)}
 }
 
 // alarmNote is the suffix for the result of an operation that leaves an alarm active.
@@ -73,7 +74,7 @@ func (s Situation) alarmNote() string {
 }
 
 func resolveDefragment(s Situation, intent statefile.Intent) steps.Outcome {
-	return steps.ResolveDefragment(s.In, intent, "; resume this operation to retry")
+	return converge.ResolveDefragment(s.In, intent, "; resume this operation to retry")
 }
 
 func describeDefragment(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"path"
 
+	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -57,4 +58,21 @@ func FileInInbox(file statefile.InboxFile) core.Submitted {
 		s.Kind, s.CreatedAt, s.ExpiresAt = op.Spec.Kind, op.Spec.CreatedAt, op.Spec.ExpiresAt
 	}
 	return s
+}
+
+// fileBase returns the file's printable base name.
+func fileBase(s core.Submitted) string { return baseOf(s.File) }
+
+func baseOf(file string) string { return printable.Text(path.Base(file)) }
+
+// fileKey identifies a file by all that verification depends on: content, signature and name.
+func fileKey(s core.Submitted) string {
+	return s.Digest + " " + operation.Digest(s.Signature) + " " + fileBase(s)
+}
+
+// recordOfFile returns the state's record of a file, or nil.
+func recordOfFile(s *statefile.State, f core.Submitted) *statefile.OperationState {
+	return core.FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Digest == f.Digest && baseOf(op.File) == fileBase(f)
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -36,11 +37,11 @@ func nextForfeit(s Situation) move {
 	if held, is := s.held(name, refuse, wait); is {
 		return held
 	}
-	return move{Step: stepForfeit, act: steps.ForfeitAction(name, seen, "for operation "+s.Op.Name)}
+	return move{Step: stepForfeit, act: converge.ForfeitAction(name, seen, "for operation "+s.Op.Name)}
 }
 
 func resolveForfeit(s Situation, intent statefile.Intent) steps.Outcome {
-	return steps.ResolveForfeit(s.In, intent, "; check the machine, and resume this operation once it responds")
+	return converge.ResolveForfeit(s.In, intent, "; check the machine, and resume this operation once it responds")
 }
 
 func describeForfeit(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {

@@ -69,7 +69,7 @@ func allExpired(created, now time.Time) bool {
 // checkUnlisted refuses a file that earlier signers may have refused without a record.
 func checkUnlisted(d *steps.Decision, f core.Submitted) *operation.Refusal {
 	u := d.Next.UnlistedRefusals
-	if u == nil || core.Stamp(f.CreatedAt).After(u.Cutoff) || core.RecordOfFile(d.Next, f) != nil {
+	if u == nil || core.Stamp(f.CreatedAt).After(u.Cutoff) || recordOfFile(d.Next, f) != nil {
 		return nil
 	}
 	return &operation.Refusal{Reason: refusedSignersChanged,

@@ -60,7 +60,7 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 	case memory.Removed:
 		return fmt.Sprintf("%s was already removed; see 'ichor status'", r.name), ""
 	case s.In.Seen[r.name].Unwitnessed:
-		return "", fmt.Sprintf("%s is unreachable: %s", r.name, core.UnwitnessedSilence)
+		return "", fmt.Sprintf("%s is unreachable: %s", r.name, unwitnessedSilence)
 	case node.Gone && s.In.Unidentified(r.name):
 		return fmt.Sprintf("a machine responds at the address of %s but cannot be identified (%s), so %s may still be running; check it, or power it off",
 			r.name,

@@ -155,7 +155,7 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long time.Duration) (off bool, say string) {
 	if in.Seen[name].Unwitnessed {
 		op.SilentSince = time.Time{}
-		return false, core.UnwitnessedSilence
+		return false, unwitnessedSilence
 	}
 	if op.SilentSince.IsZero() {
 		op.SilentSince = in.Timestamp()
@@ -211,3 +211,7 @@ func describeShutdown(d *description, m *schema.TalosMachine, node schema.NodeOp
 		}
 	}
 }
+
+// unwitnessedSilence explains why a machine with [talos.Observation.Unwitnessed] does not count as off.
+const unwitnessedSilence = "nothing responds through the node proxy, so its silence proves nothing; " +
+	"repair the proxy or, if every machine is off, add ?witness=HOST:PORT to the agent's --node-proxy"

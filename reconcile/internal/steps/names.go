@@ -42,12 +42,6 @@ func forgettable(memory *statefile.MachineState) bool {
 	return memory.Removed || !memory.Managed && memory.ConfigSentFor == "" && memory.MemberID == ""
 }
 
-// TookPlace reports whether name took over the name and address of other, which has left Git.
-func TookPlace(in *core.Input, name, other string) bool {
-	first, _, aside := strings.Cut(other, AsideMark)
-	return aside && first == name && in.Cluster.Machine(other) == nil && core.Host(in.Record(other).Address) == core.Host(in.Endpoint(name))
-}
-
 // follow moves the records of renamed machines, matching by UUID, so that a rename neither renews a
 // used approval nor makes the machine unmanaged.
 func (d *Decision) follow() (renamed bool) {

@@ -3,6 +3,8 @@ package steps
 import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -14,8 +16,22 @@ func (d *Decision) removedVerdict(name string) core.Verdict {
 		return core.Verdictf("RemovedAndBack", "%s was removed but is running again with its old config and keys; "+
 			"it is kept out of etcd, but its kubelet recreates its Node; wipe it with '%s', then delete its YAML from Git",
 			name, reclaim.Command(d.In.Cluster.Name(), name))
-	case seen.Mode == talos.ModeMaintenance || core.WasReset(d.Next, name):
+	case seen.Mode == talos.ModeMaintenance || wasReset(d.Next, name):
 		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git", name)
 	}
 	return core.Verdictf("Removed", "%s was removed; keep its YAML until its disk is wiped or destroyed, so that Ichor notices if it runs again", name)
+}
+
+// wasReset reports whether the state shows that a removed machine was reset, by its removal or by a
+// reclaim after it.
+func wasReset(s *statefile.State, name string) (reset bool) {
+	for _, op := range s.Operations {
+		if op.Target != name || op.Phase != statefile.OperationCompleted {
+			continue
+		}
+		if sent := op.Sent[string(core.ActResetMachine)] > 0; sent || op.Action == schema.ActionRemove {
+			reset = sent
+		}
+	}
+	return reset
 }

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -59,7 +60,7 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 	switch controlPlane, agent := core.IsControlPlane(m), m.Metadata.Name == d.Next.AgentOn; {
 	case core.Affected(d.Next, m.Metadata.Name):
 		return affectedTurn
-	case core.HasLastManager(d.Next, m.Metadata.Name):
+	case handover.HasLastManager(d.Next, m.Metadata.Name):
 		return lastManagerTurn
 	case controlPlane && agent:
 		return agentControlPlaneTurn
@@ -114,9 +115,9 @@ func holdersLast(d *steps.Decision) []*schema.TalosMachine {
 		switch seen, _ := d.In.Observed(m.Metadata.Name); {
 		case !core.IsControlPlane(m):
 			workers = append(workers, m)
-		case core.HasLastManager(d.Next, m.Metadata.Name):
+		case handover.HasLastManager(d.Next, m.Metadata.Name):
 			last = append(last, m)
-		case core.HeldVIP(seen) != "":
+		case virtualip.HeldBy(seen) != "":
 			holders = append(holders, m)
 		default:
 			controlPlanes = append(controlPlanes, m)

@@ -27,7 +27,7 @@ const Fact = "vip"
 // once if there is nothing to gain.
 func Move(in *core.Input, next *statefile.State, controlPlanes []string, name string) steps.Progress {
 	seen, _ := in.Observed(name)
-	moves, vip := next.Machines[name].VIPMoves, core.HeldVIP(seen)
+	moves, vip := next.Machines[name].VIPMoves, HeldBy(seen)
 	if problems := core.Problems(seen); moves > 0 && len(problems) > 0 && !core.NeedsRepair(in, next, name) {
 		// A change is verified less strictly on a machine that was not ready before it.
 		return steps.Progress{Wait: fmt.Sprintf("%s is recovering from the kubelet restart that moves the virtual IP: %s", name, problems)}
@@ -38,7 +38,7 @@ func Move(in *core.Input, next *statefile.State, controlPlanes []string, name st
 	hasSuccessor := vip != "" && slices.ContainsFunc(controlPlanes, func(other string) bool {
 		candidate, ok := in.Observed(other)
 		problems := core.Problems(candidate)
-		return other != name && ok && core.MayHold(candidate, vip) && !problems.Has(health.APIServer) && !problems.Has(health.Etcd) && !problems.Has(health.Boot)
+		return other != name && ok && MayHold(candidate, vip) && !problems.Has(health.APIServer) && !problems.Has(health.Etcd) && !problems.Has(health.Boot)
 	})
 	if !hasSuccessor || !hasStatus || moves >= maxVIPMoves {
 		return steps.Progress{}

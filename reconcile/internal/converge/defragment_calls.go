@@ -1,4 +1,4 @@
-package steps
+package converge
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -24,30 +25,30 @@ func DefragmentAction(name string, seen core.Seen, cause string) *core.Action {
 
 // ResolveDefragment requires a successful reply and a member that responds. Without a reply, the
 // outcome stays unknown, and retry is appended to the failure.
-func ResolveDefragment(in *core.Input, intent statefile.Intent, retry string) Outcome {
+func ResolveDefragment(in *core.Input, intent statefile.Intent, retry string) steps.Outcome {
 	name := intent.Machine
 	seen, ok := in.Observed(name)
 	answers := ok && seen.Etcd.MemberID != 0 && seen.Etcd.ServiceHealthy == talos.Yes
 	age := in.IntentAge(intent)
 	switch {
 	case answers && len(seen.Etcd.Errors) <= len(seen.Etcd.Alarms) && intent.Outcome == statefile.OutcomeOK:
-		return Done("it finished, and etcd responds")
+		return steps.Done("it finished, and etcd responds")
 	case answers && intent.Outcome == statefile.OutcomeUnknown, answers && intent.Outcome == "" && age >= in.Timing.Patience:
-		return Outcome{Result: ResolveTimedOut, Message: "etcd responds again, but the result of the defragmentation is unknown",
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "etcd responds again, but the result of the defragmentation is unknown",
 			Failure: fmt.Sprintf("the result of the defragmentation on %s is unknown (%s); etcd responds again (%s)%s", name,
 				cmp.Or(intent.Message, "no response"), DatabaseSize(seen), retry)}
 	case age >= in.Timing.Defragment+in.Timing.ComeBack:
-		return Outcome{Result: ResolveTimedOut, Message: "etcd does not respond",
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "etcd does not respond",
 			Failure: fmt.Sprintf("etcd on %s has not responded since the defragmentation (its service is %s): %s",
 				name, cmp.Or(seen.Etcd.Service, "not listed"), cmp.Or(seen.Etcd.ServiceMessage, "no message"))}
 	case intent.Outcome == statefile.OutcomeOK:
-		return Waiting(fmt.Sprintf("waiting for etcd on %s to respond after its defragmentation", name))
+		return steps.Waiting(fmt.Sprintf("waiting for etcd on %s to respond after its defragmentation", name))
 	}
-	return Waiting(fmt.Sprintf("defragmenting etcd on %s; the member does not respond until it finishes", name))
+	return steps.Waiting(fmt.Sprintf("defragmenting etcd on %s; the member does not respond until it finishes", name))
 }
 
-// MostForfeits allows a retry: Talos picks the first other member, and an election may interfere.
-const MostForfeits = 2
+// mostForfeits allows a retry: Talos picks the first other member, and an election may interfere.
+const mostForfeits = 2
 
 // ForfeitAction returns the call that moves leadership away from the leader.
 func ForfeitAction(name string, seen core.Seen, cause string) *core.Action {
@@ -56,24 +57,24 @@ func ForfeitAction(name string, seen core.Seen, cause string) *core.Action {
 }
 
 // ResolveForfeit waits for another leader. retry is appended to the failure if the machine is lost.
-func ResolveForfeit(in *core.Input, intent statefile.Intent, retry string) Outcome {
+func ResolveForfeit(in *core.Input, intent statefile.Intent, retry string) steps.Outcome {
 	name := intent.Machine
 	seen, ok := in.Observed(name)
 	age := in.IntentAge(intent)
 	switch {
 	case ok && seen.Etcd.Leader != 0 && seen.Etcd.MemberID != 0 && !seen.Leads():
-		return Done("another member is the leader")
+		return steps.Done("another member is the leader")
 	case ok && seen.Leads() && age >= in.Timing.ServiceQuiet && intent.Outcome != "" || age >= in.Timing.Patience:
-		e := Outcome{Result: ResolveTimedOut, Message: "it is still the leader"}
+		e := steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still the leader"}
 		switch {
 		case !ok:
 			e.Message = "it is unreachable"
 			e.Failure = fmt.Sprintf("%s has been unreachable since the request to forfeit etcd leadership, so the result is unknown%s", name, retry)
-		case intent.Attempt >= MostForfeits:
+		case intent.Attempt >= mostForfeits:
 			e.Failure = fmt.Sprintf("%s is still the etcd leader after %d requests to forfeit leadership (response: %s)", name, intent.Attempt,
 				cmp.Or(intent.Message, "ok"))
 		}
 		return e
 	}
-	return Waiting(fmt.Sprintf("moving etcd leadership away from %s", name))
+	return steps.Waiting(fmt.Sprintf("moving etcd leadership away from %s", name))
 }

@@ -1,4 +1,4 @@
-package steps
+package converge
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -16,13 +17,13 @@ import (
 // avoid the wait, but it skips the orderly stop of pods and etcd, needs Talos 1.12, and has no
 // counterpart for a shutdown or a reset.
 
-// FactHung marks the intent of such a restart.
-const FactHung = "hung"
+// factHung marks the intent of such a restart.
+const factHung = "hung"
 
 // RestartHungKubelet postpones the planned calls that would wait for a hung kubelet, and restarts
 // the first such kubelet once no other call is left. The owner of a postponed call plans it again
 // with all its guards. A restart that was sent is not repeated, whatever its result.
-func RestartHungKubelet(d *Decision) {
+func RestartHungKubelet(d *steps.Decision) {
 	var restart []core.Action
 	d.Plan.Actions = slices.DeleteFunc(d.Plan.Actions, func(a core.Action) bool {
 		seen, _ := d.In.Observed(a.Machine)
@@ -30,9 +31,9 @@ func RestartHungKubelet(d *Decision) {
 		if !slices.Contains(core.EndsBoot, a.Kind) || kubelet.State != "Running" || kubelet.Healthy != talos.No || d.Next.Machines[a.Machine].KubeletRestarted {
 			return false
 		}
-		call := RestartAction(a.Machine, seen, health.Kubelet,
+		call := steps.RestartAction(a.Machine, seen, health.Kubelet,
 			fmt.Sprintf("restarting the unhealthy kubelet on %s before the machine goes down, because Talos may wait 20 minutes for it", a.Machine))
-		call.Lock, call.InWave, call.Facts[FactHung] = a.Lock, a.InWave, "yes"
+		call.Lock, call.InWave, call.Facts[factHung] = a.Lock, a.InWave, "yes"
 		restart = append(restart, *call)
 		return true
 	})
@@ -41,27 +42,27 @@ func RestartHungKubelet(d *Decision) {
 	}
 }
 
-// RecordKubeletRestart records the attempt with its intent. The machine's next call clears it.
-func RecordKubeletRestart(s *statefile.State, intent statefile.Intent) {
+// recordKubeletRestart records the attempt with its intent. The machine's next call clears it.
+func recordKubeletRestart(s *statefile.State, intent statefile.Intent) {
 	if memory := s.Machines[intent.Machine]; memory != nil {
-		memory.KubeletRestarted = intent.Facts[FactHung] != ""
+		memory.KubeletRestarted = intent.Facts[factHung] != ""
 	}
 }
 
-// ResolveKubeletRestart waits until the hung process is gone. The new one need not become healthy.
-func ResolveKubeletRestart(d *Decision, intent statefile.Intent) Outcome {
+// resolveKubeletRestart waits until the hung process is gone. The new one need not become healthy.
+func resolveKubeletRestart(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	seen, _ := d.In.Observed(intent.Machine)
 	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
 	switch {
 	case !kubelet.Started.IsZero() && core.StartedFact(seen.Services, health.Kubelet) != intent.Facts["started"]:
-		return Done("the kubelet restarted")
-	case intent.Withdrawn(), intent.Outcome == "" && Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
+		return steps.Done("the kubelet restarted")
+	case intent.Withdrawn(), intent.Outcome == "" && steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
 		if memory := d.Next.Machines[intent.Machine]; memory != nil {
 			memory.KubeletRestarted = false
 		}
-		return Ineffective("the call was not sent")
-	case intent.Outcome == statefile.OutcomeRefused, Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
-		return TimedOut(fmt.Sprintf("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, "no error")))
+		return steps.Ineffective("the call was not sent")
+	case intent.Outcome == statefile.OutcomeRefused, steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
+		return steps.TimedOut(fmt.Sprintf("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, "no error")))
 	}
-	return Waiting("waiting for the unhealthy kubelet to restart before the machine goes down")
+	return steps.Waiting("waiting for the unhealthy kubelet to restart before the machine goes down")
 }

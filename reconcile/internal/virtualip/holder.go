@@ -1,15 +1,16 @@
-package core
+package virtualip
 
 import (
 	"net/netip"
 	"net/url"
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/talos"
 )
 
-// HeldVIP returns a virtual IP that a machine holds, or "".
-func HeldVIP(seen Seen) string {
+// HeldBy returns a virtual IP that a machine holds, or "".
+func HeldBy(seen core.Seen) string {
 	for _, vip := range vipsOf(seen) {
 		if slices.Contains(seen.Addresses, vip) {
 			return vip
@@ -19,16 +20,16 @@ func HeldVIP(seen Seen) string {
 }
 
 // MayHold reports whether a machine's active config makes it a candidate for a virtual IP.
-func MayHold(seen Seen, vip string) bool { return slices.Contains(vipsOf(seen), vip) }
+func MayHold(seen core.Seen, vip string) bool { return slices.Contains(vipsOf(seen), vip) }
 
-// EndpointVIP returns the virtual IP that spec.endpoint names, or "", and whether an observed
+// OfEndpoint returns the virtual IP that spec.endpoint names, or "", and whether an observed
 // machine holds it.
-func EndpointVIP(in *Input) (vip string, held bool) {
+func OfEndpoint(in *core.Input) (vip string, held bool) {
 	endpoint, err := url.Parse(in.Cluster.Object.Spec.Endpoint)
 	if err != nil {
 		return "", false
 	}
-	for _, name := range ControlPlaneNames(in) {
+	for _, name := range core.ControlPlaneNames(in) {
 		if seen, _ := in.Observed(name); MayHold(seen, endpoint.Hostname()) {
 			vip = endpoint.Hostname()
 			held = held || slices.Contains(seen.Addresses, vip)
@@ -37,13 +38,13 @@ func EndpointVIP(in *Input) (vip string, held bool) {
 	return vip, held
 }
 
-// VIPAlarmWarning describes what an etcd alarm does to a virtual IP. To campaign for it, a machine
+// AlarmWarning describes what an etcd alarm does to a virtual IP. To campaign for it, a machine
 // needs a new etcd lease, which the alarm refuses.
-func VIPAlarmWarning(vip string) string {
+func AlarmWarning(vip string) string {
 	return "a control plane that restarts cannot hold the virtual IP " + vip + " until the alarm is disarmed, so the endpoint goes down when the last one restarts"
 }
 
-func vipsOf(seen Seen) (vips []string) {
+func vipsOf(seen core.Seen) (vips []string) {
 	if seen.Active == nil || seen.Active.Machine() == nil || !seen.Active.Machine().Type().IsControlPlane() {
 		return nil
 	}

@@ -1,20 +1,21 @@
-package core
+package reconcile
 
 import (
 	"time"
 
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
 
-// Leases times the renewals of Node leases on the agent's monotonic clock. A lease's own timestamp
+// nodeLeases times the renewals of Node leases on the agent's monotonic clock. A lease's own timestamp
 // is by its machine's clock, which may be wrong.
-type Leases struct {
-	byUID map[string]lease
+type nodeLeases struct {
+	byUID map[string]nodeLease
 	// read is when the previous read began.
 	read statefile.Instant
 }
 
-type lease struct {
+type nodeLease struct {
 	heartbeat time.Time
 	// after is a monotonic time that precedes the renewal.
 	after time.Duration
@@ -22,11 +23,11 @@ type lease struct {
 
 // Update records a read of the Nodes that ran from began to now. It returns upper bounds on the
 // ages of their leases, by UID.
-func (l *Leases) Update(view *KubernetesView, began, now statefile.Instant) map[string]time.Duration {
+func (l *nodeLeases) Update(view *core.KubernetesView, began, now statefile.Instant) map[string]time.Duration {
 	if view.Problem != "" {
 		return nil
 	}
-	leases, ages := make(map[string]lease, len(view.Nodes)), make(map[string]time.Duration, len(view.Nodes))
+	leases, ages := make(map[string]nodeLease, len(view.Nodes)), make(map[string]time.Duration, len(view.Nodes))
 	for _, node := range view.Nodes {
 		known, seenBefore := l.byUID[node.UID]
 		switch {
