@@ -58,7 +58,7 @@ const ForcePushed = "the branch was force-pushed"
 func (w *worker) refuseRevision(ctx context.Context, state *statefile.State, head *gitsource.Revision, findings []string, why *problem) error {
 	next := core.CloneState(w.unstored.applyToState(state))
 	next.Revision.Observed, next.Revision.Refused = head.Commit, &statefile.RefusedRevision{Commit: head.Commit, Findings: findings}
-	if next.Ready.Reason != "EtcdSplit" { // which suspends backups
+	if !core.WasSplit(next) { // which suspends backups
 		next.Ready = w.notReady(state, why.Reason, why.Error())
 	}
 	if err := w.store(ctx, state, Plan{Next: next}); err != nil {
@@ -82,7 +82,7 @@ func (w *worker) reportForcePush(state, next *statefile.State) {
 		return
 	}
 	next.Revision.Refused = &statefile.RefusedRevision{Commit: rewound.Tip, Findings: []string{ForcePushed}}
-	if next.Ready.Reason == "EtcdSplit" {
+	if core.WasSplit(next) {
 		return // more urgent, and it suspends backups
 	}
 	next.Ready = w.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", ForcePushed, next.Ready.Message))

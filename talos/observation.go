@@ -112,6 +112,8 @@ type Observation struct {
 	Kernel map[string]Fact
 	// Links is read in maintenance mode, and if Target.Links is set.
 	Links *LinkInventory
+	// LinksUnread is set if reading them failed. Problem has the cause.
+	LinksUnread bool
 }
 
 // Service is a Talos service, such as etcd, kubelet or trustd.

@@ -27,10 +27,27 @@ func (l *look) maintenance(ctx context.Context) {
 		l.read(ctx, "reading its disks", l.client.limits.read, l.session.readDisks)
 	}
 	if !l.target.Links {
-		l.read(ctx, "reading its links", l.client.limits.read, l.session.readLinks)
+		l.links(ctx)
 	}
 	l.read(ctx, "reading its boot image", l.client.limits.read, l.session.readBootImage)
 	l.wg.Wait()
+}
+
+// links reads the network links. They count as unread until that succeeds, which also covers a panic.
+func (l *look) links(ctx context.Context) {
+	l.mu.Lock()
+	l.observation.LinksUnread = true
+	l.mu.Unlock()
+	l.read(ctx, "reading its links", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+		apply, err := l.session.readLinks(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return func(o *Observation) {
+			apply(o)
+			o.LinksUnread = false
+		}, nil
+	})
 }
 
 // configured reads what a configured machine shows.
@@ -62,7 +79,7 @@ func (l *look) common(ctx context.Context) {
 	l.read(ctx, "reading its addresses", l.client.limits.read, l.session.readAddresses)
 	l.read(ctx, "reading its type", l.client.limits.read, l.session.readType)
 	if l.target.Links {
-		l.read(ctx, "reading its links", l.client.limits.read, l.session.readLinks)
+		l.links(ctx)
 	}
 	if l.target.Layouts {
 		l.read(ctx, "reading its disks", l.client.limits.read, l.session.readLayouts)

@@ -19,7 +19,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	memory := next.Machines[name]
 	view := seen.Config
 	if !steps.Marked(in, memory, view.Owner) {
-		return core.Verdictf("ManagedElsewhere", "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed; "+
+		return core.Verdictf(core.ReasonManagedElsewhere, "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed; "+
 			"run one instance per cluster, or take it over with 'ichor node adopt %s'", name, view.Owner, in.Mark, name)
 	}
 	if memory.Managed {

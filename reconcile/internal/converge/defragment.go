@@ -54,8 +54,13 @@ func defragment(d *steps.Decision) (r steps.Result) {
 
 // stillReady reports whether the cluster was Ready in the last pass and still is.
 func stillReady(d *steps.Decision) bool {
-	healthy, _ := d.Etcd.Healthy(d.Wanted)
-	return healthy && d.Next.Ready.Status && d.Cluster.None() && d.Upgrade.None() && !slices.ContainsFunc(d.Wanted, func(name string) bool {
+	if healthy, _ := d.Etcd.Healthy(d.Wanted); !healthy || !core.WasReady(d.Next) {
+		return false
+	}
+	if !d.Cluster.None() || !d.Upgrade.None() {
+		return false
+	}
+	return !slices.ContainsFunc(d.Wanted, func(name string) bool {
 		return !d.Eligible(name) || !d.Verdicts[name].None() || core.Unhealthy(d.In, d.Next, name) != ""
 	})
 }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -15,12 +15,7 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
-
-	"ichor.maesh.dev/internal/transition"
 )
-
-// conditionRefused is the condition that records a node's rejection of a config.
-const conditionRefused = "ConfigRefused"
 
 // approvalKey identifies a machine's approval in the state.
 func approvalKey(in *core.Input, m *schema.TalosMachine) string {
@@ -69,16 +64,16 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 		return nil, core.Verdictf("LinkRefused", "the first config is withheld: %s; correct the patch or, to send it anyway, annotate the cluster with '%s: %s'",
 			seen.Config.LinkProblem, schema.AnnotationAllowChange, transition.MissingLink.Name)
 	}
-	if seen.Links == nil && strings.Contains(seen.Problem, "reading its links") {
+	if seen.LinksUnread {
 		return nil, core.Verdictf("Waiting", "cannot read the links of %s: %s", name, seen.Problem)
 	}
 	if v := bootImageLoss(name, seen.Observation, seen.Config.Installer); !v.None() {
 		return nil, v
 	}
 	attempt := 1
-	if refused := core.FindCondition(memory, conditionRefused); refused != nil && memory.ConfigDigest == seen.Config.Wanted {
-		if wait := 12 * in.Timing.Retry; in.Now.Sub(refused.Since) < wait {
-			return nil, core.Verdict{Reason: conditionRefused, Message: refused.Message}
+	if refusal, refused := refusalOf(memory, seen.Config.Wanted); refused {
+		if wait := 12 * in.Timing.Retry; in.Now.Sub(refusal.at) < wait {
+			return nil, refusal.verdict
 		}
 		attempt = 2
 	}
@@ -95,8 +90,8 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 
 // refusalOr returns the machine's last refusal of a config, if any, so that a retry does not hide it.
 func refusalOr(memory *statefile.MachineState, digest string, progress core.Verdict) core.Verdict {
-	if refused := core.FindCondition(memory, conditionRefused); refused != nil && memory.ConfigDigest == digest {
-		return core.Verdict{Reason: conditionRefused, Message: refused.Message}
+	if refusal, refused := refusalOf(memory, digest); refused {
+		return refusal.verdict
 	}
 	return progress
 }

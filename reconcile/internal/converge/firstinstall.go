@@ -8,10 +8,6 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// conditionInstallFailed keeps the error of a first install. Talos forgets it when it retries or
-// returns to maintenance mode.
-const conditionInstallFailed = "InstallFailed"
-
 // factInstalls marks a first config that runs an unattended install, which ends with a reboot.
 const factInstalls = "installs"
 
@@ -30,8 +26,8 @@ func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict 
 	if !seen.Installing() {
 		// Talos takes the partitions of a failed attempt for an installation, and stops retrying.
 		cause := "Talos reports no error"
-		if failed := core.FindCondition(memory, conditionInstallFailed); failed != nil {
-			cause = failed.Message
+		if reported, failed := installFailure(memory); failed {
+			cause = reported
 		}
 		return core.Verdictf("InstallFailed", "%s has ended its install (%s), but has not booted from its disk; correct the image or the disk, "+
 			"wipe the disk with 'talosctl -n %s -e %[3]s reset --graceful=false --reboot --wipe-mode system-disk', and %s",
@@ -41,9 +37,9 @@ func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict 
 		failure = d.In.Job(awaitInstall(name, memory)).Output
 	}
 	recordInstallFailure(d.In, memory, failure)
-	if failed := core.FindCondition(memory, conditionInstallFailed); failed != nil && seen.Unattended.Pending {
+	if reported, failed := installFailure(memory); failed && seen.Unattended.Pending {
 		return core.Verdictf("InstallFailed", "%s is retrying its install (%s); to change its config, correct Git, power-cycle the machine, "+
-			"which returns it to maintenance mode, and %s", name, failed.Message, steps.ReapproveRemedy(d.In.Cluster.Name(), name))
+			"which returns it to maintenance mode, and %s", name, reported, steps.ReapproveRemedy(d.In.Cluster.Name(), name))
 	}
 	return core.Verdictf("Configuring", "%s is installing Talos", name)
 }
@@ -64,8 +60,8 @@ func recordInstallFailure(in *core.Input, memory *statefile.MachineState, failur
 // message. It returns "" if the machine ran before.
 func installNote(in *core.Input, name string, memory *statefile.MachineState) string {
 	recordInstallFailure(in, memory, in.LastJobResult(awaitInstall(name, memory)).Output)
-	if failed := core.FindCondition(memory, conditionInstallFailed); failed != nil {
-		return fmt.Sprintf("%s could not install Talos (%s); ", name, failed.Message)
+	if reported, failed := installFailure(memory); failed {
+		return fmt.Sprintf("%s could not install Talos (%s); ", name, reported)
 	}
 	if !memory.Managed && memory.ConfigSentTo != "" {
 		return name + " has not booted an installed system since it received its config, so the install may have failed; "

@@ -33,13 +33,16 @@ func TrackKubeProxy(d *steps.Decision) {
 		d.Next.KubeProxy = &statefile.KubeProxyRemoval{}
 	}
 	for name, memory := range d.Next.Machines {
-		if core.FindCondition(memory, conditionKubeProxyRules) == nil {
-			continue
-		}
-		if seen, _ := d.In.Observed(name); !disabled || seen.BootID != "" && seen.BootID != memory.BootID {
+		if !disabled || bootedSince(d.In, name, memory.BootID) {
 			core.DropCondition(memory, conditionKubeProxyRules)
 		}
 	}
+}
+
+// bootedSince reports whether a machine shows a boot other than the given one.
+func bootedSince(in *core.Input, name, boot string) bool {
+	seen, _ := in.Observed(name)
+	return seen.BootID != "" && seen.BootID != boot
 }
 
 // enablesKubeProxy reports whether a control plane does so now, or will after a reboot. The config

@@ -26,7 +26,7 @@ func TrackRemovedMembers(d *steps.Decision) {
 		id, recorded := core.MemberKey(d.In.Record(name).MemberID)
 		seen, _ := d.In.Observed(name)
 		switch {
-		case !recorded && core.FindCondition(memory, core.ConditionMemberRemoved) == nil:
+		case !recorded && !core.MemberWasRemoved(memory):
 		case d.Etcd.Holds(name) || memory.Removed || seen.Etcd.Data == talos.No || seen.Mode == talos.ModeMaintenance || !sameEtcd(d):
 			core.DropCondition(memory, core.ConditionMemberRemoved)
 		case recorded && !d.Etcd.Has(id):
@@ -73,7 +73,7 @@ func RefuseRejoin(d *steps.Decision, name string) string {
 		return fmt.Sprintf("%s has no etcd data, so it joins by itself", name)
 	case seen.Etcd.Data != talos.Yes:
 		return fmt.Sprintf("cannot read whether %s has etcd data", name)
-	case !holds && core.FindCondition(d.Next.Machines[name], core.ConditionMemberRemoved) == nil:
+	case !holds && !core.MemberWasRemoved(d.Next.Machines[name]):
 		return fmt.Sprintf("Ichor did not see %s leave the running etcd, so its data may be the only copy of another one; if you do not need it, "+
 			"run 'talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL'", name, core.Host(d.In.Endpoint(name)))
 	}
@@ -93,7 +93,7 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 		}
 	}
 	message := fmt.Sprintf("%s is not an etcd member, and cannot join with the etcd data that it has", name)
-	if core.FindCondition(d.Next.Machines[name], core.ConditionMemberRemoved) != nil {
+	if core.MemberWasRemoved(d.Next.Machines[name]) {
 		message = fmt.Sprintf("the etcd member of %s was removed, and it cannot join with its old data", name)
 	}
 	if voters, healthy, need := d.Etcd.Quorum(); healthy == need {

@@ -99,7 +99,7 @@ func (f *roller) awaitConfig(r *statefile.RolloutState) (done bool) {
 		return false
 	}
 	_, responds := f.In.Observed(name)
-	if phaseOf(r) == trying && !responds && r.Cause != noNewConnection {
+	if phaseOf(r) == trying && !responds && !lockedAgentOut(r) {
 		r.Cause = noResponse
 	}
 	return false

@@ -36,7 +36,7 @@ func TrackWithheld(d *steps.Decision, name string, seen core.Seen) {
 	memory, view := d.Next.Machines[name], seen.Config
 	switch {
 	case view.Wanted == "":
-	case view.Wanted == view.Active || !view.NeedsReboot || core.FindCondition(memory, core.ConditionDrifted) != nil:
+	case view.Wanted == view.Active || !view.NeedsReboot || hasDrifted(memory):
 		memory.Withheld = ""
 	case memory.Managed && memory.Unhealthy == nil && core.RunsReady(seen) && holdsReboots(d.In, d.Next):
 		memory.Withheld = view.Wanted

@@ -30,14 +30,15 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 		}
 		return configAction(f.In, core.ActConfirm, name, seen)
 	}
+	otherwiseHealthy := why == "" || core.AwaitsLease(f.In, f.Next, name)
 	why = cmp.Or(why, lost)
 	switch {
-	case r.Cause == noNewConnection:
+	case lockedAgentOut(r):
 	case len(caused) > 0:
 		r.Cause = caused.String()
 	case blame:
 		r.Cause = lost
-	case lost != "" && why == lost:
+	case lost != "" && otherwiseHealthy:
 		r.Cause = "" // The try is repeated, with the checks that pass then.
 	}
 	// If From was only staged, or was edited by hand, leave the rollback to Talos.
@@ -47,8 +48,6 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)
 	return nil
 }
-
-const noNewConnection = "the agent could not open a new connection to its Talos API; a firewall rule for port 50000 must allow the agent's address"
 
 // BlameTry records that a machine refuses new connections while it tries a config, as behind a
 // firewall that keeps established ones. If the try then expires, it is not repeated.

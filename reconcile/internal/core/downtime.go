@@ -168,7 +168,7 @@ func (d *Downtime) interrupts(i *statefile.Intent) bool {
 // outlast the machine's return, for example while it cannot uncordon the Node.
 func (d *Downtime) addReboot(name, boot string, since time.Time) {
 	if m := d.state.Machines[name]; m != nil {
-		if down := FindCondition(m, ConditionDown); down != nil && down.Since.After(since) {
+		if wentDownAfter(m, since) {
 			return // It failed again after it had returned.
 		}
 		if boot != "" && m.BootID != boot && m.Unhealthy == nil {

@@ -23,12 +23,21 @@ func Unhealthy(in *Input, s *statefile.State, name string) string {
 	if memory == nil || memory.Unhealthy == nil {
 		return ""
 	}
-	if since := memory.Unhealthy.QuietSince; !since.IsZero() {
-		if quiet := in.Elapsed(quietMoment(name), since); quiet >= in.Timing.Quiet && !leaseRenewed(in, seen, quiet) {
-			return leaseNotRenewed
-		}
+	if AwaitsLease(in, s, name) {
+		return leaseNotRenewed
 	}
 	return fmt.Sprintf("its components are ready and must stay ready for %s", in.Timing.Quiet)
+}
+
+// AwaitsLease reports whether a machine lacks only a renewal of its Node's lease to be healthy.
+func AwaitsLease(in *Input, s *statefile.State, name string) bool {
+	memory := s.Machines[name]
+	if memory == nil || memory.Unhealthy == nil || memory.Unhealthy.QuietSince.IsZero() {
+		return false
+	}
+	seen, _ := in.Observed(name)
+	quiet := in.Elapsed(quietMoment(name), memory.Unhealthy.QuietSince)
+	return quiet >= in.Timing.Quiet && !leaseRenewed(in, seen, quiet) && len(Problems(seen)) == 0
 }
 
 // TrackHealth advances a machine's quiet period. It must run before the boot ID is recorded.

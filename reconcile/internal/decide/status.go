@@ -102,7 +102,7 @@ func repairHint(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) strin
 		if !strings.Contains(v.Message, "remove "+name+" --gone") && (core.IsControlPlane(m) || !d.Etcd.ReadOnly()) {
 			return "; " + core.RemoveGoneHint(name)
 		}
-	case core.FindCondition(d.Next.Machines[name], core.ConditionMemberRemoved) != nil: // A reboot cannot make it a member.
+	case core.MemberWasRemoved(d.Next.Machines[name]): // A reboot cannot make it a member.
 	case core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && !d.Etcd.ExplainsFailure(seen) && !strings.Contains(v.Message, "reboot "+name):
 		if refuse, wait := d.CheckSignedReboot(m, false); refuse == "" && wait == "" {
 			return fmt.Sprintf("; to reboot it, run 'ichor node reboot %s'", name)
@@ -124,7 +124,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	case total == 0:
 		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; " + steps.ApproveAllRemedy(d.In.Cluster.Name())}
 	case d.Etcd.Split != "":
-		return core.Verdict{Reason: "EtcdSplit", Message: describeSplit(d)}
+		return core.Verdict{Reason: core.ReasonEtcdSplit, Message: describeSplit(d)}
 	case d.Next.Rotation != nil:
 		return ops.RotationVerdict(d)
 	case !gates.None():

@@ -40,7 +40,7 @@ func unsettledConfig(seen core.Seen) bool {
 }
 
 func stagedConfig(name string, memory *statefile.MachineState) string {
-	if core.FindCondition(memory, core.ConditionMemberRemoved) != nil { // It would not be Ready after a reboot.
+	if core.MemberWasRemoved(memory) { // It would not be Ready after a reboot.
 		return fmt.Sprintf("a config is staged on %s, whose etcd member was removed; let it rejoin first, as its status describes", name)
 	}
 	return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor node reboot %s' first", name, name)

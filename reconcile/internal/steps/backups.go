@@ -29,7 +29,7 @@ func attempted(state *statefile.State) bool {
 // elsewhere returns a machine that another Ichor manages, or "".
 func elsewhere(state *statefile.State) string {
 	for _, name := range slices.Sorted(maps.Keys(state.Machines)) {
-		if state.Machines[name].Ready.Reason == "ManagedElsewhere" {
+		if core.WasManagedElsewhere(state.Machines[name]) {
 			return name
 		}
 	}
@@ -55,7 +55,7 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 				"run only one Ichor instance per cluster", elsewhere(state))}
 	case state.Bootstrap == nil || state.Bootstrap.Done.IsZero():
 		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
-	case state.Ready.Reason == "EtcdSplit":
+	case core.WasSplit(state):
 		return keeper.Verdict{Reason: "EtcdSplit",
 			Message: "the control planes are in different etcd clusters; snapshots are suspended until you choose one, so that good snapshots are not pruned"}
 	case core.PlannedDowntime(state, in.Timestamp(), false).Etcd() && !hasLeader(in):

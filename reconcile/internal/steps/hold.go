@@ -76,7 +76,7 @@ func isMember(in *core.Input, etcd core.EtcdView, name string) bool {
 		_, listed := etcd.Member[name]
 		return listed
 	}
-	if core.FindCondition(in.Record(name), core.ConditionMemberRemoved) != nil {
+	if core.MemberWasRemoved(in.Record(name)) {
 		return false // Its data is stale.
 	}
 	seen, ok := in.Observed(name)

@@ -45,7 +45,7 @@ func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
 	memory, n := d.Next.Machines[name], core.FlightOf(d.Next, name).Node
 	switch {
 	case n != nil:
-		if memory.DefaultEntry == nil && n.Reason == reasonRolledBack { // It stopped under an earlier Ichor.
+		if memory.DefaultEntry == nil && phaseOf(n) == fellBack { // It stopped under an earlier Ichor.
 			memory.DefaultEntry = entryOf(n)
 		}
 	case seen.BootID == "" || seen.TalosVersion == "" || seen.Installing() || !memory.Managed:

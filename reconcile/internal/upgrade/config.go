@@ -179,7 +179,7 @@ func StagedForInstall(d *steps.Decision, name string) bool {
 	if n == nil || n.Installs == 0 {
 		return memory.DefaultEntry != nil && memory.DefaultEntry.Image != ""
 	}
-	return n.Reason != reasonInstallFailed || n.Phase != core.UpgradeInstalling
+	return phaseOf(n) != installFailed || n.Phase != core.UpgradeInstalling
 }
 
 // NeedsImageFirst reports whether the config in Git was written for an image that the machine does not run.

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -82,7 +81,8 @@ func etcdChange(in *core.Input, next *statefile.State, name string) (from, to st
 func EtcdImageObjection(in *core.Input, next *statefile.State, name string) string {
 	from, to := etcdChange(in, next, name)
 	why := EtcdObjection(in, name, from, to)
-	if why == "" && minor(to) > minor(from) && steps.ActiveBackup(in.Cluster) != nil && (next.Upgrade == nil || !strings.HasSuffix(next.Upgrade.Snapshot, etcdImageOccasion)) {
+	needsSnapshot := minor(to) > minor(from) && steps.ActiveBackup(in.Cluster) != nil
+	if why == "" && needsSnapshot && !hasEtcdImageSnapshot(next.Upgrade) {
 		return "a snapshot must precede the move to etcd " + to
 	}
 	return why

@@ -19,15 +19,18 @@ const (
 // maxFailures limits failed drains and refused calls on one machine.
 const maxFailures = 3
 
+// reasonUpgrading is the reason of every result that is not a failure.
+const reasonUpgrading = "Upgrading"
+
 // Failed reports whether the upgrade needs an operator's attention.
-func Failed(r steps.Result) bool { return !r.None() && r.Reason != "Upgrading" }
+func Failed(r steps.Result) bool { return !r.None() && r.Reason != reasonUpgrading }
 
 func waiting(why string) steps.Result {
-	return steps.Resultf("Upgrading", "waiting: %s", why)
+	return steps.Resultf(reasonUpgrading, "waiting: %s", why)
 }
 
 func working(format string, args ...any) steps.Result {
-	return steps.Result{Verdict: core.Verdictf("Upgrading", format, args...), Active: true}
+	return steps.Result{Verdict: core.Verdictf(reasonUpgrading, format, args...), Active: true}
 }
 
 // sending plans a call, unless the upgrade is queued.

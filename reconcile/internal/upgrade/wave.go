@@ -40,7 +40,7 @@ func advanceWave(d *steps.Decision) steps.Result {
 		return last
 	}
 	r := waves.Together(d, core.LockUpgrade, wave, calls)
-	r.Verdict = core.Verdictf("Upgrading", "upgrading %s", plural.List(xslices.Map(wave, statefile.Flight.Machine), 10))
+	r.Verdict = core.Verdictf(reasonUpgrading, "upgrading %s", plural.List(xslices.Map(wave, statefile.Flight.Machine), 10))
 	for _, f := range slices.Backward(wave) {
 		r.Verdict = cmp.Or(core.Stopped(f), r.Verdict)
 	}
