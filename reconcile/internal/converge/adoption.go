@@ -68,7 +68,7 @@ func SummarizeDiff(diff string) string {
 // also completes Ichor's own bootstrap if etcd responds when no intent is pending.
 func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 	if next.Bootstrap != nil {
-		if next.Bootstrap.Done.IsZero() && next.Intent == nil && etcd.Known {
+		if !core.Bootstrapped(next) && next.Intent == nil && etcd.Known {
 			next.Bootstrap.Done = in.Timestamp()
 			core.ReleaseLock(next, core.LockBootstrap)
 		}

@@ -41,43 +41,6 @@ func bootstrap(d *steps.Decision) steps.Result {
 		fmt.Sprintf("all desired control planes (%d) are configured, booted and have no etcd data; %s was approved first", len(d.Wanted), target))}
 }
 
-// bootstrapTarget returns the machine to bootstrap, or "", and the cluster's status.
-func bootstrapTarget(d *steps.Decision) (string, core.Verdict) {
-	in, next, wanted := d.In, d.Next, d.Wanted
-	if next.Bootstrap != nil && !next.Bootstrap.Done.IsZero() {
-		return "", core.Verdict{}
-	}
-	if next.Origin != statefile.OriginNew {
-		return "", core.Verdict{Reason: "NotBootstrapped",
-			Message: "no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically; " + LostStateRemedy(wanted...)}
-	}
-	if why := CannotBootstrap(in, next, wanted, d.Verdicts); why != "" {
-		return "", core.Verdict{Reason: "WaitingForBootstrap", Message: why}
-	}
-	past, why, need := speaksOfPast(in)
-	switch {
-	case need:
-		d.Plan.NeedBackups = true
-		return "", core.Verdict{Reason: "WaitingForBootstrap", Message: "the backup destinations have not been listed yet"}
-	case past:
-		return "", core.Verdict{Reason: "BootstrapRefused", Message: why + "; " + LostStateRemedy(wanted...)}
-	case why != "":
-		return "", core.Verdict{Reason: "BootstrapRefused", Message: why}
-	}
-	target := oldestApproved(in, wanted)
-	if next.Bootstrap != nil && next.Bootstrap.Machine != target {
-		target = next.Bootstrap.Machine
-		if !slices.Contains(wanted, target) {
-			return "", core.Verdictf("BootstrapRefused", "a bootstrap of %s was started, but it is no longer a desired control plane; "+
-				"bootstrapping another machine could create a second cluster, so add %s back", target, target)
-		}
-	}
-	if !d.Eligible(target) {
-		return "", core.Verdictf("WaitingForBootstrap", "etcd must be bootstrapped on %s, which Ichor cannot change at the moment", target)
-	}
-	return target, core.Verdictf("Bootstrapping", "bootstrapping etcd on %s", target)
-}
-
 // BootstrapObjection rechecks the guards against the state that will hold the intent. A signed
 // bootstrap overrides backups that show an earlier cluster.
 func BootstrapObjection(in core.Input, state *statefile.State, signed bool) string {
@@ -122,11 +85,11 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 			return fmt.Sprintf("cannot tell whether %s has etcd data: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		case seen.Etcd.Data == talos.Yes:
 			return fmt.Sprintf("%s has etcd data", name)
-		case memory == nil || !memory.Managed || seen.Config.Owner != "" && seen.Config.Owner != in.Mark:
+		case !configuredByUs(in, memory, seen) || !memory.Managed:
 			return fmt.Sprintf("%s was not configured by this Ichor instance", name)
 		case seen.Discovery == nil:
 			return fmt.Sprintf("cannot read the discovered members on %s: %s", name, cmp.Or(seen.Problem, "it is still booting"))
-		case seen.Etcd.MemberID != 0 || seen.Etcd.Members != nil:
+		case etcdAnswers(seen):
 			return fmt.Sprintf("etcd is already running on %s", name)
 		case seen.Etcd.Service == "":
 			return fmt.Sprintf("%s does not list its etcd service: %s", name, cmp.Or(seen.Problem, "it is still booting"))
@@ -173,12 +136,23 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) string
 func withoutData(in *core.Input, next *statefile.State) []string {
 	return slices.DeleteFunc(core.ControlPlaneNames(in), func(name string) bool {
 		seen, ok := in.Observed(name)
-		memory := next.Machines[name]
-		ours := memory != nil && (memory.Managed || seen.Config.Owner == in.Mark) && (seen.Config.Owner == "" || seen.Config.Owner == in.Mark)
+		if !ok || !configuredByUs(in, next.Machines[name], seen) {
+			return true
+		}
 		booted := seen.Mode == talos.ModeConfigured && (seen.Stage == "booting" || seen.Stage == "running")
-		return !ok || !ours || !booted || seen.Etcd.Data != talos.No || seen.Etcd.MemberID != 0 || seen.Etcd.Members != nil
+		return !booted || seen.Etcd.Data != talos.No || etcdAnswers(seen)
 	})
 }
+
+// configuredByUs goes by the mark in a machine's config or, without one, by its record, which may be nil.
+func configuredByUs(in *core.Input, memory *statefile.MachineState, seen core.Seen) bool {
+	if memory == nil {
+		return false
+	}
+	return seen.Config.Owner == in.Mark || seen.Config.Owner == "" && memory.Managed
+}
+
+func etcdAnswers(seen core.Seen) bool { return seen.Etcd.MemberID != 0 || seen.Etcd.Members != nil }
 
 // mayHoldEtcd reports whether a machine is a control plane by its reported, or else declared, role.
 func mayHoldEtcd(in *core.Input, name string) bool {

@@ -37,37 +37,36 @@ func sendFirstConfigs(d *steps.Decision) steps.Result {
 	return steps.Calls(due)
 }
 
-// firstConfig plans the config for a machine in maintenance mode. That mode is unauthenticated and
-// a control plane's config contains every key, so it is sent once per approval, only to a trusted
-// fingerprint or network, and only if installing loses no data and no extension.
-func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) (*core.Action, core.Verdict) {
-	name, memory, key := m.Metadata.Name, next.Machines[m.Metadata.Name], approvalKey(in, m)
-	// Older approvals count as used too; otherwise a Git revert would renew one.
-	if memory.ConfigSentFor != "" && key <= memory.ConfigSentFor {
-		if memory.ConfigSentTo == seen.Fingerprint && memory.ConfigSentTo != "" {
-			return nil, refusalOr(memory, memory.ConfigDigest, core.Verdictf("Configuring", "%s received its config and has not left maintenance mode yet", name))
-		}
-		return nil, core.Verdictf("NeedsApproval", "%s%s (%s) is in maintenance mode, but its approval of %s was already used to send a config; "+
-			"its address and UUID do not prove that it is the same machine, so check its console and %s",
-			installNote(in, name, memory), name, m.Spec.Endpoint, memory.ConfigSentFor, steps.ReapproveRemedy(in.Cluster.Name(), name))
-	}
+// checkFirstConfig returns why a machine must not get its config. Maintenance mode is unauthenticated
+// and a control plane's config contains every key, so it is sent only to a trusted fingerprint or
+// network, and only if installing loses no data and no extension.
+func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) core.Verdict {
+	name := m.Metadata.Name
 	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != "" {
-		return nil, core.Verdict{Reason: "NotTrusted", Message: why}
+		return core.Verdict{Reason: "NotTrusted", Message: why}
 	}
 	if seen.Config.Problem != "" {
-		return nil, core.Verdictf("RenderFailed", "cannot render the config of %s: %s", name, seen.Config.Problem)
+		return core.Verdictf("RenderFailed", "cannot render the config of %s: %s", name, seen.Config.Problem)
 	}
 	if seen.Config.DiskProblem != "" {
-		return nil, core.Verdictf("DiskRefused", "cannot install %s: %s", name, seen.Config.DiskProblem)
+		return core.Verdictf("DiskRefused", "cannot install %s: %s", name, seen.Config.DiskProblem)
 	}
 	if seen.Config.LinkHarm {
-		return nil, core.Verdictf("LinkRefused", "the first config is withheld: %s; correct the patch or, to send it anyway, annotate the cluster with '%s: %s'",
+		return core.Verdictf("LinkRefused", "the first config is withheld: %s; correct the patch or, to send it anyway, annotate the cluster with '%s: %s'",
 			seen.Config.LinkProblem, schema.AnnotationAllowChange, transition.MissingLink.Name)
 	}
 	if seen.LinksUnread {
-		return nil, core.Verdictf("Waiting", "cannot read the links of %s: %s", name, seen.Problem)
+		return core.Verdictf("Waiting", "cannot read the links of %s: %s", name, seen.Problem)
 	}
-	if v := bootImageLoss(name, seen.Observation, seen.Config.Installer); !v.None() {
+	return bootImageLoss(name, seen.Observation, seen.Config.Installer)
+}
+
+// firstConfig plans the config for a machine in the phase awaitingConfig.
+func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) (*core.Action, core.Verdict) {
+	name := m.Metadata.Name
+	memory := next.Machines[name]
+	key := approvalKey(in, m)
+	if v := checkFirstConfig(in, m, seen); !v.None() {
 		return nil, v
 	}
 	attempt := 1

@@ -22,17 +22,8 @@ func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
 
 // followInstall returns the verdict for a machine that has its first config and is installing.
 func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict {
-	memory, failure := d.Next.Machines[name], seen.Unattended.Error
-	if !seen.Installing() {
-		// Talos takes the partitions of a failed attempt for an installation, and stops retrying.
-		cause := "Talos reports no error"
-		if reported, failed := installFailure(memory); failed {
-			cause = reported
-		}
-		return core.Verdictf("InstallFailed", "%s has ended its install (%s), but has not booted from its disk; correct the image or the disk, "+
-			"wipe the disk with 'talosctl -n %s -e %[3]s reset --graceful=false --reboot --wipe-mode system-disk', and %s",
-			name, cause, core.Host(d.In.Endpoint(name)), steps.ReapproveRemedy(d.In.Cluster.Name(), name))
-	}
+	memory := d.Next.Machines[name]
+	failure := seen.Unattended.Error
 	if !seen.Unattended.Pending && seen.BootID != "" {
 		failure = d.In.Job(awaitInstall(name, memory)).Output
 	}
@@ -42,6 +33,18 @@ func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict 
 			"which returns it to maintenance mode, and %s", name, reported, steps.ReapproveRemedy(d.In.Cluster.Name(), name))
 	}
 	return core.Verdictf("Configuring", "%s is installing Talos", name)
+}
+
+// reportStalledInstall describes an install that will not finish. Talos takes the partitions of a
+// failed attempt for an installation, and stops retrying.
+func reportStalledInstall(d *steps.Decision, name string) core.Verdict {
+	cause, failed := installFailure(d.Next.Machines[name])
+	if !failed {
+		cause = "Talos reports no error"
+	}
+	return core.Verdictf("InstallFailed", "%s has ended its install (%s), but has not booted from its disk; correct the image or the disk, "+
+		"wipe the disk with 'talosctl -n %s -e %[3]s reset --graceful=false --reboot --wipe-mode system-disk', and %s",
+		name, cause, core.Host(d.In.Endpoint(name)), steps.ReapproveRemedy(d.In.Cluster.Name(), name))
 }
 
 // awaitInstall is the job that follows the install of the last observed boot. Talos 1.13 and
@@ -58,12 +61,11 @@ func recordInstallFailure(in *core.Input, memory *statefile.MachineState, failur
 
 // installNote describes the install of a machine that is back in maintenance mode, as the start of a
 // message. It returns "" if the machine ran before.
-func installNote(in *core.Input, name string, memory *statefile.MachineState) string {
-	recordInstallFailure(in, memory, in.LastJobResult(awaitInstall(name, memory)).Output)
+func installNote(name string, memory *statefile.MachineState) string {
 	if reported, failed := installFailure(memory); failed {
 		return fmt.Sprintf("%s could not install Talos (%s); ", name, reported)
 	}
-	if !memory.Managed && memory.ConfigSentTo != "" {
+	if awaitsFirstBoot(memory) {
 		return name + " has not booted an installed system since it received its config, so the install may have failed; "
 	}
 	return ""

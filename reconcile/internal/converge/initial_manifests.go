@@ -20,23 +20,63 @@ func ExpectInitialManifests(d *steps.Decision) {
 	}
 }
 
+// manifestsPhase is the phase of the initial manifests.
+type manifestsPhase int
+
+const (
+	// manifestsNotDue are already created, or wait for the bootstrap.
+	manifestsNotDue manifestsPhase = iota
+	// manifestsObsolete belong to a cluster that got its objects in another way.
+	manifestsObsolete
+	// manifestsMissing are not declared, and no Node is Ready.
+	manifestsMissing
+	manifestsDue
+)
+
+func manifestsPhaseOf(in *core.Input, s *statefile.State) manifestsPhase {
+	empty := len(in.Cluster.Object.Spec.InitialManifests) == 0
+	switch {
+	case s.InitialManifests == nil, s.Bootstrap == nil:
+		return manifestsNotDue
+	case s.Bootstrap.Adopted, s.LastRestore != nil, empty && anyNodeReady(in):
+		return manifestsObsolete
+	case !core.Bootstrapped(s):
+		return manifestsNotDue
+	case empty:
+		return manifestsMissing
+	}
+	return manifestsDue
+}
+
 // createInitialManifests advances the creation. It holds up nothing, and does not wait for Ready
 // Nodes, which need the CNI among the objects.
 func createInitialManifests(d *steps.Decision) steps.Result {
-	record, bootstrap, cluster := d.Next.InitialManifests, d.Next.Bootstrap, d.In.Cluster
-	empty := len(cluster.Object.Spec.InitialManifests) == 0
-	switch outside := d.In.Outside(); {
-	case record == nil, bootstrap == nil:
-		return steps.Result{}
-	case bootstrap.Adopted, d.Next.LastRestore != nil, empty && anyNodeReady(d.In):
+	switch manifestsPhaseOf(d.In, d.Next) {
+	case manifestsObsolete:
 		d.Next.InitialManifests = nil
+	case manifestsMissing:
+		return awaitCNI(d.In)
+	case manifestsDue:
+		return createObjects(d)
+	}
+	return steps.Result{}
+}
+
+// awaitCNI asks for a CNI once a Node has registered.
+func awaitCNI(in *core.Input) steps.Result {
+	outside := in.Outside()
+	if outside == nil || outside.Nodes.Problem != "" || len(outside.Nodes.Nodes) == 0 {
 		return steps.Result{}
-	case bootstrap.Done.IsZero(), empty && (outside == nil || outside.Nodes.Problem != "" || len(outside.Nodes.Nodes) == 0):
-		return steps.Result{}
-	case empty:
-		return steps.Resultf("WaitingForCNI", "no Node is Ready, and spec.initialManifests is empty; install a CNI, "+
-			"or pipe its manifests to 'ichor manifests add cni --cluster %s' and push them", cluster.Name())
-	case outside != nil && outside.Nodes.Problem != "":
+	}
+	return steps.Resultf("WaitingForCNI", "no Node is Ready, and spec.initialManifests is empty; install a CNI, "+
+		"or pipe its manifests to 'ichor manifests add cni --cluster %s' and push them", in.Cluster.Name())
+}
+
+// createObjects runs the job for the current commit once the Kubernetes API answers.
+func createObjects(d *steps.Decision) steps.Result {
+	record := d.Next.InitialManifests
+	cluster := d.In.Cluster
+	if outside := d.In.Outside(); outside != nil && outside.Nodes.Problem != "" {
 		why := outside.Nodes.Problem
 		if slices.ContainsFunc(d.Wanted, func(name string) bool { return d.In.Seen[name].APIServer.Blocked }) {
 			why = "the agent cannot connect to port 6443 of the control planes; allow it through the firewall"

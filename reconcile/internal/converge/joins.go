@@ -15,22 +15,14 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The steps of a member repair, as stored in JoinState.Step.
-const (
-	stepRemove  = "remove"  // removal from etcd has started
-	stepRemoved = "removed" // removed from etcd; any remaining data is wiped next
-	StepReset   = "reset"   // its machine's EPHEMERAL was reset
-	stepReboot  = "reboot"  // a machine without data and with a dead etcd service was rebooted
-)
-
 // joins tracks control planes that are joining etcd and repairs what Talos does not: Talos promotes
 // a learner only in the boot that added it, and does not retry a failed etcd start. It plans one
 // action at a time, and never two in the same boot of a machine.
 func joins(d *steps.Decision) steps.Result {
-	if !d.Etcd.Known || d.Etcd.Split != "" || d.Next.Bootstrap == nil || d.Next.Bootstrap.Done.IsZero() {
+	if !d.Etcd.Known || d.Etcd.Split != "" || !core.Bootstrapped(d.Next) {
 		return steps.Result{}
 	}
-	watch(d.In, d.Next, d.Etcd, d.Wanted)
+	watch(d.In, d.Next, d.Etcd)
 	var action *core.Action
 	says, free := map[string]core.Verdict{}, d.Queued(activity.Join) == ""
 	// Every repair reports its machines, but only the first that is possible gets the call.
@@ -45,10 +37,10 @@ func joins(d *steps.Decision) steps.Result {
 }
 
 // watch records when each unjoined member was first seen, and drops finished entries.
-func watch(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []string) {
+func watch(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 	for _, m := range etcd.Members {
 		name := etcd.Machine[m.ID]
-		if !m.Learner && m.Name != "" || name == "" {
+		if !stillJoins(m) || name == "" {
 			continue
 		}
 		if _, known := next.Joins[core.HexID(m.ID)]; !known {
@@ -59,25 +51,11 @@ func watch(in *core.Input, next *statefile.State, etcd core.EtcdView, wanted []s
 		}
 	}
 	for key, join := range next.Joins {
-		id, isMember := core.MemberKey(key)
-		m, listed := etcd.Find(id)
-		seen, ok := in.Observed(join.Machine)
-		switch {
-		case etcd.Joined[join.Machine] && (!isMember || !listed || !m.Learner && m.Name != ""):
+		phase := joinPhaseOf(etcd, key, join)
+		if joinEnded(in, etcd, join, phase) {
 			delete(next.Joins, key)
-		case isMember && listed && !m.Learner && m.Name != "" && join.Step != stepRemove && !tooSoon(in, join):
-			delete(next.Joins, key)
-		case isMember && !listed && join.Step == stepRemove:
+		} else if phase == removalSeen {
 			join.Step = stepRemoved
-		case isMember && !listed && join.Step == "":
-			// Whoever removed it is responsible for its machine.
-			delete(next.Joins, key)
-		case isMember && !listed && ok && seen.Etcd.Data == talos.No:
-			delete(next.Joins, key)
-		case isMember && !listed && join.Step == StepReset && ok && etcd.Has(seen.Etcd.MemberID):
-			delete(next.Joins, key)
-		case !slices.Contains(wanted, join.Machine) && in.Cluster.Machine(join.Machine) == nil && !listed:
-			delete(next.Joins, key)
 		}
 	}
 	if len(next.Joins) == 0 {
@@ -104,19 +82,17 @@ func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 	var first *core.Action
 	for _, key := range joinKeys(next) {
 		join := next.Joins[key]
-		id, isMember := core.MemberKey(key)
-		member, listed := etcd.Find(id)
-		if !isMember || !listed {
+		if joinPhaseOf(etcd, key, join) != joining {
 			continue
 		}
+		id, _ := core.MemberKey(key)
+		member, _ := etcd.Find(id)
 		kind, grace := "a learner", in.Timing.LearnerGrace
 		switch seen, _ := in.Observed(join.Machine); {
 		case member.Name == "" && member.Learner && seen.Etcd.Service == "Running":
 			// A member gets its name once it has received the data, and Talos is still promoting it.
 		case member.Name == "":
 			kind, grace = "an unnamed etcd member", in.Timing.NamelessGrace
-		case !member.Learner:
-			continue // It has been promoted.
 		}
 		age := in.ElapsedAtLeast(core.JoinMoment(key), join.FirstSeen)
 		if age < grace {
@@ -141,14 +117,15 @@ func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 	for _, key := range joinKeys(next) {
 		join := next.Joins[key]
 		seen, ok := in.Observed(join.Machine)
-		if join.Step != stepRemoved && join.Step != StepReset || !ok || seen.Etcd.Data != talos.Yes {
+		removed := join.Step == stepRemoved || join.Step == StepReset
+		if !removed || !ok || seen.Etcd.Data != talos.Yes {
 			continue
 		}
 		if _, still := etcd.Member[join.Machine]; still || next.Machines[join.Machine] == nil || next.Machines[join.Machine].MemberID != "" ||
 			seen.Etcd.ServiceHealthy == talos.Yes {
 			continue // The data may belong to a live member that was not matched to it.
 		}
-		if stuck, wait := repaired(in, join, seen); wait {
+		if stuck := awaitRepair(in, join, seen); !stuck.None() {
 			says[join.Machine] = stuck
 			continue
 		}
@@ -174,7 +151,8 @@ func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, 
 	for _, member := range etcd.Members {
 		name := etcd.Machine[member.ID]
 		seen, ok := in.Observed(name)
-		if !ok || member.Name == "" || seen.Etcd.Data != talos.No || seen.Hostname == "" || strings.EqualFold(member.Name, seen.Hostname) {
+		renamed := member.Name != "" && seen.Hostname != "" && !strings.EqualFold(member.Name, seen.Hostname)
+		if !ok || !renamed || seen.Etcd.Data != talos.No {
 			continue
 		}
 		if other := claimed(in, next, name, member); other != "" {
@@ -196,8 +174,12 @@ func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, 
 // machines may have swapped addresses. It ignores a machine that name has replaced.
 func claimed(in *core.Input, next *statefile.State, name string, member talos.EtcdMember) string {
 	for _, other := range core.ControlPlaneNames(in) {
+		if other == name || tookPlace(in, name, other) {
+			continue
+		}
 		memory := next.Machines[other]
-		if other != name && !tookPlace(in, name, other) && (strings.EqualFold(in.Hostname(other), member.Name) || memory != nil && memory.MemberID == core.HexID(member.ID)) {
+		recorded := memory != nil && memory.MemberID == core.HexID(member.ID)
+		if recorded || strings.EqualFold(in.Hostname(other), member.Name) {
 			return other
 		}
 	}
@@ -217,7 +199,7 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 			continue
 		}
 		join := cmp.Or(next.Joins[core.MachineKey(name)], &statefile.JoinState{})
-		if stuck, wait := repaired(in, join, seen); wait {
+		if stuck := awaitRepair(in, join, seen); !stuck.None() {
 			says[name] = stuck
 			continue
 		}
@@ -231,22 +213,19 @@ func repairDeadService(in *core.Input, next *statefile.State, etcd core.EtcdView
 	return first
 }
 
-// repaired reports whether to wait because a repair was just refused, or was already sent in this
-// boot. After MendCap in the same boot, the verdict is a failure.
-func repaired(in *core.Input, join *statefile.JoinState, seen core.Seen) (core.Verdict, bool) {
-	if join.BootID == "" && join.Step != stepRemoved && tooSoon(in, join) {
-		return core.Verdictf("Mending", "%s refused a %s at %s; retrying after %s", join.Machine, join.Step,
-			join.ActAt.Format(time.RFC3339), patience(in, join)), true
+// awaitRepair returns a verdict unless a repair's reset or reboot is due.
+func awaitRepair(in *core.Input, join *statefile.JoinState, seen core.Seen) core.Verdict {
+	at := join.ActAt.Format(time.RFC3339)
+	switch repairPhaseOf(in, join, seen.BootID) {
+	case repairRefused:
+		return core.Verdictf("Mending", "%s refused a %s at %s; retrying after %s", join.Machine, join.Step, at, patience(in, join))
+	case repairSent:
+		return core.Verdictf("Mending", "%s has not rebooted since the %s request at %s", join.Machine, join.Step, at)
+	case repairIgnored:
+		return core.Verdictf("MendFailed", "%s has not rebooted since the %s request at %s, more than %s ago; "+
+			"the request is not repeated, so power-cycle the machine", join.Machine, join.Step, at, in.Timing.MendCap)
 	}
-	if join.BootID == "" || join.BootID != seen.BootID {
-		return core.Verdict{}, false
-	}
-	if in.Elapsed(core.RepairMoment(join), join.ActAt) < in.Timing.MendCap {
-		return core.Verdictf("Mending", "%s has not rebooted since the %s request at %s", join.Machine, join.Step,
-			join.ActAt.Format(time.RFC3339)), true
-	}
-	return core.Verdictf("MendFailed", "%s has not rebooted since the %s request at %s, more than %s ago; "+
-		"the request is not repeated, so power-cycle the machine", join.Machine, join.Step, join.ActAt.Format(time.RFC3339), in.Timing.MendCap), true
+	return core.Verdict{}
 }
 
 // removal returns the action that removes a member for a repair, or nil.

@@ -87,11 +87,37 @@ func kubeProxyNeeded(in *core.Input) core.Verdict {
 // heldForKubeProxy returns why a control plane must not get the config that disables kube-proxy. The
 // config alone stops nothing, so it is not withheld from a machine that it may repair.
 func heldForKubeProxy(d *steps.Decision, name string) core.Verdict {
-	if d.Next.KubeProxy == nil || d.Next.Bootstrap == nil || core.RollingBack(d.Next) || !core.IsControlPlane(d.In.Cluster.Machine(name)) ||
-		!enablesKubeProxy(d.In, name) || core.NeedsRepair(d.In, d.Next, name) {
+	if d.Next.KubeProxy == nil || d.Next.Bootstrap == nil || core.RollingBack(d.Next) {
+		return core.Verdict{}
+	}
+	if !core.IsControlPlane(d.In.Cluster.Machine(name)) || !enablesKubeProxy(d.In, name) || core.NeedsRepair(d.In, d.Next, name) {
 		return core.Verdict{}
 	}
 	return kubeProxyNeeded(d.In)
+}
+
+// proxyPhase is the phase of the DaemonSet's deletion.
+type proxyPhase int
+
+const (
+	proxyDue proxyPhase = iota
+	proxyGone
+	// proxyRecreated is not the DaemonSet that Ichor deleted.
+	proxyRecreated
+	// proxyRemains has outlasted every attempt.
+	proxyRemains
+)
+
+func proxyPhaseOf(removal *statefile.KubeProxyRemoval, proxy kube.KubeProxy) proxyPhase {
+	switch {
+	case proxy.UID == "":
+		return proxyGone
+	case removal.UID != "" && removal.UID != proxy.UID:
+		return proxyRecreated
+	case removal.Attempts >= mostKubeProxyDeletions:
+		return proxyRemains
+	}
+	return proxyDue
 }
 
 // removeKubeProxy deletes the DaemonSet once no control plane would create it again.
@@ -106,13 +132,14 @@ func removeKubeProxy(d *steps.Decision) steps.Result {
 	if why := kubeProxyWait(d); why != "" {
 		return steps.Resultf("RemovingKubeProxy", "waiting to delete the kube-proxy DaemonSet: %s", why)
 	}
-	switch proxy, _ := observedKubeProxy(d.In); {
-	case proxy.UID == "":
+	proxy, _ := observedKubeProxy(d.In)
+	switch proxyPhaseOf(removal, proxy) {
+	case proxyGone:
 		endKubeProxyRemoval(d)
 		return steps.Result{}
-	case removal.UID != "" && removal.UID != proxy.UID:
+	case proxyRecreated:
 		return steps.Resultf("KubeProxyNotRemoved", "the kube-proxy DaemonSet was created again, and Ichor deletes it only once; %s", deleteKubeProxyByHand)
-	case removal.Attempts >= mostKubeProxyDeletions:
+	case proxyRemains:
 		return steps.Resultf("KubeProxyNotRemoved", "the kube-proxy DaemonSet remains after %d attempts to delete it; %s", removal.Attempts, deleteKubeProxyByHand)
 	default:
 		seen, _ := d.In.Observed(d.Wanted[0])

@@ -23,16 +23,52 @@ func TrackRemovedMembers(d *steps.Decision) {
 		if memory == nil {
 			continue
 		}
-		id, recorded := core.MemberKey(d.In.Record(name).MemberID)
-		seen, _ := d.In.Observed(name)
-		switch {
-		case !recorded && !core.MemberWasRemoved(memory):
-		case d.Etcd.Holds(name) || memory.Removed || seen.Etcd.Data == talos.No || seen.Mode == talos.ModeMaintenance || !sameEtcd(d):
-			core.DropCondition(memory, core.ConditionMemberRemoved)
-		case recorded && !d.Etcd.Has(id):
+		switch removalPhaseOf(d, name) {
+		case removalNoticed:
+			id, _ := core.MemberKey(d.In.Record(name).MemberID)
 			core.RaiseCondition(d.In, memory, core.ConditionMemberRemoved, fmt.Sprintf("its etcd member %s was removed", core.HexID(id)))
+		case notRemoved, removalSettled, etcdReplaced:
+			core.DropCondition(memory, core.ConditionMemberRemoved)
 		}
 	}
+}
+
+// removalPhase is what is known about the removal of a control plane's etcd member:
+//
+//	notRemoved -> removalNoticed -> removalRecorded -> removalSettled
+type removalPhase int
+
+const (
+	// notRemoved is a member, or is not known to have been one.
+	notRemoved removalPhase = iota
+	// removalNoticed still has the ID of a member that etcd no longer lists.
+	removalNoticed
+	removalRecorded
+	// removalSettled has lost its old data, or has left the cluster.
+	removalSettled
+	// etcdReplaced may hold the only copy of an earlier etcd.
+	etcdReplaced
+)
+
+// removalPhaseOf requires a member list.
+func removalPhaseOf(d *steps.Decision, name string) removalPhase {
+	memory := d.Next.Machines[name]
+	id, hadMember := core.MemberKey(d.In.Record(name).MemberID)
+	recorded := core.MemberWasRemoved(memory)
+	seen, _ := d.In.Observed(name)
+	switch {
+	case d.Etcd.Holds(name), !hadMember && !recorded:
+		return notRemoved
+	case memory.Removed, seen.Etcd.Data == talos.No, seen.Mode == talos.ModeMaintenance:
+		return removalSettled
+	case !sameEtcd(d):
+		return etcdReplaced
+	case hadMember && !d.Etcd.Has(id):
+		return removalNoticed
+	case recorded:
+		return removalRecorded
+	}
+	return notRemoved
 }
 
 // sameEtcd reports whether a member that the state records is still listed. A bootstrap derives its
@@ -56,14 +92,17 @@ func sameEtcd(d *steps.Decision) bool {
 func RefuseRejoin(d *steps.Decision, name string) string {
 	seen, _ := d.In.Observed(name)
 	unknown, mayHold := d.Etcd.MayHold(name)
-	switch holds, corrupt := d.Etcd.Holds(name), d.Etcd.CorruptMachines(); {
+	holds := d.Etcd.Holds(name)
+	corrupt := d.Etcd.CorruptMachines()
+	outvoted := len(corrupt) == 1 && holds && d.Etcd.Voters() >= 3
+	switch {
 	case d.Etcd.Split != "":
 		return d.Etcd.Split + "; inspect both, and restore one from a backup"
 	case !d.Etcd.Known:
 		return fmt.Sprintf("no control plane returns a member list, so the data on %s may be the only copy; wait for etcd, or restore it", name)
 	case holds && !slices.Contains(corrupt, name):
 		return fmt.Sprintf("%s is an etcd member (%s), so its data is not wiped", name, core.HexID(d.Etcd.Member[name].ID))
-	case d.Etcd.AllCorrupt() || len(corrupt) > 1 || len(corrupt) == 1 && (!holds || d.Etcd.Voters() < 3):
+	case d.Etcd.AllCorrupt() || len(corrupt) > 0 && !outvoted:
 		return fmt.Sprintf("%s, so the data on %s may be needed; %s", d.Etcd.DescribeAlarms(), name, core.SeeStatus(d.In))
 	case !holds && mayHold:
 		return fmt.Sprintf("etcd has a member that matches no machine (%s) and may belong to %s; remove or repair it first", unknown, name)
@@ -84,7 +123,10 @@ func RefuseRejoin(d *steps.Decision, name string) string {
 // Ichor is repairing it already.
 func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	seen, _ := d.In.Observed(name)
-	if !d.Etcd.Known || d.Etcd.Split != "" || d.Etcd.Holds(name) || seen.Etcd.Data != talos.Yes || seen.Etcd.Members != nil {
+	if !d.Etcd.Known || d.Etcd.Split != "" || d.Etcd.Holds(name) {
+		return core.Verdict{}
+	}
+	if seen.Etcd.Data != talos.Yes || seen.Etcd.Members != nil {
 		return core.Verdict{}
 	}
 	for _, join := range d.Next.Joins {

@@ -1,5 +1,7 @@
 package core
 
+import "ichor.maesh.dev/statefile"
+
 // The phases of a rollout on one machine. The values are stored.
 const (
 	PhaseTry      = "try"          // Applying in try mode, which the node reverts by itself.
@@ -23,3 +25,6 @@ const (
 	UpgradeReboot     = "reboot"
 	UpgradeUncordon   = "uncordon"
 )
+
+// Bootstrapped reports whether the cluster is known to have an etcd, whoever started it.
+func Bootstrapped(s *statefile.State) bool { return s.Bootstrap != nil && !s.Bootstrap.Done.IsZero() }

@@ -113,7 +113,7 @@ func repairHint(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) strin
 
 func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quorum core.Verdict) core.Verdict {
 	etcdOK, etcdWhy := d.Etcd.Healthy(d.Wanted)
-	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
+	bootstrapped := core.Bootstrapped(d.Next)
 	sort.Strings(notReady)
 	transition := describeTransition(d)
 	unread := cmp.Or(handover.UnreadVerdict(d), trial.UnreadVerdict(d))
@@ -253,7 +253,7 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	if seen.Stage != "running" && seen.Stage != "booting" {
 		return core.Verdictf("NotRunning", "%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 	}
-	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
+	bootstrapped := core.Bootstrapped(d.Next)
 	if core.IsControlPlane(m) && !bootstrapped {
 		return core.Verdictf("WaitingForBootstrap", "%s is configured and waiting for etcd to be bootstrapped", name)
 	}

@@ -146,7 +146,7 @@ func describeAlarm(d *steps.Decision) string {
 // failing. Its reason is Unreachable if no member responds, because the agent may only be cut off.
 func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	had := recordedFault(d.Next, core.ConditionNoQuorum) != nil
-	if d.Etcd.Known || d.Next.Bootstrap == nil || d.Next.Bootstrap.Done.IsZero() || planned.Etcd() && !had {
+	if d.Etcd.Known || !core.Bootstrapped(d.Next) || planned.Etcd() && !had {
 		return core.Verdict{}
 	}
 	var members, silent, failing []string

@@ -118,7 +118,7 @@ func (f *forecaster) widen() {
 
 // rollingOnly reports whether an active rollout is the cluster's only pending work.
 func rollingOnly(s *statefile.State) bool {
-	return s.Origin != "" && s.Bootstrap != nil && !s.Bootstrap.Done.IsZero() && len(s.Joins) == 0 && len(s.Cordons) == 0 && s.Upgrade == nil &&
+	return s.Origin != "" && core.Bootstrapped(s) && len(s.Joins) == 0 && len(s.Cordons) == 0 && s.Upgrade == nil &&
 		len(s.Flights) == 0 && s.Rollout != nil && s.Rollout.Stopped == "" &&
 		!slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool { return !op.Phase.Over() })
 }

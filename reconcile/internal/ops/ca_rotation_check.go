@@ -84,7 +84,7 @@ func (s Situation) checkRotatingMachines() string {
 }
 
 func (s Situation) checkIdle() string {
-	if s.Next.Rotation == nil && (len(s.Wanted) == 0 || s.Next.Bootstrap == nil || s.Next.Bootstrap.Done.IsZero()) {
+	if s.Next.Rotation == nil && (len(s.Wanted) == 0 || !core.Bootstrapped(s.Next)) {
 		return "etcd is not bootstrapped yet"
 	}
 	if s.Next.Rotation == nil && s.Etcd.ReadOnly() { // A rotation would hold a larger quota.

@@ -25,7 +25,7 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 		d.warn("%s is not Ready (%s); the operation pauses if it would cost etcd its quorum", name, memory.Ready.Reason)
 		return
 	}
-	if d.state.Bootstrap == nil || d.state.Bootstrap.Done.IsZero() {
+	if !core.Bootstrapped(d.state) {
 		return
 	}
 	refuse, wait := checkRecorded(Situation{Decision: steps.NewDecision(d.recordedInput()), Op: &statefile.OperationState{}, Spec: d.spec})

@@ -53,7 +53,7 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 		return keeper.Verdict{Reason: "ManagedElsewhere",
 			Message: fmt.Sprintf("%s is managed by another Ichor instance, so this agent takes no snapshots and runs no drills or pruning; "+
 				"run only one Ichor instance per cluster", elsewhere(state))}
-	case state.Bootstrap == nil || state.Bootstrap.Done.IsZero():
+	case !core.Bootstrapped(state):
 		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
 	case core.WasSplit(state):
 		return keeper.Verdict{Reason: "EtcdSplit",

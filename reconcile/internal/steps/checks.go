@@ -108,7 +108,7 @@ func (d *Decision) CheckFailing(m *schema.TalosMachine) (refuse, wait string) {
 func (d *Decision) CheckSignedReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
 	name := m.Metadata.Name
 	seen, refuse := d.CheckManaged(m)
-	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
+	bootstrapped := core.Bootstrapped(d.Next)
 	switch {
 	case refuse == "" && seen.BootID != "" && d.repairedByReboot(name):
 		return d.CheckFailing(m)
@@ -171,7 +171,7 @@ func (d *Decision) WhyUnmanaged(name string, seen core.Seen) string {
 
 // CheckControlPlane returns why a control plane must not be interrupted. wait is a temporary cause.
 func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
-	if d.Next.Bootstrap == nil || d.Next.Bootstrap.Done.IsZero() {
+	if !core.Bootstrapped(d.Next) {
 		return "control planes cannot be interrupted before etcd is bootstrapped", ""
 	}
 	if count := d.In.Cluster.Object.Spec.ControlPlane.Count; len(d.Etcd.Members) > count && !d.Etcd.ReadOnly() {

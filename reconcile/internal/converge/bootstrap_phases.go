@@ -1,0 +1,96 @@
+package converge
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/statefile"
+)
+
+// A new cluster goes through these phases, and never back:
+//
+//	bootstrapDue -> bootstrapStarted -> bootstrapDone
+//
+// An etcd that is found running leads to bootstrapDone from any phase.
+
+type bootstrapPhase int
+
+const (
+	// bootstrapForbidden may have run before its state was created, so it needs a signed operation.
+	bootstrapForbidden bootstrapPhase = iota
+	bootstrapDue
+	// bootstrapStarted has stored an intent. Only the same machine may get another call.
+	bootstrapStarted
+	bootstrapDone
+)
+
+func bootstrapPhaseOf(s *statefile.State) bootstrapPhase {
+	switch {
+	case core.Bootstrapped(s):
+		return bootstrapDone
+	case s.Origin != statefile.OriginNew:
+		return bootstrapForbidden
+	case s.Bootstrap != nil:
+		return bootstrapStarted
+	}
+	return bootstrapDue
+}
+
+// bootstrapTarget returns the machine to bootstrap, or "", and the cluster's status.
+func bootstrapTarget(d *steps.Decision) (string, core.Verdict) {
+	switch bootstrapPhaseOf(d.Next) {
+	case bootstrapForbidden:
+		return "", core.Verdict{Reason: "NotBootstrapped",
+			Message: "no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically; " + LostStateRemedy(d.Wanted...)}
+	case bootstrapDue:
+		return startBootstrap(d)
+	case bootstrapStarted:
+		return retryBootstrap(d)
+	}
+	return "", core.Verdict{}
+}
+
+func startBootstrap(d *steps.Decision) (string, core.Verdict) {
+	if v := awaitBootstrapGuards(d); !v.None() {
+		return "", v
+	}
+	return bootstrapOn(d, oldestApproved(d.In, d.Wanted))
+}
+
+func retryBootstrap(d *steps.Decision) (string, core.Verdict) {
+	if v := awaitBootstrapGuards(d); !v.None() {
+		return "", v
+	}
+	target := d.Next.Bootstrap.Machine
+	if !slices.Contains(d.Wanted, target) {
+		return "", core.Verdictf("BootstrapRefused", "a bootstrap of %s was started, but it is no longer a desired control plane; "+
+			"bootstrapping another machine could create a second cluster, so add %s back", target, target)
+	}
+	return bootstrapOn(d, target)
+}
+
+// awaitBootstrapGuards returns a verdict until the machines and the backups show that there is no other etcd.
+func awaitBootstrapGuards(d *steps.Decision) core.Verdict {
+	if why := CannotBootstrap(d.In, d.Next, d.Wanted, d.Verdicts); why != "" {
+		return core.Verdict{Reason: "WaitingForBootstrap", Message: why}
+	}
+	past, why, need := speaksOfPast(d.In)
+	switch {
+	case need:
+		d.Plan.NeedBackups = true
+		return core.Verdict{Reason: "WaitingForBootstrap", Message: "the backup destinations have not been listed yet"}
+	case past:
+		return core.Verdict{Reason: "BootstrapRefused", Message: why + "; " + LostStateRemedy(d.Wanted...)}
+	case why != "":
+		return core.Verdict{Reason: "BootstrapRefused", Message: why}
+	}
+	return core.Verdict{}
+}
+
+func bootstrapOn(d *steps.Decision, target string) (string, core.Verdict) {
+	if !d.Eligible(target) {
+		return "", core.Verdictf("WaitingForBootstrap", "etcd must be bootstrapped on %s, which Ichor cannot change at the moment", target)
+	}
+	return target, core.Verdictf("Bootstrapping", "bootstrapping etcd on %s", target)
+}
