@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	seeds     = flag.Int("soak.seeds", 6, "how many histories of modelled machines are run")
+	seeds     = flag.Int("soak.seeds", 0, "how many consecutive seeds are run instead of coveringSeeds")
 	first     = flag.Uint64("soak.first", 1, "the first seed")
 	only      = flag.String("soak.only", "", "let only these events of a history happen: their numbers, with commas between them")
 	restores  = flag.Bool("soak.restores", false, "let every cluster have backups, and be restored from them")
@@ -152,21 +152,46 @@ func happened(t *testing.T, r *Result) (list []happening) {
 	return list
 }
 
+// coveringSeeds exercise the most rules, calls and faults of a batch. 'make soak' prints a new choice.
+var coveringSeeds = []uint64{1, 2, 3, 4, 5, 6}
+
+// coveredRules must each apply in one of coveringSeeds. A new kind of event changes every history.
+var coveredRules = []string{"held rollout"}
+
 // TestRandomHistories runs clusters of modelled machines through random histories.
 func TestRandomHistories(t *testing.T) {
 	t.Parallel()
-	keys := sharedKeys(t)
-	began, sum, options := time.Now(), newSummary(), asked(t)
-	if testing.Short() {
-		*seeds = min(*seeds, 2)
+	if *seeds > 0 {
+		var batch []uint64
+		for n := range uint64(*seeds) {
+			batch = append(batch, *first+n)
+		}
+		sum := runSeeds(t, batch, asked(t))
+		fmt.Printf("soak: these seeds cover the most: %v\n", chooseSeeds(sum.bySeed, len(coveringSeeds)))
+		return
 	}
+	if testing.Short() {
+		runSeeds(t, coveringSeeds[:2], Options{})
+		return
+	}
+	sum := runSeeds(t, coveringSeeds, Options{})
+	for _, rule := range coveredRules {
+		require.Positive(t, sum.checked[rule], "no history exercises the rule %q; if the events have changed, take coveringSeeds from 'make soak'", rule)
+	}
+}
+
+// runSeeds runs one history on each core, and prints their summary.
+func runSeeds(t *testing.T, batch []uint64, options Options) *summary {
+	keys := sharedKeys(t)
+	began := time.Now()
+	sum := newSummary()
 	var next atomic.Int64
 	var mu sync.Mutex
 	var group sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		group.Go(func() {
-			for n := next.Add(1) - 1; n < int64(*seeds); n = next.Add(1) - 1 {
-				result := runSeed(t, *first+uint64(n), keys, options)
+			for n := next.Add(1) - 1; n < int64(len(batch)); n = next.Add(1) - 1 {
+				result := runSeed(t, batch[n], keys, options)
 				mu.Lock()
 				if sum.add(result); sum.seeds%50 == 0 {
 					fmt.Printf("soak: %d seeds so far, in %s: %d failed\n", sum.seeds, time.Since(began).Round(time.Second), sum.failed)
@@ -176,7 +201,8 @@ func TestRandomHistories(t *testing.T) {
 		})
 	}
 	group.Wait()
-	fmt.Fprintf(os.Stdout, "soak: %d of %d seeds, first seed %d, in %s: %s\n", sum.seeds, *seeds, *first, time.Since(began).Round(time.Second), sum)
+	fmt.Fprintf(os.Stdout, "soak: %d of %d seeds, first seed %d, in %s: %s\n", sum.seeds, len(batch), batch[0], time.Since(began).Round(time.Second), sum)
+	return sum
 }
 
 // runSeed runs a history. It reports a failure together with the shortest history that has it.

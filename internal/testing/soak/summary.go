@@ -13,14 +13,16 @@ type summary struct {
 	seeds, failed, steps          int
 	lasted                        time.Duration
 	faults, calls, checked, pairs map[string]int
+	bySeed                        map[uint64]cases
 }
 
 func newSummary() *summary {
-	return &summary{faults: map[string]int{}, calls: map[string]int{}, checked: map[string]int{}, pairs: map[string]int{}}
+	return &summary{faults: map[string]int{}, calls: map[string]int{}, checked: map[string]int{}, pairs: map[string]int{}, bySeed: map[uint64]cases{}}
 }
 
 func (s *summary) add(r *Result) {
 	s.seeds++
+	s.bySeed[r.Seed] = casesOf(r)
 	s.steps += r.Steps
 	s.lasted += r.Lasted + r.Converged
 	if r.Failed() {
