@@ -50,7 +50,9 @@ func SummarizeDiff(diff string) string {
 	var changed []string
 	for line := range strings.Lines(diff) {
 		line = strings.TrimRight(line, "\n")
-		if strings.HasPrefix(line, "+++") || strings.HasPrefix(line, "---") || line == "" || line[0] != '+' && line[0] != '-' {
+		header := strings.HasPrefix(line, "+++") || strings.HasPrefix(line, "---")
+		differs := strings.HasPrefix(line, "+") || strings.HasPrefix(line, "-")
+		if header || !differs {
 			continue
 		}
 		changed = append(changed, fmt.Sprintf("%c %.*s", line[0], width, strings.TrimSpace(line[1:])))

@@ -93,10 +93,13 @@ func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 func bootstrapFailure(in *core.Input, intent statefile.Intent) string {
 	seen, _ := in.Observed(intent.Machine)
 	etcd, talosctl := seen.Etcd, "talosctl -n "+core.Host(in.Endpoint(intent.Machine))
-	age, logs := in.IntentAge(intent), core.LogsCommand(in, intent.Machine, "etcd")
+	age := in.IntentAge(intent)
+	logs := core.LogsCommand(in, intent.Machine, "etcd")
+	hangs := etcd.Service == "Running" && age >= in.Timing.Return
+	fails := etcd.Stopped() || etcd.CrashLooping() || hangs
 	switch {
 	case age < in.Timing.BootstrapQuiet:
-	case etcd.Data == talos.Yes && (etcd.Stopped() || etcd.CrashLooping() || etcd.Service == "Running" && age >= in.Timing.Return):
+	case etcd.Data == talos.Yes && fails:
 		return fmt.Sprintf("it has etcd data, but etcd does not respond, and its service is %s; see %s, and run '%s reboot'; "+
 			"if etcd still does not respond and the cluster was never used, erase the data with "+
 			"'%[3]s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL', after which Ichor bootstraps again", describeService(etcd), logs, talosctl)

@@ -61,10 +61,11 @@ func ResolveForfeit(in *core.Input, intent statefile.Intent, retry string) steps
 	name := intent.Machine
 	seen, ok := in.Observed(name)
 	age := in.IntentAge(intent)
+	settled := age >= in.Timing.ServiceQuiet && intent.Outcome != ""
 	switch {
 	case ok && seen.Etcd.Leader != 0 && seen.Etcd.MemberID != 0 && !seen.Leads():
 		return steps.Done("another member is the leader")
-	case ok && seen.Leads() && age >= in.Timing.ServiceQuiet && intent.Outcome != "" || age >= in.Timing.Patience:
+	case ok && seen.Leads() && settled, age >= in.Timing.Patience:
 		e := steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still the leader"}
 		switch {
 		case !ok:

@@ -84,7 +84,8 @@ func createObjects(d *steps.Decision) steps.Result {
 		return steps.Resultf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", why)
 	}
 	if record.Commit != cluster.Commit || record.Since.IsZero() {
-		record.Commit, record.Since = cluster.Commit, d.In.Timestamp()
+		record.Commit = cluster.Commit
+		record.Since = d.In.Timestamp()
 	}
 	result := d.In.Job(core.Action{Kind: core.ActCreateManifests, Digest: cluster.Commit})
 	switch {

@@ -133,7 +133,8 @@ func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 		if first == nil && mendable(join.Machine) {
 			first = WipeAction(join.Machine, seen, fmt.Sprintf("%s still has the data of removed etcd member %s", join.Machine, key))
 			first.Member, _ = core.MemberKey(key)
-			first.Lock, first.Attempt = core.LockJoins, join.Acts
+			first.Lock = core.LockJoins
+			first.Attempt = join.Acts
 		}
 	}
 	return first
@@ -232,7 +233,8 @@ func awaitRepair(in *core.Input, join *statefile.JoinState, seen core.Seen) core
 func removal(in *core.Input, etcd core.EtcdView, mendable func(string) bool, name string, member talos.EtcdMember, attempt int, why string) *core.Action {
 	action := steps.RemoveMemberAction(in, etcd, mendable, name, member, why)
 	if action != nil {
-		action.Lock, action.Attempt = core.LockJoins, attempt
+		action.Lock = core.LockJoins
+		action.Attempt = attempt
 	}
 	return action
 }

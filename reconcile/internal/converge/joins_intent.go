@@ -29,9 +29,11 @@ func recordRepair(s *statefile.State, a core.Action, intent statefile.Intent) {
 	case core.ActRemoveMember:
 		join.Step = stepRemove
 	case core.ActReset:
-		join.Step, join.BootID = StepReset, a.Boot
+		join.Step = StepReset
+		join.BootID = a.Boot
 	case core.ActReboot:
-		join.Step, join.BootID = stepReboot, a.Boot
+		join.Step = stepReboot
+		join.BootID = a.Boot
 	}
 }
 
@@ -65,7 +67,10 @@ func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	join := d.Next.Joins[key]
 	seen, ok := d.In.Observed(intent.Machine)
 	rebooted := ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID
-	wiped := seen.Etcd.Data == talos.No || seen.Etcd.MemberID != 0 && core.HexID(seen.Etcd.MemberID) != intent.Member && d.Etcd.Has(seen.Etcd.MemberID)
+	hasNewMember := seen.Etcd.MemberID != 0 && core.HexID(seen.Etcd.MemberID) != intent.Member && d.Etcd.Has(seen.Etcd.MemberID)
+	wiped := seen.Etcd.Data == talos.No || hasNewMember
+	resultLost := intent.Outcome == "" && intent.Writer.Epoch != d.Next.Writer.Epoch
+	staysUp := ok && seen.BootID == intent.BootID && !steps.GoingDown(seen.Stage)
 	switch {
 	case rebooted && core.ActionKind(intent.Action) == core.ActReboot:
 		return steps.Done("it has a new boot ID")
@@ -80,8 +85,7 @@ func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 			join.BootID = ""
 		}
 		return steps.Ineffective("the machine refused it: " + intent.Message)
-	case ok && intent.Outcome == "" && intent.Writer.Epoch != d.Next.Writer.Epoch && seen.BootID == intent.BootID &&
-		!steps.GoingDown(seen.Stage) && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.MendCap):
+	case resultLost && staysUp && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.MendCap):
 		return steps.Ineffective("the call had no effect")
 	case d.In.IntentAge(intent) > d.In.Timing.MendCap:
 		return steps.TimedOut(fmt.Sprintf("no effect was observed within %s; the call is not repeated before the next boot", d.In.Timing.MendCap))

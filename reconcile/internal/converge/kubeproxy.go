@@ -50,8 +50,11 @@ func bootedSince(in *core.Input, name, boot string) bool {
 func enablesKubeProxy(in *core.Input, name string) bool {
 	seen, _ := in.Observed(name)
 	c := seen.Config
-	return c.Active != c.Wanted && seen.Active != nil && talos.KubeProxyEnabled(seen.Active) ||
-		c.Persistent != "" && c.Persistent != c.Wanted && seen.Persistent != nil && talos.KubeProxyEnabled(seen.Persistent)
+	if c.Active != c.Wanted && seen.Active != nil && talos.KubeProxyEnabled(seen.Active) {
+		return true
+	}
+	storedDiffers := c.Persistent != "" && c.Persistent != c.Wanted
+	return storedDiffers && seen.Persistent != nil && talos.KubeProxyEnabled(seen.Persistent)
 }
 
 func anyEnablesKubeProxy(in *core.Input) bool {
@@ -177,7 +180,8 @@ func kubeProxyWait(d *steps.Decision) string {
 
 func endKubeProxyRemoval(d *steps.Decision) {
 	deleted := d.Next.KubeProxy.UID != ""
-	d.Next.KubeProxy, d.Plan.Busy = nil, true
+	d.Next.KubeProxy = nil
+	d.Plan.Busy = true
 	for _, memory := range d.Next.Machines {
 		if deleted && memory.Managed && !memory.Removed {
 			core.RaiseCondition(d.In, memory, conditionKubeProxyRules, "kube-proxy was removed, and its packet rules remain until the next reboot")

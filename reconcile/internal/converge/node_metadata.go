@@ -93,7 +93,10 @@ func updateNode(name string, memory *statefile.MachineState, node kube.Node, wan
 func NodeUpdatePending(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	name := m.Metadata.Name
 	record, want := d.Next.Machines[name].Node, noderestriction.Forbidden(&m.Spec)
-	if record == nil && len(want) == 0 || record != nil && record.InSync && slices.Equal(record.Owned, want) {
+	if record == nil && len(want) == 0 {
+		return core.Verdict{}
+	}
+	if record != nil && record.InSync && slices.Equal(record.Owned, want) {
 		return core.Verdict{}
 	}
 	why := "an update is queued"

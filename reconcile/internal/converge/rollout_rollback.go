@@ -71,8 +71,9 @@ func FollowRollbacks(d *steps.Decision) {
 func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
 	m := d.In.Cluster.Machine(b.Machine)
 	seen, _ := d.In.Observed(b.Machine)
+	unfinished := seen.Config.Active == b.Digest || r != nil && r.Digest == b.To
 	// Beside other flights, a broken machine first returns to the config that is known to work.
-	continues := len(core.Rollouts(d.Next)) > 1 && seen.Previous != nil && (seen.Config.Active == b.Digest || r != nil && r.Digest == b.To)
+	continues := len(core.Rollouts(d.Next)) > 1 && seen.Previous != nil && unfinished
 	switch {
 	case m == nil || !d.Excluded(m).None(), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
 		setRollback(d.Next, b.Machine, nil)

@@ -58,7 +58,10 @@ func (f *roller) repairs(name string) bool {
 	// Nothing records the age of the change, and a control plane may fail only for lack of its peers.
 	absent := func(peer string) bool {
 		m, memory := f.In.Cluster.Machine(peer), f.Next.Machines[peer]
-		return m != nil && f.Excluded(m).None() && memory != nil && memory.Unhealthy != nil && !core.NeedsRepair(f.In, f.Next, peer)
+		if m == nil || !f.Excluded(m).None() {
+			return false
+		}
+		return memory != nil && memory.Unhealthy != nil && !core.NeedsRepair(f.In, f.Next, peer)
 	}
 	return !slices.ContainsFunc(f.Wanted, absent)
 }
@@ -131,8 +134,11 @@ func (f *roller) canUnstage(name string) bool {
 func (f *roller) hasOwnStaged(name string) bool {
 	memory, view := f.Next.Machines[name], f.In.Seen[name].Config
 	_, compared := f.states[name]
-	return compared && memory.StagedDigest != "" && memory.StagedDigest == view.Persistent && view.Active == memory.ConfigDigest &&
-		core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !upgrade.StagedForInstall(f.Decision, name)
+	staged := memory.StagedDigest != "" && memory.StagedDigest == view.Persistent
+	if !compared || !staged || view.Active != memory.ConfigDigest {
+		return false
+	}
+	return core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !upgrade.StagedForInstall(f.Decision, name)
 }
 
 // hasSignedReboot reports whether an operation is about to reboot a machine, or is doing so.

@@ -102,9 +102,14 @@ const FactDaemonSet = "daemonset"
 
 // Idempotent reports whether a call needs no intent, because sending it late or twice does no harm.
 func Idempotent(k ActionKind) bool {
-	return k == ActCordon || k == ActEvict || k == ActUncordon || k == ActUpdateNode || k == ActPatchStorage || k == ActPull || k == ActAwaitInstaller ||
-		k == ActSettleInstall || k == ActRefreshImage || k == ActAwaitFirstInstall || k == ActCreateManifests ||
-		k == ActCheckKubernetes || k == ActSyncManifests || k == ActProbeCAs || k == ActRestartPods || k == ActPruneClientCAs || k == ActReleaseLease
+	switch k {
+	case ActCordon, ActEvict, ActUncordon, ActUpdateNode, ActPatchStorage,
+		ActPull, ActAwaitInstaller, ActSettleInstall, ActRefreshImage, ActAwaitFirstInstall,
+		ActCreateManifests, ActCheckKubernetes, ActSyncManifests,
+		ActProbeCAs, ActRestartPods, ActPruneClientCAs, ActReleaseLease:
+		return true
+	}
+	return false
 }
 
 // EndsBoot lists the calls that take a machine down.

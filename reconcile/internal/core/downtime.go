@@ -83,7 +83,8 @@ func (d *Downtime) addShutdown(op *statefile.OperationState) {
 	for _, stopped := range op.Shutdown.Machines {
 		// A paused shutdown no longer waits for a machine that runs.
 		if m := d.state.Machines[stopped.Name]; m != nil && stopped.Sent && (op.Phase != statefile.OperationPaused || !responds(m)) {
-			d.changing, d.api = append(d.changing, stopped.Name), d.api || d.isControlPlane(stopped.Name)
+			d.changing = append(d.changing, stopped.Name)
+			d.api = d.api || d.isControlPlane(stopped.Name)
 		}
 	}
 }
@@ -131,7 +132,8 @@ func (d *Downtime) addRunningWork() {
 		case op.Kind == string(schema.OperationEtcdRestore):
 			// A restore waits for an hour before it pauses, which is too long to be silent.
 			if op.Marked && d.now.Sub(op.StepSince) < DefaultTiming().Return {
-				d.controlPlanes, d.api = true, true
+				d.controlPlanes = true
+				d.api = true
 			}
 		case op.Kind == string(schema.OperationCARotation):
 			if r := s.Rotation; r != nil && s.Machines[r.Machine] != nil {

@@ -52,7 +52,9 @@ func ViewEtcd(in *Input) EtcdView {
 		}
 		switch {
 		case !v.Known:
-			v.Known, v.Source, v.Members = true, name, slices.Clone(seen.Etcd.Members)
+			v.Known = true
+			v.Source = name
+			v.Members = slices.Clone(seen.Etcd.Members)
 		case !SameMembers(v.Members, seen.Etcd.Members):
 			v.note(name, seen.Etcd.Members)
 		}
@@ -71,8 +73,9 @@ func ViewEtcd(in *Input) EtcdView {
 	for name, member := range v.Member {
 		seen, ok := in.Observed(name)
 		etcd := seen.Etcd
-		works := ok && etcd.MemberID == member.ID && !member.Learner && !etcd.Learner && member.Name != "" &&
-			etcd.ServiceHealthy == talos.Yes && etcd.RaftApplied+caughtUp >= etcd.RaftIndex
+		votes := !member.Learner && !etcd.Learner && member.Name != ""
+		answers := ok && etcd.MemberID == member.ID && etcd.ServiceHealthy == talos.Yes
+		works := votes && answers && etcd.RaftApplied+caughtUp >= etcd.RaftIndex
 		// etcd lists each alarm among its errors.
 		v.Joined[name] = works && len(etcd.Errors) <= len(etcd.Alarms) && !v.blames(member.ID)
 	}
@@ -94,7 +97,8 @@ func (v *EtcdView) note(name string, other []talos.EtcdMember) {
 		return
 	}
 	if len(other) > len(v.Members) {
-		v.Source, v.Members = name, slices.Clone(other)
+		v.Source = name
+		v.Members = slices.Clone(other)
 	}
 }
 

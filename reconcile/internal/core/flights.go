@@ -39,7 +39,9 @@ func Flights(s *statefile.State) []statefile.Flight {
 // Rollouts returns the flights of config changes and rollbacks.
 func Rollouts(s *statefile.State) (wave []statefile.Flight) {
 	for _, f := range Flights(s) {
-		if f.Node, f.Component = nil, nil; f.Rollout != nil || f.Rollback != nil {
+		f.Node = nil
+		f.Component = nil
+		if f.Rollout != nil || f.Rollback != nil {
 			wave = append(wave, f)
 		}
 	}
@@ -49,7 +51,9 @@ func Rollouts(s *statefile.State) (wave []statefile.Flight) {
 // Upgrades returns the flights of Talos and Kubernetes upgrades.
 func Upgrades(s *statefile.State) (wave []statefile.Flight) {
 	for _, f := range Flights(s) {
-		if f.Rollout, f.Rollback = nil, nil; f.Node != nil || f.Component != nil {
+		f.Rollout = nil
+		f.Rollback = nil
+		if f.Node != nil || f.Component != nil {
 			wave = append(wave, f)
 		}
 	}
@@ -69,15 +73,25 @@ func EditFlight(s *statefile.State, name string, edit func(*statefile.Flight)) {
 
 func storeFlights(s *statefile.State, flights []statefile.Flight) {
 	u := cmp.Or(s.Upgrade, &statefile.Upgrade{})
-	s.Rollout, s.Rollback, u.Node, u.Component, s.Flights = nil, nil, nil, nil, flights
+	s.Rollout = nil
+	s.Rollback = nil
+	u.Node = nil
+	u.Component = nil
+	s.Flights = flights
 	oneRollout, oneUpgrade := len(Rollouts(s)) == 1, len(Upgrades(s)) == 1
 	s.Flights = nil
 	for _, f := range flights {
 		if f.Intent == nil && oneRollout && (f.Rollout != nil || f.Rollback != nil) {
-			s.Rollout, s.Rollback, f.Rollout, f.Rollback = f.Rollout, f.Rollback, nil, nil
+			s.Rollout = f.Rollout
+			s.Rollback = f.Rollback
+			f.Rollout = nil
+			f.Rollback = nil
 		}
 		if f.Intent == nil && oneUpgrade && (f.Node != nil || f.Component != nil) {
-			u.Node, u.Component, f.Node, f.Component = f.Node, f.Component, nil, nil
+			u.Node = f.Node
+			u.Component = f.Component
+			f.Node = nil
+			f.Component = nil
 		}
 		if f != (statefile.Flight{}) {
 			s.Flights = append(s.Flights, f)
@@ -176,8 +190,16 @@ func Stopped(f statefile.Flight) Verdict {
 
 // Failed reports whether a flight has stopped, is rolled back, or has had a failed attempt.
 func Failed(f statefile.Flight) bool {
-	return !Stopped(f).None() || f.Rollback != nil || f.Rollout != nil && f.Rollout.Failures > 0 ||
-		f.Node != nil && f.Node.Failures > 0 || f.Component != nil && f.Component.Failures > 0
+	if !Stopped(f).None() || f.Rollback != nil {
+		return true
+	}
+	if f.Rollout != nil && f.Rollout.Failures > 0 {
+		return true
+	}
+	if f.Node != nil && f.Node.Failures > 0 {
+		return true
+	}
+	return f.Component != nil && f.Component.Failures > 0
 }
 
 // DrainOf returns the drain of a machine in flight, or nil.

@@ -65,9 +65,11 @@ func TrackHealth(in *Input, name string, memory *statefile.MachineState) {
 		record.Since = in.Timestamp()
 	}
 	if instance := health.Instance(seen.Observation); !ready {
-		record.QuietSince, record.Instance = time.Time{}, ""
+		record.QuietSince = time.Time{}
+		record.Instance = ""
 	} else if record.Instance != instance {
-		record.QuietSince, record.Instance = in.Timestamp(), instance
+		record.QuietSince = in.Timestamp()
+		record.Instance = instance
 	}
 	memory.Unhealthy = &record
 	if quiet := in.Elapsed(quietMoment(name), record.QuietSince); ready && quiet >= in.Timing.Quiet && leaseRenewed(in, seen, quiet) {

@@ -26,8 +26,10 @@ type KeyView struct {
 func FollowKeys(was *statefile.DiskKeys, seen Seen) *statefile.DiskKeys {
 	view, active := seen.Config, seen.Config.Keys.Active
 	switch {
-	case view.Active == "" || view.Wanted == "" || seen.BootID == "" || was == nil && !view.Keys.Change:
+	case view.Active == "" || view.Wanted == "" || seen.BootID == "":
 		return was
+	case was == nil && !view.Keys.Change:
+		return nil
 	case was == nil:
 		return &statefile.DiskKeys{State: active.State, Others: active.Others, Boot: seen.BootID}
 	}
@@ -36,7 +38,9 @@ func FollowKeys(was *statefile.DiskKeys, seen Seen) *statefile.DiskKeys {
 		k.Opened = k.State
 	}
 	k.Unverified = k.Unverified || k.State != active.State || k.Others != active.Others
-	k.State, k.Others, k.Boot = active.State, active.Others, seen.BootID
+	k.State = active.State
+	k.Others = active.Others
+	k.Boot = seen.BootID
 	shown := RunsReady(seen) && (seen.Keys != nil || active == KeySet{}) && KeyFailures(seen) == nil
 	if !late(&k) && (shown || view.Forecast) {
 		k.Unverified = false

@@ -118,7 +118,10 @@ func OperatedOn(s *statefile.State, name string) bool {
 // Removing returns the active removal that took a machine out of etcd or started its wipe, or nil.
 func Removing(s *statefile.State, name string) *statefile.OperationState {
 	return FindOperation(s, func(op *statefile.OperationState) bool {
-		return op.Target == name && op.Action == schema.ActionRemove && !op.Phase.Over() && (op.Left || op.Sent[string(ActResetMachine)] > 0)
+		if op.Target != name || op.Action != schema.ActionRemove || op.Phase.Over() {
+			return false
+		}
+		return op.Left || op.Sent[string(ActResetMachine)] > 0
 	})
 }
 

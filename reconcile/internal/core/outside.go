@@ -89,13 +89,16 @@ func (s *Seen) addNode(o *Outside, name string, readOnly bool) {
 	case node.Ready != kube.Yes:
 		problem = fmt.Sprintf("its Kubernetes Node is not Ready (%s)", cmp.Or(node.ReadyReason, "no reason given"))
 	}
-	if s.outside.read = found; found {
+	s.outside.read = found
+	if found {
 		seconds, _ := s.Active.K8sKubeletConfig().ExtraConfig()["nodeLeaseDurationSeconds"].(int)
 		s.outside.reporting = node.Ready != kube.Unknown
-		s.outside.leased, s.outside.renewed = seconds <= longestLease, o.Renewed[node.UID]
+		s.outside.leased = seconds <= longestLease
+		s.outside.renewed = o.Renewed[node.UID]
 	}
 	if problem != "" {
-		s.NodeReady, s.outside.problems = talos.No, health.Problems{{Component: health.Node, Message: problem}}
+		s.NodeReady = talos.No
+		s.outside.problems = health.Problems{{Component: health.Node, Message: problem}}
 	}
 }
 

@@ -34,8 +34,14 @@ func RecordedDown(s *statefile.State, name string) bool {
 // Trying reports whether a machine may be trying a config. That can hide it until Talos rolls back.
 func Trying(s *statefile.State, name string) bool {
 	f := FlightOf(s, name)
-	r, i := f.Rollout, f.Intent
-	return r != nil && r.Stopped == "" && (r.Phase == PhaseTry || r.Phase == PhaseTried || r.Phase == PhaseConfirm) || i != nil && i.Action == string(ActTryCAs)
+	if f.Intent != nil && f.Intent.Action == string(ActTryCAs) {
+		return true
+	}
+	r := f.Rollout
+	if r == nil || r.Stopped != "" {
+		return false
+	}
+	return r.Phase == PhaseTry || r.Phase == PhaseTried || r.Phase == PhaseConfirm
 }
 
 // TryingHint replaces RemoveGoneHint while a machine is [Trying] a config.

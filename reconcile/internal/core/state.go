@@ -14,70 +14,101 @@ import (
 // statefile, is shared.
 func CloneState(s *statefile.State) *statefile.State {
 	c := *s
-	c.Cluster.CAs, c.Authorities = maps.Clone(s.Cluster.CAs), maps.Clone(s.Authorities)
-	if c.Machines = cloneMap(s.Machines, cloneMachine); c.Machines == nil {
+	c.Cluster.CAs = maps.Clone(s.Cluster.CAs)
+	c.Authorities = maps.Clone(s.Authorities)
+	c.Machines = cloneMap(s.Machines, cloneMachine)
+	if c.Machines == nil {
 		c.Machines = map[string]*statefile.MachineState{}
 	}
 	c.Joins = cloneMap(s.Joins, clonePointer)
 	c.Backups = cloneMap(s.Backups, cloneBackup)
 	c.Bootstrap = clonePointer(s.Bootstrap)
 	c.Manifests = clonePointer(s.Manifests)
-	c.InitialManifests, c.KubeProxy = clonePointer(s.InitialManifests), clonePointer(s.KubeProxy)
-	c.LastRestore, c.UnlistedRefusals = clonePointer(s.LastRestore), clonePointer(s.UnlistedRefusals)
-	c.Lock, c.Proved = clonePointer(s.Lock), maps.Clone(s.Proved)
+	c.InitialManifests = clonePointer(s.InitialManifests)
+	c.KubeProxy = clonePointer(s.KubeProxy)
+	c.LastRestore = clonePointer(s.LastRestore)
+	c.UnlistedRefusals = clonePointer(s.UnlistedRefusals)
+	c.Lock = clonePointer(s.Lock)
+	c.Proved = maps.Clone(s.Proved)
 	flights := s.AllFlights()
 	for n := range flights {
 		flights[n] = cloneFlight(flights[n])
 	}
 	own := flights[0]
-	c.Intent, c.Rollout, c.Rollback, c.Flights = own.Intent, own.Rollout, own.Rollback, append([]statefile.Flight(nil), flights[1:]...)
-	if c.Upgrade = clonePointer(s.Upgrade); c.Upgrade != nil {
-		c.Upgrade.Node, c.Upgrade.Component = own.Node, own.Component
+	c.Intent = own.Intent
+	c.Rollout = own.Rollout
+	c.Rollback = own.Rollback
+	c.Flights = append([]statefile.Flight(nil), flights[1:]...)
+	c.Upgrade = clonePointer(s.Upgrade)
+	if c.Upgrade != nil {
+		c.Upgrade.Node = own.Node
+		c.Upgrade.Component = own.Component
 	}
-	if c.Rotation = clonePointer(s.Rotation); c.Rotation != nil {
+	c.Rotation = clonePointer(s.Rotation)
+	if c.Rotation != nil {
 		c.Rotation.Proved = slices.Clone(s.Rotation.Proved)
 	}
-	if c.Defragmentation = clonePointer(s.Defragmentation); c.Defragmentation != nil {
+	c.Defragmentation = clonePointer(s.Defragmentation)
+	if c.Defragmentation != nil {
 		c.Defragmentation.Sent = slices.Clone(s.Defragmentation.Sent)
 	}
-	if c.Soaks = clonePointer(s.Soaks); c.Soaks != nil {
-		c.Soaks.Talos.Millis, c.Soaks.Kubernetes.Millis = maps.Clone(s.Soaks.Talos.Millis), maps.Clone(s.Soaks.Kubernetes.Millis)
+	c.Soaks = clonePointer(s.Soaks)
+	if c.Soaks != nil {
+		c.Soaks.Talos.Millis = maps.Clone(s.Soaks.Talos.Millis)
+		c.Soaks.Kubernetes.Millis = maps.Clone(s.Soaks.Kubernetes.Millis)
 	}
-	c.Cordons, c.Changed, c.Handover = slices.Clone(s.Cordons), slices.Clone(s.Changed), clonePointer(s.Handover)
-	c.GateWaits, c.Evictions = cloneGateWaits(s.GateWaits), slices.Clone(s.Evictions)
-	c.Operations, c.Workloads = cloneOperations(s.Operations), cloneWorkloads(s.Workloads)
+	c.Cordons = slices.Clone(s.Cordons)
+	c.Changed = slices.Clone(s.Changed)
+	c.Handover = clonePointer(s.Handover)
+	c.GateWaits = cloneGateWaits(s.GateWaits)
+	c.Evictions = slices.Clone(s.Evictions)
+	c.Operations = cloneOperations(s.Operations)
+	c.Workloads = cloneWorkloads(s.Workloads)
 	c.Trial = cloneTrial(s.Trial)
 	c.Revision.NotYet = slices.Clone(s.Revision.NotYet)
-	if c.Revision.Refused = clonePointer(s.Revision.Refused); c.Revision.Refused != nil {
+	c.Revision.Refused = clonePointer(s.Revision.Refused)
+	if c.Revision.Refused != nil {
 		c.Revision.Refused.Findings = slices.Clone(s.Revision.Refused.Findings)
 	}
 	return &c
 }
 
 func cloneFlight(f statefile.Flight) statefile.Flight {
-	if f.Intent = clonePointer(f.Intent); f.Intent != nil {
+	f.Intent = clonePointer(f.Intent)
+	if f.Intent != nil {
 		f.Intent.Facts = maps.Clone(f.Intent.Facts)
 	}
-	if f.Rollout = clonePointer(f.Rollout); f.Rollout != nil {
+	f.Rollout = clonePointer(f.Rollout)
+	if f.Rollout != nil {
 		f.Rollout.Evacuation = clonePointer(f.Rollout.Evacuation)
 	}
-	if f.Node = clonePointer(f.Node); f.Node != nil {
+	f.Node = clonePointer(f.Node)
+	if f.Node != nil {
 		f.Node.Evacuation = clonePointer(f.Node.Evacuation)
 	}
-	f.Rollback, f.Component = clonePointer(f.Rollback), clonePointer(f.Component)
+	f.Rollback = clonePointer(f.Rollback)
+	f.Component = clonePointer(f.Component)
 	return f
 }
 
 func cloneMachine(m *statefile.MachineState) *statefile.MachineState {
 	c := *m
-	c.Conditions, c.FailedVolumes, c.Deferred = slices.Clone(m.Conditions), slices.Clone(m.FailedVolumes), slices.Clone(m.Deferred)
-	c.Unhealthy, c.Upgrade, c.DefaultEntry = clonePointer(m.Unhealthy), clonePointer(m.Upgrade), clonePointer(m.DefaultEntry)
-	c.HeldImages, c.Unproved = maps.Clone(m.HeldImages), clonePointer(m.Unproved)
+	c.Conditions = slices.Clone(m.Conditions)
+	c.FailedVolumes = slices.Clone(m.FailedVolumes)
+	c.Deferred = slices.Clone(m.Deferred)
+	c.Unhealthy = clonePointer(m.Unhealthy)
+	c.Upgrade = clonePointer(m.Upgrade)
+	c.DefaultEntry = clonePointer(m.DefaultEntry)
+	c.HeldImages = maps.Clone(m.HeldImages)
+	c.Unproved = clonePointer(m.Unproved)
 	c.Keys = clonePointer(m.Keys)
-	if c.Kernel = clonePointer(m.Kernel); c.Kernel != nil {
-		c.Kernel.Failed, c.Kernel.Loaded = slices.Clone(m.Kernel.Failed), slices.Clone(m.Kernel.Loaded)
+	c.Kernel = clonePointer(m.Kernel)
+	if c.Kernel != nil {
+		c.Kernel.Failed = slices.Clone(m.Kernel.Failed)
+		c.Kernel.Loaded = slices.Clone(m.Kernel.Loaded)
 	}
-	if c.Node = clonePointer(m.Node); c.Node != nil {
+	c.Node = clonePointer(m.Node)
+	if c.Node != nil {
 		c.Node.Owned = slices.Clone(m.Node.Owned)
 	}
 	return &c
@@ -85,11 +116,14 @@ func cloneMachine(m *statefile.MachineState) *statefile.MachineState {
 
 func cloneBackup(b *statefile.BackupState) *statefile.BackupState {
 	c := *b
-	c.Request, c.Snapshots = clonePointer(b.Request), slices.Clone(b.Snapshots)
-	if c.Attempt = clonePointer(b.Attempt); c.Attempt != nil {
+	c.Request = clonePointer(b.Request)
+	c.Snapshots = slices.Clone(b.Snapshots)
+	c.Attempt = clonePointer(b.Attempt)
+	if c.Attempt != nil {
 		c.Attempt.Snapshot = clonePointer(b.Attempt.Snapshot)
 	}
-	if c.Drill = clonePointer(b.Drill); c.Drill != nil {
+	c.Drill = clonePointer(b.Drill)
+	if c.Drill != nil {
 		c.Drill.Resources = maps.Clone(b.Drill.Resources)
 	}
 	return &c
@@ -119,7 +153,12 @@ func MachineKey(name string) string { return "machine/" + name }
 
 // Idle reports whether a plan changes nothing.
 func Idle(p Plan, state *statefile.State) bool {
-	return len(p.Actions) == 0 && len(p.Jobs) == 0 && len(p.Begin) == 0 && len(p.Backups) == 0 && p.Restore == nil && p.Resolved == nil && !p.Busy && SameState(state, p.Next)
+	calls := len(p.Actions) > 0 || len(p.Jobs) > 0
+	orders := len(p.Begin) > 0 || len(p.Backups) > 0 || p.Restore != nil
+	if calls || orders {
+		return false
+	}
+	return p.Resolved == nil && !p.Busy && SameState(state, p.Next)
 }
 
 // SameState reports whether two states are equal for a decision. It ignores fields that every write
@@ -127,7 +166,9 @@ func Idle(p Plan, state *statefile.State) bool {
 func SameState(a, b *statefile.State) bool {
 	left, right := *a, *b
 	for _, s := range []*statefile.State{&left, &right} {
-		s.Audit, s.Latest, s.Writer.Since = statefile.AuditHead{}, time.Time{}, time.Time{}
+		s.Audit = statefile.AuditHead{}
+		s.Latest = time.Time{}
+		s.Writer.Since = time.Time{}
 		s.Backups = nil
 		if len(s.Machines) == 0 {
 			s.Machines = nil

@@ -21,7 +21,9 @@ func ToleratedVolumes(in *Input, name string) (ids []string) {
 	}
 	f := FlightOf(in.State, name)
 	changing := f.Intent != nil || f.Rollout != nil
-	steady := !changing && memory.Unhealthy == nil && (memory.BootID == seen.BootID || memory.BootID == "" && memory.ConfigSentTo == "")
+	foundRunning := memory.BootID == "" && memory.ConfigSentTo == ""
+	sameBoot := memory.BootID == seen.BootID || foundRunning
+	steady := !changing && memory.Unhealthy == nil && sameBoot
 	for _, volume := range seen.Volumes {
 		if !volume.Ready && (steady || slices.Contains(memory.FailedVolumes, volume.ID)) {
 			ids = append(ids, volume.ID)

@@ -108,11 +108,13 @@ func (d *Decision) CheckFailing(m *schema.TalosMachine) (refuse, wait string) {
 func (d *Decision) CheckSignedReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
 	name := m.Metadata.Name
 	seen, refuse := d.CheckManaged(m)
-	bootstrapped := core.Bootstrapped(d.Next)
+	up := seen.Stage == "running" || seen.Stage == "booting"
 	switch {
-	case refuse == "" && seen.BootID != "" && d.repairedByReboot(name):
+	case refuse != "" || seen.BootID == "":
+		return d.CheckReboot(m, skipDrain)
+	case d.repairedByReboot(name):
 		return d.CheckFailing(m)
-	case refuse != "" || seen.BootID == "" || core.RunsReady(seen) || !bootstrapped || seen.Stage != "running" && seen.Stage != "booting":
+	case core.RunsReady(seen) || !core.Bootstrapped(d.Next) || !up:
 		return d.CheckReboot(m, skipDrain)
 	case !core.NeedsRepair(d.In, d.Next, name):
 		return "", fmt.Sprintf("%s is not Ready and may still be starting; it is rebooted once it is Ready or has failed for %s",

@@ -59,7 +59,8 @@ func (d *Decision) prepare() {
 			d.Next.Machines[m.Metadata.Name] = &statefile.MachineState{}
 		}
 		memory := d.Next.Machines[m.Metadata.Name]
-		memory.UUID, memory.Role = m.Spec.UUID, string(m.Spec.Role)
+		memory.UUID = m.Spec.UUID
+		memory.Role = string(m.Spec.Role)
 		core.TrackAddress(d.In, d.Next, m)
 		if m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() && memory.FirstApproved.IsZero() && m.Spec.Approved {
 			memory.FirstApproved = core.Stamp(m.Spec.ApprovalDecision.At)

@@ -59,7 +59,9 @@ func (w gateWait) keep() bool {
 	}
 	for n := range w.Gates {
 		g := &w.Gates[n]
-		g.OpenSince, g.Checked, g.Advanced = time.Time{}, time.Time{}, time.Time{}
+		g.OpenSince = time.Time{}
+		g.Checked = time.Time{}
+		g.Advanced = time.Time{}
 		g.Error = false // It would fail a commit that has removed the need for the gate.
 	}
 	w.Interrupted = cmp.Or(w.Interrupted, w.In.Timestamp())
@@ -69,7 +71,11 @@ func (w gateWait) keep() bool {
 // disrupting reports whether a machine is past the gates and has not returned.
 func disrupting(s *statefile.State, machine string) bool {
 	f := core.FlightOf(s, machine)
-	if f.Rollout != nil && f.Rollout.Evacuation != nil && s.Lock != nil && s.Lock.Holder == core.LockRollout || f.Node != nil && f.Node.Evacuation != nil {
+	rolloutHasLock := s.Lock != nil && s.Lock.Holder == core.LockRollout
+	if rolloutHasLock && f.Rollout != nil && f.Rollout.Evacuation != nil {
+		return true
+	}
+	if f.Node != nil && f.Node.Evacuation != nil {
 		return true
 	}
 	return slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {

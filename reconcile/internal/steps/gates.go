@@ -42,13 +42,17 @@ type GateRequest struct {
 func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	spec := d.In.Cluster.Object.Spec.Rollout
 	gates := healthgate.Of(spec)
-	if len(gates) == 0 || r.Skip || d.In.Gates.AssumeOpen || r.Purpose == ForReboot && urgentRepair(d, machine) {
+	if len(gates) == 0 || r.Skip || d.In.Gates.AssumeOpen {
+		return Progress{}
+	}
+	if r.Purpose == ForReboot && urgentRepair(d, machine) {
 		return Progress{}
 	}
 	owner = cmp.Or(r.Operation, owner)
 	repair := r.Purpose == ForReboot && core.NeedsRepair(d.In, d.Next, machine)
 	for _, other := range d.Next.GateWaits {
-		if !repair && other.Machine != machine && (other.Evicting || other.Owner == owner && slices.Contains(d.awaited, other)) {
+		goesFirst := other.Evicting || other.Owner == owner && slices.Contains(d.awaited, other)
+		if !repair && other.Machine != machine && goesFirst {
 			return Progress{Wait: other.Machine + " passes the health gates first"}
 		}
 	}
@@ -60,10 +64,12 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 		return Progress{Stuck: fmt.Sprintf("%s still has Ceph OSDs (%s); remove them with Rook, then resume this operation", machine, strings.Join(osds, ", "))}
 	}
 	var statuses []statefile.GateStatus
-	drains, evicts := r.Purpose != ForComponent && !repair, healthgate.Evicts(spec, r.Purpose == ForRemoval || r.Purpose == ForWipe)
+	drains := r.Purpose != ForComponent && !repair
+	evicts := healthgate.Evicts(spec, r.Purpose == ForRemoval || r.Purpose == ForWipe)
+	drainsWithReplicas := drains && !evicts && !r.SkipDrain
 	for _, gate := range gates {
 		result := d.In.Gates.View.Results[gate.Name]
-		if gate.Name == healthgate.Longhorn && drains && !evicts && !r.SkipDrain && podsCanMove(d.In, machine) {
+		if gate.Name == healthgate.Longhorn && drainsWithReplicas && podsCanMove(d.In, machine) {
 			result = d.In.Gates.View.LonghornDrain(w.node().Name)
 		}
 		statuses = append(statuses, w.track(gate, result))

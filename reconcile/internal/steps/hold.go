@@ -126,9 +126,12 @@ func ApprovedAt(in *core.Input, m *schema.TalosMachine) time.Time {
 func WantedControlPlanes(in *core.Input, held map[string]string) []string {
 	var names []string
 	for _, m := range in.Cluster.Machines {
-		_, isHeld := held[m.Metadata.Name]
-		if core.IsControlPlane(m) && m.Spec.Approved && !isHeld && !in.Record(m.Metadata.Name).Removed && core.Removing(in.State, m.Metadata.Name) == nil {
-			names = append(names, m.Metadata.Name)
+		name := m.Metadata.Name
+		if _, isHeld := held[name]; isHeld || !core.IsControlPlane(m) || !m.Spec.Approved {
+			continue
+		}
+		if !in.Record(name).Removed && core.Removing(in.State, name) == nil {
+			names = append(names, name)
 		}
 	}
 	sort.Strings(names)

@@ -41,7 +41,8 @@ func Calls(actions []core.Action) Result {
 // PlanCalls makes the calls of a result, if it has any, those of this decision.
 func (d *Decision) PlanCalls(r Result) {
 	if r.Action != nil {
-		d.Plan.Actions, d.Plan.Busy = append([]core.Action{*r.Action}, r.More...), true
+		d.Plan.Actions = append([]core.Action{*r.Action}, r.More...)
+		d.Plan.Busy = true
 	}
 }
 

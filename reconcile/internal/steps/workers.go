@@ -47,7 +47,10 @@ func (d *Decision) Workers() *WorkerCount {
 func TooManyWorkersDown(d *Decision, name string, drain bool) string {
 	in, next := d.In, d.Next
 	repair := core.NeedsRepair(in, next, name)
-	if repair && (!drain || !acceptsPods(in, name)) || drain && drained(next, name) {
+	if repair && (!drain || !acceptsPods(in, name)) {
+		return ""
+	}
+	if drain && drained(next, name) {
 		return ""
 	}
 	total, down, others := d.Workers().Total, in.Aside().Down, d.Workers().Down
@@ -86,7 +89,8 @@ func TooManyWorkersDown(d *Decision, name string, drain bool) string {
 func acceptsPods(in *core.Input, name string) bool {
 	seen, ok := in.Observed(name)
 	problems := core.Problems(seen)
-	return ok && seen.Unschedulable != talos.Yes && !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)
+	runs := !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)
+	return ok && runs && seen.Unschedulable != talos.Yes
 }
 
 // WorkerDown reports whether a machine is a worker that is unreachable or needs repair.

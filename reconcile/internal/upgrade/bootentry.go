@@ -37,7 +37,11 @@ func runsEntry(seen core.Seen, entry *statefile.BootEntry) bool {
 // between an install that has not failed and its reboot, when no second install is sent anyway.
 func defaultUnknown(memory *statefile.MachineState, seen core.Seen) bool {
 	entry := memory.DefaultEntry
-	return entry != nil && compared(seen) && seen.BootID != "" && (entry.Incomplete || seen.BootID != memory.InstalledOn) && !runsEntry(seen, entry)
+	if entry == nil || !compared(seen) || seen.BootID == "" {
+		return false
+	}
+	awaitsReboot := !entry.Incomplete && seen.BootID == memory.InstalledOn
+	return !awaitsReboot && !runsEntry(seen, entry)
 }
 
 // trackBootEntry notices a return to an older system, and forgets an entry that has proven to work.

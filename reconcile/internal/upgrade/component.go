@@ -143,7 +143,10 @@ func revertIfSuperseded(d *steps.Decision, c *statefile.ComponentUpgrade, seen c
 	superseded := func(i core.ImageChange) bool {
 		target := seen.Config.Targets.Of(i.Component)
 		lowered := semver.Compare(talos.ReleaseOf(target), talos.ReleaseOf(i.To)) < 0
-		return target != "" && target != i.To && i.To != i.From && (lowered || c.Stopped != "")
+		if target == "" || target == i.To || i.To == i.From {
+			return false
+		}
+		return lowered || c.Stopped != ""
 	}
 	if !slices.ContainsFunc(core.ImageChanges(c), superseded) {
 		return

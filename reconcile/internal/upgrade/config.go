@@ -185,5 +185,8 @@ func StagedForInstall(d *steps.Decision, name string) bool {
 // NeedsImageFirst reports whether the config in Git was written for an image that the machine does not run.
 func NeedsImageFirst(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
-	return seen.Config.Wanted != seen.Config.Active && !seen.Config.OnlyInstaller && changesContents(d.Next.Machines[name], seen) && !core.RollingBack(d.Next) && !d.Etcd.ReadOnly()
+	if seen.Config.Wanted == seen.Config.Active || seen.Config.OnlyInstaller {
+		return false
+	}
+	return changesContents(d.Next.Machines[name], seen) && !core.RollingBack(d.Next) && !d.Etcd.ReadOnly()
 }

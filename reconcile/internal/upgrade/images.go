@@ -69,7 +69,10 @@ const etcdImageOccasion = "etcd-image"
 // equal for the repair of a member that is down, which must not wait for etcd.
 func etcdChange(in *core.Input, next *statefile.State, name string) (from, to string) {
 	seen, _ := in.Observed(name)
-	if !seen.Config.EtcdChanges || seen.Config.Active == seen.Config.Wanted || core.RollingBack(next) || storageVersion(in) == "" && !core.RunsReady(seen) {
+	if !seen.Config.EtcdChanges || seen.Config.Active == seen.Config.Wanted || core.RollingBack(next) {
+		return "", ""
+	}
+	if storageVersion(in) == "" && !core.RunsReady(seen) {
 		return "", ""
 	}
 	from = etcdOf(seen, seen.TalosVersion)

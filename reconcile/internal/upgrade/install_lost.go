@@ -22,7 +22,8 @@ func (n node) readLostInstall(intent statefile.Intent) (_ statefile.Intent, wait
 		return intent, ""
 	}
 	job := n.call(core.ActSettleInstall, "")
-	job.Nonce, job.Pulled = intent.Nonce, cmp.Or(n.Pulled, n.Image)
+	job.Nonce = intent.Nonce
+	job.Pulled = cmp.Or(n.Pulled, n.Image)
 	switch result := n.In.Job(*job); {
 	case !result.Done && !steps.Elapsed(n.In, n.Next, intent, limit+n.In.Timing.ComeBack):
 		return intent, wait

@@ -38,10 +38,16 @@ func TrackManifests(d *steps.Decision, name string) {
 	for _, group := range []string{builtinManifests, userManifests} {
 		digest := renderedDigest(seen, group)
 		n := slices.IndexFunc(memory.Deferred, func(r statefile.DeferredChange) bool { return r.Field == group })
-		switch {
-		case n < 0 && pending && digest != "" && memory.Managed && !off:
-			memory.Deferred = append(slices.Clip(memory.Deferred), statefile.DeferredChange{Field: group, InEffect: digest})
-		case n >= 0 && (off || !pending && digest == memory.Deferred[n].InEffect && confirmed(d, name) && core.Unhealthy(d.In, d.Next, name) == ""):
+		if n < 0 {
+			tracked := memory.Managed && !off
+			if tracked && pending && digest != "" {
+				memory.Deferred = append(slices.Clip(memory.Deferred), statefile.DeferredChange{Field: group, InEffect: digest})
+			}
+			continue
+		}
+		unchanged := !pending && digest == memory.Deferred[n].InEffect
+		settled := unchanged && confirmed(d, name) && core.Unhealthy(d.In, d.Next, name) == ""
+		if off || settled {
 			memory.Deferred = slices.Delete(slices.Clone(memory.Deferred), n, n+1)
 		}
 	}

@@ -24,7 +24,8 @@ func awaitGates(d *steps.Decision, name string, request steps.GateRequest) steps
 		return steps.Result{Verdict: core.Verdict{Reason: "GateBlocked", Message: p.Stuck}}
 	case p.Wait != "":
 		r := waiting(p.Wait)
-		r.AtGates, r.Active = true, !steps.GatesDelayed(d)
+		r.AtGates = true
+		r.Active = !steps.GatesDelayed(d)
 		return r
 	}
 	return steps.Result{}

@@ -25,8 +25,11 @@ func pullForInstall(d *steps.Decision, m *schema.TalosMachine, occasion string) 
 	installer, r = awaitPull(d, refresh)
 	images, exact := bootImages(m, seen)
 	for _, c := range images {
+		_, one := pull(d, c, 0)
 		// A registry need not have an image that is only a guess.
-		if _, one := pull(d, c, 0); Failed(one) && exact && !Failed(r) || !Failed(one) && r.None() {
+		firstFailure := Failed(one) && exact && !Failed(r)
+		firstWait := !Failed(one) && r.None()
+		if firstFailure || firstWait {
 			r = one
 		}
 	}

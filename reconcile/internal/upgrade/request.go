@@ -36,11 +36,16 @@ func TrackRequests(d *steps.Decision) {
 			}
 		}
 		inProgress := core.FlightOf(d.Next, name).Node != nil
-		if memory.Removed || !inProgress && compared(seen) && (!NeedsInstall(seen, memory.Upgrade) || onlyDropsExtensions(seen, memory.Upgrade)) {
+		if memory.Removed || !inProgress && nothingToInstall(seen, memory.Upgrade) {
 			memory.Upgrade = nil
 		}
 	}
 	trackPromotion(d)
+}
+
+// nothingToInstall reports whether a machine shows that its request needs no install.
+func nothingToInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
+	return compared(seen) && (!NeedsInstall(seen, request) || onlyDropsExtensions(seen, request))
 }
 
 // onlyDropsExtensions reports a request that no change of image made and that could never run, as
@@ -108,8 +113,15 @@ func RequestTalos(d *steps.Decision, name string) {
 // NeedsRequest reports whether a machine is behind Git and nothing permits its upgrade.
 func NeedsRequest(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
-	return holdsImage(d.Next.Machines[name]) || NeedsInstall(seen, nil) && d.Next.Machines[name].Upgrade == nil ||
-		hasComponent(seen, behind) && (d.Next.Upgrade == nil || !d.Next.Upgrade.Kubernetes)
+	memory := d.Next.Machines[name]
+	if holdsImage(memory) {
+		return true
+	}
+	if NeedsInstall(seen, nil) && memory.Upgrade == nil {
+		return true
+	}
+	kubernetesRequested := d.Next.Upgrade != nil && d.Next.Upgrade.Kubernetes
+	return hasComponent(seen, behind) && !kubernetesRequested
 }
 
 // current returns the cluster's upgrade, which it creates if there is none.

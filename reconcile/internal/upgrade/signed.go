@@ -94,7 +94,10 @@ func Installing(s *statefile.State, operation string) bool {
 func Arrived(d *steps.Decision, name string, op *statefile.OperationState, spec *schema.NodeOperation) bool {
 	seen, _ := d.In.Observed(name)
 	installed := op.Sent[string(core.ActInstall)]+op.Sent[string(core.ActLegacyUpgrade)] > 0
-	return installed && !op.Reinstall && spec.Image == seen.Config.Installer.Image && shows(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == ""
+	if !installed || op.Reinstall || spec.Image != seen.Config.Installer.Image {
+		return false
+	}
+	return shows(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == ""
 }
 
 // Describe returns an operation's installer with the digest that its machine pulled, if known.

@@ -41,7 +41,8 @@ func TrackSoaks(d *steps.Decision, healthy func(*statefile.State) bool) {
 		if !was.Healthy {
 			elapsed = 0
 		}
-		now.Talos.Millis, now.Kubernetes.Millis = credit(was.Talos, now.Talos, elapsed), credit(was.Kubernetes, now.Kubernetes, elapsed)
+		now.Talos.Millis = credit(was.Talos, now.Talos, elapsed)
+		now.Kubernetes.Millis = credit(was.Kubernetes, now.Kubernetes, elapsed)
 	}
 	d.Next.Soaks = now
 }

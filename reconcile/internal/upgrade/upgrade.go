@@ -146,8 +146,10 @@ func dropIfFinished(d *steps.Decision) {
 		memory := d.Next.Machines[m.Metadata.Name]
 		return memory.Upgrade != nil || awaitsBoot(memory)
 	}
-	if !d.Next.Upgrade.Kubernetes && !slices.ContainsFunc(d.In.Cluster.Machines, requested) && !core.IsOperationLock(d.Next.Lock) && !etcdImageRises(d) &&
-		len(core.Upgrades(d.Next)) == 0 {
+	if d.Next.Upgrade.Kubernetes || slices.ContainsFunc(d.In.Cluster.Machines, requested) {
+		return
+	}
+	if !core.IsOperationLock(d.Next.Lock) && !etcdImageRises(d) && len(core.Upgrades(d.Next)) == 0 {
 		d.Next.Upgrade = nil
 	}
 }

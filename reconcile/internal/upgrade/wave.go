@@ -31,7 +31,8 @@ func advanceWave(d *steps.Decision) steps.Result {
 		last = resume(d, f)
 		takeLock(d, last)
 		reportMachine(d, f.Machine(), last)
-		if active = active || last.Active; last.Action != nil {
+		active = active || last.Active
+		if last.Action != nil {
 			calls = append(calls, *last.Action)
 		}
 	}
