@@ -27,17 +27,50 @@ func AwaitSnapshot(d *Decision, backup, key string) Progress {
 	if hold := BackupHold(d.In.Cluster, d.Next, *d.In); hold.Reason != "" {
 		return failed(hold.Message)
 	}
-	switch r := memory.Request; {
-	case r != nil && r.Done.IsZero():
-		if r.Started.IsZero() && d.In.Now.Sub(r.At) >= d.In.Timing.ComeBack {
-			return failed(memory.Ready.Message)
-		}
-	case r != nil && r.Digest == key && r.Stored():
+	switch snapshotPhaseOf(d.In, memory.Request, key) {
+	case snapshotOverdue:
+		return failed(memory.Ready.Message)
+	case snapshotStored:
 		return Progress{}
-	case r != nil && r.Digest == key && d.In.Now.Sub(r.Done).Abs() < d.In.Timing.ComeBack:
-		return failed(r.Outcome)
-	case len(d.Plan.Backups) == 0:
-		d.Plan.Backups = []core.BackupOrder{{Backup: backup, Digest: key, At: d.In.Timestamp()}}
+	case snapshotFailed:
+		return failed(memory.Request.Outcome)
+	case snapshotDue:
+		if len(d.Plan.Backups) == 0 {
+			d.Plan.Backups = []core.BackupOrder{{Backup: backup, Digest: key, At: d.In.Timestamp()}}
+		}
 	}
 	return Progress{Wait: fmt.Sprintf("taking a snapshot (backup %s)", backup)}
+}
+
+// snapshotPhase is the phase of a snapshot that some work needs.
+type snapshotPhase int
+
+const (
+	snapshotDue snapshotPhase = iota
+	// snapshotPending waits for the backup's only request, which may be for other work.
+	snapshotPending
+	// snapshotOverdue waits for a request that has not started in time.
+	snapshotOverdue
+	snapshotStored
+	// snapshotFailed becomes due again after a delay.
+	snapshotFailed
+)
+
+func snapshotPhaseOf(in *core.Input, r *statefile.BackupRequest, key string) snapshotPhase {
+	switch {
+	case r == nil:
+		return snapshotDue
+	case r.Done.IsZero():
+		if r.Started.IsZero() && in.Now.Sub(r.At) >= in.Timing.ComeBack {
+			return snapshotOverdue
+		}
+		return snapshotPending
+	case r.Digest != key:
+		return snapshotDue
+	case r.Stored():
+		return snapshotStored
+	case in.Now.Sub(r.Done).Abs() < in.Timing.ComeBack:
+		return snapshotFailed
+	}
+	return snapshotDue
 }
