@@ -71,7 +71,7 @@ var unredacted = map[string]string{
 	"Unhealthy":        "Instance",
 	"UnlistedRefusals": "Signers",
 	"Upgrade":          "SkippedSoaks Stage Reason Snapshot Order",
-	"Stranding":        "Machines",
+	"Stranding":        "Phase Commit Machines",
 	"Trial":            "Phase Absent Commit Last Sync Pulled",
 	"TrialMachine":     "Phase Commit BootID Placement",
 	"OwnerBaseline":    "Kind Name Template",

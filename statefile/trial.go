@@ -217,8 +217,21 @@ type Unread struct {
 
 // Stranding is a change that has not been sent, because it would evict pods that fit nowhere else.
 type Stranding struct {
-	Since time.Time `json:"since"`
+	Phase StrandingPhase `json:"phase"`
+	Since time.Time      `json:"since"`
+	// Commit is the one for which it was predicted.
+	Commit string `json:"commit"`
 	// Machines are those whose change waits.
 	Machines []string `json:"machines"`
 	Message  string   `json:"message"`
 }
+
+// StrandingPhase is the phase of a Stranding.
+type StrandingPhase string
+
+const (
+	// StrandingAwaitsNode ends once another machine has returned, or has got its labels and taints.
+	StrandingAwaitsNode StrandingPhase = "AwaitsNode"
+	// StrandingNoNode needs a change to Git or to the workload.
+	StrandingNoNode StrandingPhase = "NoNode"
+)

@@ -52,7 +52,6 @@ func TestStranding_LabelMovesDuringAnUpgrade(t *testing.T) {
 		web := s.startTierOn("w-1")
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.moveTierTo("w-2")
-		s.sleep(6 * trialRest)
 		s.requireSuccessWith(web)
 	})
 }
@@ -62,7 +61,6 @@ func TestStranding_LabelMovesToTheAgentsMachine(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		web := s.startTierOn("w-1")
 		s.moveTierTo(s.hostAgent())
-		s.sleep(6 * trialRest)
 		s.requireSuccessWith(web)
 	}, onTrial, func(s *scenario) { s.cluster.dedicated = false })
 }
@@ -215,7 +213,7 @@ func TestStranding_Apply(t *testing.T) {
 	}, withoutAgent)
 }
 
-func TestStranding_SignedUpgradeIsRefused(t *testing.T) {
+func TestStranding_SignedUpgradePauses(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.startInPool()
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
@@ -224,14 +222,16 @@ func TestStranding_SignedUpgradeIsRefused(t *testing.T) {
 		s.signUpgrade(s.cluster, "w-1", "")
 		s.sleep(2 * trialRest)
 		op := s.state().Operations[0]
-		require.True(s.t, op.Phase.Over(), "%s: %s", op.Phase, op.Message)
+		require.Equal(s.t, statefile.OperationPaused, op.Phase, op.Message)
+		require.Contains(s.t, op.Message, "--skip-gates")
 	}, withPools)
 }
 
-func TestStranding_WorkloadThatNeverRan(t *testing.T) {
+// A workload may be down only briefly, so its readiness does not release the change.
+func TestStranding_WorkloadThatIsDown(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		s.startWorkload(model.Workload{Name: "broken", Selector: "pool=apps", Fails: true}, 2)
+		broken := s.startWorkload(model.Workload{Name: "broken", Selector: "pool=apps", Fails: true}, 2)
 		s.mislabelWorkers(s.cluster)
-		s.requireVerdict(statefile.ResultSuccess, "")
+		s.requireStranding(broken)
 	}, withPools)
 }

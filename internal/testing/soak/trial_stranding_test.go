@@ -68,16 +68,9 @@ func TestTrial_TaintOnEveryWorker(t *testing.T) {
 // The machine that gains the label must overtake the one that loses it.
 func TestTrial_LabelMovesToALaterMachine(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
-		labelOnly := func(name string) {
-			clear(s.fleet.bad)
-			s.patchOnly("machine: {nodeLabels: {tier: web}, files: [{path: /var/f, op: create, permissions: 0o644, content: web}]}", name)
-			s.push("only " + name + " has the label")
-		}
-		labelOnly("w-1")
-		s.requireVerdict(statefile.ResultSuccess, "")
-		web := s.startWorkload(model.Workload{Name: "web", Selector: "tier=web"}, 2)
+		web := s.startTierOn("w-1")
 		s.forbidHolds()
-		labelOnly("w-2")
+		s.moveTierTo("w-2")
 		s.requireSuccessWith(web)
 	})
 }

@@ -89,13 +89,11 @@ func checkCorrection(d *steps.Decision, r Request) Verdict {
 // checkStranding holds the steps that can give a machine the labels and taints in Git.
 func checkStranding(d *steps.Decision, r Request) Verdict {
 	t := d.Next.Trial
-	if t == nil || t.Stranding == nil {
+	if r.Step == Kubernetes || !trial.WouldStrand(t, r.Machine) {
 		return Verdict{}
 	}
-	if r.Step == Kubernetes || !slices.Contains(t.Stranding.Machines, r.Machine) {
-		return Verdict{}
-	}
-	if r.drained() || r.Step == StagedConfig {
+	cannotWait := r.drained() || r.Step == StagedConfig
+	if cannotWait || t.Stranding.Phase == statefile.StrandingNoNode {
 		return stopf("%s", t.Stranding.Message)
 	}
 	return waitf("%s", t.Stranding.Message)

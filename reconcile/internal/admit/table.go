@@ -134,7 +134,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Alarm:        workloadRules,
 	Repair:       slices.Concat([]Reason{CanaryFirst}, workloadRules),
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst}, workloadRules),
-	Correction:   {VersionReverted, WorkloadsWorse, WouldStrand, WorkloadsUnread},
+	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      workloadRules,
 	Override:     workloadRules,
 	SignedReboot: {WorkersDown},

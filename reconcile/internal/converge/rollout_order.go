@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -22,7 +23,8 @@ const (
 	lastManagerTurn // the others must show that their controller managers work
 	cordonedTurn    // already unavailable, so every other worker may be waiting for it
 	WorkerTurn
-	agentTurn // rebooting this machine interrupts the rollout
+	agentTurn     // rebooting this machine interrupts the rollout
+	strandingTurn // another machine must first be able to take its pods
 )
 
 // sortRollout orders machines by turn. They must already be sorted by name.
@@ -38,6 +40,8 @@ func sortRollout(d *steps.Decision, machines []*schema.TalosMachine) {
 func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
 	seen, _ := in.Observed(m.Metadata.Name)
 	switch reboots := seen.Config.NeedsReboot; {
+	case trial.WouldStrand(s.Trial, m.Metadata.Name):
+		return strandingTurn
 	case core.Affected(s, m.Metadata.Name):
 		return affectedTurn
 	case handover.HasLastManager(s, m.Metadata.Name):

@@ -133,9 +133,11 @@ func (f *roller) canUnstage(name string) bool {
 // hasOwnStaged is canUnstage without regard to signed reboots.
 func (f *roller) hasOwnStaged(name string) bool {
 	memory, view := f.Next.Machines[name], f.In.Seen[name].Config
-	_, compared := f.states[name]
+	if _, compared := f.states[name]; !compared {
+		return false
+	}
 	staged := memory.StagedDigest != "" && memory.StagedDigest == view.Persistent
-	if !compared || !staged || view.Active != memory.ConfigDigest {
+	if !staged || view.Active != memory.ConfigDigest {
 		return false
 	}
 	return core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !upgrade.StagedForInstall(f.Decision, name)

@@ -26,15 +26,7 @@ func Evicts(d *steps.Decision, update core.Action) bool {
 	if d.In.Record(update.Machine).LastReconciled.IsZero() {
 		return false
 	}
-	node, _ := core.NodeOf(d.In, update.Machine)
-	var owned []string // Restoring a taint that someone has removed is no change.
-	if record := d.In.Record(update.Machine).Node; record != nil && record.InSync {
-		owned = record.Owned
-	}
-	return slices.ContainsFunc(update.Set, func(entry string) bool {
-		isNew := !slices.Contains(node.Metadata, entry) && !slices.Contains(owned, entry)
-		return isNew && isEvicting(entry)
-	})
+	return slices.ContainsFunc(newEntries(d, update.Machine, update.Set), isEvicting)
 }
 
 // Syncs reports whether a job applies the bootstrap manifests.

@@ -36,8 +36,7 @@ func Compare(d *steps.Decision) {
 	d.Comparison = &steps.Comparison{Changing: inPhase(t, statefile.MachineChanging)}
 	unproved := slices.Concat(inPhase(t, statefile.MachineChecking), inPhase(t, statefile.MachineFailed), inPhase(t, statefile.MachineReverted))
 	query := queryFor(d, t, unproved)
-	pending := relabelings(d)
-	if len(pending) > 0 {
+	if relabelingEvicts(d) {
 		query.Placements = true
 		query.Operators = true
 	}
@@ -45,7 +44,6 @@ func Compare(d *steps.Decision) {
 	case requested:
 		return
 	case unreadable:
-		t.Stranding = nil
 		t.Unread = cmp.Or(t.Unread, &statefile.Unread{Since: d.In.Timestamp(), Problem: readProblem(d)})
 	case read:
 		if t.Unread != nil && Age(d, t.Unread.Since) >= d.In.Timing.Quiet {
@@ -54,7 +52,7 @@ func Compare(d *steps.Decision) {
 		t.Unread = nil
 		scene := sceneOf(d, t)
 		compare(d, t, scene)
-		t.Stranding = predictStranding(d, t, scene, pending)
+		t.Stranding = predictStranding(d, t.Stranding, scene)
 	}
 	d.Comparison.Answered = true
 }

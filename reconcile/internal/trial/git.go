@@ -157,7 +157,8 @@ func followSuspects(d *steps.Decision, t *statefile.Trial) {
 		}
 	}
 	// The control planes answer for an unreadable API, and for a sync, whose damage is compared only when it ends.
-	controlPlanes := t.Unread != nil || t.Sync != statefile.SyncNone
+	syncing := t.Sync != statefile.SyncNone && t.Phase == statefile.TrialWorking
+	controlPlanes := syncing || t.Unread != nil
 	for name, m := range t.Machines {
 		switch m.Phase {
 		case statefile.MachineAccepted:

@@ -4,157 +4,183 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"ichor.maesh.dev/internal/noderestriction"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/workload"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/regression"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // Pods that lose a machine to a wrong label or taint move to the next one, so no comparison fails
 // before the last machine. This file predicts that from Git instead.
 
-// relabeling is a pending change to a Node's labels and taints that also evicts its pods.
-type relabeling struct {
-	gains, loses []string
-}
+// availability says whether a Node can take evicted pods.
+type availability int
 
-func (r relabeling) none() bool { return len(r.gains)+len(r.loses) == 0 }
+const (
+	available availability = iota
+	// expected is a machine that is down or cannot be compared with Git. Its own status reports that.
+	expected
+	// withdrawn is a Node that a user has cordoned, or that is down and not Ichor's concern.
+	withdrawn
+)
 
-func (r relabeling) applyTo(metadata []string) []string {
-	return append(without(metadata, r.loses), r.gains...)
-}
-
-func relabelingOf(d *steps.Decision, m *schema.TalosMachine) (r relabeling) {
-	name := m.Metadata.Name
-	if d.In.Observes() || !d.Eligible(name) {
-		return r
+func availabilityOf(d *steps.Decision, place regression.Place) availability {
+	switch {
+	case place.Unschedulable && place.CordonedBy == "":
+		return withdrawn
+	case setAside(d, place.Machine) && absent(place.Node):
+		return withdrawn
+	case setAside(d, place.Machine):
+		return available
+	case absent(place.Node), !d.Eligible(place.Machine):
+		return expected
 	}
-	view := d.In.Seen[name].Config
-	gains := strings.Fields(view.NodeGains)
-	if view.NeedsReboot || slices.ContainsFunc(gains, isEvicting) {
-		r.gains = gains
-		r.loses = strings.Fields(view.NodeLoses)
-	}
-	// Ichor sets these through Kubernetes, after any reboot.
-	wanted := noderestriction.Forbidden(&m.Spec)
-	owned := ownedMetadata(d.In.Record(name))
-	if slices.ContainsFunc(without(wanted, owned), isEvicting) {
-		r.gains = append(r.gains, wanted...)
-		r.loses = append(r.loses, without(owned, wanted)...)
-	}
-	return r
+	return available
 }
 
-func isEvicting(entry string) bool { return strings.HasSuffix(entry, ":NoExecute") }
-
-func without(entries, unwanted []string) []string {
-	return xslices.Filter(entries, func(entry string) bool { return !slices.Contains(unwanted, entry) })
-}
-
-// relabelings returns the pending ones by machine.
-func relabelings(d *steps.Decision) map[string]relabeling {
-	pending := map[string]relabeling{}
-	for _, m := range d.In.Cluster.Machines {
-		if r := relabelingOf(d, m); !r.none() {
-			pending[m.Metadata.Name] = r
-		}
-	}
-	return pending
-}
-
-// prospect is a Node before and after its relabeling.
+// prospect is a Node as it is now, after the relabelings that evict its pods, and as Git declares it.
 type prospect struct {
-	machine       string
-	before, after workload.Host
+	machine                string
+	availability           availability
+	now, evicted, declared workload.Host
 }
 
-// prospectsOf omits the Nodes that are down or cordoned, unless that is for their change.
-func prospectsOf(scene regression.Scene, pending map[string]relabeling) (prospects []prospect) {
-	for _, place := range scene.Places {
-		r, relabeled := pending[place.Machine]
-		returns := relabeled || place.Standing == regression.Changing
-		if absent(place.Node) && !returns {
-			continue
+func prospectsOf(d *steps.Decision, scene regression.Scene) (prospects []prospect) {
+	for _, name := range slices.Sorted(maps.Keys(scene.Places)) {
+		place := scene.Places[name]
+		evicted := place.Metadata
+		declared := place.Metadata
+		if m := d.In.Cluster.Machine(place.Machine); m != nil {
+			for _, r := range relabelingsOf(d, m) {
+				declared = r.applyTo(declared)
+				if r.evicts {
+					evicted = r.applyTo(evicted)
+				}
+			}
 		}
 		prospects = append(prospects, prospect{
-			machine: place.Machine,
-			before:  workload.NewHost(place.Name, place.Metadata),
-			after:   workload.NewHost(place.Name, r.applyTo(place.Metadata)),
+			machine:      place.Machine,
+			availability: availabilityOf(d, place),
+			now:          workload.NewHost(name, place.Metadata),
+			evicted:      workload.NewHost(name, evicted),
+			declared:     workload.NewHost(name, declared),
 		})
 	}
 	return prospects
 }
 
-// strandedBy returns the machines that accept a workload now, unless one of them will still do so. A
-// Node that has yet to gain a label does not count, so its change goes first.
-func strandedBy(prospects []prospect, placement workload.Placement) (machines []string) {
+// move is a workload that no available Node keeps.
+type move struct {
+	owner string
+	// from has the machines that would evict it for good, and to those that can take it later.
+	from, to []string
+}
+
+// moveOf returns false for a workload that keeps a Node, or loses none.
+func moveOf(prospects []prospect, placement workload.Placement) (m move, needed bool) {
 	for _, p := range prospects {
-		if !placement.Permits(p.before) {
+		fits := placement.Permits(p.now)
+		switch {
+		case fits && !placement.Permits(p.evicted):
+			m.from = append(m.from, p.machine)
+		case fits && p.availability == available:
+			return move{}, false
+		case placement.Permits(p.declared) && p.availability != withdrawn:
+			m.to = append(m.to, p.machine)
+		}
+	}
+	return m, len(m.from) > 0
+}
+
+func movesOf(d *steps.Decision, scene regression.Scene) (moves []move) {
+	prospects := prospectsOf(d, scene)
+	for _, ref := range sortedOwners(scene.Owners) {
+		placement, movable := scene.Placements[ref]
+		if !movable || scene.Owners[ref].Desired == 0 || scene.Ignores(ref.Name) {
 			continue
 		}
-		if placement.Permits(p.after) {
-			return nil
+		if m, needed := moveOf(prospects, placement); needed {
+			m.owner = ref.Kind + " " + ref.Name
+			moves = append(moves, m)
 		}
-		machines = append(machines, p.machine)
 	}
-	return machines
+	return moves
+}
+
+// canGoFirst reports whether a machine can get its change while the held ones wait.
+func canGoFirst(d *steps.Decision, name string, held []string) bool {
+	if slices.Contains(held, name) {
+		return false
+	}
+	if core.IsControlPlane(d.In.Cluster.Machine(name)) {
+		return true
+	}
+	// An upgrade finishes the control planes before it changes a worker.
+	return !slices.ContainsFunc(held, func(other string) bool {
+		m := d.In.Cluster.Machine(other)
+		return core.IsControlPlane(m) && lacks(d, m, statefile.PartTalos)
+	})
+}
+
+// describeMoves returns the record of some moves, without its time and commit.
+func describeMoves(d *steps.Decision, moves []move) *statefile.Stranding {
+	from := map[string]bool{}
+	for _, m := range moves {
+		for _, name := range m.from {
+			from[name] = true
+		}
+	}
+	held := slices.Sorted(maps.Keys(from))
+	var stranded []string
+	for _, m := range moves {
+		// One move that can go ahead may release the machine that another one needs.
+		for _, name := range m.to {
+			if canGoFirst(d, name, held) {
+				message := fmt.Sprintf("%s must first be able to take the pods of %s", name, m.owner)
+				return &statefile.Stranding{Phase: statefile.StrandingAwaitsNode, Machines: held, Message: message}
+			}
+		}
+		stranded = append(stranded, m.owner)
+	}
+	message := fmt.Sprintf("the new labels or taints of %s would leave no available Node for %s", plural.List(held, maxNamed), plural.List(stranded, maxNamed))
+	return &statefile.Stranding{Phase: statefile.StrandingNoNode, Machines: held, Message: message}
 }
 
 // predictStranding returns the next value of Trial.Stranding.
-func predictStranding(d *steps.Decision, t *statefile.Trial, scene regression.Scene, pending map[string]relabeling) *statefile.Stranding {
-	if len(pending) == 0 {
+func predictStranding(d *steps.Decision, previous *statefile.Stranding, scene regression.Scene) *statefile.Stranding {
+	if len(scene.Placements) == 0 {
 		return nil
 	}
-	prospects := prospectsOf(scene, pending)
-	held := map[string]bool{}
-	var stranded []string
-	for _, ref := range sortedOwners(scene.Owners) {
-		placement, moves := scene.Placements[ref]
-		if !moves || scene.Ignores(ref.Name) {
-			continue
-		}
-		if scene.Owners[ref].Desired == 0 {
-			continue
-		}
-		machines := strandedBy(prospects, placement)
-		if len(machines) > 0 {
-			stranded = append(stranded, ref.Kind+" "+ref.Name)
-		}
-		for _, name := range machines {
-			held[name] = true
-		}
-	}
-	if len(stranded) == 0 {
+	moves := movesOf(d, scene)
+	if len(moves) == 0 {
 		return nil
 	}
-	next := &statefile.Stranding{Since: d.In.Timestamp(), Machines: slices.Sorted(maps.Keys(held))}
-	next.Message = fmt.Sprintf("the new labels or taints of %s would leave no available Node for %s",
-		plural.List(next.Machines, maxNamed), plural.List(stranded, maxNamed))
-	if t.Stranding != nil {
-		next.Since = t.Stranding.Since
+	next := describeMoves(d, moves)
+	next.Commit = d.In.Cluster.Commit
+	next.Since = d.In.Timestamp()
+	if previous != nil && previous.Phase == next.Phase {
+		next.Since = previous.Since
 	}
 	return next
 }
 
-// StrandingVerdict returns the cluster's status once a stranding change has waited for the timeout, or the zero Verdict.
+// WouldStrand reports whether a machine waits because its pods would have no Node. t may be nil.
+func WouldStrand(t *statefile.Trial, name string) bool {
+	return t != nil && t.Stranding != nil && slices.Contains(t.Stranding.Machines, name)
+}
+
+// StrandingVerdict fails the commit only after the timeout, because an update of the workload may be on its way.
 func StrandingVerdict(d *steps.Decision) core.Verdict {
 	t := d.Next.Trial
 	if t == nil || t.Stranding == nil {
 		return core.Verdict{}
 	}
-	if t.Phase == statefile.TrialWorking {
-		return core.Verdict{} // The machine that is being changed may be gaining the label.
-	}
-	if min(Age(d, t.Stranding.Since), Age(d, t.Since)) < settings(d).Limit() {
+	if t.Stranding.Phase != statefile.StrandingNoNode || Age(d, t.Stranding.Since) < settings(d).Limit() {
 		return core.Verdict{}
 	}
-	return core.Verdictf("WouldStrandWorkloads", "%s; correct the commit, change the workload's selector or tolerations, "+
-		"or add its name to spec.rollout.workloads.ignore", t.Stranding.Message)
+	return core.Verdictf("WouldStrandWorkloads", "%s; correct the commit so that one Node keeps accepting the pods, change their selector or tolerations, "+
+		"or add the workload's name to spec.rollout.workloads.ignore", t.Stranding.Message)
 }

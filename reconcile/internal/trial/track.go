@@ -22,6 +22,9 @@ func Follow(d *steps.Decision) {
 	if t == nil {
 		return
 	}
+	if t.Stranding != nil && t.Stranding.Commit != d.In.Cluster.Commit {
+		t.Stranding = nil
+	}
 	dropExcused(d, t)
 	followCorrections(d, t)
 	for n := range t.Findings {

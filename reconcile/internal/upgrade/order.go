@@ -23,10 +23,12 @@ const (
 	followerTurn
 	leaderTurn // late, so that etcd holds one election
 	agentControlPlaneTurn
+	strandingControlPlaneTurn // another machine must first be able to take its pods
 	lastManagerTurn
 	cordonedTurn // already unavailable, so the other workers may be waiting for it
 	workerTurn
 	agentWorkerTurn
+	strandingWorkerTurn
 	failingWorkerTurn
 )
 
@@ -57,7 +59,14 @@ func awaited(d *steps.Decision, m *schema.TalosMachine, memory *statefile.Machin
 }
 
 func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
-	switch controlPlane, agent := core.IsControlPlane(m), m.Metadata.Name == d.Next.AgentOn; {
+	controlPlane := core.IsControlPlane(m)
+	agent := m.Metadata.Name == d.Next.AgentOn
+	strands := trial.WouldStrand(d.Next.Trial, m.Metadata.Name)
+	switch {
+	case strands && controlPlane:
+		return strandingControlPlaneTurn
+	case strands:
+		return strandingWorkerTurn
 	case core.Affected(d.Next, m.Metadata.Name):
 		return affectedTurn
 	case handover.HasLastManager(d.Next, m.Metadata.Name):
