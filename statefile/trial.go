@@ -68,6 +68,8 @@ type OwnerBaseline struct {
 	// Ready counts the pods that worked, and Failing those that did not although their Node was up.
 	Ready   int `json:"ready,omitempty"`
 	Failing int `json:"failing,omitempty"`
+	// Crashing counts the failing pods that were in a crash loop.
+	Crashing int `json:"crashing,omitempty"`
 }
 
 // TrialMachine is one machine's part in a Trial.

@@ -30,6 +30,10 @@ func (w *Workload) runPod(r *replica, now time.Time) {
 	m := r.on
 	r.lastRan = now
 	r.flapping = w.Flaps && Draw(m.Cluster.seed, "flap", r.name, now.Unix()/flapSeconds)%5 == 0
+	if w.Crashes {
+		_, running := r.crashLoop(now)
+		r.flapping = running >= crashRun
+	}
 	switch {
 	case m.hurt == SettingRejectsPods:
 		w.endPod(r, now)
@@ -46,6 +50,17 @@ func (w *Workload) runPod(r *replica, now time.Time) {
 		r.hurt = ""
 		r.rejections = 0
 	}
+}
+
+const (
+	crashRun   = 20 * time.Second
+	crashCycle = 70 * time.Second
+)
+
+// crashLoop returns how often a crashing pod has restarted, and the time since its last start.
+func (r replica) crashLoop(now time.Time) (restarts int, running time.Duration) {
+	age := max(now.Sub(r.scheduled)-podStart, 0)
+	return int(age / crashCycle), age % crashCycle
 }
 
 // endPod kills a running pod or rejects a new one, and replaces it. As in Kubernetes, a killed pod gives no reason.

@@ -40,6 +40,8 @@ type Workload struct {
 	Manifest string
 	// Autoscaled varies the replicas between two and eight. Flaps makes each pod unready a fifth of the time.
 	Autoscaled, Flaps bool
+	// Crashes makes each pod Ready for its first crashRun of every crashCycle, like one without a readiness probe.
+	Crashes bool
 	// Operator makes the pods those of an operator's object, of the kind OperatorKind.
 	Operator bool
 

@@ -121,7 +121,9 @@ func (b *viewBuilder) addWorkload(c *Cluster, w *Workload) {
 		pods++
 		if r.ready() {
 			owner.Ready++
-		} else if listed && len(owner.Unready) < mostUnready {
+		}
+		suspect := !r.ready() || w.Crashes && w.pod(r).Restarts > 0
+		if listed && suspect && len(owner.Unready) < mostUnready {
 			owner.Unready = append(owner.Unready, w.pod(r))
 		}
 		if b.nodes[r.node()] {
@@ -241,6 +243,13 @@ func (w *Workload) pod(r replica) workload.Pod {
 	if r.on.now().Sub(r.scheduled) >= containerStart {
 		pod.Started = true
 		pod.Containers = r.name + "/" + strconv.Itoa(r.on.Node.boot)
+	}
+	if restarts, running := r.crashLoop(r.on.now()); w.Crashes && restarts > 0 {
+		pod.Restarts = restarts
+		if pod.Ready {
+			pod.Restarted = r.on.now().Add(-running)
+			pod.LastRun = crashRun
+		}
 	}
 	if !pod.Ready {
 		pod.Cause = "container app is not ready"

@@ -136,3 +136,17 @@ func TestTrial_WorkloadOfTheManifests(t *testing.T) {
 		})
 	}
 }
+
+// The baseline sees some of these pods between two crashes, and each drain gives them a first run without restarts.
+func TestTrial_OldCrashLoopsStopNothing(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		web := s.startWeb(3)
+		for _, name := range []string{"a", "b", "c", "d"} {
+			s.startWorkload(model.Workload{Name: name, Crashes: true}, 1)
+		}
+		s.sleep(3 * time.Minute)
+		s.forbidHolds()
+		s.changeAtBoot(s.cluster)
+		s.requireSuccessWith(web)
+	})
+}

@@ -10,17 +10,40 @@ import (
 // RefOf returns the owner that a baseline describes.
 func RefOf(b statefile.OwnerBaseline) workload.Ref { return workload.Ref{Kind: b.Kind, Name: b.Name} }
 
+// loopRestarts is how often a failing pod must have restarted to count as being in a crash loop.
+const loopRestarts = 2
+
 // OwnerBaseline describes an owner as it is now.
 func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
 	owner := s.Owners[ref]
 	excused := 0
+	crashing := 0
 	for _, pod := range owner.Unready {
-		if s.excuses(pod) && !pod.Leaving {
+		switch {
+		case pod.Leaving:
+		case s.excuses(pod):
 			excused++
+		case !s.works(pod) && pod.Restarts >= loopRestarts:
+			crashing++
 		}
 	}
-	ready := s.working(owner)
-	return statefile.OwnerBaseline{Kind: ref.Kind, Name: ref.Name, Template: owner.Template, Ready: ready, Failing: max(owner.Desired-ready-excused, 0)}
+	b := statefile.OwnerBaseline{Kind: ref.Kind, Name: ref.Name, Template: owner.Template, Ready: s.working(owner)}
+	b.Failing = max(owner.Desired-b.Ready-excused, 0)
+	b.Crashing = min(crashing, b.Failing)
+	return b
+}
+
+// provenReady counts the working pods that may raise a baseline. The replacement of a pod in a crash
+// loop looks healthy throughout its first run, so such pods never count as recovered.
+func (s Scene) provenReady(b statefile.OwnerBaseline) int {
+	owner := s.Owners[RefOf(b)]
+	if b.Crashing == 0 {
+		return s.working(owner)
+	}
+	if b.Ready == 0 {
+		return 0 // Neither do the pods of a scale-up.
+	}
+	return min(s.working(owner), owner.Desired-b.Crashing)
 }
 
 // Replaced reports whether a user has deleted or updated an owner, so that its baseline says nothing
@@ -39,7 +62,7 @@ func (s Scene) Replaced(b statefile.OwnerBaseline) bool {
 // Improve raises a baseline once pods that failed in it have recovered, so that they excuse no later failure.
 func (s Scene) Improve(b statefile.OwnerBaseline) statefile.OwnerBaseline {
 	owner := s.Owners[RefOf(b)]
-	working := s.working(owner)
+	working := s.provenReady(b)
 	if working > b.Ready && owner.Desired-working < b.Failing {
 		b.Ready = working
 		b.Failing = max(owner.Desired-working, 0)
@@ -61,10 +84,11 @@ func (s Scene) WriteOff(b statefile.OwnerBaseline, nodes []string) statefile.Own
 		}
 	}
 	now := s.OwnerBaseline(ref)
-	b.Ready = max(b.Ready, now.Ready)
+	b.Ready = max(b.Ready, s.provenReady(b))
 	if failing > 0 {
-		b.Failing = min(b.Failing+failing, now.Failing)
-		b.Ready = min(b.Ready, s.Owners[ref].Desired-b.Failing)
+		b.Failing = max(min(b.Failing+failing, now.Failing), b.Crashing)
+		b.Crashing = max(min(now.Crashing, b.Failing), b.Crashing)
+		b.Ready = min(b.Ready, max(s.Owners[ref].Desired-b.Failing, 0))
 	}
 	return b
 }

@@ -16,14 +16,23 @@ import (
 // maxBaseline bounds the owners in a baseline, apart from those on the machines that are being changed.
 const maxBaseline = 5000
 
+// maxSurveyed is the most replicas of a cluster whose pods are all read at the start of a change. Only
+// a pod shows that it is Ready between two crashes.
+const maxSurveyed = 2000
+
 // baselineQuery adds to queryFor the owners whose count of ready pods may mislead.
 func baselineQuery(d *steps.Decision, t *statefile.Trial, machines []string) workload.Query {
 	q := queryFor(d, t, machines)
 	q.Operators = t.Phase == statefile.TrialClosed
 	owners := d.In.Workloads.View.Owners
+	replicas := 0
+	for _, owner := range owners {
+		replicas += owner.Desired
+	}
+	startsAnew := t.Phase == statefile.TrialClosed || t.Phase == statefile.TrialWaiting
+	surveys := startsAnew && replicas <= maxSurveyed
 	for _, ref := range sortedOwners(owners) {
-		owner := owners[ref]
-		if owner.Ready > 0 && owner.Ready < owner.Desired {
+		if surveys || owners[ref].Ready < owners[ref].Desired {
 			q.Owners = append(q.Owners, ref)
 		}
 	}
