@@ -153,10 +153,10 @@ func happened(t *testing.T, r *Result) (list []happening) {
 }
 
 // coveringSeeds exercise the most rules, calls and faults of a batch. 'make soak' prints a new choice.
-var coveringSeeds = []uint64{1, 2, 3, 4, 5, 6}
+var coveringSeeds = []uint64{7009, 7054, 7015, 7047, 7010, 7003}
 
 // coveredRules must each apply in one of coveringSeeds. A new kind of event changes every history.
-var coveredRules = []string{"held rollout"}
+var coveredRules = []string{"held rollout", "hurting change", "canary", "cordon", "drain", "stop", "call of an apply against its plan", "ten-minute fault (machine)"}
 
 // TestRandomHistories runs clusters of modelled machines through random histories.
 func TestRandomHistories(t *testing.T) {
