@@ -119,6 +119,9 @@ func (r *workloadReader) addOwnedPod(ctx context.Context, object *corev1.Pod) {
 	if r.queried[pod.Owner] && suspect && !hasStopped(object) {
 		owner.Unready = keepUnready(owner.Unready, r.explain(ctx, pod, object))
 	}
+	if r.queried[pod.Owner] && pod.Ready {
+		r.view.ReadySince[pod.Owner] = append(r.view.ReadySince[pod.Owner], readySince(object))
+	}
 	if r.queried[pod.Owner] && pod.Rejected {
 		owner.AddRejected(pod)
 	}

@@ -56,6 +56,21 @@ func workloadPod(object *corev1.Pod) workload.Pod {
 	return pod
 }
 
+// readySince returns when a Ready pod last became so. A quick restart may leave the condition unchanged.
+func readySince(pod *corev1.Pod) (since time.Time) {
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			since = c.LastTransitionTime.Time
+		}
+	}
+	for _, c := range pod.Status.ContainerStatuses {
+		if running := c.State.Running; running != nil && running.StartedAt.After(since) {
+			since = running.StartedAt.Time
+		}
+	}
+	return since
+}
+
 // lastExit returns how a container last ended, unless it had finished its work or its machine went down.
 func lastExit(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -20,6 +21,9 @@ func (c *Client) Workloads(ctx context.Context, q workload.Query) (workload.View
 		selectors: map[workload.Ref]string{},
 		replicas:  map[string]int{},
 		warnings:  map[types.UID]string{},
+	}
+	if len(q.Owners) > 0 {
+		r.view.ReadySince = map[workload.Ref][]time.Time{}
 	}
 	if q.Placements {
 		r.view.Placements = map[workload.Ref]workload.Placement{}

@@ -96,6 +96,8 @@ func missing[T comparable](list, wanted []T) (absent []T) {
 type View struct {
 	Nodes  map[string]Node
 	Owners map[Ref]Owner
+	// ReadySince has the time at which each Ready pod of Query.Owners last became so.
+	ReadySince map[Ref][]time.Time
 	// Placements lacks DaemonSets, whose pods do not move.
 	Placements map[Ref]Placement
 	// Manager is nil if there is no lease.

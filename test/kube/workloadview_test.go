@@ -127,6 +127,7 @@ func viewOfOperator(t *testing.T, w *world) {
 
 	view = w.awaitView(t, workload.Query{Nodes: []string{"view-1"}, Owners: []workload.Ref{db}}, runs)
 	require.Len(t, view.Owners[db].Unready, 1)
+	require.Len(t, view.ReadySince[db], 1)
 	require.Len(t, view.Owners[db].Rejected[other], 1)
 	require.Equal(t, 2, w.awaitView(t, workload.Query{Operators: true}, runs).Owners[db].Desired)
 	require.Equal(t, "db-2", view.Owners[db].Unready[0].Name)

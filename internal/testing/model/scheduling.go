@@ -59,6 +59,8 @@ type replica struct {
 	name                        string
 	on                          *Machine
 	created, scheduled, lastRan time.Time
+	// lastUnready is the last tick at which it was not ready.
+	lastUnready time.Time
 	// hurt is the fault of a change that keeps it from being ready, or "".
 	hurt string
 	// fails and flapping keep it from being ready for reasons of its own.
@@ -155,7 +157,11 @@ func (c *Cluster) schedule() {
 	}
 	for _, w := range c.Workloads {
 		for n := range w.replicas {
-			w.stepPod(&w.replicas[n], c.now())
+			r := &w.replicas[n]
+			w.stepPod(r, c.now())
+			if !r.ready() {
+				r.lastUnready = c.now()
+			}
 		}
 		if w.Pending() {
 			c.bind(w)

@@ -49,6 +49,7 @@ type viewBuilder struct {
 func (c *Cluster) answer(q workload.Query) workload.View {
 	b := viewBuilder{query: q, nodes: map[string]bool{}}
 	b.view = workload.View{Nodes: map[string]workload.Node{}, Owners: map[workload.Ref]workload.Owner{}}
+	b.view.ReadySince = map[workload.Ref][]time.Time{}
 	if q.Placements {
 		b.view.Placements = map[workload.Ref]workload.Placement{}
 	}
@@ -121,6 +122,9 @@ func (b *viewBuilder) addWorkload(c *Cluster, w *Workload) {
 		pods++
 		if r.ready() {
 			owner.Ready++
+		}
+		if listed && r.ready() {
+			b.view.ReadySince[w.Ref()] = append(b.view.ReadySince[w.Ref()], r.lastUnready)
 		}
 		suspect := !r.ready() || w.Crashes && w.pod(r).Restarts > 0
 		if listed && suspect && len(owner.Unready) < mostUnready {

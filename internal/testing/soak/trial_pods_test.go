@@ -150,3 +150,26 @@ func TestTrial_OldCrashLoopsStopNothing(t *testing.T) {
 		s.requireSuccessWith(web)
 	})
 }
+
+func TestTrial_RecoveredCrashLoopIsProtected(t *testing.T) {
+	t.Parallel()
+	for _, past := range []string{"crashed", "unready"} {
+		t.Run(past, func(t *testing.T) {
+			tryChange(t, 3, func(s *scenario) {
+				web := s.startWorkload(model.Workload{Name: "web", Crashes: past == "crashed", Fails: past == "unready"}, 3)
+				s.sleep(4 * time.Minute)
+				s.commitToWorkers(sysctl("vm.swappiness"))
+				s.awaitPassed("w-1")
+				s.locked(func() {
+					web.Crashes = false
+					web.Fails = false
+					web.FailWhere(func(int, *model.Machine, time.Duration) bool { return false })
+				})
+				s.awaitPassed("w-1", "w-2", "w-3")
+				s.requireReadyPod(web)
+				s.commitToWorkers(fileWith(model.SettingStopsMounts))
+				s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+			}, unreported)
+		})
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -234,4 +235,60 @@ func TestStranding_WorkloadThatIsDown(t *testing.T) {
 		s.mislabelWorkers(s.cluster)
 		s.requireStranding(broken)
 	}, withPools)
+}
+
+func TestStranding_RestrictedLabelWithAReboot(t *testing.T) {
+	const key = "node-role.kubernetes.io/pool"
+	t.Parallel()
+	for _, when := range []string{"now", "freeze"} {
+		t.Run(when, func(t *testing.T) {
+			tryChange(t, 2, func(s *scenario) {
+				web := s.startWorkload(model.Workload{Name: "web", Selector: key + "=apps"}, 2)
+				if when == "freeze" {
+					s.freezeFor(5 * time.Minute)
+				}
+				s.mislabelWorkers(s.cluster)
+				s.sleep(trialRest)
+				s.requireStranding(web)
+			}, unreported, func(s *scenario) { s.cluster.poolKey = key })
+		})
+	}
+}
+
+func TestStranding_LastNodeGetsNoSchedule(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		web := s.startWeb(1)
+		const file = "clusters/prod/machines/w-2.yaml"
+		s.fleet.bad[file] = s.fleet.files()[file] + "  taints: ['dedicated=db:NoSchedule']\n"
+		s.taintNoExecute("w-1")
+		s.sleep(2 * trialRest)
+		s.requireReadyPod(web)
+	}, unreported)
+}
+
+func TestStranding_LabelMovesToANewMachine(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		web := s.startTierOn("w-1")
+		s.want(s.cluster, "w-3", schema.RoleWorker, true)
+		s.power(false, "w-3")
+		s.moveTierTo("w-3")
+		s.sleep(trialRest)
+		s.power(true, "w-3")
+		s.requireSuccessWith(web)
+	}, unreported, inWavesOf(2))
+}
+
+func TestStranding_CorrectionMovesTheLabel(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		web := s.startTierOn("w-1")
+		s.fleet.bad["clusters/prod/pool.yaml"] = strings.Replace(tierWithReboot, "{", "{sysctls: {"+model.SettingLosesDevice+": '1'}, ", 1)
+		s.push("w-1 loses a device")
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.moveTierTo("w-2")
+		s.requireVerdict(statefile.ResultFailure, "WouldStrandWorkloads")
+		s.moveTierTo("w-1")
+		s.requireSuccessWith(web)
+		s.moveTierTo("w-2")
+		s.requireSuccessWith(web)
+	}, unreported)
 }

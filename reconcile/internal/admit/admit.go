@@ -44,6 +44,8 @@ const (
 	Kubernetes
 	// Taints adds a taint that evicts pods.
 	Taints
+	// Labels changes the labels or taints of a Node whose pods must then leave.
+	Labels
 	// Manifests applies the bootstrap manifests, and ManifestCheck only reads them. Neither has a machine.
 	Manifests
 	ManifestCheck

@@ -102,6 +102,7 @@ var rulesOf = map[Step][]Reason{
 	DrainedForTalos:  workloadRules,
 	Kubernetes:       slices.Concat([]Reason{Postponed}, clusterRules, []Reason{UnfitToRestart, ConfigFirst}, workloadRules),
 	Taints:           workloadRules,
+	Labels:           {WouldStrand, WorkloadsUnread, WorkloadsNotCompared},
 	Manifests:        slices.Concat([]Reason{VersionReverted}, clusterRules, []Reason{Obstacle}, workloadRules),
 	ManifestCheck:    slices.Concat(clusterRules, []Reason{Obstacle}),
 }
@@ -180,7 +181,7 @@ func partOf(step Step) statefile.PartKind {
 		return statefile.PartConfig
 	case Kubernetes:
 		return statefile.PartKubernetes
-	case Taints:
+	case Taints, Labels:
 		return statefile.PartNode
 	case Manifests, ManifestCheck:
 		return statefile.PartManifests

@@ -47,6 +47,10 @@ func updateNodes(d *steps.Decision) steps.Result {
 		if action == nil || d.In.Deferred[name] != "" {
 			continue
 		}
+		if trial.RelabelingEvicts(d, m) && !admit.Ask(d, admit.Request{Step: admit.Labels, Machine: name}).Admitted() {
+			memory.Node = owned
+			continue
+		}
 		if trial.Checks(d) && trial.Evicts(d, *action) {
 			if evicting || !admit.Ask(d, admit.Request{Step: admit.Taints, Machine: name}).Admitted() {
 				memory.Node = owned

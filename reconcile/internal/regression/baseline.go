@@ -2,6 +2,7 @@ package regression
 
 import (
 	"slices"
+	"time"
 
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/statefile"
@@ -33,17 +34,23 @@ func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
 	return b
 }
 
+// loopOver is how long a pod must be Ready to show that its owner's crash loop has ended.
+const loopOver = 2 * time.Minute
+
 // provenReady counts the working pods that may raise a baseline. The replacement of a pod in a crash
-// loop looks healthy throughout its first run, so such pods never count as recovered.
+// loop looks healthy throughout its first run.
 func (s Scene) provenReady(b statefile.OwnerBaseline) int {
-	owner := s.Owners[RefOf(b)]
+	working := s.working(s.Owners[RefOf(b)])
 	if b.Crashing == 0 {
-		return s.working(owner)
+		return working
 	}
-	if b.Ready == 0 {
-		return 0 // Neither do the pods of a scale-up.
+	steady := 0
+	for _, since := range s.ReadySince[RefOf(b)] {
+		if s.Now.Sub(since) >= loopOver {
+			steady++
+		}
 	}
-	return min(s.working(owner), owner.Desired-b.Crashing)
+	return min(working, steady)
 }
 
 // Replaced reports whether a user has deleted or updated an owner, so that its baseline says nothing
@@ -66,6 +73,7 @@ func (s Scene) Improve(b statefile.OwnerBaseline) statefile.OwnerBaseline {
 	if working > b.Ready && owner.Desired-working < b.Failing {
 		b.Ready = working
 		b.Failing = max(owner.Desired-working, 0)
+		b.Crashing = min(b.Crashing, b.Failing)
 	}
 	return b
 }

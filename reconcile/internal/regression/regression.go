@@ -45,8 +45,8 @@ type Scene struct {
 	Ignores func(name string) bool
 	// Quiet is how long a container that has crashed must run again.
 	Quiet time.Duration
-	// Began is when the change began, by the cluster's clock.
-	Began time.Time
+	// Now is the time of the observation, and Began that of the change's start, by the cluster's clock.
+	Now, Began time.Time
 	// Recent is set from a machine's change until the workloads have settled.
 	Recent bool
 	// LostRoom is set if a Node that is down or cordoned explains why pods cannot be scheduled.

@@ -48,7 +48,7 @@ func sortedOwners(owners map[workload.Ref]workload.Owner) []workload.Ref {
 // startBaseline records the cluster's time and its absent Nodes at the start of a change.
 func startBaseline(t *statefile.Trial, scene regression.Scene) {
 	if len(t.Findings) == 0 { // Otherwise their pods would become older than the change.
-		t.Taken = clusterTime(scene)
+		t.Taken = scene.Now
 	}
 	t.Nodes = len(scene.Places)
 	t.Absent = nil
@@ -147,7 +147,7 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 		}
 	}
 	m.Before = before
-	m.Taken = clusterTime(scene)
+	m.Taken = scene.Now
 	m.BootID = node.BootID
 	m.Placement = placementOf(d, name, d.In.Record(name))
 	planPulls(d, t, name, scene.Nodes[node.Name].Images)

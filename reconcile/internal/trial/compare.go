@@ -36,7 +36,7 @@ func Compare(d *steps.Decision) {
 	d.Comparison = &steps.Comparison{Changing: inPhase(t, statefile.MachineChanging)}
 	unproved := slices.Concat(inPhase(t, statefile.MachineChecking), inPhase(t, statefile.MachineFailed), inPhase(t, statefile.MachineReverted))
 	query := queryFor(d, t, unproved)
-	if relabelingEvicts(d) {
+	if anyRelabelingEvicts(d) {
 		query.Placements = true
 		query.Operators = true
 	}
@@ -114,7 +114,7 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 				continue
 			}
 			node, _ := core.NodeOf(d.In, name)
-			*m = statefile.TrialMachine{Parts: m.Parts, Commit: m.Commit, PassedAt: cmp.Or(m.PassedAt, clusterTime(scene)), Before: scene.Plugins(node.Name, m.Before)}
+			*m = statefile.TrialMachine{Parts: m.Parts, Commit: m.Commit, PassedAt: cmp.Or(m.PassedAt, scene.Now), Before: scene.Plugins(node.Name, m.Before)}
 		}
 		m.Phase = phase
 	}

@@ -36,16 +36,18 @@ func relabelingsOf(d *steps.Decision, m *schema.TalosMachine) []relabeling {
 
 	wanted := noderestriction.Forbidden(&m.Spec)
 	update := relabeling{gains: newEntries(d, name, wanted), loses: without(ownedMetadata(d.In.Record(name)), wanted)}
-	update.evicts = slices.ContainsFunc(update.gains, isEvicting) // The update follows any drain.
+	update.evicts = awaitsDrain || slices.ContainsFunc(update.gains, isEvicting)
 
 	return xslices.Filter([]relabeling{config, update}, func(r relabeling) bool { return len(r.gains)+len(r.loses) > 0 })
 }
 
-// relabelingEvicts reports whether any machine awaits a relabeling that evicts its pods.
-func relabelingEvicts(d *steps.Decision) bool {
-	return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
-		return slices.ContainsFunc(relabelingsOf(d, m), func(r relabeling) bool { return r.evicts })
-	})
+// RelabelingEvicts reports whether a machine awaits a relabeling with which its pods must leave.
+func RelabelingEvicts(d *steps.Decision, m *schema.TalosMachine) bool {
+	return slices.ContainsFunc(relabelingsOf(d, m), func(r relabeling) bool { return r.evicts })
+}
+
+func anyRelabelingEvicts(d *steps.Decision) bool {
+	return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool { return RelabelingEvicts(d, m) })
 }
 
 // newEntries returns the labels and taints that a Node has never shown. Restoring one that someone has removed is no change.

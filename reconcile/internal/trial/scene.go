@@ -103,6 +103,7 @@ func sceneOf(d *steps.Decision, t *statefile.Trial) regression.Scene {
 		Worse:     worseIn(t.Findings),
 		Reported:  worseIn(xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Phase.Reported() })),
 	}
+	s.Now = clusterTime(s)
 	s.LostRoom = lostRoom(t, s.Places)
 	return s
 }

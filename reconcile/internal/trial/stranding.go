@@ -42,6 +42,7 @@ func availabilityOf(d *steps.Decision, place regression.Place) availability {
 }
 
 // prospect is a Node as it is now, after the relabelings that evict its pods, and as Git declares it.
+// The config of a machine that does not respond is taken as unchanged.
 type prospect struct {
 	machine                string
 	availability           availability
@@ -86,17 +87,30 @@ func moveOf(prospects []prospect, placement workload.Placement) (m move, needed 
 		switch {
 		case fits && !placement.Permits(p.evicted):
 			m.from = append(m.from, p.machine)
+		case p.availability == withdrawn, !placement.Permits(p.declared):
 		case fits && p.availability == available:
 			return move{}, false
-		case placement.Permits(p.declared) && p.availability != withdrawn:
+		default:
 			m.to = append(m.to, p.machine)
 		}
 	}
 	return m, len(m.from) > 0
 }
 
+// newcomers returns the machines that have yet to register a Node, which may accept any workload.
+func newcomers(d *steps.Decision) (names []string) {
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		if _, registered := core.NodeOf(d.In, name); !registered && !setAside(d, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 func movesOf(d *steps.Decision, scene regression.Scene) (moves []move) {
 	prospects := prospectsOf(d, scene)
+	joining := newcomers(d)
 	for _, ref := range sortedOwners(scene.Owners) {
 		placement, movable := scene.Placements[ref]
 		if !movable || scene.Owners[ref].Desired == 0 || scene.Ignores(ref.Name) {
@@ -104,6 +118,7 @@ func movesOf(d *steps.Decision, scene regression.Scene) (moves []move) {
 		}
 		if m, needed := moveOf(prospects, placement); needed {
 			m.owner = ref.Kind + " " + ref.Name
+			m.to = append(m.to, joining...)
 			moves = append(moves, m)
 		}
 	}
@@ -113,6 +128,11 @@ func movesOf(d *steps.Decision, scene regression.Scene) (moves []move) {
 // canGoFirst reports whether a machine can get its change while the held ones wait.
 func canGoFirst(d *steps.Decision, name string, held []string) bool {
 	if slices.Contains(held, name) {
+		return false
+	}
+	t := d.Next.Trial
+	regressed := slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Phase.Reported() })
+	if regressed && !awaitsAnyCorrection(t, name) {
 		return false
 	}
 	if core.IsControlPlane(d.In.Cluster.Machine(name)) {
@@ -181,6 +201,6 @@ func StrandingVerdict(d *steps.Decision) core.Verdict {
 	if t.Stranding.Phase != statefile.StrandingNoNode || Age(d, t.Stranding.Since) < settings(d).Limit() {
 		return core.Verdict{}
 	}
-	return core.Verdictf("WouldStrandWorkloads", "%s; correct the commit so that one Node keeps accepting the pods, change their selector or tolerations, "+
-		"or add the workload's name to spec.rollout.workloads.ignore", t.Stranding.Message)
+	return core.Verdictf("WouldStrandWorkloads", "%s; correct the commit so that a Node which accepts the pods now keeps doing so, "+
+		"change their selector or tolerations, or add the workload's name to spec.rollout.workloads.ignore", t.Stranding.Message)
 }
