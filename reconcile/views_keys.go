@@ -33,7 +33,7 @@ func keysOf(c config.Provider) core.KeySet {
 	}
 	slices.Sort(state)
 	slices.Sort(others)
-	return core.KeySet{strings.Join(state, " "), strings.Join(others, " ")}
+	return core.KeySet{State: strings.Join(state, " "), Others: strings.Join(others, " ")}
 }
 
 // changesKeys reports whether two configs have different keys for a volume that both encrypt.
