@@ -19,6 +19,9 @@ const (
 	EmptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 )
 
+// SchematicBoot is the board overlay and the kernel arguments of a schematic.
+type SchematicBoot = schematic.Boot
+
 // InstallTarget is the Talos installation that Git declares for a machine.
 type InstallTarget struct {
 	Version string
@@ -89,15 +92,20 @@ func (r *fileReader) resolveSchematic(d *decoder, object any) {
 	}
 	r.usedSchematic = true
 	if r.schematics[name] == nil {
-		r.schematics[name] = sync.OnceValues(func() (string, error) {
+		r.schematics[name] = sync.OnceValues(func() (SchematicRef, error) {
 			data, err := readRegular(r.tree, name, schematic.MaxSize)
 			if err != nil {
-				return "", err
+				return SchematicRef{}, err
 			}
-			return schematic.ID(data)
+			id, err := schematic.ID(data)
+			return SchematicRef{ID: id, Boot: schematic.ReadBoot(data)}, err
 		})
 	}
-	if ref.ID, err = r.schematics[name](); err != nil {
+	resolved, err := r.schematics[name]()
+	if err != nil {
 		d.problem(d.at("spec.install.schematic.file"), "cannot read the schematic %s: %s", cut(name), printable.Text(err.Error()))
+		return
 	}
+	ref.ID = resolved.ID
+	ref.Boot = resolved.Boot
 }

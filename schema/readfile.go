@@ -100,7 +100,7 @@ type fileReader struct {
 	budget  *budget
 	watch   func(name string, content []byte)
 	// schematics caches IDs by file, because many machines share one.
-	schematics map[string]func() (string, error)
+	schematics map[string]func() (SchematicRef, error)
 	// usedSchematic is set if the current file's objects depend on a schematic file.
 	usedSchematic bool
 	// hasTags is false if the current file cannot have a tag, the one mistake that decoding misses.
@@ -108,7 +108,7 @@ type fileReader struct {
 }
 
 func newFileReader(tree fs.FS) *fileReader {
-	return &fileReader{tree: tree, layouts: newLayouts(), budget: &budget{}, schematics: map[string]func() (string, error){}}
+	return &fileReader{tree: tree, layouts: newLayouts(), budget: &budget{}, schematics: map[string]func() (SchematicRef, error){}}
 }
 
 // file reads a file of the tree, and reports whether the result depends on that file alone.

@@ -173,6 +173,8 @@ type SchematicRef struct {
 	File string `json:"file" is:"path"`
 	// ID is the schematic's ID. Load sets it; Decode reads no other files and leaves it empty.
 	ID string `json:"-"`
+	// Boot is set together with ID.
+	Boot SchematicBoot `json:"-"`
 }
 
 // NetworkSpec configures the pod and service networks.

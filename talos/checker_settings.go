@@ -25,6 +25,7 @@ type Settings struct {
 	PodSubnets, ServiceSubnets []string
 	TalosVersion               string
 	Images                     Images
+	Installer                  Installer
 	Tokens                     TokenIssuer
 	// Meaning has all effective settings, including secrets, if RenderOptions.KeepMeaning is set.
 	Meaning meaning.Settings
@@ -63,6 +64,7 @@ var settingKeys = []string{"hostname", "endpoint", "podSubnets", "serviceSubnets
 func (r *renderer) settings(rendered *Rendered) *Settings {
 	provider := rendered.Config
 	s := &Settings{TalosVersion: rendered.Installer.Version, Images: rendered.Desired, Patched: map[string]schema.Position{}, hidden: r.hidden}
+	s.Installer = rendered.Installer
 	s.Tokens = TokenIssuerOf(provider)
 	if r.options.KeepMeaning {
 		s.Meaning = meaning.Of(provider)

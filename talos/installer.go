@@ -1,10 +1,14 @@
 package talos
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/schema"
 )
 
@@ -13,7 +17,7 @@ var (
 	releaseTag  = regexp.MustCompile(`^v\d+\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?$`)
 )
 
-// Installer is what an installer image installs, as far as its name tells.
+// Installer is what an installer image installs, as far as Git tells.
 type Installer struct {
 	Version string
 	// Schematic is the Image Factory schematic ID; empty for a custom image.
@@ -21,6 +25,27 @@ type Installer struct {
 	// Image is the installer with its tag. Declared is false if it is a default.
 	Image    string
 	Declared bool
+	// Boot is known if the schematic is empty or has a file in Git.
+	Boot schema.SchematicBoot
+	// Options are those of the declared config.
+	Options InstallOptions
+}
+
+// InstallOptions are the settings of a config that an installer reads. They matter only with GRUB.
+type InstallOptions struct {
+	// ImageCmdline is set if GRUB takes the kernel command line from the image, as systemd-boot always does.
+	ImageCmdline bool
+	// KernelArgs are added to GRUB's own command line otherwise. They are separated by spaces, and must not be printed.
+	KernelArgs string
+}
+
+// InstallOptionsOf returns the options of a config, which may be nil.
+func InstallOptionsOf(provider config.Provider) InstallOptions {
+	if provider == nil || provider.Machine() == nil || provider.UnattendedInstallConfig() != nil {
+		return InstallOptions{ImageCmdline: true}
+	}
+	install := provider.Machine().Install()
+	return InstallOptions{ImageCmdline: install.GrubUseUKICmdline(), KernelArgs: strings.Join(install.ExtraKernelArgs(), " ")}
 }
 
 // installerOf parses an image name. It differs from the target's if a patch sets it.
@@ -60,21 +85,21 @@ func (i Installer) LosesSecureBoot(on Installation) bool {
 	return on.SecureBoot == Yes && i.Schematic != "" && !strings.Contains(i.Image, "installer-secureboot/")
 }
 
-var platformName = regexp.MustCompile(`^[a-z][-a-z0-9]*$`)
-
 // FactoryImage returns the untagged Image Factory installer that reproduces the installation. It
 // returns "" if the default installer does, or if the image was built elsewhere.
 func (on Installation) FactoryImage() string {
-	if on.Schematic == "" || on.Schematic == schema.EmptySchematic && on.SecureBoot != Yes {
+	if on.Schematic == "" && (on.Extensions != "" || on.SecureBoot == Yes) {
 		return ""
 	}
-	repository := schema.FactoryInstaller
+	name := imagename.Default()
+	name.Schematic = cmp.Or(on.Schematic, schema.EmptySchematic)
+	name.SecureBoot = on.SecureBoot == Yes
 	// Nothing authenticates the machine, so its answer must not choose the registry.
-	if platformName.MatchString(on.Platform) {
-		repository = strings.Replace(repository, "metal", on.Platform, 1)
+	if imagename.HasInstaller(on.Platform) {
+		name.Platform = on.Platform
 	}
-	if on.SecureBoot == Yes {
-		repository += "-secureboot"
+	if name == imagename.Default() {
+		return ""
 	}
-	return repository + "/" + on.Schematic
+	return name.String()
 }

@@ -15,6 +15,14 @@ func (o Observation) HasKernelArgs() Fact {
 	return factOf(hasKernelArgs(o.Installation.Cmdline, wanted), nil)
 }
 
+// HasSchematicArgs is like [Observation.HasKernelArgs], for the arguments of the installed schematic.
+func (on Installation) HasSchematicArgs() Fact {
+	if on.Boot.KernelArgs == "" || on.Cmdline == "" {
+		return Unknown
+	}
+	return factOf(hasKernelArgs(on.Cmdline, on.Boot.Args()), nil)
+}
+
 // ExtraKernelArgs returns machine.install.extraKernelArgs of the active config.
 func (o Observation) ExtraKernelArgs() []string {
 	if o.Active == nil || o.Active.Machine() == nil || o.Active.Machine().Install() == nil {

@@ -116,6 +116,7 @@ type link struct {
 	until   time.Time
 
 	installation atomic.Pointer[Installation]
+	systemDisk   atomic.Pointer[Disk]
 	manifests    atomic.Pointer[knownManifests]
 	kernel       atomic.Pointer[knownKernel]
 	// installed is set once the unattended install has reached its final phase.

@@ -95,6 +95,8 @@ type Observation struct {
 	ServingCertificate Fact
 	// Installation describes the boot image while the machine is in maintenance mode.
 	Installation Installation
+	// SystemDisk holds Talos. It is nil if there is none, or if it was not read.
+	SystemDisk *Disk
 	// KubeletImage is in Talos's definition of the kubelet, and ProxyImage in a control plane's
 	// kube-proxy manifest. They are empty if unknown.
 	KubeletImage, ProxyImage string

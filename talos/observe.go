@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -60,6 +61,8 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 	if err != nil {
 		return Observation{At: observation.At, Problem: "it became unreachable during the observation: " + err.Error()}
 	}
+	// Early in a boot, the platform's metadata can be that of the previous boot.
+	observation.Installation.Platform = cmp.Or(look.platform, observation.Installation.Platform)
 	observation.Problem = strings.Join(look.problems, "; ")
 	return observation
 }
@@ -149,6 +152,8 @@ type look struct {
 	mu          sync.Mutex
 	observation *Observation
 	problems    []string
+	// platform is from the reply to Version.
+	platform string
 	// broken says that a connection may be at fault for a problem.
 	broken bool
 	wg     sync.WaitGroup

@@ -9,9 +9,12 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
+	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/schema"
 )
 
 // Installation describes what is installed on a machine. No config change alters it.
@@ -28,8 +31,10 @@ type Installation struct {
 	SecureBoot, SDBoot Fact
 	// Dedicated names those of ETCD, CRI, KUBELET and LOG that are partitions, separated by commas.
 	Dedicated string
-	// Platform, such as metal or nocloud, is read in maintenance mode only.
+	// Platform is a name such as metal or nocloud. It is empty if the machine did not report it.
 	Platform string
+	// Boot is known if the image contains its schematic, as those of the Image Factory do.
+	Boot schema.SchematicBoot
 	// Cmdline is the kernel command line of a configured machine. It can contain tokens, so it must
 	// not be printed.
 	Cmdline string
@@ -51,6 +56,7 @@ func (l *look) installation(ctx context.Context) {
 	kept := l.cache()
 	if known := kept.installation.Load(); known != nil {
 		l.observation.Installation = *known
+		l.observation.SystemDisk = kept.systemDisk.Load()
 		return
 	}
 	if l.observation.EphemeralMounted != Yes {
@@ -58,8 +64,14 @@ func (l *look) installation(ctx context.Context) {
 	}
 	l.read(ctx, "reading its installation", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
 		found, err := l.session.readInstallation(ctx)
+		if err != nil {
+			return nil, err
+		}
+		disk, err := l.session.systemDisk(ctx)
 		return func(o *Observation) {
 			o.Installation = found
+			o.SystemDisk = disk
+			kept.systemDisk.Store(disk)
 			kept.installation.Store(&found)
 		}, err
 	})
@@ -71,13 +83,56 @@ func (s *Session) readBootImage(ctx context.Context) (func(*Observation), error)
 	if err != nil {
 		return nil, err
 	}
-	platform, err := get[*runtimeres.PlatformMetadata](ctx, s.state, runtimeres.NamespaceName, runtimeres.PlatformMetadataType, runtimeres.PlatformMetadataID)
+	found.Platform, err = s.bootedPlatform(ctx)
+	return func(o *Observation) { o.Installation = found }, err
+}
+
+// bootedPlatform serves maintenance mode, which answers no Version call before Talos 1.13.
+func (s *Session) bootedPlatform(ctx context.Context) (string, error) {
+	metadata, err := get[*runtimeres.PlatformMetadata](ctx, s.state, runtimeres.NamespaceName, runtimeres.PlatformMetadataType, runtimeres.PlatformMetadataID)
 	if err == nil {
-		found.Platform = s.fact(platform.TypedSpec().Platform)
-	} else if !errors.Is(err, errMissing) {
-		return nil, err
+		return s.fact(metadata.TypedSpec().Platform), nil
 	}
-	return func(o *Observation) { o.Installation = found }, nil
+	if !errors.Is(err, errMissing) {
+		return "", err
+	}
+	// There is no metadata until the platform's service has answered.
+	cmdline, err := s.cmdline(ctx)
+	for arg := range strings.FieldsSeq(cmdline) {
+		if name, found := strings.CutPrefix(arg, constants.KernelParamPlatform+"="); found {
+			return s.fact(name), nil
+		}
+	}
+	return "", err
+}
+
+// cmdline returns the kernel command line. A container has none.
+func (s *Session) cmdline(ctx context.Context) (string, error) {
+	found, err := get[*runtimeres.KernelCmdline](ctx, s.state, runtimeres.NamespaceName, runtimeres.KernelCmdlineType, runtimeres.KernelCmdlineID)
+	if err != nil {
+		return "", unlessMissing(err)
+	}
+	return found.TypedSpec().Cmdline, nil
+}
+
+// systemDisk returns the disk that holds Talos, without its contents. A container has none.
+func (s *Session) systemDisk(ctx context.Context) (*Disk, error) {
+	system, err := get[*block.SystemDisk](ctx, s.state, block.NamespaceName, block.SystemDiskType, block.SystemDiskID)
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	disk, err := get[*block.Disk](ctx, s.state, block.NamespaceName, block.DiskType, system.TypedSpec().DiskID)
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	return new(s.disk(disk, nil)), nil
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, errMissing) {
+		return nil
+	}
+	return err
 }
 
 // readImage reads the part of an Installation that does not depend on volumes.
@@ -92,6 +147,8 @@ func (s *Session) readImage(ctx context.Context) (Installation, error) {
 		switch meta := extension.TypedSpec().Metadata; {
 		case meta.Name == "schematic" && schematicID.MatchString(meta.Version):
 			found.Schematic = meta.Version
+			found.Boot = schematic.ReadBoot([]byte(meta.ExtraInfo))
+			found.Boot.Overlay = s.fact(found.Boot.Overlay)
 		case meta.Name != "modules.dep": // Talos generates it from the others.
 			names = append(names, s.fact(meta.Name))
 		}
@@ -112,10 +169,8 @@ func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
 	if err != nil {
 		return Installation{}, err
 	}
-	cmdline, err := get[*runtimeres.KernelCmdline](ctx, s.state, runtimeres.NamespaceName, runtimeres.KernelCmdlineType, runtimeres.KernelCmdlineID)
-	if err == nil {
-		found.Cmdline = cmdline.TypedSpec().Cmdline
-	} else if !errors.Is(err, errMissing) {
+	found.Cmdline, err = s.cmdline(ctx)
+	if err != nil {
 		return Installation{}, err
 	}
 	for _, id := range coreconfig.PromotableSystemVolumeNames {

@@ -16,6 +16,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // maintenance reads what a machine in maintenance mode shows to anyone.
@@ -74,7 +76,7 @@ func (l *look) common(ctx context.Context) {
 		uuid, err := l.session.uuid(ctx)
 		return func(o *Observation) { o.UUID = uuid }, err
 	})
-	l.read(ctx, "reading its version", l.client.limits.read, l.session.readVersion)
+	l.read(ctx, "reading its version", l.client.limits.read, l.readVersion)
 	l.read(ctx, "reading its hostname", l.client.limits.read, l.session.readHostname)
 	l.read(ctx, "reading its addresses", l.client.limits.read, l.session.readAddresses)
 	l.read(ctx, "reading its type", l.client.limits.read, l.session.readType)
@@ -163,9 +165,12 @@ func (s *Session) readPersistent(ctx context.Context) (func(*Observation), error
 	return func(o *Observation) { o.Persistent, o.PersistentDigest = known.provider, known.digest }, err
 }
 
-func (s *Session) readVersion(ctx context.Context) (func(*Observation), error) {
-	tag, err := s.version(ctx)
-	return func(o *Observation) { o.TalosVersion = tag }, err
+func (l *look) readVersion(ctx context.Context) (func(*Observation), error) {
+	tag, platform, err := l.session.versionAndPlatform(ctx)
+	return func(o *Observation) {
+		o.TalosVersion = tag
+		l.platform = platform
+	}, err
 }
 
 func (s *Session) readHostname(ctx context.Context) (func(*Observation), error) {
@@ -355,7 +360,17 @@ func (s *Session) observedDisks(disks []*block.Disk, volumes []*block.Discovered
 	installed := slices.ContainsFunc(volumes, func(volume *block.DiscoveredVolume) bool {
 		return volume.TypedSpec().PartitionLabel == constants.MetaPartitionLabel
 	})
-	return func(o *Observation) { o.Disks, o.Preinstalled = found, factOf(installed, nil) }
+	return func(o *Observation) {
+		o.Disks = found
+		o.Preinstalled = factOf(installed, nil)
+		o.SystemDisk = xslices.Find(found, holdsTalos)
+	}
+}
+
+func holdsTalos(disk Disk) bool {
+	return slices.ContainsFunc(disk.Contents, func(content string) bool {
+		return strings.HasPrefix(content+" ", "partition "+constants.MetaPartitionLabel+" ")
+	})
 }
 
 func (s *Session) disk(disk *block.Disk, volumes []*block.DiscoveredVolume) Disk {

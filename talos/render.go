@@ -200,7 +200,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	}
 	var pending []string
 	desired := enabledImages(patched)
-	installer := installerOf(desired.Installer, r.target())
+	installer := r.installer(desired.Installer, patched)
 	finished, err := edit(patched, func(d *draft) error {
 		r.finish(d)
 		pending = r.pin(d, desired, installer.Version)

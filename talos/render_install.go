@@ -5,15 +5,29 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
+	"ichor.maesh.dev/internal/installs"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/schema"
 )
 
 // target is the system that Git declares for the machine, before patches.
 func (r *renderer) target() schema.InstallTarget { return r.cluster.Spec.Target(r.machine.Spec) }
+
+// installer describes the image that the patched config names.
+func (r *renderer) installer(image string, patched config.Provider) Installer {
+	installer := installerOf(image, r.target())
+	installer.Options = InstallOptionsOf(patched)
+	installer.Boot.Known = installer.Schematic == schema.EmptySchematic
+	file, declared := installs.SchematicOf(r.cluster, r.machine)
+	if declared && file.ID == installer.Schematic {
+		installer.Boot = file.Boot
+	}
+	return installer
+}
 
 // declareInstall adds the install settings in the form that the contract generates.
 func (r *renderer) declareInstall(d *draft) error {

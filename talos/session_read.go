@@ -68,17 +68,22 @@ func (s *Session) bootID(ctx context.Context) (string, error) {
 
 // version reads the Talos version. It is empty if an old maintenance mode does not show it.
 func (s *Session) version(ctx context.Context) (string, error) {
+	tag, _, err := s.versionAndPlatform(ctx)
+	return tag, err
+}
+
+func (s *Session) versionAndPlatform(ctx context.Context) (tag, platform string, err error) {
 	reply, err := s.machine.Version(ctx, &emptypb.Empty{})
 	one, err := single(reply.GetMessages(), err)
 	if !s.maintenance || status.Code(err) != codes.Unimplemented {
-		return s.fact(one.GetVersion().GetTag()), err
+		return s.fact(one.GetVersion().GetTag()), s.fact(one.GetPlatform().GetName()), err
 	}
 	// Before 1.13, maintenance mode has only the resource.
 	found, err := list[*runtimeres.Version](ctx, s.state, runtimeres.NamespaceName, runtimeres.VersionType)
 	if err != nil || len(found) == 0 {
-		return "", err
+		return "", "", err
 	}
-	return s.fact(found[0].TypedSpec().Version), nil
+	return s.fact(found[0].TypedSpec().Version), "", nil
 }
 
 // Stage returns the machine's lifecycle stage and readiness.

@@ -114,7 +114,7 @@ func TestUpgrade_FromTalos112To114(t *testing.T) {
 	o = r.readyAfter(n, r.reboot(n))
 	require.Equal(t, []string{"v1.14.1", "v3.7.1", "v3.7.0"}, []string{o.TalosVersion, o.Etcd.Version, o.Etcd.StorageVersion})
 	require.Equal(t, talos.Installation{
-		Known: true, Schematic: schematic, Extensions: "iscsi-tools, zfs",
+		Known: true, Schematic: schematic, Extensions: "iscsi-tools, zfs", Platform: "metal",
 		SecureBoot: talos.No, SDBoot: talos.Yes, StateEncrypted: talos.No, EphemeralEncrypted: talos.No, Cmdline: "talos.platform=metal",
 	}, o.Installation)
 	require.Equal(t, "powercycle", n.Accepted("Reboot")[0].Request["mode"])

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -50,8 +51,8 @@ DIR/nodes.json lists the machines, and DIR/NODE/journal.jsonl records every call
 
 			options.Dir, options.Platform = dir, talossim.Platform(platform)
 
-			if options.Platform != talossim.Metal && options.Platform != talossim.Container {
-				return fmt.Errorf("--platform must be metal or container, not %s", platform)
+			if !slices.Contains([]talossim.Platform{talossim.Metal, talossim.NoCloud, talossim.Container}, options.Platform) {
+				return fmt.Errorf("--platform must be metal, nocloud or container, not %s", platform)
 			}
 
 			if verbose {
@@ -67,7 +68,7 @@ DIR/nodes.json lists the machines, and DIR/NODE/journal.jsonl records every call
 	cmd.Flags().StringVar(&options.First, "first", "127.0.10.1", "loopback address of the first machine; the others "+
 		"follow in order")
 	cmd.Flags().Float64Var(&options.TimeScale, "time-scale", 1, "speed-up factor for Talos's delays and timeouts")
-	cmd.Flags().StringVar(&platform, "platform", string(talossim.Metal), "metal or container")
+	cmd.Flags().StringVar(&platform, "platform", string(talossim.Metal), "metal, nocloud or container")
 	cmd.Flags().StringVar(&options.TalosVersion, "talos-version", "", "Talos version that the machines boot before they are installed (default "+machined.Version+")")
 	cmd.Flags().StringSliceVar(&options.Used, "used", nil, "machines that start with an earlier Talos installation and a full second disk")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "log machine activity to stderr")

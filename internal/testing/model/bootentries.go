@@ -16,8 +16,8 @@ var installErrors = map[ImageFault]string{
 
 // bootEntry is an installed system that does not run.
 type bootEntry struct {
-	image, version, schematic, kernelArgs string
-	fault                                 ImageFault
+	image, version, schematic, kernelArgs, cloud string
+	fault                                        ImageFault
 }
 
 // bootLoader has two entries. That of the running system is nil, unless it was overwritten.
@@ -37,15 +37,17 @@ func (m *Machine) Rollback() {
 	m.GoDown(StageRebooting, m.BootUp)
 }
 
-// newEntry returns what an installer writes. systemd-boot's command line is part of the image.
-func (m *Machine) newEntry(image storedImage, kernelArgs []string) *bootEntry {
+// newEntry returns what an installer writes when it reads the config c.
+func (m *Machine) newEntry(image storedImage, c *Config, kernelArgs []string) *bootEntry {
 	e := &bootEntry{image: image.name, version: talos.ReleaseOf(image.name), fault: image.fault}
 	if id, _, _ := strings.Cut(path.Base(image.name), ":"); schematic.IsID(id) {
 		e.schematic = id
 	}
-	if !m.SDBoot {
-		e.kernelArgs = strings.Join(kernelArgs, " ")
+	if !m.ownCmdline(c) {
+		kernelArgs = m.Cluster.Schematics[e.schematic].KernelArgs
 	}
+	e.kernelArgs = strings.Join(kernelArgs, " ")
+	e.cloud = m.CloudAfter(image.name, c)
 	return e
 }
 
@@ -74,9 +76,10 @@ func (m *Machine) bootInstallation() {
 		return
 	}
 	if m.entries[m.booted] == nil {
-		m.entries[m.booted] = &bootEntry{image: m.Image, version: m.Version, schematic: m.Schematic, kernelArgs: m.KernelArgs}
+		m.entries[m.booted] = &bootEntry{image: m.Image, version: m.Version, schematic: m.Schematic, cloud: m.Cloud, kernelArgs: m.KernelArgs}
 	}
 	m.Image, m.Version, m.Schematic, m.KernelArgs = e.image, e.version, e.schematic, e.kernelArgs
+	m.Cloud = e.cloud
 	m.booted, m.entries[n] = n, nil
 	if e.fault == ImageLosesConfig {
 		m.Persistent = nil
@@ -85,6 +88,6 @@ func (m *Machine) bootInstallation() {
 
 // BootOtherEntry power-cycles the machine, and selects the other entry in the boot menu from then on.
 func (m *Machine) BootOtherEntry() {
-	m.entries[m.booted] = &bootEntry{image: m.Image, version: m.Version, schematic: m.Schematic, fault: ImageUnbootable}
+	m.entries[m.booted] = &bootEntry{image: m.Image, version: m.Version, schematic: m.Schematic, cloud: m.Cloud, fault: ImageUnbootable}
 	m.PowerCycle()
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 )
 
@@ -69,6 +70,11 @@ type Cluster struct {
 	Images map[string]ImageFault
 	// Slowdown multiplies the time that machines need for their work, if it is above 1.
 	Slowdown int
+
+	// Schematics has the contents that machines report, by ID.
+	Schematics map[string]Schematic
+	// OtherNodes are Nodes that no machine updates.
+	OtherNodes []kube.Node
 }
 
 // New returns a cluster that runs at the pace of Talos, with delays derived from the seed.

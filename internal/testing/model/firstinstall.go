@@ -46,7 +46,7 @@ func (m *Machine) install(c *Config) {
 			m.Enter(StageInstalling, 2*time.Second, func() { m.away(m.BootUp) })
 		default:
 			if m.Persistent = c; !m.Preinstalled && image.name != "" {
-				m.written = m.newEntry(image, talos.Observation{Active: c.Provider}.ExtraKernelArgs())
+				m.written = m.newEntry(image, c, talos.Observation{Active: c.Provider}.ExtraKernelArgs())
 			}
 			m.BootUp()
 		}

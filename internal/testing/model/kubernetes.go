@@ -136,6 +136,7 @@ func (k Kubernetes) Nodes(ctx context.Context) (nodes []kube.Node, err error) {
 				nodes = append(nodes, seen.Node.Node)
 			}
 		}
+		nodes = append(nodes, k.Cluster.OtherNodes...)
 		return nil
 	})
 	return nodes, err

@@ -238,6 +238,7 @@ func (m *Machine) BootUp() {
 		return
 	}
 	m.Boots[m.BootID()] = m.now()
+	m.takeHostname()
 	m.Enter(StageBooting, 0, nil)
 	m.startServices()
 }

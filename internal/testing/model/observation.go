@@ -27,10 +27,13 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	}
 	o := talos.Observation{At: m.now(), UUID: m.UUID, Stage: m.Stage, Hostname: m.Hostname, Addresses: []string{m.IP},
 		TalosVersion: m.Version, Disks: m.disks()}
+	if m.Preinstalled || m.Configured() {
+		o.SystemDisk = &o.Disks[0]
+	}
 	if m.Stage == StageMaintenance {
 		o.Mode, o.Fingerprint, o.Ready = talos.ModeMaintenance, m.Fingerprint(), true
 		o.Preinstalled, o.Links = fact(m.Preinstalled), m.inventory()
-		o.Installation = talos.Installation{Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot)}
+		o.Installation = m.bootImage()
 		return o
 	}
 	if m.installing != nil {

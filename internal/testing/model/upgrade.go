@@ -21,6 +21,10 @@ type installer struct {
 	Image string
 	// KernelArgs are the extra arguments of the running kernel.
 	KernelArgs string
+	// Cloud is the platform of the running kernel, or "" for metal.
+	Cloud string
+	// AutoHostname, if set, returns the name that the machine gets unless its config has one.
+	AutoHostname func() string
 	// Preinstalled means that the machine booted a disk image, so its first config installs nothing.
 	Preinstalled       bool
 	SecureBoot, SDBoot bool
@@ -33,13 +37,9 @@ type installer struct {
 	log         []logLine
 }
 
-func (m *Machine) installation() talos.Installation {
-	return talos.Installation{Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot), SDBoot: fact(m.SDBoot), Cmdline: "talos.platform=metal " + m.KernelArgs}
-}
-
 func (m *Machine) startInstaller(image storedImage, kernelArgs []string) time.Duration {
 	length := m.Delay(DelayInstaller, 30*time.Second, 30*time.Second)
-	m.written, m.installEnds = m.newEntry(image, kernelArgs), m.now().Add(length)
+	m.written, m.installEnds = m.newEntry(image, m.Active, kernelArgs), m.now().Add(length)
 	return length
 }
 

@@ -394,7 +394,8 @@ func (n *Node) run(ctx context.Context) {
 func (n *Node) hardware() machined.Config {
 	cfg := machined.Config{
 		Name: n.spec.Name, Address: n.addr, UUID: n.spec.UUID, Container: n.farm.opts.Platform == Container,
-		MediumVersion: n.spec.TalosVersion, MediumSchematic: n.spec.Schematic, GRUB: n.spec.GRUB, SecureBoot: n.spec.SecureBoot,
+		MediumPlatform: string(n.farm.opts.Platform),
+		MediumVersion:  n.spec.TalosVersion, MediumSchematic: n.spec.Schematic, GRUB: n.spec.GRUB, SecureBoot: n.spec.SecureBoot,
 		HostBootID: n.farm.hostBootID, Store: n.store, World: n.farm.world, Front: n.front, Journal: n.journal, Faults: n.faults,
 		LooseMembership: n.farm.opts.LooseMembership, ForeignKubernetes: n.farm.opts.ForeignKubernetes, Pace: n.farm.pace, Log: n.farm.opts.Logger,
 	}

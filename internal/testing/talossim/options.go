@@ -24,6 +24,8 @@ const (
 	Metal Platform = "metal"
 	// Container refuses reboot, shutdown, upgrade and META writes, and shares its host's boot ID.
 	Container Platform = "container"
+	// NoCloud is like Metal, but supplies the hostname. A machine loses it with the installer of another platform.
+	NoCloud Platform = "nocloud"
 )
 
 // Options describe a farm.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
@@ -81,22 +82,33 @@ func bootedSystem(cfg Config) system {
 func (e *bootEntries) defaultSystem(cfg Config) system {
 	switch {
 	case e.Image == "":
-		return system{Image: world.Image{Version: cmp.Or(cfg.MediumVersion, Version), Schematic: cfg.MediumSchematic}}
+		return system{Image: world.Image{Version: cmp.Or(cfg.MediumVersion, Version), Schematic: cfg.MediumSchematic, Platform: cfg.MediumPlatform}}
 	case e.System != nil:
 		return *e.System
 	}
 	return system{Image: cfg.World.Registry.Get(e.Image)}
 }
 
-// newSystem returns what an installer writes. Only GRUB's own command line takes extra arguments,
-// and only the install sequence and the one-call upgrade pass them.
+// newSystem returns what an installer writes. Only GRUB's own command line keeps the platform and takes
+// the config's arguments, which only the install sequence and the one-call upgrade pass.
 func (m *Machine) newSystem(image world.Image, withKernelArgs bool) *system {
 	written := &system{Image: image}
-	if !withKernelArgs || !m.cfg.GRUB || !m.conf.configured() {
+	if !m.keepsOwnCmdline() {
+		written.KernelArgs = schematic.Read([]byte(image.SchematicText)).KernelArgs
 		return written
 	}
-	if install := m.conf.current().Machine().Install(); install != nil && !install.GrubUseUKICmdline() {
-		written.KernelArgs = install.ExtraKernelArgs()
+	written.Platform = m.platform()
+	if withKernelArgs {
+		written.KernelArgs = m.conf.current().Machine().Install().ExtraKernelArgs()
 	}
 	return written
+}
+
+// keepsOwnCmdline reads the active config, as the installer does. A staged one has no effect.
+func (m *Machine) keepsOwnCmdline() bool {
+	if !m.cfg.GRUB || !m.conf.configured() {
+		return false
+	}
+	active := m.conf.current()
+	return active.UnattendedInstallConfig() == nil && !active.Machine().Install().GrubUseUKICmdline()
 }

@@ -1,6 +1,7 @@
 package machined
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -74,7 +75,15 @@ func (m *Machine) platform() string {
 	if m.cfg.Container {
 		return "container"
 	}
-	return "metal"
+	return cmp.Or(m.release.Platform, "metal")
+}
+
+// platformMode is cloud for every platform but metal and container.
+func (m *Machine) platformMode() string {
+	if m.cfg.Container || m.platform() == "metal" {
+		return m.platform()
+	}
+	return "cloud"
 }
 
 // publishAddresses shows the machine's own address, and the virtual IPs that it holds.
@@ -168,13 +177,16 @@ func stableHostname(nodeID string) string {
 	return fmt.Sprintf("talos-%s-%s", text[1:4], text[4:7])
 }
 
-// publishHostname decides the hostname: the config's, else one that derives from identity or address as the config says.
+// publishHostname decides the hostname: the config's, else the platform's, else one that derives from identity or address as the config says.
 func (m *Machine) publishHostname() {
 	p := m.conf.current()
 	if p == nil || p.NetworkHostnameConfig() == nil {
 		return
 	}
 	name := p.NetworkHostnameConfig().Hostname()
+	if name == "" && m.platformMode() == "cloud" {
+		name = "vm-" + m.cfg.Name
+	}
 	if name == "" {
 		switch p.NetworkHostnameConfig().AutoHostname() {
 		case nethelpers.AutoHostnameKindStable:

@@ -49,6 +49,7 @@ type Config struct {
 	// MediumVersion is the Talos version of the ISO or disk image; empty means [Version].
 	MediumVersion    string
 	MediumSchematic  string
+	MediumPlatform   string
 	GRUB, SecureBoot bool
 	// Faults may be nil.
 	Faults *Faults

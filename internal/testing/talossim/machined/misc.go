@@ -36,7 +36,7 @@ func (a *api) Version(context.Context, *emptypb.Empty) (*machine.VersionResponse
 		Version: &machine.VersionInfo{
 			Tag: a.m.release.Version, Sha: "simulated", Built: "", GoVersion: runtime.Version(), Os: "linux", Arch: runtime.GOARCH,
 		},
-		Platform: &machine.PlatformInfo{Name: a.m.platform(), Mode: a.m.platform()},
+		Platform: &machine.PlatformInfo{Name: a.m.platform(), Mode: a.m.platformMode()},
 	}
 	if a.m.conf.configured() {
 		v.Features = &machine.FeaturesInfo{Rbac: true}

@@ -31,20 +31,21 @@ func (m *Machine) publishRelease() {
 	m.put(version)
 	if !m.cfg.Container {
 		cmdline := runtime.NewKernelCmdline()
-		cmdline.TypedSpec().Cmdline = strings.Join(append([]string{"talos.platform=metal"}, m.release.KernelArgs...), " ")
+		cmdline.TypedSpec().Cmdline = strings.Join(append([]string{"talos.platform=" + m.platform()}, m.release.KernelArgs...), " ")
 		m.put(cmdline)
 	}
 	// Talos identifies extensions by position, not by name.
-	publish := func(position int, name, version string) {
+	publish := func(position int, name, version, extra string) {
 		extension := runtime.NewExtensionStatus(runtime.NamespaceName, strconv.Itoa(position))
 		extension.TypedSpec().Metadata.Name, extension.TypedSpec().Metadata.Version = name, version
+		extension.TypedSpec().Metadata.ExtraInfo = extra
 		m.put(extension)
 	}
 	for n, name := range m.release.Extensions {
-		publish(n, name, m.release.Version)
+		publish(n, name, m.release.Version, "")
 	}
 	if m.release.Schematic != "" {
-		publish(len(m.release.Extensions), "schematic", m.release.Schematic)
+		publish(len(m.release.Extensions), "schematic", m.release.Schematic, m.release.SchematicText)
 	}
 }
 

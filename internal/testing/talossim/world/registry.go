@@ -51,6 +51,10 @@ type Image struct {
 	// Schematic and Extensions are what a machine reports after installing it.
 	Schematic  string   `json:"schematic,omitempty"`
 	Extensions []string `json:"extensions,omitempty"`
+	// SchematicText is the schematic itself, which the factory puts into its images.
+	SchematicText string `json:"schematicText,omitempty"`
+	// Platform is in the image's kernel command line. Empty means metal.
+	Platform string `json:"platform,omitempty"`
 	// ByDigest is set by Get: a name for this content. A change to the other fields, except
 	// PullTime, moves the tag to another digest.
 	ByDigest string `json:"byDigest,omitempty"`
@@ -61,6 +65,7 @@ const DefaultPullTime = 2 * time.Second
 
 var (
 	imageVersion   = regexp.MustCompile(`:v?(\d+\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?)[^/]*$`)
+	imagePlatform  = regexp.MustCompile(`/([a-z-]+)-installer(-secureboot)?/[0-9a-f]{64}`)
 	imageSchematic = regexp.MustCompile(`/([0-9a-f]{64})([:@]|$)`)
 )
 
@@ -100,6 +105,9 @@ func (r *Registry) Get(name string) Image {
 	if match := imageSchematic.FindStringSubmatch(name); match != nil {
 		image.Schematic = cmp.Or(image.Schematic, match[1])
 	}
+	if match := imagePlatform.FindStringSubmatch(name); match != nil {
+		image.Platform = cmp.Or(image.Platform, match[1])
+	}
 	image.PullTime = cmp.Or(image.PullTime, DefaultPullTime)
 	if image.Version == "" && !strings.Contains(name, "/pause:") || strings.Contains(name, "installer") && !Simulated(image.Version) ||
 		strings.HasPrefix(name, "ghcr.io/siderolabs/installer:") && talosrelease.AtLeast(image.Version, "v1.14") {
@@ -107,7 +115,7 @@ func (r *Registry) Get(name string) Image {
 	}
 	image.ByDigest = name
 	if colon := strings.LastIndex(name, ":"); colon >= 0 && !strings.Contains(name, "@") {
-		content := fmt.Append(nil, name, image.Fault, image.Version, image.Schematic, image.Extensions)
+		content := fmt.Append(nil, name, image.Fault, image.Version, image.Schematic, image.Extensions, image.SchematicText, image.Platform)
 		image.ByDigest = fmt.Sprintf("%s@sha256:%x", name[:colon], sha256.Sum256(content))
 		if r.digests == nil {
 			r.digests = map[string]Image{}

@@ -1,0 +1,71 @@
+package model
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// Schematic is what the factory builds into the images with one ID.
+type Schematic struct {
+	Overlay    string
+	KernelArgs []string
+}
+
+var cloudInstaller = regexp.MustCompile(`/(nocloud|hcloud)-installer`)
+
+// ownCmdline reports whether an installer that reads the config leaves the command line to GRUB.
+func (m *Machine) ownCmdline(c *Config) bool {
+	if m.SDBoot || c == nil || c.Provider == nil {
+		return false
+	}
+	return c.Provider.UnattendedInstallConfig() == nil && !c.Provider.Machine().Install().GrubUseUKICmdline()
+}
+
+// CloudAfter returns what Cloud would be after an install with the image and config.
+func (m *Machine) CloudAfter(image string, c *Config) string {
+	if m.ownCmdline(c) {
+		return m.Cloud
+	}
+	if match := cloudInstaller.FindStringSubmatch(image); match != nil {
+		return match[1]
+	}
+	return ""
+}
+
+// takeHostname gives a machine with an AutoHostname its name for this boot. A new name registers a new Node.
+func (m *Machine) takeHostname() {
+	if m.AutoHostname == nil || m.Active == nil {
+		return
+	}
+	name := cmp.Or(talos.NodeName(m.Active.Provider), m.AutoHostname())
+	if name == m.Hostname {
+		return
+	}
+	m.Hostname = name
+	if m.Node != nil {
+		m.Node.Ready = kube.Unknown
+		m.Cluster.OtherNodes = append(m.Cluster.OtherNodes, m.Node.Node)
+		m.Node = nil
+	}
+}
+
+// bootImage is the part of the installation that maintenance mode shows too.
+func (m *Machine) bootImage() talos.Installation {
+	contents, known := m.Cluster.Schematics[m.Schematic]
+	return talos.Installation{
+		Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot), Platform: cmp.Or(m.Cloud, "metal"),
+		Boot: schema.SchematicBoot{Known: known, Overlay: contents.Overlay, KernelArgs: strings.Join(contents.KernelArgs, "\n")},
+	}
+}
+
+func (m *Machine) installation() talos.Installation {
+	on := m.bootImage()
+	on.SDBoot = fact(m.SDBoot)
+	on.Cmdline = "talos.platform=" + on.Platform + " " + m.KernelArgs
+	return on
+}
