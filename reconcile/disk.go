@@ -112,3 +112,32 @@ func diskChoice(wanted config.Provider) (path string, selector *cel.Expression, 
 	selector, err = wanted.Machine().Install().DiskMatchExpression()
 	return wanted.Machine().Install().Disk(), selector, err
 }
+
+type diskKey struct{ config, path, serial string }
+
+// otherDisk returns the path of a system disk that the config would not choose, or "". It caches the
+// result, because every evaluation compiles the selector.
+func (c *Comparer) otherDisk(wanted *talos.Rendered, system *talos.Disk) string {
+	if system == nil {
+		return ""
+	}
+	key := diskKey{config: wanted.Digest, path: system.Path, serial: system.Serial}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	other, known := c.otherDisks[key]
+	if !known && rejectsDisk(wanted.Config, *system) {
+		other = system.Path
+	}
+	c.otherDisks[key] = other
+	return other
+}
+
+// rejectsDisk reports whether a config chooses an install disk, and not this one.
+func rejectsDisk(wanted config.Provider, disk talos.Disk) bool {
+	path, selector, _ := diskChoice(wanted) // Rendering has checked the selector.
+	if path == "" && selector == nil {
+		return false
+	}
+	found, _ := matchingDisks(wanted, []talos.Disk{disk})
+	return len(found) == 0
+}

@@ -45,6 +45,8 @@ type Comparer struct {
 	rendered map[renderKey]renderResult
 	digests  map[[sha256.Size]byte]string
 	views    map[viewKey]ConfigView
+	// otherDisks has the results of otherDisk.
+	otherDisks map[diskKey]string
 	// earlier is what was rendered for the revision before, if it was of the same cluster, and earlierDigests what was hashed then.
 	earlier        map[renderKey]renderResult
 	earlierDigests map[[sha256.Size]byte]string
@@ -95,7 +97,7 @@ type viewKey struct {
 func NewComparer(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle, identities *sealed.Identities, mark string) *Comparer {
 	return &Comparer{fleet: fleet, cluster: cluster, bundle: bundle, identities: identities, mark: mark, state: &statefile.State{},
 		rendered: map[renderKey]renderResult{}, digests: map[[sha256.Size]byte]string{}, views: map[viewKey]ConfigView{},
-		settings: map[string]string{}}
+		settings: map[string]string{}, otherDisks: map[diskKey]string{}}
 }
 
 // follow takes over from the comparer of the revision before: what a commit doesn't touch is not rendered again.
@@ -221,6 +223,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	v.Wanted, v.NeedsTalos = wanted.Digest, talos.OldestRelease(wanted.Config)
 	v.WantedSettings = c.settingsOf(wanted)
 	v.Installer, v.Images, v.Targets = wanted.Installer, talos.ImagesOf(o.Active), wanted.Desired
+	v.OtherDisk = c.otherDisk(wanted, o.SystemDisk)
 	v.LinkProblem, v.LinkHarm = o.CheckLinks(m.Metadata.Name, wanted)
 	v.LinkHarm = v.LinkHarm && !transition.MissingLink.AllowedBy(c.cluster)
 	if o.Mode == talos.ModeMaintenance {
@@ -253,6 +256,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		c.views[key], known = v, v
 		c.mu.Unlock()
 	}
+	known.OtherDisk = v.OtherDisk
 	known.LinkProblem, known.LinkHarm = v.LinkProblem, v.LinkHarm
 	known.Unsafe = cmp.Or(known.Unsafe, effect.SkipsUpgrade(o, wanted.Config)) // The key lacks the running images.
 	if known.Keys.Change && known.Unsafe == "" {
@@ -268,7 +272,9 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
 	before, after := meaning.Of(o.Active), meaning.Of(wanted.Config)
 	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), transition.Refusal(c.cluster, before, after))
-	v.ChangesKubernetes = slices.ContainsFunc(before.Changes(after), meaning.Change.ConfiguresKubernetes)
+	changes := before.Changes(after)
+	v.ChangesKubernetes = slices.ContainsFunc(changes, meaning.Change.ConfiguresKubernetes)
+	v.OnlyInstallOptions = talos.InstallOptionsOf(o.Active) != wanted.Installer.Options && !slices.ContainsFunc(changes, outsideInstall)
 	v.Registries = strings.Join(before.ChangedRegistries(after), " ")
 	v.NodeGains = strings.Join(effect.AddedToNode(o.Active, wanted.Config), " ")
 	v.NodeLoses = strings.Join(effect.AddedToNode(wanted.Config, o.Active), " ")
@@ -316,6 +322,10 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	if err != nil {
 		v.Problem = err.Error()
 	}
+}
+
+func outsideInstall(c meaning.Change) bool {
+	return !strings.HasPrefix(c.Setting, "machine.install.") && !strings.HasPrefix(c.Setting, "UnattendedInstallConfig.")
 }
 
 // pendingUpgrade lists the versions and the schematic that the machine should run but does not.

@@ -19,8 +19,13 @@ import (
 // maxAlike is how many consecutive machines or waves with the same steps get a line each.
 const maxAlike = 3
 
-// firstConfig is the one step that machines take at the same time without being a wave.
-const firstConfig = "install Talos with the first config"
+// Machines take these steps at the same time without being a wave.
+const (
+	firstConfig        = "install Talos with the first config"
+	firstConfigOnImage = "apply the first config to the Talos on its disk"
+)
+
+func isFirstConfig(steps string) bool { return steps == firstConfig || steps == firstConfigOnImage }
 
 // briefOf returns Step.brief. A step that it does not know keeps its sentence.
 func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
@@ -45,6 +50,9 @@ func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
 	case core.ActCordon, core.ActUncordon, core.ActForfeit, core.ActRestartService, core.ActReleaseLease:
 		return ""
 	case core.ActFirstConfig:
+		if seen.Preinstalled == talos.Yes {
+			return firstConfigOnImage
+		}
 		return firstConfig
 	case core.ActTry:
 		return "apply the config in try mode"
@@ -161,7 +169,7 @@ func (c *Cluster) briefSteps() (lines []string) {
 	}
 	// Control planes never go in waves, so they do not share a line with workers.
 	follows := func(first, p part) bool {
-		return p.steps == first.steps && p.machines != nil && (p.steps == firstConfig || roles[p.machines[0]] == roles[first.machines[0]])
+		return p.steps == first.steps && p.machines != nil && (isFirstConfig(p.steps) || roles[p.machines[0]] == roles[first.machines[0]])
 	}
 	for len(parts) > 0 {
 		alike, largest := 0, 0
@@ -170,7 +178,7 @@ func (c *Cluster) briefSteps() (lines []string) {
 			machines, largest = append(machines, parts[alike].machines...), max(largest, len(parts[alike].machines))
 		}
 		switch first := parts[0]; {
-		case first.steps == firstConfig:
+		case isFirstConfig(first.steps):
 			lines = append(lines, nameAll(machines)+": "+first.steps)
 		case alike > maxAlike && largest > 1:
 			lines = append(lines, fmt.Sprintf("%s, in %d waves of up to %d: %s", nameAll(machines), alike, largest, first.steps))

@@ -64,6 +64,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.assumptions(in, f)
 	c.noteUnready(in, f)
 	c.noteLinks(in)
+	c.noteInstallations(in, f)
 	c.noteWorkloads(in)
 	c.noteRebootPolicy(in)
 	c.noteMoves(in)
@@ -229,6 +230,9 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	switch s.Action.Kind {
 	case reconcile.ActFirstConfig:
 		sentence = fmt.Sprintf("%s gets its first config, installs Talos and boots from disk", s.Machine)
+		if in.Seen[s.Machine].Preinstalled == talos.Yes {
+			sentence = fmt.Sprintf("%s gets its first config, and keeps the Talos on its disk", s.Machine)
+		}
 	case reconcile.ActTry:
 		sentence = fmt.Sprintf("%s applies the new config in try mode (rolls back unless it stays healthy)", s.Machine)
 	case reconcile.ActConfirm:

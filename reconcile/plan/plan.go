@@ -8,8 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/transition"
@@ -18,10 +21,6 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
-
-	"ichor.maesh.dev/internal/contract"
-
-	"ichor.maesh.dev/internal/schematic"
 )
 
 // Change is the change to plan.
@@ -302,7 +301,7 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 			if rendered, err := c.before.compare.Render(m, nil, true); err == nil && seen.Mode == talos.ModeConfigured {
 				seen.Active, seen.Persistent = rendered.Config, rendered.Config
 				seen.TalosVersion = rendered.Installer.Version
-				seen.Installation = talos.Installation{Known: true, Schematic: rendered.Installer.Schematic}
+				seen.Installation = installation.Assumed(rendered.Installer)
 				seen.Keys = map[string]talos.OpenedVolume{} // No enrollment is known to have failed.
 			}
 			stood[strings.ToLower(m.Spec.UUID)] = seen

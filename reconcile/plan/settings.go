@@ -36,7 +36,7 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 	}
 	c.unchecked.addConfig(from, to, diff)
 	whole, _ := talos.DiffSince(nil, wanted, before) // Without it, more names are hidden.
-	lines := c.schematicChanges(seen)
+	lines := append(bootChanges(seen), c.schematicChanges(seen)...)
 	explained := len(lines) > 0
 	for _, change := range meaning.AsWritten(seen.Active, wanted.Config) {
 		if !explained || change.Setting != "machine.install.image" && change.Setting != "UnattendedInstallConfig.installer.image" {

@@ -47,7 +47,7 @@ func (m *Machine) newEntry(image storedImage, c *Config, kernelArgs []string) *b
 		kernelArgs = m.Cluster.Schematics[e.schematic].KernelArgs
 	}
 	e.kernelArgs = strings.Join(kernelArgs, " ")
-	e.cloud = m.CloudAfter(image.name, c)
+	e.cloud = m.cloudAfter(image.name, c)
 	return e
 }
 

@@ -26,8 +26,8 @@ func (m *Machine) ownCmdline(c *Config) bool {
 	return c.Provider.UnattendedInstallConfig() == nil && !c.Provider.Machine().Install().GrubUseUKICmdline()
 }
 
-// CloudAfter returns what Cloud would be after an install with the image and config.
-func (m *Machine) CloudAfter(image string, c *Config) string {
+// cloudAfter returns what Cloud would be after an install with the image and config.
+func (m *Machine) cloudAfter(image string, c *Config) string {
 	if m.ownCmdline(c) {
 		return m.Cloud
 	}

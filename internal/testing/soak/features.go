@@ -19,6 +19,8 @@ type features struct {
 	encrypted bool
 	// images gives each raised version a new schematic, and the setting that it needs.
 	images bool
+	// cloud runs the machines on nocloud, with the installer for it.
+	cloud bool
 	// busy adds plugins on every Node, and workloads that are pinned, broken, autoscaled, flapping or often deployed.
 	busy bool
 	// calm leaves out the faults that are not aimed at work, so that they explain no failure.
@@ -38,6 +40,7 @@ func (w *World) drawFeatures(options Options) features {
 	one := func(name string, in uint64) bool { return options.events == nil && w.draw("feature", name)%in == 0 }
 	f := features{waves: options.Parallel || one("waves", 2), zones: one("zones", 2), budgets: one("budgets", 2), windows: one("windows", 5)}
 	f.busy = options.FaultFree || options.Busy || one("busy", 2)
+	f.cloud = one("cloud", 3)
 	if !options.FaultFree { // These make Ichor wait for a person, or need their own events.
 		f.taints, f.freezes, f.promotion, f.apply, f.calm = one("taints", 3), one("freezes", 2), one("promotion", 6), one("apply", 6), one("calm", 3)
 		f.encrypted, f.images = one("encrypted", 5), one("images", 3) && !options.Observe
@@ -49,7 +52,7 @@ func (w *World) drawFeatures(options Options) features {
 
 func (f features) names() (names []string) {
 	for name, on := range map[string]bool{"waves": f.waves, "zones": f.zones, "taints": f.taints, "budgets": f.budgets, "windows": f.windows,
-		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm, "encrypted": f.encrypted, "busy": f.busy, "images": f.images} {
+		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm, "encrypted": f.encrypted, "busy": f.busy, "images": f.images, "cloud": f.cloud} {
 		if on {
 			names = append(names, name)
 		}
@@ -106,11 +109,23 @@ func (r *run) configure(c *wantedCluster) {
 		c.reboots = "window"
 		c.addRollout(fmt.Sprintf("windows: [{schedule: '*/%.0f * * * *', duration: %.0fm}]", windowPeriod.Minutes(), windowLength.Minutes()))
 	}
+	if f.cloud && !c.reference { // The reference cluster declares its own installer.
+		c.runOn("nocloud")
+		c.installerFor = "nocloud"
+	}
 	if f.encrypted {
 		c.stateKeys = []string{nodeKey}
 	}
 	if f.promotion {
 		c.addRollout(afterStaging())
+	}
+}
+
+// runOn makes the cluster's machines, and those that are added later, boot a cloud platform.
+func (c *wantedCluster) runOn(cloud string) {
+	c.c.cloud = cloud
+	for _, m := range c.c.Machines {
+		m.Cloud = cloud
 	}
 }
 

@@ -47,8 +47,10 @@ type wantedCluster struct {
 	contract string
 	// schematics counts the schematics that it has had. Each needs its own setting, which then stays.
 	schematics int
-	keepLast   int // zero for keptSnapshots
-	rotations  rotations
+	// installerFor is the platform of the declared installer, or "" for metal.
+	installerFor string
+	keepLast     int // zero for keptSnapshots
+	rotations    rotations
 	// quota is etcd's, or "" for the default. defragments is set while it has a schedule.
 	quota       string
 	defragments bool
@@ -149,7 +151,7 @@ func (f *fleet) files() map[string]string {
     all: [{file: all.yaml}]
     controlPlane: [{file: controlplane.yaml}]
 `, strings.TrimSuffix(c.reboots+", "+c.freeze()+c.rollout, ", "))
-		if c.schematics > 0 {
+		if c.installer() != "" {
 			files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], "install: {", "install: {image: "+c.installer()+", ", 1)
 		}
 		if c.reference {

@@ -30,10 +30,14 @@ func (c *wantedCluster) declared() versions {
 
 // installer returns spec.install.image, or "".
 func (c *wantedCluster) installer() string {
-	if c.schematics == 0 {
-		return ""
+	repository := "factory.talos.dev/" + cmp.Or(c.installerFor, "metal") + "-installer/"
+	switch {
+	case c.schematics > 0:
+		return repository + model.DemandingSchematic(c.schematics)
+	case c.installerFor != "":
+		return repository + schema.EmptySchematic
 	}
-	return schema.FactoryInstaller + "/" + model.DemandingSchematic(c.schematics)
+	return ""
 }
 
 // step returns the cluster's place in upgradePath.

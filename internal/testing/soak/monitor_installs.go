@@ -21,3 +21,13 @@ func (o *monitor) wayBack(t taken, what string) {
 		o.breach("%s overwrites the running system, which is not the default boot entry", what)
 	}
 }
+
+// keepsPlatform checks that no machine has left its cloud.
+func (o *monitor) keepsPlatform(c *cluster) {
+	for _, m := range c.Machines {
+		if c.cloud != "" && m.Cloud != c.cloud {
+			o.breach("%s has lost its platform %s", m.Name, c.cloud)
+			c.cloud = ""
+		}
+	}
+}

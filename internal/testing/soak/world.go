@@ -73,6 +73,8 @@ type cluster struct {
 	state     *statefile.State
 	stateData []byte
 	change    change
+	// cloud is the platform that its machines must keep, or "" if that is not checked.
+	cloud string
 }
 
 func newWorld(seed uint64, keys *Keys) *World {
@@ -121,7 +123,9 @@ func (w *World) addCluster(name string, number int, keys *ClusterKeys) *cluster 
 func (w *World) addMachine(c *cluster, name string, role schema.Role) *model.Machine {
 	last := 11 + len(c.Machines)
 	ip := netip.AddrFrom4([4]byte{10, byte(last / 250), byte(c.number), byte(last%250 + last/250)}).String()
-	return c.Add(name, role, ip, fmt.Sprintf("4c4c4544-00%02x-4000-8000-%012x", c.number, last))
+	m := c.Add(name, role, ip, fmt.Sprintf("4c4c4544-00%02x-4000-8000-%012x", c.number, last))
+	m.Cloud = c.cloud
+	return m
 }
 
 // run lets the world's own time pass until stop is closed: each second the machines do what they do by themselves.
@@ -137,6 +141,7 @@ func (w *World) run(stop <-chan struct{}) {
 			for _, c := range w.clusters {
 				c.Tick()
 				w.monitor.oneEtcd(c)
+				w.monitor.keepsPlatform(c)
 				w.monitor.sampleDamage(c)
 			}
 			w.monitor.reports.tick()

@@ -39,7 +39,7 @@ func sendFirstConfigs(d *steps.Decision) steps.Result {
 
 // checkFirstConfig returns why a machine must not get its config. Maintenance mode is unauthenticated
 // and a control plane's config contains every key, so it is sent only to a trusted fingerprint or
-// network, and only if installing loses no data and no extension.
+// network, and only if installing loses no data and nothing that the machine booted with.
 func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
 	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != "" {
@@ -58,7 +58,13 @@ func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) co
 	if seen.LinksUnread {
 		return core.Verdictf("Waiting", "cannot read the links of %s: %s", name, seen.Problem)
 	}
-	return bootImageLoss(name, seen.Observation, seen.Config.Installer)
+	if seen.Preinstalled == talos.Yes {
+		return core.Verdict{} // No installer runs.
+	}
+	if !seen.Installation.Known && seen.Problem != "" {
+		return core.Verdictf("Waiting", "cannot read the boot image of %s: %s", name, seen.Problem)
+	}
+	return upgrade.LossObjection(in, m, seen)
 }
 
 // firstConfig plans the config for a machine in the phase awaitingConfig.
@@ -106,23 +112,6 @@ func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.
 		"check the current fingerprint on its console (it changes at each boot, every 12 hours, and with the machine's addresses, "+
 		"hostname or time sync) and run 'ichor approve %[1]s --cluster %[4]s --push', or use --trust-maintenance-network",
 		m.Metadata.Name, seen.Fingerprint, found.Spec.Endpoint, m.Spec.ClusterRef.Name)
-}
-
-// bootImageLoss returns what installing would take from a machine in maintenance mode.
-func bootImageLoss(name string, seen talos.Observation, installer talos.Installer) core.Verdict {
-	booted := seen.Installation
-	image := cmp.Or(booted.FactoryImage(), "the installer of that image")
-	switch {
-	case seen.Preinstalled == talos.Yes:
-	case !booted.Known && seen.Problem != "":
-		return core.Verdictf("Waiting", "cannot read the boot image of %s: %s", name, seen.Problem)
-	case installer.LosesExtensions(booted):
-		return core.Verdictf("WouldLoseExtensions", "%s booted an image with %s, which the default installer lacks; set spec.install.image to %s",
-			name, cmp.Or(booted.Extensions, "a schematic"), image)
-	case installer.LosesSecureBoot(booted):
-		return core.Verdictf("WouldLoseSecureBoot", "%s booted a Secure Boot image and could not boot %s; set spec.install.image to %s", name, installer.Image, image)
-	}
-	return core.Verdict{}
 }
 
 // Trusted reports whether a machine in maintenance mode has the declared fingerprint or is in a

@@ -110,6 +110,10 @@ type ConfigView struct {
 	Images, Targets talos.Images
 	// OnlyInstaller is set if the active and the desired config differ in the installer alone.
 	OnlyInstaller bool
+	// OnlyInstallOptions is set if they differ in the installer's options, and at most in its image besides.
+	OnlyInstallOptions bool
+	// OtherDisk is the disk that holds Talos, if that is not the declared install disk.
+	OtherDisk string
 	// NeedsTalos is the oldest release that has every document kind of the desired config.
 	NeedsTalos string
 	// Forecast is set once a forecast has applied a config. The observed config is then outdated.

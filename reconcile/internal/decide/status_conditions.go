@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -23,6 +24,8 @@ const (
 	conditionNotInEffect       = "NotInEffect"
 	conditionUnsyncedObjects   = "UnsyncedObjects"
 	conditionSettingFailed     = "KernelSettingFailed"
+	conditionInstallerMismatch = "InstallerMismatch"
+	conditionOtherSystemDisk   = "OtherSystemDisk"
 	conditionStaleNode         = "StaleNode"
 	conditionReadyzUnreachable = "ReadyzUnreachable"
 )
@@ -56,9 +59,14 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if pendingArgs != "" || seen.Installation.SDBoot == talos.Yes { // Those options configure only GRUB.
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == "machine.install" })
 	}
+	install := installation.Next(d.In.Cluster.Object, m, seen.Observation, seen.Config.Installer)
+	if seen.Installation.Known || seen.UUID == "" {
+		set(conditionInstallerMismatch, installerMismatch(install))
+		set(conditionOtherSystemDisk, otherSystemDisk(seen))
+	}
 	set(conditionAhead, newer)
 	set(upgrade.ConditionBootEntryUnknown, upgrade.BootEntryCondition(d.In, m.Metadata.Name, memory, seen))
-	set(core.ConditionUpgradePending, pending, pendingArgs, acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
+	set(core.ConditionUpgradePending, pending, pendingArgs, install.Pending(), acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
 	awaitsSync := upgrade.AwaitsSync(d, m.Metadata.Name)
 	for _, r := range memory.Deferred {
 		if n := slices.Index(applied, r.Field); n >= 0 && r.Sync && effect.Synced(d.In.Cluster.Object.Spec.Rollout.ManifestPolicy(), seen.Active, r.Field) {
@@ -69,7 +77,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if awaitsSync {
 		unsynced = "a changed manifest is synced once all control planes have the same manifests and versions"
 	}
-	set(conditionNotInEffect, unsynced, ignoredArgs, acknowledgeable(effect.Explain(effect.Never, applied)))
+	set(conditionNotInEffect, unsynced, ignoredArgs, install.Ignored(), acknowledgeable(effect.Explain(effect.Never, applied)))
 	if core.IsControlPlane(m) {
 		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
 	}
@@ -91,6 +99,23 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	} else if core.FindCondition(memory, conditionStaleNode) != nil {
 		d.In.RequestKubernetes()
 	}
+}
+
+// installerMismatch warns of a hold before an upgrade is due. Other extensions already show as a pending upgrade.
+func installerMismatch(install installation.Install) string {
+	for _, loss := range install.Losses() {
+		if loss.Of != installation.Extensions {
+			return loss.Message("the machine")
+		}
+	}
+	return ""
+}
+
+func otherSystemDisk(seen core.Seen) string {
+	if seen.Config.OtherDisk == "" {
+		return ""
+	}
+	return installation.OtherDisk(seen.Config.OtherDisk)
 }
 
 // staleNodes describes the Nodes that a machine had under earlier hostnames. Ichor does not delete

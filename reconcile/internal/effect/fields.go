@@ -23,6 +23,7 @@ const InstallImage = "machine.install.image"
 const (
 	byUpgrade   = "takes effect at the next upgrade ('ichor node upgrade MACHINE')"
 	byReinstall = "does not affect what is already on disk (wipe the volume or reinstall the machine)"
+	byErasing   = "does not move Talos (erase the whole system disk, which a removal does not do, and install again)"
 	bySync      = "does not reach existing Kubernetes objects (use kubectl; a sync updates only what spec.rollout.manifests selects, and deletes nothing)"
 )
 
@@ -59,7 +60,7 @@ var fields = []field{
 	{name: InstallImage, when: AtUpgrade, remedy: byUpgrade, read: installImage},
 	{name: "machine.install", when: AtUpgrade, remedy: byUpgrade, read: installOptions, settings: []string{"machine.install."}},
 
-	{name: "machine.install.disk", when: Never, remedy: byReinstall, read: installDisk,
+	{name: "machine.install.disk", when: Never, remedy: byErasing, read: installDisk,
 		settings: []string{"UnattendedInstallConfig.provisioning.diskSelector"}},
 	{name: "volumes.provisioning", when: Never, remedy: byReinstall, addIsLive: true, removeIsLive: true, read: provisioning},
 

@@ -1,9 +1,11 @@
 package forecast
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/talos"
@@ -16,11 +18,13 @@ func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 		if w.boot(s); a.Facts[upgrade.FactBeforeInstall] != "" {
 			return
 		}
-		s.TalosVersion, s.Installation.Schematic = c.Installer.Version, c.Installer.Schematic
+		s.TalosVersion = c.Installer.Version
+		s.Installation = installation.Next(w.in.Cluster.Object, w.in.Cluster.Machine(a.Machine), s.Observation, c.Installer).Result()
 		if n := core.FlightOf(w.in.State, a.Machine).Node; n != nil && n.Image == a.Image { // Git may have changed since the install.
 			s.TalosVersion, s.Installation.Schematic = n.Version, n.Schematic
+			s.Installation.Platform = cmp.Or(n.Expected.Platform, s.Installation.Platform)
 		}
-		s.Etcd.Version, s.Installation.Cmdline = "", ""
+		s.Etcd.Version = ""
 	case core.ActStage:
 		c.Persistent = a.Digest
 	case core.ActForfeit:

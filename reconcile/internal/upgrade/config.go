@@ -43,6 +43,8 @@ func timingOf(d *steps.Decision, name string) configTiming {
 		return afterUpgrade
 	case c.EtcdChanges, seen.FoundAt != "", d.Next.KubeProxy != nil && slices.Contains(d.Wanted, name): // The rollout has guards for these.
 		return afterUpgrade
+	case c.OnlyInstallOptions: // The installer reads them from the active config.
+		return beforeUpgrade
 	case changesContents(d.Next.Machines[name], seen):
 		return withUpgrade
 	case c.Unsafe != "", awaitsKubernetes(seen):
@@ -185,7 +187,7 @@ func StagedForInstall(d *steps.Decision, name string) bool {
 // NeedsImageFirst reports whether the config in Git was written for an image that the machine does not run.
 func NeedsImageFirst(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
-	if seen.Config.Wanted == seen.Config.Active || seen.Config.OnlyInstaller {
+	if seen.Config.Wanted == seen.Config.Active || seen.Config.OnlyInstaller || seen.Config.OnlyInstallOptions {
 		return false
 	}
 	return changesContents(d.Next.Machines[name], seen) && !core.RollingBack(d.Next) && !d.Etcd.ReadOnly()

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -23,6 +24,7 @@ const etcd37Needs = "v3.6.11"
 func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name, from, target := m.Metadata.Name, seen.TalosVersion, seen.Config.Installer
 	distance := minor(target.Version) - minor(from)
+	loss := LossObjection(d.In, m, seen)
 	switch kubernetes := unsupportedKubernetes(target.Version, seen.Config.Images); {
 	case !talosrelease.AtLeast(from, talosrelease.Oldest) || !talosrelease.AtLeast(target.Version, talosrelease.Oldest):
 		return core.Verdictf("UpgradeRefused", "%s runs Talos %s, and Ichor changes only versions from %s on; use 'talosctl upgrade'", name, from, talosrelease.Oldest)
@@ -37,18 +39,25 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 			name, kubernetes, target.Version)
 	case distance < 0 && !talosrelease.AtLeast(target.Version, talos.OldestRelease(seen.Active)):
 		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s; remove them first", name, talos.OldestRelease(seen.Active))
-	case target.LosesExtensions(seen.Installation):
-		return core.Verdictf("WouldLoseExtensions", "%s has extensions or other customizations (%s) that the default installer lacks; set spec.install.schematic or spec.install.image, or drop them with an empty schematic",
-			name, cmp.Or(seen.Installation.Extensions, "schematic "+seen.Installation.Schematic))
-	case target.LosesSecureBoot(seen.Installation):
-		return core.Verdictf("WouldLoseSecureBoot", "%s uses Secure Boot, and %s is not a Secure Boot installer; set spec.install.image to one, such as %s-secureboot",
-			name, target.Image, schema.FactoryInstaller)
+	case !loss.None():
+		return loss
 	case core.IsControlPlane(m):
 		if why := EtcdObjection(d.In, name, etcdOf(seen, from), etcdOf(seen, target.Version)); why != "" {
 			return core.Verdict{Reason: "UpgradeRefused", Message: why}
 		}
 	}
 	return flagObjection(d, m, seen)
+}
+
+// configMayResolve reports whether an objection is to a config that the rollout is about to replace.
+func configMayResolve(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, v core.Verdict) bool {
+	if v == flagObjection(d, m, seen) {
+		return true
+	}
+	if v != LossObjection(d.In, m, seen) || timingOf(d, m.Metadata.Name) != beforeUpgrade {
+		return false
+	}
+	return len(installation.Next(d.In.Cluster.Object, m, seen.Observation, seen.Config.Installer).Losses()) == 0
 }
 
 // entersUntested reports whether a machine moves from a supported Talos version to an untested one.

@@ -153,7 +153,7 @@ func (n node) verify() steps.Result {
 			steps.ReapproveRemedy(n.In.Cluster.Name(), n.Machine)))
 	case newImage:
 		if returned {
-			return n.enter(core.UpgradeUncordon)
+			return n.acceptBoot()
 		}
 	case previousImage:
 		if core.Booting(n.In, n.Next, n.Machine) { // A stopped upgrade no longer explains its downtime.
@@ -171,6 +171,18 @@ func (n node) verify() steps.Result {
 		}
 	}
 	return n.awaitHealth(step)
+}
+
+// acceptBoot finishes a machine that is healthy with its new image, unless that has changed its platform or name.
+func (n node) acceptBoot() steps.Result {
+	why := n.deviation()
+	switch why {
+	case "":
+		return n.resumeAt(core.UpgradeUncordon)
+	case n.Stopped:
+		return n.failure()
+	}
+	return n.stop(core.Verdict{Reason: "UpgradeStopped", Message: why})
 }
 
 // awaitHealth waits for a machine that is not Ready after its reboot, and stops the upgrade at the deadline.

@@ -66,7 +66,7 @@ func (n node) watchStopped() steps.Result {
 		if n.disrupt(steps.StageReturn).Stage == steps.StageReturn {
 			return n.failure()
 		}
-		return n.resumeAt(core.UpgradeUncordon)
+		return n.acceptBoot()
 	case n.phase() == bootFailed && n.rolledBack():
 		return n.stopRolledBack()
 	case n.reinstallUnneeded():

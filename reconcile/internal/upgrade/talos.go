@@ -48,7 +48,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 	var pulls []change
 	for _, m := range queue {
 		if seen, _ := d.In.Observed(m.Metadata.Name); compared(seen) && d.Eligible(m.Metadata.Name) {
-			if v := cmp.Or(objection(d, m, seen), bootEntryObjection(d, m.Metadata.Name, seen)); !v.None() && v == flagObjection(d, m, seen) {
+			if v := cmp.Or(objection(d, m, seen), bootEntryObjection(d, m.Metadata.Name, seen)); !v.None() && configMayResolve(d, m, seen, v) {
 				return failUnlessChanging(d, v)
 			} else if !v.None() {
 				return steps.Result{Verdict: v}

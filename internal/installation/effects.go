@@ -1,0 +1,45 @@
+package installation
+
+import (
+	"fmt"
+
+	"ichor.maesh.dev/talos"
+)
+
+// GRUBRemedy brings a schematic's kernel arguments into effect on a machine that boots with GRUB.
+const GRUBRemedy = "repeat them in machine.install.extraKernelArgs or, from Talos 1.12, replace that with grubUseUKICmdline: true"
+
+// Pending says what a reinstall would bring into effect although the version and schematic match Git, or returns "".
+func (i Install) Pending() string {
+	const remedy = " at the next upgrade ('ichor node upgrade MACHINE')"
+	if i.ChangesPlatform() && Platform.AllowedBy(i.Cluster) {
+		return fmt.Sprintf("the platform changes from %s to %s", i.On.Platform, i.platform()) + remedy
+	}
+	if i.lacksSchematicArgs() && !i.ownCmdline() {
+		return "the kernel lacks arguments of its schematic; they take effect" + remedy
+	}
+	return ""
+}
+
+// Ignored says which declared kernel arguments no install brings into effect, or returns "".
+func (i Install) Ignored() string {
+	next := i.Result()
+	next.Cmdline = i.On.Cmdline + " " + i.Options.KernelArgs
+	if i.ownCmdline() && i.On.Cmdline != "" && next.HasSchematicArgs() == talos.No {
+		return "the schematic's kernel arguments have no effect, because GRUB keeps its own command line; " + GRUBRemedy
+	}
+	return ""
+}
+
+// lacksSchematicArgs reports whether GRUB has started the declared schematic without its arguments.
+func (i Install) lacksSchematicArgs() bool {
+	if i.On.SDBoot != talos.No || i.Installer.SameSchematic(i.On) != talos.Yes {
+		return false
+	}
+	return i.On.HasSchematicArgs() == talos.No
+}
+
+// OtherDisk describes a machine that runs from another disk than its install disk.
+func OtherDisk(system string) string {
+	return fmt.Sprintf("Talos stays on %s, which is not the declared install disk; correct spec.install or, to move Talos, erase all of %[1]s and install again", system)
+}

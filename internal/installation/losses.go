@@ -1,0 +1,158 @@
+package installation
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/schema"
+)
+
+// Property is a part of an installation that an install can lose.
+type Property string
+
+// The annotation schema.AnnotationAllowChange accepts the names of the first three.
+const (
+	Platform   Property = "platform"
+	Overlay    Property = "overlay"
+	KernelArgs Property = "kernel-arguments"
+	Extensions Property = "extensions"
+	SecureBoot Property = "secure-boot"
+)
+
+// AllowedBy reports whether the cluster's annotation lists the property.
+func (p Property) AllowedBy(cluster *schema.TalosCluster) bool {
+	return transition.Danger{Name: string(p)}.AllowedBy(cluster)
+}
+
+// Annotation returns the quoted annotation that allows a change of the property.
+func (p Property) Annotation() string {
+	return fmt.Sprintf("'%s: %s'", schema.AnnotationAllowChange, p)
+}
+
+// Loss is something that an install would take from a machine, although Git does not ask for that.
+type Loss struct {
+	Of Property
+	// Cause continues a sentence that starts with the machine.
+	Cause  string
+	Remedy string
+}
+
+// Message describes the loss of the named machine.
+func (l Loss) Message(machine string) string { return machine + " " + l.Cause + "; " + l.Remedy }
+
+// Losses returns what the install would lose. Extensions come first, because a factory image that keeps them keeps the rest too.
+func (i Install) Losses() (losses []Loss) {
+	for _, check := range []func(Install) *Loss{lostExtensions, lostSecureBoot, lostPlatform, lostOverlay, lostKernelArgs} {
+		if loss := check(i); loss != nil {
+			losses = append(losses, *loss)
+		}
+	}
+	return losses
+}
+
+// setImage is the remedy for an installer of the wrong kind.
+func (i Install) setImage() string {
+	where := "in its file, or in the cluster's if all machines are alike"
+	if own := i.Machine.Spec.Install; own != nil && own.Image != "" {
+		where = "in its file"
+	}
+	return fmt.Sprintf("set spec.install.image to %s %s", i.FittingImage(), where)
+}
+
+func lostExtensions(i Install) *Loss {
+	if !i.Installer.LosesExtensions(i.On) {
+		return nil
+	}
+	remedy := "set spec.install.schematic or spec.install.image"
+	if i.On.Schematic != "" {
+		remedy = i.setImage()
+	}
+	return &Loss{
+		Of:     Extensions,
+		Cause:  fmt.Sprintf("has extensions or other customizations (%s) that the default installer lacks", cmp.Or(i.On.Extensions, "a schematic")),
+		Remedy: remedy + "; to drop them, declare an empty schematic",
+	}
+}
+
+func lostSecureBoot(i Install) *Loss {
+	if !i.Installer.LosesSecureBoot(i.On) {
+		return nil
+	}
+	return &Loss{Of: SecureBoot, Cause: "uses Secure Boot and could not boot the system of its installer", Remedy: i.setImage()}
+}
+
+func lostPlatform(i Install) *Loss {
+	if !i.ChangesPlatform() || Platform.AllowedBy(i.Cluster) {
+		return nil
+	}
+	remedy := i.setImage()
+	if i.ownCmdline() || platformArgument(i.boot().Args()) != "" {
+		remedy = "remove talos.platform from its extraKernelArgs"
+	}
+	return &Loss{
+		Of:     Platform,
+		Cause:  fmt.Sprintf("runs on %s, but its installer is for %s, so it could lose its address, hostname and link names", i.On.Platform, i.platform()),
+		Remedy: remedy + "; to change the platform, annotate the cluster with " + Platform.Annotation(),
+	}
+}
+
+func lostOverlay(i Install) *Loss {
+	board, next := i.On.Boot.Overlay, i.boot()
+	if board == "" || next.Overlay == board {
+		return nil
+	}
+	if i.Installer.Schematic == "" {
+		return nil // Nothing describes a custom image.
+	}
+	if Overlay.AllowedBy(i.Cluster) {
+		return nil
+	}
+	problem := "its new schematic lacks"
+	if !next.Known {
+		problem = "Ichor cannot look for in a schematic that is only an ID"
+	}
+	return &Loss{
+		Of:     Overlay,
+		Cause:  fmt.Sprintf("boots with the board overlay %s, which %s", printable.Text(board), problem),
+		Remedy: "set its spec.install.schematic to a file with that overlay; to install anyway, annotate the cluster with " + Overlay.Annotation(),
+	}
+}
+
+// carriedOver are the arguments that the installer puts on GRUB's own command line by itself.
+var carriedOver = []string{
+	"console", constants.KernelParamPlatform, constants.KernelParamConfig, constants.KernelParamNetIfnames,
+	constants.KernelParamSideroLink, constants.KernelParamEventsSink, constants.KernelParamLoggingKernel,
+	constants.KernelParamEquinixMetalEvents, constants.KernelParamAuditdDisabled, constants.KernelParamDashboardDisabled,
+	constants.KernelParamEnforceModuleSigVerify,
+}
+
+// lostKernelArgs finds the schematic's arguments that a disk image came with, and that GRUB would drop.
+func lostKernelArgs(i Install) *Loss {
+	if !i.ownCmdline() || KernelArgs.AllowedBy(i.Cluster) {
+		return nil
+	}
+	running, fromConfig := strings.Fields(i.On.Cmdline), strings.Fields(i.Options.KernelArgs)
+	var lost []string
+	for _, arg := range i.boot().Args() {
+		name, _, _ := strings.Cut(arg, "=")
+		kept := slices.Contains(carriedOver, name) || slices.Contains(fromConfig, arg)
+		if slices.Contains(running, arg) && !kept {
+			lost = append(lost, printable.Text(name))
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return &Loss{
+		Of:     KernelArgs,
+		Cause:  fmt.Sprintf("would lose kernel arguments of its schematic (%s), because GRUB keeps its own command line", plural.List(lost, 3)),
+		Remedy: GRUBRemedy + ", before any other config change; to drop them, annotate the cluster with " + KernelArgs.Annotation(),
+	}
+}
