@@ -87,6 +87,10 @@ var rulesInWords = []struct{ name, text string }{
 		"# It knows the kubelet settings of Kubernetes 1.37, so it accepts one that an older version lacks. It does not check containerd's names.\n"},
 	{ruleExtensionConfig, "# Each official extension that waits for an ExtensionServiceConfig has one.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# It reads the file in install.schematic, so it cannot check a schematic that is only an ID in install.image.\n"},
+	{ruleInstaller, "# The installer names a known platform, and the cluster's schematic reaches a machine.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# With a base, it also reports a lost platform, board overlay, schematic or Secure Boot, kernel arguments that GRUB would ignore,\n" +
+		"# and machines whose image overrides a changed schematic. The agent decides by what each machine runs.\n"},
 	{ruleIdleDeletion, "# No patch deletes a field that the contract generates in a document instead.\n# This is not a CEL rule: it checks the patches.\n"},
 	{ruleUpgradeOrder, "# A config that changes together with the image can boot with that image.\n" +
 		"# This is not a CEL rule: it compares the rendered configs with those of the base.\n" +

@@ -52,6 +52,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 			}
 		}
 	}
+	result.Findings = withoutRepeats(result.Findings, ruleInstaller)
 	result.Findings = resolveDoubts(result.Findings, proposed, bases)
 	return result, nil
 }
@@ -102,8 +103,8 @@ func (c *configs) reports(f Finding) bool {
 	return c.causes[[3]string{f.Rule, f.Cluster, f.cause}]
 }
 
-// installation identifies one installation of Talos: a machine is installed once per approval.
-func installation(m *schema.TalosMachine) string {
+// installationID identifies one installation of Talos: a machine is installed once per approval.
+func installationID(m *schema.TalosMachine) string {
 	id := strings.ToLower(m.Spec.UUID)
 	if decision := m.Spec.ApprovalDecision; decision != nil && !decision.At.IsZero() {
 		id += decision.At.UTC().String()
@@ -117,7 +118,7 @@ func (c *configs) encryption() map[string]map[string]string {
 	providers := map[string]map[string]string{}
 	for n, m := range c.fleet.Machines {
 		if m.Spec.Approved && c.tries[n].rendered {
-			providers[installation(m)] = c.tries[n].Encryption
+			providers[installationID(m)] = c.tries[n].Encryption
 		}
 	}
 	return providers
@@ -127,7 +128,7 @@ func (c *configs) encryption() map[string]map[string]string {
 func encryptionChanges(cluster string, before, after *configs, history History) []Finding {
 	was, is := before.encryption(), after.encryption()
 	changed := slices.DeleteFunc(after.fleet.MachinesOf(cluster), func(m *schema.TalosMachine) bool {
-		id := installation(m)
+		id := installationID(m)
 		return was[id] == nil || is[id] == nil || maps.Equal(was[id], is[id])
 	})
 	if len(changed) == 0 {
@@ -138,13 +139,13 @@ func encryptionChanges(cluster string, before, after *configs, history History) 
 		for id, providers := range earlier.encryption() {
 			reverted[id] = reverted[id] || maps.Equal(providers, is[id])
 		}
-		if !slices.ContainsFunc(changed, func(m *schema.TalosMachine) bool { return !reverted[installation(m)] }) {
+		if !slices.ContainsFunc(changed, func(m *schema.TalosMachine) bool { return !reverted[installationID(m)] }) {
 			break
 		}
 	}
 	var groups findingGroups
 	for _, m := range changed {
-		id := installation(m)
+		id := installationID(m)
 		severity, advice := Error, "Talos cannot convert an installed volume and would fail the next boot; remove the machine, then add it again with this setting"
 		if reverted[id] {
 			severity, advice = Warning, "this reverts an earlier change, and is applied only if it matches the node"

@@ -264,7 +264,7 @@ const maxNamed = 3
 func (c *configs) gather() Rendering {
 	result := Rendering{}
 	var groups findingGroups
-	var rendered []renderedMachine
+	var rendered, withSchematic []renderedMachine
 	for n, try := range c.tries {
 		add := func(rule string, failures ...*talos.RenderError) {
 			for _, failed := range failures {
@@ -303,6 +303,9 @@ func (c *configs) gather() Rendering {
 				rendered = append(rendered, machine)
 			}
 			c.checkExtensions(machine)
+			if try.cluster.Spec.Install.Schematic != nil {
+				withSchematic = append(withSchematic, machine)
+			}
 		case try.failed != nil && !sealed.LacksIdentity(try.failed):
 			groups.doubt = doubtOf(try.failed)
 			add(RuleConfig, try.failed)
@@ -310,6 +313,7 @@ func (c *configs) gather() Rendering {
 		groups.doubt = noDoubt
 	}
 	checkNodeNames(rendered)
+	checkSchematicsUsed(withSchematic)
 	result.Findings = groups.findings()
 	return result
 }

@@ -16,9 +16,9 @@ func (c *configs) controlPlaneSettings(cluster string) map[string]*talos.Setting
 	found := map[string]*talos.Settings{}
 	for n, m := range c.fleet.Machines {
 		if m.Spec.ClusterRef.Name == cluster && m.Spec.Approved && m.Spec.Role == schema.RoleControlPlane {
-			found[installation(m)] = nil
+			found[installationID(m)] = nil
 			if c.tries[n].rendered {
-				found[installation(m)] = c.tries[n].Settings
+				found[installationID(m)] = c.tries[n].Settings
 			}
 		}
 	}
@@ -39,8 +39,8 @@ func issuerChanges(cluster string, before, after *configs) []Finding {
 	}
 	var groups findingGroups
 	for _, m := range after.fleet.MachinesOf(cluster) {
-		from, existed := was[installation(m)]
-		to, stays := is[installation(m)]
+		from, existed := was[installationID(m)]
+		to, stays := is[installationID(m)]
 		issuer, verb := old.Spec.Endpoint, "may"
 		switch rendered := from != nil && to != nil; {
 		case !existed || !stays, rendered && from.Tokens.Compatible(to.Tokens), !rendered && !moved:

@@ -49,6 +49,7 @@ func (r renderedMachine) check() {
 		r.add(ruleComponentSettings, Error, r.Unparsable)
 	}
 	r.checkEndpointPort()
+	r.checkInstallerName()
 	if len(r.Patched) > 0 {
 		r.checkNetworks()
 		r.checkVersions()

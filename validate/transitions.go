@@ -23,7 +23,7 @@ func (c *configs) installed() map[string]*renderTry {
 	found := map[string]*renderTry{}
 	for n, m := range c.fleet.Machines {
 		if m.Spec.Approved && c.tries[n].Settings != nil {
-			found[installation(m)] = &c.tries[n]
+			found[installationID(m)] = &c.tries[n]
 		}
 	}
 	return found
@@ -39,10 +39,11 @@ func transitions(name string, before, after *configs, history History) []Finding
 	addresses := newAddressChanges(name, after)
 	var groups findingGroups
 	for _, m := range after.fleet.MachinesOf(name) {
-		from, to := was[installation(m)], is[installation(m)]
+		from, to := was[installationID(m)], is[installationID(m)]
 		if from == nil || to == nil || (from.partial || to.partial) && !sameEncrypted {
 			continue
 		}
+		renderedMachine{to.Settings, proposed, m, &groups}.checkInstallerChange(old, from.Settings.Installer)
 		pair := [2]*talos.Settings{from.Settings, to.Settings}
 		if _, has := known[pair]; !has {
 			known[pair] = slices.Concat(transition.Find(from.Settings.Meaning, to.Settings.Meaning), upgradeOrder(old, proposed, from.Settings, to.Settings),
@@ -133,7 +134,7 @@ func (r *reversions) undoes(m *schema.TalosMachine, name string, to meaning.Sett
 		}
 	}
 	return slices.ContainsFunc(r.earlier, func(earlier map[string]*renderTry) bool {
-		from := earlier[installation(m)]
+		from := earlier[installationID(m)]
 		return from != nil && !slices.ContainsFunc(transition.Find(from.Settings.Meaning, to), func(d transition.Danger) bool { return d.Name == name })
 	})
 }

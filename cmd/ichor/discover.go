@@ -30,6 +30,8 @@ type discoverFlags struct {
 	parallel              int
 	// names maps addresses to the names given as NAME=ADDRESS.
 	names map[string]string
+	// clusterGiven is false if cluster is the default.
+	clusterGiven bool
 }
 
 // discoveredMachine is what `ichor discover -o json` prints of a machine. Its form is stable.
@@ -44,6 +46,8 @@ type discoveredMachine struct {
 	Extensions   string           `json:"extensions,omitempty"`
 	SecureBoot   bool             `json:"secureBoot,omitempty"`
 	Disks        []discoveredDisk `json:"disks,omitempty"`
+
+	seen talos.Observation
 }
 
 type discoveredDisk struct {
@@ -69,10 +73,13 @@ Addresses that time out are retried once, unless that would take over three minu
 --parallel for networks larger than a /20. Exits 1 if no machine is found.`,
 		Example: "  ichor discover 10.0.0.0/24\n  ichor discover 10.0.0.11 10.0.0.12 --cluster prod --role controlplane > machines.yaml",
 		Args:    cobra.MinimumNArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.runDiscover(cmd.Context(), f, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.clusterGiven = cmd.Flags().Changed("cluster")
+			return a.runDiscover(cmd.Context(), f, args)
+		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.cluster, "cluster", "prod", "cluster that the machines will join")
+	flags.StringVar(&f.cluster, "cluster", "prod", "cluster that the machines will join; the only cluster of the current checkout replaces the default")
 	flags.StringVar(&f.role, "role", "", "controlplane or worker (default: worker)")
 	addOutput(flags, &f.output, "yaml", "json")
 	flags.DurationVar(&f.timeout, "timeout", 2*time.Second, "connection timeout for each address")
@@ -236,6 +243,7 @@ func (a *app) describe(endpoint string, o probe) discoveredMachine {
 	m := discoveredMachine{Endpoint: endpoint, UUID: strings.ToLower(o.UUID), Fingerprint: a.clean(o.Fingerprint),
 		Hostname: a.clean(o.Hostname), TalosVersion: a.clean(o.TalosVersion), InstallImage: o.Installation.FactoryImage(),
 		Extensions: a.clean(o.Installation.Extensions), SecureBoot: o.Installation.SecureBoot == talos.Yes}
+	m.seen = o.Observation
 	m.Addresses = xslices.Map(o.Addresses, a.clean)
 	for _, d := range o.Disks {
 		disk := discoveredDisk{Path: a.clean(d.Path), Size: d.Size, Model: a.clean(d.Model), Serial: a.clean(d.Serial), WWID: a.clean(d.WWID), ReadOnly: d.ReadOnly}
@@ -252,15 +260,20 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		}
 		return reconcile.WriteJSON(a.out, found)
 	}
+	fleet := fleetAround()
+	if !f.clusterGiven && len(fleet.Clusters) == 1 {
+		f.cluster = fleet.Clusters[0].Metadata.Name
+	}
 	for i, m := range found {
 		name := cmp.Or(f.names[m.Endpoint], "m-"+m.UUID[len(m.UUID)-12:])
 		document := scaffold.Machine{
 			Name: name, Hostname: name, Cluster: f.cluster, Role: schema.Role(f.role),
-			Endpoint: m.Endpoint, UUID: m.UUID, Fingerprint: m.Fingerprint, InstallImage: m.InstallImage, Notes: notes(m),
+			Endpoint: m.Endpoint, UUID: m.UUID, Fingerprint: m.Fingerprint, Notes: notes(m),
 		}
 		if f.role == "" {
 			document.Role, document.RoleIsGuessed = schema.RoleWorker, true
 		}
+		document.InstallImage = ownImage(fleet, document, m)
 		text, err := document.YAML()
 		if err != nil {
 			return cannot(err, "")

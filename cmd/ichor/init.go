@@ -125,6 +125,7 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 			return nil, err
 		}
 		a.chooseVersions(f, machines)
+		f.shareInstall(machines)
 		return a.initFiles(f, keys, machines)
 	})
 	if err != nil {

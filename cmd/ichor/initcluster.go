@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -14,7 +15,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 // defaultTalosVersion is the version of a new cluster.
@@ -82,6 +85,30 @@ func (a *app) chooseVersions(f *initFlags, machines []initMachine) {
 		}
 	}
 	f.kubernetesVersion = cmp.Or(f.kubernetesVersion, talosrelease.DefaultKubernetes("v"+strings.TrimPrefix(f.talosVersion, "v")))
+}
+
+// shareInstall declares on the cluster what all machines have booted. An image in a machine's file
+// would override a schematic that the cluster gets later.
+func (f *initFlags) shareInstall(machines []initMachine) {
+	if image := sharedBy(machines, func(m initMachine) string { return m.image }); image != "" {
+		f.installImage = image
+		for n := range machines {
+			machines[n].image = ""
+		}
+	}
+	disk := sharedBy(machines, func(m initMachine) string { return cmp.Or(m.seen.SystemDisk, &talos.Disk{}).Path })
+	if disk != "" && !f.setup.flags.Changed("install-disk") {
+		f.installDisk = disk
+	}
+}
+
+// sharedBy returns the value that all machines have, or "".
+func sharedBy(machines []initMachine, value func(initMachine) string) string {
+	values := slices.Compact(xslices.Map(machines, value))
+	if len(values) != 1 {
+		return ""
+	}
+	return values[0]
 }
 
 var patchName = regexp.MustCompile(`^\w[\w.-]*$`)

@@ -90,6 +90,13 @@ func TestValidate_KnowsWhatReleasesChange(t *testing.T) {
 	}{
 		"extension without its config": {oneNode{}, oneNode{schematic: ups}, []string{"error: extension-config: cp-1: the extension siderolabs/nut-client waits"}},
 		"extension with its config":    {oneNode{}, oneNode{schematic: ups, patch: typedDocument("ExtensionServiceConfig", "name: nut-client, environment: [A=b]")}, nil},
+		"unknown platform":             {oneNode{}, oneNode{image: "factory.talos.dev/proxmox-installer", schematic: " "}, []string{`warning: installer: cp-1: Talos has no platform "proxmox"`}},
+		"platform left": {oneNode{image: "factory.talos.dev/nocloud-installer/" + strings.Repeat("a", 64)}, oneNode{schematic: " "},
+			[]string{"warning: installer: .* runs on nocloud, but its installer is for metal.* to factory.talos.dev/nocloud-installer in"}},
+		"platform declared":           {oneNode{}, oneNode{image: "factory.talos.dev/nocloud-installer", schematic: " "}, nil},
+		"arguments that GRUB ignores": {oneNode{contract: "v1.11"}, oneNode{contract: "v1.11", schematic: "extraKernelArgs: [quiet]"}, []string{"warning: installer: .* boots with GRUB"}},
+		"overridden schematic": {oneNode{}, oneNode{schematic: " ", patch: "machine: {install: {image: 'example.com/own:v1.13.6'}}"},
+			[]string{"warning: installer: cp-1: the cluster's schematic has no effect"}},
 		"flags of the next Talos": {oneNode{patch: flags}, oneNode{patch: flags, talos: "v1.14.1"},
 			[]string{"error: reserved-flag: cp-1: kube-apiserver .* --tls-min-version", "--node-cidr-mask-size, .* rename it", "etcd .* --feature-gates"}},
 		"flag of the kubelet":           {oneNode{}, oneNode{patch: "machine: {kubelet: {extraArgs: {cert-dir: /var/x}}}"}, []string{"error: reserved-flag: cp-1: kubelet .* --cert-dir"}},

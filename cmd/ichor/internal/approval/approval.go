@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -66,6 +67,10 @@ type Candidate struct {
 	BootProblem string
 	// LinkWarning names the links that the config needs and the machine lacks.
 	LinkWarning string
+	// Loss predicts why the agent would hold the next install. It may be nil.
+	Loss *installation.Loss
+	// OtherDisk is the disk that already holds Talos, if spec.install names another.
+	OtherDisk string
 }
 
 // Inspect requires an observation to show the declared machine in maintenance mode.
@@ -87,8 +92,13 @@ func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation
 	c := Candidate{Machine: m, Fingerprint: seen.Fingerprint, Disks: seen.Disks, LinkWarning: LinkWarning(fleet, m, seen)}
 	if cluster := fleet.Cluster(m.Spec.ClusterRef.Name); cluster != nil {
 		c.BootProblem = BootImageProblem(fleet, cluster, m, seen.TalosVersion)
+		c.Loss = InstallerLoss(fleet, m, seen)
+		declared, diskProblem := installDisk(cluster, m, seen.Disks)
 		if seen.Preinstalled != talos.Yes {
-			c.InstallDisk, c.DiskProblem = installDisk(cluster, m, seen.Disks)
+			c.InstallDisk = declared
+			c.DiskProblem = diskProblem
+		} else if seen.SystemDisk != nil && declared != "" && declared != seen.SystemDisk.Path {
+			c.OtherDisk = seen.SystemDisk.Path
 		}
 	}
 	return c, nil
@@ -108,6 +118,12 @@ func (c Candidate) Warnings() (warnings []string) {
 	}
 	if c.DiskProblem != "" {
 		warnings = append(warnings, c.DiskProblem+"; correct spec.install in "+c.Machine.Source.File)
+	}
+	if c.Loss != nil {
+		warnings = append(warnings, c.Loss.Message(c.Machine.Metadata.Name))
+	}
+	if c.OtherDisk != "" {
+		warnings = append(warnings, installation.OtherDisk(c.OtherDisk))
 	}
 	if c.LinkWarning != "" {
 		warnings = append(warnings, c.LinkWarning)

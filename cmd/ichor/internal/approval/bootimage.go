@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -33,17 +34,51 @@ func BootImageProblem(fleet *schema.Fleet, cluster *schema.TalosCluster, m *sche
 }
 
 func neededRelease(fleet *schema.Fleet, cluster schema.TalosCluster, m schema.TalosMachine) string {
+	rendered, err := renderReadable(fleet, cluster, m)
+	if err != nil {
+		return talosrelease.Oldest // Validation reports it.
+	}
+	return talos.OldestRelease(rendered.Config)
+}
+
+// renderReadable renders a machine's config without secrets, and without its patches if they need any.
+func renderReadable(fleet *schema.Fleet, cluster schema.TalosCluster, m schema.TalosMachine) (*talos.Rendered, error) {
 	bundle, err := standInBundle()
 	if err != nil {
-		return talosrelease.Oldest
+		return nil, err
 	}
 	options := talos.RenderOptions{Read: fleet.ReadRef, Platform: "cloud"} // A patch may name the install disk.
 	rendered, err := talos.Render(&cluster, &m, bundle, options)
-	if err != nil {
-		cluster.Spec.Patches, m.Spec.Patches = schema.PatchesSpec{}, nil
-		if rendered, err = talos.Render(&cluster, &m, bundle, options); err != nil {
-			return talosrelease.Oldest // Validation reports it.
-		}
+	if err == nil {
+		return rendered, nil
 	}
-	return talos.OldestRelease(rendered.Config)
+	cluster.Spec.Patches = schema.PatchesSpec{}
+	m.Spec.Patches = nil
+	return talos.Render(&cluster, &m, bundle, options)
+}
+
+// NextInstall compares a machine with its declared installer. It returns false if the fleet is invalid.
+func NextInstall(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation) (installation.Install, bool) {
+	cluster := fleet.Cluster(m.Spec.ClusterRef.Name)
+	if cluster == nil {
+		return installation.Install{}, false
+	}
+	rendered, err := renderReadable(fleet, *cluster, *m)
+	if err != nil {
+		return installation.Install{}, false
+	}
+	return installation.Next(cluster, m, seen, rendered.Installer), true
+}
+
+// InstallerLoss returns why the agent would hold a machine's next install, or nil.
+func InstallerLoss(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation) *installation.Loss {
+	install, known := NextInstall(fleet, m, seen)
+	if !known {
+		return nil
+	}
+	losses := install.Losses()
+	if len(losses) == 0 {
+		return nil
+	}
+	return &losses[0]
 }

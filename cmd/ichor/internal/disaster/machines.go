@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
@@ -149,8 +150,8 @@ func patchesEncryption(comparer *reconcile.Comparer, m *schema.TalosMachine, bun
 }
 
 // firstConfigs renders first configs under the agent's rules for trust and install disks.
-func (r *Recovery) firstConfigs(comparer *reconcile.Comparer) func(string, talos.Observation) (recovery.Config, string) {
-	var warning sync.Once
+func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *reconcile.Comparer) func(string, talos.Observation) (recovery.Config, string) {
+	var warned sync.Map
 	return func(name string, seen talos.Observation) (recovery.Config, string) {
 		m := r.declared[name]
 		if m == nil {
@@ -166,13 +167,15 @@ func (r *Recovery) firstConfigs(comparer *reconcile.Comparer) func(string, talos
 			return recovery.Config{}, fmt.Sprintf("cannot render the config of %s: %s", name, view.Problem)
 		case view.DiskProblem != "":
 			return recovery.Config{}, fmt.Sprintf("cannot install %s: %s", name, view.DiskProblem)
-		case seen.Preinstalled == talos.Yes:
-		case view.Installer.LosesSecureBoot(seen.Installation):
-			return recovery.Config{}, fmt.Sprintf("%s uses Secure Boot and could not boot %s; set spec.install.image to a Secure Boot installer", name, view.Installer.Image)
-		case view.Installer.LosesExtensions(seen.Installation): // Any ISO at hand must do in a disaster.
-			warning.Do(func() {
-				r.source.Noticef("warning: the installer in Git lacks the extensions of the image that %s booted", name)
-			})
+		}
+		for _, loss := range firstInstallLosses(cluster, m, seen, view.Installer) {
+			if loss.Of == installation.SecureBoot {
+				return recovery.Config{}, loss.Message(name)
+			}
+			// Any boot image at hand must do in a disaster.
+			if _, repeated := warned.LoadOrStore(loss.Of, true); !repeated {
+				r.source.Noticef("warning: %s", loss.Message(name))
+			}
 		}
 		rendered, err := comparer.Render(m, seen.Active, true)
 		if err != nil {
@@ -180,4 +183,11 @@ func (r *Recovery) firstConfigs(comparer *reconcile.Comparer) func(string, talos
 		}
 		return recovery.Config{Bytes: rendered.Bytes, Digest: rendered.Digest, Releases: restorecheck.Installed(seen, rendered)}, ""
 	}
+}
+
+func firstInstallLosses(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer talos.Installer) []installation.Loss {
+	if seen.Preinstalled == talos.Yes {
+		return nil // No installer runs.
+	}
+	return installation.Next(cluster, m, seen, installer).Losses()
 }

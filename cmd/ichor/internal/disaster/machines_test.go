@@ -31,7 +31,7 @@ func TestFirstConfig_DHCPAddressAndBootImage(t *testing.T) {
 	c := model.NewScripted("prod", time.Now)
 	m := c.Add("cp-1", schema.RoleControlPlane, "10.0.9.1", uuid)
 	nodes := talos.WithFallbacks(model.Nodes[recovery.Session]{Client: model.Client{Cluster: c}}, r.fallbacks())
-	config := r.firstConfigs(reconcile.NewComparer(fleet, fleet.Clusters[0], bundle, nil, "mark"))
+	config := r.firstConfigs(fleet.Clusters[0], reconcile.NewComparer(fleet, fleet.Clusters[0], bundle, nil, "mark"))
 	observe := func() recovery.Seen {
 		return recovery.LookAt(t.Context(), nodes, []recovery.Machine{{Name: "cp-1", Endpoint: "10.0.0.1"}}, config)["cp-1"]
 	}

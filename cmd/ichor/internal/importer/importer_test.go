@@ -120,6 +120,18 @@ func TestBuild_KeepsDocumentOrder(t *testing.T) {
 	require.Regexp(t, "(?s)rbac.*node", string(fleet.files["patches/controlplane/kubernetes.yaml"]))
 }
 
+func TestBuild_KeepsEachPlatform(t *testing.T) {
+	c, source := newCluster(t, "v1.13", "v1.13.2")
+	c[cp].Installation.Platform = "nocloud"
+	c[w1].Installation.Platform = "nocloud"
+	c[w2].Installation.Platform = "metal"
+	require.NoError(t, source.discover(t.Context(), c, cp, nil, false))
+	fleet := mustBuild(t, source)
+	require.Contains(t, string(fleet.files["cluster.yaml"]), "/nocloud-installer/"+schema.EmptySchematic)
+	require.NotContains(t, string(fleet.files["machines/n1.yaml"]), "installer")
+	require.Contains(t, string(fleet.files["machines/n2.yaml"]), "/metal-installer/"+schema.EmptySchematic)
+}
+
 func TestBuild_DeclaresWhatIsInstalled(t *testing.T) {
 	c, source := newCluster(t, "v1.13", "v1.13.2")
 	c[w1].TalosVersion, c[w2].Installation.Schematic = "v1.13.6", strings.Repeat("ab", 32)

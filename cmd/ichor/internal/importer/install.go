@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
+	"ichor.maesh.dev/internal/installation"
+	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
@@ -45,12 +47,15 @@ func (b *builder) correctInstaller(m *machine) error {
 	if m.Installation.Known {
 		installed = cmp.Or(m.Installation.Schematic, schema.EmptySchematic)
 	}
+	fitting := m.fittingRepository(repository, id)
+	otherKind := fitting != repository
+	repository = fitting
 	unpublished := name == schema.LegacyInstaller && talosrelease.AtLeast(m.TalosVersion, "v1.14")
 	switch version, _, _ := strings.Cut(tag, "@"); {
 	case !m.Running:
 		name = repository + "/" + installed
 		b.Notef("%s: the config has no installer; the fleet declares %s, which 'ichor cluster adopt' accepts", m.Origin, name)
-	case id != "" && installed != id, name == "", unpublished:
+	case id != "" && installed != id, name == "", unpublished, otherKind:
 		name = repository + "/" + installed
 		b.Notef("%s: the config's installer is not what the node runs; the fleet declares %s, which 'ichor cluster adopt' accepts", m.Origin, name)
 	case version != m.TalosVersion && (id != "" || talos.ReleaseOf(old) != ""):
@@ -64,6 +69,20 @@ func (b *builder) correctInstaller(m *machine) error {
 	}
 	m.Config = edited.Config
 	return nil
+}
+
+// fittingRepository corrects a factory's repository to the platform and Secure Boot of the node.
+func (m *machine) fittingRepository(repository, id string) string {
+	installer := talos.Installer{Image: repository + "/" + id, Schematic: id, Declared: true}
+	declared, fromFactory := imagename.Parse(installer.Image)
+	if !fromFactory || !imagename.HasInstaller(declared.Platform) {
+		return repository
+	}
+	install := installation.Install{On: m.Installation, Installer: installer}
+	if install.FittingName() == declared {
+		return repository
+	}
+	return install.FittingName().Repository()
 }
 
 const installKind, diskSelectorField = "UnattendedInstallConfig", "UnattendedInstallConfig.provisioning.diskSelector.match"

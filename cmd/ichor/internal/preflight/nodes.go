@@ -61,6 +61,9 @@ func (c *checker) checkNode(m *schema.TalosMachine, seen talos.Observation, have
 	if problem, _ := approval.LinkProblem(c.fleet, m, seen); problem != "" {
 		return warned(problem, "correct the link names in its patches")
 	}
+	if loss := approval.InstallerLoss(c.fleet, m, seen); loss != nil {
+		return warned(name+" "+loss.Cause, loss.Remedy)
+	}
 	return passed("%s runs Talos %s", name, seen.TalosVersion)
 }
 
@@ -83,6 +86,10 @@ func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.O
 		return failed(errors.New(name+" does not match spec.fingerprint, which changes at every boot"), approve)
 	case candidate.DiskProblem != "":
 		return warned(name+": "+candidate.DiskProblem, "correct spec.install in "+m.Source.File)
+	case candidate.Loss != nil:
+		return warned(name+" "+candidate.Loss.Cause, candidate.Loss.Remedy)
+	case candidate.OtherDisk != "":
+		return warned(name+" stays on "+candidate.OtherDisk+", which is not its install disk", "correct spec.install, or erase that disk")
 	case links != "":
 		return warned(links, "correct the link names in its patches")
 	}

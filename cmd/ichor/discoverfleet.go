@@ -1,0 +1,41 @@
+package main
+
+import (
+	"cmp"
+	"os"
+
+	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// fleetAround returns the fleet of a checkout that init has laid out in the current directory, or an empty one.
+func fleetAround() *schema.Fleet {
+	if _, err := os.Stat("clusters"); err != nil {
+		return &schema.Fleet{}
+	}
+	fleet, _ := schema.Load(os.DirFS("."), []string{"clusters"}) // 'ichor validate' reports the problems.
+	return fleet
+}
+
+// ownImage returns the spec.install.image that a new machine needs, or "" if its cluster's installer suits it.
+func ownImage(fleet *schema.Fleet, document scaffold.Machine, found discoveredMachine) string {
+	m := &schema.TalosMachine{}
+	m.Metadata.Name = document.Name
+	m.Spec.ClusterRef.Name = document.Cluster
+	m.Spec.Role = document.Role
+	m.Spec.Endpoint = document.Endpoint
+	install, known := approval.NextInstall(fleet, m, found.seen)
+	if !known {
+		return found.InstallImage
+	}
+	customized := cmp.Or(install.On.Schematic, schema.EmptySchematic) != schema.EmptySchematic || install.On.Extensions != ""
+	if customized && install.Installer.SameSchematic(install.On) != talos.Yes {
+		return found.InstallImage
+	}
+	if len(install.Losses()) > 0 {
+		return install.FittingImage()
+	}
+	return ""
+}

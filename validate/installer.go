@@ -1,0 +1,107 @@
+package validate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/installation"
+	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// ruleInstaller only warns, because it cannot see the machines. The agent holds a harmful install.
+const ruleInstaller = "installer"
+
+// installField returns the position of the setting that selects a machine's installer.
+func installField(cluster *schema.TalosCluster, m *schema.TalosMachine) schema.Position {
+	if own := m.Spec.Install; own != nil && (own.Image != "" || own.Schematic != nil) {
+		return place(&m.Source, "spec.install")
+	}
+	return place(&cluster.Source, "spec.install")
+}
+
+// checkInstallerName finds a factory image for a platform that does not exist.
+func (r renderedMachine) checkInstallerName() {
+	if !r.Installer.Declared {
+		return
+	}
+	name, fromFactory := imagename.Parse(r.Installer.Image)
+	if fromFactory && !imagename.HasInstaller(name.Platform) {
+		r.groups.add(r.machine, ruleInstaller, Warning, installField(r.cluster, r.machine), fmt.Sprintf(
+			"Talos has no platform %q; use one of %s (Proxmox is nocloud)", r.Redact(name.Platform), strings.Join(imagename.Platforms(), ", ")))
+	}
+}
+
+// checkSchematicsUsed reports a cluster's schematic that every machine overrides. Each machine's cluster must have one.
+func checkSchematicsUsed(machines []renderedMachine) {
+	used := map[*schema.TalosCluster]bool{}
+	for _, r := range machines {
+		if r.cluster.Spec.Install.Schematic.ID == r.Installer.Schematic {
+			used[r.cluster] = true
+		}
+	}
+	for _, r := range machines {
+		if r.cluster.Spec.Install.Schematic.ID != "" && !used[r.cluster] {
+			r.reportOverride()
+		}
+	}
+}
+
+func (r renderedMachine) reportOverride() {
+	r.groups.add(r.machine, ruleInstaller, Warning, place(&r.cluster.Source, "spec.install.schematic"),
+		"the cluster's schematic has no effect, because the machine or a patch names another; to use it, remove that schematic, or the ID from that image")
+}
+
+// checkInstallerChange compares a machine's installer with the one that it had in the old cluster.
+func (r renderedMachine) checkInstallerChange(old *schema.TalosCluster, from talos.Installer) {
+	warn := func(message string) {
+		r.groups.add(r.machine, ruleInstaller, Warning, installField(r.cluster, r.machine), r.Redact(message))
+	}
+	to := r.Installer
+	install := installation.Next(r.cluster, r.machine, talos.Observation{Installation: installation.Assumed(from)}, to)
+	if losses := install.Losses(); len(losses) > 0 {
+		warn(losses[0].Message("judging by its previous installer, the machine"))
+	}
+	if to.Boot.KernelArgs != from.Boot.KernelArgs && !reachGRUB(to) {
+		warn("on a machine that boots with GRUB, the schematic's kernel arguments have no effect; " + installation.GRUBRemedy)
+	}
+	if r.missesNewSchematic(old) {
+		r.reportOverride()
+	}
+}
+
+// reachGRUB reports whether GRUB would boot with all arguments of the installer's schematic.
+func reachGRUB(installer talos.Installer) bool {
+	fromConfig := strings.Fields(installer.Options.KernelArgs)
+	missing := func(arg string) bool { return !slices.Contains(fromConfig, arg) }
+	return installer.Options.ImageCmdline || !slices.ContainsFunc(installer.Boot.Args(), missing)
+}
+
+// missesNewSchematic reports whether an image hides a change to the cluster's schematic. A machine's own file is deliberate.
+func (r renderedMachine) missesNewSchematic(old *schema.TalosCluster) bool {
+	was, is := old.Spec.Install.Schematic, r.cluster.Spec.Install.Schematic
+	if is == nil || is.ID == r.Installer.Schematic {
+		return false
+	}
+	if own := r.machine.Spec.Install; own != nil && own.Schematic != nil {
+		return false
+	}
+	return was == nil || was.ID != is.ID
+}
+
+// withoutRepeats drops a rule's findings that both the fleet and its change have caused.
+func withoutRepeats(findings []Finding, rule string) []Finding {
+	type cause struct {
+		at   schema.Position
+		text string
+	}
+	reported := map[cause]bool{}
+	return slices.DeleteFunc(findings, func(f Finding) bool {
+		key := cause{f.Position, f.cause}
+		repeated := f.Rule == rule && reported[key]
+		reported[key] = true
+		return repeated
+	})
+}
