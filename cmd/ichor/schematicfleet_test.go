@@ -25,7 +25,7 @@ func mockFactory(t *testing.T, old bool) *httptest.Server {
 		_ = json.NewEncoder(w).Encode(versions)
 	})
 	routes.HandleFunc("GET /version/{version}/extensions/official", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `[{"name": "siderolabs/iscsi-tools"}]`)
+		fmt.Fprint(w, `[{"name": "siderolabs/iscsi-tools"}, {"name": "siderolabs/i915"}]`)
 	})
 	routes.HandleFunc("POST /schematics", func(w http.ResponseWriter, r *http.Request) {
 		data, _ := io.ReadAll(r.Body)
@@ -70,6 +70,9 @@ func TestSchematicPush_SendsEachSchematicToItsOwnFactory(t *testing.T) {
 	require.Regexp(t, `^error: schematic.yaml: .* did you mean "siderolabs/iscsi-tools"`, push(oneNode{image: own, schematic: extensions("siderolabs/iscsi-tool")}))
 	require.Regexp(t, `^warning: the images of factory.talos.dev are skipped[^\n]*\n$`, push(oneNode{schematic: iscsi}))
 	require.Empty(t, push(oneNode{image: "registry.example.com/custom", talos: "v1.13.99"}))
+	require.NotContains(t, push(oneNode{image: own, schematic: extensions("siderolabs/i915-ucode")}), "error", "a former name")
+	unchanged := oneNode{image: own, schematic: extensions("siderolabs/unlisted")}
+	require.NotContains(t, runOnChange(t, unchanged, unchanged, "schematic", "push", "--factory", server.URL), "error")
 	server.Close()
 	require.Regexp(t, `^warning: nothing was registered or checked`, push(oneNode{image: own, schematic: iscsi}))
 }

@@ -1,6 +1,7 @@
 package factory
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -39,7 +40,7 @@ func CheckExtensions(ctx context.Context, client *http.Client, factoryURL, versi
 	}
 	unlisted := &UnlistedError{Version: version}
 	for _, name := range extensions {
-		if !slices.Contains(names, name) {
+		if !slices.Contains(names, name) && !slices.Contains(names, currentName(name)) {
 			unlisted.Unlisted = append(unlisted.Unlisted, fmt.Sprintf("%.100q%s", name, suggestion(name, names)))
 		}
 	}
@@ -47,6 +48,26 @@ func CheckExtensions(ctx context.Context, client *http.Client, factoryURL, versi
 		return unlisted
 	}
 	return nil
+}
+
+// renamed has the former names of official extensions, which a factory accepts but does not list.
+var renamed = map[string]string{
+	"amdgpu-firmware":                "amdgpu",
+	"gasket":                         "gasket-driver",
+	"i915-ucode":                     "i915",
+	"nonfree-kmod-nvidia":            "nonfree-kmod-nvidia-lts",
+	"nvidia-container-toolkit":       "nvidia-container-toolkit-lts",
+	"nvidia-fabricmanager":           "nvidia-fabric-manager-lts",
+	"nvidia-open-gpu-kernel-modules": "nvidia-open-gpu-kernel-modules-lts",
+	"talos-vmtoolsd":                 "vmtoolsd-guest-agent",
+	"usb-modem":                      "usb-modem-drivers",
+	"v4l-uvc":                        "v4l-uvc-drivers",
+	"xe-guest-utilities":             "xen-guest-agent",
+}
+
+func currentName(extension string) string {
+	owner, name := path.Split(extension)
+	return owner + cmp.Or(renamed[name], name)
 }
 
 // getList decodes a list that a factory serves. what names it in the error.

@@ -71,7 +71,7 @@ type Result struct {
 // DefaultURL is the public Image Factory.
 const DefaultURL = "https://factory.talos.dev"
 
-// Run checks the images. The version of one that the base has too is not checked again, so that a
+// Run checks the images. The version and extensions of one that the base has too are not checked again, so that a
 // version which is marked broken later fails no unrelated change.
 func (c *Check) Run(ctx context.Context, images, base []Image) error {
 	only, err := parseURL(cmp.Or(c.Only, DefaultURL))
@@ -100,11 +100,8 @@ func (c *Check) Run(ctx context.Context, images, base []Image) error {
 			checked[key] = true
 			c.Report(lists.check(at.Host, image.Version))
 		}
-		if extensions := schematic.Read([]byte(image.Data)).Extensions; len(extensions) > 0 && !c.SkipExtensions && slices.Contains(lists.usable, image.Version) {
-			if err := CheckExtensions(ctx, c.Client, at.String(), image.Version, extensions); err != nil {
-				_, unlisted := errors.AsType[*UnlistedError](err)
-				c.Report(Result{Problem: fmt.Errorf("%s: %w", image.File, err), Failed: unlisted})
-			}
+		if slices.Contains(lists.usable, image.Version) && !slices.Contains(base, image) {
+			c.checkExtensions(ctx, at, image)
 		}
 		if key := [2]string{at.Host, image.Data}; image.File != "" && !pushed[key] {
 			pushed[key] = true
@@ -112,6 +109,17 @@ func (c *Check) Run(ctx context.Context, images, base []Image) error {
 		}
 	}
 	return nil
+}
+
+func (c *Check) checkExtensions(ctx context.Context, at *url.URL, image Image) {
+	extensions := schematic.Read([]byte(image.Data)).Extensions
+	if len(extensions) == 0 || c.SkipExtensions {
+		return
+	}
+	if err := CheckExtensions(ctx, c.Client, at.String(), image.Version, extensions); err != nil {
+		_, unlisted := errors.AsType[*UnlistedError](err)
+		c.Report(Result{Problem: fmt.Errorf("%s: %w", image.File, err), Failed: unlisted})
+	}
 }
 
 func (c *Check) push(ctx context.Context, at *url.URL, image Image) Result {
