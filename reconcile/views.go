@@ -13,6 +13,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/kernelsettings"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/nodeproxy"
@@ -231,7 +232,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		v.Installer.Version = cmp.Or(talos.ReleaseOf(v.Targets.Installer), v.Installer.Version)
 		v.Disk, v.DiskProblem = installDisk(m, wanted.Config, o.Disks)
 		v.Problem = talos.FilesProblem(wanted.Config)
-		if install := wanted.Config.UnattendedInstallConfig(); install != nil {
+		if install := wanted.Config.UnattendedInstallConfig(); install != nil && o.Installation.Platform != imagename.Container {
 			v.InstallReboots = *cmp.Or(install.RebootAfterInstall(), new(install.InstallerImage() != ""))
 		}
 		return v

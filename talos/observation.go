@@ -52,7 +52,8 @@ type Observation struct {
 	ClientCertificateRequired bool
 	// Fingerprint identifies the certificate presented in maintenance mode.
 	Fingerprint string
-	UUID        string
+	// UUID is empty if it was not read, or if the reply to another read was lost.
+	UUID string
 	// BootID is empty in maintenance mode, where it can't be read.
 	BootID       string
 	Stage        string // machine status: maintenance, installing, booting, running, rebooting, resetting, ...

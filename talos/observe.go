@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,7 +29,7 @@ var defaultLimits = limits{dial: 4 * time.Second, read: 5 * time.Second, etcd: 1
 // Observe reads a machine's state concurrently, within 15 seconds, and modifies nothing. It uses
 // the os:reader role except for configs, manifests and the boot ID, which require os:admin. Unreadable parts
 // are left unknown and explained in Problem. Connections are reused between calls and dropped on
-// any error.
+// any error. If a reply is lost, the observation has no UUID, so that nothing is decided from its other parts.
 func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) {
 	ctx, cancel := context.WithTimeout(ctx, c.limits.all)
 	defer cancel()
@@ -60,6 +61,9 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 	}
 	if err != nil {
 		return Observation{At: observation.At, Problem: "it became unreachable during the observation: " + err.Error()}
+	}
+	if look.incomplete {
+		observation.UUID = ""
 	}
 	// Early in a boot, the platform's metadata can be that of the previous boot.
 	observation.Installation.Platform = cmp.Or(look.platform, observation.Installation.Platform)
@@ -156,12 +160,33 @@ type look struct {
 	platform string
 	// broken says that a connection may be at fault for a problem.
 	broken bool
-	wg     sync.WaitGroup
+	// incomplete is set if the reply to a read was lost. The zero values that this leaves would pass for facts.
+	incomplete bool
+	wg         sync.WaitGroup
 }
 
 // read runs one read at the side of the others, with its own deadline. read returns what it found as a function, which is
 // applied alone; on an error nothing is applied, so what was to be read stays unknown.
 func (l *look) read(ctx context.Context, doing string, limit time.Duration, read func(context.Context) (func(*Observation), error)) {
+	l.probe(ctx, doing, limit, func(ctx context.Context) (func(*Observation), error) {
+		apply, err := read(ctx)
+		l.noteLostReply(err)
+		return apply, err
+	})
+}
+
+// noteLostReply marks the observation as incomplete unless err is nil or the machine's own answer.
+func (l *look) noteLostReply(err error) {
+	_, notConnected := errors.AsType[*dialFailure](err)
+	if notConnected || slices.Contains([]codes.Code{codes.DeadlineExceeded, codes.Unavailable, codes.Canceled}, status.Code(err)) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.incomplete = true
+	}
+}
+
+// probe is like read, for what can hang on a machine that must still be repaired. Its result must have a value for unknown.
+func (l *look) probe(ctx context.Context, doing string, limit time.Duration, read func(context.Context) (func(*Observation), error)) {
 	l.wg.Go(func() {
 		defer l.client.scrubber.Recover(l.unhandled(doing))
 		ctx, cancel := context.WithTimeout(ctx, limit)
@@ -175,6 +200,13 @@ func (l *look) read(ctx context.Context, doing string, limit time.Duration, read
 		defer l.mu.Unlock()
 		apply(l.observation)
 	})
+}
+
+// addProblemsOf takes over the failures of a finished look. The caller holds l.mu.
+func (l *look) addProblemsOf(other *look) {
+	l.problems = append(l.problems, other.problems...)
+	l.broken = l.broken || other.broken
+	l.incomplete = l.incomplete || other.incomplete
 }
 
 // unhandled notes a panic. A machine can send anything; nothing that it sends may take this process down.

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"ichor.maesh.dev/internal/installation/imagename"
 )
 
 // UnattendedInstall is the state of a first install by an UnattendedInstallConfig, on Talos 1.14 and
@@ -14,6 +16,8 @@ type UnattendedInstall struct {
 	Pending bool
 	// Error is why the last attempt failed; redacted. Talos clears it during the next attempt.
 	Error string
+	// Unread is set if the config has such an install, and Talos has not reported its status.
+	Unread bool
 }
 
 // Installing reports whether a configured machine has not booted an installed system yet.
@@ -28,6 +32,12 @@ func (l *look) unattendedInstall(ctx context.Context) {
 	if active == nil || active.UnattendedInstallConfig() == nil || kept.installed.Load() {
 		return
 	}
+	if l.platform == imagename.Container {
+		return // Talos installs nothing there.
+	}
+	l.mu.Lock()
+	l.observation.Unattended.Unread = true
+	l.mu.Unlock()
 	l.read(ctx, "reading its install status", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
 		found, err := get[*runtimeres.UnattendedInstallStatus](ctx, l.session.state, runtimeres.NamespaceName,
 			runtimeres.UnattendedInstallStatusType, runtimeres.UnattendedInstallStatusID)

@@ -74,7 +74,7 @@ func (l *look) manifests(ctx context.Context) {
 		}
 	}
 	next.settled = l.observation.At.Sub(next.since) >= manifestsSettle
-	l.read(ctx, "reading its manifests", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+	l.probe(ctx, "reading its manifests", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
 		if admin, _, err := l.client.observeLink(ctx, l.target, RoleAdmin, false); err == nil {
 			all, _ := admin.Manifests(ctx)
 			next.digests = DigestManifests(all, active)

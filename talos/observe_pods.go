@@ -62,7 +62,7 @@ func (l *look) controlPlane(ctx context.Context) {
 	if l.observation.Etcd.ServiceHealthy != Yes {
 		return
 	}
-	l.read(ctx, "checking its API server", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+	l.probe(ctx, "checking its API server", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
 		readyz := l.readyz(ctx, active)
 		return func(o *Observation) { o.APIServer = readyz }, nil
 	})

@@ -94,6 +94,7 @@ func (l *look) admin(ctx context.Context) {
 		defer l.client.scrubber.Recover(l.unhandled("reading its stage"))
 		session, err := l.client.alive(ctx, l.target, RoleAdmin, false)
 		if err != nil {
+			l.noteLostReply(err)
 			l.problem(err)
 			return
 		}
@@ -108,7 +109,7 @@ func (l *look) admin(ctx context.Context) {
 		inner.wg.Wait()
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.problems, l.broken = append(l.problems, inner.problems...), l.broken || inner.broken
+		l.addProblemsOf(&inner)
 		l.observation.BootID = inner.observation.BootID
 		l.observation.Active, l.observation.ActiveDigest = inner.observation.Active, inner.observation.ActiveDigest
 		l.observation.Persistent, l.observation.PersistentDigest = inner.observation.Persistent, inner.observation.PersistentDigest
@@ -118,14 +119,14 @@ func (l *look) admin(ctx context.Context) {
 // etcd reads the etcd side of a control plane. Talos's etcd calls hang until their deadline while etcd doesn't run, so they are
 // made only where the service does, or where that is not known.
 func (l *look) etcd(ctx context.Context) {
-	l.read(ctx, "checking for etcd data", l.client.limits.read, l.session.readData)
+	l.probe(ctx, "checking for etcd data", l.client.limits.read, l.session.readData)
 	l.wg.Go(func() {
 		var first look
 		first.client, first.target, first.session, first.observation = l.client, l.target, l.session, &Observation{}
 		first.read(ctx, "reading its services", l.client.limits.read, l.session.readServices)
 		first.wg.Wait()
 		l.mu.Lock()
-		l.problems, l.broken = append(l.problems, first.problems...), l.broken || first.broken
+		l.addProblemsOf(&first)
 		seen := first.observation.Etcd
 		l.observation.Etcd.Service, l.observation.Etcd.ServiceMessage = seen.Service, seen.ServiceMessage
 		l.observation.Etcd.ServiceHealthy, l.observation.Services = seen.ServiceHealthy, first.observation.Services
@@ -135,7 +136,7 @@ func (l *look) etcd(ctx context.Context) {
 		}
 		l.mu.Unlock()
 		if !known || seen.Service == "Running" {
-			l.read(ctx, "reading etcd's status", l.client.limits.etcd, l.session.readEtcdStatus)
+			l.probe(ctx, "reading etcd's status", l.client.limits.etcd, l.session.readEtcdStatus)
 			l.members(ctx)
 		}
 	})
@@ -143,7 +144,7 @@ func (l *look) etcd(ctx context.Context) {
 
 // members reads the member list; that etcd gives none is a fact about etcd and not a problem of the observation.
 func (l *look) members(ctx context.Context) {
-	l.read(ctx, "reading etcd's members", l.client.limits.etcd, func(ctx context.Context) (func(*Observation), error) {
+	l.probe(ctx, "reading etcd's members", l.client.limits.etcd, func(ctx context.Context) (func(*Observation), error) {
 		members, err := l.session.members(ctx)
 		return func(o *Observation) {
 			if err != nil {

@@ -44,7 +44,7 @@ func (l *look) servingCertificate(ctx context.Context) {
 	if !signsServingCertificate(l.observation.Active) {
 		return
 	}
-	l.read(ctx, "checking its kubelet's serving certificate", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+	l.probe(ctx, "checking its kubelet's serving certificate", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
 		exists, err := l.session.exists(ctx, servingCertificateFile)
 		return func(o *Observation) { o.ServingCertificate = factOf(exists, nil) }, err
 	})

@@ -72,7 +72,7 @@ var statuses = []Info{
 	{"Unreachable", Fault, Inoperable | BlocksRotation | Down, "The machine does not respond", "check its power, its network and spec.endpoint", "guides/sick-node.md#if-it-is-unreachable"},
 	{"WrongMachine", Critical, NeedsOperator | Inoperable | BlocksRotation | Down, "A machine with another UUID responds at the endpoint", "correct spec.endpoint or, if it is the right machine, give it a new name with that UUID", "machines.md#a-new-mainboard"},
 	{"AddressPending", Warning, 0, "The machine responds only at its previous address or maintenanceEndpoint", "give it its address with a patch, DHCP or DNS, or correct spec.endpoint", "machines.md#changing-an-address"},
-	{"IdentityUnknown", Fault, Down, "The UUID of the machine cannot be read", "if this persists, check its console", ""},
+	{"IdentityUnknown", Fault, Down, "The machine responds, but its UUID or part of its state cannot be read", "if this persists, check its console and the network to it", ""},
 	{"ConfigUnread", Fault, 0, "The config of the machine cannot be read", "if this persists, fix the cause in the message", ""},
 	{"NotRunning", Fault, Down, "The machine is installing, rebooting, upgrading or shutting down", "if this persists, check its console", ""},
 	{"NotReady", Fault, Down, "A service or static pod is unhealthy", "run 'ichor node logs MACHINE --cluster CLUSTER' to see why", "rollouts.md#when-a-machine-is-healthy"},

@@ -102,6 +102,8 @@ type Machine struct {
 	Unmet string
 	// DataUnreadable hides whether the machine holds etcd data, until it reboots.
 	DataUnreadable bool
+	// Misread, if set, edits each observation of the machine, as a failed read does.
+	Misread func(*talos.Observation)
 	// Hung is "kubelet" or "etcd" if that service runs without responding, until it restarts.
 	Hung string
 	// Dead keeps the machine from being powered on.

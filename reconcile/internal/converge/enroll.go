@@ -1,6 +1,8 @@
 package converge
 
 import (
+	"cmp"
+
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -45,6 +47,8 @@ func enroll(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 		d.Verdicts[name] = awaitNewApproval(d.In, m, memory)
 	case installing:
 		d.Verdicts[name] = followInstall(d, name, seen)
+	case installUnread:
+		d.Verdicts[name] = core.Verdictf("Configuring", "%s has not reported how far its install is: %s", name, cmp.Or(seen.Problem, "it is booting"))
 	case installStalled:
 		d.Verdicts[name] = reportStalledInstall(d, name)
 	case firstBoot:

@@ -26,6 +26,8 @@ const (
 	// approvalUsed is in maintenance mode, and may not be the machine that was approved.
 	approvalUsed
 	installing
+	// installUnread was installing, and has not said how far it is.
+	installUnread
 	// installStalled has ended its install, but has not booted from its disk.
 	installStalled
 	// firstBoot runs the system that Ichor installed, and is not managed yet.
@@ -50,6 +52,8 @@ func (e enrollment) phase() enrollPhase {
 		return e.maintenancePhase()
 	case e.seen.Installing():
 		return installing
+	case e.memory.Installs && !installEnded(e.seen):
+		return installUnread
 	case e.memory.Installs:
 		return installStalled
 	case awaitsFirstBoot(e.memory):

@@ -48,6 +48,9 @@ func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) co
 	if seen.Config.Problem != "" {
 		return core.Verdictf("RenderFailed", "cannot render the config of %s: %s", name, seen.Config.Problem)
 	}
+	if seen.Preinstalled == talos.Unknown && seen.Problem != "" {
+		return core.Verdictf("Waiting", "cannot read the disks of %s: %s", name, seen.Problem)
+	}
 	if seen.Config.DiskProblem != "" {
 		return core.Verdictf("DiskRefused", "cannot install %s: %s", name, seen.Config.DiskProblem)
 	}

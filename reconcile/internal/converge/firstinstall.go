@@ -15,9 +15,17 @@ const factInstalls = "installs"
 // the boot that received one, and none after it has loaded that from the disk.
 func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
 	view := seen.Config
-	if !seen.Installing() && view.Active != "" && (view.Persistent != memory.ConfigDigest || view.Forecast) {
+	if !installEnded(seen) {
+		return
+	}
+	if view.Persistent != memory.ConfigDigest || view.Forecast {
 		memory.Installs = false
 	}
+}
+
+// installEnded requires the machine's word. Its install status is read only after its config.
+func installEnded(seen core.Seen) bool {
+	return seen.Config.Active != "" && !seen.Unattended.Unread && !seen.Installing()
 }
 
 // followInstall returns the verdict for a machine that has its first config and is installing.

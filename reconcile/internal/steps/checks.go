@@ -51,7 +51,7 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 		}
 		return core.Verdictf("Unreachable", "%s (%s) is unreachable: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no response"))
 	case seen.UUID == "":
-		return core.Verdictf("IdentityUnknown", "cannot read the UUID of the machine at %s (%s) to confirm that it is %s",
+		return core.Verdictf("IdentityUnknown", "the machine at %s does not answer every read (%s), so the state of %s is unknown",
 			m.Spec.Endpoint, cmp.Or(seen.Problem, "no reason given"), name)
 	}
 	return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, but %s is declared with %s; %s",
