@@ -10,8 +10,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/meta"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
-
 	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/talos/internal/links"
 )
 
@@ -28,7 +30,11 @@ func (s *Session) readLinks(ctx context.Context) (func(*Observation), error) {
 	if err != nil {
 		return nil, err
 	}
-	inventory := &links.Inventory{Links: all, Addresses: map[string][]netip.Prefix{}, External: s.hasExternalNetwork(ctx)}
+	external, err := s.hasExternalNetwork(ctx)
+	if err != nil {
+		return nil, err
+	}
+	inventory := &links.Inventory{Links: all, Addresses: map[string][]netip.Prefix{}, External: external}
 	for _, address := range addresses {
 		spec := address.TypedSpec()
 		inventory.Addresses[spec.LinkName] = append(inventory.Addresses[spec.LinkName], spec.Address)
@@ -37,21 +43,20 @@ func (s *Session) readLinks(ctx context.Context) (func(*Observation), error) {
 }
 
 // hasExternalNetwork reports whether something other than the config may give the machine an address.
-// What cannot be read counts as such, so that it withholds no config.
-func (s *Session) hasExternalNetwork(ctx context.Context) bool {
-	platform, err := get[*runtimeres.PlatformMetadata](ctx, s.state, runtimeres.NamespaceName, runtimeres.PlatformMetadataType, runtimeres.PlatformMetadataID)
-	if err == nil && platform.TypedSpec().Platform != "metal" || err != nil && !errors.Is(err, errMissing) {
-		return true
+func (s *Session) hasExternalNetwork(ctx context.Context) (bool, error) {
+	platform, err := s.bootedPlatform(ctx)
+	if err != nil {
+		return false, err
+	}
+	if platform != "" && platform != imagename.Metal {
+		return true, nil
 	}
 	_, err = get[*runtimeres.MetaKey](ctx, s.state, runtimeres.NamespaceName, runtimeres.MetaKeyType, runtimeres.MetaKeyTagToID(meta.MetalNetworkPlatformConfig))
 	if !errors.Is(err, errMissing) {
-		return true
+		return err == nil, err
 	}
-	cmdline, err := get[*runtimeres.KernelCmdline](ctx, s.state, runtimeres.NamespaceName, runtimeres.KernelCmdlineType, runtimeres.KernelCmdlineID)
-	if err != nil {
-		return !errors.Is(err, errMissing)
-	}
-	return configuresNetwork(strings.Fields(cmdline.TypedSpec().Cmdline))
+	cmdline, err := s.cmdline(ctx)
+	return configuresNetwork(strings.Fields(cmdline)), err
 }
 
 // configuresNetwork reports whether kernel arguments set an address or create a link.
@@ -69,6 +74,8 @@ func (o Observation) CheckLinks(name string, rendered *Rendered) (problem string
 		return "", false
 	}
 	inventory, installer := *o.Links, rendered.Installer
+	inventory.Endpoint, _ = netip.ParseAddr(rendered.host) // A DNS name is not checked.
+	inventory.LiteralAliases = !talosrelease.AtLeast(installer.Version, "v1.13")
 	var args []string
 	if install := rendered.Config.Machine().Install(); install != nil {
 		args = install.ExtraKernelArgs()

@@ -78,6 +78,8 @@ type Rendered struct {
 	hidden hiddenPaths
 	// hostname is what the patches left of it.
 	hostname string
+	// host is that of the machine's spec.endpoint.
+	host string
 }
 
 // RenderError describes why a config cannot be rendered, with the source position of the cause.
@@ -228,7 +230,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	warnings = r.redact(warnings, base, mode)
 	return &Rendered{
 		Config: loaded, Bytes: text, Warnings: warnings, Pending: pending, Desired: desired,
-		Installer: installer, hidden: r.hidden, hostname: hostnameOf(patched),
+		Installer: installer, hidden: r.hidden, hostname: hostnameOf(patched), host: r.machine.Spec.Host(),
 	}, nil
 }
 

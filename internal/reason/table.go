@@ -53,7 +53,7 @@ var statuses = []Info{
 	{"NeedsApproval", Warning, NeedsOperator | Approvable, "The machine is back in maintenance mode, and its approval is used up", "check its console, then run 'ichor approve MACHINE --cluster CLUSTER --push'", "guides/troubleshooting.md#the-first-install-fails"},
 	{"ControlPlaneOverCap", Warning, NeedsOperator, "More than count + 1 control planes are approved", "raise spec.controlPlane.count, or remove a control plane", ""},
 	{"DiskRefused", Fault, NeedsOperator | FailsCommit, "The install disk is missing, read-only or not empty", "correct spec.install, or erase old data with 'ichor node reclaim MACHINE --cluster CLUSTER'", "operations/reclaim.md"},
-	{"LinkRefused", Fault, NeedsOperator | FailsCommit, "The first config would leave the machine without an address, or its virtual IP without a link", "correct the network patches as the message says", "machines.md#links"},
+	{"LinkRefused", Fault, NeedsOperator | FailsCommit, "The first config would leave the machine without its address, or its virtual IP without a link", "correct the network patches as the message says", "machines.md#links"},
 	{"WrongVersion", Fault, NeedsOperator | FailsCommit, "The machine booted a Talos version that cannot join", "boot it from the version in the message", "upgrades.md#machines-that-join-meanwhile"},
 	{"ConfigRefused", Fault, FailsCommit, "Talos refused the first config, which is retried", "correct the cause in the message", ""},
 	{"NotConfigured", Fault, 0, "The first config was not delivered, and is retried", "if this persists, fix the cause in the message", ""},

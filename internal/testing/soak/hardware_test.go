@@ -26,6 +26,7 @@ func TestLinks_FirstConfigIsWithheld(t *testing.T) {
 	t.Parallel()
 	for cause, patch := range map[string]string{
 		"the config gives cp-1 no address": "{apiVersion: v1alpha1, kind: LinkConfig, name: ens18, mtu: 9000}",
+		"the config takes the address":     "{apiVersion: v1alpha1, kind: VLANConfig, name: v5, vlanID: 5, parent: ens18, addresses: [{address: 10.5.0.11/24}]}",
 		"cp-1 has no link enp1s0":          fleettest.VIPPatch("10.0.1.10", "enp1s0"),
 	} {
 		t.Run(cause, func(t *testing.T) {

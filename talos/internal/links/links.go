@@ -23,6 +23,10 @@ type Inventory struct {
 	Addresses map[string][]netip.Prefix
 	// External is set if the platform, META or a kernel argument may configure the network too.
 	External bool
+	// Endpoint is where the machine must respond with the config. It is invalid for a DNS name.
+	Endpoint netip.Addr
+	// LiteralAliases is set before Talos 1.13, which does not number an alias such as net%d.
+	LiteralAliases bool
 }
 
 // Result is what a config would do on a machine.
@@ -32,6 +36,8 @@ type Result struct {
 	VIP     bool
 	// NoAddress is set if the machine would get no address, and NeverAddress if no machine would.
 	NoAddress, NeverAddress bool
+	// LosesEndpoint is set if it would get addresses, but not keep its endpoint.
+	LosesEndpoint bool
 }
 
 // Check resolves the links of a config.
@@ -48,15 +54,16 @@ func Check(c config.Config, inventory *Inventory) Result {
 		missing := r.missing(u.link, 0)
 		result.Missing = append(result.Missing, missing...)
 		result.VIP = result.VIP || u.vip && !r.works(u.link, 0)
-		declared = declared || u.address
+		declared = declared || u.hasAddress()
 	}
 	slices.Sort(result.Missing)
 	result.Missing = slices.Compact(result.Missing)
-	addressed := slices.ContainsFunc(r.uses, func(u use) bool { return u.address && r.works(u.link, 0) })
+	addressed := slices.ContainsFunc(r.uses, func(u use) bool { return u.hasAddress() && r.works(u.link, 0) })
 	if len(c.NetworkBGPInstanceConfigs()) > 0 || inventory.onlyIPv6() {
 		return result // BGP routes an address on any link, and the kernel configures IPv6 by itself.
 	}
-	result.NoAddress = !addressed && (!c.RunDefaultDHCPOperators() || !r.defaultDHCP())
+	result.NoAddress = !addressed && len(r.defaultDHCP(c)) == 0
+	result.LosesEndpoint = !result.NoAddress && r.losesEndpoint(c)
 	result.NeverAddress = !declared && !c.RunDefaultDHCPOperators()
 	return result
 }
@@ -64,7 +71,16 @@ func Check(c config.Config, inventory *Inventory) Result {
 // Harmful reports whether the result is certain to strand the machine, or to leave its virtual IP unserved.
 // otherKernel is set if the machine will boot another system, whose drivers and link names may differ.
 func (r Result) Harmful(inventory *Inventory, otherKernel bool) bool {
-	return !inventory.External && (r.NeverAddress || !otherKernel && (r.NoAddress || r.VIP))
+	if inventory.External {
+		return false
+	}
+	if r.NeverAddress {
+		return true
+	}
+	if otherKernel && len(r.Missing) > 0 {
+		return false
+	}
+	return r.NoAddress || r.LosesEndpoint || r.VIP
 }
 
 // Describe returns what is wrong, or "".
@@ -78,6 +94,10 @@ func (r Result) Describe(machine string, inventory *Inventory) string {
 	}
 	if r.NoAddress {
 		parts = append(parts, fmt.Sprintf("the config gives %s no address, because Talos runs no default DHCP on a configured link, or with any link document, so add a DHCPv4Config or an address", machine))
+	}
+	if r.LosesEndpoint {
+		parts = append(parts, fmt.Sprintf("the config takes the address %s from %s, because it ends the default DHCP on %s, so add a DHCPv4Config or that address, "+
+			"or declare the new address in spec.endpoint and this one in spec.maintenanceEndpoint", inventory.Endpoint, machine, inventory.holderOfEndpoint()))
 	}
 	if parts == nil {
 		return ""

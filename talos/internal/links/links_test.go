@@ -104,3 +104,43 @@ func TestCheck_IPv6NeedsNoConfig(t *testing.T) {
 	inventory.Addresses["ens18"] = []netip.Prefix{netip.MustParsePrefix("2001:db8::1/64")}
 	require.Zero(t, links.Check(config, inventory))
 }
+
+func TestCheck_EndpointSurvives(t *testing.T) {
+	const elsewhere = "addresses: [{address: 10.5.0.11/24}]"
+	vlan := doc("VLANConfig", "name: v5, vlanID: 5, parent: ens18, "+elsewhere)
+	bond := doc("BondConfig", "name: bond0, bondMode: active-backup, links: [ens18, ens19]")
+	for name, test := range map[string]struct {
+		config, endpoint string
+		lost             bool
+	}{
+		"lone VLAN":            {vlan, "10.0.0.11", true},
+		"DHCP on the VLAN":     {vlan + doc("DHCPv4Config", "name: v5"), "10.0.0.11", true},
+		"second link":          {doc("LinkConfig", "name: ens19, "+elsewhere), "10.0.0.11", true},
+		"only DHCPv6":          {doc("DHCPv6Config", "name: ens18"), "10.0.0.11", true},
+		"legacy VLAN":          {legacy("{interface: ens18, vlans: [{vlanId: 5, dhcp: true}]}"), "10.0.0.11", true},
+		"legacy second link":   {legacy("{interface: ens19, addresses: [10.5.0.11/24]}"), "10.0.0.11", false},
+		"legacy DHCP":          {legacy("{interface: ens18, dhcp: true}"), "10.0.0.11", false},
+		"VLAN beside DHCP":     {vlan + doc("DHCPv4Config", "name: enp0s18"), "10.0.0.11", false},
+		"DHCP on a bond":       {bond + doc("DHCPv4Config", "name: bond0"), "10.0.0.11", false},
+		"static address":       {doc("LinkConfig", "name: ens18, addresses: [{address: 10.0.0.11/24}]"), "10.0.0.11", false},
+		"endpoint on the VLAN": {vlan, "10.5.0.11", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			config, err := configloader.NewFromBytes([]byte(test.config))
+			require.NoError(t, err)
+			inventory := machine()
+			inventory.Endpoint = netip.MustParseAddr(test.endpoint)
+			result := links.Check(config, inventory)
+			require.Equal(t, links.Result{LosesEndpoint: test.lost}, result)
+			require.Equal(t, test.lost, result.Harmful(inventory, true), "another kernel would not help")
+		})
+	}
+}
+
+func TestCheck_OlderTalosDoesNotNumberAliases(t *testing.T) {
+	config, err := configloader.NewFromBytes([]byte(doc("LinkAliasConfig", "name: 'net%d', selector: {match: 'true'}") + doc("DHCPv4Config", "name: net0")))
+	require.NoError(t, err)
+	inventory := machine()
+	inventory.LiteralAliases = true
+	require.Equal(t, links.Result{Missing: []string{"net0"}, NoAddress: true}, links.Check(config, inventory))
+}

@@ -15,6 +15,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/proto"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // maxDepth bounds a chain of links, such as a VLAN on a bridge on a bond, and ends a cycle.
@@ -23,11 +25,16 @@ const maxDepth = 8
 // use is one mention of a link.
 type use struct {
 	link string
-	// address is set if it gives the link a static address or DHCP.
-	address, vip bool
+	// static are the addresses that it gives the link.
+	static []netip.Addr
+	// dhcp is set for any DHCP, and dhcp4 if that includes IPv4.
+	dhcp, dhcp4 bool
+	vip         bool
 	// passive is set if it leaves the link to the default DHCP.
 	passive bool
 }
+
+func (u use) hasAddress() bool { return u.dhcp || slices.ContainsFunc(u.static, usable) }
 
 type resolver struct {
 	*Inventory
@@ -35,7 +42,9 @@ type resolver struct {
 	names map[string]string
 	// created has the links that the config creates, with the links below them. One without any, such as a dummy, has nil.
 	created map[string][]string
-	uses    []use
+	// vlans are those of them that are on another network than the link below.
+	vlans []string
+	uses  []use
 }
 
 func newResolver(c config.Config, inventory *Inventory) *resolver {
@@ -71,11 +80,17 @@ func (r *resolver) addAliases(aliases []config.NetworkLinkAliasConfig) {
 				matched = append(matched, link.Metadata().ID())
 			}
 		}
-		if len(matched) > 1 && !alias.IsPatternAlias() {
+		numbered := alias.IsPatternAlias() && !r.LiteralAliases
+		if len(matched) > 1 && !numbered {
 			continue
 		}
 		for n, id := range slices.DeleteFunc(matched, func(id string) bool { return taken[id] }) {
-			r.names[strings.Replace(alias.Name(), "%d", strconv.Itoa(n), 1)], taken[id] = id, true
+			name := alias.Name()
+			if numbered {
+				name = strings.Replace(name, "%d", strconv.Itoa(n), 1)
+			}
+			r.names[name] = id
+			taken[id] = true
 		}
 	}
 }
@@ -86,6 +101,7 @@ func (r *resolver) documents(c config.Config) {
 		case config.NetworkPhysicalLinkConfig:
 		case config.NetworkVLANConfig:
 			r.created[link.Name()] = []string{typed.ParentLink()}
+			r.vlans = append(r.vlans, link.Name())
 		case config.NetworkVethConfig:
 			r.created[link.Name()], r.created[typed.Peer().Name()] = nil, nil
 		case interface{ Links() []string }:
@@ -93,11 +109,12 @@ func (r *resolver) documents(c config.Config) {
 		default:
 			r.created[link.Name()] = nil
 		}
-		hasAddress := slices.ContainsFunc(link.Addresses(), func(a config.NetworkAddressConfig) bool { return usable(a.Address().Addr()) })
-		r.uses = append(r.uses, use{link: link.Name(), address: hasAddress})
+		static := xslices.Map(link.Addresses(), func(a config.NetworkAddressConfig) netip.Addr { return a.Address().Addr() })
+		r.uses = append(r.uses, use{link: link.Name(), static: static})
 	}
 	for _, dhcp := range c.NetworkDHCPConfigs() {
-		r.uses = append(r.uses, use{link: dhcp.Name(), address: true})
+		_, v4 := dhcp.(config.NetworkDHCPv4Config)
+		r.uses = append(r.uses, use{link: dhcp.Name(), dhcp: true, dhcp4: v4})
 	}
 	for _, vip := range c.NetworkVirtualIPConfigs() {
 		r.uses = append(r.uses, use{link: vip.Link(), vip: true, passive: true})
@@ -130,20 +147,21 @@ func (r *resolver) device(d config.Device) {
 		if port := d.BridgePort(); port != nil {
 			r.created[port.Master()] = append(r.created[port.Master()], name)
 		}
-		r.uses = append(r.uses, use{link: name, address: d.DHCP() || anyUsable(d.Addresses()), vip: d.VIPConfig() != nil})
+		r.uses = append(r.uses, use{link: name, static: parseAddresses(d.Addresses()), dhcp: d.DHCP(), dhcp4: d.DHCP() && d.DHCPOptions().IPv4(), vip: d.VIPConfig() != nil})
 		for _, vlan := range d.Vlans() {
 			child := fmt.Sprint(name, ".", vlan.ID())
 			r.created[child] = []string{name}
-			r.uses = append(r.uses, use{link: child, address: vlan.DHCP() || anyUsable(vlan.Addresses()), vip: vlan.VIPConfig() != nil})
+			r.vlans = append(r.vlans, child)
+			r.uses = append(r.uses, use{link: child, static: parseAddresses(vlan.Addresses()), dhcp: vlan.DHCP(), dhcp4: vlan.DHCP() && vlan.DHCPOptions().IPv4(), vip: vlan.VIPConfig() != nil})
 		}
 	}
 }
 
-func anyUsable(addresses []string) bool {
-	return slices.ContainsFunc(addresses, func(text string) bool {
+func parseAddresses(addresses []string) []netip.Addr {
+	return xslices.Map(addresses, func(text string) netip.Addr {
 		host, _, _ := strings.Cut(text, "/")
-		address, err := netip.ParseAddr(host)
-		return err != nil || usable(address)
+		address, _ := netip.ParseAddr(host) // Validation reports an invalid one.
+		return address
 	})
 }
 
@@ -187,8 +205,11 @@ func (r *resolver) works(name string, depth int) bool {
 	return r.names[name] != "" && r.names[name] != "lo"
 }
 
-// defaultDHCP reports whether a connected physical link is left to Talos's default.
-func (r *resolver) defaultDHCP() bool {
+// defaultDHCP returns the connected physical links that are left to Talos's default.
+func (r *resolver) defaultDHCP(c config.Config) (names []string) {
+	if !c.RunDefaultDHCPOperators() {
+		return nil
+	}
 	configured := map[string]bool{}
 	for _, u := range r.uses {
 		configured[r.names[u.link]] = configured[r.names[u.link]] || !u.passive
@@ -196,7 +217,12 @@ func (r *resolver) defaultDHCP() bool {
 			configured[r.names[lower]] = true
 		}
 	}
-	return slices.ContainsFunc(r.physical(), func(link *network.LinkStatus) bool {
-		return !configured[link.Metadata().ID()] && (link.TypedSpec().LinkState || len(r.Addresses[link.Metadata().ID()]) > 0)
-	})
+	for _, link := range r.physical() {
+		name := link.Metadata().ID()
+		connected := link.TypedSpec().LinkState || len(r.Addresses[name]) > 0
+		if connected && !configured[name] {
+			names = append(names, name)
+		}
+	}
+	return names
 }
