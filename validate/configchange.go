@@ -146,7 +146,8 @@ func encryptionChanges(cluster string, before, after *configs, history History) 
 	var groups findingGroups
 	for _, m := range changed {
 		id := installationID(m)
-		severity, advice := Error, "Talos cannot convert an installed volume and would fail the next boot; remove the machine, then add it again with this setting"
+		severity, advice := Error, "Talos cannot convert an installed volume and would fail the next boot; remove the machine, then add it again with this setting; "+
+			"if it is still in maintenance mode, approve it again in this change with 'ichor approve MACHINE'"
 		if reverted[id] {
 			severity, advice = Warning, "this reverts an earlier change, and is applied only if it matches the node"
 		}

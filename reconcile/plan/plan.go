@@ -15,7 +15,6 @@ import (
 	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -153,14 +152,14 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 		before = p.change.Base.Cluster(name)
 	}
 	after := p.change.Proposed.Cluster(name)
+	if err := c.acceptUninstalled(ctx); err != nil {
+		return Cluster{}, err
+	}
 	c.refusals()
 	switch {
 	case len(c.out.Refused) > 0:
 		c.out.Reason, c.out.Message = "RevisionRefused", "the agent would refuse this change and stay on the previous revision"
-		// The agent applies these two rules to each machine, not to the commit.
-		if !slices.ContainsFunc(p.stopped.Of(name), func(f validate.Finding) bool {
-			return f.Rule != transition.Rule && f.Rule != validate.RuleVolumeEncryption
-		}) {
+		if !slices.ContainsFunc(p.stopped.Of(name), refusesCommit) {
 			c.out.Message = "the agent would not send the new config to these machines"
 		}
 	case after == nil:

@@ -9,10 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
 )
 
 // unguardedNodes sends each dry run that a plan asks for.
@@ -80,4 +82,54 @@ func TestLivePlan_NamesAFailingMachine(t *testing.T) {
 		require.NoError(s.t, err)
 		require.Contains(s.t, strings.Join(report.Clusters[0].Notes, "\n"), "w-1 is not healthy")
 	})
+}
+
+// livePlan plans the fleet's files against the machines, with the findings of a change from base, which may be nil.
+func (s *scenario) livePlan(base *schema.Fleet) *plan.Report {
+	s.t.Helper()
+	fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
+	rendering, err := validate.RenderChange(base, fleet, s.keys.Identities, nil)
+	require.NoError(s.t, err)
+	client := model.Client{Cluster: s.cluster.c.Cluster}
+	look := &plan.Look{
+		Nodes: func(*talos.Bundle) plan.Nodes { return unguardedNodes{client} },
+		Kubernetes: func(*talos.Bundle, []string) (reconcile.Kubernetes, error) {
+			return model.Kubernetes{Client: client}, nil
+		},
+	}
+	report, err := plan.Of(s.t.Context(), plan.Change{Base: base, Proposed: fleet, Findings: rendering.Findings},
+		plan.Options{Now: time.Now(), Identities: s.keys.Identities, Look: look})
+	require.NoError(s.t, err)
+	return report
+}
+
+func (s *scenario) liveNotes() string { return strings.Join(s.livePlan(nil).Clusters[0].Notes, "\n") }
+
+func TestLivePlan_ApprovedIsNotInstalled(t *testing.T) {
+	t.Parallel()
+	for _, installed := range []bool{false, true} {
+		play(t, 1, 0, func(s *scenario) {
+			base, _ := schema.Load(s.fleet.tree(), []string{"."})
+			s.cluster.stateKeys = []string{nodeKey}
+			report := s.livePlan(base)
+			require.Equal(t, installed, report.Refused)
+			require.Contains(t, report.Findings[0].Message, "'ichor approve MACHINE'")
+		}, unreported, func(s *scenario) {
+			s.noAgent = !installed
+			s.unready = !installed
+		})
+	}
+}
+
+func TestLivePlan_NamesADowngradeAndALaterHold(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.locked(func() {
+			s.want(s.cluster, "w-1", schema.RoleWorker, true)
+			s.machine("w-1").Version = "v1.13.9"
+		})
+		notes := s.liveNotes()
+		require.Contains(t, notes, "w-1: the install downgrades the booted Talos v1.13.9 to v1.13.6")
+		require.Contains(t, notes, "cp-1: the next upgrade is held, because the machine runs on nocloud")
+	}, onNoCloud, unreported)
 }

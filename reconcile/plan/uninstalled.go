@@ -1,0 +1,71 @@
+package plan
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
+)
+
+// refusesCommit is false for the rules that the agent applies to each machine instead.
+func refusesCommit(f validate.Finding) bool {
+	return f.Rule != transition.Rule && f.Rule != validate.RuleVolumeEncryption
+}
+
+// acceptUninstalled turns the errors about installed machines into warnings if a live plan shows that they
+// harm no machine. Validation takes every approved machine for an installed one.
+func (c *clusterPlan) acceptUninstalled(ctx context.Context) error {
+	stopping := c.stopped.Of(c.name)
+	if c.options.Look == nil || len(stopping) == 0 || slices.ContainsFunc(stopping, refusesCommit) {
+		return nil
+	}
+	if !c.harmsNoMachine(ctx) {
+		return ctx.Err()
+	}
+	findings := slices.Clone(c.report.Findings)
+	for n, f := range findings {
+		if f.Cluster == c.name && f.Severity == validate.Error && !refusesCommit(f) {
+			findings[n].Severity = validate.Warning
+			findings[n].Message = "no installed machine is affected now: " + f.Message
+		}
+	}
+	c.report.Findings = findings
+	c.stopped = reconcile.StoppedBy(findings)
+	return nil
+}
+
+// harmsNoMachine reports whether every approved machine is seen to be in maintenance mode, or safe with its new config.
+func (c *clusterPlan) harmsNoMachine(ctx context.Context) bool {
+	fleet := c.change.Proposed
+	bundle, err := reconcile.OpenBundle(fleet, fleet.Cluster(c.name), c.options.Identities)
+	if err != nil {
+		return false
+	}
+	proposed := c.side(fleet, "", bundle, unknownMark)
+	nodes := c.options.Look.Nodes(bundle)
+	defer func() { _ = nodes.Close() }()
+	observed := reconcile.Observe(ctx, nodes, reconcile.Targets(proposed.cluster, &statefile.State{}), reconcile.DefaultTiming())
+	for _, m := range proposed.cluster.Machines {
+		if m.Spec.Approved && !unharmed(proposed.compare, m, observed[m.Metadata.Name]) {
+			return false
+		}
+	}
+	return true
+}
+
+func unharmed(compare *reconcile.Comparer, m *schema.TalosMachine, seen talos.Observation) bool {
+	if !strings.EqualFold(seen.UUID, m.Spec.UUID) {
+		return false
+	}
+	if seen.Mode == talos.ModeMaintenance {
+		return true
+	}
+	view := compare.View(m, seen)
+	return view.Active != "" && view.Problem == "" && view.Unsafe == ""
+}
