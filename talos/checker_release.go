@@ -42,13 +42,16 @@ func (r *renderer) reserved(flags []talosrelease.Flag, version string) (found []
 	return found
 }
 
-// tooNew reports the fields that a Talos version does not have.
+// tooNew reports the fields and values that a Talos version does not have.
 func (r *renderer) tooNew(provider config.Provider, version string) (found []*RenderError) {
 	for _, document := range provider.Documents() {
-		for _, field := range talosrelease.NewerFields(document) {
+		for _, field := range append(talosrelease.NewerFields(document), talosrelease.NewerValues(document)...) {
 			// A document that is too new as a whole has its own finding.
 			if needs := field.Needs(version); needs != "" && talosrelease.AtLeast(version, talosrelease.OfKind(field.Kind)) {
 				name := strings.TrimPrefix(field.Kind+"."+strings.Join(field.Path, "."), "v1alpha1.")
+				if field.Value != "" {
+					name = field.Value + " in " + name
+				}
 				found = append(found, &RenderError{Position: r.mention(field.Path[len(field.Path)-1]),
 					Message: fmt.Sprintf("%s needs Talos %s or later; upgrade first, or remove the field", name, needs)})
 			}

@@ -2,6 +2,7 @@ package validate
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common/types"
@@ -111,7 +112,7 @@ func releaseFunctions(known releases) []cel.EnvOption {
 					return types.WrapErr(err)
 				}
 				if release == talosrelease.Untested { // This is the range of talosrelease.CheckKubernetes.
-					return list(known.kubernetes[talosrelease.Newest][1:])
+					return list(slices.Concat(known.kubernetes[talosrelease.Newest][1:], []string{talosrelease.UntestedKubernetes}))
 				}
 				return list(known.kubernetes[release])
 			}))),

@@ -181,13 +181,13 @@ spec:
     message: >-
       release(self.spec.talosVersion) == untestedRelease()
       ? "%s cannot run Talos %s: this ichor supports %s to %s; use a newer ichor, or accept the risk with the annotation ichor.maesh.dev/allow-untested: %s"
-        .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1], untestedRelease()])
+        .format([self.metadata.name, self.spec.talosVersion, 'v1.11', talosReleases()[talosReleases().size() - 1], untestedRelease()])
       : semver(self.spec.talosVersion).isGreaterThan(semver(talosReleases()[talosReleases().size() - 1] + '.0'))
       ? "%s cannot run Talos %s: this ichor supports %s to %s; use a newer ichor, or a %s version"
-        .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1],
+        .format([self.metadata.name, self.spec.talosVersion, 'v1.11', talosReleases()[talosReleases().size() - 1],
           talosReleases()[talosReleases().size() - 1]])
       : "%s cannot run Talos %s: this ichor supports %s to %s; use one of those"
-        .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1]])
+        .format([self.metadata.name, self.spec.talosVersion, 'v1.11', talosReleases()[talosReleases().size() - 1]])
 
   # The Talos version must support the Kubernetes version.
   - name: kubernetes-version
@@ -232,7 +232,7 @@ spec:
       && cluster.metadata.annotations[?'ichor.maesh.dev/allow-untested'].orValue('') == untestedRelease()
     message: >-
       "%s cannot run Talos %s: this ichor supports %s to %s; use one of those, or a newer ichor%s"
-      .format([self.metadata.name, self.spec.talosVersion, talosReleases()[0], talosReleases()[talosReleases().size() - 1],
+      .format([self.metadata.name, self.spec.talosVersion, 'v1.11', talosReleases()[talosReleases().size() - 1],
         release(self.spec.talosVersion) != untestedRelease() ? ''
         : ', or accept the risk with the annotation ichor.maesh.dev/allow-untested: %s in %s'.format([untestedRelease(), file(cluster)])])
 

@@ -18,7 +18,7 @@ func TestUntestedTalos(t *testing.T) {
 	kubernetes := known.kubernetes[talosrelease.Newest]
 	versions := strings.NewReplacer("OLDER", talosrelease.Offset(talosrelease.Newest, -1), "NEWEST", talosrelease.Newest,
 		"NEXT", talosrelease.Untested, "LATER", talosrelease.Offset(talosrelease.Untested, 1),
-		"DROPPED", kubernetes[0], "UNKNOWN", talosrelease.Offset(kubernetes[len(kubernetes)-1], 1))
+		"DROPPED", kubernetes[0], "ADDED", talosrelease.Offset(kubernetes[len(kubernetes)-1], 1), "UNKNOWN", talosrelease.Offset(kubernetes[len(kubernetes)-1], 2))
 	const warning = "warning talos-untested"
 	for name, test := range map[string]struct{ old, proposed, want string }{
 		"allowed":             {"talos=NEWEST.1", "talos=NEXT.0 allow-untested=NEXT", warning},
@@ -31,6 +31,7 @@ func TestUntestedTalos(t *testing.T) {
 		"annotated machine":   {"", "talos=NEWEST.1\nmachine prod/w-1 talos=NEXT.0 allow-untested=NEXT", "error talos-version"},
 		"skipped version":     {"talos=OLDER.1", "talos=NEXT.0 allow-untested=NEXT", "error talos-upgrade, " + warning},
 		"dropped Kubernetes":  {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=DROPPED.0", "error kubernetes-version, " + warning},
+		"next Kubernetes":     {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=ADDED.0", warning},
 		"unknown Kubernetes":  {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=UNKNOWN.0", "error kubernetes-version, " + warning},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -78,7 +79,7 @@ The GitHub workflow also runs on Gitea and Forgejo. It installs Ichor from --ci-
 	flags.StringVar(&f.endpoint, "endpoint", "", "Kubernetes API URL: a virtual IP, load balancer or DNS name (default: the only control plane)")
 	flags.StringVar(&f.vipLink, "vip-link", "", "network interface on which the control planes share the --endpoint address as a virtual IP")
 	f.shape.add(flags)
-	flags.StringVar(&f.talosVersion, "talos-version", "", "version of Talos (default: "+defaultTalosVersion+", or an older release that a machine booted)")
+	flags.StringVar(&f.talosVersion, "talos-version", "", "version of Talos (default: "+defaultTalosVersion+", or the release that the machines booted)")
 	flags.StringVar(&f.kubernetesVersion, "kubernetes-version", "", "version of Kubernetes (default: that of the Talos release)")
 	flags.StringArrayVar(&f.controlPlanes, "control-plane", nil, "a control plane, as NAME=ADDRESS[,UUID] (may be repeated)")
 	flags.StringArrayVar(&f.workers, "worker", nil, "a worker, as NAME=ADDRESS[,UUID] (may be repeated)")
@@ -341,6 +342,9 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	if err != nil {
 		return nil, err
 	}
+	if f.untested() != "" {
+		contract = talosrelease.Newest
+	}
 	bundle, err := generateBundle(contract)
 	if err != nil {
 		return nil, cannot(fmt.Errorf("generating the Talos secrets: %w", err), "set --talos-version to a supported version")
@@ -366,7 +370,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	files["cluster.yaml"], err = scaffold.Cluster{
 		CNI: f.shape.cni, Upkeep: presets[f.shape.preset].Upkeep, Patches: patches,
 		Name: f.cluster, ID: schema.ClusterID(bundle.ClusterID()), Endpoint: f.endpoint, VIP: vip, VIPLink: f.vipLink,
-		TalosVersion: f.talosVersion, KubernetesVersion: f.kubernetesVersion, Contract: contract,
+		TalosVersion: f.talosVersion, KubernetesVersion: f.kubernetesVersion, Contract: contract, AllowUntested: f.untested(),
 		ControlPlanes: f.count, Schedulable: f.schedulable, InstallImage: f.installImage, InstallDisk: f.installDisk,
 	}.YAML()
 	if err != nil {

@@ -69,22 +69,45 @@ func (f *initFlags) applyPreset() error {
 	return nil
 }
 
-// chooseVersions follows boot images that are older than the default, because they would refuse
-// its config, and gives Kubernetes the default of the Talos release.
+// chooseVersions follows the boot images, and gives Kubernetes the default of the Talos release.
 func (a *app) chooseVersions(f *initFlags, machines []initMachine) {
 	if f.talosVersion == "" {
 		f.talosVersion = defaultTalosVersion
-		oldest := ""
-		for _, m := range machines {
-			if talosrelease.AtLeast(m.booted, talosrelease.Oldest) && !talosrelease.AtLeast(m.booted, semver.MajorMinor(f.talosVersion)) {
-				f.talosVersion, oldest = m.booted, m.name
-			}
-		}
-		if oldest != "" {
-			fmt.Fprintf(a.err, "Using Talos %s, which %s booted. For %s, boot every machine from that version.\n", a.clean(f.talosVersion), a.clean(oldest), defaultTalosVersion)
+		if m := machineToFollow(machines); m != nil {
+			f.talosVersion = m.booted
+			fmt.Fprintf(a.err, "Using Talos %s, which %s booted. For %s, boot every machine from that version.\n", a.clean(m.booted), a.clean(m.name), defaultTalosVersion)
 		}
 	}
+	if f.untested() != "" {
+		fmt.Fprintf(a.err, "warning: this Ichor was not tested with Talos %s; the annotation %s accepts that risk\n", f.untested(), schema.AnnotationAllowUntested)
+	}
 	f.kubernetesVersion = cmp.Or(f.kubernetesVersion, talosrelease.DefaultKubernetes("v"+strings.TrimPrefix(f.talosVersion, "v")))
+}
+
+// machineToFollow returns the machine whose Talos the cluster starts with, or nil for the default. It has the oldest
+// minor version, which would refuse a newer config, and the newest patch of that, so that no install is a downgrade.
+func machineToFollow(machines []initMachine) *initMachine {
+	usable := xslices.Filter(machines, func(m initMachine) bool {
+		return talosrelease.AtLeast(m.booted, talosrelease.Oldest) && talosrelease.AtLeast(talosrelease.Untested, semver.MajorMinor(m.booted))
+	})
+	if len(usable) == 0 {
+		return nil
+	}
+	m := slices.MinFunc(usable, func(a, b initMachine) int {
+		return cmp.Or(semver.Compare(semver.MajorMinor(a.booted), semver.MajorMinor(b.booted)), semver.Compare(b.booted, a.booted))
+	})
+	if semver.MajorMinor(m.booted) == talosrelease.Newest && semver.Compare(m.booted, defaultTalosVersion) <= 0 {
+		return nil
+	}
+	return &m
+}
+
+// untested returns the Talos release that the new cluster needs an annotation for, or "".
+func (f *initFlags) untested() string {
+	if semver.MajorMinor("v"+strings.TrimPrefix(f.talosVersion, "v")) != talosrelease.Untested {
+		return ""
+	}
+	return talosrelease.Untested
 }
 
 // shareInstall declares on the cluster what all machines have booted. An image in a machine's file

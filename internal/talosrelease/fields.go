@@ -13,6 +13,9 @@ import (
 type Field struct {
 	Kind string
 	Path []string
+	// Value, if set, names the values that are newer. The field itself is not.
+	Value   string
+	matches func(reflect.Value) bool
 	// since has the first version of each release that added it, from the oldest.
 	since []string
 }

@@ -20,6 +20,8 @@ var (
 	Newest, Latest = releases[len(releases)-1].name, releases[len(releases)-1].latest
 	// Untested is the release after Newest, which an annotation can allow.
 	Untested = Offset(Newest, 1)
+	// UntestedKubernetes is the Kubernetes release that needs Untested.
+	UntestedKubernetes = Offset(releases[len(releases)-1].kubernetes, 1)
 )
 
 // Offset returns the release that is n minor versions after that of a version.
@@ -94,11 +96,14 @@ func Etcd(version string) string {
 func ValidatesKubernetes(version string) bool { return AtLeast(version, "v1.11") }
 
 // CheckKubernetes returns an error unless a Talos version supports a Kubernetes version.
-// [Untested] gets the range of [Newest] without its oldest version, because each release drops one.
+// [Untested] gets the range of [Newest] moved up by one version, as each release so far has done.
 func CheckKubernetes(talos, kubernetes string) error {
 	if semver.MajorMinor(talos) == Untested {
 		previous := Offset("v"+strings.TrimPrefix(kubernetes, "v"), -1) + ".0"
-		return cmp.Or(CheckKubernetes(Latest, kubernetes), CheckKubernetes(Latest, previous))
+		if CheckKubernetes(Latest, previous) != nil {
+			return fmt.Errorf("version %s of Kubernetes is not expected to work with Talos %s", kubernetes, talos)
+		}
+		return nil
 	}
 	host, err := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: talos})
 	if err != nil {

@@ -14,6 +14,8 @@ type release struct {
 	// fields are those that a version added to an older kind, as "KIND path". A field that a later
 	// release lists again was backported.
 	fields map[string][]string
+	// values are those that the release added to an older field.
+	values []newValue
 	// reserved are the flags that Talos starts to refuse in extraArgs, by component, and freed those
 	// that it no longer sets.
 	reserved, freed map[string]string
@@ -102,6 +104,15 @@ var releases = []release{
 			},
 			"v1.13.4": {"OOMConfig strictCgroupClassOrdering"},
 		},
+		values: []newValue{
+			{"LinkAliasConfig name", "a pattern", contains("%d")},
+			{"v1alpha1 cluster.apiServer.extraArgs", "a list", hasList},
+			{"v1alpha1 cluster.controllerManager.extraArgs", "a list", hasList},
+			{"v1alpha1 cluster.etcd.extraArgs", "a list", hasList},
+			{"v1alpha1 cluster.proxy.extraArgs", "a list", hasList},
+			{"v1alpha1 cluster.scheduler.extraArgs", "a list", hasList},
+			{"v1alpha1 machine.kubelet.extraArgs", "a list", hasList},
+		},
 	},
 	{
 		name: "v1.14", latest: "v1.14.1", kubernetes: "v1.37.0",
@@ -126,6 +137,7 @@ var releases = []release{
 			"UserVolumeConfig filesystem.xfs", "UserVolumeConfig scrub", "UserVolumeConfig trim", "VolumeConfig encryption.allowDiscards",
 			"VolumeConfig filesystem", "VolumeConfig mount.disableAccessTime", "VolumeConfig scrub", "VolumeConfig trim",
 		}},
+		values: []newValue{{"UserVolumeConfig filesystem.type", "btrfs", contains("btrfs")}},
 		reserved: map[string]string{
 			"kube-apiserver": "tls-min-version",
 			// Talos adds a flag for each address family, and kube-controller-manager refuses this one beside them.

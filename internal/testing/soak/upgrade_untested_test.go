@@ -54,3 +54,17 @@ func TestUpgrade_UntestedVersionOnSignedWorkerNeedsSnapshot(t *testing.T) {
 		require.Empty(s.t, s.calls("install"))
 	}, atLatestTalos, withBackups, manualReboots)
 }
+
+func TestUpgrade_UntestedKubernetes(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.bumpToUntested()
+		s.awaitUpgraded()
+		const file = "clusters/prod/cluster.yaml"
+		for _, version := range []string{talosrelease.DefaultKubernetes(talosrelease.Latest), talosrelease.UntestedKubernetes + ".0"} {
+			s.fleet.bad[file] = strings.Replace(s.fleet.bad[file], s.cluster.versions.kubernetes, version, 1)
+			s.bump(s.cluster.versions.talos, version)
+			s.awaitUpgraded()
+		}
+	}, atLatestTalos, withBackups)
+}

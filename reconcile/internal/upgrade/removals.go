@@ -11,8 +11,10 @@ import (
 
 	"ichor.maesh.dev/internal/kuberelease"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
@@ -39,7 +41,7 @@ func checkRemovals(d *steps.Decision, next change) steps.Result {
 	if why := removedSettings(d.In, names, to); why != "" {
 		return failed(why)
 	}
-	if next.component != talos.APIServer {
+	if next.component != talos.APIServer || acceptsUntested(d.In, to) {
 		return steps.Result{}
 	}
 	job := clusterJob(d, core.ActCheckKubernetes, names, fmt.Sprint(to, d.Next.Upgrade.Since.UnixMilli()))
@@ -53,10 +55,16 @@ func checkRemovals(d *steps.Decision, next change) steps.Result {
 	return working("checking for APIs, flags and feature gates that %s removes", to)
 }
 
+// acceptsUntested reports whether the cluster's annotation covers a Kubernetes version whose removals are not known.
+func acceptsUntested(in *core.Input, version string) bool {
+	allowed := in.Cluster.Object.Metadata.Annotations[schema.AnnotationAllowUntested]
+	return allowed == talosrelease.Untested && minor(version) == minor(talosrelease.UntestedKubernetes)
+}
+
 // removedSettings returns why the active configs of the machines do not work with a Kubernetes
 // version, or "". Validation checks only Git, which may be ahead of the machines.
 func removedSettings(in *core.Input, names []string, to string) string {
-	if !kuberelease.Known(to) {
+	if !kuberelease.Known(to) && !acceptsUntested(in, to) {
 		return "this Ichor does not know which flags and feature gates it removes; use a newer Ichor, or 'talosctl upgrade-k8s'"
 	}
 	machines := map[string][]string{}

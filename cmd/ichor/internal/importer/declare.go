@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -110,6 +111,17 @@ func (b *builder) declareCluster(m *machine, name string) {
 	}
 	spec.ControlPlane.Schedulable = &schedulable
 	b.cluster = schema.TalosCluster{APIVersion: schema.APIVersion, Kind: schema.KindCluster, Metadata: schema.ObjectMeta{Name: name}, Spec: spec}
+	if slices.ContainsFunc(b.machines, func(m *machine) bool { return semver.MajorMinor(m.TalosVersion) == talosrelease.Untested }) {
+		b.annotate(schema.AnnotationAllowUntested, talosrelease.Untested)
+		b.Notef("this Ichor was not tested with Talos %s; the annotation %s accepts that risk", talosrelease.Untested, schema.AnnotationAllowUntested)
+	}
+}
+
+func (b *builder) annotate(key, value string) {
+	if b.cluster.Metadata.Annotations == nil {
+		b.cluster.Metadata.Annotations = map[string]string{}
+	}
+	b.cluster.Metadata.Annotations[key] = value
 }
 
 func (b *builder) declareNetwork(m *machine) {
@@ -123,7 +135,7 @@ func (b *builder) declareNetwork(m *machine) {
 		return values
 	}
 	if slices.ContainsFunc(b.machines, networksOverlap) {
-		b.cluster.Metadata.Annotations = map[string]string{schema.AnnotationNetworksOverlap: "imported with these networks"}
+		b.annotate(schema.AnnotationNetworksOverlap, "imported with these networks")
 	}
 	network := &b.cluster.Spec.Network
 	// One list alone could overlap with the default of the other.

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -118,6 +119,14 @@ func TestBuild_KeepsDocumentOrder(t *testing.T) {
 	fleet := mustBuild(t, source)
 	require.Regexp(t, "(?s)first.*second", string(fleet.files["patches/machines/n1.yaml"]))
 	require.Regexp(t, "(?s)rbac.*node", string(fleet.files["patches/controlplane/kubernetes.yaml"]))
+}
+
+func TestBuild_UntestedTalos(t *testing.T) {
+	c, source := newCluster(t, talosrelease.Newest, talosrelease.Untested+".0")
+	require.NoError(t, source.discover(t.Context(), c, cp, nil, false))
+	fleet := mustBuild(t, source)
+	require.Contains(t, string(fleet.files["cluster.yaml"]), "allow-untested: "+talosrelease.Untested)
+	require.Contains(t, strings.Join(fleet.Notes, "\n"), "not tested")
 }
 
 func TestBuild_KeepsEachPlatform(t *testing.T) {

@@ -24,6 +24,8 @@ type Cluster struct {
 	Name, ID, Endpoint                        string
 	TalosVersion, KubernetesVersion, Contract string
 	ControlPlanes                             int
+	// AllowUntested is the value of that annotation, or "".
+	AllowUntested string
 	// Schedulable says whether workloads may run on control planes.
 	Schedulable bool
 	// InstallImage may be empty: Talos's own installer. InstallDisk is that of every machine that names none.
