@@ -41,6 +41,8 @@ type Node struct {
 	// Taints are formatted as KEY=VALUE:EFFECT or KEY:EFFECT. Those that Kubernetes sets for
 	// conditions (node.kubernetes.io/...) are omitted.
 	Taints []string
+	// Pressure lists those of the conditions DiskPressure, MemoryPressure and PIDPressure that are true.
+	Pressure []string
 	// Metadata are all labels, as KEY=VALUE, and all taints. They are for comparison and are not
 	// cleaned.
 	Metadata []string
@@ -55,9 +57,12 @@ func (n Node) Schedulable() bool {
 }
 
 // TakesPodsOf reports whether pods evicted from another node can be expected to run on n: n is
-// Ready, is not cordoned, and has no taint that they do not already tolerate.
+// Ready, is not cordoned or under pressure, and has no taint that they do not already tolerate.
 func (n Node) TakesPodsOf(from Node) bool {
-	return n.Ready == Yes && !n.Unschedulable && !slices.ContainsFunc(n.Taints, func(taint string) bool {
+	if n.Ready != Yes || n.Unschedulable || len(n.Pressure) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(n.Taints, func(taint string) bool {
 		return repels(taint) && !slices.Contains(from.Taints, taint)
 	})
 }
@@ -127,6 +132,8 @@ func pages[Page metav1.ListInterface, T any](ctx context.Context, c *Client,
 	return nil, fmt.Errorf("the list has more than %d objects", maxPages*pageSize)
 }
 
+var pressures = []corev1.NodeConditionType{corev1.NodeDiskPressure, corev1.NodeMemoryPressure, corev1.NodePIDPressure}
+
 // nodeOf gives what a Node object says; renewed is its Lease's last renewal, zero without one.
 func nodeOf(object *corev1.Node, renewed time.Time) Node {
 	node := Node{
@@ -151,6 +158,9 @@ func nodeOf(object *corev1.Node, renewed time.Time) Node {
 		}
 	}
 	for _, condition := range object.Status.Conditions {
+		if slices.Contains(pressures, condition.Type) && condition.Status == corev1.ConditionTrue {
+			node.Pressure = append(node.Pressure, string(condition.Type))
+		}
 		if condition.Type != corev1.NodeReady {
 			continue
 		}

@@ -158,6 +158,8 @@ var conditions = []Info{
 	{"NotInEffect", Notice, 0, "Talos accepted a change that it does not act on", "apply it as the message says", "rollouts.md#when-a-change-takes-effect"},
 	{"KubeProxyRules", Notice, 0, "The packet rules of the removed kube-proxy remain", "wait for the next reboot, or run 'ichor node reboot MACHINE --cluster CLUSTER'", "kube-proxy.md"},
 	{"StaleNode", Notice, NeedsOperator, "The Node of an earlier hostname still exists", "delete the Node once no volume needs it", "machines.md#changing-a-hostname"},
+	{"NodePressure", Warning, Degrades, "The Node is short of disk space, memory or process IDs", "free that resource; 'ichor node describe MACHINE --cluster CLUSTER' shows the Node", "guides/sick-node.md"},
+	{"NodesOutsideGit", Notice, 0, "Some Nodes match no machine in Git", "declare and adopt them, unless an autoscaler owns them", "machines.md#nodes-outside-git"},
 	{"ReadyzUnreachable", Notice, 0, "The agent cannot check the API server", "allow the agent through the firewall", "rollouts.md#what-the-agent-cannot-reach"},
 	{"NodeUnchecked", Notice, 0, "The agent cannot check the Node in Kubernetes", "allow the agent to reach the Kubernetes API", "rollouts.md#what-the-agent-cannot-reach"},
 	{"EndpointUnreachable", Notice, 0, "The cluster endpoint does not answer the agent", "check spec.endpoint, unless the agent has no route to it", "rollouts.md#what-the-agent-cannot-reach"},

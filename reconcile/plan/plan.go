@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -272,6 +273,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	c.manifestSync(ctx, in, forecast)
 	c.noteInitialManifests(forecast)
 	c.noteKubeProxy(ctx)
+	c.noteKubernetes(ctx, (*core.Input)(&in), forecast)
 	if err := c.gates(ctx); err != nil {
 		return err
 	}

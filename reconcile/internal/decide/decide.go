@@ -109,6 +109,7 @@ func foreignLock(d *steps.Decision) bool {
 func recordObservations(d *steps.Decision) {
 	d.Next.AgentOn, d.Next.Observing = agentOn(d), d.In.Observes()
 	converge.TrackRemovedMembers(d)
+	recordNodes(d)
 	for name, memory := range d.Next.Machines {
 		memory.FailedVolumes = core.ToleratedVolumes(d.In, name)
 		core.TrackHealth(d.In, name, memory)

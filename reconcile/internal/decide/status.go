@@ -49,7 +49,7 @@ func writeStatus(d *steps.Decision) {
 			v = converge.RollingBack(b, v)
 		}
 		memory := d.Next.Machines[name]
-		v.Message += repairHint(d, m, v)
+		v.Message += cmp.Or(movedHint(d, m), repairHint(d, m, v))
 		setReady(d, &memory.Ready, v.Reason == "Ready", v)
 		if v.Reason == "NotApproved" || v.Reason == "Removed" {
 			continue

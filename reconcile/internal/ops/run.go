@@ -142,7 +142,7 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	}
 	if why, queued := waitsFor(d.Next, op); why != "" {
 		if queued {
-			d.In.QueueOperation(op.Name)
+			queue(d, op, spec)
 		}
 		return why
 	}
@@ -152,6 +152,14 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 		return converge.StageForReboot(d, op.Target)
 	}
 	return wait
+}
+
+// queue gives an operation the next turn. One that skips its machine's drain does not wait for that drain.
+func queue(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
+	d.In.QueueOperation(op.Name)
+	if spec.Node != nil && spec.Node.SkipDrain {
+		d.SkipsDrain = append(d.SkipsDrain, op.Target)
+	}
 }
 
 // waitsFor describes the activity that an operation must wait for, or returns "". queued is set if

@@ -54,6 +54,9 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 		return core.Verdictf("IdentityUnknown", "the machine at %s does not answer every read (%s), so the state of %s is unknown",
 			m.Spec.Endpoint, cmp.Or(seen.Problem, "no reason given"), name)
 	}
+	if other := d.In.MachineWithUUID(seen.UUID); other != "" && other != name {
+		return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, so it is %s and not %s; correct spec.endpoint of both", m.Spec.Endpoint, seen.UUID, other, name)
+	}
 	return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, but %s is declared with %s; %s",
 		m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID, core.WrongMachineRemedy)
 }

@@ -39,6 +39,8 @@ type Decision struct {
 	// Signed has the next call of an operation. Verifications counts the files verified.
 	Signed        Result
 	Verifications int
+	// SkipsDrain lists the machines for which a verified operation with skipDrain awaits its turn.
+	SkipsDrain []string
 	// awaited holds the waits for health gates that this decision has continued.
 	awaited []*statefile.GateWait
 	// Comparison is nil until this decision needs the workloads.

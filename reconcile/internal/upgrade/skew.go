@@ -59,6 +59,22 @@ func skewObjection(d *steps.Decision, next change) core.Verdict {
 			}
 		}
 	}
+	return outsideSkewObjection(d, next)
+}
+
+// outsideSkewObjection protects the Ready kubelets that Ichor does not upgrade.
+func outsideSkewObjection(d *steps.Decision, next change) core.Verdict {
+	to := talos.ReleaseOf(next.image)
+	if next.component != talos.APIServer || minor(to) <= minor(releaseOn(d, next.machine, talos.APIServer)) {
+		return core.Verdict{}
+	}
+	for _, node := range core.NodesOutsideGit(d.In, d.In.ListedNodes()) {
+		running := minor(node.KubeletVersion)
+		if node.Ready == talos.Yes && running != 0 && minor(to) > running+maxLag[talos.Kubelet] {
+			return core.Verdictf("VersionGap", "the Node %s is not in Git, and its kubelet %s is too old for Kubernetes %s; upgrade or replace it first",
+				node.Name, node.KubeletVersion, to)
+		}
+	}
 	return core.Verdict{}
 }
 

@@ -16,7 +16,7 @@ func BacksOut(d *steps.Decision, wave []statefile.Flight, name string) bool {
 	if d.In.Frozen(d.Next) || slices.ContainsFunc(wave, func(f statefile.Flight) bool { return f.Machine() != name && core.Failed(f) }) {
 		return true
 	}
-	if d.In.Unlisted.Has(name) {
+	if d.In.Unlisted.Has(name) || slices.Contains(d.SkipsDrain, name) {
 		return true
 	}
 	e := core.DrainOf(core.FlightOf(d.Next, name))

@@ -1,0 +1,103 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/kube"
+)
+
+func TestNodes_PressureIsAProblemAndNoRoom(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.locked(func() { s.machine("w-2").Node.Pressure = []string{"DiskPressure"} })
+		require.Equal(t, "Degraded NodePressure", s.problems())
+		s.bump("v1.13.7", "v1.36.2")
+		s.sleep(20 * time.Minute)
+		require.NotContains(t, s.calls("cordon"), "w-1")
+
+		s.locked(func() { s.machine("w-2").Node.Pressure = nil })
+		s.awaitUpgraded()
+		require.Equal(t, "Healthy", s.problems())
+	}, unreported, func(s *scenario) { s.cluster.dedicated = true })
+}
+
+func TestNodes_OutsideGit(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.locked(func() {
+			s.cluster.c.OtherNodes = []kube.Node{
+				{Name: "auto-1", UID: "1", SystemUUID: "abc", Ready: kube.Yes, Addresses: []string{"auto-1", "10.0.1.99"}, KubeletVersion: "v1.32.0"},
+				{Name: "earlier-name", UID: "2", SystemUUID: s.machine("cp-1").UUID},
+			}
+		})
+		const named = `(?m)manage them: auto-1 \(10.0.1.99, UUID abc, kubelet v1.32.0\)$`
+		require.Equal(t, "Healthy", s.problems())
+		require.Regexp(t, named, s.conditions())
+		require.Regexp(t, named, s.liveNotes())
+
+		s.bump("v1.13.6", "v1.36.2")
+		s.awaitCluster("^VersionGap: .*auto-1 is not in Git")
+		s.locked(func() { s.cluster.c.OtherNodes = nil })
+		s.awaitUpgraded()
+		require.Empty(t, s.conditions())
+	}, unreported, startingAt("v1.13.6", "v1.35.2"))
+}
+
+func TestNodes_NewAddress(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.locked(func() {
+			for name, address := range map[string]string{"w-1": "10.0.1.57", "w-2": s.machine("w-1").IP} {
+				s.machine(name).IP = address
+				s.machine(name).Node.Addresses = []string{address}
+			}
+		})
+		s.awaitStatus("w-1", "^WrongMachine: .* it is w-2 and not w-1.*its Node is Ready at 10.0.1.57")
+		s.awaitStatus("w-2", "^Unreachable: .*its Node is Ready at 10.0.1.12, .* to that address$")
+		s.push("the new addresses")
+		s.awaitReady()
+	}, unreported)
+}
+
+func TestLivePlan_NamesABudgetThatNeverAllows(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		notesWith := func(expectedPods string) string {
+			s.storage(func(storage *model.Storage) {
+				storage.Objects = map[string]string{
+					"PodDisruptionBudget": "{metadata: {name: pg, namespace: db}, spec: {selector: {matchLabels: {app: pg}}}, status: {desiredHealthy: 1, expectedPods: " + expectedPods + "}}",
+					"Pod":                 "{metadata: {labels: {app: pg}}, spec: {nodeName: w-2}}",
+				}
+			})
+			return s.liveNotes()
+		}
+		require.NotContains(t, notesWith("1"), "db/pg", "nothing is drained")
+		s.cluster.reboot++
+		require.Contains(t, notesWith("1"), "db/pg allows no eviction, so it blocks the drain of w-2 unless")
+		require.NotContains(t, notesWith("2"), "db/pg")
+	})
+}
+
+func TestDrain_SignedSkipTakesOver(t *testing.T) {
+	t.Parallel()
+	for action, change := range map[string]func(*scenario){
+		"upgrade": func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
+		"reboot":  func(s *scenario) { s.changeAtBoot(s.cluster) },
+	} {
+		t.Run(action, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				s.holdDrain("w-1")
+				change(s)
+				s.awaitStatus("w-1", "budget shop/web")
+				s.promptly(s.typed("ichor node " + action + " w-1 --skip-drain"))
+				s.requireSuccess()
+				require.ElementsMatch(t, []string{"cp-1", "w-1", "w-2"}, s.calls("reboot"))
+				require.Empty(t, s.each(cordonOf))
+			})
+		})
+	}
+}

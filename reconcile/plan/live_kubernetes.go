@@ -1,0 +1,58 @@
+package plan
+
+import (
+	"context"
+	"time"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/talos"
+)
+
+// kubernetesTimeout bounds the reads for notes, so that a cluster without a route to its API still gets its plan.
+const kubernetesTimeout = 15 * time.Second
+
+// noteKubernetes adds to a live plan the Nodes outside Git, and the budgets that would block it.
+func (c *clusterPlan) noteKubernetes(ctx context.Context, in *core.Input, f reconcile.Forecast) {
+	if c.options.Look == nil || c.options.Look.Kubernetes == nil || !mayServeAPI(in) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, kubernetesTimeout)
+	defer cancel()
+	if err := c.readKubernetes(ctx, in, f); err != nil {
+		c.note("the Nodes and disruption budgets were not checked: %v", err)
+	}
+}
+
+func mayServeAPI(in *core.Input) bool {
+	for _, seen := range in.Seen {
+		if seen.APIServer.Ready == talos.Yes || seen.APIServer.Blocked {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *clusterPlan) readKubernetes(ctx context.Context, in *core.Input, f reconcile.Forecast) error {
+	api, err := c.kubernetes(ctx, in.Cluster)
+	if err != nil {
+		return err
+	}
+	nodes, err := api.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	var view core.KubernetesView
+	core.MatchNodes(&view, in, nodes)
+	if outside := core.DescribeNodesOutsideGit(in, &view); outside != "" {
+		c.note("%s", outside)
+	}
+	drained := map[string]string{}
+	for _, step := range f.Steps {
+		node, known := view.Nodes[step.Machine]
+		if known && step.Action != nil && step.Action.Kind == core.ActEvict {
+			drained[node.Name] = step.Machine
+		}
+	}
+	return c.noteBudgets(ctx, api, drained)
+}
