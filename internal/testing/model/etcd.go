@@ -216,4 +216,7 @@ func (m *Machine) SetEtcdService(state, message string) {
 }
 
 // WipeEtcd deletes the machine's etcd data.
-func (m *Machine) WipeEtcd() { m.Etcd, m.Member, m.Learner, m.promoteAt = nil, 0, false, time.Time{} }
+func (m *Machine) WipeEtcd() {
+	m.Etcd, m.Member, m.Learner, m.promoteAt = nil, 0, false, time.Time{}
+	m.DataDamaged = false
+}

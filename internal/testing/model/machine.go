@@ -100,6 +100,8 @@ type Machine struct {
 	Partitioned bool
 	// Unmet is a failing Talos readiness check that does not affect pods.
 	Unmet string
+	// DataDamaged keeps etcd from starting, until its data is wiped.
+	DataDamaged bool
 	// DataUnreadable hides whether the machine holds etcd data, until it reboots.
 	DataUnreadable bool
 	// Misread, if set, edits each observation of the machine, as a failed read does.
@@ -256,7 +258,7 @@ func (m *Machine) startServices() {
 	}
 	switch {
 	case !m.ControlPlane() || m.Service != "" || !m.mounted():
-	case m.Active.Has(FlagStopsEtcd), m.Etcd != nil && talosrelease.Etcd(m.Version) < m.Etcd.Storage:
+	case m.Active.Has(FlagStopsEtcd), m.DataDamaged, m.Etcd != nil && talosrelease.Etcd(m.Version) < m.Etcd.Storage:
 		m.SetEtcdService("Waiting", "going to restart forever")
 	case m.Etcd != nil:
 		m.prepareEtcd(func() { m.SetEtcdService("Running", "started") })

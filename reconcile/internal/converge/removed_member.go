@@ -88,19 +88,19 @@ func sameEtcd(d *steps.Decision) bool {
 }
 
 // RefuseRejoin returns why the etcd data of a machine must not be wiped so that it joins again, or
-// "". A member is refused unless it is the only one that a CORRUPT alarm names.
+// "". A member is refused unless it is the only one that a CORRUPT alarm names, or its etcd keeps failing.
 func RefuseRejoin(d *steps.Decision, name string) string {
 	seen, _ := d.In.Observed(name)
 	unknown, mayHold := d.Etcd.MayHold(name)
 	holds := d.Etcd.Holds(name)
 	corrupt := d.Etcd.CorruptMachines()
-	outvoted := len(corrupt) == 1 && holds && d.Etcd.Voters() >= 3
+	outvoted := slices.Equal(corrupt, []string{name}) && holds && d.Etcd.Voters() >= 3
 	switch {
 	case d.Etcd.Split != "":
 		return d.Etcd.Split + "; inspect both, and restore one from a backup"
 	case !d.Etcd.Known:
 		return fmt.Sprintf("no control plane returns a member list, so the data on %s may be the only copy; wait for etcd, or restore it", name)
-	case holds && !slices.Contains(corrupt, name):
+	case holds && !slices.Contains(corrupt, name) && !memberKeepsFailing(d, name):
 		return fmt.Sprintf("%s is an etcd member (%s), so its data is not wiped", name, core.HexID(d.Etcd.Member[name].ID))
 	case d.Etcd.AllCorrupt() || len(corrupt) > 0 && !outvoted:
 		return fmt.Sprintf("%s, so the data on %s may be needed; %s", d.Etcd.DescribeAlarms(), name, core.SeeStatus(d.In))
@@ -117,6 +117,28 @@ func RefuseRejoin(d *steps.Decision, name string) string {
 			"run 'talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL'", name, core.Host(d.In.Endpoint(name)))
 	}
 	return ""
+}
+
+// memberKeepsFailing reports whether a voter has failed for too long to be starting, and etcd has a quorum without it.
+func memberKeepsFailing(d *steps.Decision, name string) bool {
+	if !d.Etcd.IsVoter(name) || d.Etcd.Voters() < 3 {
+		return false
+	}
+	seen, _ := d.In.Observed(name)
+	// A crashing etcd is running without a health result for a moment after each start.
+	down := seen.Etcd.Service != "" && seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil
+	return down && core.NeedsRepair(d.In, d.Next, name)
+}
+
+// RejoinHint returns a message suffix for a member whose etcd does not start, and whose data can be replaced.
+func RejoinHint(d *steps.Decision, name string) string {
+	if !d.Etcd.Stopped[name] || d.In.Observes() || rejoining(d.Next, name) != nil {
+		return ""
+	}
+	if !memberKeepsFailing(d, name) || RefuseRejoin(d, name) != "" {
+		return ""
+	}
+	return "; if the log shows damaged or outdated data, wipe its EPHEMERAL partition with " + core.EtcdCommand(d.In.Cluster.Name(), "rejoin", name)
 }
 
 // RemovedMember returns the status of a control plane that has etcd data but no member, unless

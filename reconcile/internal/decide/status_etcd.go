@@ -59,5 +59,5 @@ func notJoined(d *steps.Decision, name string, seen core.Seen) core.Verdict {
 		return core.Verdictf("Joining", "%s has not joined etcd yet (its etcd service is %s)%s", name, service, core.DeadMemberHint(d.In, d.Etcd))
 	}
 	return core.Verdictf("EtcdUnhealthy", "%s is an etcd voter but is not healthy (%s); if this persists, run %s",
-		name, cmp.Or(strings.Join(seen.Etcd.Errors, ", "), "its etcd service is "+service), core.LogsCommand(d.In, name, "etcd"))
+		name, cmp.Or(strings.Join(seen.Etcd.Errors, ", "), "its etcd service is "+service), core.LogsCommand(d.In, name, "etcd")+converge.RejoinHint(d, name))
 }

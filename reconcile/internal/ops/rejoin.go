@@ -22,7 +22,7 @@ func refuseRejoin(s Situation) (refuse, wait string) {
 	return converge.RefuseRejoin(s.Decision, m.Metadata.Name), ""
 }
 
-// nextRejoin drains the machine, removes its member if that is corrupt, wipes EPHEMERAL once, and
+// nextRejoin drains the machine, removes its member if that is corrupt or failing, wipes EPHEMERAL once, and
 // waits for the new member. Talos joins by itself when it finds no data.
 func nextRejoin(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
@@ -82,13 +82,15 @@ func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
 
 func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
-	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd or is its only corrupt member", name)
+	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd, is its only corrupt member, or has failed for two minutes", name)
 	d.evacuates(name)
 	switch {
 	case d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].MemberID == "":
 	case d.state.Ready.Reason == core.ReasonEtcdCorrupt:
 		d.step("the member is removed from etcd")
 		d.warn("%s will copy the data of the leader; take a snapshot first", name)
+	case core.RecordedDown(d.state, name):
+		d.step("the member is removed from etcd; if its etcd works by then, the operation pauses instead")
 	default:
 		d.block("%s is an etcd member (%s), so its data is not wiped", name, d.state.Machines[name].MemberID)
 	}

@@ -1,0 +1,79 @@
+package soak
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// damageEtcd restarts control planes with data that etcd cannot open.
+func (s *scenario) damageEtcd(names ...string) {
+	s.locked(func() {
+		for _, name := range names {
+			m := s.machine(name)
+			m.DataDamaged = true
+			m.TouchedAt = time.Now()
+			m.PowerCycle()
+		}
+	})
+}
+
+func (s *scenario) requireRejoined(operation, name string) {
+	s.t.Helper()
+	s.awaitOperation(operation, statefile.OperationCompleted)
+	s.awaitReady()
+	require.Equal(s.t, []string{name}, s.calls("reset-ephemeral"))
+}
+
+func TestRejoin_RepairsADamagedMember(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.damageEtcd("cp-3")
+		s.requireRejoined(s.follow("etcd rejoin cp-3"), "cp-3")
+	})
+}
+
+func TestRejoin_KeepsDataThatMayBeNeeded(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		controlPlanes int
+		fault         func(*scenario)
+	}{
+		"only the kubelet fails": {3, func(s *scenario) { s.hang("kubelet", "cp-3") }},
+		"no quorum":              {3, func(s *scenario) { s.damageEtcd("cp-2", "cp-3") }},
+		"another member is down": {5, func(s *scenario) { s.damageEtcd("cp-2", "cp-3") }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, test.controlPlanes, 0, func(s *scenario) {
+				test.fault(s)
+				s.sleep(10 * time.Minute)
+				require.NotContains(t, s.state().Machines["cp-3"].Ready.Message, "rejoin")
+				s.awaitOperation(s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), statefile.OperationPaused)
+				require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
+			})
+		})
+	}
+}
+
+func TestRejoin_AgentKilled(t *testing.T) {
+	t.Parallel()
+	for n, killed := 1, true; killed; n++ {
+		killed = false
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			play(t, 3, 0, func(s *scenario) {
+				s.damageEtcd("cp-3")
+				rejoin, first := s.follow("etcd rejoin cp-3"), s.hosts[0].process
+				killAtEffect(first, n)
+				s.requireRejoined(rejoin, "cp-3")
+				killed = first.isDead()
+				first.after(0, nil)
+				require.True(t, killed || n > 4, "the crash points were not reached")
+			})
+		})
+	}
+}
