@@ -130,6 +130,8 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return false
 	case x.Kind == schema.OperationAdopt: // A paused operation keeps the message of its pause.
 		return !state.Machines[x.Target].Managed
+	case x.Action == schema.ActionEtcdRejoin && m.Etcd != nil && m.Etcd.Has(m.Member):
+		return m.DataDamaged
 	case x.BootEntryChecked:
 		return m.RunsDefault()
 	case x.AllowDowngrade:
