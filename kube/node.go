@@ -57,15 +57,18 @@ func (n Node) Schedulable() bool {
 }
 
 // TakesPodsOf reports whether pods evicted from another node can be expected to run on n: n is
-// Ready, is not cordoned or under pressure, and has no taint that they do not already tolerate.
+// Ready, is not cordoned, and has no taint that they do not already tolerate.
 func (n Node) TakesPodsOf(from Node) bool {
-	if n.Ready != Yes || n.Unschedulable || len(n.Pressure) > 0 {
+	if n.Ready != Yes || n.Unschedulable {
 		return false
 	}
 	return !slices.ContainsFunc(n.Taints, func(taint string) bool {
 		return repels(taint) && !slices.Contains(from.Taints, taint)
 	})
 }
+
+// HasRoomFor is like TakesPodsOf, but also false during pressure. That is a reason to wait, and never to skip a drain.
+func (n Node) HasRoomFor(from Node) bool { return len(n.Pressure) == 0 && n.TakesPodsOf(from) }
 
 func repels(taint string) bool {
 	return strings.HasSuffix(taint, ":"+string(corev1.TaintEffectNoSchedule)) || strings.HasSuffix(taint, ":"+string(corev1.TaintEffectNoExecute))

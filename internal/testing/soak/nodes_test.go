@@ -101,3 +101,14 @@ func TestDrain_SignedSkipTakesOver(t *testing.T) {
 		})
 	}
 }
+
+func TestNodes_PressureDoesNotBypassABudget(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.holdDrain("cp-1")
+		s.locked(func() { s.machine("w-1").Node.Pressure = []string{"MemoryPressure"} })
+		s.bump("v1.13.7", "v1.36.2")
+		s.sleep(15 * time.Minute)
+		require.NotContains(t, s.calls("reboot"), "cp-1")
+	}, unreported)
+}

@@ -40,7 +40,7 @@ func hasRoom(in *core.Input, name string) bool {
 	in.RequestKubernetes() // A Node can have taints that are not in Git.
 	from := NodeOf(in, in.Cluster.Machine(name))
 	return in.Aside().TakesPods || slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
-		return m.Metadata.Name != name && core.TakesPods(in, m) && NodeOf(in, m).TakesPodsOf(from)
+		return m.Metadata.Name != name && core.TakesPods(in, m) && NodeOf(in, m).HasRoomFor(from)
 	})
 }
 

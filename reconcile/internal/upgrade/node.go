@@ -198,6 +198,9 @@ func (n node) prepareReboot() steps.Result {
 // secondDrainWaits returns until when an installed machine that was uncordoned is left alone, or "".
 // Such machines go one at a time, because the limits of their wave were checked long ago.
 func (n node) secondDrainWaits() string {
+	if n.signed == nil && slices.Contains(n.SkipsDrain, n.Machine) {
+		return "after the operation that skips its drain"
+	}
 	if n.Evacuation != nil || n.signed != nil {
 		return ""
 	}

@@ -139,7 +139,7 @@ func leavesRoom(in *core.Input, wave []*schema.TalosMachine, zone string) bool {
 	}
 	return !slices.ContainsFunc(wave, func(m *schema.TalosMachine) bool {
 		from := steps.NodeOf(in, m)
-		return !slices.ContainsFunc(outside, func(to kube.Node) bool { return to.TakesPodsOf(from) })
+		return !slices.ContainsFunc(outside, func(to kube.Node) bool { return to.HasRoomFor(from) })
 	})
 }
 
