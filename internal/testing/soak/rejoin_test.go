@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // damageEtcd restarts control planes with data that etcd cannot open.
@@ -76,4 +77,36 @@ func TestRejoin_AgentKilled(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRejoin_SparesAnEtcdThatHasJustStarted(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.hang("kubelet", "cp-3")
+		s.sleep(10 * time.Minute)
+		s.locked(func() { // From now on, etcd has just restarted.
+			s.machine("cp-3").Misread = func(o *talos.Observation) {
+				o.Etcd = talos.EtcdObservation{Service: "Running", Data: talos.Yes, MembersProblem: "deadline exceeded"}
+			}
+		})
+		s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n")
+		s.sleep(110 * time.Second)
+		require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
+	}, unreported)
+}
+
+func TestRejoin_SparesAnEtcdThatPullsItsImage(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.hang("etcd", "cp-3")
+		s.locked(func() {
+			s.machine("cp-3").Misread = func(o *talos.Observation) {
+				o.Etcd = talos.EtcdObservation{Service: "Preparing", ServiceMessage: "running pre state", Data: talos.Yes}
+			}
+		})
+		s.sleep(5 * time.Minute)
+		s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n")
+		s.sleep(10 * time.Minute)
+		require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
+	}, unreported)
 }

@@ -119,20 +119,32 @@ func RefuseRejoin(d *steps.Decision, name string) string {
 	return ""
 }
 
-// memberKeepsFailing reports whether a voter has failed for too long to be starting, and etcd has a quorum without it.
+// memberKeepsFailing reports whether a voter's etcd has exited on a machine that has failed for too long to be starting.
 func memberKeepsFailing(d *steps.Decision, name string) bool {
-	if !d.Etcd.IsVoter(name) || d.Etcd.Voters() < 3 {
-		return false
-	}
 	seen, _ := d.In.Observed(name)
-	// A crashing etcd is running without a health result for a moment after each start.
-	down := seen.Etcd.Service != "" && seen.Etcd.ServiceHealthy != talos.Yes && seen.Etcd.Members == nil
-	return down && core.NeedsRepair(d.In, d.Next, name)
+	return spareVoter(d, name) && seen.Etcd.CrashLooping() && core.NeedsRepair(d.In, d.Next, name)
+}
+
+func spareVoter(d *steps.Decision, name string) bool {
+	return d.Etcd.IsVoter(name) && d.Etcd.Voters() >= 3
+}
+
+// RejoinWaits returns why it is too early to tell whether a member needs to rejoin, or "". An etcd that
+// crashes is running for a moment after each start.
+func RejoinWaits(d *steps.Decision, name string) string {
+	if !spareVoter(d, name) || d.Etcd.Joined[name] || d.Etcd.Corrupt() {
+		return ""
+	}
+	if memberKeepsFailing(d, name) {
+		return ""
+	}
+	return fmt.Sprintf("etcd on %s may still start, so its data is kept until it crashes after %s of failure; if it hangs, cancel this operation and reboot the machine",
+		name, d.In.Timing.Patience)
 }
 
 // RejoinHint returns a message suffix for a member whose etcd does not start, and whose data can be replaced.
 func RejoinHint(d *steps.Decision, name string) string {
-	if !d.Etcd.Stopped[name] || d.In.Observes() || rejoining(d.Next, name) != nil {
+	if d.In.Observes() || rejoining(d.Next, name) != nil {
 		return ""
 	}
 	if !memberKeepsFailing(d, name) || RefuseRejoin(d, name) != "" {

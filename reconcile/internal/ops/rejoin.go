@@ -19,6 +19,9 @@ func refuseRejoin(s Situation) (refuse, wait string) {
 	if refuse != "" {
 		return refuse, ""
 	}
+	if wait = converge.RejoinWaits(s.Decision, m.Metadata.Name); wait != "" {
+		return "", wait
+	}
 	return converge.RefuseRejoin(s.Decision, m.Metadata.Name), ""
 }
 
@@ -82,7 +85,7 @@ func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
 
 func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
-	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd, is its only corrupt member, or has failed for two minutes", name)
+	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd, is its only corrupt member, or keeps crashing", name)
 	d.evacuates(name)
 	switch {
 	case d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].MemberID == "":
@@ -90,7 +93,7 @@ func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOper
 		d.step("the member is removed from etcd")
 		d.warn("%s will copy the data of the leader; take a snapshot first", name)
 	case core.RecordedDown(d.state, name):
-		d.step("the member is removed from etcd; if its etcd works by then, the operation pauses instead")
+		d.step("the member is removed from etcd, but only if its etcd crashes")
 	default:
 		d.block("%s is an etcd member (%s), so its data is not wiped", name, d.state.Machines[name].MemberID)
 	}
