@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,8 +146,21 @@ type decision struct {
 	m *Marker
 }
 
+// withoutIncomplete makes a machine of the restore count as unreachable while it does not answer every read.
+func withoutIncomplete(m *Marker, all map[string]Seen) map[string]Seen {
+	all = maps.Clone(all)
+	for name, seen := range all {
+		incomplete := seen.Mode != talos.ModeUnknown && seen.UUID == "" && seen.Problem != ""
+		if incomplete && m.anyone(name) != nil {
+			all[name] = Seen{Observation: talos.Observation{At: seen.At, Problem: seen.Problem}}
+		}
+	}
+	return all
+}
+
 // decide says what is done next. It is called again and again, by this process or the next one.
 func decide(in input) nextStep {
+	in.Seen = withoutIncomplete(in.Marker, in.Seen)
 	d := decision{in, in.Marker}
 	if step := d.identity(); !step.none() {
 		return step

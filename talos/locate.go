@@ -21,9 +21,13 @@ func Locate(target Target, observe func(Target) Observation) Observation {
 		}
 		there := target
 		there.Endpoint = endpoint
-		if found := observe(there); strings.EqualFold(found.UUID, target.UUID) {
+		found := observe(there)
+		if strings.EqualFold(found.UUID, target.UUID) {
 			found.FoundAt = endpoint
 			return found
+		}
+		if found.Mode != ModeUnknown && found.UUID == "" {
+			seen = found // It may be the machine, which must then not pass for one that is off.
 		}
 	}
 	return seen

@@ -50,3 +50,9 @@ func TestObserve_HungEtcdKeepsTheUUID(t *testing.T) {
 	require.Equal(t, Unknown, o.Etcd.Data)
 	require.Equal(t, testUUID, o.UUID)
 }
+
+func TestLocate_IncompleteAnswerIsNoSilence(t *testing.T) {
+	answers := map[string]Observation{"old": {Mode: ModeConfigured, Problem: "timed out"}}
+	seen := Locate(Target{Endpoint: "new", UUID: testUUID, Fallbacks: [3]string{"old"}}, func(at Target) Observation { return answers[at.Endpoint] })
+	require.Equal(t, answers["old"], seen)
+}
