@@ -38,7 +38,7 @@ var unredacted = map[string]string{
 	"DeferredChange":   "Field InEffect While",
 	"Defragmentation":  "Sent",
 	"Evacuation":       "Node NodeUID Owner",
-	"ExpectedBoot":     "Platform Hostname",
+	"BootIdentity":     "Platform Hostname",
 	"GateStatus":       "Name",
 	"GateWait":         "Machine Owner",
 	"InitialManifests": "Commit",

@@ -218,6 +218,8 @@ type MachineState struct {
 	InstalledOn string `json:"installedOn,omitempty"`
 	// DefaultEntry is a system that may be the default boot entry and has not been seen to work.
 	DefaultEntry *BootEntry `json:"defaultEntry,omitempty"`
+	// BeforeUpgrade is set from the start of a Talos upgrade until the machine is seen to match it, or Git accepts the change.
+	BeforeUpgrade BootIdentity `json:"beforeUpgrade,omitzero"`
 	// HeldImages has an entry for an etcd or CoreDNS image that a patch sets: the tag in Git that is
 	// not rolled out, or "" if the image follows Git.
 	HeldImages map[string]string `json:"heldImages,omitempty"`

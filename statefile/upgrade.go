@@ -65,8 +65,6 @@ type NodeUpgrade struct {
 	Reinstall bool `json:"reinstall,omitempty"`
 	// AddsKernelArgs is set for a reinstall whose result the kernel's command line shows.
 	AddsKernelArgs bool `json:"addsKernelArgs,omitempty"`
-	// Expected is checked once the machine is healthy again.
-	Expected ExpectedBoot `json:"expected,omitzero"`
 	// Pulled is Image by the digest that the registry had before the drain, if Talos reported it.
 	Pulled string `json:"pulled,omitempty"`
 	// Config is the digest of the config that is staged for the same boot, if any. ConfigFrom is the
@@ -96,8 +94,8 @@ type NodeUpgrade struct {
 	Stopped string `json:"stopped,omitempty"`
 }
 
-// ExpectedBoot has the properties of a machine that its installer could change. An empty one is not checked.
-type ExpectedBoot struct {
+// BootIdentity has the properties of a machine that its installer could change. An empty one is not checked.
+type BootIdentity struct {
 	Platform string `json:"platform,omitempty"`
 	// Hostname is set only if Git declares none.
 	Hostname string `json:"hostname,omitempty"`

@@ -12,7 +12,7 @@ const GRUBRemedy = "repeat them in machine.install.extraKernelArgs or, from Talo
 // Pending says what a reinstall would bring into effect although the version and schematic match Git, or returns "".
 func (i Install) Pending() string {
 	const remedy = " at the next upgrade ('ichor node upgrade MACHINE')"
-	if i.ChangesPlatform() && Platform.AllowedBy(i.Cluster) {
+	if i.ChangesPlatform() && lostPlatform(i) == nil {
 		return fmt.Sprintf("the platform changes from %s to %s", i.On.Platform, i.platform()) + remedy
 	}
 	if i.lacksSchematicArgs() && !i.ownCmdline() {

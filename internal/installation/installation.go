@@ -23,15 +23,16 @@ type Install struct {
 	Installer talos.Installer
 	// Options are from the config that the installer reads. That is the active one, never a staged one.
 	Options talos.InstallOptions
+	// First is set if the machine runs from a boot medium.
+	First bool
+	// Original is the machine's platform before an upgrade that is not known to have kept it, or "".
+	Original string
 }
 
 // Next returns the next install of an observed machine, if it has the declared config by then.
 func Next(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer talos.Installer) Install {
-	on := seen.Installation
-	if seen.Mode == talos.ModeMaintenance && seen.Preinstalled != talos.Yes {
-		on.SDBoot = talos.Unknown // The boot medium does not show which boot loader the installer chooses.
-	}
-	return Install{Cluster: cluster, Machine: m, On: on, Installer: installer, Options: installer.Options}
+	first := seen.Mode == talos.ModeMaintenance && seen.Preinstalled != talos.Yes
+	return Install{Cluster: cluster, Machine: m, On: seen.Installation, Installer: installer, Options: installer.Options, First: first}
 }
 
 // Assumed describes a machine of which only the declared installer is known.
@@ -73,7 +74,7 @@ func (i Install) platform() string {
 	if i.On.Platform != "" && !imagename.HasInstaller(i.On.Platform) {
 		return i.On.Platform
 	}
-	if i.ownCmdline() {
+	if i.ownCmdline() && !i.First { // After a network boot, the installer may still choose systemd-boot.
 		return cmp.Or(platformArgument(strings.Fields(i.Options.KernelArgs)), i.On.Platform)
 	}
 	if platform := platformArgument(i.boot().Args()); platform != "" {
@@ -99,6 +100,9 @@ func platformArgument(args []string) string {
 // ChangesPlatform reports whether the machine is known to boot another platform afterwards.
 func (i Install) ChangesPlatform() bool { return i.On.Platform != "" && i.platform() != i.On.Platform }
 
+// ownPlatform is the platform that the machine belongs on.
+func (i Install) ownPlatform() string { return cmp.Or(i.Original, i.On.Platform) }
+
 // FittingName returns the declared installer, corrected to the machine's platform and Secure Boot.
 func (i Install) FittingName() imagename.Name {
 	name, fromFactory := imagename.Parse(i.Installer.Image)
@@ -106,8 +110,8 @@ func (i Install) FittingName() imagename.Name {
 		name = imagename.Default()
 		name.Schematic = cmp.Or(i.Installer.Schematic, name.Schematic)
 	}
-	if imagename.HasInstaller(i.On.Platform) {
-		name.Platform = i.On.Platform
+	if imagename.HasInstaller(i.ownPlatform()) {
+		name.Platform = i.ownPlatform()
 	}
 	if i.On.SecureBoot == talos.Yes {
 		name.SecureBoot = true

@@ -63,6 +63,9 @@ func (i Install) setImage() string {
 	if own := i.Machine.Spec.Install; own != nil && own.Image != "" {
 		where = "in its file"
 	}
+	if i.Installer.Image != i.Cluster.Spec.Target(i.Machine.Spec).Image {
+		where += ", and remove the installer from its patches"
+	}
 	return fmt.Sprintf("set spec.install.image to %s %s", i.FittingImage(), where)
 }
 
@@ -89,16 +92,23 @@ func lostSecureBoot(i Install) *Loss {
 }
 
 func lostPlatform(i Install) *Loss {
-	if !i.ChangesPlatform() || Platform.AllowedBy(i.Cluster) {
+	if i.On.Platform == "" || i.platform() == i.ownPlatform() || Platform.AllowedBy(i.Cluster) {
 		return nil
 	}
+	runs := "runs"
+	if i.On.Platform != i.ownPlatform() {
+		if i.Installer.Schematic == "" {
+			return nil // A custom image may be the repair.
+		}
+		runs = "ran"
+	}
 	remedy := i.setImage()
-	if i.ownCmdline() || platformArgument(i.boot().Args()) != "" {
+	if platformArgument(append(i.boot().Args(), strings.Fields(i.Options.KernelArgs)...)) == i.platform() {
 		remedy = "remove talos.platform from its extraKernelArgs"
 	}
 	return &Loss{
 		Of:     Platform,
-		Cause:  fmt.Sprintf("runs on %s, but its installer is for %s, so it could lose its address, hostname and link names", i.On.Platform, i.platform()),
+		Cause:  fmt.Sprintf("%s on %s, but its installer is for %s, so it could lose its address, hostname and link names", runs, i.ownPlatform(), i.platform()),
 		Remedy: remedy + "; to change the platform, annotate the cluster with " + Platform.Annotation(),
 	}
 }
@@ -125,24 +135,31 @@ func lostOverlay(i Install) *Loss {
 	}
 }
 
-// carriedOver are the arguments that the installer puts on GRUB's own command line by itself.
+// carriedOver are the names and arguments that the installer puts on GRUB's own command line by itself.
 var carriedOver = []string{
-	"console", constants.KernelParamPlatform, constants.KernelParamConfig, constants.KernelParamNetIfnames,
+	"console=tty0", "console=ttyS0", constants.KernelParamPlatform, constants.KernelParamConfig, constants.KernelParamNetIfnames,
 	constants.KernelParamSideroLink, constants.KernelParamEventsSink, constants.KernelParamLoggingKernel,
 	constants.KernelParamEquinixMetalEvents, constants.KernelParamAuditdDisabled, constants.KernelParamDashboardDisabled,
 	constants.KernelParamEnforceModuleSigVerify,
 }
 
-// lostKernelArgs finds the schematic's arguments that a disk image came with, and that GRUB would drop.
+// lostKernelArgs finds the schematic's arguments that the boot image came with, and that GRUB would drop.
 func lostKernelArgs(i Install) *Loss {
 	if !i.ownCmdline() || KernelArgs.AllowedBy(i.Cluster) {
 		return nil
 	}
 	running, fromConfig := strings.Fields(i.On.Cmdline), strings.Fields(i.Options.KernelArgs)
+	if i.First {
+		running = i.On.Boot.Args()
+	}
+	declared := i.boot()
+	if !declared.Known {
+		declared = i.On.Boot // Nothing shows that Git means to drop them.
+	}
 	var lost []string
-	for _, arg := range i.boot().Args() {
+	for _, arg := range declared.Args() {
 		name, _, _ := strings.Cut(arg, "=")
-		kept := slices.Contains(carriedOver, name) || slices.Contains(fromConfig, arg)
+		kept := slices.Contains(carriedOver, name) || slices.Contains(carriedOver, arg) || slices.Contains(fromConfig, arg)
 		if slices.Contains(running, arg) && !kept {
 			lost = append(lost, printable.Text(name))
 		}

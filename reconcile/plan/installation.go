@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/talos"
 )
 
@@ -24,11 +25,10 @@ func (c *clusterPlan) noteInstallations(in reconcile.Input, f reconcile.Forecast
 		if !responds || seen.Config.Installer.Image == "" {
 			continue
 		}
-		install := installation.Next(in.Cluster.Object, m, seen.Observation, seen.Config.Installer)
+		install := upgrade.DeclaredInstall((*core.Input)(&in), m, seen)
 		notes := installationNotes(install, seen)
 		// A first install or an upgrade that is held has its own status.
-		installsNow := seen.Mode == talos.ModeMaintenance && seen.Preinstalled != talos.Yes
-		if losses := install.Losses(); len(losses) > 0 && !installsNow && f.End.Next.Upgrade == nil {
+		if losses := install.Losses(); len(losses) > 0 && !install.First && f.End.Next.Upgrade == nil {
 			notes = append(notes, "the next upgrade is held, because "+losses[0].Message("the machine"))
 		}
 		for _, note := range notes {

@@ -58,14 +58,13 @@ func (m *Machine) takeHostname() {
 func (m *Machine) bootImage() talos.Installation {
 	contents, known := m.Cluster.Schematics[m.Schematic]
 	return talos.Installation{
-		Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot), Platform: cmp.Or(m.Cloud, "metal"),
+		Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot), SDBoot: fact(m.SDBoot), Platform: cmp.Or(m.Cloud, "metal"),
 		Boot: schema.SchematicBoot{Known: known, Overlay: contents.Overlay, KernelArgs: strings.Join(contents.KernelArgs, "\n")},
 	}
 }
 
 func (m *Machine) installation() talos.Installation {
 	on := m.bootImage()
-	on.SDBoot = fact(m.SDBoot)
 	on.Cmdline = "talos.platform=" + on.Platform + " " + m.KernelArgs
 	return on
 }

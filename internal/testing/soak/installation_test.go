@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 const (
@@ -135,7 +136,7 @@ func TestInstallation_CustomImageChangesOnePlatform(t *testing.T) {
 		s.sleep(20 * time.Minute)
 		require.Equal(t, "metal nocloud nocloud", s.each(cloudOf))
 
-		s.setInstall("image: "+nocloudInstaller, "platform")
+		s.setInstall("image: "+nocloudInstaller, "")
 		s.push("the way back")
 		s.awaitReady()
 		require.Contains(t, s.conditions(), "the platform changes from metal to nocloud")
@@ -158,19 +159,43 @@ func TestInstallation_NewHostnameReachesOneMachine(t *testing.T) {
 		s.commit("") // Every machine has a spec.hostname again.
 		s.awaitUpgraded()
 		require.Equal(t, "cp-1 w-1 w-2", s.each(hostnameOf))
-	}, unreported, func(s *scenario) {
-		for _, name := range s.workerNames() {
-			file := "clusters/prod/machines/" + name + ".yaml"
-			s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "  hostname: "+name+"\n", "", 1)
-			m := s.machine(name)
-			m.AutoHostname = func() string {
-				if m.Version == "v1.13.7" {
-					return "talos-" + name
-				}
-				return name
+	}, unreported, renamedByUpgrades)
+}
+
+// renamedByUpgrades gives the workers another automatic hostname with v1.13.7 and v1.13.8.
+func renamedByUpgrades(s *scenario) {
+	for _, name := range s.workerNames() {
+		file := "clusters/prod/machines/" + name + ".yaml"
+		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "  hostname: "+name+"\n", "", 1)
+		m := s.machine(name)
+		m.AutoHostname = func() string {
+			if m.Version == "v1.13.7" || m.Version == "v1.13.8" {
+				return "talos-" + name
 			}
+			return name
 		}
-	})
+	}
+}
+
+func TestInstallation_NextBumpRenamesNoOtherMachine(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.requireVerdict(statefile.ResultFailure, "UpgradeStopped")
+		s.bump("v1.13.8", "v1.36.2")
+		s.sleep(45 * time.Minute)
+		require.NotContains(t, s.each(func(m *model.Machine) string { return m.Hostname }), "talos-w-2")
+	}, unreported, renamedByUpgrades)
+}
+
+func TestInstallation_OriginalHostnameIsNoDeviation(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.requireVerdict(statefile.ResultFailure, "UpgradeStopped")
+		s.bump("v1.13.9", "v1.36.2") // This image restores the name.
+		s.requireSuccess()
+	}, unreported, renamedByUpgrades)
 }
 
 func TestInstallation_KeepsTheOverlay(t *testing.T) {
@@ -226,4 +251,90 @@ func TestInstallation_ReportsWhatHasNoEffect(t *testing.T) {
 		s.awaitReady()
 		require.Contains(t, s.conditions(), "OtherSystemDisk: Talos stays on /dev/sda")
 	}, withOwnCmdline, unreported)
+}
+
+func TestInstallation_FirstInstallKeepsKernelArguments(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.sleep(15 * time.Minute)
+		require.Equal(t, "ip=10.0.1.11", s.each(kernelArgsOf))
+	}, bootedWith(model.Schematic{KernelArgs: []string{"ip=10.0.1.11"}}), withOwnCmdline, unreported, beforeReady,
+		func(s *scenario) { s.machine("cp-1").Preinstalled = false })
+}
+
+func TestInstallation_SchematicByIDKeepsKernelArguments(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		id := s.setSchematic(model.Schematic{KernelArgs: []string{"ip=10.0.1.11", "quiet"}})
+		delete(s.fleet.bad, "clusters/prod/schematic.yaml")
+		s.setInstall("image: "+schema.FactoryInstaller+"/"+id, "")
+		s.push("a schematic by its ID")
+		s.requireInstallHeld("WouldLoseKernelArguments")
+	}, bootedWith(model.Schematic{KernelArgs: []string{"ip=10.0.1.11"}}), withOwnCmdline, unreported)
+}
+
+func TestInstallation_ConsoleIsNotCarriedOver(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+		s.setInstall("schematic: {file: schematic.yaml}", "")
+		s.push("an upgrade")
+		s.requireInstallHeld("WouldLoseKernelArguments")
+	}, bootedWith(model.Schematic{KernelArgs: []string{"console=ttyS1"}}), withOwnCmdline, unreported)
+}
+
+func TestInstallation_MismatchRemedyKeepsExtensions(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.locked(func() {
+			s.machine("cp-1").Misread = func(o *talos.Observation) { // An image from the imager.
+				o.Installation.Schematic = ""
+				o.Installation.Extensions = "iscsi-tools"
+			}
+		})
+		s.sleep(5 * time.Minute)
+		require.NotContains(t, s.conditions(), "set spec.install.image to "+nocloudInstaller)
+	}, onNoCloud, unreported)
+}
+
+func TestInstallation_MismatchRemedyNamesThePatch(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.setInstall("image: "+nocloudInstaller, "")
+		s.push("the printed remedy")
+		s.sleep(5 * time.Minute)
+		require.Regexp(t, "InstallerMismatch: .*remove the installer from its patches", s.conditions())
+	}, onNoCloud, unreported, func(s *scenario) {
+		s.fleet.bad["clusters/prod/all.yaml"] = "machine: {install: {image: '" + schema.FactoryInstaller + "/" + schema.EmptySchematic + ":v1.13.6'}}"
+	})
+}
+
+func TestInstallation_RevertAfterALostPlatform(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.locked(func() { s.cluster.c.cloud = "" })
+		s.setInstall("image: registry.example.com/own", "")
+		s.push("a custom image")
+		s.requireVerdict(statefile.ResultFailure, "UpgradeStopped")
+
+		s.setInstall("image: "+nocloudInstaller, "")
+		s.push("the revert")
+		s.sleep(15 * time.Minute)
+		require.NotContains(t, s.conditions(), "set spec.install.image to "+schema.FactoryInstaller)
+		s.awaitOperation(s.typed("ichor node upgrade cp-1 --allow-downgrade"), statefile.OperationCompleted)
+		require.Equal(t, "nocloud nocloud", s.each(cloudOf))
+	}, onNoCloud, unreported, func(s *scenario) { s.setInstall("image: "+nocloudInstaller, "") })
+}
+
+func TestInstallation_AnnotationChangesThePlatform(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.setInstall("image: "+nocloudInstaller, "platform")
+		s.push("another platform")
+		s.awaitReady()
+		s.awaitOperation(s.typed("ichor node upgrade cp-1"), statefile.OperationCompleted)
+		require.Equal(t, "nocloud", s.each(cloudOf))
+		require.Empty(t, s.conditions())
+		require.Zero(t, s.state().Machines["cp-1"].BeforeUpgrade)
+	}, unreported)
 }

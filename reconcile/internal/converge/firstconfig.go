@@ -142,6 +142,7 @@ func recordFirstConfig(s *statefile.State, a core.Action, _ statefile.Intent) {
 	m.TalosVersion, m.DefaultEntry = "", nil // They describe the system that is replaced.
 	m.Installs = a.Facts[factInstalls] != ""
 	m.Keys = nil
+	m.BeforeUpgrade = statefile.BootIdentity{}
 	core.DropCondition(m, conditionInstallFailed)
 }
 

@@ -59,7 +59,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if pendingArgs != "" || seen.Installation.SDBoot == talos.Yes { // Those options configure only GRUB.
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == "machine.install" })
 	}
-	install := installation.Next(d.In.Cluster.Object, m, seen.Observation, seen.Config.Installer)
+	install := upgrade.DeclaredInstall(d.In, m, seen)
 	if seen.Installation.Known || seen.UUID == "" {
 		set(conditionInstallerMismatch, installerMismatch(install))
 		set(conditionOtherSystemDisk, otherSystemDisk(seen))
@@ -101,14 +101,13 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	}
 }
 
-// installerMismatch warns of a hold before an upgrade is due. Other extensions already show as a pending upgrade.
+// installerMismatch warns of a hold before an upgrade is due. Other extensions alone already show as a pending upgrade.
 func installerMismatch(install installation.Install) string {
-	for _, loss := range install.Losses() {
-		if loss.Of != installation.Extensions {
-			return loss.Message("the machine")
-		}
+	losses := install.Losses()
+	if !slices.ContainsFunc(losses, func(l installation.Loss) bool { return l.Of != installation.Extensions }) {
+		return ""
 	}
-	return ""
+	return losses[0].Message("the machine")
 }
 
 func otherSystemDisk(seen core.Seen) string {

@@ -22,9 +22,9 @@ func (w *clusterModel) applyUpgrade(s *core.Seen, a core.Action) {
 		s.Installation = installation.Next(w.in.Cluster.Object, w.in.Cluster.Machine(a.Machine), s.Observation, c.Installer).Result()
 		if n := core.FlightOf(w.in.State, a.Machine).Node; n != nil && n.Image == a.Image { // Git may have changed since the install.
 			s.TalosVersion, s.Installation.Schematic = n.Version, n.Schematic
-			s.Installation.Platform = cmp.Or(n.Expected.Platform, s.Installation.Platform)
 		}
 		s.Etcd.Version = ""
+		s.Hostname = cmp.Or(w.in.Record(a.Machine).BeforeUpgrade.Hostname, s.Hostname) // The image may be the repair.
 	case core.ActStage:
 		c.Persistent = a.Digest
 	case core.ActForfeit:

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -57,7 +56,7 @@ func configMayResolve(d *steps.Decision, m *schema.TalosMachine, seen core.Seen,
 	if v != LossObjection(d.In, m, seen) || timingOf(d, m.Metadata.Name) != beforeUpgrade {
 		return false
 	}
-	return len(installation.Next(d.In.Cluster.Object, m, seen.Observation, seen.Config.Installer).Losses()) == 0
+	return len(DeclaredInstall(d.In, m, seen).Losses()) == 0
 }
 
 // entersUntested reports whether a machine moves from a supported Talos version to an untested one.

@@ -1,19 +1,30 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 
 	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
-// NextInstall describes an install that starts now, and therefore reads the machine's active config.
-func NextInstall(in *core.Input, m *schema.TalosMachine, seen core.Seen) installation.Install {
+// DeclaredInstall describes a machine's next install, if it has the config in Git by then.
+func DeclaredInstall(in *core.Input, m *schema.TalosMachine, seen core.Seen) installation.Install {
 	next := installation.Next(in.Cluster.Object, m, seen.Observation, seen.Config.Installer)
+	if seen.Mode == talos.ModeConfigured {
+		next.Original = in.Record(m.Metadata.Name).BeforeUpgrade.Platform
+	}
+	return next
+}
+
+// installNow describes an install that starts now, and therefore reads the machine's active config.
+func installNow(in *core.Input, m *schema.TalosMachine, seen core.Seen) installation.Install {
+	next := DeclaredInstall(in, m, seen)
 	if seen.Active != nil && seen.Config.Active != seen.Config.Wanted {
 		next.Options = talos.InstallOptionsOf(seen.Active)
 	}
@@ -22,7 +33,7 @@ func NextInstall(in *core.Input, m *schema.TalosMachine, seen core.Seen) install
 
 // LossObjection holds a first install or an upgrade that would lose something that the machine boots with.
 func LossObjection(in *core.Input, m *schema.TalosMachine, seen core.Seen) core.Verdict {
-	losses := NextInstall(in, m, seen).Losses()
+	losses := installNow(in, m, seen).Losses()
 	if len(losses) == 0 {
 		return core.Verdict{}
 	}
@@ -41,41 +52,51 @@ func LossObjection(in *core.Input, m *schema.TalosMachine, seen core.Seen) core.
 	}
 }
 
-// expectedAfter returns what a machine must show after its install, beyond the version and schematic.
-func expectedAfter(in *core.Input, m *schema.TalosMachine, seen core.Seen) (expected statefile.ExpectedBoot) {
-	next := NextInstall(in, m, seen)
-	platform := next.Result().Platform
-	if next.ChangesPlatform() {
-		return statefile.ExpectedBoot{Platform: platform} // Git asks for the hostname of the new platform.
-	}
-	if platform != imagename.Metal || !next.Result().Boot.Known {
-		expected.Platform = platform
+// recordIdentity notes what a machine must still show after its install. It keeps the record of an
+// earlier attempt, whose result must not pass for the original.
+func recordIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
+	before := &d.Next.Machines[m.Metadata.Name].BeforeUpgrade
+	result := installNow(d.In, m, seen).Result()
+	staysMetal := seen.Installation.Platform == imagename.Metal && result.Platform == imagename.Metal && result.Boot.Known
+	if !staysMetal {
+		before.Platform = cmp.Or(before.Platform, seen.Installation.Platform)
 	}
 	if !declaresHostname(m, seen) {
-		expected.Hostname = seen.Hostname
+		before.Hostname = cmp.Or(before.Hostname, seen.Hostname)
 	}
-	return expected
+}
+
+// trackIdentity forgets the record once no install is under way, and the machine matches it.
+func trackIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
+	name := m.Metadata.Name
+	memory := d.Next.Machines[name]
+	if memory.BeforeUpgrade == (statefile.BootIdentity{}) || !compared(seen) {
+		return
+	}
+	installing := core.FlightOf(d.Next, name).Node != nil || memory.InstalledOn != ""
+	if !installing && deviation(d, name) == "" {
+		memory.BeforeUpgrade = statefile.BootIdentity{}
+	}
 }
 
 func declaresHostname(m *schema.TalosMachine, seen core.Seen) bool {
 	return m.Spec.Hostname != "" || talos.NodeName(seen.Active) != ""
 }
 
-// deviation says how a machine that is back differs from what its install was to leave, or returns "".
-func (n node) deviation() string {
-	m, seen, expected := n.In.Cluster.Machine(n.Machine), n.seen(), n.Expected
-	platform := seen.Installation.Platform
-	if expected.Platform != "" && platform != expected.Platform {
-		if installation.Platform.AllowedBy(n.In.Cluster.Object) && !NextInstall(n.In, m, seen).ChangesPlatform() {
-			return ""
+// deviation says how an upgrade has changed a machine's platform or hostname unasked, or returns "".
+func deviation(d *steps.Decision, name string) string {
+	seen, _ := d.In.Observed(name)
+	before := d.Next.Machines[name].BeforeUpgrade
+	if platform := seen.Installation.Platform; before.Platform != "" && platform != before.Platform {
+		if installation.Platform.AllowedBy(d.In.Cluster.Object) {
+			return "" // That includes the hostname of the new platform.
 		}
 		return fmt.Sprintf("%s came back on the platform %s instead of %s; to accept that, annotate the cluster with %s; "+
-			"to go back, declare an installer for %[3]s in the same commit, and run 'ichor node upgrade %[1]s'",
-			n.Machine, platform, expected.Platform, installation.Platform.Annotation())
+			"to go back, declare an installer for %[3]s, and run 'ichor node upgrade %[1]s'", name, platform, before.Platform, installation.Platform.Annotation())
 	}
-	if expected.Hostname != "" && seen.Hostname != expected.Hostname && !declaresHostname(m, seen) {
+	if before.Hostname != "" && seen.Hostname != before.Hostname && !declaresHostname(d.In.Cluster.Machine(name), seen) {
 		return fmt.Sprintf("%s came back with the hostname %s instead of %s, and so as another Node; set spec.hostname of every machine to the name that it should keep",
-			n.Machine, seen.Hostname, expected.Hostname)
+			name, seen.Hostname, before.Hostname)
 	}
 	return ""
 }

@@ -46,7 +46,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 	n := &statefile.NodeUpgrade{
 		Machine: m.Metadata.Name, Image: target.Image, Version: target.Version, Schematic: target.Schematic,
 		Reinstall: shows(seen, target), Phase: core.UpgradeDrain, Since: d.In.Timestamp(),
-		AddsKernelArgs: shows(seen, target) && lacksKernelArgs(seen), Expected: expectedAfter(d.In, m, seen),
+		AddsKernelArgs: shows(seen, target) && lacksKernelArgs(seen),
 	}
 	if pulled != target.Image {
 		n.Pulled = pulled
@@ -58,6 +58,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 			n.ConfigFrom = seen.Config.Active
 		}
 	}
+	recordIdentity(d, m, seen)
 	setNode(d.Next, n.Machine, n)
 	return node{Decision: d, NodeUpgrade: n}
 }

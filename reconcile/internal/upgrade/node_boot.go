@@ -175,7 +175,7 @@ func (n node) verify() steps.Result {
 
 // acceptBoot finishes a machine that is healthy with its new image, unless that has changed its platform or name.
 func (n node) acceptBoot() steps.Result {
-	why := n.deviation()
+	why := deviation(n.Decision, n.Machine)
 	switch why {
 	case "":
 		return n.resumeAt(core.UpgradeUncordon)

@@ -26,6 +26,7 @@ func TrackRequests(d *steps.Decision) {
 		seen, _ := d.In.Observed(name)
 		trackImages(memory, seen)
 		trackBootEntry(d, name, seen)
+		trackIdentity(d, m, seen)
 		if memory.Upgrade == nil && memory.InstalledOn == "" {
 			continue
 		}

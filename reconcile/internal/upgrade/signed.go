@@ -97,7 +97,7 @@ func Arrived(d *steps.Decision, name string, op *statefile.OperationState, spec 
 	if !installed || op.Reinstall || spec.Image != seen.Config.Installer.Image {
 		return false
 	}
-	if n := core.FlightOf(d.Next, name).Node; n != nil && (node{Decision: d, NodeUpgrade: n}).deviation() != "" {
+	if deviation(d, name) != "" {
 		return false
 	}
 	return shows(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == ""
@@ -151,11 +151,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if spec.SkipGates && d.In.Promotion().Upstream != nil {
 		skipSoak(u, stageTalos, talos.TagOf(spec.Image))
 	}
-	stopped := core.FlightOf(d.Next, name).Node
 	n := newNode(d, m, installer, true)
-	if stopped != nil && stopped.Image == n.Image {
-		n.Expected = stopped.Expected // A retry must not take the result of the first attempt for the original.
-	}
 	n.Operation = op.Digest
 	op.Reinstall = n.Reinstall
 	return steps.Result{}
