@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 )
@@ -159,6 +160,12 @@ func (k Kubernetes) change(ctx context.Context, method, action string, node kube
 	call := Call{Method: method, Action: action, Note: node.Name}
 	return k.around(ctx, nil, call, func(ctx context.Context) error {
 		return k.call(ctx, method, func() (err error) {
+			other := xslices.Find(k.Cluster.OtherNodes, func(n kube.Node) bool { return n.UID == node.UID })
+			if other != nil && action == "uncordon" {
+				other.Unschedulable = false
+				other.CordonedBy = ""
+				return nil
+			}
 			call.Machine = k.Cluster.find(func(m *Machine) bool { return m.Node != nil && m.Node.UID == node.UID })
 			if call.Machine == nil {
 				return fmt.Errorf("%s %s: %w", action, node.Name, kube.ErrChanged)

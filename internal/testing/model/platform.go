@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/kube"
@@ -37,7 +38,7 @@ func (m *Machine) cloudAfter(image string, c *Config) string {
 	return ""
 }
 
-// takeHostname gives a machine with an AutoHostname its name for this boot. A new name registers a new Node.
+// takeHostname gives a machine with an AutoHostname its name for this boot. Each name has its own Node.
 func (m *Machine) takeHostname() {
 	if m.AutoHostname == nil || m.Active == nil {
 		return
@@ -51,6 +52,11 @@ func (m *Machine) takeHostname() {
 		m.Node.Ready = kube.Unknown
 		m.Cluster.OtherNodes = append(m.Cluster.OtherNodes, m.Node.Node)
 		m.Node = nil
+	}
+	others := m.Cluster.OtherNodes
+	if n := slices.IndexFunc(others, func(node kube.Node) bool { return node.Name == name }); n >= 0 {
+		m.Node = &Node{Node: others[n]}
+		m.Cluster.OtherNodes = slices.Delete(others, n, n+1)
 	}
 }
 
