@@ -32,7 +32,7 @@ func TestEnrollPhase(t *testing.T) {
 	type record = statefile.MachineState
 	const earlier, approval, later = "2026-01-01", "2026-01-02", "2026-01-03"
 	maintenance := talos.Observation{Mode: talos.ModeMaintenance, Fingerprint: "f"}
-	running := talos.Observation{Mode: talos.ModeConfigured}
+	running := talos.Observation{Mode: talos.ModeConfigured, ActiveDigest: "a"}
 	for name, c := range map[string]struct {
 		memory   record
 		seen     talos.Observation
@@ -47,12 +47,13 @@ func TestEnrollPhase(t *testing.T) {
 		"reverted approval": {record{ConfigSentFor: later}, maintenance, false, approvalUsed},
 		"no fingerprint":    {record{ConfigSentFor: approval}, talos.Observation{Mode: talos.ModeMaintenance}, false, approvalUsed},
 		"installing":        {record{Installs: true}, talos.Observation{Mode: talos.ModeConfigured, Stage: "installing"}, false, installing},
+		"config unread":     {record{Installs: true}, talos.Observation{Mode: talos.ModeConfigured}, false, installUnread},
 		"no reboot":         {record{Installs: true, ConfigSentTo: "f"}, running, false, installStalled},
 		"installed":         {record{ConfigSentTo: "f"}, running, false, firstBoot},
 		"managed":           {record{ConfigSentTo: "f", Managed: true}, running, true, configured},
 		"set up by hand":    {record{}, running, false, configured},
 	} {
-		facts := enrollment{memory: &c.memory, seen: core.Seen{Observation: c.seen}, approval: approval, deferred: c.deferred}
+		facts := enrollment{memory: &c.memory, seen: core.Seen{Observation: c.seen, Config: core.ConfigView{Active: c.seen.ActiveDigest}}, approval: approval, deferred: c.deferred}
 		require.Equal(t, c.want, facts.phase(), name)
 	}
 }
