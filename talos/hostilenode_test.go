@@ -177,7 +177,7 @@ func FuzzReply(f *testing.F) {
 		if known, err := session.readConfig(ctx, "v1alpha1"); err == nil && known.provider != nil {
 			require.NotEmpty(t, known.digest)
 		}
-		for _, read := range []func(context.Context) (func(*Observation), error){session.readVersion, session.readHostname, session.readAddresses, session.readType} {
+		for _, read := range []func(context.Context) (func(*Observation), error){(&look{session: session}).readVersion, session.readHostname, session.readAddresses, session.readType} {
 			if apply, err := read(ctx); err == nil {
 				apply(&Observation{})
 			}
