@@ -42,6 +42,7 @@ func workloadPod(object *corev1.Pod) workload.Pod {
 			unready = cmp.Or(unready, fmt.Sprintf("container %s is not ready", c.Name))
 		}
 	}
+	pod.Crashed = crashed != ""
 	if ids != "" {
 		pod.Containers = fmt.Sprintf("%.4x", sha256.Sum256([]byte(ids)))
 	}

@@ -178,6 +178,8 @@ type Pod struct {
 	// Restarted is when a container started again after it had run for only LastRun.
 	Restarted time.Time
 	LastRun   time.Duration
+	// Crashed is set if the last run of a container has ended, for another reason than its machine going down.
+	Crashed bool
 	// Restarts is the highest restart count of its containers.
 	Restarts int
 	// Cause says why the pod is not ready, or why it was restarted.

@@ -248,7 +248,9 @@ func (w *Workload) pod(r replica) workload.Pod {
 		pod.Started = true
 		pod.Containers = r.name + "/" + strconv.Itoa(r.on.Node.boot)
 	}
-	if restarts, running := r.crashLoop(r.on.now()); w.Crashes && restarts > 0 {
+	restarts, running := r.crashLoop(r.on.now())
+	pod.Crashed = w.Crashes && (restarts > 0 || running >= crashRun)
+	if w.Crashes && restarts > 0 {
 		pod.Restarts = restarts
 		if pod.Ready {
 			pod.Restarted = r.on.now().Add(-running)

@@ -151,6 +151,19 @@ func TestTrial_OldCrashLoopsStopNothing(t *testing.T) {
 	})
 }
 
+func TestTrial_YoungCrashLoopStopsNothing(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		web := s.startWeb(3)
+		for _, name := range []string{"a", "b", "c", "d"} {
+			s.locked(func() { s.cluster.c.Deploy(model.Workload{Name: name, Crashes: true}, 1) })
+		}
+		s.sleep(40 * time.Second) // Each pod has crashed once.
+		s.forbidHolds()
+		s.changeAtBoot(s.cluster)
+		s.requireSuccessWith(web)
+	})
+}
+
 func TestTrial_RecoveredCrashLoopIsProtected(t *testing.T) {
 	t.Parallel()
 	for _, past := range []string{"crashed", "unready"} {

@@ -11,9 +11,6 @@ import (
 // RefOf returns the owner that a baseline describes.
 func RefOf(b statefile.OwnerBaseline) workload.Ref { return workload.Ref{Kind: b.Kind, Name: b.Name} }
 
-// loopRestarts is how often a failing pod must have restarted to count as being in a crash loop.
-const loopRestarts = 2
-
 // OwnerBaseline describes an owner as it is now.
 func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
 	owner := s.Owners[ref]
@@ -24,7 +21,7 @@ func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
 		case pod.Leaving:
 		case s.excuses(pod):
 			excused++
-		case !s.works(pod) && pod.Restarts >= loopRestarts:
+		case !s.works(pod) && pod.Crashed:
 			crashing++
 		}
 	}
