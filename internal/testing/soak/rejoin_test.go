@@ -31,6 +31,21 @@ func (s *scenario) requireRejoined(operation, name string) {
 	require.Equal(s.t, []string{name}, s.calls("reset-ephemeral"))
 }
 
+func (s *scenario) awaitCompletedOrPaused(name string) *statefile.OperationState {
+	s.t.Helper()
+	var found *statefile.OperationState
+	s.await(name+" to complete or pause", func(state *statefile.State) bool {
+		for _, op := range state.Operations {
+			if op.Name == name {
+				found = op
+				return op.Phase == statefile.OperationCompleted || op.Phase == statefile.OperationPaused
+			}
+		}
+		return false
+	})
+	return found
+}
+
 func TestRejoin_RepairsADamagedMember(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
@@ -70,6 +85,14 @@ func TestRejoin_AgentKilled(t *testing.T) {
 				s.damageEtcd("cp-3")
 				rejoin, first := s.follow("etcd rejoin cp-3"), s.hosts[0].process
 				killAtEffect(first, n)
+				// A wipe that was recorded but never sent is not repeated, so the user follows the message.
+				if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
+					require.Contains(t, op.Message, "cancel it and sign a new one")
+					require.Empty(t, s.calls("reset-ephemeral"))
+					s.control(s.cluster, op, false, "")
+					s.awaitOperation(rejoin, statefile.OperationCancelled)
+					rejoin = s.follow("etcd rejoin cp-3")
+				}
 				s.requireRejoined(rejoin, "cp-3")
 				killed = first.isDead()
 				first.after(0, nil)
