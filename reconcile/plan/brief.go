@@ -167,9 +167,15 @@ func (c *Cluster) briefSteps() (lines []string) {
 	for _, m := range c.Machines {
 		roles[m.Name] = string(m.Role)
 	}
-	// Control planes never go in waves, so they do not share a line with workers.
 	follows := func(first, p part) bool {
-		return p.steps == first.steps && p.machines != nil && (isFirstConfig(p.steps) || roles[p.machines[0]] == roles[first.machines[0]])
+		if p.steps != first.steps || p.machines == nil {
+			return false
+		}
+		if isFirstConfig(p.steps) {
+			return true // First configs go to machines of both roles together.
+		}
+		// Control planes never go in waves, so they do not share a line with workers.
+		return roles[p.machines[0]] == roles[first.machines[0]]
 	}
 	for len(parts) > 0 {
 		alike, largest := 0, 0
