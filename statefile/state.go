@@ -173,7 +173,7 @@ type MachineState struct {
 	// machine, as first seen.
 	FirstApproved time.Time `json:"firstApproved,omitzero"`
 	// ConfigSentFor is the RFC 3339 time of the approval for which the initial config was sent. It
-	// is sent once per approval.
+	// is sent once per approval. A removal raises it to the time of its operation file.
 	ConfigSentFor string `json:"configSentFor,omitempty"`
 	// ConfigSentTo is the fingerprint of the maintenance certificate when the config was sent.
 	ConfigSentTo string `json:"configSentTo,omitempty"`
@@ -181,8 +181,8 @@ type MachineState struct {
 	Managed bool `json:"managed,omitempty"`
 	// TakenFrom is the [LocationHash] of the state that managed the machine before a signed adopt.
 	TakenFrom string `json:"takenFrom,omitempty"`
-	// Removed is set by a removal: the machine is never configured again until a revision without
-	// it was seen.
+	// Removed is set by a removal: the machine is not configured again until Git drops it or
+	// approves it anew.
 	Removed bool `json:"removed,omitempty"`
 	// PersistentDigest is the digest of the config for the next boot, as Ichor last left it.
 	PersistentDigest string `json:"persistentDigest,omitempty"`

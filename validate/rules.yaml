@@ -398,12 +398,13 @@ spec:
           self.spec.kubernetesVersion]))
 
   # A machine's role cannot change, because its config and its disk depend on it.
+  # It starts again as a new machine if the base has its remove operation. The agent then waits until that has completed.
   - name: role-immutable
     scope: machine
     field: spec.role
-    expr: oldSelf.?spec.role.orValue(self.spec.role) == self.spec.role
+    expr: oldSelf.?spec.role.orValue(self.spec.role) == self.spec.role || removing(oldOperations, oldSelf.value())
     message: >-
-      "%s cannot become a %s: it is a %s, and the role is immutable; remove the machine from the cluster, then add it again"
+      "%s cannot become a %s: it is a %s, and the role is immutable; remove the machine from the cluster, delete its file, and add it again in a later change"
       .format([self.metadata.name, self.spec.role, oldSelf.value().spec.role])
 
   # This also applies to a renamed machine, which is matched by UUID.
@@ -413,17 +414,18 @@ spec:
     when: "!oldSelf.hasValue()"
     expr: >-
       fleet.oldMachinesWithUUID(self.spec.uuid).all(m,
-        m.spec.role == self.spec.role || m.spec.clusterRef.name != self.spec.clusterRef.name)
+        m.spec.role == self.spec.role || m.spec.clusterRef.name != self.spec.clusterRef.name || removing(oldOperations, m))
     message: >-
       cel.bind(was, fleet.oldMachinesWithUUID(self.spec.uuid).filter(m, m.spec.clusterRef.name == self.spec.clusterRef.name)[0],
         "%s cannot be a %s: its uuid belongs to %s, a %s, and the role is immutable; remove it from the cluster first, then add it again in a later change"
         .format([self.metadata.name, self.spec.role, was.metadata.name, was.spec.role]))
 
   # A machine's UUID cannot change. Different hardware needs its own TalosMachine.
+  # The name is free again if the base has its remove operation. The agent then waits until that has completed.
   - name: uuid-immutable
     scope: machine
     field: spec.uuid
-    expr: oldSelf.?spec.uuid.orValue('').lowerAscii() in ['', self.spec.uuid.lowerAscii()]
+    expr: oldSelf.?spec.uuid.orValue('').lowerAscii() in ['', self.spec.uuid.lowerAscii()] || removing(oldOperations, oldSelf.value())
     message: >-
       "%s cannot change its uuid from %s to %s: that is a different machine; give it a new name in the same commit, then remove %s from the cluster"
       .format([self.metadata.name, oldSelf.value().spec.uuid, self.spec.uuid == '' ? 'none' : self.spec.uuid, self.metadata.name])

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -13,11 +12,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -161,7 +158,7 @@ func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, sc
 	if asked.RefusedBase = f.bases; f.bases == nil {
 		asked.RefusedBase = c.RefusedBase(engine)
 	}
-	if asked.Findings, err = judgeAsAgent(engine, c, asked.RefusedBase, identities, runningVersions(ctx, options, asked.Proposed)); err != nil {
+	if asked.Findings, err = planFindings(ctx, engine, c, asked.RefusedBase, options); err != nil {
 		return nil, cannot(err, "this is a bug in ichor; please report it")
 	}
 	if f.only != "" {
@@ -186,64 +183,6 @@ func (f *planFlags) end(report *plan.Report) error {
 		return &exitError{code: exitChanges}
 	}
 	return nil
-}
-
-// judgeAsAgent validates each cluster with a refused base against the commit that it stays on.
-func judgeAsAgent(engine *validate.Engine, c *change.Change, refused map[string]plan.RefusedBase, identities *sealed.Identities,
-	options []validate.Option) ([]validate.Finding, error) {
-	findings, err := judge(engine, c, identities, options)
-	if err != nil {
-		return nil, err
-	}
-	for name, base := range refused {
-		if base.Applied == nil {
-			continue
-		}
-		earlier := *c
-		earlier.Old = base.Applied
-		own, err := judge(engine, &earlier, identities, options)
-		if err != nil {
-			return nil, err
-		}
-		ofCluster := func(f validate.Finding) bool { return f.Cluster == name }
-		findings = append(slices.DeleteFunc(findings, ofCluster), xslices.Filter(own, ofCluster)...)
-	}
-	validate.Sort(findings)
-	return findings, nil
-}
-
-// judge gives every finding about a change, as validate does.
-func judge(engine *validate.Engine, c *change.Change, identities *sealed.Identities, options []validate.Option) ([]validate.Finding, error) {
-	old, proposal := c.Old, c.Proposal
-	options = append(options, validate.WithProblems(proposal.Problems), validate.WithHistory(c.History), validate.WithInherited())
-	findings := append(validate.FromProblems(proposal.Problems), proposal.Findings...)
-	findings = append(findings, engine.Check(old, proposal.Fleet, options...)...)
-	configs, err := validate.RenderChange(old, proposal.Fleet, identities, c.History)
-	if err != nil {
-		return nil, err
-	}
-	findings = append(findings, configs.Findings...)
-	validate.Sort(findings)
-	return findings, nil
-}
-
-// runningVersions returns what the nodes run according to --state, so that a lowered version is
-// validated as in the agent. The plan itself reports a bundle or state that cannot be read.
-func runningVersions(ctx context.Context, options plan.Options, fleet *schema.Fleet) []validate.Option {
-	if options.Look == nil || options.Look.State == nil {
-		return nil
-	}
-	var running []validate.Option
-	for _, cluster := range fleet.Clusters {
-		bundle, err := reconcile.OpenBundle(fleet, cluster, options.Identities)
-		if err != nil {
-			continue
-		}
-		if state, err := options.Look.State(ctx, cluster.Metadata.Name, bundle); err == nil && state != nil {
-			running = append(running, validate.WithRunning(cluster.Metadata.Name, reconcile.RunningVersions(state)))
-		}
-	}
-	return running
 }
 
 // look opens what --live reads. Nothing is written to it.

@@ -60,10 +60,23 @@ func beingRemoved(fleet *schema.Fleet, state *statefile.State, draft *Draft, now
 		if node == nil || node.Action != schema.ActionRemove || node.MachineRef != *ref || !now.Before(other.Spec.ExpiresAt) {
 			continue
 		}
+		if approvedSince(fleet, other) {
+			continue
+		}
 		known := state != nil && slices.ContainsFunc(state.Operations, func(o *statefile.OperationState) bool { return o.Digest == operation.Digest(other.Raw) })
 		if !known {
 			return fmt.Sprintf("%s is being removed by %s (%s)", ref.Name, other.Metadata.Name, other.Source.File)
 		}
 	}
 	return ""
+}
+
+// approvedSince reports whether the machine of a removal has been added again.
+func approvedSince(fleet *schema.Fleet, removal *schema.TalosOperation) bool {
+	for _, m := range fleet.MachinesOf(removal.Spec.ClusterRef.Name) {
+		if m.Metadata.Name == removal.Spec.Node.MachineRef.Name && m.Spec.ApprovalDecision != nil {
+			return m.Spec.ApprovalDecision.At.After(removal.Spec.CreatedAt)
+		}
+	}
+	return false
 }

@@ -20,6 +20,8 @@ type Cluster struct {
 	Machines []*schema.TalosMachine
 	Backups  []*schema.TalosEtcdBackup
 	Commit   string
+	// Operations are the documents in Git, whose signatures have not been verified.
+	Operations []*schema.TalosOperation
 }
 
 func (c Cluster) Name() string { return c.Object.Metadata.Name }

@@ -296,6 +296,12 @@ func ClustersOf(fleet *schema.Fleet, commit string, names ...string) map[string]
 			found[b.Spec.ClusterRef.Name] = c
 		}
 	}
+	for _, op := range fleet.Operations {
+		if c, is := found[op.Spec.ClusterRef.Name]; is {
+			c.Operations = append(c.Operations, op)
+			found[op.Spec.ClusterRef.Name] = c
+		}
+	}
 	for _, c := range found {
 		core.SortMachines(c.Machines)
 	}

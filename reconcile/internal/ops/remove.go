@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
@@ -433,8 +434,8 @@ func (s Situation) deleteNode(r removed) move {
 		return move{Step: StepDelete, act: &core.Action{Kind: core.ActDeleteNode, Machine: r.name, UUID: s.In.UUID(r.name), Boot: cmp.Or(s.Op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
 			Facts: map[string]string{"node": node.UID}, Attempt: asked + 1, Why: fmt.Sprintf("deleting the Node of %s", r.name)}}
 	}
-	memory, done := s.Next.Machines[r.name], s.goodbye(r)
-	memory.Removed, memory.MemberID = true, ""
+	done := s.goodbye(r)
+	reuse.RecordRemoval(s.Next.Machines[r.name], s.Spec.CreatedAt)
 	if s.Op.Evacuation != nil {
 		s.Op.Evacuation.Lifted = true // the cordon went with the Node
 	}
@@ -511,7 +512,7 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 	if m != nil && node.Gone {
 		d.warn("%s stays Removed; keep its YAML (%s) until its disk is wiped or destroyed, so that Ichor notices if it runs again", name, m.Source.File)
 	} else if m != nil {
-		d.warn("%s stays Removed and is not configured again until a commit deletes its YAML (%s); delete the file from Git", name, m.Source.File)
+		d.warn("%s stays Removed until you delete its YAML (%s) or approve it again", name, m.Source.File)
 	} else {
 		d.warn("%s is no longer in Git; its record is deleted from the state", name)
 	}

@@ -25,16 +25,28 @@ func (h *History) refusals(cluster string, base, revision *gitsource.Revision, k
 		findings = h.contentFindings(cluster, base, revision)
 	}
 	if len(findings) == 0 {
-		findings = h.bundleFindings(cluster, base, revision, known)
+		findings = h.stateFindings(cluster, base, revision, known)
 		provisional = provisional || len(findings) > 0
 	}
 	return findings, provisional
 }
 
+// stateFindings returns the findings that only the evidence can show. Base and known may be nil.
+func (h *History) stateFindings(cluster string, base, revision *gitsource.Revision, known *Evidence) []validate.Finding {
+	if known == nil {
+		return nil
+	}
+	findings := h.bundleFindings(cluster, base, revision, known)
+	if base == nil || h.change(base, revision).touched[cluster] {
+		findings = append(findings, known.members.Check(cluster, h.Load(base).fleet(), h.Load(revision).Fleet)...)
+	}
+	return findings
+}
+
 // bundleFindings refuses a revision whose secrets bundles would not reach the machines: one that
 // finishes a CA rotation early, or reverts it. Base may be nil.
 func (h *History) bundleFindings(cluster string, base, revision *gitsource.Revision, known *Evidence) []validate.Finding {
-	if known == nil || h.config.Identities == nil || base == nil && !h.config.AllowRewind || !h.change(base, revision).render[cluster] {
+	if h.config.Identities == nil || base == nil && !h.config.AllowRewind || !h.change(base, revision).render[cluster] {
 		return nil
 	}
 	contents := h.Load(revision)
@@ -79,6 +91,8 @@ func (h *History) contentFindings(cluster string, base, revision *gitsource.Revi
 
 // contentChange is the part of contentFindings that all clusters share.
 type contentChange struct {
+	// touched holds the clusters whose files differ.
+	touched map[string]bool
 	// render holds the clusters whose configs can differ.
 	render map[string]bool
 	// secrets are the plaintext secrets that the step introduces.
@@ -100,12 +114,14 @@ func (h *History) change(base, revision *gitsource.Revision) contentChange {
 		}
 		touched := map[string]bool{}
 		for cluster := range proposed.parts {
-			touched[cluster] = old.Digest(cluster) != proposed.Digest(cluster)
+			if old.Digest(cluster) != proposed.Digest(cluster) {
+				touched[cluster] = true
+			}
 		}
 		render := validate.ChangedClusters(old.only(touched), proposed.only(touched))
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.reserve(len(render) + len(secrets))
-		return contentChange{render, validate.Stops(secrets)}
+		h.reserve(len(touched) + len(render) + len(secrets))
+		return contentChange{touched: touched, render: render, secrets: validate.Stops(secrets)}
 	})
 }

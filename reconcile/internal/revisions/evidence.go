@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
@@ -13,13 +14,14 @@ import (
 type Evidence struct {
 	running  validate.Running
 	removals map[string]bool
+	members  reuse.Members
 	// cas has only the state's CAs and its unfinished rotation.
 	cas statefile.State
 }
 
 // EvidenceOf extracts the evidence from a state.
 func EvidenceOf(s *statefile.State) *Evidence {
-	e := &Evidence{running: RunningVersions(s), removals: RemovalOutcomes(s), cas: statefile.State{Cluster: s.Cluster}}
+	e := &Evidence{running: RunningVersions(s), removals: RemovalOutcomes(s), members: reuse.MembersOf(s), cas: statefile.State{Cluster: s.Cluster}}
 	if r := s.Rotation; r != nil {
 		e.cas.Rotation = &statefile.CARotation{Authority: r.Authority, From: r.From, To: r.To, Phase: r.Phase}
 	}

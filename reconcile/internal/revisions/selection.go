@@ -149,7 +149,7 @@ func (h *History) first(cluster string, revision *gitsource.Revision, at Positio
 		if findings := h.contentFindings(cluster, nil, revision); len(findings) > 0 {
 			return Selection{head: revision.Commit, Refused: describe(findings)}
 		}
-		if findings := h.bundleFindings(cluster, nil, revision, at.Evidence); len(findings) > 0 {
+		if findings := h.stateFindings(cluster, nil, revision, at.Evidence); len(findings) > 0 {
 			return Selection{head: revision.Commit, Refused: describe(findings), evidence: at.Evidence}
 		}
 	}

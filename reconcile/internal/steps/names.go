@@ -3,7 +3,9 @@ package steps
 import (
 	"strings"
 
+	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -20,11 +22,20 @@ func (d *Decision) nameMachines() {
 
 // SetAside moves a record away when Git gives its name to another UUID. The old machine may still
 // run as an etcd member, so its record is kept until Git declares it under a new name.
+// The record of a removed machine is dropped once Git declares its successor.
 func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 	for _, m := range c.Machines {
 		name := m.Metadata.Name
 		memory := s.Machines[name]
-		if memory == nil || memory.UUID == "" || strings.EqualFold(memory.UUID, m.Spec.UUID) {
+		if memory == nil {
+			continue
+		}
+		if hasSuccessor(s, c, m) {
+			delete(s.Machines, name)
+			changed = true
+			continue
+		}
+		if memory.UUID == "" || strings.EqualFold(memory.UUID, m.Spec.UUID) {
 			continue
 		}
 		changed = true
@@ -35,6 +46,15 @@ func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 		rename(s, name, name+AsideMark+strings.ToLower(memory.UUID))
 	}
 	return changed
+}
+
+// hasSuccessor reports whether m starts anew under the name of a removed machine.
+func hasSuccessor(s *statefile.State, c core.Cluster, m *schema.TalosMachine) bool {
+	record := s.Machines[m.Metadata.Name]
+	if !record.Removed || core.OperatedOn(s, m.Metadata.Name) { // A reclaim still needs the record.
+		return false
+	}
+	return !reuse.StillRemoved(record, m, c.Operations)
 }
 
 // forgettable reports whether a machine's record can be dropped once it is no longer in Git.

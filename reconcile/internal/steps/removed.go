@@ -17,7 +17,7 @@ func (d *Decision) removedVerdict(name string) core.Verdict {
 			"it is kept out of etcd, but its kubelet recreates its Node; wipe it with '%s', then delete its YAML from Git",
 			name, reclaim.Command(d.In.Cluster.Name(), name))
 	case seen.Mode == talos.ModeMaintenance || wasReset(d.Next, name):
-		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git", name)
+		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git, or approve it again to install it as a new machine", name)
 	}
 	return core.Verdictf("Removed", "%s was removed; keep its YAML until its disk is wiped or destroyed, so that Ichor notices if it runs again", name)
 }

@@ -16,6 +16,8 @@ type Change struct {
 	Old      *schema.Fleet
 	History  validate.History
 	Proposal validate.Proposal
+	// applied is the commit of Old if a cluster is on it, and empty if the change is to be merged.
+	applied string
 }
 
 // Close closes the repository.
@@ -30,7 +32,7 @@ func Load(path, baseName string, getenv func(string) string, options ...schema.L
 // LoadSince is [Load] for a working tree that replaces a commit instead of being merged into it.
 // That commit need not be an ancestor. If it is empty, there is no base.
 func LoadSince(path, commit string) (*Change, error) {
-	return load(path, func(repo *Repository) (*Base, error) {
+	c, err := load(path, func(repo *Repository) (*Base, error) {
 		if commit == "" {
 			return nil, nil
 		}
@@ -40,6 +42,11 @@ func LoadSince(path, commit string) (*Change, error) {
 		}
 		return base, err
 	}, nil)
+	if err != nil {
+		return nil, err
+	}
+	c.applied = commit
+	return c, nil
 }
 
 func load(path string, base func(*Repository) (*Base, error), options []schema.LoadOption) (*Change, error) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -32,8 +33,9 @@ func (c *checker) removedMachines(ctx context.Context, cluster string, bundle *t
 		return nil
 	}
 	removed := map[string]bool{}
-	for name, record := range state.Machines {
-		removed[name] = record.Removed
+	for _, m := range c.fleet.MachinesOf(cluster) {
+		name := m.Metadata.Name
+		removed[name] = reuse.StillRemoved(state.Machines[name], m, c.fleet.Operations)
 	}
 	return removed
 }

@@ -1,0 +1,59 @@
+// Package reuse decides when a machine's name or hardware starts again as a new machine. The
+// answers depend on the state and on one revision, and never on the commits in between.
+//
+// A removal uses up every approval that is older than its operation file. A later approval starts
+// a new machine. Until the removal has completed, the old machine keeps its name and role.
+package reuse
+
+import (
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// RecordRemoval marks a machine as removed by an operation that was created at the given time.
+func RecordRemoval(record *statefile.MachineState, created time.Time) {
+	record.Removed = true
+	record.MemberID = ""
+	record.ConfigSentFor = max(record.ConfigSentFor, approvalKey(created))
+}
+
+// StillRemoved reports whether a declaration is that of a removed machine, and not of its
+// successor. The record may be nil.
+func StillRemoved(record *statefile.MachineState, m *schema.TalosMachine, operations []*schema.TalosOperation) bool {
+	if record == nil || !record.Removed {
+		return false
+	}
+	if record.UUID != "" && !strings.EqualFold(record.UUID, m.Spec.UUID) {
+		return false
+	}
+	if !m.Spec.Approved || m.Spec.ApprovalDecision == nil {
+		return true
+	}
+	// Earlier releases did not record the time of a removal, so the other sources count too.
+	used := max(record.ConfigSentFor, approvalKey(record.FirstApproved))
+	for _, op := range removalsOf(operations, m, m.Spec.UUID) {
+		used = max(used, approvalKey(op.Spec.CreatedAt))
+	}
+	return approvalKey(m.Spec.ApprovalDecision.At) <= used
+}
+
+// approvalKey has the format of MachineState.ConfigSentFor, which sorts by time.
+func approvalKey(at time.Time) string { return at.UTC().Format(time.RFC3339) }
+
+// removalsOf returns the operations that remove the machine with m's cluster and name, and the given UUID.
+func removalsOf(operations []*schema.TalosOperation, m *schema.TalosMachine, uuid string) []*schema.TalosOperation {
+	var found []*schema.TalosOperation
+	for _, op := range operations {
+		node := op.Spec.Node
+		if node == nil || node.Action != schema.ActionRemove || op.Spec.ClusterRef.Name != m.Spec.ClusterRef.Name {
+			continue
+		}
+		if node.MachineRef.Name == m.Metadata.Name && strings.EqualFold(node.MachineRef.UUID, uuid) {
+			found = append(found, op)
+		}
+	}
+	return found
+}
