@@ -307,6 +307,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	}), " ")
 	v.DeclaresKernel = len(kernelsettings.Of(wanted.Config)) > 0
 	v.ChangesManager = core.IsControlPlane(m) && effect.ChangesControllerManager(o.Active, wanted.Config)
+	v.OldEndpoint = effect.ReplacedEndpoint(o.Active, wanted.Config)
 	v.RestartsAPIServer = effect.MayRestartAPIServer(o.Active, wanted.Config)
 	v.EtcdChanges = core.IsControlPlane(m) && talos.VersionsOf(wanted.Config).Etcd != talos.VersionsOf(o.Active).Etcd
 	if image := talos.ImagesOf(wanted.Config).Installer; image != v.Images.Installer {

@@ -62,12 +62,19 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 	if seen.FoundAt != "" && d.Etcd.Voters() == 2 {
 		return stopf("changing its address could cost a two-member etcd its quorum; add a third control plane first")
 	}
-	count := d.In.Cluster.Object.Spec.ControlPlane.Count
-	removalWaits := failing || d.Etcd.ReadOnly()
-	if len(d.Etcd.Members) > count && !removalWaits {
-		return stopf("etcd has %d members and count is %d; %s", len(d.Etcd.Members), count, core.FinishReplacement)
-	}
 	return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name))
+}
+
+// checkReplacement leaves the control planes alone while etcd has a surplus member.
+func checkReplacement(d *steps.Decision, r Request) Verdict {
+	count := d.In.Cluster.Object.Spec.ControlPlane.Count
+	if !core.IsControlPlane(d.In.Cluster.Machine(r.Machine)) || len(d.Etcd.Members) <= count {
+		return Verdict{}
+	}
+	if core.NeedsRepair(d.In, d.Next, r.Machine) || d.Etcd.ReadOnly() {
+		return Verdict{} // The removal waits for this repair.
+	}
+	return stopf("etcd has %d members and count is %d; %s", len(d.Etcd.Members), count, core.FinishReplacement)
 }
 
 func checkReboot(d *steps.Decision, r Request) Verdict {

@@ -34,6 +34,7 @@ const (
 	Obstacle
 	NotRunning
 	ControlPlaneNeeded
+	Replacing
 	WorkersDown
 	UnfitToReboot
 	UnfitToInstall
@@ -65,6 +66,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	Obstacle:             func(_ *steps.Decision, r Request) Verdict { return waitIf(r.Obstacle) },
 	NotRunning:           checkRunning,
 	ControlPlaneNeeded:   checkControlPlane,
+	Replacing:            checkReplacement,
 	WorkersDown:          checkWorkers,
 	UnfitToReboot:        checkReboot,
 	UnfitToInstall:       checkInstall,
@@ -77,7 +79,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 }
 
 var (
-	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded}
+	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing}
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
 	// workloadRules come last, because only they need further reads.
@@ -125,6 +127,8 @@ const (
 	Override core.Exception = "override"
 	// SignedReboot means that an operation reboots the machine, and has its own check of the other workers.
 	SignedReboot core.Exception = "signed reboot"
+	// EndpointMove means that a change without a reboot moves the cluster endpoint, which a replacement may need first.
+	EndpointMove core.Exception = "endpoint move"
 	// Restore means that the sync is the last step of an etcd restore.
 	Restore core.Exception = "restore"
 )
@@ -134,11 +138,12 @@ var waivedBy = map[core.Exception][]Reason{
 	Unchecked:    workloadRules,
 	Alarm:        workloadRules,
 	Repair:       slices.Concat([]Reason{CanaryFirst}, workloadRules),
-	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst}, workloadRules),
+	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      workloadRules,
 	Override:     workloadRules,
 	SignedReboot: {WorkersDown},
+	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, workloadRules),
 }
 
@@ -161,6 +166,7 @@ func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
 	switch partOf(r.Step) {
 	case statefile.PartConfig:
 		addIf(Repair, flight.Component != nil && !core.RunsReady(d.In.Seen[r.Machine]))
+		addIf(EndpointMove, d.In.Seen[r.Machine].Config.MovesEndpointLive())
 	case statefile.PartTalos: // The image boots with the config in Git.
 		addIf(Correction, core.Affected(d.Next, r.Machine))
 	case statefile.PartManifests:

@@ -50,3 +50,8 @@ func TrackAddress(in *Input, next *statefile.State, m *schema.TalosMachine) {
 		record.PreviousAddress = seen.FoundAt
 	}
 }
+
+// MovesEndpointLive reports whether the desired config moves the cluster endpoint, and can be applied without a reboot.
+func (v ConfigView) MovesEndpointLive() bool {
+	return v.OldEndpoint != "" && !v.NeedsReboot && v.Unsafe == ""
+}

@@ -100,6 +100,8 @@ type ConfigView struct {
 	// NodeGains and NodeLoses list the labels and taints that the desired config adds and removes, as
 	// in kube.Node.Metadata, separated by spaces.
 	NodeGains, NodeLoses string
+	// OldEndpoint is the host of the cluster endpoint in the active config, if the desired config has another.
+	OldEndpoint string
 	// ChangesManager is set if the change reconfigures the controller manager.
 	ChangesManager bool
 	// ChangesKubernetes is set if it changes settings that only some Kubernetes versions may accept.

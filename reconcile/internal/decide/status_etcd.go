@@ -33,7 +33,14 @@ func describeTransition(d *steps.Decision) string {
 	if n := slices.IndexFunc(d.Wanted, func(name string) bool { return !d.Etcd.IsVoter(name) }); n >= 0 {
 		return fmt.Sprintf("%s; once %s has joined etcd, %s", message, d.Wanted[n], core.FinishReplacement)
 	}
-	return message + "; " + core.FinishReplacement
+	return fmt.Sprintf("%s; %s; for the oldest, run 'ichor node remove %s'", message, core.FinishReplacement, oldestControlPlane(d))
+}
+
+// oldestControlPlane returns the wanted control plane that was approved first.
+func oldestControlPlane(d *steps.Decision) string {
+	return slices.MinFunc(d.Wanted, func(a, b string) int {
+		return steps.ApprovedAt(d.In, d.In.Cluster.Machine(a)).Compare(steps.ApprovedAt(d.In, d.In.Cluster.Machine(b)))
+	})
 }
 
 // missingMembers returns a message suffix if etcd is healthy, but smaller than Git declares.

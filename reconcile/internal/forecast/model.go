@@ -233,6 +233,7 @@ func arrive(c *core.ConfigView) {
 	c.Keys.Active, c.Keys.Change, c.Forecast = c.Keys.Wanted, false, true
 	c.ActiveSettings = c.WantedSettings
 	c.Registries = ""
+	c.OldEndpoint = ""
 	c.NodeGains = ""
 	c.NodeLoses = ""
 }

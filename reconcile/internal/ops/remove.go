@@ -125,7 +125,11 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	if refuse = s.mayLoseMember(r); refuse != "" {
 		return refuse, ""
 	}
-	return "", s.awaitReplacement(r.name, count)
+	wait = s.awaitReplacement(r.name, count)
+	if wait != "" {
+		return "", wait
+	}
+	return s.checkEndpointMoved(r)
 }
 
 // awaitReplacement returns why a healthy member must stay for now: without it, fewer than count

@@ -52,6 +52,8 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 		return Rest{true, 2 * timing.Quiet} // A machine may only be stabilizing.
 	case c.poweredOn():
 		return Rest{true, 3 * timing.Quiet} // The shutdown ends once every machine has stayed Ready.
+	case c.awaitsRemoval():
+		return Rest{true, settle}
 	case c.Ready, waitsForOperator(c.Reason), !slices.ContainsFunc(c.Machines, MachineStatus.member):
 		return Rest{true, settle}
 	}
@@ -71,6 +73,12 @@ func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
 	}
 	// A fault such as an unreachable machine may pass, but a run must not wait for that forever.
 	return Rest{reason.Status.Of(c.Sync.WaitingFor).Severity > reason.Progress || c.anyMachine(core.WorkloadsRegressed), timing.Return}
+}
+
+// awaitsRemoval reports whether the replacement of a control plane needs only a signature.
+func (c ClusterStatus) awaitsRemoval() bool {
+	notReady := func(m MachineStatus) bool { return m.member() && !m.Ready }
+	return c.Reason == "Transitioning" && !slices.ContainsFunc(c.Machines, notReady)
 }
 
 // settling reports whether the workloads are watched after a change, and have shown no harm. t may be nil.
