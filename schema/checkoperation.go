@@ -88,6 +88,10 @@ func (d *decoder) checkNode(node NodeOperation) {
 	if node.Action == ActionReclaim {
 		d.checkReclaim(node.Reclaim)
 	}
+	if node.Gone && node.EraseSystemDisk {
+		d.problem(d.at("spec.node.eraseSystemDisk"), "spec.node.eraseSystemDisk cannot be combined with spec.node.gone, which means that "+
+			"the machine is permanently off; remove one of them")
+	}
 	if node.Action == ActionRemove && node.Gone && d.has("spec.node.then") {
 		d.problem(d.at("spec.node.then"), "spec.node.then cannot be combined with spec.node.gone, which means that "+
 			"the machine is permanently off; remove one of them")

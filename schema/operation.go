@@ -109,6 +109,8 @@ type NodeOperation struct {
 	Gone bool `json:"gone,omitempty"`
 	// Then is what the machine does at the end of a remove: powerOff (the default) or reboot.
 	Then string `json:"then,omitempty" is:"then"`
+	// EraseSystemDisk makes a remove erase the whole system disk, including Talos and the user volumes on it.
+	EraseSystemDisk bool `json:"eraseSystemDisk,omitempty"`
 	// Image is the installer with its tag, for upgrade. It must equal what Git declares for the machine.
 	Image string `json:"image,omitempty" is:"taggedImage"`
 	// AllowDowngrade permits an upgrade to an older version. It needs the override namespace.

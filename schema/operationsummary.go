@@ -57,13 +57,17 @@ func summarizeDisarm(s OperationSpec) string {
 }
 
 func summarizeRemove(s OperationSpec) string {
+	wipes := "wipes it"
+	if s.Node.EraseSystemDisk {
+		wipes = "erases its whole system disk"
+	}
 	switch {
 	case s.Node.Gone:
 		return "removes " + s.subject() + " from the cluster without touching it, because it is permanently off"
 	case s.Node.Then == "reboot":
-		return "removes " + s.subject() + " from the cluster, wipes it, and reboots it"
+		return "removes " + s.subject() + " from the cluster, " + wipes + ", and reboots it"
 	}
-	return "removes " + s.subject() + " from the cluster, wipes it, and powers it off"
+	return "removes " + s.subject() + " from the cluster, " + wipes + ", and powers it off"
 }
 
 func summarizeUpgrade(s OperationSpec) string {

@@ -96,6 +96,7 @@ machine and wipes EPHEMERAL, including local volumes. You must type the machine'
 	Options: []OperationOption{
 		{Field: "gone", Help: "the machine is permanently off: remove only its etcd member and its Node"},
 		{Field: "then", Help: "what the machine does at the end: powerOff (the default) or reboot"},
+		{Field: "eraseSystemDisk", Help: "erase the whole system disk, including Talos and the user volumes on it"},
 		optionSkipGates,
 	},
 	Short: "Remove a machine from the cluster and wipe it",

@@ -68,10 +68,12 @@ const (
 )
 
 // ResetRequest specifies what to wipe. Unlike Talos's request, whose zero value wipes everything,
-// it requires explicit partitions.
+// it requires explicit partitions or WholeDisk.
 type ResetRequest struct {
 	// Partitions are the labels to wipe, at least one (STATE, EPHEMERAL).
 	Partitions []string
+	// WholeDisk erases the whole system disk instead of Partitions.
+	WholeDisk bool
 	// Graceful makes a control plane leave etcd first. If that fails, nothing is wiped and no error
 	// is reported.
 	Graceful bool
@@ -80,7 +82,7 @@ type ResetRequest struct {
 }
 
 func (r ResetRequest) check() error {
-	if len(r.Partitions) == 0 {
+	if len(r.Partitions) == 0 && !r.WholeDisk {
 		return fmt.Errorf("a reset without partitions would wipe the whole disk; specify STATE, EPHEMERAL or both: %w", ErrNotSent)
 	}
 	for _, label := range r.Partitions {

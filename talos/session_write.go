@@ -136,6 +136,9 @@ func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 		Graceful: request.Graceful, Reboot: request.Reboot, Mode: machineapi.ResetRequest_SYSTEM_DISK,
 	}
 	labels := request.Partitions
+	if request.WholeDisk {
+		labels = nil
+	}
 	if slices.Contains(labels, "EPHEMERAL") {
 		dedicated, err := s.dedicatedVolumes(ctx)
 		if err != nil {

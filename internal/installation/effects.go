@@ -41,5 +41,6 @@ func (i Install) lacksSchematicArgs() bool {
 
 // OtherDisk describes a machine that runs from another disk than its install disk.
 func OtherDisk(system string) string {
-	return fmt.Sprintf("Talos stays on %s, which is not the declared install disk; correct spec.install or, to move Talos, erase all of %[1]s and install again", system)
+	return fmt.Sprintf("Talos stays on %s, which is not the declared install disk; correct spec.install or, to move Talos, "+
+		"erase all of %[1]s and install again; a removal with --erase-system-disk does that for a configured machine", system)
 }

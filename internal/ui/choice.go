@@ -43,6 +43,7 @@ var optionTexts = map[string]option{
 	"allowDowngrade":   {Label: "Allow a downgrade", Help: "By at most one minor version."},
 	"bootEntryChecked": {Label: "The running system is the default boot entry", Help: "Needed after a failed boot. Otherwise the install overwrites the running system."},
 	"gone":             {Label: "The machine is permanently off", Help: "Remove only its etcd member and its Node."},
+	"eraseSystemDisk":  {Label: "Erase the whole system disk", Help: "Talos and the user volumes on that disk are lost. The machine then needs other boot media."},
 	"service":          {Label: "Service", Choices: []string{"kubelet"}},
 	"then":             {Label: "After the wipe", Choices: []string{"powerOff", "reboot"}},
 }
@@ -143,6 +144,7 @@ func ParseChoice(cluster, id string, form url.Values) (Choice, error) {
 	}
 	if r.Gone { // The machine is not wiped, so nothing follows the wipe.
 		r.Then = ""
+		r.EraseSystemDisk = false
 	}
 	return c, nil
 }

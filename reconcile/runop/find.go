@@ -36,6 +36,7 @@ type Request struct {
 	AllowLeader, Gone         bool
 	SkipDrain, AllowCorrupt   bool
 	SkipGates, AllowDowngrade bool
+	EraseSystemDisk           bool
 	BootEntryChecked          bool
 	// Image is the installer of an upgrade. It defaults to what Git declares.
 	Image string

@@ -83,3 +83,8 @@ var Platforms = sync.OnceValue(func() []string {
 
 // HasInstaller reports whether a platform is among [Platforms].
 func HasInstaller(platform string) bool { return slices.Contains(Platforms(), platform) }
+
+// IsCloud reports whether a platform is known to be one that can supply user data.
+func IsCloud(platform string) bool {
+	return platform != "" && platform != Metal && platform != Container
+}

@@ -158,6 +158,8 @@ type Action struct {
 	// a CORRUPT alarm. PowerOff leaves the machine off after a reset.
 	Service         string
 	Force, PowerOff bool
+	// WholeDisk extends ActResetMachine to the whole system disk.
+	WholeDisk bool
 	// Node and NodeUID identify the Node of a Kubernetes call. Owner owns its cordon, and Drain
 	// identifies the drain that an eviction round belongs to.
 	Node, NodeUID, Owner, Drain string

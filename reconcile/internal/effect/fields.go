@@ -23,7 +23,7 @@ const InstallImage = "machine.install.image"
 const (
 	byUpgrade   = "takes effect at the next upgrade ('ichor node upgrade MACHINE')"
 	byReinstall = "does not affect what is already on disk (wipe the volume or reinstall the machine)"
-	byErasing   = "does not move Talos (erase the whole system disk, which a removal does not do, and install again)"
+	byErasing   = "does not move Talos (run 'ichor node remove MACHINE --erase-system-disk --then reboot', and approve the machine again)"
 	bySync      = "does not reach existing Kubernetes objects (use kubectl; a sync updates only what spec.rollout.manifests selects, and deletes nothing)"
 )
 

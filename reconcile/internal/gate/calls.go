@@ -261,5 +261,5 @@ func sendConfig(ctx context.Context, d delivery) error {
 }
 
 func sendReset(ctx context.Context, d delivery) error {
-	return d.session.Reset(ctx, talos.ResetRequest{Partitions: PartitionLabels(d.spec.Partitions), Reboot: !d.Action.PowerOff})
+	return d.session.Reset(ctx, talos.ResetRequest{Partitions: PartitionLabels(d.spec.Partitions), WholeDisk: d.Action.WholeDisk, Reboot: !d.Action.PowerOff})
 }

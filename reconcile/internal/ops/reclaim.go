@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
@@ -227,6 +228,8 @@ func (s Situation) afterReclaimReset(name string) move {
 	case !ok && s.Op.Step != StepDelete:
 		m, _ := s.held(name, fmt.Sprintf("%s is unreachable after its reset; check its console, and resume this operation once it is in maintenance mode", name), "")
 		return m
+	case seen.Mode == talos.ModeConfigured && imagename.IsCloud(seen.Installation.Platform):
+		return s.fail(name, fmt.Sprintf("%s is still configured after the reset request; delete any config from its user data, then %s", name, s.reclaimAgain()))
 	case seen.Mode == talos.ModeConfigured:
 		return s.fail(name, fmt.Sprintf("%s is still configured after the reset request, which is not repeated; %s", name, s.reclaimAgain()))
 	}
@@ -247,6 +250,7 @@ func describeReclaim(d *description) {
 		d.step("Talos wipes STATE and EPHEMERAL on %s and reboots it, without a drain or an etcd call; this step ends when %s is in maintenance mode", name, name)
 		d.step("the Kubernetes Node of %s is deleted", name)
 		d.warn("pods that were scheduled on %s since it came back stop with it", name)
+		d.userData(name)
 		return
 	case schema.ReclaimRunning:
 		d.target(d.spec.Node.MachineRef)

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -73,6 +73,9 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 			removeGoneCommand(r.name)), ""
 	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
 		return "", fmt.Sprintf("waiting for %s to finish its install, so that it can be wiped", r.name)
+	case node.EraseSystemDisk && r.seen.Mode == talos.ModeMaintenance && r.seen.Preinstalled != talos.No:
+		return fmt.Sprintf("%s is in maintenance mode, in which Talos cannot erase its system disk; "+
+			"cancel this operation, and erase or detach the disk, or remove the machine without --erase-system-disk", r.name), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.BootID == "":
 		return fmt.Sprintf("cannot read the boot ID of %s: %s", r.name, cmp.Or(r.seen.Problem, "no reason given")), ""
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.Config.Active == "" && r.seen.Active == nil:
@@ -220,7 +223,20 @@ func NextRemove(s Situation) move {
 			return m
 		}
 	}
+	if s.Spec.Node.EraseSystemDisk && wiped && r.seen.Preinstalled != talos.No {
+		return s.unerased(r)
+	}
 	return s.deleteNode(r)
+}
+
+// unerased handles a machine that is in maintenance mode, but has not shown that Talos is erased.
+func (s Situation) unerased(r removed) move {
+	if r.seen.Preinstalled == talos.Unknown {
+		m, _ := s.unwiped(r, "cannot read the disks of "+r.name)
+		return m
+	}
+	return s.fail(r.name, fmt.Sprintf("%s has lost its config, but a disk still holds Talos; erase or detach that disk and resume this operation, "+
+		"or cancel it and remove the machine without --erase-system-disk", r.name))
 }
 
 // takenOut drains the machine and removes it from etcd, and reports whether both are done. If it
@@ -342,7 +358,15 @@ func (s Situation) identity(r removed) string {
 // off reports whether the machine was already found to be off after its wipe.
 func (s Situation) off() bool { return s.sent(core.ActResetMachine) > 0 && s.Op.Step == StepDelete }
 
-// wipe wipes STATE and EPHEMERAL, and reports whether that is done.
+// wipedBy names what a removal wipes.
+func wipedBy(node schema.NodeOperation) string {
+	if node.EraseSystemDisk {
+		return "the whole system disk"
+	}
+	return "STATE and EPHEMERAL"
+}
+
+// wipe resets the machine, and reports whether that is done.
 func (s Situation) wipe(r removed) (move, bool) {
 	switch sent := s.sent(core.ActResetMachine); {
 	case sent > 0 && !r.answers:
@@ -350,7 +374,7 @@ func (s Situation) wipe(r removed) (move, bool) {
 	case r.seen.BootID == "" && r.answers:
 		return s.unwiped(r, fmt.Sprintf("cannot read the boot ID of %s (%s)", r.name, cmp.Or(r.seen.Problem, "no reason given")))
 	case sent > 0 && r.seen.BootID != s.Op.BootID:
-		return s.fail(r.name, stillConfigured(r.name)), false
+		return s.fail(r.name, stillConfigured(r.name, r.seen)), false
 	case sent >= 2:
 		return s.fail(r.name, fmt.Sprintf("%s is still configured and has not rebooted after two wipe requests; "+
 			"run 'talosctl reset', then resume this operation", r.name)), false
@@ -364,8 +388,9 @@ func (s Situation) wipe(r removed) (move, bool) {
 		after = "reboots into maintenance mode"
 	}
 	return move{Step: stepWipe, act: &core.Action{Kind: core.ActResetMachine, Machine: r.name, UUID: r.seen.UUID, Boot: r.seen.BootID, PowerOff: off,
-		Attempt: s.sent(core.ActResetMachine) + 1, Facts: map[string]string{"boot": r.seen.BootID, "then": after},
-		Why: fmt.Sprintf("%s wipes STATE and EPHEMERAL and %s (operation %s)", r.name, after, s.Op.Name)}}, false
+		WholeDisk: s.Spec.Node.EraseSystemDisk,
+		Attempt:   s.sent(core.ActResetMachine) + 1, Facts: map[string]string{"boot": r.seen.BootID, "then": after},
+		Why: fmt.Sprintf("%s wipes %s and %s (operation %s)", r.name, wipedBy(*s.Spec.Node), after, s.Op.Name)}}, false
 }
 
 // silent waits for proof that a machine is off after a wipe request. The intent may have ended
@@ -395,7 +420,12 @@ func (s Situation) unwiped(r removed, why string) (move, bool) {
 	return move{Step: stepWipe, Wait: why + "; waiting to wipe it"}, false
 }
 
-func stillConfigured(name string) string {
+func stillConfigured(name string, seen core.Seen) string {
+	if imagename.IsCloud(seen.Installation.Platform) {
+		return fmt.Sprintf("%s rebooted and is still configured, which a config in its %s user data causes; "+
+			"destroy the VM, cancel this operation, and run %s; without such a config, run 'talosctl reset' and resume",
+			name, seen.Installation.Platform, removeGoneCommand(name))
+	}
 	return fmt.Sprintf("the wipe of %s failed: it rebooted and is still configured; run 'talosctl reset', then resume this operation", name)
 }
 
@@ -405,7 +435,7 @@ func (s Situation) deleteNode(r removed) move {
 		if s.Spec.Node.Gone {
 			return s.fail(r.name, fmt.Sprintf("%s responds, so it cannot be removed as gone; cancel this operation and sign a removal without --gone", r.name))
 		}
-		return s.fail(r.name, stillConfigured(r.name))
+		return s.fail(r.name, stillConfigured(r.name, r.seen))
 	}
 	if s.In.Kubernetes == nil {
 		return move{Step: StepDelete, needKubernetes: true}
@@ -444,108 +474,4 @@ func (s Situation) deleteNode(r removed) move {
 		s.Op.Evacuation.Lifted = true // the cordon went with the Node
 	}
 	return move{Step: StepDelete, Done: done}
-}
-
-func (s Situation) goodbye(r removed) string {
-	out := s.deleted(r)
-	switch {
-	case r.controlPlane && s.beforeEtcd():
-		return fmt.Sprintf("removed %s: it never joined etcd, which is not bootstrapped yet; the machine was declared gone and was not wiped", r.name)
-	case s.Spec.Node.Gone:
-		return fmt.Sprintf("removed %s: %s; the machine was declared gone and was not wiped", r.name, out)
-	case r.answers && r.seen.Mode == talos.ModeMaintenance && s.sent(core.ActResetMachine) == 0:
-		return fmt.Sprintf("removed %s: %s; it was already in maintenance mode and could not be wiped, so its disk may still hold etcd and pod data; "+
-			"check with '%s', then delete its YAML", r.name, out, reclaim.Command(s.In.Cluster.Name(), r.name))
-	case r.answers && r.seen.Mode == talos.ModeMaintenance && r.controlPlane && etcdLeftOn(r.seen) != "":
-		return fmt.Sprintf("removed %s: STATE and EPHEMERAL are wiped, it is in maintenance mode, and %s; "+
-			"the ETCD partition on %s was not wiped and may still hold etcd data; run '%s', then delete its YAML",
-			r.name, out, etcdLeftOn(r.seen), reclaim.Command(s.In.Cluster.Name(), r.name))
-	case r.answers && r.seen.Mode == talos.ModeMaintenance:
-		return fmt.Sprintf("removed %s: it is wiped and in maintenance mode, and %s; delete its YAML", r.name, out)
-	}
-	return fmt.Sprintf("removed %s: it is off, and %s; the wipe could not be verified because the machine powered off; delete its YAML", r.name, out)
-}
-
-// etcdLeftOn returns a disk that still has an ETCD partition, or "".
-func etcdLeftOn(seen core.Seen) string {
-	for _, disk := range seen.Disks {
-		if slices.ContainsFunc(disk.Contents, func(content string) bool { label, _ := core.PartitionOf(content); return label == "ETCD" }) {
-			return disk.Path
-		}
-	}
-	return ""
-}
-
-func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
-	name := node.MachineRef.Name
-	controlPlane := m != nil && core.IsControlPlane(m) || d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Role == string(schema.RoleControlPlane)
-	if node.Gone {
-		d.step("it starts only if %s is unreachable", name)
-	} else {
-		d.step("it starts when %s is reachable, so that it can be wiped; use --gone if it is permanently down", name)
-	}
-	neverJoined := node.Gone && d.state != nil && beforeBootstrap(d.state)
-	if controlPlane && !neverJoined {
-		d.removalQuorum(name, node.Gone)
-	}
-	if !node.Gone {
-		d.warn("STATE and EPHEMERAL on %s are lost: its config, pods, images, and local and hostPath data outside user volumes", name)
-		d.warn("user volume partitions and data disks are not wiped, and the next cluster that declares the same volume mounts it")
-		d.gates(name)
-		d.drains(name)
-	}
-	if controlPlane && !neverJoined {
-		d.step("its etcd member ID is verified, and the member is removed through another control plane")
-	}
-	switch {
-	case node.Gone:
-		d.step("%s is not wiped, because it is declared gone", name)
-		d.warn("%s still holds this cluster's secrets and data; if it runs again, wipe it with '%s'", name, reclaim.Command(d.cluster.Name(), name))
-	case node.Then == "reboot":
-		d.step("Talos wipes STATE and EPHEMERAL on %s and reboots it; this step ends when %s is in maintenance mode", name, name)
-	default:
-		d.step("Talos wipes STATE and EPHEMERAL on %s and powers it off; it counts as off after 15 minutes without a response", name)
-		d.warn("the wipe cannot be verified on a machine that is off; use --then reboot to verify it")
-	}
-	if !neverJoined {
-		d.step("the Kubernetes Node of %s is deleted", name)
-	}
-	if controlPlane && node.Gone {
-		d.warn("add a replacement after the removal: it cannot join while etcd lists a dead member")
-	}
-	if m != nil && node.Gone {
-		d.warn("%s stays Removed; keep its YAML (%s) until its disk is wiped or destroyed, so that Ichor notices if it runs again", name, m.Source.File)
-	} else if m != nil {
-		d.warn("%s stays Removed until you delete its YAML (%s) or approve it again", name, m.Source.File)
-	} else {
-		d.warn("%s is no longer in Git; its record is deleted from the state", name)
-	}
-	if d.state != nil && d.state.Machines[name] == nil && m == nil {
-		d.block("machine %s is not in Git or in the state; see 'ichor status'", name)
-	}
-}
-
-// removalQuorum describes etcd after the removal.
-func (d *description) removalQuorum(name string, gone bool) {
-	members := d.controlPlanes()
-	if !slices.Contains(members, name) {
-		return
-	}
-	left, count := len(members)-1, d.cluster.Object.Spec.ControlPlane.Count
-	joining := slices.DeleteFunc(d.approvedControlPlanes(), func(other string) bool { return slices.Contains(members, other) })
-	if !gone && left < count && left+len(joining) >= count {
-		d.step("it waits until the replacement (%s) votes in etcd", strings.Join(joining, ", "))
-		left = count
-	} else if !gone && left >= count && d.state == nil {
-		d.step("it waits until etcd has %s besides %s", plural.Count(count, "voting member"), name)
-	}
-	switch {
-	case left == 0:
-		d.block("%s is the last control plane; add another one first, or restore the cluster elsewhere", name)
-	case gone:
-		d.step("etcd must have its quorum of %[2]d among the other %[1]s",
-			plural.Count(left, "member"), len(members)/2+1)
-	default:
-		d.step("all etcd members must be healthy; afterwards etcd has %s, and quorum is %d", plural.Count(left, "member"), left/2+1)
-	}
 }

@@ -41,7 +41,7 @@ func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
 	case ok && seen.BootID != "" && seen.BootID != intent.BootID && s.Op.Action == schema.ActionReclaim:
 		return steps.TimedOut("it rebooted and is still configured") // afterReclaimReset has the remedy.
 	case ok && seen.BootID != "" && seen.BootID != intent.BootID:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and is still configured", Failure: stillConfigured(name)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and is still configured", Failure: stillConfigured(name, seen)}
 	case ok:
 		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
 		if !steps.GoingDown(seen.Stage) && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.Return/2) {

@@ -82,7 +82,9 @@ func (p *preparer) prepareRemoval() {
 			kept = append(kept, volume.ID)
 		}
 	}
-	if len(kept) > 0 {
+	if len(kept) > 0 && p.request.EraseSystemDisk {
+		p.disks.Warnings = append(p.disks.Warnings, fmt.Sprintf("these volumes of %s are lost if they are on its system disk: %s", m.Metadata.Name, strings.Join(kept, ", ")))
+	} else if len(kept) > 0 {
 		p.disks.Warnings = append(p.disks.Warnings, fmt.Sprintf("these volumes of %s keep their data: %s", m.Metadata.Name, strings.Join(kept, ", ")))
 	}
 	if len(erased) > 0 {
