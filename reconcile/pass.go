@@ -70,7 +70,7 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 		return w.agent.timing.Busy, err
 	}
 	plan, in, err := w.plan(ctx, state, state, head, gitProblem)
-	if err == nil && w.selection.OutdatedBy(plan.Next) {
+	if err == nil && w.selection.OutdatedBy(state, plan.Next) {
 		// A commit was validated against stored versions, and the nodes now report others.
 		plan, in, err = w.plan(ctx, state, plan.Next, head, gitProblem)
 	}

@@ -25,12 +25,12 @@ func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.St
 	if _, err := w.agent.identities(); err != nil { // encrypted patches would pass unchecked
 		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
-	if w.selection.OutdatedBy(latest) {
+	if w.selection.OutdatedBy(state, latest) {
 		w.selection = revisions.Selection{}
 	}
 	span, now := [2]string{current.Applied, head.Commit}, state.Time(w.agent.clock.Now())
 	if w.selectedFor != span || !w.agent.history.Settled(w.selection, now) {
-		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(latest)}
+		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(state, latest)}
 		selection, err := w.agent.history.Select(ctx, w.name, at, head, w.selection)
 		switch {
 		case errors.Is(err, revisions.ErrRewound) && gitProblem != "" && w.agent.forcePush() == nil:

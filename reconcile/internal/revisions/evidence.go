@@ -19,9 +19,10 @@ type Evidence struct {
 	cas statefile.State
 }
 
-// EvidenceOf extracts the evidence from a state.
-func EvidenceOf(s *statefile.State) *Evidence {
-	e := &Evidence{running: RunningVersions(s), removals: RemovalOutcomes(s), members: reuse.MembersOf(s), cas: statefile.State{Cluster: s.Cluster}}
+// EvidenceOf extracts the evidence from s, which a decision may have derived from the stored state.
+// Members come from the stored one, because that decision is discarded if the revision changes.
+func EvidenceOf(stored, s *statefile.State) *Evidence {
+	e := &Evidence{running: RunningVersions(s), removals: RemovalOutcomes(s), members: reuse.MembersOf(stored), cas: statefile.State{Cluster: s.Cluster}}
 	if r := s.Rotation; r != nil {
 		e.cas.Rotation = &statefile.CARotation{Authority: r.Authority, From: r.From, To: r.To, Phase: r.Phase}
 	}
@@ -62,6 +63,6 @@ func RemovalOutcomes(s *statefile.State) map[string]bool {
 }
 
 // OutdatedBy reports whether the result depends on evidence that differs from that of a state.
-func (s Selection) OutdatedBy(state *statefile.State) bool {
-	return s.evidence != nil && !reflect.DeepEqual(s.evidence, EvidenceOf(state))
+func (s Selection) OutdatedBy(stored, state *statefile.State) bool {
+	return s.evidence != nil && !reflect.DeepEqual(s.evidence, EvidenceOf(stored, state))
 }

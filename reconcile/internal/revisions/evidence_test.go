@@ -51,7 +51,7 @@ spec:
 		on := Position{Applied: source.Push(files)}
 		if op := test.stored; op.Phase != "" {
 			op.Kind, op.Action, op.Digest = "node", "remove", digest
-			on.Evidence = EvidenceOf(&statefile.State{Operations: []*statefile.OperationState{&op}})
+			on.Evidence = EvidenceOf(&statefile.State{}, &statefile.State{Operations: []*statefile.OperationState{&op}})
 		}
 		delete(files, "clusters/prod/cp-4.yaml")
 		source.Push(files)

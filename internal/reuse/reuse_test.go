@@ -1,0 +1,78 @@
+package reuse
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+func hour(n int) time.Time { return time.Date(2026, 1, 1, n, 0, 0, 0, time.UTC) }
+
+func declared(name, uuid string, role schema.Role, approved time.Time) *schema.TalosMachine {
+	m := &schema.TalosMachine{}
+	m.Metadata.Name = name
+	m.Spec = schema.MachineSpec{UUID: uuid, Role: role, Approved: true, ApprovalDecision: &schema.ApprovalDecision{At: approved}}
+	m.Spec.ClusterRef.Name = "prod"
+	return m
+}
+
+func removalAt(created time.Time) []*schema.TalosOperation {
+	op := &schema.TalosOperation{}
+	op.Spec.ClusterRef.Name = "prod"
+	op.Spec.CreatedAt = created
+	op.Spec.Node = &schema.NodeOperation{Action: schema.ActionRemove, MachineRef: schema.MachineRef{Name: "w-1", UUID: "a"}}
+	return []*schema.TalosOperation{op}
+}
+
+func TestStillRemoved(t *testing.T) {
+	recorded := &statefile.MachineState{UUID: "a", FirstApproved: hour(1)}
+	RecordRemoval(recorded, hour(3))
+	ofEarlierRelease := &statefile.MachineState{UUID: "a", FirstApproved: hour(1), Removed: true}
+	for name, test := range map[string]struct {
+		record     *statefile.MachineState
+		operations []*schema.TalosOperation
+		uuid       string
+		approved   int
+		want       bool
+	}{
+		"an unused approval before the removal": {recorded, nil, "A", 2, true},
+		"an approval in the same second":        {recorded, nil, "a", 3, true},
+		"a later approval":                      {recorded, nil, "a", 4, false},
+		"other hardware":                        {recorded, nil, "b", 1, false},
+		"earlier release, first approval":       {ofEarlierRelease, nil, "a", 1, true},
+		"earlier release, unused renewal":       {ofEarlierRelease, removalAt(hour(3)), "a", 2, true},
+		"earlier release, later approval":       {ofEarlierRelease, removalAt(hour(3)), "a", 4, false},
+	} {
+		m := declared("w-1", test.uuid, schema.RoleWorker, hour(test.approved))
+		require.Equal(t, test.want, StillRemoved(test.record, m, test.operations), name)
+	}
+}
+
+func TestMembers_Check(t *testing.T) {
+	for name, test := range map[string]struct {
+		machine *schema.TalosMachine
+		rule    string
+	}{
+		"unchanged":           {declared("w-1", "A", schema.RoleWorker, hour(1)), ""},
+		"other role":          {declared("w-1", "a", schema.RoleControlPlane, hour(4)), "role-immutable"},
+		"other name and role": {declared("cp-4", "a", schema.RoleControlPlane, hour(4)), "role-immutable"},
+		"other hardware":      {declared("w-1", "b", schema.RoleWorker, hour(4)), "uuid-immutable"},
+	} {
+		record := &statefile.MachineState{UUID: "a", Role: "worker", Managed: true}
+		state := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": record}}
+		base := &schema.Fleet{Operations: removalAt(hour(3))}
+		proposed := &schema.Fleet{Machines: []*schema.TalosMachine{test.machine}}
+		rules := ""
+		for _, finding := range MembersOf(state).Check("prod", base, proposed) {
+			rules += finding.Rule
+		}
+		require.Equal(t, test.rule, rules, name)
+
+		RecordRemoval(record, hour(3))
+		require.Empty(t, MembersOf(state).Check("prod", base, proposed), name)
+	}
+}
