@@ -81,8 +81,12 @@ func (s *Session) Reset(ctx context.Context, request talos.ResetRequest) error {
 		m.WipeEtcd()
 		clear(m.stored)
 		if state {
-			m.Persistent = nil
+			m.Persistent = m.UserData
 			m.Wiped++
+		}
+		if request.WholeDisk {
+			m.Preinstalled = false
+			m.Leftovers = nil
 		}
 		if m.BootUp(); !request.Reboot {
 			m.PowerOff()

@@ -21,6 +21,10 @@ type firstInstall struct {
 // install installs Talos with a machine's first config.
 func (m *Machine) install(c *Config) {
 	m.installing = nil
+	if m.Wiped > 0 {
+		m.Wiped = 0
+		m.ReinstalledAt = m.now()
+	}
 	image, _ := m.resolve(c.Images.Installer)
 	fails := !m.Preinstalled && (image.fault == ImageFailsInstall || image.fault == ImageMissing)
 	unattended := !m.Preinstalled && c.Provider != nil && c.Provider.UnattendedInstallConfig() != nil

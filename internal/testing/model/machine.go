@@ -131,8 +131,11 @@ type Machine struct {
 	DownBy string
 	// TouchedAt is when a test last interfered with the machine.
 	TouchedAt time.Time
-	// Wiped counts resets of the STATE partition.
-	Wiped int
+	// UserData is a config that the platform supplies after a wipe of STATE, or nil.
+	UserData *Config
+	// Wiped counts resets of the STATE partition, until the machine is installed again at ReinstalledAt.
+	Wiped         int
+	ReinstalledAt time.Time
 	// HurtsWith is a setting with which only this machine loses its devices.
 	HurtsWith string
 	// Links, if set, are the names of its network links. The first one has its address.

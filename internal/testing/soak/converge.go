@@ -290,9 +290,7 @@ func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
 		}
 		switch {
 		case said.Removed:
-			r.w.say("%s of %s is removed: its file goes", name, c.c.Name)
-			delete(c.machines, name)
-			r.push("took " + name + " of " + c.c.Name + " out")
+			r.seeToRemoved(c, state, name)
 		case said.Ready.Reason == "NeedsApproval" && time.Since(want.at) > 2*time.Minute:
 			want.at = time.Now()
 			r.push("renewed the approval of " + name + ": " + said.Ready.Message)

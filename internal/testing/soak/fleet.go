@@ -77,6 +77,8 @@ type wantedMachine struct {
 	m        *model.Machine
 	approved bool
 	at       time.Time
+	// reused is set once it has been approved again after a removal.
+	reused bool
 }
 
 func (c *wantedCluster) names() []string { return slices.Sorted(maps.Keys(c.machines)) }
@@ -181,6 +183,8 @@ spec:
 				approved = m.at
 			}
 			files[folder+"machines/"+name+".yaml"] = fleettest.Machine(c.c.Name, name, m.m.IP, m.m.UUID, approved)
+			files[folder+"machines/"+name+".yaml"] = strings.Replace(files[folder+"machines/"+name+".yaml"],
+				"role: "+string(fleettest.Role(name)), "role: "+string(m.m.Role), 1)
 			if labels := c.labelsOf(m.m); len(labels) > 0 {
 				files[folder+"machines/"+name+".yaml"] += "  labels: {" + strings.Join(labels, ", ") + "}\n"
 			}

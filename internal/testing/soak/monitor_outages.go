@@ -193,7 +193,7 @@ func (v *clusterReports) trackRemovals() {
 	}
 	for _, op := range state.Operations {
 		if m := v.c.Machine(op.Target); m != nil && op.Action == schema.ActionRemove && op.Phase == statefile.OperationCompleted {
-			v.partOf(m).removed = true
+			v.partOf(m).removed = !m.ReinstalledAt.After(op.FinishedAt)
 		}
 	}
 }

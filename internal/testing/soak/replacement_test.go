@@ -1,0 +1,100 @@
+package soak
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+func endpointOnFirstControlPlane(s *scenario) { s.cluster.endpoint = s.machine("cp-1").IP }
+
+func (s *scenario) approveReplacement() {
+	s.locked(func() { s.want(s.cluster, "cp-2", schema.RoleControlPlane, true) })
+	s.push("a replacement")
+}
+
+// moveEndpoint points the cluster's endpoint at cp-2, and keeps the issuer as the manual says.
+func (s *scenario) moveEndpoint() {
+	old := s.cluster.endpoint
+	s.locked(func() { s.cluster.endpoint = s.machine("cp-2").IP })
+	s.commit(fmt.Sprintf("cluster: {apiServer: {certSANs: [%s], extraArgs: {service-account-issuer: 'https://%[1]s:6443', api-audiences: 'https://%[1]s:6443'}}}", old))
+}
+
+// requireEndpointKept follows the removal of cp-1, and requires that no machine needs it when it leaves.
+func (s *scenario) requireEndpointKept(removal string) {
+	s.t.Helper()
+	s.await("cp-1 to leave", func(*statefile.State) bool {
+		return !s.machine("cp-1").Serves() && len(s.machine("cp-2").Etcd.Members) == 1
+	})
+	s.locked(func() {
+		for _, name := range []string{"cp-2", "w-1"} {
+			require.Equal(s.t, s.machine("cp-2").IP, s.machine(name).Persistent.Provider.K8sClusterConfig().ClusterEndpoint().Hostname(), name)
+		}
+	})
+	s.awaitOperation(removal, statefile.OperationCompleted)
+	s.awaitReady()
+}
+
+func TestReplacement_RemovalWaitsForTheEndpoint(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.approveReplacement()
+		s.awaitCluster("ichor node remove cp-1")
+		s.moveEndpoint()
+		s.requireEndpointKept(s.signAction("remove", "cp-1", thenReboot))
+	}, endpointOnFirstControlPlane)
+}
+
+func TestReplacement_PausesIfTheEndpointNeedsAReboot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.approveReplacement()
+		s.awaitCluster("ichor node remove cp-1")
+		s.cluster.reboot = 1
+		s.moveEndpoint()
+		removal := s.signAction("remove", "cp-1", thenReboot)
+		op := s.awaitOperation(removal, statefile.OperationPaused)
+		require.Contains(t, op.Message, "without any change that needs a reboot")
+
+		s.cluster.reboot = 0
+		s.push("only the endpoint")
+		s.sleep(30 * time.Minute)
+		s.control(s.cluster, op, true, "")
+		s.requireEndpointKept(removal)
+	}, endpointOnFirstControlPlane)
+}
+
+func TestReplacement_WithoutAnAgent(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.approveReplacement()
+		start := time.Now()
+		s.requireApplied(statefile.ResultPending, "Transitioning")
+		require.Less(t, time.Since(start), 10*time.Minute, "the run waited for a signature")
+		require.Contains(t, s.state().Ready.Message, "ichor node remove cp-1")
+
+		s.moveEndpoint()
+		s.requireApplied(statefile.ResultPending, "Transitioning")
+		require.Len(t, s.having("service-account-issuer"), 2)
+		s.signAction("remove", "cp-1", thenReboot)
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.locked(func() { require.Len(t, s.machine("cp-2").Etcd.Members, 1) })
+	}, withoutAgent, endpointOnFirstControlPlane)
+}
+
+func TestReplacement_AgentKilled(t *testing.T) {
+	t.Parallel()
+	killAtEachEffect(t, "replacing the only control plane and its endpoint", 1, func(s *scenario, arm func()) {
+		s.approveReplacement()
+		s.awaitCluster("ichor node remove cp-1")
+		arm()
+		s.moveEndpoint()
+		s.requireEndpointKept(s.signAction("remove", "cp-1", thenReboot))
+	}, endpointOnFirstControlPlane)
+}
