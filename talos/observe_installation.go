@@ -31,6 +31,8 @@ type Installation struct {
 	SecureBoot, SDBoot Fact
 	// Dedicated names those of ETCD, CRI, KUBELET and LOG that are partitions, separated by commas.
 	Dedicated string
+	// VolumeDisks names the disks besides the system disk that hold system volumes, separated by commas.
+	VolumeDisks string
 	// Platform is a name such as metal or nocloud. It is empty if the machine did not report it.
 	Platform string
 	// Boot is known if the image contains its schematic, as those of the Image Factory do.
@@ -172,6 +174,13 @@ func (s *Session) readInstallation(ctx context.Context) (Installation, error) {
 	found.Cmdline, err = s.cmdline(ctx)
 	if err != nil {
 		return Installation{}, err
+	}
+	disks, err := s.erasedDisks(ctx)
+	if err != nil {
+		return Installation{}, err
+	}
+	if len(disks) > 1 {
+		found.VolumeDisks = strings.Join(disks[1:], ", ")
 	}
 	for _, id := range coreconfig.PromotableSystemVolumeNames {
 		volume, err := s.volume(ctx, id)

@@ -72,7 +72,7 @@ const (
 type ResetRequest struct {
 	// Partitions are the labels to wipe, at least one (STATE, EPHEMERAL).
 	Partitions []string
-	// WholeDisk erases the whole system disk instead of Partitions.
+	// WholeDisk erases the whole system disk instead of Partitions. It is refused if Talos would erase another disk too.
 	WholeDisk bool
 	// Graceful makes a control plane leave etcd first. If that fails, nothing is wiped and no error
 	// is reported.

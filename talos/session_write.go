@@ -137,6 +137,9 @@ func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 	}
 	labels := request.Partitions
 	if request.WholeDisk {
+		if err := s.requireOneErasedDisk(ctx); err != nil {
+			return s.failed(doing, err)
+		}
 		labels = nil
 	}
 	if slices.Contains(labels, "EPHEMERAL") {

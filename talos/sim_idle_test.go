@@ -1,0 +1,37 @@
+//go:build !unit
+
+package talos_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/talos"
+)
+
+// Every idle pass observes every machine, so a fact that cannot change during a boot must be cached.
+func TestObserve_RequestsWhenIdle(t *testing.T) {
+	r := newRig(t, "127.0.40.231", 1, 1)
+	nodes := r.farm.Nodes()
+	for _, n := range nodes {
+		r.configure(n, r.render(n))
+	}
+	r.awaitEmptyEtcd(nodes[0], "")
+	require.NoError(t, r.session(nodes[0]).Bootstrap(r.soon()))
+
+	for i, limit := range []int{27, 16} {
+		n := nodes[i]
+		r.seen(n, "is ready", func(o talos.Observation) bool { return o.Stage == "running" && o.Ready })
+		// A read that times out drops the cache, so the cheapest of several observations counts.
+		var counts []int
+		for range 5 {
+			before := len(n.Journal())
+			r.seen(n, "answers every read", func(o talos.Observation) bool { return o.Problem == "" })
+			counts = append(counts, len(n.Journal())-before)
+		}
+		require.Positive(t, slices.Min(counts))
+		require.LessOrEqual(t, slices.Min(counts), limit, n.Name())
+	}
+}
