@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
@@ -19,10 +20,12 @@ import (
 func planFindings(ctx context.Context, engine *validate.Engine, c *change.Change, bases map[string]plan.RefusedBase, options plan.Options) ([]validate.Finding, error) {
 	states := readStates(ctx, options, c.Proposal.Fleet)
 	var running []validate.Option
+	removals := map[string]bool{}
 	for name, state := range states {
+		maps.Copy(removals, reconcile.RemovalOutcomes(state))
 		running = append(running, validate.WithRunning(name, reconcile.RunningVersions(state)))
 	}
-	findings, err := judgeAsAgent(engine, c, bases, options.Identities, running)
+	findings, err := judgeAsAgent(engine, c, bases, options.Identities, append(running, validate.WithRemovalOutcomes(removals)))
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
@@ -15,13 +16,20 @@ type Members struct {
 	// uuids has lower-case UUIDs by name, and byUUID the reverse.
 	uuids  map[string]string
 	byUUID map[string]member
+	// ended has the digests of the removals that will not run any more.
+	ended map[string]bool
 }
 
 type member struct{ name, role string }
 
 // MembersOf reads the members from a state.
 func MembersOf(s *statefile.State) Members {
-	members := Members{uuids: map[string]string{}, byUUID: map[string]member{}}
+	members := Members{uuids: map[string]string{}, byUUID: map[string]member{}, ended: map[string]bool{}}
+	for _, op := range s.Operations {
+		if op.Action == schema.ActionRemove && op.Phase.Over() {
+			members.ended[op.Digest] = true
+		}
+	}
 	for name, record := range s.Machines {
 		installed := record.Managed || record.ConfigSentTo != "" || record.MemberID != ""
 		if !installed || record.Removed || record.UUID == "" {
@@ -57,11 +65,17 @@ func (members Members) Check(cluster string, base, proposed *schema.Fleet) []val
 		if !taken || holder == uuid {
 			continue
 		}
-		if len(removalsOf(operations, m, holder)) > 0 {
+		if members.awaitsRemoval(holder, removalsOf(operations, m)) {
 			findings = append(findings, premature(m, "uuid", name+" cannot name another machine yet", name))
 		}
 	}
 	return findings
+}
+
+func (members Members) awaitsRemoval(uuid string, removals []*schema.TalosOperation) bool {
+	return slices.ContainsFunc(removals, func(op *schema.TalosOperation) bool {
+		return strings.EqualFold(op.Spec.Node.MachineRef.UUID, uuid) && !members.ended[operation.Digest(op.Raw)]
+	})
 }
 
 func premature(m *schema.TalosMachine, field, problem, member string) validate.Finding {
@@ -72,7 +86,7 @@ func premature(m *schema.TalosMachine, field, problem, member string) validate.F
 		Kind:     schema.KindMachine,
 		Name:     m.Metadata.Name,
 		Cluster:  m.Spec.ClusterRef.Name,
-		Message: fmt.Sprintf("%s, because no removal of %s has completed; unless one is running, "+
+		Message: fmt.Sprintf("%s, because no removal of %s has completed; unless an agent is running one, "+
 			"revert this change, complete the removal, and then declare the machine again", problem, member),
 	}
 }

@@ -32,26 +32,46 @@ func StillRemoved(record *statefile.MachineState, m *schema.TalosMachine, operat
 	if !m.Spec.Approved || m.Spec.ApprovalDecision == nil {
 		return true
 	}
-	// Earlier releases did not record the time of a removal, so the other sources count too.
-	used := max(record.ConfigSentFor, approvalKey(record.FirstApproved))
-	for _, op := range removalsOf(operations, m, m.Spec.UUID) {
-		used = max(used, approvalKey(op.Spec.CreatedAt))
+	approved := m.Spec.ApprovalDecision.At
+	if approvalKey(approved) <= record.ConfigSentFor {
+		return true
 	}
-	return approvalKey(m.Spec.ApprovalDecision.At) <= used
+	// Earlier releases did not record the time of a removal.
+	return approvalKey(approved) <= approvalKey(record.FirstApproved) || RemovalSince(operations, m, approved) != nil
+}
+
+// RemovalSince returns a removal of m's name that is not older than an approval, or nil.
+func RemovalSince(operations []*schema.TalosOperation, m *schema.TalosMachine, approved time.Time) *schema.TalosOperation {
+	for _, op := range removalsOf(operations, m) {
+		if !op.Spec.CreatedAt.Before(approved) {
+			return op
+		}
+	}
+	return nil
+}
+
+// InstalledAfter reports whether a machine runs on an approval that is newer than an operation,
+// which was then signed for an earlier installation.
+func InstalledAfter(record *statefile.MachineState, m *schema.TalosMachine, created time.Time) bool {
+	decision := m.Spec.ApprovalDecision
+	if decision == nil || !decision.At.After(created) {
+		return false
+	}
+	return record.ConfigSentFor > approvalKey(created)
 }
 
 // approvalKey has the format of MachineState.ConfigSentFor, which sorts by time.
 func approvalKey(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 
-// removalsOf returns the operations that remove the machine with m's cluster and name, and the given UUID.
-func removalsOf(operations []*schema.TalosOperation, m *schema.TalosMachine, uuid string) []*schema.TalosOperation {
+// removalsOf returns the operations that remove a machine with m's cluster and name.
+func removalsOf(operations []*schema.TalosOperation, m *schema.TalosMachine) []*schema.TalosOperation {
 	var found []*schema.TalosOperation
 	for _, op := range operations {
 		node := op.Spec.Node
-		if node == nil || node.Action != schema.ActionRemove || op.Spec.ClusterRef.Name != m.Spec.ClusterRef.Name {
+		if node == nil || node.Action != schema.ActionRemove {
 			continue
 		}
-		if node.MachineRef.Name == m.Metadata.Name && strings.EqualFold(node.MachineRef.UUID, uuid) {
+		if node.MachineRef.Name == m.Metadata.Name && op.Spec.ClusterRef.Name == m.Spec.ClusterRef.Name {
 			found = append(found, op)
 		}
 	}

@@ -294,9 +294,10 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 		}
 		base := *in
 		base.Cluster = c.before.cluster
+		base.Cluster.Machines = slices.DeleteFunc(slices.Clone(base.Cluster.Machines), c.startsAnew)
 		settled := reconcile.Settled(base, configs)
 		in.State = settled.State
-		for _, m := range c.before.cluster.Machines {
+		for _, m := range base.Cluster.Machines {
 			name := m.Metadata.Name
 			seen := settled.Seen[name]
 			if rendered, err := c.before.compare.Render(m, nil, true); err == nil && seen.Mode == talos.ModeConfigured {

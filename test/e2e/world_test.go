@@ -70,23 +70,32 @@ func newWorld(t *testing.T, first string, controlPlanes, workers int) *world {
 // newWorldOn is newWorld with machines that boot the given Talos version.
 func newWorldOn(t *testing.T, talosVersion, first string, controlPlanes, workers int) *world {
 	t.Helper()
-	tier.Integration(t)
-	w := &world{t: t, whole: t, program: program, dir: t.TempDir(), first: first, token: "git-" + statefile.NewNonce(), s3Secret: "s3-" + statefile.NewNonce(),
-		patch: "patch-" + statefile.NewNonce(), files: gittest.Files{}, printed: &transcript{}}
-	require.NoError(t, os.MkdirAll(w.path("tmp"), 0o700))
-	ctx, cancel := context.WithCancel(context.Background())
-	t.Cleanup(cancel)
-	var err error
-	w.farm, err = talossim.Start(ctx, talossim.Options{Dir: filepath.Join(w.dir, "nodes"), First: first, ControlPlanes: controlPlanes,
-		Workers: workers, TimeScale: timeScale, LooseMembership: true, TalosVersion: talosVersion})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = w.farm.Close() })
+	w := newMachines(t, talossim.Options{First: first, ControlPlanes: controlPlanes, Workers: workers, TalosVersion: talosVersion})
 	w.startBucket()
 	w.repo = gittest.New(t)
 	w.git = gittest.HTTP(t, w.repo, gittest.HTTPOptions{Authorization: gittest.Basic("x-access-token", w.token)})
 	w.writeFile("token", w.token+"\n")
 	w.writeFile("s3.yaml", fmt.Sprintf("accessKeyID: %s\nsecretAccessKey: %s\n", accessKey, w.s3Secret))
 	w.makeFleet(controlPlanes)
+	return w
+}
+
+// newMachines returns a world that has only machines in maintenance mode.
+func newMachines(t *testing.T, options talossim.Options) *world {
+	t.Helper()
+	tier.Integration(t)
+	w := &world{t: t, whole: t, program: program, dir: t.TempDir(), first: options.First, token: "git-" + statefile.NewNonce(), s3Secret: "s3-" + statefile.NewNonce(),
+		patch: "patch-" + statefile.NewNonce(), files: gittest.Files{}, printed: &transcript{}}
+	require.NoError(t, os.MkdirAll(w.path("tmp"), 0o700))
+	ctx, cancel := context.WithCancel(context.Background())
+	t.Cleanup(cancel)
+	options.Dir = w.path("nodes")
+	options.TimeScale = timeScale
+	options.LooseMembership = true
+	var err error
+	w.farm, err = talossim.Start(ctx, options)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = w.farm.Close() })
 	return w
 }
 

@@ -107,6 +107,11 @@ func (c *Cluster) Machine(name string) *Machine {
 	return c.find(func(m *Machine) bool { return m.Name == name })
 }
 
+// MachineWithUUID returns the machine with that UUID, or nil.
+func (c *Cluster) MachineWithUUID(uuid string) *Machine {
+	return c.find(func(m *Machine) bool { return m.UUID == uuid })
+}
+
 func (c *Cluster) find(match func(*Machine) bool) *Machine {
 	if n := slices.IndexFunc(c.Machines, match); n >= 0 {
 		return c.Machines[n]

@@ -448,8 +448,8 @@ func (o *monitor) success(what, cluster string, before, after *statefile.State) 
 		if was := before.Machines[name]; !said.Ready.Status || was != nil && was.Ready.Status {
 			continue
 		}
-		m := c.Machine(name)
-		if m == nil {
+		m := c.MachineWithUUID(said.UUID) // A name can pass to other hardware.
+		if m == nil || m.Name != name {
 			o.breach("%s says that %s is Ready, which is no machine", what, name)
 			continue
 		}

@@ -133,3 +133,18 @@ func TestRejoin_SparesAnEtcdThatPullsItsImage(t *testing.T) {
 		require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
 	}, unreported)
 }
+
+func TestRejoin_PausesIfEtcdHangs(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.hang("etcd", "cp-3")
+		s.sleep(5 * time.Minute)
+		name := s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n")
+		s.sleep(25 * time.Minute)
+		op := s.operationNamed(name)
+		s.control(s.cluster, op, false, "")
+		s.awaitOperation(name, statefile.OperationCancelled)
+		s.awaitOperation(s.typed("ichor node reboot cp-3"), statefile.OperationCompleted)
+		require.Equal(s.t, statefile.OperationPaused, op.Phase)
+	})
+}

@@ -7,8 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 func endpointOnFirstControlPlane(s *scenario) { s.cluster.endpoint = s.machine("cp-1").IP }
@@ -59,7 +61,7 @@ func TestReplacement_PausesIfTheEndpointNeedsAReboot(t *testing.T) {
 		s.moveEndpoint()
 		removal := s.signAction("remove", "cp-1", thenReboot)
 		op := s.awaitOperation(removal, statefile.OperationPaused)
-		require.Contains(t, op.Message, "without any change that needs a reboot")
+		require.Contains(t, op.Message, "any change that needs a reboot")
 
 		s.cluster.reboot = 0
 		s.push("only the endpoint")
@@ -97,4 +99,88 @@ func TestReplacement_AgentKilled(t *testing.T) {
 		s.moveEndpoint()
 		s.requireEndpointKept(s.signAction("remove", "cp-1", thenReboot))
 	}, endpointOnFirstControlPlane)
+}
+
+func replacing(t *testing.T, script func(*scenario)) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.approveReplacement()
+		s.awaitCluster("ichor node remove cp-1")
+		script(s)
+	}, endpointOnFirstControlPlane)
+}
+
+func (s *scenario) requireNotRemoved() {
+	s.sleep(15 * time.Minute)
+	require.Empty(s.t, s.journal("remove-member", "reset-machine"))
+}
+
+func TestReplacement_KeepsTheEndpoint(t *testing.T) {
+	replacing(t, func(s *scenario) {
+		require.Contains(s.t, s.blockers("ichor node remove cp-1"), "move the endpoint first")
+		require.Empty(s.t, s.blockers("ichor node remove cp-1 --skip-gates"))
+		s.signAction("remove", "cp-1", thenReboot)
+		s.requireNotRemoved()
+	})
+}
+
+func TestReplacement_EndpointCommitRefused(t *testing.T) {
+	replacing(t, func(s *scenario) {
+		s.cluster.endpoint = s.machine("cp-2").IP
+		s.commit("cluster: {apiServer: {certSAN: [typo]}}")
+		s.signAction("remove", "cp-1", thenReboot)
+		s.requireNotRemoved()
+	})
+}
+
+func TestReplacement_ConfigUnread(t *testing.T) {
+	replacing(t, func(s *scenario) {
+		s.locked(func() {
+			s.machine("w-1").Misread = func(o *talos.Observation) { o.Active, o.ActiveDigest, o.Problem = nil, "", "timed out" }
+		})
+		s.moveEndpoint()
+		s.signAction("remove", "cp-1", thenReboot)
+		s.requireNotRemoved()
+	})
+}
+
+func TestReplacement_WorkerOff(t *testing.T) {
+	replacing(t, func(s *scenario) {
+		s.power(false, "w-1")
+		s.moveEndpoint()
+		s.signAction("remove", "cp-1", thenReboot)
+		s.requireNotRemoved()
+	})
+}
+
+func TestReplacement_OldFileDeleted(t *testing.T) {
+	replacing(t, func(s *scenario) {
+		s.moveEndpoint()
+		removal := s.signAction("remove", "cp-1", thenReboot)
+		s.deleteFile("cp-1")
+		s.sleep(30 * time.Minute)
+		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed(removal).Phase)
+	})
+}
+
+func TestReplacement_RolloutStopped(t *testing.T) {
+	replacing(t, func(s *scenario) {
+		s.moveEndpoint()
+		s.fleet.bad["clusters/prod/all.yaml"] = sysctl(model.SettingRefused)
+		removal := s.signAction("remove", "cp-1", thenReboot)
+		s.sleep(40 * time.Minute)
+		require.Equal(s.t, statefile.OperationPaused, s.operationNamed(removal).Phase)
+	})
+}
+
+func TestReplacement_InOneApply(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.approveReplacement()
+		s.moveEndpoint()
+		s.signAction("remove", "cp-1", thenReboot)
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.Equal(t, []string{"cp-1"}, s.calls("reset-machine"))
+	}, withoutAgent, endpointOnFirstControlPlane)
 }

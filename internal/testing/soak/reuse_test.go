@@ -96,11 +96,7 @@ func (s *scenario) powerOffForGood(name string) {
 
 // successorOf returns new hardware with the name and hostname of a machine.
 func (s *scenario) successorOf(name string) (successor *model.Machine) {
-	s.locked(func() {
-		old := s.machine(name)
-		old.Name += "-old"
-		successor = s.w.addMachine(s.cluster.c, name, old.Role)
-	})
+	s.locked(func() { successor = s.w.addMachine(s.cluster.c, name, s.machine(name).Role) })
 	return successor
 }
 

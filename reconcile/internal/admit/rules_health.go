@@ -52,8 +52,8 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 		return waitf("etcd is being bootstrapped")
 	}
 	members := d.Wanted
-	if failing {
-		// The removal of a surplus member waits for this machine's API server, so it cannot go first.
+	if failing || seen.Config.MovesEndpointLive() {
+		// The removal of a surplus member waits for this machine's API server and endpoint, so it cannot go first.
 		members = slices.Concat(members, slices.Sorted(maps.Values(d.Etcd.Machine)))
 	}
 	if ok, why := d.Etcd.Intact(members); !ok {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -42,6 +43,11 @@ func sendFirstConfigs(d *steps.Decision) steps.Result {
 // network, and only if installing loses no data and nothing that the machine booted with.
 func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
+	// The state forgets a removal with the machine's record, which a revert can bring back.
+	if removal := reuse.RemovalSince(in.Cluster.Operations, m, steps.ApprovedAt(in, m)); removal != nil {
+		return core.Verdictf("NeedsApproval", "the approval of %s is older than its removal in %s; to install it, %s",
+			name, removal.Source.File, steps.ReapproveRemedy(in.Cluster.Name(), name))
+	}
 	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != "" {
 		return core.Verdict{Reason: "NotTrusted", Message: why}
 	}

@@ -2,6 +2,8 @@ package core
 
 import (
 	"cmp"
+	"net/url"
+	"strings"
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -54,4 +56,18 @@ func TrackAddress(in *Input, next *statefile.State, m *schema.TalosMachine) {
 // MovesEndpointLive reports whether the desired config moves the cluster endpoint, and can be applied without a reboot.
 func (v ConfigView) MovesEndpointLive() bool {
 	return v.OldEndpoint != "" && !v.NeedsReboot && v.Unsafe == ""
+}
+
+// URLNames reports whether a URL has the address or hostname of a machine. It resolves no names.
+func (in *Input) URLNames(address, machine string) bool {
+	parsed, err := url.Parse(address)
+	return err == nil && in.HostNames(parsed.Hostname(), machine)
+}
+
+// HostNames is like URLNames, for a host.
+func (in *Input) HostNames(host, machine string) bool {
+	if host == "" {
+		return false
+	}
+	return strings.EqualFold(host, Host(in.Endpoint(machine))) || strings.EqualFold(host, in.Hostname(machine))
 }

@@ -33,7 +33,12 @@ func describeTransition(d *steps.Decision) string {
 	if n := slices.IndexFunc(d.Wanted, func(name string) bool { return !d.Etcd.IsVoter(name) }); n >= 0 {
 		return fmt.Sprintf("%s; once %s has joined etcd, %s", message, d.Wanted[n], core.FinishReplacement)
 	}
-	return fmt.Sprintf("%s; %s; for the oldest, run 'ichor node remove %s'", message, core.FinishReplacement, oldestControlPlane(d))
+	oldest := oldestControlPlane(d)
+	remedy := fmt.Sprintf("run 'ichor node remove %s'", oldest)
+	if d.In.URLNames(d.In.Cluster.Object.Spec.Endpoint, oldest) {
+		remedy = "move the cluster's spec.endpoint, and then " + remedy
+	}
+	return fmt.Sprintf("%s; %s; for the oldest, %s", message, core.FinishReplacement, remedy)
 }
 
 // oldestControlPlane returns the wanted control plane that was approved first.

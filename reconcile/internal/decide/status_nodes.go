@@ -50,5 +50,5 @@ func movedHint(d *steps.Decision, m *schema.TalosMachine) string {
 	if address == "" {
 		return ""
 	}
-	return fmt.Sprintf("; its Node is Ready at %s, so if it has moved, set spec.endpoint to that address", address)
+	return fmt.Sprintf("; its Node is Ready at %s, so if it has moved, set spec.endpoint to that address; behind NAT, check the forwarding instead", address)
 }

@@ -171,7 +171,7 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 		})
 		switch {
 		case memory != nil && memory.Removed:
-			d.block("%s was removed from the cluster; to add it again, first push a commit that deletes its YAML", ref.Name)
+			d.block("%s was removed from the cluster; to add it again, approve it in maintenance mode", ref.Name)
 		case removing:
 			d.block("%s is being removed", ref.Name)
 		case d.spec.Node != nil && d.spec.Node.Action != schema.ActionRemove && (memory == nil || !memory.Managed):

@@ -20,7 +20,7 @@ func refuseRejoin(s Situation) (refuse, wait string) {
 		return refuse, ""
 	}
 	if wait = converge.RejoinWaits(s.Decision, m.Metadata.Name); wait != "" {
-		return "", wait
+		return s.waitWithDeadline(wait)
 	}
 	return converge.RefuseRejoin(s.Decision, m.Metadata.Name), ""
 }

@@ -73,6 +73,9 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 			removeGoneCommand(r.name)), ""
 	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
 		return "", fmt.Sprintf("waiting for %s to finish its install, so that it can be wiped", r.name)
+	case node.EraseSystemDisk && r.seen.Installation.VolumeDisks != "":
+		return fmt.Sprintf("%s also has system volumes on %s, which Talos would erase whole; "+
+			"cancel this operation, and remove the machine without --erase-system-disk", r.name, r.seen.Installation.VolumeDisks), ""
 	case node.EraseSystemDisk && r.seen.Mode == talos.ModeMaintenance && r.seen.Preinstalled != talos.No:
 		return fmt.Sprintf("%s is in maintenance mode, in which Talos cannot erase its system disk; "+
 			"cancel this operation, and erase or detach the disk, or remove the machine without --erase-system-disk", r.name), ""
@@ -124,6 +127,9 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 		return "", "" // It would block the bootstrap. Nothing is lost or sent.
 	case !s.Etcd.Known:
 		return "", fmt.Sprintf("waiting for etcd to be bootstrapped before removing %s", r.name)
+	}
+	if s.Etcd.Voters() == 1 && s.Etcd.Joined[r.name] {
+		return "", s.awaitReplacement(r.name, count)
 	}
 	if refuse = s.mayLoseMember(r); refuse != "" {
 		return refuse, ""

@@ -2,48 +2,39 @@ package ops
 
 import (
 	"fmt"
-	"strings"
+	"slices"
 
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
-// checkEndpointMoved keeps a working control plane until the other machines have the cluster
-// endpoint that Git has moved away from it.
+// checkEndpointMoved keeps a working control plane for as long as it may be a machine's cluster endpoint.
 func (s Situation) checkEndpointMoved(r removed) (refuse, wait string) {
-	if !s.Etcd.Joined[r.name] {
+	if !s.Etcd.Joined[r.name] || s.Spec.Node.SkipGates {
 		return "", ""
 	}
+	if s.In.URLNames(s.In.Cluster.Object.Spec.Endpoint, r.name) {
+		return fmt.Sprintf("%s is the cluster's spec.endpoint; move the endpoint first, or sign a removal with --skip-gates", r.name), ""
+	}
+	// The issuer keeps the old endpoint, so it shows that there was a move even after the rollout.
+	wasEndpoint := r.seen.Active != nil && slices.ContainsFunc(talos.TokenIssuerOf(r.seen.Active).Issuers, func(issuer string) bool {
+		return s.In.URLNames(issuer, r.name)
+	})
 	for _, m := range s.In.Cluster.Machines {
 		name := m.Metadata.Name
+		record := s.In.Record(name)
 		seen, _ := s.In.Observed(name)
-		if name == r.name || !s.isHostOf(r.name, seen.Config.OldEndpoint) {
+		if name == r.name || !record.Managed || record.Removed || seen.Mode == talos.ModeMaintenance {
 			continue
 		}
-		problem := fmt.Sprintf("%s still uses %s as the cluster endpoint", name, r.name)
-		if !s.endpointWillMove(name) {
-			return problem + "; roll out the new spec.endpoint first, without any change that needs a reboot", ""
+		if s.In.HostNames(seen.Config.OldEndpoint, r.name) {
+			return s.waitWithDeadline(fmt.Sprintf("%s still uses %s as the cluster endpoint; "+
+				"the new one must roll out first, without an upgrade or any change that needs a reboot", name, r.name))
 		}
-		wait = fmt.Sprintf("waiting for the new endpoint to roll out: %s; 'ichor operation cancel %s' withdraws the removal",
-			problem, core.OperationArgs(s.In.Cluster.Name(), s.Op))
+		compared := seen.Config.Active != "" && seen.Config.Wanted != ""
+		if wasEndpoint && !compared {
+			return s.waitWithDeadline(fmt.Sprintf("cannot read whether %s still uses %s as the cluster endpoint; "+
+				"start or remove that machine, or sign a removal with --skip-gates", name, r.name))
+		}
 	}
-	return "", wait
-}
-
-func (s Situation) isHostOf(machine, host string) bool {
-	if host == "" {
-		return false
-	}
-	return strings.EqualFold(host, core.Host(s.In.Endpoint(machine))) || strings.EqualFold(host, s.In.Hostname(machine))
-}
-
-// endpointWillMove reports whether the rollout can reach a machine without an operator.
-func (s Situation) endpointWillMove(machine string) bool {
-	if s.Op.Phase != statefile.OperationPending { // A running removal has the lock that the rollout needs.
-		return false
-	}
-	if core.RollingBack(s.Next) || !s.Eligible(machine) {
-		return false
-	}
-	return s.In.Seen[machine].Config.MovesEndpointLive()
+	return "", ""
 }

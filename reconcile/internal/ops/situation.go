@@ -115,3 +115,12 @@ func (s Situation) failing(machine string) move {
 
 // cordonOwner returns the annotation value that marks an operation's cordon.
 func cordonOwner(op *statefile.OperationState) string { return "operation/" + op.Name }
+
+// waitWithDeadline is the result of a check for something that may never happen. The wait becomes a
+// refusal once the operation is Timing.Return old. That only pauses it, so the wall clock is enough.
+func (s Situation) waitWithDeadline(why string) (refuse, wait string) {
+	if s.Op.AcceptedAt.IsZero() || operationTime(s.Decision).Sub(s.Op.AcceptedAt) < s.In.Timing.Return {
+		return "", why
+	}
+	return why, ""
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -49,6 +50,9 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 			Message: fmt.Sprintf("machine %s is not in the applied revision (%.12s); create a new operation once it is", ref.Name, d.In.Cluster.Commit)}
 	case !strings.EqualFold(m.Spec.UUID, ref.UUID):
 		return differs(ref, m.Spec.UUID, "Git declares")
+	case wipesLaterInstallation(d, op, spec, m):
+		return &operation.Refusal{Reason: refusedTargetDiffers,
+			Message: fmt.Sprintf("the operation was created before %s was approved and installed; create a new operation", ref.Name)}
 	case removal, spec.Node != nil && spec.Node.Reclaim != nil && spec.Node.Reclaim.Mode != schema.ReclaimRunning:
 		return nil
 	case !m.Spec.Approved:
@@ -60,6 +64,17 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 				ref.Name, cmp.Or(d.In.Record(ref.Name).Ready.Reason, "it was configured elsewhere"))}
 	}
 	return nil
+}
+
+// wipesLaterInstallation reports whether an operation would start to wipe data that is newer than its signature.
+func wipesLaterInstallation(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec, m *schema.TalosMachine) bool {
+	if spec.Node == nil || sentCalls(op) {
+		return false
+	}
+	if spec.Node.Action != schema.ActionRemove && spec.Node.Action != schema.ActionEtcdRejoin {
+		return false // A reclaim pins what it erases.
+	}
+	return reuse.InstalledAfter(d.In.Record(m.Metadata.Name), m, spec.CreatedAt)
 }
 
 // checkBackup requires the backup of a pending snapshot operation to exist.

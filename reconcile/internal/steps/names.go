@@ -51,7 +51,7 @@ func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 // hasSuccessor reports whether m starts anew under the name of a removed machine.
 func hasSuccessor(s *statefile.State, c core.Cluster, m *schema.TalosMachine) bool {
 	record := s.Machines[m.Metadata.Name]
-	if !record.Removed || core.OperatedOn(s, m.Metadata.Name) { // A reclaim still needs the record.
+	if !record.Removed || core.Reclaiming(s, m.Metadata.Name) { // A reclaim still needs the record.
 		return false
 	}
 	return !reuse.StillRemoved(record, m, c.Operations)
