@@ -151,6 +151,14 @@ func (c *Comparer) AllowLargePatches() { c.largePatches = true }
 // Desired returns the config that the agent sends to an observed machine. Unlike Render, it takes
 // the Talos version that the machine reports into account.
 func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
+	desired, err := c.renderPinned(m, o)
+	if err == nil && o.InContainer && o.Active != nil {
+		return desired.WithInstallOf(o.Active)
+	}
+	return desired, err
+}
+
+func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
 	key := c.keyFor(m, o.Active, true)
 	if o.Active != nil {
 		key.talosVersion = o.TalosVersion

@@ -48,6 +48,7 @@ type fakeNode struct {
 	listener net.Listener
 	server   *grpc.Server
 	tls      *tls.Config
+	platform string
 
 	accepted atomic.Int64 // connections
 	mu       sync.Mutex
@@ -212,7 +213,7 @@ func (n *fakeNode) setEphemeral(phase block.VolumePhase, mounted bool) {
 }
 
 func (n *fakeNode) Version(context.Context, *emptypb.Empty) (*machineapi.VersionResponse, error) {
-	return &machineapi.VersionResponse{Messages: []*machineapi.Version{{Version: &machineapi.VersionInfo{Tag: "v1.13.6"}}}}, nil
+	return &machineapi.VersionResponse{Messages: []*machineapi.Version{{Version: &machineapi.VersionInfo{Tag: "v1.13.6"}, Platform: &machineapi.PlatformInfo{Name: n.platform}}}}, nil
 }
 
 func (n *fakeNode) Read(_ *machineapi.ReadRequest, stream grpc.ServerStreamingServer[common.Data]) error {

@@ -54,6 +54,9 @@ type Observation struct {
 	Fingerprint string
 	// UUID is empty if it was not read, or if the reply to another read was lost.
 	UUID string
+	// InContainer is set if a configured machine has no system UUID because it is a container. UUID is then
+	// derived from its node identity. Such a machine can only be observed and backed up.
+	InContainer bool
 	// BootID is empty in maintenance mode, where it can't be read.
 	BootID       string
 	Stage        string // machine status: maintenance, installing, booting, running, rebooting, resetting, ...

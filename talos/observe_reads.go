@@ -72,10 +72,7 @@ func (l *look) configured(ctx context.Context) {
 
 // common reads what both modes show.
 func (l *look) common(ctx context.Context) {
-	l.read(ctx, "reading its UUID", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
-		uuid, err := l.session.uuid(ctx)
-		return func(o *Observation) { o.UUID = uuid }, err
-	})
+	l.read(ctx, "reading its UUID", l.client.limits.read, l.session.readIdentity)
 	l.read(ctx, "reading its version", l.client.limits.read, l.readVersion)
 	l.read(ctx, "reading its hostname", l.client.limits.read, l.session.readHostname)
 	l.read(ctx, "reading its addresses", l.client.limits.read, l.session.readAddresses)

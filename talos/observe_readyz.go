@@ -47,6 +47,9 @@ type readyzProbe struct {
 }
 
 func (l *look) readyz(ctx context.Context, active config.Provider) Readyz {
+	if l.behindPublishedPort() {
+		return Readyz{Blocked: true, Detail: "the container's port on " + l.target.Host() + " is not known"}
+	}
 	port := constants.DefaultControlPlanePort
 	if active != nil && active.Cluster() != nil {
 		port = active.K8sAPIServerConfig().APIPort()

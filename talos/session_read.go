@@ -38,6 +38,9 @@ func (s *Session) UUID(ctx context.Context) (string, error) {
 
 func (s *Session) uuid(ctx context.Context) (string, error) {
 	found, err := get[*hardware.SystemInformation](ctx, s.state, hardware.NamespaceName, hardware.SystemInformationType, hardware.SystemInformationID)
+	if errors.Is(err, errMissing) {
+		return "", s.whyNoSystemInformation(ctx)
+	}
 	if err != nil {
 		return "", err
 	}

@@ -162,6 +162,9 @@ func (a *app) importNext(f *initFlags, out, online string, fleet *importer.Fleet
 	if f.observe {
 		mode = "Ichor will only observe the cluster, and change no machine.\nTo take control later, remove 'mode: observe' from %s.\n"
 	}
+	if fleet.HasContainers {
+		mode = "Ichor will only observe the cluster, and change no machine.\nIt cannot manage containers, so keep 'mode: observe' in %s.\n"
+	}
 	fmt.Fprintf(a.err, "\n"+mode+"\nNext, in %s:\n", "clusters/"+fleet.Name+"/cluster.yaml", a.clean(out))
 	a.printStart(f, keys, !f.setup.commit)
 }

@@ -18,6 +18,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/xslices"
@@ -223,6 +224,10 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 			continue
 		}
 		found := retryOnce(func() probe { return a.observeMaintenance(ctx, machines[i].endpoint) })
+		if found.UUID == "" && found.Installation.Platform == imagename.Container {
+			return nil, cannot(fmt.Errorf("%s at %s runs in a container, where Talos cannot be installed", machines[i].name, machines[i].endpoint),
+				"use a VM, or create the cluster with talosctl and import it with --observe")
+		}
 		if found.UUID == "" {
 			return nil, cannot(fmt.Errorf("cannot read the UUID of %s from %s: %s", machines[i].name, machines[i].endpoint, probeFailure(found)),
 				fmt.Sprintf("boot it into maintenance mode, or specify its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))

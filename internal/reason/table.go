@@ -31,6 +31,7 @@ var statuses = []Info{
 
 	// Cluster health and bootstrap.
 	{"NoMachines", Warning, NeedsOperator, "No machine is approved", "boot the machines in maintenance mode, and run 'ichor approve --all --cluster CLUSTER --push'", ""},
+	{"InContainer", Fault, NeedsOperator | FailsCommit | BlocksRotation, "The machines run in containers, which Ichor can only observe and back up", "set spec.mode to observe", "observe.md#a-cluster-in-docker"},
 	{"MachinesNotReady", Progress, 0, "Some machines are not Ready; each has its own reason", "", ""},
 	{"OriginUnknown", Warning, 0, "Ichor cannot tell whether the cluster is new until every control plane and backup destination responds", "power on or unapprove the missing control planes, or make the destination readable", "guides/troubleshooting.md#etcd-is-not-bootstrapped"},
 	{"NotBootstrapped", Progress, 0, "etcd is not bootstrapped", "", "guides/troubleshooting.md#etcd-is-not-bootstrapped"},

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/talos"
 )
 
@@ -27,7 +29,7 @@ func (c *clusterPlan) omitAdditions(in *reconcile.Input) {
 			in.Seen[name], names = seen, append(names, name)
 		}
 	}
-	if len(names) > 0 && !in.Cluster.Object.Spec.Observes() {
+	if len(names) > 0 && !in.Cluster.Object.Spec.Observes() && decide.ContainerVerdict((*core.Input)(in)).None() {
 		slices.Sort(names)
 		c.note("the agent will adopt %s without a reboot, adding only its node annotation and each machine's address in machine.certSANs", list(names))
 	}
@@ -36,9 +38,12 @@ func (c *clusterPlan) omitAdditions(in *reconcile.Input) {
 // noteMode describes observe mode, and what its end starts.
 func (c *clusterPlan) noteMode(in reconcile.Input) {
 	was := c.state != nil && c.state.Observing || c.state == nil && c.hasBase && c.before.cluster.Object.Spec.Observes()
+	refusal := decide.ContainerVerdict((*core.Input)(&in))
 	switch is := in.Cluster.Object.Spec.Observes(); {
 	case is:
 		c.note("the cluster is in observe mode: the agent reports differences and takes backups, but changes no machine")
+	case !refusal.None():
+		c.note("the commit will fail: %s", refusal.Message)
 	case was && c.options.Look != nil:
 		c.out.TakesControl = true
 	case was:

@@ -42,6 +42,12 @@ func (w *world) createWithTalosctl() {
 				"-p", "machine: {nodeLabels: {rack: "+node.Name()+"}}")
 		})
 	}
+	w.bootstrapWithTalosctl()
+}
+
+// bootstrapWithTalosctl returns once all machines, which have their configs, are ready.
+func (w *world) bootstrapWithTalosctl() {
+	t := w.t
 	await(t, "the bootstrap", func(ctx context.Context) error { return w.talosctl(ctx, "bootstrap", "-n", w.first) })
 	client := talos.NewClient(w.bundle, talos.ClientOptions{})
 	defer client.Close()

@@ -70,13 +70,19 @@ func newWorld(t *testing.T, first string, controlPlanes, workers int) *world {
 // newWorldOn is newWorld with machines that boot the given Talos version.
 func newWorldOn(t *testing.T, talosVersion, first string, controlPlanes, workers int) *world {
 	t.Helper()
-	w := newMachines(t, talossim.Options{First: first, ControlPlanes: controlPlanes, Workers: workers, TalosVersion: talosVersion})
+	return newWorldOf(t, talossim.Options{First: first, ControlPlanes: controlPlanes, Workers: workers, TalosVersion: talosVersion})
+}
+
+// newWorldOf is newWorld with any simulated machines.
+func newWorldOf(t *testing.T, machines talossim.Options) *world {
+	t.Helper()
+	w := newMachines(t, machines)
 	w.startBucket()
 	w.repo = gittest.New(t)
 	w.git = gittest.HTTP(t, w.repo, gittest.HTTPOptions{Authorization: gittest.Basic("x-access-token", w.token)})
 	w.writeFile("token", w.token+"\n")
 	w.writeFile("s3.yaml", fmt.Sprintf("accessKeyID: %s\nsecretAccessKey: %s\n", accessKey, w.s3Secret))
-	w.makeFleet(controlPlanes)
+	w.makeFleet(machines.ControlPlanes)
 	return w
 }
 

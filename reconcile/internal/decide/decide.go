@@ -80,6 +80,10 @@ func decide(d *steps.Decision) {
 		observe(d)
 		return
 	}
+	if v := ContainerVerdict(d.In); !v.None() {
+		d.Cluster = v
+		return
+	}
 	yieldToRepair(d)
 	if !converge.SettleOrigin(d) {
 		return

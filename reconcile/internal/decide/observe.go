@@ -37,6 +37,19 @@ func observe(d *steps.Decision) {
 	converge.Withdraw(d)
 }
 
+// ContainerVerdict refuses to take control of containers. They cannot be installed, upgraded or wiped, and
+// they have their host's boot ID, so nothing would show that a reboot has happened.
+func ContainerVerdict(in *core.Input) core.Verdict {
+	for _, m := range in.Cluster.Machines {
+		seen, _ := in.Observed(m.Metadata.Name)
+		if seen.InContainer && m.Spec.Approved {
+			return core.Verdictf("InContainer", "%s runs in a container, which Ichor can only observe and back up; set spec.mode to observe in %s",
+				m.Metadata.Name, steps.FileOr(in.Cluster.Object))
+		}
+	}
+	return core.Verdict{}
+}
+
 // trackDifference keeps conditionDiffers on a machine that is compared with Git in observe mode.
 func trackDifference(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) {
 	seen, _ := d.In.Observed(m.Metadata.Name)

@@ -51,6 +51,9 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 	if cluster.Object != nil && cluster.Object.Spec.Observes() && !changesNothing(op.Spec.Kind) {
 		d.block("%s; remove spec.mode from its TalosCluster to take control", observeMode)
 	}
+	if state != nil && state.Ready.Reason == "InContainer" && op.Spec.Cancel == nil {
+		d.block("%s", state.Ready.Message)
+	}
 	d.confirmed()
 	d.others()
 	switch proc, found := procedures()[keyOf(op.Spec.Type())]; {

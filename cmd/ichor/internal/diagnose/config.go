@@ -33,6 +33,9 @@ func (c *Cluster) config(m *schema.TalosMachine, seen talos.Observation) (Config
 		options.Running, options.TalosVersion, options.StateAnnotation = talos.VersionsOf(seen.Active), seen.TalosVersion, talos.StateAnnotationOf(seen.Active)
 	}
 	rendered, err := talos.Render(c.object, m, c.bundle, options)
+	if err == nil && seen.InContainer && seen.Active != nil {
+		rendered, err = rendered.WithInstallOf(seen.Active)
+	}
 	if err != nil {
 		return Config{}, c.Scrubber.Error(err)
 	}

@@ -257,6 +257,12 @@ func (r *Recovery) assess(ctx context.Context, assessment recovery.Assessment) (
 	for {
 		assessment.Seen = recovery.LookAt(ctx, r.nodes, r.machines, r.config)
 		assessment.Strangers, assessment.Others = recovery.Beside(ctx, r.nodes, r.machines, r.others(), assessment.Seen)
+		for _, m := range r.machines {
+			if assessment.Seen[m.Name].InContainer {
+				return recovery.Plan{}, failure.Refuse(fmt.Errorf("%s runs in a container, which Ichor can only observe and back up", m.Name),
+					"test the snapshot with 'ichor backup drill' instead")
+			}
+		}
 		plan := recovery.Assess(assessment)
 		if len(plan.Blockers) > 0 || len(plan.Waits) == 0 {
 			return plan, nil

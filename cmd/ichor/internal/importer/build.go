@@ -33,6 +33,8 @@ type Fleet struct {
 	Name               string
 	Machines, Approved int
 	Notes              []string
+	// HasContainers is set if Ichor cannot take control of the cluster.
+	HasContainers bool
 
 	// files are plain text, including those named *.age.
 	files map[string][]byte
@@ -125,6 +127,9 @@ func build(ctx context.Context, source *Source, options Options, keepFiles bool)
 		if m.Running {
 			fleet.Approved++
 		}
+		if m.InContainer {
+			fleet.HasContainers = true
+		}
 	}
 	if keepFiles && source.hasLayers() {
 		if err := b.keepLayers(ctx); err != nil {
@@ -153,6 +158,11 @@ func (b *builder) compare(m *machine) error {
 		return err
 	}
 	m.base = rendered.Config
+	if m.InContainer {
+		if err := m.ignoreInstall(); err != nil {
+			return err
+		}
+	}
 	base, err := m.tree(m.base)
 	if err == nil {
 		err = b.convertKeys(m, base)

@@ -29,7 +29,12 @@ func (b *builder) declare(options Options) error {
 			return fmt.Errorf("%s: the node's address or version contains a secret, but a fleet stores both in plain text; write them in a plain file", m.Origin)
 		}
 		b.takeRestricted(m)
-		err := b.correctInstaller(m)
+		var err error
+		if m.InContainer {
+			err = b.acceptContainer(options)
+		} else {
+			err = b.correctInstaller(m)
+		}
 		if err == nil {
 			m.target, err = m.tree(m.Config)
 		}

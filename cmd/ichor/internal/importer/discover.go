@@ -41,7 +41,7 @@ func (s *Source) discover(ctx context.Context, nodes Observer, seed string, give
 	imported, names := map[string]bool{}, map[string]bool{}
 	for _, found := range observeAll(ctx, nodes, candidates) {
 		if err := incomplete(found.Observation); err != nil {
-			return failure.New(fmt.Errorf("%s: %w", found.address, err), "Ichor connects to each node directly; choose nodes and addresses with --nodes")
+			return failure.New(fmt.Errorf("%s: %w", found.address, err), unreachableHint(first, seed))
 		}
 		// Cloned machines that share a UUID must fail validation, not be merged.
 		if id := found.UUID + found.Hostname; !imported[id] {
@@ -58,6 +58,14 @@ func (s *Source) discover(ctx context.Context, nodes Observer, seed string, give
 	}
 	slices.SortStableFunc(s.Nodes, func(a, b *Node) int { return cmp.Compare(a.Hostname, b.Hostname) })
 	return nil
+}
+
+// unreachableHint advises on a node that cannot be read, although the control plane at seed can.
+func unreachableHint(controlPlane talos.Observation, seed string) string {
+	if controlPlane.InContainer {
+		return "Ichor connects to each node directly, and Docker Desktop has no route to containers; import only the control plane with --nodes " + seed
+	}
+	return "Ichor connects to each node directly; choose nodes and addresses with --nodes"
 }
 
 func shortName(hostname string) string {

@@ -101,6 +101,9 @@ func withDiskSelector(changes []configdiff.Change, target configdiff.Tree) []con
 var diskByPath = regexp.MustCompile(`^disk\.dev_path == "([^"]+)"$`)
 
 func (b *builder) disk(m *machine) string {
+	if m.InContainer {
+		return noDisk
+	}
 	disk := b.public(m, "machine.install.disk", diskSelectorField)
 	if disk = diskByPath.ReplaceAllString(disk, "$1"); strings.HasPrefix(disk, "/dev/") {
 		return disk
@@ -114,6 +117,9 @@ var installerFields = []string{"machine.install.image", "UnattendedInstallConfig
 var stockInstaller = regexp.MustCompile(`^(ghcr\.io/siderolabs/installer|factory\.talos\.dev/([a-z-]+-)?installer(-secureboot)?/[0-9a-f]{64})$`)
 
 func (b *builder) image(m *machine) string {
+	if m.InContainer {
+		return ""
+	}
 	name, tag := m.installer()
 	if m.secretAt(installerFields...) || !stockInstaller.MatchString(name) && b.Secrets.In(name+":"+tag) {
 		return ""

@@ -80,6 +80,7 @@ func hasOtherEncryptionKey(tree configdiff.Tree) bool {
 // record stores what a configured node reported.
 func (s *Source) record(node *Node, o talos.Observation) {
 	node.UUID, node.TalosVersion, node.Installation, node.Running = o.UUID, o.TalosVersion, o.Installation, true
+	node.InContainer = o.InContainer
 	if o.PersistentDigest != "" && o.PersistentDigest != o.ActiveDigest {
 		s.Notef("%s: the node has another config staged for its next boot, which was not imported", node.Origin)
 	}

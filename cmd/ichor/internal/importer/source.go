@@ -48,6 +48,8 @@ type Node struct {
 	// Running is set if the node was observed as a member of the cluster.
 	Running      bool
 	Installation talos.Installation
+	// InContainer is [talos.Observation.InContainer].
+	InContainer bool
 	// Secret lists the fields of Config whose values came from a secret.
 	Secret []configdiff.Change
 	// Files are the patch files that contributed to Config. Nodes share the pointers.
