@@ -27,9 +27,15 @@ func observe(d *steps.Decision) {
 		d.Cluster = core.Verdictf("Paused", "operation %s cannot continue in observe mode; remove spec.mode to let it finish", op.Name)
 		return
 	}
-	// Another tool may create the cluster before the mode ends, so it is not recorded as new.
-	if d.Next.Origin == "" && converge.SettleOrigin(d) && d.Next.Origin == statefile.OriginNew {
-		d.Next.Origin = ""
+	if d.Next.Origin == "" && converge.SettleOrigin(d) {
+		switch d.Next.Origin {
+		case statefile.OriginNew:
+			// Another tool may create the cluster before the mode ends, so it is not recorded as new.
+			d.Next.Origin = ""
+		case statefile.OriginLost:
+			// This may be a run's only pass. The next run would take new operations for older than the state.
+			ops.Admit(d)
+		}
 	}
 	d.Cluster = core.Verdict{}
 	ops.PauseChanges(d)
