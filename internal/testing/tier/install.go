@@ -24,6 +24,7 @@ var installCommands = map[string]string{
 	"ssh-keygen": "apt install openssh-client",
 	"talosctl":   conda + "talosctl=1.12",
 	"tcpdump":    "apt install tcpdump",
+	"tofu":       conda + "opentofu=1.11.5",
 	"tsc":        "npm install --global typescript@5.9.3",
 }
 
