@@ -33,7 +33,7 @@ func (r *renderer) pin(d *draft, enabled Images, desiredTalos string) (pending [
 		}
 		_, wanted := splitImage(desired)
 		if _, got := splitImage(*image); got != wanted && enabled.Of(c) != "" && (!installer || reported == "") {
-			pending = append(pending, fmt.Sprintf("%s %s, desired %s", c, got, wanted))
+			pending = append(pending, fmt.Sprintf("%s %s, desired %s", c, got, cmp.Or(wanted, "an image without a tag")))
 		}
 	}
 	return pending

@@ -390,6 +390,15 @@ func TestAConfigThatTalosWouldRefuseIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, `platform "toaster"`)
 }
 
+func TestPin_KeepsTheRunningTagOfAnUntaggedImage(t *testing.T) {
+	untagged, err := SetImage(render(t, testCluster(), testMachine("cp-1"), RenderOptions{}).Config, Kubelet, "example.com/kubelet")
+	require.NoError(t, err)
+	r := &renderer{cluster: testCluster(), machine: testMachine("cp-1"), options: RenderOptions{Running: Versions{Kubelet: "v1.36.2"}}}
+	d := &draft{untagged.Config.Clone().Documents()}
+	require.Equal(t, []string{"kubelet v1.36.2, desired an image without a tag"}, r.pin(d, ImagesOf(untagged.Config), "v1.13.6"))
+	require.Equal(t, "example.com/kubelet:v1.36.2", *d.imageFields()[Kubelet])
+}
+
 func TestVersionsStayAtWhatTheMachineRuns(t *testing.T) {
 	before := render(t, testCluster(), testMachine("cp-1"), RenderOptions{})
 	running := VersionsOf(before.Config)

@@ -95,7 +95,7 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleUpgradeOrder, "# A config that changes together with the image can boot with that image.\n" +
 		"# This is not a CEL rule: it compares the rendered configs with those of the base.\n" +
 		"# Otherwise the message says how to split the commit. It is an error if the new Talos refuses a flag of the old config.\n"},
-	{rulePinnedImage, "# No patch holds a Kubernetes component at another version than kubernetesVersion.\n# This is " +
+	{rulePinnedImage, "# No patch holds a Kubernetes component at another version than kubernetesVersion, or names its image without a version.\n# This is " +
 		"not a CEL rule: it checks the rendered configs.\n"},
 	{ruleIssuer, "# The API servers keep accepting the service account tokens of running pods.\n# This is not a CEL " +
 		"rule: it compares the rendered configs with those of the base.\n" +

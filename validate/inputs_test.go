@@ -75,6 +75,7 @@ func TestRenderChange_OrdinaryInputs(t *testing.T) {
 		"future installer":      {patch("machine: {install: {image: 'example.com/installer:v1.99.0'}}"), "error: talos-version"},
 		"patched kubelet":       {patch("machine: {kubelet: {image: 'example.com/kubelet:v1.20.0'}}"), "error: kubernetes-version"},
 		"supported images":      {patch("machine: {kubelet: {image: 'example.com/kubelet:v1.35.0'}, install: {image: 'example.com/installer:v1.13.5'}}"), "^patch.yaml:1:28: warning: pinned-image: .*kubelet at v1.35.0\npinned-image: .*installer at v1.13.5"},
+		"untagged image":        {patch("machine: {kubelet: {image: 'example.com:5000/kubelet'}}"), "^patch.yaml:1:28: warning: pinned-image: .*kubelet without a version.*v1.36.2.*mirror"},
 		"mirrored image":        {patch("machine: {kubelet: {image: 'example.com/kubelet:v1.36.2'}}"), ""},
 		"deleted kubelet":       {patch("machine: {kubelet: {$patch: delete}}"), "^patch.yaml:1:21: error: component-image: cp-1 and w-1: kubelet has no image"},
 		"deleted image":         {input{patch: "cluster: {scheduler: {image: {$patch: delete}}}", cluster: controlPlanes}, "^patch.yaml:1:.*component-image: cp-1: kube-scheduler"},

@@ -119,6 +119,10 @@ func (r renderedMachine) checkVersions() {
 	for _, component := range []talos.Component{talos.Kubelet, talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Proxy} {
 		image := r.Images.Of(component)
 		release := talos.ReleaseOf(image)
+		if image != "" && release == "" { // It is no error, because a running machine keeps its tag.
+			r.report(rulePinnedImage, Warning, []string{image}, "the patch sets the image of %s without a version, so it does not follow kubernetesVersion, "+
+				"and Talos refuses it in a first config; tag it %s, or remove it and use a registry mirror (docs/upgrades.md#a-private-registry)", component, spec.KubernetesVersion)
+		}
 		if release != "" && (overridden || release != spec.KubernetesVersion) &&
 			talosrelease.CheckKubernetes(version, strings.TrimPrefix(release, "v")) != nil {
 			r.report("kubernetes-version", Error, []string{image, r.Images.Installer}, "Talos v1.%v does not support %s %s"+advice, minorVersion(version), component, release)
