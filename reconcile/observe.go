@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -66,6 +67,7 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	if err != nil {
 		return nil, nil, agent.scrubber.Error(err)
 	}
+	ops.ReportReturn(&in, plan.Next)
 	redactMessages(plan.Next, agent.scrubber)
 	return plan.Next, status.DetailsOf(&in), nil
 }

@@ -77,6 +77,36 @@ func (c clusterShutdown) awaitReturn() move {
 	return move{Step: statefile.ShutdownReturning, Done: fmt.Sprintf("the cluster is back: %s restarted and Ready, and %s", count, core.CountMembers(c.Etcd))}
 }
 
+// ReportReturn updates the status of a cluster shutdown whose machines have restarted while no agent runs.
+// An observation advances no operation, so the status would still ask to power them on.
+func ReportReturn(in *core.Input, s *statefile.State) {
+	op := core.ShuttingDown(s)
+	if op == nil || op.Shutdown == nil || s.Ready.Reason != "ShutDown" {
+		return
+	}
+	var stopped, back int
+	for _, m := range op.Shutdown.Machines {
+		if !m.Sent {
+			continue
+		}
+		stopped++
+		seen, _ := in.Observed(m.Name)
+		if seen.BootID != "" && seen.BootID != m.BootID {
+			back++
+		}
+	}
+	if back == 0 {
+		return
+	}
+	remedy := "run 'ichor apply' to complete the operation"
+	if back < stopped {
+		remedy = "once all are on, " + remedy
+	}
+	op.Step = statefile.ShutdownReturning
+	op.Message = fmt.Sprintf("%d of %s restarted; %s", back, plural.Count(stopped, "machine"), remedy)
+	s.Ready.Message = op.Name + ": " + op.Message
+}
+
 // stillRuns returns why a machine in its old boot contradicts the phase ShutDown, or "". The
 // agent's own machine may still be stopping.
 func (c clusterShutdown) stillRuns(m *statefile.ShutdownMachine, seen core.Seen) string {
