@@ -120,6 +120,9 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	if f.state.url != "" {
 		sources.State = func(context.Context) (statefile.Store, error) { return r.store, stateErr }
 	}
+	if !f.workspace.Offline {
+		sources.OpenKubernetes = reconcile.OpenKubernetes(r.clock.Now)
+	}
 	if r.route.NoAgent && !r.route.Running {
 		sources.Observe = r.observer(r.store, &f.state, r.workspace.Dir(), r.scrubber)
 	}

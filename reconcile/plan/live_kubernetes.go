@@ -54,5 +54,9 @@ func (c *clusterPlan) readKubernetes(ctx context.Context, in *core.Input, f reco
 			drained[node.Name] = step.Machine
 		}
 	}
-	return c.noteBudgets(ctx, api, drained)
+	budgets, err := blockingBudgets(ctx, api, drained)
+	for _, budget := range budgets {
+		c.note("%s; add a replica, relax the budget, or sign the reboot or upgrade with --skip-drain", budget)
+	}
+	return err
 }

@@ -26,6 +26,8 @@ type OperationPlan struct {
 	Blockers []string `json:"blockers"`
 	// Routine are those of Warnings that hold for every drain.
 	Routine []string `json:"-"`
+	// Drains is the machine that the operation drains, or "".
+	Drains string `json:"-"`
 	// Confirm is the name that the user must type, or "" if a yes is enough.
 	Confirm string `json:"confirm,omitempty"`
 	// Namespace is the signature namespace.
@@ -261,6 +263,7 @@ func (d *description) endpoint(node schema.NodeOperation) {
 
 // drains describes a drain.
 func (d *description) drains(name string) {
+	d.plan.Drains = name
 	d.step("%s is cordoned and drained within %s, respecting PodDisruptionBudgets; the drain waits for volumes to detach", name,
 		core.FormatDuration(d.cluster.Object.Spec.Rollout.Drain.Limit()))
 	if d.cluster.Object.Spec.Rollout.Drain.Force {

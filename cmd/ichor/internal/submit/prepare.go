@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
 
 	"ichor.maesh.dev/operation"
@@ -44,6 +45,8 @@ type Sources struct {
 	Restore RestoreSources
 	// Observe, if set, updates a stored state from the machines, because no agent does.
 	Observe func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error)
+	// OpenKubernetes, if set, lets the plan name the disruption budgets that block its drain.
+	OpenKubernetes func(*talos.Bundle, []string) (reconcile.Kubernetes, error)
 }
 
 // Request describes an operation and its destination. Prepare sets Confirm.
@@ -164,6 +167,7 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if proposal.Plan, err = p.plan(proposal.Draft, now); err != nil {
 		return nil, err
 	}
+	proposal.Plan.Warnings = append(proposal.Plan.Warnings, p.budgetWarnings(ctx, proposal.Plan.Drains)...)
 	return proposal, nil
 }
 
