@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"ichor.maesh.dev/internal/reason"
@@ -25,7 +26,14 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		defer cancel()
 	}
 	started := a.clock.Now().Truncate(time.Second)
-	report, err := agent.ApplyRun(ctx, reconcile.Run{Commit: target.head.Commit, Clusters: target.names(), Progress: shown.show,
+	var installed atomic.Bool
+	show := func(report reconcile.ClusterReport) {
+		if installsMachine(report.State) {
+			installed.Store(true)
+		}
+		shown.show(report)
+	}
+	report, err := agent.ApplyRun(ctx, reconcile.Run{Commit: target.head.Commit, Clusters: target.names(), Progress: show,
 		Contracts: agreed.contracts, Operations: agreed.only})
 	shown.stop()
 	if err != nil && ctx.Err() == nil {
@@ -78,9 +86,25 @@ func (a *app) runApply(ctx context.Context, f *applyFlags, target applyTarget, a
 		return &exitError{code: exitWaiting, err: waiting, hint: "'ichor apply' or an agent continues from here"}
 	}
 	if failed == nil {
+		if installed.Load() {
+			fmt.Fprintln(a.err, "If you installed from an ISO, detach it: Talos halts if the firmware boots it again.")
+		}
 		fmt.Fprintf(a.err, "Done in %s. Next: %s\n", a.clock.Since(started).Truncate(time.Second), a.clean(a.nextCommand(next)))
 	}
 	return failed
+}
+
+// installsMachine reports whether a machine is receiving its first config. s may be nil.
+func installsMachine(s *statefile.State) bool {
+	if s == nil {
+		return false
+	}
+	for _, m := range s.Machines {
+		if m.Ready.Reason == "Configuring" {
+			return true
+		}
+	}
+	return false
 }
 
 // unlistedError ends a run that needs more than its plan listed.
