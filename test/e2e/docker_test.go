@@ -125,7 +125,9 @@ func TestDocker_ThroughThePublishedPort(t *testing.T) {
 
 func TestDocker_CannotBeInstalled(t *testing.T) {
 	l := newContainers(t, "v1.12.4", "127.0.181.41")
-	await(t, "maintenance mode", func(ctx context.Context) error { return l.talosctl(ctx, "get", "machinestatus", "--insecure", "-n", l.first) })
+	await(t, "maintenance mode", func(ctx context.Context) error {
+		return l.talosctl(ctx, "get", "machinestatus", "--insecure", "-n", l.first)
+	})
 	command := "ichor init fleet --cluster lab --control-plane cp-1=" + l.first
 	require.Regexp(t, `(?s)runs in a container.*--observe`, l.run(2, command))
 	require.Contains(t, l.run(1, "ichor discover "+l.first), "runs in a container")
