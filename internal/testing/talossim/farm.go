@@ -80,6 +80,11 @@ func Start(ctx context.Context, opts Options) (*Farm, error) {
 		opts: opts, pace: machined.Pace{Clock: opts.Clock, Scale: opts.TimeScale, Impatient: opts.Impatient},
 		world: world.New(opts.Clock, opts.TimeScale), hostBootID: uuid.NewString(),
 	}
+	for _, text := range opts.Schematics {
+		if _, err := f.world.Registry.AddSchematic(text); err != nil {
+			return nil, fmt.Errorf("registering a schematic: %w", err)
+		}
+	}
 	f.ctx, f.cancel = context.WithCancel(ctx)
 	for _, spec := range specs {
 		n, err := newNode(f, spec)
@@ -121,6 +126,33 @@ func (f *Farm) Node(name string) *Node {
 		}
 	}
 	return nil
+}
+
+// Recreate destroys a machine, and starts one with the same name and address, a new UUID and new disks.
+// That boots the given version and schematic. No other method of the farm may run meanwhile.
+func (f *Farm) Recreate(name, talosVersion, schematic string) error {
+	old := f.Node(name)
+	if old == nil {
+		return fmt.Errorf("machine %q not found", name)
+	}
+	if err := errors.Join(old.close(), os.RemoveAll(old.Dir())); err != nil {
+		return err
+	}
+	spec := old.spec
+	spec.UUID = uuid.NewString()
+	spec.TalosVersion = talosVersion
+	spec.Schematic = schematic
+	created, err := newNode(f, spec)
+	if err != nil {
+		return err
+	}
+	f.nodes[slices.Index(f.nodes, old)] = created
+	created.PowerOn()
+	var specs []NodeSpec
+	for _, n := range f.nodes {
+		specs = append(specs, n.spec)
+	}
+	return writeNodes(f.opts.Dir, specs)
 }
 
 // Journal returns every call that a machine got, nil for a machine that isn't there.

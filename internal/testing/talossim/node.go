@@ -17,6 +17,8 @@ import (
 	"ichor.maesh.dev/internal/testing/firewall"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/talossim/machined"
+	"ichor.maesh.dev/internal/testing/talossim/member"
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // firmwareTime is how long a machine's firmware takes before the kernel starts; kexec leaves it out.
@@ -208,6 +210,14 @@ func (n *Node) TalosVersion() string {
 	return ""
 }
 
+// System describes the image that the machine runs. It is empty between boots.
+func (n *Node) System() world.Image {
+	if m := n.current(); m != nil {
+		return m.System()
+	}
+	return world.Image{}
+}
+
 // Boots counts the boots since the farm was started.
 func (n *Node) Boots() int {
 	n.mu.Lock()
@@ -268,6 +278,17 @@ func (n *Node) LoseEtcdData() error {
 		return fmt.Errorf("taking etcd's data from %s: %w", n.spec.Name, err)
 	}
 	return os.RemoveAll(data)
+}
+
+// DamageEtcdData corrupts the write-ahead log of a machine that is off, so that its etcd exits at each start.
+func (n *Node) DamageEtcdData() error {
+	if n.Powered() {
+		return fmt.Errorf("%s is on", n.spec.Name)
+	}
+	if n.store.Has(constants.EtcdDataVolumeID) {
+		return member.DamageLog(n.store.Path(constants.EtcdDataVolumeID))
+	}
+	return member.DamageLog(filepath.Join(n.Dir(), "EPHEMERAL", "lib", "etcd"))
 }
 
 // PowerCycle cuts the power and switches the machine on again.
@@ -399,6 +420,7 @@ func (n *Node) hardware() machined.Config {
 		HostBootID: n.farm.hostBootID, Store: n.store, World: n.farm.world, Front: n.front, Journal: n.journal, Faults: n.faults,
 		LooseMembership: n.farm.opts.LooseMembership, ForeignKubernetes: n.farm.opts.ForeignKubernetes, Pace: n.farm.pace, Log: n.farm.opts.Logger,
 	}
+	cfg.PlatformAddress = n.spec.PlatformAddress
 	for _, d := range n.spec.Disks {
 		disk := machined.Disk{DevPath: d.DevPath, Model: d.Model, Serial: d.Serial, Transport: d.Transport, Size: d.Size, Readonly: d.Readonly}
 		for _, p := range d.Partitions {

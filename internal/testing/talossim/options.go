@@ -58,6 +58,8 @@ type Options struct {
 	TalosVersion string
 	// Platform is Metal unless given.
 	Platform Platform
+	// Schematics are the texts of the schematics that the registry knows from the start.
+	Schematics []string
 	// Clock turns every wait of the machines (not etcd's own). Default the real one.
 	Clock clock.WithTicker
 	// Logger gets what the machines' consoles would show. Default none.
@@ -88,6 +90,8 @@ type NodeSpec struct {
 	TalosVersion string `json:"talosVersion,omitempty"`
 	// Schematic is the Image Factory schematic of the ISO or disk image.
 	Schematic string `json:"schematic,omitempty"`
+	// PlatformAddress is a cloud machine without DHCP. It is unreachable if it boots another platform.
+	PlatformAddress bool `json:"platformAddress,omitempty"`
 	// GRUB selects that bootloader instead of systemd-boot.
 	GRUB bool `json:"grub,omitempty"`
 	// SecureBoot is firmware that boots only installers with "secureboot" in their names.

@@ -76,13 +76,16 @@ func bootedSystem(cfg Config) system {
 	if booted.Fault == world.Unbootable || entries.Image != "" && cfg.SecureBoot && !strings.Contains(entries.Image, "secureboot") {
 		booted.Fault = world.Hangs
 	}
+	if cfg.PlatformAddress && booted.Platform != cfg.MediumPlatform {
+		booted.Fault = world.Hangs
+	}
 	return booted
 }
 
 func (e *bootEntries) defaultSystem(cfg Config) system {
 	switch {
 	case e.Image == "":
-		return system{Image: world.Image{Version: cmp.Or(cfg.MediumVersion, Version), Schematic: cfg.MediumSchematic, Platform: cfg.MediumPlatform}}
+		return system{Image: cfg.World.Registry.Medium(cmp.Or(cfg.MediumVersion, Version), cfg.MediumSchematic, cfg.MediumPlatform)}
 	case e.System != nil:
 		return *e.System
 	}

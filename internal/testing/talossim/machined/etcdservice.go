@@ -116,7 +116,7 @@ func (m *Machine) etcdDef(e *etcdService) serviceDef {
 			m.timeSynced(), m.networkReady(),
 			{"etcd spec", func() bool { return m.hostname() != "" }},
 		},
-		configure: e.configure, pre: e.pre, check: e.announceVersion, run: e.run, after: e.after,
+		configure: e.configure, pre: e.pre, check: e.check, run: e.run, after: e.after,
 		health: m.etcdHealth, healthDelay: 5 * time.Second, healthEvery: 20 * time.Second, healthTimeout: 15 * time.Second,
 		onHealth: m.etcdHealthChanged,
 	}
@@ -187,6 +187,14 @@ func (e *etcdService) pre(ctx context.Context) error {
 		return fmt.Errorf("failed to build initial etcd cluster: %w", err)
 	}
 	return nil
+}
+
+// check returns the error with which etcd would exit at each start.
+func (e *etcdService) check() error {
+	if err := e.announceVersion(); err != nil {
+		return err
+	}
+	return member.CheckLog(e.m.volumes.path(etcdDataPath))
 }
 
 func isEmpty(dir string) (bool, error) {

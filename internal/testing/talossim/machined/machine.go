@@ -51,6 +51,8 @@ type Config struct {
 	MediumSchematic  string
 	MediumPlatform   string
 	GRUB, SecureBoot bool
+	// PlatformAddress is set if only MediumPlatform supplies the address.
+	PlatformAddress bool
 	// Faults may be nil.
 	Faults *Faults
 	// LooseMembership switches etcd's strict checks of member changes off.

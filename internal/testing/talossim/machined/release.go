@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // Version is the default Talos version of a boot medium.
@@ -17,6 +18,13 @@ const Version = "v1.13.6"
 
 // TalosVersion returns the version that this boot runs.
 func (m *Machine) TalosVersion() string { return m.release.Version }
+
+// System describes the image that this boot runs.
+func (m *Machine) System() world.Image {
+	image := m.release.Image
+	image.Platform = m.platform()
+	return image
+}
 
 func (m *Machine) atLeast(release string) bool {
 	return talosrelease.AtLeast(m.release.Version, release)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"path"
 	"regexp"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/talosrelease"
 )
 
@@ -76,6 +78,44 @@ type Registry struct {
 	images map[string]Image
 	// digests has all content that Get has returned.
 	digests map[string]Image
+	// schematics has the text of each registered schematic, by ID.
+	schematics map[string]string
+}
+
+// AddSchematic registers a schematic, as the Image Factory does, and returns its ID.
+func (r *Registry) AddSchematic(text string) (string, error) {
+	id, err := schematic.ID([]byte(text))
+	if err != nil {
+		return "", err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.schematics == nil {
+		r.schematics = map[string]string{}
+	}
+	r.schematics[id] = text
+	return id, nil
+}
+
+// Medium describes an ISO or a disk image.
+func (r *Registry) Medium(version, schematicID, platform string) Image {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.customized(Image{Version: version, Schematic: schematicID, Platform: platform})
+}
+
+// customized adds the contents of the image's schematic, if that is registered.
+func (r *Registry) customized(image Image) Image {
+	text, registered := r.schematics[image.Schematic]
+	if !registered {
+		return image
+	}
+	image.SchematicText = text
+	image.Extensions = nil
+	for _, name := range schematic.Read([]byte(text)).Extensions {
+		image.Extensions = append(image.Extensions, path.Base(name))
+	}
+	return image
 }
 
 // Set describes the images whose names end with suffix, such as ":v1.14.1". The longest suffix wins.
@@ -108,6 +148,7 @@ func (r *Registry) Get(name string) Image {
 	if match := imagePlatform.FindStringSubmatch(name); match != nil {
 		image.Platform = cmp.Or(image.Platform, match[1])
 	}
+	image = r.customized(image)
 	image.PullTime = cmp.Or(image.PullTime, DefaultPullTime)
 	if image.Version == "" && !strings.Contains(name, "/pause:") || strings.Contains(name, "installer") && !Simulated(image.Version) ||
 		strings.HasPrefix(name, "ghcr.io/siderolabs/installer:") && talosrelease.AtLeast(image.Version, "v1.14") {
