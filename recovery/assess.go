@@ -46,6 +46,8 @@ type Plan struct {
 	Blockers, Waits []string
 	// EtcdAnswers is set if a blocker is an etcd that still answers, and so could be restored live.
 	EtcdAnswers bool
+	// WrongMachine is set if a blocker is a machine with another UUID than the declared one.
+	WrongMachine bool
 	// Releases are what the snapshot must be checked against.
 	Releases restorecheck.Nodes
 }
@@ -148,7 +150,8 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 		later("%s has not reported its UUID: %s", where, cmp.Or(seen.Problem, "it is booting"))
 		return
 	case m.UUID != "" && !strings.EqualFold(m.UUID, seen.UUID):
-		block("the machine at %s has UUID %s, but %s has %s; correct the address or the UUID", m.Endpoint, seen.UUID, m.Name, m.UUID)
+		block("the machine at %s has UUID %s, but %s has %s", m.Endpoint, seen.UUID, m.Name, m.UUID)
+		p.WrongMachine = true
 		return
 	}
 	m.UUID = strings.ToLower(seen.UUID)

@@ -78,7 +78,8 @@ var stops = []struct {
 		in.Seen["cp-2"] = Seen{Observation: talos.Observation{Problem: "no route to host"}}
 	}, "timed out after 1h1m0s (limit 1h0m0s): cp-2 is unreachable: no route to host"},
 	{"another machine at an address", PhaseConfiguring, func(in *input) { in.see("cp-2", func(o *talos.Observation) { o.UUID = "uuid-of-a-stranger" }) },
-		"the machine at host-of-cp-2 has UUID uuid-of-a-stranger, but cp-2 has uuid-of-cp-2, so nothing is sent to it; correct the address or the UUID"},
+		"the machine at host-of-cp-2 has UUID uuid-of-a-stranger, but cp-2 has uuid-of-cp-2, so nothing is sent to it; give the address back to cp-2 or, " +
+			"if it was replaced, change its metadata.name and spec.uuid, and start over"},
 	{"one machine under two names", PhaseConfiguring, func(in *input) { in.Marker.Machines[1].UUID = "UUID-of-cp-1" },
 		"cp-1 (host-of-cp-1) and cp-2 (host-of-cp-2) are the same machine (UUID uuid-of-cp-1), so nothing is sent to it; omit one of the names"},
 	{"data that nobody gave up", PhaseConfiguring, func(in *input) { in.holds("cp-2", 0x2a) },

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -47,9 +48,8 @@ func Trying(s *statefile.State, name string) bool {
 // TryingHint replaces RemoveGoneHint while a machine is [Trying] a config.
 const TryingHint = "it is trying a new config, so wait for Talos to roll that back"
 
-// WrongMachineRemedy is the advice for a machine that reports another UUID. Validation refuses a new
-// spec.uuid under the same name.
-const WrongMachineRemedy = "correct spec.endpoint or, if this is the right machine, change metadata.name and spec.uuid in one commit"
+// WrongMachineRemedy is the advice for a machine that reports another UUID.
+const WrongMachineRemedy = reason.WrongMachineRemedy
 
 // RemoveGoneHint is the remedy for a machine that may never respond again.
 func RemoveGoneHint(name string) string {

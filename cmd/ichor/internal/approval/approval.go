@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -84,7 +85,7 @@ func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation
 	case m.Spec.UUID == "":
 		problem, hint = "has UUID "+seen.UUID+", but spec.uuid is not set", "compare it with the console and add it to "+m.Source.File
 	case !strings.EqualFold(seen.UUID, m.Spec.UUID):
-		problem, hint = fmt.Sprintf("has UUID %s, but spec.uuid is %s", seen.UUID, m.Spec.UUID), "correct spec.endpoint in "+m.Source.File
+		problem, hint = fmt.Sprintf("has UUID %s, but spec.uuid is %s", seen.UUID, m.Spec.UUID), "in "+m.Source.File+", "+reason.WrongMachineRemedy
 	}
 	if problem != "" {
 		return Candidate{}, failure.Refuse(fmt.Errorf("%s at %s %s", m.Metadata.Name, m.Spec.Endpoint, problem), hint)

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -97,7 +98,7 @@ func (c *Cluster) connectAt(ctx context.Context, m *schema.TalosMachine, endpoin
 	if uuid, err := session.UUID(ctx); err == nil && m.Spec.UUID != "" && !talos.SameUUID(uuid, m.Spec.UUID) {
 		session.Close()
 		return nil, failure.New(fmt.Errorf("the machine at %s has UUID %s, but %s has %s", target.Address(), uuid, target.Name, m.Spec.UUID),
-			"in "+m.Source.File+", correct spec.endpoint or, if this is the right machine, change metadata.name and spec.uuid in one commit")
+			"in "+m.Source.File+", "+reason.WrongMachineRemedy)
 	}
 	return &Node{cluster: c, machine: m, target: target, session: session}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/recovery"
@@ -200,11 +201,7 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 		return nil, err
 	}
 	if len(plan.Blockers) > 0 {
-		hint := ""
-		if plan.EtcdAnswers {
-			hint = "etcd is still responding, so use 'ichor restore --live'; to discard its data anyway, add --wipe to: " + r.RetryCommand
-		}
-		return nil, failure.Refuse(fmt.Errorf("cannot start the recovery; nothing was changed: %s", strings.Join(plan.Blockers, "; ")), hint)
+		return nil, failure.Refuse(fmt.Errorf("cannot start the recovery; nothing was changed: %s", strings.Join(plan.Blockers, "; ")), r.blockedHint(plan))
 	}
 	known := r.revisions(ctx, state, before)
 	ready, err := r.source.Prepare(ctx, r.Snapshot, spool, func(own int64) (int64, error) {
@@ -279,4 +276,16 @@ func (r *Recovery) assess(ctx context.Context, assessment recovery.Assessment) (
 			return plan, err
 		}
 	}
+}
+
+// blockedHint returns the remedy that the blockers of a plan share, or "".
+func (r *Recovery) blockedHint(plan recovery.Plan) string {
+	switch {
+	case plan.EtcdAnswers:
+		return "etcd is still responding, so use 'ichor restore --live'; to discard its data anyway, add --wipe to: " + r.RetryCommand
+	case plan.WrongMachine:
+		return "for each machine with another UUID, " + reason.WrongMachineRemedy +
+			"; set spec.hostname to the name of its old Node, and run 'ichor approve MACHINE'"
+	}
+	return ""
 }

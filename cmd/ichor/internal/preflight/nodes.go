@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
 	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -56,7 +57,7 @@ func (c *checker) checkNode(m *schema.TalosMachine, seen talos.Observation, have
 		return failed(fmt.Errorf("%s: %s", name, cmp.Or(seen.DialProblem, seen.Problem)),
 			"check that it is running, belongs to this cluster and is reachable on port 50000")
 	case !strings.EqualFold(seen.UUID, m.Spec.UUID):
-		return failed(fmt.Errorf("%s has UUID %s, but spec.uuid is %s", name, seen.UUID, m.Spec.UUID), "correct spec.endpoint in "+m.Source.File)
+		return failed(fmt.Errorf("%s has UUID %s, but spec.uuid is %s", name, seen.UUID, m.Spec.UUID), "in "+m.Source.File+", "+reason.WrongMachineRemedy)
 	}
 	if problem, _ := approval.LinkProblem(c.fleet, m, seen); problem != "" {
 		return warned(problem, "correct the link names in its patches")
