@@ -43,7 +43,7 @@ func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report
 		if !known || c.Passes.Count < first+2 || c.Blocked || c.State == nil {
 			return
 		}
-		if said := c.State.Machines[m.Name]; said != nil && said.Ready.Status {
+		if said := c.State.Machines[m.Name]; said != nil && said.UUID == m.UUID && said.Ready.Status {
 			o.breach("%s reports %s/%s Ready after a fresh observation, and %s", p.id, m.Cluster.Name, m.Name, why)
 		}
 	}

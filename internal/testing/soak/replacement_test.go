@@ -166,7 +166,7 @@ func TestReplacement_OldFileDeleted(t *testing.T) {
 func TestReplacement_RolloutStopped(t *testing.T) {
 	replacing(t, func(s *scenario) {
 		s.moveEndpoint()
-		s.fleet.bad["clusters/prod/all.yaml"] = sysctl(model.SettingRefused)
+		s.cluster.spoiled = model.SettingRefused
 		removal := s.signAction("remove", "cp-1", thenReboot)
 		s.sleep(40 * time.Minute)
 		require.Equal(s.t, statefile.OperationPaused, s.operationNamed(removal).Phase)
