@@ -233,7 +233,13 @@ func machineOf(in *Input, names []string, member talos.EtcdMember) string {
 		}
 	}
 	hosts := MemberHosts(member)
+	recordedInGit := slices.ContainsFunc(names, func(name string) bool {
+		return in.Cluster.Machine(name) != nil && in.Record(name).MemberID == HexID(member.ID)
+	})
 	for _, name := range names {
+		if recordedInGit && in.Cluster.Machine(name) == nil {
+			continue // The record of a replaced machine keeps the address of its successor.
+		}
 		if ContainsAny(in.Addresses(name), hosts) {
 			return name
 		}
