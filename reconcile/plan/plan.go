@@ -312,6 +312,7 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 			}
 			started[name] = c.standing(m, settled.State.Machines[name])
 		}
+		c.assumeRecovery(in, stood)
 	}
 	for _, m := range c.after.cluster.Machines {
 		name := m.Metadata.Name

@@ -243,6 +243,24 @@ func TestWhatHappensToEachMachine(t *testing.T) {
 	}
 }
 
+func TestPlan_RecreatedControlPlanes(t *testing.T) {
+	base := newRepository(t)
+	r := base.copy()
+	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+		require.NotContains(t, text(t, r.planned(base, nil).WriteText), "--recover-cluster", "%s survives", name)
+		file := "clusters/prod/machines/" + name + ".yaml"
+		r.edit(file, "{name: "+name+"}", "{name: "+name+"b}")
+		r.edit(file, "uuid: 1", "hostname: "+name+"\n  uuid: 2")
+	}
+	report := r.planned(base, nil)
+	printed := text(t, report.WriteText)
+	require.NotContains(t, printed, "ControlPlaneOverCap")
+	require.Contains(t, printed, "--recover-cluster")
+	require.Empty(t, calls(report))
+	require.Contains(t, outcomes(report)["cp-3b"], " Ready", printed)
+	require.Equal(t, "unmanaged Unmanaged", outcomes(report)["cp-3"])
+}
+
 func TestAClusterThatIsNewOrGone(t *testing.T) {
 	r := newRepository(t)
 	report := r.planned(nil, nil)
