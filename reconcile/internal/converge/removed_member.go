@@ -90,6 +90,11 @@ func sameEtcd(d *steps.Decision) bool {
 // RefuseRejoin returns why the etcd data of a machine must not be wiped so that it joins again, or
 // "". A member is refused unless it is the only one that a CORRUPT alarm names, or its etcd keeps failing.
 func RefuseRejoin(d *steps.Decision, name string) string {
+	return refuseRejoin(d, name, memberKeepsFailing)
+}
+
+// refuseRejoin takes the test for a member that has failed.
+func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, string) bool) string {
 	seen, _ := d.In.Observed(name)
 	unknown, mayHold := d.Etcd.MayHold(name)
 	holds := d.Etcd.Holds(name)
@@ -100,7 +105,7 @@ func RefuseRejoin(d *steps.Decision, name string) string {
 		return d.Etcd.Split + "; inspect both, and restore one from a backup"
 	case !d.Etcd.Known:
 		return fmt.Sprintf("no control plane returns a member list, so the data on %s may be the only copy; wait for etcd, or restore it", name)
-	case holds && !slices.Contains(corrupt, name) && !memberKeepsFailing(d, name):
+	case holds && !slices.Contains(corrupt, name) && !failed(d, name):
 		return fmt.Sprintf("%s is an etcd member (%s), so its data is not wiped", name, core.HexID(d.Etcd.Member[name].ID))
 	case d.Etcd.AllCorrupt() || len(corrupt) > 0 && !outvoted:
 		return fmt.Sprintf("%s, so the data on %s may be needed; %s", d.Etcd.DescribeAlarms(), name, core.SeeStatus(d.In))
@@ -121,8 +126,12 @@ func RefuseRejoin(d *steps.Decision, name string) string {
 
 // memberKeepsFailing reports whether a voter's etcd has exited on a machine that has failed for too long to be starting.
 func memberKeepsFailing(d *steps.Decision, name string) bool {
+	return memberCrashes(d, name) && core.NeedsRepair(d.In, d.Next, name)
+}
+
+func memberCrashes(d *steps.Decision, name string) bool {
 	seen, _ := d.In.Observed(name)
-	return spareVoter(d, name) && seen.Etcd.CrashLooping() && core.NeedsRepair(d.In, d.Next, name)
+	return spareVoter(d, name) && seen.Etcd.CrashLooping()
 }
 
 func spareVoter(d *steps.Decision, name string) bool {
@@ -143,11 +152,12 @@ func RejoinWaits(d *steps.Decision, name string) string {
 }
 
 // RejoinHint returns a message suffix for a member whose etcd does not start, and whose data can be replaced.
+// Only the operation waits for the failure to last: without an agent, a status rests on one observation.
 func RejoinHint(d *steps.Decision, name string) string {
 	if d.In.Observes() || rejoining(d.Next, name) != nil {
 		return ""
 	}
-	if !memberKeepsFailing(d, name) || RefuseRejoin(d, name) != "" {
+	if !memberCrashes(d, name) || refuseRejoin(d, name, memberCrashes) != "" {
 		return ""
 	}
 	return "; if the log shows damaged or outdated data, wipe its EPHEMERAL partition with " + core.EtcdCommand(d.In.Cluster.Name(), "rejoin", name)

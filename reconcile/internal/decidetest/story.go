@@ -125,6 +125,10 @@ func (s *Story) machine(name string, options map[string]string) {
 				node.WipeEtcd()
 				node.Service = "Preparing"
 			}
+			if value == "damaged" {
+				node.DataDamaged = true
+				node.PowerCycle()
+			}
 			node.DataUnreadable = value == "unknown"
 			if value == "present" {
 				node.StartEtcd(0xd0)
