@@ -82,6 +82,8 @@ func everyOperation() []killed {
 			calls: []string{"reset-ephemeral cp-3"}, pauses: []ActionKind{ActReset}},
 		{name: "etcd-rejoin of a corrupt member", script: threeMachines + "machine cp-3 alarm=CORRUPT\npass", body: aboutNode("cp-3", "etcd-rejoin", "confirm: cp-3"),
 			calls: []string{"remove-member cp-3", "reset-ephemeral cp-3"}, pauses: []ActionKind{ActReset}},
+		{name: "etcd-rejoin of a damaged member", script: threeMachines + "machine cp-3 data=damaged\nrun", body: aboutNode("cp-3", "etcd-rejoin", "confirm: cp-3"),
+			calls: []string{"remove-member cp-3", "reset-ephemeral cp-3"}, pauses: []ActionKind{ActReset}},
 		{name: "reclaim of a data disk", script: threeMachines + "disks w-1 add=data", body: reclaims("w-1", "/dev/sdb"), calls: []string{"wipe-disks w-1"},
 			pauses: []ActionKind{core.ActWipeDisks}},
 		{name: "reclaim in maintenance mode", script: oldInstallation, body: reclaims("w-2"), calls: []string{"wipe-disks w-2"}, pauses: []ActionKind{core.ActWipeDisks}},

@@ -9,7 +9,7 @@ import (
 
 // breakages are the events that outlast the faults. Only the remedy that the status prints ends them.
 func breakages() []event {
-	return []event{{4, (*run).workerDies}, {4, (*run).serviceHangs}, {4, (*run).etcdFills}, {4, (*run).memberRemoved}, {2, (*run).pushDefragment}}
+	return []event{{4, (*run).workerDies}, {4, (*run).serviceHangs}, {4, (*run).etcdFills}, {4, (*run).memberBreaks}, {2, (*run).pushDefragment}}
 }
 
 func (r *run) workerDies() bool {

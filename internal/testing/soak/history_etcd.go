@@ -42,9 +42,31 @@ func (r *run) etcdFills() bool {
 	return true
 }
 
-// memberRemoved removes one of three or more healthy members behind the agents' backs. They must
-// have recorded the members, or Ichor rightly refuses to wipe data of unknown origin.
-func (r *run) memberRemoved() (happened bool) {
+// memberBreaks leaves a member in need of 'etcd rejoin'. The cause is drawn apart from the lot, so it
+// does not shift the events of a seed.
+func (r *run) memberBreaks() bool {
+	if r.w.draw("damaged data", r.steps)%2 == 0 {
+		return r.dataDamaged()
+	}
+	return r.memberRemoved()
+}
+
+// memberRemoved removes a member behind the agents' backs.
+func (r *run) memberRemoved() bool {
+	return r.breakSpareMember("member removed", "someone removes the etcd member of %s/%s", func(m *model.Machine) { m.Etcd.Remove(m.Member) })
+}
+
+// dataDamaged restarts a member with data that etcd cannot open.
+func (r *run) dataDamaged() bool {
+	return r.breakSpareMember("damaged etcd data", "a power cut damages the etcd data of %s/%s", func(m *model.Machine) {
+		m.DataDamaged = true
+		m.PowerCycle()
+	})
+}
+
+// breakSpareMember breaks one of three or more healthy members. The agents must have recorded
+// the members, or Ichor rightly refuses to wipe data of unknown origin.
+func (r *run) breakSpareMember(fault, format string, inflict func(*model.Machine)) (happened bool) {
 	c, m := r.aVoter()
 	state := r.stateOf(c.c)
 	if m == nil || state == nil {
@@ -59,12 +81,12 @@ func (r *run) memberRemoved() (happened bool) {
 		}) {
 			return
 		}
-		e.Remove(m.Member)
+		inflict(m)
 		m.TouchedAt, happened = time.Now(), true
 	})
 	if happened {
-		r.w.say("someone removes the etcd member of %s/%s", c.c.Name, m.Name)
-		r.w.befell("member removed")
+		r.w.say(format, c.c.Name, m.Name)
+		r.w.befell(fault)
 	}
 	return happened
 }

@@ -148,3 +148,16 @@ func TestRejoin_PausesIfEtcdHangs(t *testing.T) {
 		require.Equal(s.t, statefile.OperationPaused, op.Phase)
 	})
 }
+
+func TestRejoin_Histories(t *testing.T) {
+	t.Parallel()
+	events := []event{{3, (*run).dataDamaged}, {1, (*run).pushLive}, {1, (*run).kill}}
+	for seed := range uint64(10) {
+		result := runSeed(t, seed, sharedKeys(t), Options{Breaks: true, events: events})
+		if result.Faults["damaged etcd data"] > 0 {
+			require.Contains(t, result.History, "ichor etcd rejoin")
+			return
+		}
+	}
+	t.Fatal("no history damages a member")
+}
