@@ -38,10 +38,10 @@ type restorable struct {
 }
 
 // with runs do on the etcd of a machine.
-func (r *restorable) with(machine string, do func(context.Context, *clientv3.Client) error) error {
+func (w *world) with(machine string, do func(context.Context, *clientv3.Client) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + r.farm.Node(machine).Address() + ":2379"}, Logger: zap.NewNop()})
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + w.farm.Node(machine).Address() + ":2379"}, Logger: zap.NewNop()})
 	if err != nil {
 		return err
 	}
