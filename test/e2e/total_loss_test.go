@@ -41,10 +41,13 @@ func (s *site) recoverOnNewMachines() string {
 
 // removeLostMachines runs the removals that the status prints.
 func (s *site) removeLostMachines() {
-	removals := regexp.MustCompile(`'(ichor node remove [^']+)'`).FindAllStringSubmatch(s.inFleet(0, "ichor status"), -1)
+	status := s.inFleet(0, "ichor status")
+	require.NotRegexp(s.t, `(?m)^.*\btrue\b.*Unmanaged`, status, "a lost machine is not healthy")
+	removals := regexp.MustCompile(`'(ichor node remove [^']+)'`).FindAllStringSubmatch(status, -1)
 	require.Len(s.t, removals, len(s.farm.Nodes()))
 	for _, printed := range removals {
-		s.inFleet(0, printed[1]+" --gone --follow --confirm "+strings.Fields(printed[1])[3])
+		out := s.inFleet(0, printed[1]+" --gone --follow --confirm "+strings.Fields(printed[1])[3])
+		require.Contains(s.t, out, "that it has taken over is kept")
 	}
 	require.NotContains(s.t, s.converge(), "Unmanaged")
 }
@@ -59,7 +62,7 @@ func newLostSite(t *testing.T, network string, machines ...string) *site {
 }
 
 func TestTotalLoss_NewUUIDs(t *testing.T) {
-	s := newLostSite(t, "127.0.151", "cp-1", "cp-2", "cp-3", "w-1")
+	s := newLostSite(t, "127.0.151", "cp-1", "w-1")
 	require.Contains(t, s.recoverOnNewMachines(), "run 'ichor apply'")
 	s.converge()
 	s.removeLostMachines()

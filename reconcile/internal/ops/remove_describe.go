@@ -45,6 +45,9 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 	if !neverJoined {
 		d.step("the Kubernetes Node of %s is deleted", name)
 	}
+	if successor := d.successorOf(name); successor != "" {
+		d.warn("%s has the same hostname; an etcd member or Node that it has taken over is kept", successor)
+	}
 	if controlPlane && node.Gone {
 		d.warn("add a replacement after the removal: it cannot join while etcd lists a dead member")
 	}
@@ -108,4 +111,22 @@ func (d *description) userData(name string) {
 	if imagename.IsCloud(installer.Platform) {
 		d.warn("if the user data of %s holds a machine config, Talos loads it again after the wipe; delete it first, or destroy the VM instead", name)
 	}
+}
+
+// successorOf returns another machine in Git that was last seen with this one's hostname, or "".
+func (d *description) successorOf(name string) string {
+	if d.state == nil || d.state.Machines[name] == nil {
+		return ""
+	}
+	hostname := d.state.Machines[name].Hostname
+	for _, m := range d.cluster.Machines {
+		other := d.state.Machines[m.Metadata.Name]
+		if m.Metadata.Name == name || other == nil {
+			continue
+		}
+		if hostname != "" && other.Hostname == hostname {
+			return m.Metadata.Name
+		}
+	}
+	return ""
 }
