@@ -173,7 +173,7 @@ type MachineState struct {
 	// machine, as first seen.
 	FirstApproved time.Time `json:"firstApproved,omitzero"`
 	// ConfigSentFor is the RFC 3339 time of the approval for which the initial config was sent. It
-	// is sent once per approval. A removal raises it to the time of its operation file.
+	// is sent once per approval.
 	ConfigSentFor string `json:"configSentFor,omitempty"`
 	// ConfigSentTo is the fingerprint of the maintenance certificate when the config was sent.
 	ConfigSentTo string `json:"configSentTo,omitempty"`
@@ -184,6 +184,8 @@ type MachineState struct {
 	// Removed is set by a removal: the machine is not configured again until Git drops it or
 	// approves it anew.
 	Removed bool `json:"removed,omitempty"`
+	// RemovalCreated is spec.createdAt of that removal. Earlier releases did not record it.
+	RemovalCreated time.Time `json:"removalCreated,omitzero"`
 	// PersistentDigest is the digest of the config for the next boot, as Ichor last left it.
 	PersistentDigest string `json:"persistentDigest,omitempty"`
 	// StagedDigest is the digest of a config that Ichor staged and the machine has not yet booted.

@@ -92,7 +92,7 @@ var statuses = []Info{
 	{"NodeUpdatePending", Progress, OutOfSync, "Labels or taints are not applied yet", "", ""},
 	{"RebootRequired", Warning, OutOfSync | Waits, "A config change waits for a reboot", "wait for the reboot policy, or run 'ichor node reboot MACHINE --cluster CLUSTER'", "rollouts.md#when-a-change-takes-effect"},
 	{"RolloutStopped", Critical, NeedsOperator | FailsCommit, "A config change failed on the machine", "revert or correct the commit, or repair the machine if it is down", "rollouts.md#when-a-change-fails"},
-	{"ChangeRefused", Critical, NeedsOperator | FailsCommit, "The config in Git would fail the next boot", "revert or correct the commit", ""},
+	{"ChangeRefused", Critical, NeedsOperator | FailsCommit, "The config in Git would fail the next boot, or is for another role", "revert or correct the commit", ""},
 	{"ForeignConfig", Fault, NeedsOperator | BlocksRotation | OutOfSync, "Someone else staged or tried a config", "reboot the machine, or apply its running config again", ""},
 	{"CheckingWorkloads", Progress, OutOfSync, "The workloads have not recovered from a change yet, or are settling", "", "workloads.md"},
 	{"WorkloadsRegressed", Fault, NeedsOperator | FailsCommit | Degrades | SlowPoll, "Workloads are worse than before the change", "follow the message", "workloads.md#when-workloads-are-worse"},

@@ -13,21 +13,31 @@ import (
 
 // Members are the machines that were installed or adopted, and have not been removed.
 type Members struct {
-	// uuids has lower-case UUIDs by name, and byUUID the reverse.
-	uuids  map[string]string
-	byUUID map[string]member
-	// ended has the digests of the removals that will not run any more.
-	ended map[string]bool
+	byName, byUUID map[string]member
+	// leaving has the targets of the state's unfinished removals, and ended the digests of the others.
+	leaving, ended map[string]bool
 }
 
-type member struct{ name, role string }
+type member struct {
+	name string
+	// uuid is in lower case.
+	uuid string
+	role string
+	// approval is the approvalKey of its installation.
+	approval string
+}
 
 // MembersOf reads the members from a state.
 func MembersOf(s *statefile.State) Members {
-	members := Members{uuids: map[string]string{}, byUUID: map[string]member{}, ended: map[string]bool{}}
+	members := Members{byName: map[string]member{}, byUUID: map[string]member{}, leaving: map[string]bool{}, ended: map[string]bool{}}
 	for _, op := range s.Operations {
-		if op.Action == schema.ActionRemove && op.Phase.Over() {
+		if op.Action != schema.ActionRemove {
+			continue
+		}
+		if op.Phase.Over() {
 			members.ended[op.Digest] = true
+		} else {
+			members.leaving[op.Target] = true
 		}
 	}
 	for name, record := range s.Machines {
@@ -35,50 +45,71 @@ func MembersOf(s *statefile.State) Members {
 		if !installed || record.Removed || record.UUID == "" {
 			continue
 		}
-		uuid := strings.ToLower(record.UUID)
-		members.uuids[name] = uuid
-		members.byUUID[uuid] = member{name: name, role: record.Role}
+		m := member{name: name, uuid: strings.ToLower(record.UUID), role: record.Role, approval: record.ConfigSentFor}
+		members.byName[name] = m
+		members.byUUID[m.uuid] = m
 	}
 	return members
 }
 
-// Check refuses a revision that reuses a member. The rules accept that once Git has a removal, but
-// only the state shows whether the removal has completed. Base may be nil.
+// Check refuses a revision that reuses a member before its removal has completed, which only the
+// state shows. Base may be nil.
+//
+// A file that is deleted and added again without any removal passes, because a recovery may need
+// that. The decision then reports the old machine, or the role that it still runs.
 func (members Members) Check(cluster string, base, proposed *schema.Fleet) []validate.Finding {
-	operations := proposed.Operations
-	if base != nil {
-		operations = slices.Concat(base.Operations, operations)
-	}
 	var findings []validate.Finding
 	for _, m := range proposed.MachinesOf(cluster) {
-		name := m.Metadata.Name
-		uuid := strings.ToLower(m.Spec.UUID)
-
-		was := members.byUUID[uuid]
-		if was.role != "" && was.role != string(m.Spec.Role) {
-			findings = append(findings, premature(m, "role", fmt.Sprintf("%s cannot be a %s yet", name, m.Spec.Role), was.name))
+		old, field := members.displacedBy(m)
+		if field == "" {
 			continue
 		}
-
-		// Without a removal, the state keeps the old machine under another key, and the status reports it.
-		holder, taken := members.uuids[name]
-		if !taken || holder == uuid {
-			continue
-		}
-		if members.awaitsRemoval(holder, removalsOf(operations, m)) {
-			findings = append(findings, premature(m, "uuid", name+" cannot name another machine yet", name))
+		if members.isLeaving(old, removalsOf(proposed.Operations, m)) || passedOnARemoval(old, base, m) {
+			findings = append(findings, premature(m, field, old))
 		}
 	}
 	return findings
 }
 
-func (members Members) awaitsRemoval(uuid string, removals []*schema.TalosOperation) bool {
+// displacedBy returns the member whose role or UUID a declaration changes, and that field or "".
+func (members Members) displacedBy(m *schema.TalosMachine) (member, string) {
+	uuid := strings.ToLower(m.Spec.UUID)
+	old, found := members.byUUID[uuid]
+	if found && old.role != string(m.Spec.Role) {
+		return old, "role"
+	}
+	old, found = members.byName[m.Metadata.Name]
+	if found && old.uuid != uuid {
+		return old, "uuid"
+	}
+	return member{}, ""
+}
+
+// isLeaving reports whether a removal of the member is under way, or is yet to be read from Git.
+func (members Members) isLeaving(old member, removals []*schema.TalosOperation) bool {
+	if members.leaving[old.name] {
+		return true
+	}
 	return slices.ContainsFunc(removals, func(op *schema.TalosOperation) bool {
-		return strings.EqualFold(op.Spec.Node.MachineRef.UUID, uuid) && !members.ended[operation.Digest(op.Raw)]
+		return old.removedBy(op) && !members.ended[operation.Digest(op.Raw)]
 	})
 }
 
-func premature(m *schema.TalosMachine, field, problem, member string) validate.Finding {
+// passedOnARemoval reports whether the rules let m replace the member's declaration because the base has a removal.
+func passedOnARemoval(old member, base *schema.Fleet, m *schema.TalosMachine) bool {
+	if base == nil {
+		return false
+	}
+	declared := slices.ContainsFunc(base.Machines, func(was *schema.TalosMachine) bool { return strings.EqualFold(was.Spec.UUID, old.uuid) })
+	return declared && slices.ContainsFunc(removalsOf(base.Operations, m), old.removedBy)
+}
+
+// removedBy reports whether a removal is meant for this installation.
+func (m member) removedBy(op *schema.TalosOperation) bool {
+	return strings.EqualFold(op.Spec.Node.MachineRef.UUID, m.uuid) && approvalKey(op.Spec.CreatedAt) >= m.approval
+}
+
+func premature(m *schema.TalosMachine, field string, old member) validate.Finding {
 	return validate.Finding{
 		Rule:     field + "-immutable",
 		Severity: validate.Error,
@@ -86,7 +117,7 @@ func premature(m *schema.TalosMachine, field, problem, member string) validate.F
 		Kind:     schema.KindMachine,
 		Name:     m.Metadata.Name,
 		Cluster:  m.Spec.ClusterRef.Name,
-		Message: fmt.Sprintf("%s, because no removal of %s has completed; unless an agent is running one, "+
-			"revert this change, complete the removal, and then declare the machine again", problem, member),
+		Message: fmt.Sprintf("%s cannot change its %s, because the removal of %s has not completed; unless an agent is running it, "+
+			"revert this change, complete a removal, and then declare the machine again", m.Metadata.Name, field, old.name),
 	}
 }

@@ -17,12 +17,12 @@ import (
 func RecordRemoval(record *statefile.MachineState, created time.Time) {
 	record.Removed = true
 	record.MemberID = ""
-	record.ConfigSentFor = max(record.ConfigSentFor, approvalKey(created))
+	record.RemovalCreated = created.UTC()
 }
 
 // StillRemoved reports whether a declaration is that of a removed machine, and not of its
 // successor. The record may be nil.
-func StillRemoved(record *statefile.MachineState, m *schema.TalosMachine, operations []*schema.TalosOperation) bool {
+func StillRemoved(record *statefile.MachineState, m *schema.TalosMachine) bool {
 	if record == nil || !record.Removed {
 		return false
 	}
@@ -32,15 +32,13 @@ func StillRemoved(record *statefile.MachineState, m *schema.TalosMachine, operat
 	if !m.Spec.Approved || m.Spec.ApprovalDecision == nil {
 		return true
 	}
-	approved := m.Spec.ApprovalDecision.At
-	if approvalKey(approved) <= record.ConfigSentFor {
-		return true
+	if record.RemovalCreated.IsZero() {
+		return true // No approval is known to be later.
 	}
-	// Earlier releases did not record the time of a removal.
-	return approvalKey(approved) <= approvalKey(record.FirstApproved) || RemovalSince(operations, m, approved) != nil
+	return !m.Spec.ApprovalDecision.At.After(record.RemovalCreated)
 }
 
-// RemovalSince returns a removal of m's name that is not older than an approval, or nil.
+// RemovalSince returns a removal of m's name or UUID that is not older than an approval, or nil.
 func RemovalSince(operations []*schema.TalosOperation, m *schema.TalosMachine, approved time.Time) *schema.TalosOperation {
 	for _, op := range removalsOf(operations, m) {
 		if !op.Spec.CreatedAt.Before(approved) {
@@ -63,15 +61,15 @@ func InstalledAfter(record *statefile.MachineState, m *schema.TalosMachine, crea
 // approvalKey has the format of MachineState.ConfigSentFor, which sorts by time.
 func approvalKey(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 
-// removalsOf returns the operations that remove a machine with m's cluster and name.
+// removalsOf returns the operations that remove a machine with m's name or UUID from its cluster.
 func removalsOf(operations []*schema.TalosOperation, m *schema.TalosMachine) []*schema.TalosOperation {
 	var found []*schema.TalosOperation
 	for _, op := range operations {
 		node := op.Spec.Node
-		if node == nil || node.Action != schema.ActionRemove {
+		if node == nil || node.Action != schema.ActionRemove || op.Spec.ClusterRef.Name != m.Spec.ClusterRef.Name {
 			continue
 		}
-		if node.MachineRef.Name == m.Metadata.Name && op.Spec.ClusterRef.Name == m.Spec.ClusterRef.Name {
+		if node.MachineRef.Name == m.Metadata.Name || strings.EqualFold(node.MachineRef.UUID, m.Spec.UUID) {
 			found = append(found, op)
 		}
 	}

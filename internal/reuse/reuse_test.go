@@ -29,26 +29,23 @@ func removalAt(created time.Time) []*schema.TalosOperation {
 }
 
 func TestStillRemoved(t *testing.T) {
-	recorded := &statefile.MachineState{UUID: "a", FirstApproved: hour(1)}
+	recorded := &statefile.MachineState{UUID: "a"}
 	RecordRemoval(recorded, hour(3))
-	ofEarlierRelease := &statefile.MachineState{UUID: "a", FirstApproved: hour(1), Removed: true}
+	ofEarlierRelease := &statefile.MachineState{UUID: "a", Removed: true}
 	for name, test := range map[string]struct {
-		record     *statefile.MachineState
-		operations []*schema.TalosOperation
-		uuid       string
-		approved   int
-		want       bool
+		record   *statefile.MachineState
+		uuid     string
+		approved int
+		want     bool
 	}{
-		"an unused approval before the removal": {recorded, nil, "A", 2, true},
-		"an approval in the same second":        {recorded, nil, "a", 3, true},
-		"a later approval":                      {recorded, nil, "a", 4, false},
-		"other hardware":                        {recorded, nil, "b", 1, false},
-		"earlier release, first approval":       {ofEarlierRelease, nil, "a", 1, true},
-		"earlier release, unused renewal":       {ofEarlierRelease, removalAt(hour(3)), "a", 2, true},
-		"earlier release, later approval":       {ofEarlierRelease, removalAt(hour(3)), "a", 4, false},
+		"an unused approval before the removal": {recorded, "A", 2, true},
+		"an approval in the same second":        {recorded, "a", 3, true},
+		"a later approval":                      {recorded, "a", 4, false},
+		"other hardware":                        {recorded, "b", 1, false},
+		"a removal at an unknown time":          {ofEarlierRelease, "a", 4, true},
 	} {
 		m := declared("w-1", test.uuid, schema.RoleWorker, hour(test.approved))
-		require.Equal(t, test.want, StillRemoved(test.record, m, test.operations), name)
+		require.Equal(t, test.want, StillRemoved(test.record, m), name)
 	}
 }
 
@@ -64,7 +61,7 @@ func TestMembers_Check(t *testing.T) {
 	} {
 		record := &statefile.MachineState{UUID: "a", Role: "worker", Managed: true}
 		state := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": record}}
-		base := &schema.Fleet{Operations: removalAt(hour(3))}
+		base := &schema.Fleet{Operations: removalAt(hour(3)), Machines: []*schema.TalosMachine{declared("w-1", "a", schema.RoleWorker, hour(1))}}
 		proposed := &schema.Fleet{Machines: []*schema.TalosMachine{test.machine}}
 		rules := ""
 		for _, finding := range MembersOf(state).Check("prod", base, proposed) {

@@ -403,6 +403,9 @@ func (o *monitor) undone(cluster string, op *statefile.OperationState, state *st
 	took := func(action string) int { return o.byOperation[op.Digest+" "+action] }
 	switch op.Action {
 	case "reboot", "shutdown":
+		if op.Action == "shutdown" && took("shutdown") > 0 && m.Scrapped() {
+			return "" // It is off, and will never return.
+		}
 		// Any new boot completes a paused reboot, whose own call may never have been sent.
 		if m.BootID() == op.BootID || took(op.Action) == 0 && (op.Action != "reboot" || op.Pause == 0) {
 			return fmt.Sprintf("%s is in boot %s and took %d calls for it", m.Name, m.BootID(), took(op.Action))

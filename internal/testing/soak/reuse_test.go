@@ -135,7 +135,8 @@ func TestReuse_RoleNeedsARemoval(t *testing.T) {
 		declared.Role = schema.RoleControlPlane
 		s.deleteFile("w-1")
 		s.approveNow(&declared)
-		s.requireRefusedBy("role-immutable")
+		s.awaitStatus("w-1", "^ChangeRefused: w-1 runs as a worker")
+		s.sleep(5 * time.Minute)
 		s.locked(func() { require.Equal(t, "worker", s.machine("w-1").Active.Provider.Machine().Type().String()) })
 	}, unreported)
 }

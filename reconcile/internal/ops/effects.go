@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -60,6 +61,6 @@ func AssumeCompleted(s *statefile.State, op *statefile.OperationState) {
 		s.Rotation = nil
 	}
 	if memory := s.Machines[op.Target]; memory != nil && op.Action == schema.ActionRemove {
-		memory.Removed, memory.MemberID = true, ""
+		reuse.RecordRemoval(memory, op.StartedAt)
 	}
 }

@@ -73,6 +73,9 @@ func RefuseRemove(s Situation) (refuse, wait string) {
 			removeGoneCommand(r.name)), ""
 	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
 		return "", fmt.Sprintf("waiting for %s to finish its install, so that it can be wiped", r.name)
+	case !r.controlPlane && steps.RunningRole(s.In, r.name) == schema.RoleControlPlane:
+		return fmt.Sprintf("%s runs as a control plane, but is known as a worker, so etcd's quorum cannot be checked; "+
+			"cancel this operation, and declare it as a control plane", r.name), ""
 	case node.EraseSystemDisk && r.seen.Installation.VolumeDisks != "":
 		return fmt.Sprintf("%s also has system volumes on %s, which Talos would erase whole; "+
 			"cancel this operation, and remove the machine without --erase-system-disk", r.name, r.seen.Installation.VolumeDisks), ""

@@ -198,7 +198,8 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 		return
 	}
 	if refusal := CheckTarget(d, op, spec); refusal != nil {
-		if op.Phase == statefile.OperationShutDown && refusal.Reason == refusedTargetUnknown {
+		leftGit := refusal.Reason == refusedTargetUnknown || refusal.Reason == refusedTargetDiffers
+		if op.Phase == statefile.OperationShutDown && leftGit {
 			finish(d, op, statefile.OperationCompleted, op.Target+" was shut down and is no longer in Git")
 			return
 		}

@@ -35,7 +35,26 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 	if why, is := d.Held[name]; is {
 		return core.Verdict{Reason: "ControlPlaneOverCap", Message: why}
 	}
+	if role := RunningRole(d.In, name); role != "" && role != m.Spec.Role {
+		return core.Verdictf("ChangeRefused", "%s runs as a %s, but is declared as a %s; delete its file, add it as a %[2]s in the next commit, "+
+			"and remove the machine before you change its role", name, role, m.Spec.Role)
+	}
 	return core.Verdict{}
+}
+
+// RunningRole returns the role that a configured machine shows, or "" if that is unknown.
+func RunningRole(in *core.Input, name string) schema.Role {
+	seen, _ := in.Observed(name)
+	if seen.Mode != talos.ModeConfigured {
+		return ""
+	}
+	switch seen.MachineType {
+	case "worker":
+		return schema.RoleWorker
+	case "controlplane", "init":
+		return schema.RoleControlPlane
+	}
+	return ""
 }
 
 // Unobserved returns the verdict for a machine that is unreachable or has the wrong identity.

@@ -30,7 +30,7 @@ func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 		if memory == nil {
 			continue
 		}
-		if hasSuccessor(s, c, m) {
+		if hasSuccessor(s, m) {
 			delete(s.Machines, name)
 			changed = true
 			continue
@@ -49,12 +49,12 @@ func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 }
 
 // hasSuccessor reports whether m starts anew under the name of a removed machine.
-func hasSuccessor(s *statefile.State, c core.Cluster, m *schema.TalosMachine) bool {
+func hasSuccessor(s *statefile.State, m *schema.TalosMachine) bool {
 	record := s.Machines[m.Metadata.Name]
 	if !record.Removed || core.Reclaiming(s, m.Metadata.Name) { // A reclaim still needs the record.
 		return false
 	}
-	return !reuse.StillRemoved(record, m, c.Operations)
+	return !reuse.StillRemoved(record, m)
 }
 
 // forgettable reports whether a machine's record can be dropped once it is no longer in Git.

@@ -17,9 +17,20 @@ func (d *Decision) removedVerdict(name string) core.Verdict {
 			"it is kept out of etcd, but its kubelet recreates its Node; wipe it with '%s', then delete its YAML from Git",
 			name, reclaim.Command(d.In.Cluster.Name(), name))
 	case seen.Mode == talos.ModeMaintenance || wasReset(d.Next, name):
-		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git, or approve it again to install it as a new machine", name)
+		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git%s", name, d.reuseHint(name))
 	}
 	return core.Verdictf("Removed", "%s was removed; keep its YAML until its disk is wiped or destroyed, so that Ichor notices if it runs again", name)
+}
+
+// reuseHint returns a message suffix if an approval can start a new machine.
+func (d *Decision) reuseHint(name string) string {
+	if d.Next.Machines[name].RemovalCreated.IsZero() {
+		return "; add it again only after that has been applied"
+	}
+	if core.Reclaiming(d.Next, name) {
+		return "; a new approval waits for its reclaim"
+	}
+	return ", or approve it again to install it as a new machine"
 }
 
 // wasReset reports whether the state shows that a removed machine was reset, by its removal or by a

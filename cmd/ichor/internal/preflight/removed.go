@@ -35,7 +35,7 @@ func (c *checker) removedMachines(ctx context.Context, cluster string, bundle *t
 	removed := map[string]bool{}
 	for _, m := range c.fleet.MachinesOf(cluster) {
 		name := m.Metadata.Name
-		removed[name] = reuse.StillRemoved(state.Machines[name], m, c.fleet.Operations)
+		removed[name] = reuse.StillRemoved(state.Machines[name], m)
 	}
 	return removed
 }
