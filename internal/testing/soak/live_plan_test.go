@@ -133,3 +133,27 @@ func TestLivePlan_NamesADowngradeAndALaterHold(t *testing.T) {
 		require.Contains(t, notes, "cp-1: the next upgrade is held, because the machine runs on nocloud")
 	}, onNoCloud, unreported)
 }
+
+func TestLivePlan_DoesNotCallAStartingMachineFailed(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		m := s.machine("cp-1")
+		s.locked(func() {
+			m.Misread = func(o *talos.Observation) {
+				if o.TalosVersion == "v1.13.7" {
+					o.Stage = "running"
+					o.StaticPods = []talos.StaticPod{{Name: string(talos.APIServer)}}
+				}
+			}
+		})
+		s.bump("v1.13.7", "v1.36.2")
+		s.await("the boot", func(*statefile.State) bool { return m.Version == "v1.13.7" && m.Serves() })
+		report, err := s.w.planApply(s.t.Context(), s.cluster.c, s.w.git.Tip())
+		require.NoError(t, err)
+		notes := strings.Join(report.Clusters[0].Notes, "\n")
+		require.Equal(t, "cp-1 is uncordoned", report.Clusters[0].Steps[0].Sentence, "it needs no repair")
+		require.NotContains(t, notes, "--allow-downgrade")
+		require.Contains(t, notes, "these steps assume that it recovers")
+		require.Len(t, report.Clusters[0].Reboots, 1, "the worker's")
+	}, unreported)
+}
