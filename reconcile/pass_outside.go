@@ -26,7 +26,7 @@ type endpointProbe struct {
 	api    gate.KubernetesAPI
 
 	problem string
-	// answered is set once the endpoint has answered this process.
+	// answered is set once the endpoint, or an earlier one, has answered this process.
 	answered bool
 	// failing is when the current failure began, and probed when the last probe ended.
 	failing, probed statefile.Instant
@@ -71,7 +71,8 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 func (w *worker) probeEndpoint(ctx context.Context, url string) {
 	e, began := &w.kube.endpoint, w.agent.clocks.Now()
 	if e.url != url {
-		*e = endpointProbe{url: url}
+		// A commit that replaces a working endpoint with a silent one must not pass as a missing route.
+		*e = endpointProbe{url: url, answered: e.answered}
 	}
 	if !e.answered && e.slow && began.Passed(e.probed) < unroutedRetry {
 		return

@@ -184,3 +184,14 @@ func TestReplacement_InOneApply(t *testing.T) {
 		require.Equal(t, []string{"cp-1"}, s.calls("reset-machine"))
 	}, withoutAgent, endpointOnFirstControlPlane)
 }
+
+func TestReplacement_RevertedEndpointIsNoSuccess(t *testing.T) {
+	replacing(t, func(s *scenario) {
+		s.moveEndpoint()
+		s.requireEndpointKept(s.signAction("remove", "cp-1", thenReboot))
+		s.locked(func() { s.cluster.endpoint = s.machine("cp-1").IP })
+		s.commit("")
+		s.awaitCluster("^EndpointDown")
+		require.NotEqual(s.t, statefile.ResultSuccess, s.read().Sync.Result)
+	})
+}
