@@ -427,7 +427,7 @@ spec:
     field: spec.uuid
     expr: oldSelf.?spec.uuid.orValue('').lowerAscii() in ['', self.spec.uuid.lowerAscii()] || removing(oldOperations, oldSelf.value())
     message: >-
-      "%s cannot change its uuid from %s to %s: that is a different machine; give it a new name in the same commit, then remove %s from the cluster"
+      "%s cannot change its uuid from %s to %s: that is a different machine; give it a new name in the same commit, then remove %s from the cluster; to keep the name, revert this change and remove the old machine first"
       .format([self.metadata.name, oldSelf.value().spec.uuid, self.spec.uuid == '' ? 'none' : self.spec.uuid, self.metadata.name])
 
   # A machine cannot move to another cluster. Its disk contains the cluster's secrets, and possibly etcd data.

@@ -53,6 +53,9 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 		c.out.Etcd.Members = []string{}
 	}
 	slices.Sort(c.out.Etcd.Members)
+	if len(c.out.Etcd.Members) == 2 && len(c.out.Etcd.Joins) > 0 && c.out.Etcd.Bootstrap == "" {
+		c.note("with two members, etcd needs both, and losing either takes a restore; make sure that you have a recent snapshot")
+	}
 	for _, name := range machineNames(in, f) {
 		m := c.machine(in, f, name, did[name], started)
 		c.out.Machines = append(c.out.Machines, m)

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -156,7 +157,9 @@ func TestReuse_OfflinePlan(t *testing.T) {
 		m := s.machine("w-1")
 		s.cluster.machines["w-1"].at = time.Now()
 		s.locked(func() { m.Role = schema.RoleControlPlane })
-		require.Equal(s.t, []string{"w-1"}, s.planOffline(base).Clusters[0].Etcd.Joins)
+		planned := s.planOffline(base).Clusters[0]
+		require.Equal(s.t, []string{"w-1"}, planned.Etcd.Joins)
+		require.Contains(s.t, strings.Join(planned.Notes, "\n"), "with two members, etcd needs both")
 	})
 }
 

@@ -10,6 +10,8 @@ import (
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // describeTransition describes a control plane replacement that is in progress, or returns "".
@@ -32,6 +34,12 @@ func describeTransition(d *steps.Decision) string {
 	}
 	if n := slices.IndexFunc(d.Wanted, func(name string) bool { return !d.Etcd.IsVoter(name) }); n >= 0 {
 		return fmt.Sprintf("%s; once %s has joined etcd, %s", message, d.Wanted[n], core.FinishReplacement)
+	}
+	signed := core.FindOperation(d.Next, func(op *statefile.OperationState) bool {
+		return op.Action == schema.ActionRemove && !op.Phase.Over() && slices.Contains(d.Wanted, op.Target)
+	})
+	if signed != nil {
+		return fmt.Sprintf("%s; operation %s removes %s", message, signed.Name, signed.Target)
 	}
 	oldest := oldestControlPlane(d)
 	remedy := fmt.Sprintf("run 'ichor node remove %s'", oldest)

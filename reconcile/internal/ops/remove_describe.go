@@ -80,6 +80,8 @@ func (d *description) removalQuorum(name string, gone bool) {
 	switch {
 	case left == 0:
 		d.block("%s is the last control plane; add another one first, or restore the cluster elsewhere", name)
+	case gone && left == 1:
+		d.warn("if %s votes in etcd, the other member has no quorum and the removal pauses; bring it back, or restore without it", name)
 	case gone:
 		d.step("etcd must have its quorum of %[2]d among the other %[1]s",
 			plural.Count(left, "member"), len(members)/2+1)

@@ -48,6 +48,10 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	case m == nil:
 		return &operation.Refusal{Reason: refusedTargetUnknown,
 			Message: fmt.Sprintf("machine %s is not in the applied revision (%.12s); create a new operation once it is", ref.Name, d.In.Cluster.Commit)}
+	case !strings.EqualFold(m.Spec.UUID, ref.UUID) && d.Next.Revision.Refused != nil:
+		refusal := differs(ref, m.Spec.UUID, "the applied commit has")
+		refusal.Message += " once the refused commit is reverted or corrected"
+		return refusal
 	case !strings.EqualFold(m.Spec.UUID, ref.UUID):
 		return differs(ref, m.Spec.UUID, "Git declares")
 	case wipesLaterInstallation(d, op, spec, m):
