@@ -206,3 +206,15 @@ func TestReuse_AgentKilled(t *testing.T) {
 		require.Equal(s.t, []string{"w-1"}, s.calls("reset-machine"))
 	})
 }
+
+func TestReuse_Histories(t *testing.T) {
+	t.Parallel()
+	events := []event{{3, (*run).signRemove}, {1, (*run).pushLive}, {1, (*run).kill}}
+	for seed := range uint64(10) {
+		result := runSeed(t, seed, sharedKeys(t), Options{events: events})
+		if result.Faults["removed machine approved again"] > 0 {
+			return
+		}
+	}
+	t.Fatal("no history reuses a machine")
+}
