@@ -209,7 +209,13 @@ func TestPlan_MatchesCalls(t *testing.T) {
 				}
 				return false
 			}, k.settled(w))
-			require.Equal(t, plannedCalls(plan, decidetest.OperationNamed(w.state(), "asked").Target), slices.Compact(made))
+			op := decidetest.OperationNamed(w.state(), "asked")
+			planned := plannedCalls(plan, op.Target)
+			if op.Evacuation != nil && strings.Contains(op.Evacuation.Undrained, "its Node was not Ready") {
+				require.Contains(t, strings.Join(plan.Warnings, "\n"), "or its Node is not Ready", "the plan must announce a skipped drain")
+				planned = slices.DeleteFunc(planned, func(call string) bool { return call == "evict "+op.Target })
+			}
+			require.Equal(t, planned, slices.Compact(made))
 		})
 	}
 }

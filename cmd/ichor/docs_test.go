@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,7 +27,7 @@ func TestEachCommandThatThePagesShowIsOne(t *testing.T) {
 		require.NoError(t, err)
 		for _, line := range commandsIn(string(text)) {
 			shown++
-			words := shellWords(line)
+			words := shellWords(substitutedFlags.ReplaceAllString(line, ""))
 			command, rest, err := (&app{terminal: &terminal{}, clock: clock.RealClock{}}).rootCommand().Find(words[1:])
 			require.NoError(t, err, "%s: %s", page, line)
 			require.NoError(t, command.ParseFlags(rest), "%s: %s", page, line)
@@ -37,6 +38,9 @@ func TestEachCommandThatThePagesShowIsOne(t *testing.T) {
 	}
 	require.Greater(t, shown, 80, "the pages are full of commands")
 }
+
+// substitutedFlags are printed by another program. TestTerraformGuide_NewCluster runs them.
+var substitutedFlags = regexp.MustCompile(`\$\(tofu output [^)]*\)`)
 
 // commandsIn gives the command lines of ichor that stand in the indented blocks of a page, each on one line.
 func commandsIn(page string) []string {
