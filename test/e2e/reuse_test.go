@@ -20,7 +20,6 @@ func TestLong_ReuseMachine(t *testing.T) {
 	}}))
 	second := l.farm.Node("m-2")
 	l.run(0, `mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-until ichor discover 127.0.218.1 && ichor discover 127.0.218.2; do sleep 1; done
 ichor init fleet --cluster prod --control-plane cp-1=127.0.218.1 --worker m-2=127.0.218.2 --install-disk /dev/sda --approve --backup-to nas --save-config --commit
 cd fleet; ichor apply --yes`)
 

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net/netip"
 	"os"
@@ -102,7 +103,23 @@ func newMachines(t *testing.T, options talossim.Options) *world {
 	w.farm, err = talossim.Start(ctx, options)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = w.farm.Close() })
+	for _, node := range w.farm.Nodes() {
+		awaitMaintenance(t, node)
+	}
 	return w
+}
+
+// awaitMaintenance waits until a new machine serves its API, because 'ichor init' does not wait for a boot.
+func awaitMaintenance(t *testing.T, node *talossim.Node) {
+	dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}} //nolint:gosec // Maintenance mode has no CA.
+	await(t, "the boot of "+node.Name(), func(ctx context.Context) error {
+		conn, err := dialer.DialContext(ctx, "tcp", node.Endpoint())
+		if err != nil {
+			return err
+		}
+		_ = conn.Close()
+		return nil
+	})
 }
 
 // startBucket starts the S3 server, or brings it back at the same address over the same folder.
