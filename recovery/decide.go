@@ -218,9 +218,9 @@ func (d *decision) identity() nextStep {
 	}
 	for _, m := range d.m.Machines {
 		if seen := d.Seen[m.Name]; seen.UUID != "" && m.UUID != "" && !strings.EqualFold(seen.UUID, m.UUID) {
-			return stop("the machine at %s has UUID %s, but %s has %s, so nothing is sent to it; give the address back to %[3]s or, "+
+			return stop("the machine at %s has UUID %s, but %s has %s, so nothing is sent to it; give the address back to %s or, "+
 				"if it was replaced, change its metadata.name and spec.uuid, and start over",
-				m.Endpoint, seen.UUID, m.Name, m.UUID)
+				m.Endpoint, seen.UUID, m.Name, m.UUID, m.Name)
 		}
 	}
 	return nextStep{}
