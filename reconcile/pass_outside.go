@@ -26,7 +26,7 @@ type endpointProbe struct {
 	api    gate.KubernetesAPI
 
 	problem string
-	// answered is set once the endpoint, or an earlier one, has answered this process.
+	// answered is set once the endpoint, or a working one that it replaced, has answered this process.
 	answered bool
 	// failing is when the current failure began, and probed when the last probe ended.
 	failing, probed statefile.Instant
@@ -72,7 +72,8 @@ func (w *worker) probeEndpoint(ctx context.Context, url string) {
 	e, began := &w.kube.endpoint, w.agent.clocks.Now()
 	if e.url != url {
 		// A commit that replaces a working endpoint with a silent one must not pass as a missing route.
-		*e = endpointProbe{url: url, answered: e.answered}
+		wasWorking := e.answered && e.problem == ""
+		*e = endpointProbe{url: url, answered: wasWorking}
 	}
 	if !e.answered && e.slow && began.Passed(e.probed) < unroutedRetry {
 		return
