@@ -26,8 +26,10 @@ type endpointProbe struct {
 	api    gate.KubernetesAPI
 
 	problem string
-	// answered is set once the endpoint, or a working one that it replaced, has answered this process.
+	// answered is set once the endpoint has answered this process.
 	answered bool
+	// expected is set if it has answered, or has replaced an endpoint that worked.
+	expected bool
 	// failing is when the current failure began, and probed when the last probe ended.
 	failing, probed statefile.Instant
 	slow            bool
@@ -63,7 +65,7 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	now := w.agent.clocks.Now()
 	return &core.Outside{
 		Nodes: nodes, Renewed: w.kube.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered,
-		EndpointDown: e.problem != "" && e.answered && now.Passed(e.failing) >= w.agent.timing.Quiet,
+		EndpointDown: e.problem != "" && e.expected && now.Passed(e.failing) >= w.agent.timing.Quiet,
 	}
 }
 
@@ -73,7 +75,7 @@ func (w *worker) probeEndpoint(ctx context.Context, url string) {
 	if e.url != url {
 		// A commit that replaces a working endpoint with a silent one must not pass as a missing route.
 		wasWorking := e.answered && e.problem == ""
-		*e = endpointProbe{url: url, answered: wasWorking}
+		*e = endpointProbe{url: url, expected: wasWorking}
 	}
 	if !e.answered && e.slow && began.Passed(e.probed) < unroutedRetry {
 		return
@@ -91,6 +93,7 @@ func (w *worker) probeEndpoint(ctx context.Context, url string) {
 	e.probed = w.agent.clocks.Now()
 	if err == nil {
 		e.problem, e.answered = "", true
+		e.expected = true
 		return
 	}
 	if e.problem == "" {

@@ -153,11 +153,19 @@ func TestEndpoint_Status(t *testing.T) {
 		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
 		s.await("EndpointDown", func(state *statefile.State) bool { return state.Ready.Reason == "EndpointDown" })
 
-		// An endpoint that has never answered may only be out of the agent's reach.
+		// The old endpoint works again, and a commit replaces it with a silent one.
 		s.locked(func() { s.cluster.c.DeadEndpoint = "10.0.1.50" })
 		s.cluster.endpoint = "10.0.1.50"
-		s.push("a new endpoint")
 		s.awaitReady()
+		s.push("a new endpoint")
+		s.awaitCluster("^EndpointDown")
+		s.sleep(10 * time.Minute)
+		require.NotEqual(s.t, "Healthy", s.read().Health.Status)
+
+		// An endpoint that has never answered an agent may only be out of its reach.
+		s.hosts[0].process.kill("for a restart")
+		s.awaitReady()
+		require.Equal(s.t, "Healthy", s.read().Health.Status)
 		require.True(s.t, hasCondition(s.state(), "cp-1", "EndpointUnreachable"))
 		require.Contains(s.t, s.state().Ready.Message, "the cluster endpoint does not answer the agent")
 

@@ -23,7 +23,7 @@ type Outside struct {
 	// EndpointProblem is why spec.endpoint does not answer, or "".
 	EndpointProblem string
 	// EndpointAnswered reports that it has answered this agent, so that a missing route explains no
-	// problem. EndpointDown reports that it has since failed for the quiet period.
+	// problem. EndpointDown reports that it has failed for the quiet period, after it or its predecessor worked.
 	EndpointAnswered, EndpointDown bool
 }
 

@@ -115,6 +115,7 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 	case outside == nil:
 	case outside.EndpointProblem == "", had != nil && !strings.Contains(had.Message, d.In.Cluster.Object.Spec.Endpoint):
 		set(conditionEndpointDown, core.Verdict{})
+	case !outside.EndpointAnswered: // The fault would outlast a restart, although the agent may only lack a route.
 	case outside.EndpointDown && !planned.ControlPlane():
 		when(conditionEndpointDown, true, describeEndpoint)
 	}
