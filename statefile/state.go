@@ -182,7 +182,7 @@ type MachineState struct {
 	// TakenFrom is the [LocationHash] of the state that managed the machine before a signed adopt.
 	TakenFrom string `json:"takenFrom,omitempty"`
 	// Removed is set by a removal: the machine is not configured again until Git drops it or
-	// approves it anew.
+	// approves it again.
 	Removed bool `json:"removed,omitempty"`
 	// RemovalCreated is spec.createdAt of that removal. Earlier releases did not record it.
 	RemovalCreated time.Time `json:"removalCreated,omitzero"`

@@ -155,10 +155,12 @@ func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, sc
 	if c.Base != nil {
 		asked.BaseCommit = c.Base.Tip.Commit
 	}
-	if asked.RefusedBase = f.bases; f.bases == nil {
+	asked.RefusedBase = f.bases
+	if f.bases == nil {
 		asked.RefusedBase = c.RefusedBase(engine)
 	}
-	if asked.Findings, err = planFindings(ctx, engine, c, asked.RefusedBase, options); err != nil {
+	asked.Findings, err = planFindings(ctx, engine, c, asked.RefusedBase, options)
+	if err != nil {
 		return nil, cannot(err, "this is a bug in ichor; please report it")
 	}
 	if f.only != "" {

@@ -294,7 +294,7 @@ func (c *clusterPlan) imagine(in *reconcile.Input) map[string]string {
 		}
 		base := *in
 		base.Cluster = c.before.cluster
-		base.Cluster.Machines = slices.DeleteFunc(slices.Clone(base.Cluster.Machines), c.startsAnew)
+		base.Cluster.Machines = slices.DeleteFunc(slices.Clone(base.Cluster.Machines), c.hasSuccessor)
 		settled := reconcile.Settled(base, configs)
 		in.State = settled.State
 		for _, m := range base.Cluster.Machines {

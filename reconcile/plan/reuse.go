@@ -7,8 +7,8 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// startsAnew reports whether the base has the removal of a machine, and the change approves its name after that.
-func (c *clusterPlan) startsAnew(old *schema.TalosMachine) bool {
+// hasSuccessor reports whether the base has the removal of a machine, and the change approves its name after that.
+func (c *clusterPlan) hasSuccessor(old *schema.TalosMachine) bool {
 	operations := c.before.cluster.Operations
 	if reuse.RemovalSince(operations, old, approvalTime(old)) == nil {
 		return false

@@ -13,7 +13,7 @@ import (
 
 func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
-	controlPlane := m != nil && core.IsControlPlane(m) || d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].Role == string(schema.RoleControlPlane)
+	controlPlane := d.knownAsControlPlane(name, m)
 	if node.Gone {
 		d.step("it starts only if %s is unreachable", name)
 	} else {
@@ -131,4 +131,15 @@ func (d *description) successorOf(name string) string {
 		}
 	}
 	return ""
+}
+
+// knownAsControlPlane reports whether Git or the state gives a machine that role. m may be nil.
+func (d *description) knownAsControlPlane(name string, m *schema.TalosMachine) bool {
+	if m != nil && core.IsControlPlane(m) {
+		return true
+	}
+	if d.state == nil || d.state.Machines[name] == nil {
+		return false
+	}
+	return d.state.Machines[name].Role == string(schema.RoleControlPlane)
 }

@@ -23,7 +23,8 @@ func (s Situation) checkEndpointMoved(r removed) (refuse, wait string) {
 		name := m.Metadata.Name
 		record := s.In.Record(name)
 		seen, _ := s.In.Observed(name)
-		if name == r.name || !record.Managed || record.Removed || seen.Mode == talos.ModeMaintenance {
+		installed := record.Managed && !record.Removed && seen.Mode != talos.ModeMaintenance
+		if name == r.name || !installed {
 			continue
 		}
 		if s.In.HostNames(seen.Config.OldEndpoint, r.name) {

@@ -46,7 +46,8 @@ func (h *History) stateFindings(cluster string, base, revision *gitsource.Revisi
 // bundleFindings refuses a revision whose secrets bundles would not reach the machines: one that
 // finishes a CA rotation early, or reverts it. Base may be nil.
 func (h *History) bundleFindings(cluster string, base, revision *gitsource.Revision, known *Evidence) []validate.Finding {
-	if h.config.Identities == nil || base == nil && !h.config.AllowRewind || !h.change(base, revision).render[cluster] {
+	firstRevision := base == nil && !h.config.AllowRewind
+	if h.config.Identities == nil || firstRevision || !h.change(base, revision).render[cluster] {
 		return nil
 	}
 	contents := h.Load(revision)

@@ -48,7 +48,7 @@ func SetAside(s *statefile.State, c core.Cluster) (changed bool) {
 	return changed
 }
 
-// hasSuccessor reports whether m starts anew under the name of a removed machine.
+// hasSuccessor reports whether m is a new machine under the name of a removed machine.
 func hasSuccessor(s *statefile.State, m *schema.TalosMachine) bool {
 	record := s.Machines[m.Metadata.Name]
 	if !record.Removed || core.Reclaiming(s, m.Metadata.Name) { // A reclaim still needs the record.
