@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/schema"
 )
 
@@ -28,11 +30,11 @@ func (s *site) inFleet(code int, script string) string {
 // awaitPrinted repeats a command until its output matches a pattern, and returns the submatches.
 func (s *site) awaitPrinted(command, pattern string) (match []string) {
 	s.t.Helper()
-	await(s.t, pattern, func(context.Context) error {
+	await(s.t, pattern, func(ctx context.Context) error {
 		out := s.run(0, "cd fleet; "+command+" || true")
 		match = regexp.MustCompile(pattern).FindStringSubmatch(out)
 		if match == nil {
-			time.Sleep(time.Second) // Each attempt starts a process.
+			_ = sleep.For(ctx, clock.RealClock{}, time.Second) // Each attempt starts a process. await reports the deadline.
 			return fmt.Errorf("%s prints: %s", command, out)
 		}
 		return nil
