@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/fileurl"
@@ -70,7 +71,7 @@ func (a *app) pinBranch(ctx context.Context, f *agentFlags, store statefile.Stor
 // earlier 'ichor init' saved, or else the current one.
 func (a *app) firstBranch(ctx context.Context, checkout *gitsource.Checkout, store statefile.Store) string {
 	var candidates []string
-	if beat, err := readHeartbeat(ctx, store, ""); err == nil && beat.Branch != nil && beat.Runner != statefile.RunnerApply {
+	if beat, err := access.ReadHeartbeat(ctx, store, ""); err == nil && beat.Branch != nil && beat.Runner != statefile.RunnerApply {
 		candidates = append(candidates, beat.Branch.Name)
 	}
 	if slices.Contains(a.configured, "repo") {

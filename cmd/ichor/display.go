@@ -4,12 +4,10 @@ import (
 	"io"
 	"os"
 	"strings"
-	"sync"
 
 	"golang.org/x/term"
 
 	"ichor.maesh.dev/cmd/ichor/internal/progress"
-	"ichor.maesh.dev/reconcile"
 )
 
 // startDisplay shows progress on out. Until stop is called, all that the command prints to standard
@@ -32,33 +30,6 @@ func (a *app) startDisplay(out io.Writer) (d *progress.Display, stop func()) {
 		d.Close()
 		a.err = before
 	}
-}
-
-// clusterDisplay shows the work in clusters. It is safe for concurrent use.
-type clusterDisplay struct {
-	*progress.Display
-	app     *app
-	mu      sync.Mutex
-	tracker progress.Tracker
-}
-
-func (d *clusterDisplay) observe(c reconcile.ClusterStatus) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	frame, events := d.tracker.Observe(c, d.app.clock.Now())
-	d.Show(frame, events...)
-}
-
-func (d *clusterDisplay) wait(cluster, why string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.Show(d.tracker.Wait(cluster, why))
-}
-
-func (d *clusterDisplay) fail(text string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.Show(d.tracker.Frame(), progress.Event{Text: text, Kind: progress.Failed})
 }
 
 // showSteps displays work that reports each step as it starts. It prints a wait only if that is long.

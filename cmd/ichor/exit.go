@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/internal/failure"
 )
 
@@ -41,6 +42,12 @@ func asExit(err error) *exitError {
 	if exit, ok := errors.AsType[*exitError](err); ok {
 		return exit
 	}
+	if waits, ok := errors.AsType[*foreground.WaitError](err); ok {
+		return &exitError{code: exitWaiting, err: waits.Err, hint: waits.Hint}
+	}
+	if errors.Is(err, foreground.ErrReported) {
+		return errNo
+	}
 	exit := &exitError{code: exitCannot, err: err}
 	if failed, ok := errors.AsType[*failure.Error](err); ok {
 		exit.hint = failed.Hint
@@ -63,3 +70,6 @@ func (a *app) fail(err error) int {
 	}
 	return exit.code
 }
+
+// exitWaiting is how apply ends if the commit has no outcome yet.
+const exitWaiting = 3

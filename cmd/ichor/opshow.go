@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
@@ -82,10 +82,10 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 	}
 	look := f.follow.askAgent(entry.Cluster)
 	if f.follow.agent == "" {
-		look = lookInto(l.store, entry.Cluster, l.sealer(&f.state), l.scrubber.Error)
+		look = foreground.LookInState(l.store, entry.Cluster, l.sealer(&f.state), l.scrubber.Error)
 	}
 	fmt.Fprintln(a.out)
-	return a.followOperation(ctx, &f.follow, look, entry.Cluster, entry.Name, entry.Digest)
+	return a.console().Follow(ctx, look, entry.Cluster, entry.Name, entry.Digest)
 }
 
 // find gives the operation of a name: the accepted one where several files bore it.
@@ -152,7 +152,7 @@ func (a *app) printOperation(d runop.Detail) {
 	if len(d.Next) > 0 {
 		fmt.Fprintln(a.out, "next:")
 		for _, command := range d.Next {
-			fmt.Fprintf(a.out, "  %s\n", a.clean(forTyping(command)))
+			fmt.Fprintf(a.out, "  %s\n", a.clean(foreground.ForTyping(command)))
 		}
 	}
 }
@@ -176,9 +176,3 @@ func (a *app) printCourse(d runop.Detail) {
 		fmt.Fprintf(a.out, "in progress: %s on %s since %s\n", a.clean(d.Intent.Action), a.clean(d.Intent.Machine), a.clean(d.Intent.Since))
 	}
 }
-
-var digestFlag = regexp.MustCompile(` --digest \w+`)
-
-// forTyping drops the digest, which the command finds in Git or the state. JSON keeps it, so that a
-// program can run the command with neither.
-func forTyping(command string) string { return digestFlag.ReplaceAllString(command, "") }

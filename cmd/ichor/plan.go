@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
@@ -38,7 +39,7 @@ type planFlags struct {
 	// bases, if not nil, has the clusters that are known to be on another commit than the base.
 	bases map[string]plan.RefusedBase
 	// run is set if the plan precedes a foreground run.
-	run *plannedRun
+	run *foreground.PlanRequest
 }
 
 func (a *app) planCommand() *cobra.Command {

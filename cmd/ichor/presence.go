@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
@@ -16,59 +15,10 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// readHeartbeat returns what last held a cluster's lease. It is zero if nothing ever has.
-func readHeartbeat(ctx context.Context, store statefile.Store, cluster string) (statefile.Heartbeat, error) {
-	shards, err := statefile.ReadShards(ctx, store)
-	if err != nil && !errors.Is(err, statefile.ErrNotFound) {
-		return statefile.Heartbeat{}, err
-	}
-	beat, err := statefile.ReadHeartbeat(ctx, store, statefile.ShardOf(cluster, max(shards, 1)), cluster)
-	if errors.Is(err, statefile.ErrNotFound) {
-		err = nil
-	}
-	return beat, err
-}
-
 // hasNoAgent reports whether 'ichor apply' manages a state. A directory that was never used counts,
 // because an agent for it would have to run on this host.
 func hasNoAgent(store statefile.Store, beat statefile.Heartbeat) bool {
 	return beat.Runner == statefile.RunnerApply || beat.RenewedAt.IsZero() && access.StoreHost(store) == ""
-}
-
-const (
-	// An agent counts as gone after this long without a heartbeat. One inside the cluster may be
-	// rebooting with its machine, and 'agent --once' runs from a scheduler.
-	agentGrace       = 5 * time.Minute
-	hostedAgentGrace = 20 * time.Minute
-	onceGrace        = time.Hour
-	// startGrace lets an agent that was started just before a command take its lease.
-	startGrace = 2 * statefile.LeaseTTL
-)
-
-var errAgentGone = errors.New("no agent is running")
-
-// agentGone returns an [errAgentGone] if a command that has waited so long should stop waiting for an agent.
-func agentGone(c *reconcile.ClusterStatus, waited time.Duration) error {
-	f := c.Freshness
-	if f == nil || f.Running || f.ConfirmedAt == "" || c.Reason == "NoCluster" {
-		return nil
-	}
-	grace := agentGrace
-	switch {
-	case f.Agentless: // The next run may be a CI job that has not started yet.
-		if waited < onceGrace {
-			return nil
-		}
-	case f.HostsAgent:
-		grace = hostedAgentGrace
-	case f.Once:
-		grace = onceGrace
-	}
-	if f.Agentless && !f.Shared || waited < startGrace || time.Duration(f.AgeSeconds)*time.Second < grace {
-		return nil
-	}
-	return &exitError{code: exitWaiting, err: fmt.Errorf("%w for %s; the last one was seen at %s", errAgentGone, c.Name, f.ConfirmedAt),
-		hint: "start the agent, or run 'ichor apply' in its place"}
 }
 
 // stateObserver updates a stored state from the machines.

@@ -54,7 +54,7 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 		return nil
 	}
 	if r.runsItself() {
-		if _, _, err := a.canRunOperation(ctx, r.ownRun(), r.Draft.Target.Cluster.Name()); err != nil {
+		if _, err := a.canRunOperation(ctx, r.ownRun(), r.Draft.Target.Cluster.Name()); err != nil {
 			return err
 		}
 	}

@@ -31,7 +31,7 @@ func (a *app) route(ctx context.Context, store statefile.Store, r routeRequest) 
 	var beat statefile.Heartbeat
 	if store != nil {
 		var err error
-		if beat, err = readHeartbeat(ctx, store, r.Cluster); err == nil { // Reading the state reports an error.
+		if beat, err = access.ReadHeartbeat(ctx, store, r.Cluster); err == nil { // Reading the state reports an error.
 			route.NoAgent = hasNoAgent(store, beat)
 			route.Running = route.NoAgent && beat.Running(a.clock.Now())
 		}

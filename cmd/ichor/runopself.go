@@ -6,35 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
-
-	"ichor.maesh.dev/statefile"
 )
-
-// signedOperation identifies an operation file.
-type signedOperation struct{ name, digest string }
-
-// withControlled returns an operation, and the one that it resumes, pauses or cancels.
-func withControlled(op *schema.TalosOperation, data []byte) []signedOperation {
-	list := []signedOperation{{op.Metadata.Name, operation.Digest(data)}}
-	if name, digest := op.Spec.Controlled(); digest != "" {
-		list = append(list, signedOperation{name, digest})
-	}
-	return list
-}
-
-func (f *applyFlags) digests() []string {
-	if f.operations == nil {
-		return nil
-	}
-	return xslices.Map(f.operations, func(op signedOperation) string { return op.digest })
-}
 
 // ownRun holds the settings with which a command runs an operation in the foreground.
 type ownRun struct {
@@ -64,59 +42,18 @@ func (a *app) applyFlags(run ownRun) (*applyFlags, error) {
 }
 
 // canRunOperation returns why this command could not run an operation of a cluster itself, or nil.
-func (a *app) canRunOperation(ctx context.Context, run ownRun, cluster string) (*applyFlags, applyTarget, error) {
+func (a *app) canRunOperation(ctx context.Context, run ownRun, cluster string) (*foreground.Runner, error) {
 	f, err := a.applyFlags(run)
 	switch {
 	case err != nil:
-		return nil, applyTarget{}, err
+		return nil, err
 	case run.dir == "":
-		return nil, applyTarget{}, cannot(errors.New("there is no agent, and running the operation needs a checkout"), "set --repo to one")
+		return nil, cannot(errors.New("there is no agent, and running the operation needs a checkout"), "set --repo to one")
 	case run.signers.allowed == "":
-		return nil, applyTarget{}, cannot(errors.New("there is no agent, and running the operation needs the allowed signers"), "set --allowed-signers FILE")
+		return nil, cannot(errors.New("there is no agent, and running the operation needs the allowed signers"), "set --allowed-signers FILE")
 	}
-	target, err := f.target(ctx, []string{cluster})
-	if err == nil { // An operation's commit would make a branch that is behind look like a replacement.
-		_, err = a.appliedBase(ctx, f, target, cluster)
-	}
-	return f, target, err
-}
-
-// runOperation runs a delivered operation in the foreground, as 'ichor apply' would.
-func (a *app) runOperation(ctx context.Context, run ownRun, op *schema.TalosOperation, data []byte, inInbox, yes bool) error {
-	f, target, err := a.canRunOperation(ctx, run, op.Spec.ClusterRef.Name)
-	if err != nil {
-		return err
-	}
-	if !inInbox && !slices.ContainsFunc(target.fleet.Operations, func(o *schema.TalosOperation) bool { return bytes.Equal(o.Raw, data) }) {
-		return &exitError{code: exitWaiting, err: errors.New("there is no agent, and the checkout does not have the operation yet"),
-			hint: "pull or merge it, and run 'ichor apply'"}
-	}
-	f.operations, f.yes = withControlled(op, data), yes
-	f.agent.existing = append(f.agent.existing, op.Metadata.Name) // It is new, even if the state is too.
-	holder, err := a.runInTurn(ctx, f, target)
-	if holder != "" {
-		return errAgentStarted
-	}
-	return err
-}
-
-var errAgentStarted = errors.New("an agent has started, and runs the operation")
-
-// operationOutcome ends a foreground run as following its operation would.
-func (a *app) operationOutcome(f *applyFlags, c reconcile.ClusterStatus) error {
-	for n, signed := range f.operations {
-		op := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == signed.digest })
-		if op == nil {
-			return &exitError{code: exitWaiting, err: fmt.Errorf("%s has not started: %s", signed.name, c.Message), hint: "resolve that, and run 'ichor apply'"}
-		}
-		if op.Phase == string(statefile.OperationCancelled) { // The progress lines omit a message's advice.
-			return answerNo(fmt.Errorf("%s was cancelled: %s", op.Name, op.Message), "")
-		}
-		if err := a.reportOperation(c.Name, op); err != nil || n == 0 && op.Kind != string(schema.OperationResume) {
-			return err
-		}
-	}
-	return nil
+	runner := a.runner(f)
+	return runner, runner.CanRunOperation(ctx, cluster)
 }
 
 func (r *runOpRun) ownRun() ownRun {
@@ -140,13 +77,13 @@ func (r *runOpRun) follow(ctx context.Context) error {
 	op, cluster := r.Draft.Operation, r.Draft.Target.Cluster.Name()
 	if r.runsItself() || r.replacesAgent(ctx) {
 		err := r.runOperation(ctx, r.ownRun(), op, r.Draft.Data, r.route.Destination == submit.Inbox, r.f.yes)
-		if !errors.Is(err, errAgentStarted) {
+		if !errors.Is(err, foreground.ErrAgentStarted) {
 			return err
 		}
 	}
-	err := r.followOperation(ctx, &r.f.follow, r.look(), cluster, op.Metadata.Name, operation.Digest(r.Draft.Data))
+	err := r.console().Follow(ctx, r.look(), cluster, op.Metadata.Name, operation.Digest(r.Draft.Data))
 	if resumed := op.Spec.Resume; err == nil && resumed != nil { // A resume ends at once, and its operation continues.
-		return r.followOperation(ctx, &r.f.follow, r.look(), cluster, resumed.Operation, resumed.Digest)
+		return r.console().Follow(ctx, r.look(), cluster, resumed.Operation, resumed.Digest)
 	}
 	return err
 }
@@ -157,13 +94,21 @@ func (r *runOpRun) replacesAgent(ctx context.Context) bool {
 		return false
 	}
 	cluster := r.Draft.Target.Cluster.Name()
-	beat, err := readHeartbeat(ctx, r.store, cluster)
+	beat, err := access.ReadHeartbeat(ctx, r.store, cluster)
 	if err != nil || beat.Running(r.clock.Now()) {
 		return false
 	}
-	if _, _, err := r.canRunOperation(ctx, r.ownRun(), cluster); err != nil {
+	if _, err := r.canRunOperation(ctx, r.ownRun(), cluster); err != nil {
 		return false
 	}
 	fmt.Fprint(r.err, "No agent is running. Run the operation from this computer, instead of waiting for one? [y/N] ")
 	return r.answeredYes(ctx)
+}
+
+func (a *app) runOperation(ctx context.Context, run ownRun, op *schema.TalosOperation, data []byte, inInbox, yes bool) error {
+	runner, err := a.canRunOperation(ctx, run, op.Spec.ClusterRef.Name)
+	if err != nil {
+		return err
+	}
+	return runner.RunOperation(ctx, op, data, inInbox, yes)
 }

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/await"
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/progress"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
-
-	"ichor.maesh.dev/cmd/ichor/internal/progress"
 )
 
 // waitForStatus polls until the goal is reached or has failed, or the time is up. It prints the last status.
@@ -60,7 +60,8 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 // waitProgress shows what a wait is for. stop may be called twice.
 type waitProgress struct {
 	app     *app
-	display *clusterDisplay
+	display *progress.Display
+	tracker progress.Tracker
 	stop    func()
 	last    string
 }
@@ -68,8 +69,7 @@ type waitProgress struct {
 func (a *app) startWaitProgress() *waitProgress {
 	w := &waitProgress{app: a, stop: func() {}}
 	if !a.verbose {
-		w.display = &clusterDisplay{app: a}
-		w.display.Display, w.stop = a.startDisplay(a.err)
+		w.display, w.stop = a.startDisplay(a.err)
 	}
 	return w
 }
@@ -85,10 +85,10 @@ func (w *waitProgress) show(status *reconcile.Status, pending string, late bool)
 	var frame progress.Frame
 	var events []progress.Event
 	if status != nil {
-		w.display.tracker.Named = len(status.Clusters) > 1
+		w.tracker.Named = len(status.Clusters) > 1
 		for _, c := range status.Clusters {
 			var more []progress.Event
-			frame, more = w.display.tracker.Observe(c, w.app.clock.Now())
+			frame, more = w.tracker.Observe(c, w.app.clock.Now())
 			events = append(events, more...)
 		}
 	}
@@ -126,7 +126,7 @@ func nobodyContinues(goal *await.Goal, status *reconcile.Status, waited time.Dur
 		if goal.Reached(&c) {
 			continue
 		}
-		if err := agentGone(&c, waited); err != nil {
+		if err := foreground.AgentGone(&c, waited); err != nil {
 			return answerNo(errors.Unwrap(err), asExit(err).hint)
 		}
 		// A machine can recover by itself, and the next observation shows that.

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"io"
 
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
@@ -38,27 +38,10 @@ func (u uiForeground) settings() ownRun {
 	return run
 }
 
-// Check refuses before the signature what a terminal would ask about after it.
-func (u uiForeground) Check(ctx context.Context, op *schema.TalosOperation) error {
-	f, target, err := u.app.canRunOperation(ctx, u.settings(), op.Spec.ClusterRef.Name)
-	if err != nil {
-		return err
-	}
-	f.dryRun = true
-	plans, err := u.app.planApply(ctx, f, target, io.Discard)
-	for _, p := range plans {
-		_, controlled := op.Spec.Controlled()
-		if more := beyondOperations(target, p, []string{controlled}); more != "" && op.Spec.Kind != schema.OperationCancel {
-			return answerNo(errors.New("there is no agent, and "+more), "run 'ichor apply' first")
-		}
-	}
-	return err
-}
-
 // Run cannot ask, because the user is in the browser. It prints its progress at the terminal.
 func (u uiForeground) Run(ctx context.Context, op *schema.TalosOperation, data []byte, route submit.Route) error {
 	err := u.app.runOperation(ctx, u.settings(), op, data, route.Destination == submit.Inbox, true)
-	if err == nil || errors.Is(err, errAgentStarted) {
+	if err == nil || errors.Is(err, foreground.ErrAgentStarted) {
 		return nil
 	}
 	u.app.fail(err)
@@ -66,4 +49,12 @@ func (u uiForeground) Run(ctx context.Context, op *schema.TalosOperation, data [
 		return cannot(exit.err, exit.hint)
 	}
 	return nil // The operation's own status has the failure.
+}
+
+func (u uiForeground) Check(ctx context.Context, op *schema.TalosOperation) error {
+	runner, err := u.app.canRunOperation(ctx, u.settings(), op.Spec.ClusterRef.Name)
+	if err != nil {
+		return err
+	}
+	return runner.Check(ctx, op)
 }

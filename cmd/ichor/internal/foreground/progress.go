@@ -1,4 +1,4 @@
-package main
+package foreground
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/progress"
 	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -18,29 +19,29 @@ type runProgress struct {
 	stop func()
 }
 
-func (a *app) startRunProgress(target applyTarget, agreed agreement) runProgress {
-	if a.verbose {
-		printer := &applyProgress{app: a, shown: map[string]string{}, contracts: agreed.contracts, only: agreed.only}
+func (r *Runner) startRunProgress(target applyTarget, agreed agreement) runProgress {
+	if r.Verbose {
+		printer := &applyProgress{console: r.Console, shown: map[string]string{}, contracts: agreed.contracts, only: agreed.only}
 		return runProgress{printer.show, func() {}}
 	}
-	display, stop := a.startDisplay(a.err)
-	d := &clusterDisplay{Display: display, app: a, tracker: progress.Tracker{Only: agreed.only, Named: len(target.clusters) > 1}}
+	display, stop := r.StartDisplay(r.Err)
+	d := progress.NewClusterDisplay(display, r.Clock, progress.Tracker{Only: agreed.only, Named: len(target.clusters) > 1})
 	return runProgress{stop: stop, show: func(report reconcile.ClusterReport) {
 		switch {
 		case len(agreed.contracts[report.Name].Refused()) > 0: // The command explains that when the run has stopped.
 		case report.Blocked:
-			d.wait(report.Name, report.Ready.Message)
+			d.Wait(report.Name, report.Ready.Message)
 		default:
-			c := report.Status(a.clock.Now())
+			c := report.Status(r.Clock.Now())
 			c.Freshness = nil // This process does the work.
-			d.observe(c)
+			d.Observe(c)
 		}
 	}}
 }
 
 // applyProgress prints each status message once, when it appears, for --verbose.
 type applyProgress struct {
-	app       *app
+	console   Console
 	mu        sync.Mutex
 	shown     map[string]string
 	contracts map[string]*contract.Contract
@@ -56,7 +57,7 @@ func (p *applyProgress) show(report reconcile.ClusterReport) {
 		key := report.Name + "/" + subject
 		before, known := p.shown[key]
 		if p.shown[key] = message; before != message && (known || p.only == nil || report.Blocked || strings.HasPrefix(subject, "operation ")) {
-			fmt.Fprintf(p.app.err, "%s %s: %s\n", p.app.clock.Now().Format(time.TimeOnly), p.app.clean(report.Name), p.app.clean(message))
+			fmt.Fprintf(p.console.Err, "%s %s: %s\n", p.console.Clock.Now().Format(time.TimeOnly), printable.Text(report.Name), printable.Text(message))
 		}
 	}
 	if len(p.contracts[report.Name].Refused()) > 0 {
@@ -66,7 +67,7 @@ func (p *applyProgress) show(report reconcile.ClusterReport) {
 		line("", report.Ready.Message)
 		return
 	}
-	c := report.Status(p.app.clock.Now())
+	c := report.Status(p.console.Clock.Now())
 	for _, m := range c.Machines {
 		switch subject := "machine " + m.Name; {
 		case m.Reason == "Unreachable":

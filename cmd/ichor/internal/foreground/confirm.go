@@ -1,4 +1,4 @@
-package main
+package foreground
 
 import (
 	"bytes"
@@ -12,11 +12,12 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
-
-	"ichor.maesh.dev/internal/plural"
 )
 
 // agreement is what the user has confirmed for one run.
@@ -30,43 +31,43 @@ type agreement struct {
 
 // agreeOnPlan plans a run, and returns its terms once the user has accepted them. stopped is set if the
 // previous plan of this command did not suffice.
-func (a *app) agreeOnPlan(ctx context.Context, f *applyFlags, target applyTarget, stopped *unlistedError) (agreement, error) {
+func (r *Runner) agreeOnPlan(ctx context.Context, target applyTarget, stopped *unlistedError) (agreement, error) {
 	var held bytes.Buffer
-	out := a.out
-	if f.operations != nil && stopped == nil {
+	out := r.Out
+	if r.operations != nil && stopped == nil {
 		out = &held // The user has read the operation's own plan.
 	}
-	plans, err := a.planApply(ctx, f, target, out)
+	plans, err := r.planApply(ctx, target, out)
 	agreed := agreement{contracts: map[string]*contract.Contract{}}
 	var more string
 	for _, p := range plans {
 		agreed.contracts[p.Name], agreed.rewinds = contract.New(p.Terms), agreed.rewinds || p.base.rewinds
 		if out == &held {
-			if more = beyondOperations(target, p, f.digests()); more == "" {
-				agreed.contracts[p.Name] = contract.New(p.Terms.OnlyFor(f.digests()...))
+			if more = beyondOperations(target, p, r.digests()); more == "" {
+				agreed.contracts[p.Name] = contract.New(p.Terms.OnlyFor(r.digests()...))
 				if !adopts(p) { // An adoption includes its rollout.
-					agreed.only = f.digests()
+					agreed.only = r.digests()
 				}
 				return agreed, nil
 			}
 		}
 	}
-	_, _ = io.Copy(a.out, &held)
-	asks := a.interactive && !f.yes
+	_, _ = io.Copy(r.Out, &held)
+	asks := r.Interactive && !r.Yes
 	switch n := slices.IndexFunc(plans, func(p clusterPlan) bool { return p.base.drops }); {
 	case err != nil:
 		return agreed, err
 	case stopped != nil && !asks:
-		return agreed, &exitError{code: exitWaiting, err: errors.New(stopped.Error()), hint: "review the new plan, and run 'ichor apply' to confirm it"}
+		return agreed, &WaitError{Err: errors.New(stopped.Error()), Hint: "review the new plan, and run 'ichor apply' to confirm it"}
 	case more != "" && !asks:
-		return agreed, &exitError{code: exitWaiting, err: fmt.Errorf("the operation has not run, because %s", more),
-			hint: fmt.Sprintf("run 'ichor apply' for all of it, or 'ichor operation cancel %s'", f.operations[0].name)}
-	case n >= 0 && !asks && !f.agent.allowRewind:
+		return agreed, &WaitError{Err: fmt.Errorf("the operation has not run, because %s", more),
+			Hint: fmt.Sprintf("run 'ichor apply' for all of it, or 'ichor operation cancel %s'", r.operations[0].name)}
+	case n >= 0 && !asks && !r.AllowRewind:
 		return agreed, notInHistory(plans[n].Name, plans[n].base.commit)
 	case more != "":
-		fmt.Fprintf(a.err, "There is no agent, and %s.\n", a.clean(more))
+		fmt.Fprintf(r.Err, "There is no agent, and %s.\n", printable.Text(more))
 	}
-	return agreed, a.confirmApply(ctx, f, target, plans)
+	return agreed, r.confirmApply(ctx, target, plans)
 }
 
 // beyondOperations says what a run would do besides the given operations, or returns "". Unfinished
@@ -111,24 +112,24 @@ func sameFiles(target applyTarget, p clusterPlan) bool {
 }
 
 // confirmApply asks for a yes, or for the name of each cluster or machine that loses data.
-func (a *app) confirmApply(ctx context.Context, f *applyFlags, target applyTarget, plans []clusterPlan) error {
+func (r *Runner) confirmApply(ctx context.Context, target applyTarget, plans []clusterPlan) error {
 	manages := slices.ContainsFunc(target.clusters, func(c *schema.TalosCluster) bool { return !c.Spec.Observes() })
-	if f.yes || !manages && !slices.ContainsFunc(plans, func(p clusterPlan) bool { return p.base.drops && !f.agent.allowRewind }) {
+	if r.Yes || !manages && !slices.ContainsFunc(plans, func(p clusterPlan) bool { return p.base.drops && !r.AllowRewind }) {
 		return nil
 	}
-	if !a.interactive {
-		return cannot(errors.New("cannot confirm without a terminal; nothing was applied"), "review the plan, and pass --yes")
+	if !r.Interactive {
+		return failure.New(errors.New("cannot confirm without a terminal; nothing was applied"), "review the plan, and pass --yes")
 	}
 	what := fmt.Sprintf("commit %.12s", target.head.Commit)
 	if branch := (worktree.Tree{Dir: target.checkout.Dir}).Branch(ctx); branch != "" && branch != "main" && branch != "master" {
-		what += " of branch " + a.clean(branch)
+		what += " of branch " + printable.Text(branch)
 	}
 	typed := false
 	for _, p := range plans {
 		for _, name := range namesToType(p.Cluster) {
-			fmt.Fprintf(a.err, "This destroys data of %s. Type %[1]s to apply %s: ", a.clean(name), what)
-			if given, _ := a.readLine(ctx); given != name {
-				return answerNo(fmt.Errorf("%q does not match %s; nothing was applied", given, name), cancelHint(p.Cluster))
+			fmt.Fprintf(r.Err, "This destroys data of %s. Type %[1]s to apply %s: ", printable.Text(name), what)
+			if given, _ := r.ReadLine(ctx); given != name {
+				return failure.Refuse(fmt.Errorf("%q does not match %s; nothing was applied", given, name), cancelHint(p.Cluster))
 			}
 			typed = true
 		}
@@ -136,9 +137,9 @@ func (a *app) confirmApply(ctx context.Context, f *applyFlags, target applyTarge
 	if typed {
 		return nil
 	}
-	fmt.Fprintf(a.err, "Apply %s to %s? [y/N] ", what, a.clean(strings.Join(target.names(), ", ")))
-	if !a.answeredYes(ctx) {
-		return answerNo(errors.New("nothing was applied"), "")
+	fmt.Fprintf(r.Err, "Apply %s to %s? [y/N] ", what, printable.Text(strings.Join(target.names(), ", ")))
+	if !r.answeredYes(ctx) {
+		return failure.Refuse(errors.New("nothing was applied"), "")
 	}
 	return nil
 }

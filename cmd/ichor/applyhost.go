@@ -1,0 +1,117 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"path/filepath"
+	"time"
+
+	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
+	"ichor.maesh.dev/internal/fileurl"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/statefile"
+)
+
+func (a *app) console() foreground.Console {
+	return foreground.Console{Out: a.out, Err: a.err, Interactive: a.interactive, Verbose: a.verbose, Clock: a.clock,
+		ReadLine: a.readLine, StartDisplay: a.startDisplay}
+}
+
+func (a *app) runner(f *applyFlags) *foreground.Runner {
+	return &foreground.Runner{
+		Console: a.console(), Host: applyHost{a, f}, Dir: f.fleet, Paths: f.agent.git.Paths,
+		Yes: f.yes, DryRun: f.dryRun, AllowRewind: f.agent.allowRewind, Existing: f.agent.existing,
+		Timeout: f.timeout, Timing: reconcile.DefaultTiming().Scaled(f.agent.timeScale),
+	}
+}
+
+// applyHost implements [foreground.Host] with the commands plan, agent and status.
+type applyHost struct {
+	app   *app
+	flags *applyFlags
+}
+
+func (h applyHost) PrepareState() error { return h.app.prepareState(&h.flags.agent.state) }
+
+func (h applyHost) WritePlan(report *plan.Report, out io.Writer) error {
+	return h.app.writePlan(report, out)
+}
+
+func (h applyHost) PrintStatus(c reconcile.ClusterStatus) { h.app.printOutcome(c) }
+
+func (h applyHost) NextCommand(line string) string { return h.app.nextCommand(line) }
+
+func (h applyHost) OpenState(ctx context.Context, scrubber *scrub.Scrubber) (statefile.Store, error) {
+	return h.flags.agent.state.open(ctx, scrubber, false)
+}
+
+func (h applyHost) Status(ctx context.Context, cluster string) (reconcile.ClusterStatus, error) {
+	status, err := (&statusFlags{state: h.flags.agent.state, fleet: h.flags.fleet}).read(ctx, []string{cluster}, h.app.clock.Now)
+	if err != nil {
+		return reconcile.ClusterStatus{}, err
+	}
+	return status.Clusters[0], nil
+}
+
+func (h applyHost) AwaitCommit(ctx context.Context, commit string, clusters []string) error {
+	f := h.flags
+	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, commit: commit, wait: cmp.Or(f.timeout, 365*24*time.Hour)}
+	err := h.app.waitForStatus(ctx, follow, clusters)
+	if errors.Is(err, foreground.ErrAgentGone) {
+		return &foreground.WaitError{Err: err, Hint: asExit(err).hint}
+	}
+	return err
+}
+
+func (h applyHost) WithAgent(ctx context.Context, options foreground.AgentOptions, run func(context.Context, *reconcile.Agent) error) error {
+	settings := h.flags.agent
+	settings.once = true
+	settings.git.URL = fileurl.Native.URL(options.Checkout.Dir)
+	settings.checkout = options.Checkout
+	settings.clone = options.Clone
+	settings.allowRewind = options.AllowRewind
+	settings.existing = options.Existing
+	if !h.app.verbose && settings.logLevel == "error" {
+		settings.logLevel = "error+4" // The display and the outcome have the same failures.
+	}
+	return h.app.runAgent(ctx, &settings, run)
+}
+
+func (h applyHost) Plan(ctx context.Context, request foreground.PlanRequest) (*plan.Report, error) {
+	f := h.flags.agent
+	dir := request.Checkout.Dir
+	for _, root := range f.git.Paths {
+		if within(root, request.Cluster.Source.File) {
+			dir = filepath.Join(request.Checkout.Dir, root)
+		}
+	}
+	c, err := change.LoadSince(dir, request.Base)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return h.app.planChange(ctx, &planFlags{state: f.state, live: true, trusted: f.trusted, only: request.Cluster.Metadata.Name,
+		signers: f.signers, bases: map[string]plan.RefusedBase{}, run: &request}, c, scrub.New())
+}
+
+// submissions reads what a live plan needs to forecast a cluster's operations.
+func (f *planFlags) submissions(ctx context.Context, store statefile.Store, cluster string) (found plan.Submissions, err error) {
+	if found.Signers, err = f.signers.load(); err != nil {
+		return found, err
+	}
+	if found.Inbox, _, err = statefile.ReadInbox(ctx, store, cluster); err != nil || f.run == nil {
+		return found, err
+	}
+	beat, err := access.ReadHeartbeat(ctx, store, cluster)
+	found.RunExisting = f.run.Existing
+	if beat.Stop != nil && beat.Stop.Commit == f.run.Commit {
+		found.Refused = beat.Stop.Refused
+	}
+	return found, err
+}
