@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -37,6 +36,9 @@ type Run struct {
 	// Operations, if set, end the run as soon as those with these digests need no more passes and
 	// no machine is being changed. Such a run starts no other change.
 	Operations []string
+	// OperationsFrom, if set, is the commit that supplies the operation files, and nothing else.
+	// Commit must then be the applied commit, on which the clusters stay. Neither need be the newest.
+	OperationsFrom string
 }
 
 // ApplyRun is [Agent.Apply] with limits.
@@ -46,9 +48,9 @@ func (a *Agent) ApplyRun(ctx context.Context, run Run) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	if head, _ := a.head(); head.Commit != run.Commit {
+	if err := a.selectCommits(run); err != nil {
 		end(false)
-		return Report{}, fmt.Errorf("the repository has moved from commit %.12s to %.12s", run.Commit, head.Commit)
+		return Report{}, err
 	}
 	a.mu.Lock()
 	for name, w := range a.workers {

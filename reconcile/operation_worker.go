@@ -13,7 +13,6 @@ import (
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -56,6 +55,9 @@ type inboxFiles struct {
 
 // operations gathers what this pass knows of operations.
 func (w *worker) operations(ctx context.Context, desired Cluster, state *statefile.State, head *gitsource.Revision, gitProblem string) *Operations {
+	if w.pin != nil {
+		head = w.pin.operations
+	}
 	config := w.agent.config
 	known := &Operations{Commit: head.Commit, Stale: gitProblem, Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
 		Begun: w.begun, Taken: w.taken, Judged: w.judged, Unbegun: w.unbegun}
@@ -73,9 +75,7 @@ func (w *worker) operations(ctx context.Context, desired Cluster, state *statefi
 	}
 	w.readInbox(ctx, state, gitProblem)
 	// A request that arrives during a confirmed run waits for the next plan, unless it stops work.
-	known.Files = slices.DeleteFunc(slices.Concat(w.opFiles.files, w.inbox.files), func(s Submitted) bool {
-		return !w.contract.Considered(s.Digest) && s.Kind != schema.OperationPause && s.Kind != schema.OperationCancel
-	})
+	known.Files = ops.Select(slices.Concat(w.opFiles.files, w.inbox.files), state, w.contract.Considered)
 	if w.inbox.problem != "" {
 		known.Stale = cmp.Or(known.Stale, w.inbox.problem)
 	} else if w.inbox.more {

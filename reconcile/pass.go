@@ -58,7 +58,7 @@ func (w *worker) recentlyIdle() bool {
 // errCachedState instead of acting.
 func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, error) {
 	w.idle = false
-	head, gitProblem := w.agent.head()
+	head, gitProblem := w.head()
 	if head == nil {
 		return w.agent.timing.Busy, trouble("GitUnavailable", "no revision of the repository is available yet: %s", cmp.Or(gitProblem, "it is being fetched"))
 	}
@@ -167,6 +167,9 @@ func (w *worker) bundleRevision(ctx context.Context, head *gitsource.Revision) (
 	}
 	now := w.agent.clock.Now()
 	w.earlier = ""
+	if w.pin != nil {
+		return w.agent.history.Load(w.pin.applied), nil
+	}
 	result := w.agent.history.Standalone(w.name, head, now)
 	if result.Good != nil && result.Good.Cluster(w.name).Object != nil {
 		return result.Good, nil

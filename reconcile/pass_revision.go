@@ -25,6 +25,9 @@ func (w *worker) selectRevision(ctx context.Context, state, latest *statefile.St
 	if _, err := w.agent.identities(); err != nil { // encrypted patches would pass unchecked
 		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
+	if w.pin != nil {
+		return w.selectPinned(current)
+	}
 	if w.selection.OutdatedBy(state, latest) {
 		w.selection = revisions.Selection{}
 	}

@@ -34,6 +34,8 @@ type worker struct {
 	contract *contract.Contract
 	// onlyOperations is set in a run that is for signed operations alone.
 	onlyOperations bool
+	// pin is nil unless the run must leave the cluster on its commit.
+	pin *pin
 
 	// The rest belongs to the goroutine that runs the cluster.
 	good   *revisions.Contents

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,6 +24,10 @@ type Submissions struct {
 	RunExisting []string
 	// Refused is what the previous run of the same commit needed and had not listed.
 	Refused []contract.Disruption
+	// Git, if set, supplies the operation files instead of the proposed fleet.
+	Git *schema.Fleet
+	// Only, if set, are the digests of the files to run. Other new files are left for a later run.
+	Only []string
 }
 
 // loadSubmissions gives the forecast the operation files that a run would find.
@@ -36,7 +41,7 @@ func (c *clusterPlan) loadSubmissions(ctx context.Context, in *reconcile.Input) 
 		return fmt.Errorf("cannot read the operations of %s: %w", c.name, err)
 	}
 	known := &core.Operations{Signers: found.Signers, Problem: "no signers are configured; set --allowed-signers FILE", Commit: in.Cluster.Commit, Nonce: "plan",
-		Files: ops.FilesInGit(c.change.Proposed, c.change.Problems, c.name, in.Cluster.Object.Spec.ID), Gone: map[string]bool{}, RunExisting: map[string]bool{}}
+		Files: ops.FilesInGit(cmp.Or(found.Git, c.change.Proposed), c.change.Problems, c.name, in.Cluster.Object.Spec.ID), Gone: map[string]bool{}, RunExisting: map[string]bool{}}
 	for _, file := range found.Inbox {
 		if file.Problem == "" {
 			known.Files = append(known.Files, ops.FileInInbox(file))
@@ -49,6 +54,10 @@ func (c *clusterPlan) loadSubmissions(ctx context.Context, in *reconcile.Input) 
 		known.Gone[core.FileLocation(op.Source, op.File)] = !slices.ContainsFunc(known.Files, func(s core.Submitted) bool {
 			return s.Source == op.Source && core.FileName(s) == op.File
 		})
+	}
+	// A new state must see every file once, to skip those that may have run before it existed.
+	if found.Only != nil && in.State.OperationsFrom != "" {
+		known.Files = ops.Select(known.Files, in.State, func(digest string) bool { return slices.Contains(found.Only, digest) })
 	}
 	in.Operations, c.refusedBefore, c.forecastsOperations = known, found.Refused, true
 	return nil

@@ -10,10 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/contract"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -162,15 +159,9 @@ func TestRules_UnlistedCall(t *testing.T) {
 // runOwn runs an operation as its --follow does without an agent.
 func (s *scenario) runOwn(name string) {
 	s.w.foreground = func(ctx context.Context, p *process) {
-		report, err := s.w.planApply(ctx, s.cluster.c, s.w.git.Tip())
+		refused, err := s.w.followOperation(ctx, p, s.cluster.c, s.operationInGit(name))
 		require.NoError(s.t, err)
-		planned := report.Clusters[0]
-		digests := []string{xslices.Find(planned.Operations, func(o plan.Operation) bool { return o.Name == name }).Digest}
-		terms := contract.New(planned.Terms.OnlyFor(digests...))
-		_, err = p.agent.ApplyRun(ctx, reconcile.Run{Commit: s.w.git.Tip(), Clusters: []string{"prod"}, Progress: func(reconcile.ClusterReport) {},
-			Contracts: map[string]*contract.Contract{"prod": terms}, Operations: digests})
-		require.NoError(s.t, err)
-		require.Empty(s.t, terms.Refused())
+		require.Empty(s.t, refused)
 	}
 	<-s.hosts[0].start().done
 	operations := s.state().Operations

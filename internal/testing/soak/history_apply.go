@@ -71,6 +71,11 @@ func (w *World) planAndApply(ctx context.Context, p *process, progress func(reco
 
 // planApply returns the plan that precedes a run of a commit.
 func (w *World) planApply(ctx context.Context, c *cluster, commit string) (*plan.Report, error) {
+	return w.planRun(ctx, c, reconcile.Run{Commit: commit})
+}
+
+func (w *World) planRun(ctx context.Context, c *cluster, run reconcile.Run) (*plan.Report, error) {
+	commit := run.Commit
 	load := func(commit string) (*schema.Fleet, []schema.Problem) {
 		revision, err := w.git.At(commit)
 		if err != nil {
@@ -89,7 +94,10 @@ func (w *World) planApply(ctx context.Context, c *cluster, commit string) (*plan
 	look := w.planAccess(c)
 	look.Foreground = &plan.Foreground{Patience: w.scaled(agentTiming().ComeBack)}
 	look.Submissions = func(ctx context.Context, name string) (plan.Submissions, error) {
-		found := plan.Submissions{Signers: w.keys.Signers}
+		found := plan.Submissions{Signers: w.keys.Signers, Only: run.Operations}
+		if run.OperationsFrom != "" {
+			found.Git, _ = load(run.OperationsFrom)
+		}
 		if beat, _ := statefile.ReadHeartbeat(ctx, w.store, 0, name); beat.Stop != nil && beat.Stop.Commit == commit {
 			found.Refused = beat.Stop.Refused
 		}

@@ -236,7 +236,7 @@ func (r *run) build() {
 		agents = 2
 	}
 	if r.features.apply {
-		agents, r.w.foreground = 1, r.w.runApply
+		agents, r.w.foreground = 1, r.w.foregroundCommands()
 	}
 	shape := r.features.names()
 	for n := range clusters {
