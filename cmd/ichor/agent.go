@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/netip"
 	"net/url"
@@ -64,6 +65,8 @@ type agentFlags struct {
 	clone string
 	// checkout, if set, supplies the commits that are no longer on the branch.
 	checkout *gitsource.Checkout
+	// runLog, if set, receives a copy of the log.
+	runLog io.Writer
 }
 
 func (a *app) agentCommand() *cobra.Command { return a.newAgentCommand(&agentFlags{}) }
@@ -130,6 +133,9 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags, once func(context.Con
 	log, err := a.logger(f.logFormat, f.logLevel, scrubber)
 	if err != nil {
 		return err
+	}
+	if f.runLog != nil {
+		log = copyLog(log, f.runLog, scrubber)
 	}
 	networks, err := f.check()
 	if err != nil {
@@ -453,6 +459,11 @@ func (a *app) logger(format, level string, scrubber *scrub.Scrubber) (*slog.Logg
 		return nil, usageError(fmt.Errorf("unknown --log-format %s", format), "use text or json")
 	}
 	return slog.New(scrubber.Handler(handler)), nil
+}
+
+// copyLog returns a logger that also writes to a file, scrubbed and from the info level up.
+func copyLog(log *slog.Logger, file io.Writer, scrubber *scrub.Scrubber) *slog.Logger {
+	return slog.New(slog.NewMultiHandler(log.Handler(), scrubber.Handler(slog.NewTextHandler(file, nil))))
 }
 
 func parseNetworks(list []string) ([]netip.Prefix, error) {

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/internal/fileurl"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/reconcile"
@@ -28,6 +29,7 @@ func (a *app) runner(f *applyFlags) *foreground.Runner {
 		Console: a.console(), Host: applyHost{a, f}, Dir: f.fleet, Paths: f.agent.git.Paths,
 		Yes: f.yes, DryRun: f.dryRun, AllowRewind: f.agent.allowRewind, Existing: f.agent.existing,
 		Timeout: f.timeout, Timing: reconcile.DefaultTiming().Scaled(f.agent.timeScale),
+		LogDir: userconfig.LogDir(a.getenv),
 	}
 }
 
@@ -76,6 +78,7 @@ func (h applyHost) WithAgent(ctx context.Context, options foreground.AgentOption
 	settings.checkout = options.Checkout
 	settings.clone = options.Clone
 	settings.allowRewind = options.AllowRewind
+	settings.runLog = options.Log
 	settings.existing = options.Existing
 	if !h.app.verbose && settings.logLevel == "error" {
 		settings.logLevel = "error+4" // The display and the outcome have the same failures.
@@ -85,6 +88,14 @@ func (h applyHost) WithAgent(ctx context.Context, options foreground.AgentOption
 
 func (h applyHost) Plan(ctx context.Context, request foreground.PlanRequest) (*plan.Report, error) {
 	f := h.flags.agent
+	flags := &planFlags{state: f.state, live: true, trusted: f.trusted, only: request.Cluster.Metadata.Name,
+		signers: f.signers, bases: map[string]plan.RefusedBase{}, run: &request}
+	if request.Draft != nil {
+		flags.signers.draft = request.Draft.Signer
+	}
+	if request.Fleet != nil {
+		return h.planUnchanged(ctx, flags)
+	}
 	dir := request.Checkout.Dir
 	for _, root := range f.git.Paths {
 		if within(root, request.Cluster.Source.File) {
@@ -96,8 +107,27 @@ func (h applyHost) Plan(ctx context.Context, request foreground.PlanRequest) (*p
 		return nil, err
 	}
 	defer c.Close()
-	return h.app.planChange(ctx, &planFlags{state: f.state, live: true, trusted: f.trusted, only: request.Cluster.Metadata.Name,
-		signers: f.signers, bases: map[string]plan.RefusedBase{}, run: &request}, c, scrub.New())
+	return h.app.planChange(ctx, flags, c, scrub.New())
+}
+
+// planUnchanged plans a run that stays on the applied commit, which needs no validation.
+func (h applyHost) planUnchanged(ctx context.Context, f *planFlags) (*plan.Report, error) {
+	identities, err := f.state.load()
+	if err != nil {
+		return nil, err
+	}
+	networks, err := parseNetworks(f.trusted)
+	if err != nil {
+		return nil, err
+	}
+	scrubber := scrub.New()
+	release, look, err := f.look(ctx, h.app, scrubber)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return plan.Of(ctx, plan.Change{Base: f.run.Fleet, BaseCommit: f.run.Base, Proposed: f.run.Fleet},
+		plan.Options{Now: h.app.clock.Now(), Identities: identities, Scrubber: scrubber, Cluster: f.only, TrustedNetworks: networks, Look: look})
 }
 
 // submissions reads what a live plan needs to forecast a cluster's operations.
@@ -107,6 +137,11 @@ func (f *planFlags) submissions(ctx context.Context, store statefile.Store, clus
 	}
 	if found.Inbox, _, err = statefile.ReadInbox(ctx, store, cluster); err != nil || f.run == nil {
 		return found, err
+	}
+	found.Git = f.run.Operations
+	found.Only = f.run.Only
+	if f.run.Draft != nil {
+		found.Inbox = append(found.Inbox, f.run.Draft.File)
 	}
 	beat, err := access.ReadHeartbeat(ctx, store, cluster)
 	found.RunExisting = f.run.Existing

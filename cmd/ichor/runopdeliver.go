@@ -35,12 +35,8 @@ func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSign
 	return signature, nil
 }
 
-// deliver submits the operation and prints the receipt.
-func (r *runOpRun) deliver(ctx context.Context, signature submit.Signature) error {
-	receipt, err := submit.Submit(ctx, r.Proposal, signature)
-	if err != nil {
-		return err
-	}
+// printReceipt says where the operation went.
+func (r *runOpRun) printReceipt(ctx context.Context, receipt submit.Receipt) {
 	switch r.route.Destination {
 	case submit.Local:
 		switch {
@@ -65,7 +61,6 @@ func (r *runOpRun) deliver(ctx context.Context, signature submit.Signature) erro
 	case submit.Git:
 		r.afterPush(ctx, receipt)
 	}
-	return nil
 }
 
 func (r *runOpRun) afterPush(ctx context.Context, receipt submit.Receipt) {

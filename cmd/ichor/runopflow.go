@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/scrub"
@@ -26,6 +27,10 @@ type runOpRun struct {
 	store     statefile.Store // nil without --state
 	file      *snapshots.File // nil without --file
 	route     submit.Route
+	executor  executor
+	// own and planned are nil if another process runs the operation.
+	own     *foreground.Runner
+	planned *foreground.OperationPlan
 }
 
 func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
@@ -53,10 +58,8 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	if f.dryRun {
 		return nil
 	}
-	if r.runsItself() {
-		if _, err := a.canRunOperation(ctx, r.ownRun(), r.Draft.Target.Cluster.Name()); err != nil {
-			return err
-		}
+	if err := r.planOwnRun(ctx); err != nil {
+		return err
 	}
 	if err := r.ask(ctx); err != nil {
 		return err
@@ -76,13 +79,15 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	if err := r.uploadFile(ctx); err != nil {
 		return err
 	}
-	if err := r.deliver(ctx, signature); err != nil {
+	receipt, err := submit.Submit(ctx, r.Proposal, signature)
+	if err != nil {
 		return err
 	}
+	r.printReceipt(ctx, receipt)
 	if !f.follow.follow {
 		return nil
 	}
-	return r.follow(ctx)
+	return r.follow(ctx, receipt)
 }
 
 func (r *runOpRun) close() {
@@ -126,6 +131,8 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	if r.route.NoAgent && !r.route.Running {
 		sources.Observe = r.observer(r.store, &f.state, r.workspace.Dir(), r.scrubber)
 	}
+	r.executor = r.chooseExecutor(ctx)
+	sources.PreferApplied = r.executor != anotherProcess || f.dryRun && r.route.NoAgent
 	request := submit.Request{Request: f.request, Destination: r.route.Destination, Branch: f.branch}
 	if f.restore != nil {
 		sources.Restore, request.Restore = r.restoreSources(), f.restore.request()
@@ -204,7 +211,7 @@ func (r *runOpRun) goal() string {
 	switch {
 	case r.f.print:
 		return "print it, for someone else to sign"
-	case r.runsItself():
+	case r.planned != nil:
 		return "sign it and run it from this computer"
 	case r.route.Destination == submit.Local:
 		return "sign it and commit it in the checkout"
@@ -222,6 +229,9 @@ func (r *runOpRun) ask(ctx context.Context) error {
 		if err := r.askLocalDataLoss(ctx); err != nil {
 			return err
 		}
+	}
+	if r.planned != nil && r.planned.More != "" {
+		return r.own.ConfirmMore(ctx, r.planned)
 	}
 	if name := r.Plan.Confirm; name != "" {
 		return r.askName(ctx, name)
@@ -247,7 +257,7 @@ func (r *runOpRun) ask(ctx context.Context) error {
 
 func (r *runOpRun) askName(ctx context.Context, name string) error {
 	given := r.f.confirm
-	if given == "" {
+	if given == "" || r.executor == thisCommandForAgent {
 		if !r.interactive {
 			return cannot(fmt.Errorf("cannot confirm the name %s without a terminal; nothing was signed", name), "pass --confirm "+name+" (--yes does not replace it)")
 		}

@@ -41,8 +41,8 @@ func (a *app) applyFlags(run ownRun) (*applyFlags, error) {
 	return f, nil
 }
 
-// canRunOperation returns why this command could not run an operation of a cluster itself, or nil.
-func (a *app) canRunOperation(ctx context.Context, run ownRun, cluster string) (*foreground.Runner, error) {
+// operationRunner returns a runner for an operation that no agent will run.
+func (a *app) operationRunner(run ownRun) (*foreground.Runner, error) {
 	f, err := a.applyFlags(run)
 	switch {
 	case err != nil:
@@ -52,8 +52,7 @@ func (a *app) canRunOperation(ctx context.Context, run ownRun, cluster string) (
 	case run.signers.allowed == "":
 		return nil, cannot(errors.New("there is no agent, and running the operation needs the allowed signers"), "set --allowed-signers FILE")
 	}
-	runner := a.runner(f)
-	return runner, runner.CanRunOperation(ctx, cluster)
+	return a.runner(f), nil
 }
 
 func (r *runOpRun) ownRun() ownRun {
@@ -64,19 +63,79 @@ func (r *runOpRun) ownRun() ownRun {
 	return run
 }
 
-// runsItself reports whether following the operation means running it, without asking.
-func (r *runOpRun) runsItself() bool {
-	control := r.route.Running && r.route.Destination == submit.Inbox && r.f.request.Type().Target == schema.TargetOperation &&
-		r.f.request.Kind != schema.OperationResume
-	able := r.f.signers.allowed != "" || r.route.Alone // Otherwise another process may still come.
-	return r.f.follow.follow && r.f.follow.agent == "" && r.route.NoAgent && able && !control
+// executor is who runs an operation.
+type executor int
+
+const (
+	anotherProcess executor = iota
+	thisCommand
+	// thisCommandForAgent takes the place of an agent that is down, which the user must confirm at a prompt.
+	thisCommandForAgent
+)
+
+func (r *runOpRun) chooseExecutor(ctx context.Context) executor {
+	f := r.f
+	if !f.follow.follow || f.follow.agent != "" || f.branch != "" {
+		return anotherProcess
+	}
+	if !r.route.NoAgent {
+		if r.mayReplaceAgent(ctx) {
+			return thisCommandForAgent
+		}
+		return anotherProcess
+	}
+	stops := f.request.Kind == schema.OperationPause || f.request.Kind == schema.OperationCancel
+	if stops && r.route.Running && r.route.Destination == submit.Inbox {
+		return anotherProcess
+	}
+	if f.signers.allowed == "" && !r.route.Alone {
+		return anotherProcess // A run on another computer may have the signers.
+	}
+	return thisCommand
+}
+
+// mayReplaceAgent reports whether the agent is down, and this command can offer to do its work.
+func (r *runOpRun) mayReplaceAgent(ctx context.Context) bool {
+	if !r.interactive || r.f.yes {
+		return false
+	}
+	if r.store == nil || r.f.signers.allowed == "" || r.workspace.Dir() == "" {
+		return false
+	}
+	beat, err := access.ReadHeartbeat(ctx, r.store, r.f.request.Cluster)
+	return err == nil && !beat.Running(r.clock.Now())
+}
+
+// planOwnRun plans the run of an operation that this command executes, before anything is signed.
+func (r *runOpRun) planOwnRun(ctx context.Context) (err error) {
+	if r.executor == anotherProcess {
+		return nil
+	}
+	r.own, err = r.operationRunner(r.ownRun())
+	if err != nil {
+		return err
+	}
+	r.own.Yes = r.f.yes
+	err = r.own.AwaitTurn(ctx, r.Proposal)
+	if errors.Is(err, foreground.ErrAgentStarted) {
+		r.executor = anotherProcess
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if r.executor == thisCommandForAgent {
+		fmt.Fprintln(r.err, "No agent is running. To leave the operation for one, repeat this command with --follow=false.")
+	}
+	r.planned, err = r.own.PlanOperation(ctx, r.Proposal)
+	return err
 }
 
 // follow sees a delivered operation through: by running it if there is no agent, and else by watching.
-func (r *runOpRun) follow(ctx context.Context) error {
+func (r *runOpRun) follow(ctx context.Context, receipt submit.Receipt) error {
 	op, cluster := r.Draft.Operation, r.Draft.Target.Cluster.Name()
-	if r.runsItself() || r.replacesAgent(ctx) {
-		err := r.runOperation(ctx, r.ownRun(), op, r.Draft.Data, r.route.Destination == submit.Inbox, r.f.yes)
+	if r.planned != nil {
+		err := r.own.RunOperation(ctx, r.planned, receipt)
 		if !errors.Is(err, foreground.ErrAgentStarted) {
 			return err
 		}
@@ -86,29 +145,4 @@ func (r *runOpRun) follow(ctx context.Context) error {
 		return r.console().Follow(ctx, r.look(), cluster, resumed.Operation, resumed.Digest)
 	}
 	return err
-}
-
-// replacesAgent asks whether to run the operation in place of an agent that is down.
-func (r *runOpRun) replacesAgent(ctx context.Context) bool {
-	if !r.interactive || r.f.yes || r.f.follow.agent != "" || r.route.NoAgent {
-		return false
-	}
-	cluster := r.Draft.Target.Cluster.Name()
-	beat, err := access.ReadHeartbeat(ctx, r.store, cluster)
-	if err != nil || beat.Running(r.clock.Now()) {
-		return false
-	}
-	if _, err := r.canRunOperation(ctx, r.ownRun(), cluster); err != nil {
-		return false
-	}
-	fmt.Fprint(r.err, "No agent is running. Run the operation from this computer, instead of waiting for one? [y/N] ")
-	return r.answeredYes(ctx)
-}
-
-func (a *app) runOperation(ctx context.Context, run ownRun, op *schema.TalosOperation, data []byte, inInbox, yes bool) error {
-	runner, err := a.canRunOperation(ctx, run, op.Spec.ClusterRef.Name)
-	if err != nil {
-		return err
-	}
-	return runner.RunOperation(ctx, op, data, inInbox, yes)
 }

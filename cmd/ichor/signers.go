@@ -16,7 +16,11 @@ import (
 )
 
 // signerFlags say who may sign operations.
-type signerFlags struct{ allowed, revoked string }
+type signerFlags struct {
+	allowed, revoked string
+	// draft is one more line of allowed signers, for the plan of an unsigned operation.
+	draft string
+}
 
 func (f *signerFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.allowed, "allowed-signers", "", "OpenSSH allowed_signers file that authorizes operations")
@@ -34,6 +38,9 @@ func (f *signerFlags) load() (*operation.AllowedSigners, error) {
 	data, err := os.ReadFile(f.allowed)
 	if err != nil {
 		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "see docs/operations/signing.md for the file format")
+	}
+	if f.draft != "" {
+		data = append(data, "\n"+f.draft...)
 	}
 	signers, err := operation.ParseAllowedSigners(f.allowed, data)
 	if err != nil {

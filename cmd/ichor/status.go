@@ -188,6 +188,7 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}
+	addQueued(ctx, status, store, f.fleet, now())
 	return status, nil
 }
 

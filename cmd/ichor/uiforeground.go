@@ -38,9 +38,27 @@ func (u uiForeground) settings() ownRun {
 	return run
 }
 
+// Check refuses an operation whose run would do more than the browser shows.
+func (u uiForeground) Check(ctx context.Context, p *submit.Proposal) error {
+	runner, err := u.app.operationRunner(u.settings())
+	if err != nil {
+		return err
+	}
+	runner.DryRun = true // A review must not wait for a reboot.
+	planned, err := runner.PlanOperation(ctx, p)
+	if err != nil {
+		return err
+	}
+	// A cancel is worth queuing, because the next run reads it before it starts anything.
+	if planned.More == "" || p.Draft.Operation.Spec.Kind == schema.OperationCancel {
+		return nil
+	}
+	return answerNo(errors.New("there is no agent, and "+planned.More), "run this action's command at a terminal with --follow, which shows the whole plan")
+}
+
 // Run cannot ask, because the user is in the browser. It prints its progress at the terminal.
-func (u uiForeground) Run(ctx context.Context, op *schema.TalosOperation, data []byte, route submit.Route) error {
-	err := u.app.runOperation(ctx, u.settings(), op, data, route.Destination == submit.Inbox, true)
+func (u uiForeground) Run(ctx context.Context, p *submit.Proposal, receipt submit.Receipt) error {
+	err := u.run(ctx, p, receipt)
 	if err == nil || errors.Is(err, foreground.ErrAgentStarted) {
 		return nil
 	}
@@ -51,10 +69,21 @@ func (u uiForeground) Run(ctx context.Context, op *schema.TalosOperation, data [
 	return nil // The operation's own status has the failure.
 }
 
-func (u uiForeground) Check(ctx context.Context, op *schema.TalosOperation) error {
-	runner, err := u.app.canRunOperation(ctx, u.settings(), op.Spec.ClusterRef.Name)
+// run plans again, because other operations may have run since the review.
+func (u uiForeground) run(ctx context.Context, p *submit.Proposal, receipt submit.Receipt) error {
+	runner, err := u.app.operationRunner(u.settings())
 	if err != nil {
 		return err
 	}
-	return runner.Check(ctx, op)
+	if err := runner.AwaitTurn(ctx, p); err != nil {
+		return err
+	}
+	planned, err := runner.PlanOperation(ctx, p)
+	if err != nil {
+		return err
+	}
+	if planned.More != "" {
+		return runner.LeftQueued(planned.More)
+	}
+	return runner.RunOperation(ctx, planned, receipt)
 }

@@ -54,6 +54,7 @@ func TestLaptop_ApplyDoesOnlyWhatItShowed(t *testing.T) {
 	before := l.changes()
 
 	restore := signed(t, l.run(0, "cd fleet; ichor restore --live --follow=false --confirm prod --local-data-loss accepted"))
+	require.Regexp(t, `"name": "`+restore+`",[^}]*"phase": "Pending"`, l.run(0, "cd fleet; ichor status -o json"))
 	out := l.run(0, "cd fleet; ichor apply --dry-run")
 	require.Regexp(t, `^DATA LOSS in cluster prod: operation \S+ will restore etcd from a snapshot, and may wipe cp-1\n`, out)
 	require.NotContains(t, out, "with a signature")
@@ -62,8 +63,9 @@ func TestLaptop_ApplyDoesOnlyWhatItShowed(t *testing.T) {
 
 	removal := signed(t, l.run(0, "cd fleet; ichor node remove w-1 --via-state --confirm w-1"))
 	require.Regexp(t, `^DATA LOSS in cluster prod: operation \S+ will wipe w-1\n`, l.run(0, "cd fleet; ichor apply --dry-run"))
-	require.Contains(t, l.run(3, "cd fleet; ichor backup now --yes --follow"), "would also advance operation "+removal)
-	l.run(0, "cd fleet; ichor operation cancel "+removal+" --yes")
+	l.run(0, "cd fleet; ichor backup now --yes --follow")
+	require.Contains(t, l.brief().run(0, "cd fleet; ichor status"), removal+": queued until")
+	l.run(0, "cd fleet; ichor operation cancel "+removal+" --yes; ichor backup now --yes --follow")
 	out = l.run(0, "cd fleet; ichor apply --yes")
 	require.Contains(t, out, "operation "+removal+" does not run (Cancelled)")
 	require.NotContains(t, out, "DATA LOSS")
@@ -73,8 +75,9 @@ func TestLaptop_ApplyDoesOnlyWhatItShowed(t *testing.T) {
 	require.Contains(t, l.run(0, "cd fleet; "+addSysctl+"; ichor plan"), "2 machines change without a reboot")
 	require.Contains(t, l.run(0, "cd fleet; ichor status"), "is not applied to prod")
 	require.Contains(t, l.run(1, "cd fleet; ichor status --wait 30m --commit HEAD"), "run 'ichor apply'")
-	require.Contains(t, l.run(3, "cd fleet; ichor node reboot w-1 --yes --follow"), "commits that are not applied yet")
 	require.Equal(t, before, l.changes())
+
+	l.brief().operateBesideUnappliedCommit(t)
 }
 
 func TestLaptop_ObservesTheMachines(t *testing.T) {
@@ -180,7 +183,7 @@ func TestLaptop_UI(t *testing.T) {
 
 	l.run(0, "cd fleet; "+addSysctl)
 	s.openAction("w-1", "reboot")
-	s.tab.WaitText("#review .alert.bad", "commits that are not applied yet")
+	s.tab.WaitText("#review", "without the later changes to prod")
 
 	require.NoError(t, l.farm.Node("w-1").PowerOff())
 	s.tab.Open(s.base + "/clusters/prod")

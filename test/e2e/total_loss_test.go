@@ -76,9 +76,11 @@ func TestTotalLoss_NewUUIDsAndNoState(t *testing.T) {
 	s.run(0, "mkdir -m 700 ~/.local/state/ichor")
 	require.Contains(t, s.recoverOnNewMachines(), "'ichor cluster adopt CLUSTER --follow' if the state was lost")
 	// The worker's install needs a full run, and the laptop's cache remembers the lost state.
-	require.Contains(t, s.inFleet(3, "ichor cluster adopt prod --follow --yes"), "run 'ichor apply'")
+	require.Contains(t, s.inFleet(3, "ichor cluster adopt prod --follow --yes"), "with --follow=false, and then run 'ichor apply'")
+	s.inFleet(0, "ichor cluster adopt prod --follow=false --yes")
 	require.Contains(t, s.inFleet(1, "ichor apply --yes"), "run 'ichor state accept prod'")
 	s.inFleet(0, "ichor state accept prod --confirm prod")
 	require.NotContains(t, s.converge(), "Unmanaged")
+	require.Regexp(t, `adopt-cluster.*Completed`, s.inFleet(0, "ichor status --verbose"))
 	s.verify()
 }

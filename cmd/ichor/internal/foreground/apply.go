@@ -5,10 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"ichor.maesh.dev/cmd/ichor/internal/runlog"
+	"ichor.maesh.dev/cmd/ichor/internal/submit"
+	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -24,11 +29,13 @@ func (r *Runner) Apply(ctx context.Context, args []string) error {
 		return err
 	}
 	r.warnUnrecoverable(ctx, target)
-	if r.DryRun {
-		_, err := r.planApply(ctx, target, r.Out)
+	if err := r.includeAdoptions(ctx, target); err != nil {
 		return err
 	}
-	holder, err := r.runInTurn(ctx, target)
+	if r.DryRun {
+		return r.showPlans(ctx, target)
+	}
+	holder, err := r.runInTurn(ctx, target.names(), func() error { return r.planAndRun(ctx, target) })
 	if holder != "" {
 		fmt.Fprintf(r.Err, "Agent %s holds the lease, so this command only follows it. Push commit %.12s if you have not.\n", printable.Text(holder), target.head.Commit)
 		return r.Host.AwaitCommit(ctx, target.head.Commit, target.names())
@@ -36,16 +43,43 @@ func (r *Runner) Apply(ctx context.Context, args []string) error {
 	return err
 }
 
+// showPlans prints the plan with which a run would start.
+func (r *Runner) showPlans(ctx context.Context, target applyTarget) error {
+	_, err := r.planApply(ctx, target, r.Out)
+	if first, is := errors.AsType[*removalsFirstError](err); is {
+		return r.completeRemovals(ctx, first)
+	}
+	return err
+}
+
+// includeAdoptions keeps a new state from skipping the adoptions that were signed for it.
+func (r *Runner) includeAdoptions(ctx context.Context, target applyTarget) error {
+	scrubber := scrub.New()
+	store, err := r.Host.OpenState(ctx, scrubber)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	for _, cluster := range target.names() {
+		names, err := submit.InboxAdoptions(ctx, store, cluster)
+		if err != nil {
+			return failure.New(scrubber.Error(err), "")
+		}
+		r.Existing = slices.Concat(r.Existing, names)
+	}
+	return nil
+}
+
 // maxTurns is how often a run lets another one go first that started while it was planning.
 const maxTurns = 5
 
 // runInTurn plans and runs once no other run holds the lease. If an agent holds it, it only returns that agent.
-func (r *Runner) runInTurn(ctx context.Context, target applyTarget) (holder string, err error) {
+func (r *Runner) runInTurn(ctx context.Context, clusters []string, planAndRun func() error) (holder string, err error) {
 	for range maxTurns {
-		if holder, err = r.awaitOtherRuns(ctx, target.names()); holder != "" || err != nil {
+		if holder, err = r.awaitOtherRuns(ctx, clusters); holder != "" || err != nil {
 			return holder, err
 		}
-		if err = r.planAndRun(ctx, target); !errors.Is(err, statefile.ErrFolderInUse) {
+		if err = planAndRun(); !errors.Is(err, statefile.ErrFolderInUse) {
 			break
 		}
 		fmt.Fprintln(r.Err, "Another run started first. This one plans again after it.")
@@ -59,6 +93,12 @@ func (r *Runner) planAndRun(ctx context.Context, target applyTarget) error {
 	var stopped *unlistedError
 	for {
 		agreed, err := r.agreeOnPlan(ctx, target, stopped)
+		if first, is := errors.AsType[*removalsFirstError](err); is {
+			if err := r.completeRemovals(ctx, first); err != nil {
+				return err
+			}
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -78,15 +118,33 @@ func (r *Runner) runAgreed(ctx context.Context, target applyTarget, agreed agree
 	}
 	defer func() { _ = os.RemoveAll(clone) }()
 	options := AgentOptions{Checkout: target.checkout, Clone: clone, AllowRewind: r.AllowRewind || agreed.rewinds, Existing: r.Existing}
+	logPath := ""
+	if log := r.openLog(); log != nil {
+		defer log.Close()
+		options.Log = log
+		logPath = log.Path()
+	}
 	shown := r.startRunProgress(target, agreed)
 	defer shown.stop()
 	return r.Host.WithAgent(ctx, options, func(ctx context.Context, agent *reconcile.Agent) error {
-		return r.runApply(ctx, target, agent, agreed, shown)
+		return r.runApply(ctx, target, agent, agreed, shown, logPath)
 	})
 }
 
+// openLog returns nil if the log cannot be kept. That must not stop a repair.
+func (r *Runner) openLog() *runlog.File {
+	if r.LogDir == "" {
+		return nil
+	}
+	log, err := runlog.Create(r.LogDir, r.Clock.Now())
+	if err != nil {
+		fmt.Fprintf(r.Err, "warning: this run keeps no log: %s\n", printable.Text(err.Error()))
+	}
+	return log
+}
+
 // runApply reconciles in the foreground, prints the final status, and returns the outcome.
-func (r *Runner) runApply(ctx context.Context, target applyTarget, agent *reconcile.Agent, agreed agreement, shown runProgress) error {
+func (r *Runner) runApply(ctx context.Context, target applyTarget, agent *reconcile.Agent, agreed agreement, shown runProgress, logPath string) error {
 	if r.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.Timeout)
@@ -100,10 +158,13 @@ func (r *Runner) runApply(ctx context.Context, target applyTarget, agent *reconc
 		}
 		shown.show(report)
 	}
-	report, err := agent.ApplyRun(ctx, reconcile.Run{Commit: target.head.Commit, Clusters: target.names(), Progress: show,
-		Contracts: agreed.contracts, Operations: agreed.only})
+	run := reconcile.Run{Commit: target.head.Commit, Clusters: target.names(), Progress: show, Contracts: agreed.contracts, Operations: agreed.only}
+	if target.operations != nil {
+		run.OperationsFrom = target.operations.Commit
+	}
+	report, err := agent.ApplyRun(ctx, run)
 	shown.stop()
-	return r.outcome(ctx, result{target: target, agreed: agreed, report: report, err: err, started: started, installed: installed.Load()})
+	return r.outcome(ctx, result{target: target, agreed: agreed, report: report, err: err, started: started, installed: installed.Load(), logPath: logPath})
 }
 
 // installsMachine reports whether a machine is receiving its first config. s may be nil.

@@ -1,21 +1,16 @@
 package foreground
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/internal/contract"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 )
@@ -32,83 +27,43 @@ type agreement struct {
 // agreeOnPlan plans a run, and returns its terms once the user has accepted them. stopped is set if the
 // previous plan of this command did not suffice.
 func (r *Runner) agreeOnPlan(ctx context.Context, target applyTarget, stopped *unlistedError) (agreement, error) {
-	var held bytes.Buffer
-	out := r.Out
-	if r.operations != nil && stopped == nil {
-		out = &held // The user has read the operation's own plan.
+	plans, err := r.planApply(ctx, target, r.Out)
+	if err != nil {
+		return agreement{}, err
 	}
-	plans, err := r.planApply(ctx, target, out)
-	agreed := agreement{contracts: map[string]*contract.Contract{}}
-	var more string
-	for _, p := range plans {
-		agreed.contracts[p.Name], agreed.rewinds = contract.New(p.Terms), agreed.rewinds || p.base.rewinds
-		if out == &held {
-			if more = beyondOperations(target, p, r.digests()); more == "" {
-				agreed.contracts[p.Name] = contract.New(p.Terms.OnlyFor(r.digests()...))
-				if !adopts(p) { // An adoption includes its rollout.
-					agreed.only = r.digests()
-				}
-				return agreed, nil
+	if !r.asks() {
+		if stopped != nil {
+			return agreement{}, &WaitError{Err: errors.New(stopped.Error()), Hint: "review the new plan, and run 'ichor apply' to confirm it"}
+		}
+		for _, p := range plans {
+			if p.base.drops && !r.AllowRewind {
+				return agreement{}, notInHistory(p.Name, p.base.commit)
 			}
 		}
 	}
-	_, _ = io.Copy(r.Out, &held)
-	asks := r.Interactive && !r.Yes
-	switch n := slices.IndexFunc(plans, func(p clusterPlan) bool { return p.base.drops }); {
-	case err != nil:
-		return agreed, err
-	case stopped != nil && !asks:
-		return agreed, &WaitError{Err: errors.New(stopped.Error()), Hint: "review the new plan, and run 'ichor apply' to confirm it"}
-	case more != "" && !asks:
-		return agreed, &WaitError{Err: fmt.Errorf("the operation has not run, because %s", more),
-			Hint: fmt.Sprintf("run 'ichor apply' for all of it, or 'ichor operation cancel %s'", r.operations[0].name)}
-	case n >= 0 && !asks && !r.AllowRewind:
-		return agreed, notInHistory(plans[n].Name, plans[n].base.commit)
-	case more != "":
-		fmt.Fprintf(r.Err, "There is no agent, and %s.\n", printable.Text(more))
+	// A run that has stopped needs more than its forecast shows, so it is never repeated unasked.
+	if stopped == nil && !slices.ContainsFunc(plans, clusterPlan.needsConsent) {
+		return agreeOnAll(plans), nil
 	}
-	return agreed, r.confirmApply(ctx, target, plans)
+	return agreeOnAll(plans), r.confirmApply(ctx, target, plans)
 }
 
-// beyondOperations says what a run would do besides the given operations, or returns "". Unfinished
-// work of the applied commit counts only if it has begun on a machine, because the run starts none.
-func beyondOperations(target applyTarget, p clusterPlan, digests []string) string {
-	for _, o := range p.Operations {
-		if !slices.Contains(digests, o.Digest) && o.Kind != string(schema.OperationCancel) {
-			return "a run would also advance operation " + o.Name
-		}
-	}
-	reboots := slices.ContainsFunc(p.Disruptions, func(d contract.Disruption) bool { return d.Operation == "" })
-	switch changes := len(p.Steps) > 0 || len(p.Backups) > 0 && p.base.commit != "" || p.TakesControl; {
-	case len(p.Terms.InProgress) > 0:
-		return "a run would also continue the change of " + plural.List(p.Terms.InProgress, 3)
-	case adopts(p) && reboots:
-		return "the adoption leads to reboots or installs"
-	case adopts(p) && p.base.commit == "":
-		return "" // Its plan says that the configs in Git are rolled out.
-	case p.base.drops || changes && !sameFiles(target, p):
-		return "a run would also apply commits that are not applied yet"
-	}
-	return ""
+// asks reports whether the user reads a plan before it runs.
+func (r *Runner) asks() bool { return r.Interactive && !r.Yes }
+
+// needsConsent is false for a plan that says that nothing would change, and permits no change.
+func (p clusterPlan) needsConsent() bool {
+	permitted := len(p.Terms.Disruptions) + len(p.Terms.Changing) + len(p.Terms.Steps)
+	return p.Change != "same" || p.base.drops || permitted > 0
 }
 
-func adopts(p clusterPlan) bool {
-	return slices.ContainsFunc(p.Operations, func(o plan.Operation) bool {
-		return o.Kind == string(schema.OperationAdopt) || o.Kind == string(schema.OperationAdoptCluster)
-	})
-}
-
-// sameFiles reports whether a cluster's files, apart from operations, are the same at HEAD as in its applied commit.
-func sameFiles(target applyTarget, p clusterPlan) bool {
-	if p.base.commit == "" {
-		return false
+func agreeOnAll(plans []clusterPlan) agreement {
+	agreed := agreement{contracts: map[string]*contract.Contract{}}
+	for _, p := range plans {
+		agreed.contracts[p.Name] = contract.New(p.Terms)
+		agreed.rewinds = agreed.rewinds || p.base.rewinds
 	}
-	applied, err := target.checkout.Revision(p.base.commit)
-	if err != nil {
-		return false
-	}
-	before, _ := access.LoadFleet(applied.Tree, target.paths)
-	return reconcile.SameDeclaration(before, target.fleet, p.Name)
+	return agreed
 }
 
 // confirmApply asks for a yes, or for the name of each cluster or machine that loses data.

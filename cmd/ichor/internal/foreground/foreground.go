@@ -44,7 +44,7 @@ type Host interface {
 	PrepareState() error
 	// OpenState opens the state backend for reading, and adds its keys to the scrubber.
 	OpenState(context.Context, *scrub.Scrubber) (statefile.Store, error)
-	// Status returns a cluster's stored status, or [statefile.ErrNotFound].
+	// Status returns a cluster's stored status and its queued operations, or [statefile.ErrNotFound].
 	Status(ctx context.Context, cluster string) (reconcile.ClusterStatus, error)
 	// Plan returns the live plan of one cluster. It changes nothing.
 	Plan(context.Context, PlanRequest) (*plan.Report, error)
@@ -68,6 +68,13 @@ type PlanRequest struct {
 	Commit, Base string
 	// Existing names the operations that run although they are older than the state.
 	Existing []string
+	// Fleet is set if the cluster stays on Base. It replaces the working tree, and Operations
+	// supplies the operation files.
+	Fleet, Operations *schema.Fleet
+	// Only is as in [plan.Submissions].
+	Only []string
+	// Draft, if set, is an operation to plan as if it were signed.
+	Draft *Draft
 }
 
 // AgentOptions are the settings of a reconciler that a run decides.
@@ -77,6 +84,8 @@ type AgentOptions struct {
 	Clone       string
 	AllowRewind bool
 	Existing    []string
+	// Log, if set, also receives the redacted log, from the info level up.
+	Log io.Writer
 }
 
 // Runner does the work of one command. It is not safe for concurrent use.
@@ -92,9 +101,13 @@ type Runner struct {
 	Timing  reconcile.Timing
 	// Existing is as in [PlanRequest].
 	Existing []string
+	// LogDir keeps the log of each run. If it is empty, none is kept.
+	LogDir string
 
 	// operations, if set, are what the command has signed: an operation, then the one that it controls.
 	operations []signedOperation
+	// draft stands in for the first of them until it is delivered.
+	draft *Draft
 }
 
 // WaitError ends a command whose work has no outcome yet.

@@ -1,16 +1,16 @@
 package foreground
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
-	"io"
-	"slices"
+	"fmt"
 
-	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // signedOperation identifies an operation file.
@@ -32,55 +32,83 @@ func (r *Runner) digests() []string {
 	return xslices.Map(r.operations, func(op signedOperation) string { return op.digest })
 }
 
-// RunOperation runs a delivered operation in the foreground, as 'ichor apply' would.
-func (r *Runner) RunOperation(ctx context.Context, op *schema.TalosOperation, data []byte, inInbox, yes bool) error {
-	target, err := r.operationTarget(ctx, op.Spec.ClusterRef.Name)
-	if err != nil {
-		return err
-	}
-	if !inInbox && !slices.ContainsFunc(target.fleet.Operations, func(o *schema.TalosOperation) bool { return bytes.Equal(o.Raw, data) }) {
-		return &WaitError{Err: errors.New("there is no agent, and the checkout does not have the operation yet"),
-			Hint: "pull or merge it, and run 'ichor apply'"}
-	}
-	r.operations, r.Yes = withControlled(op, data), yes
-	r.Existing = append(r.Existing, op.Metadata.Name) // It is new, even if the state is too.
-	holder, err := r.runInTurn(ctx, target)
+// ErrAgentStarted means that the caller should follow the operation instead.
+var ErrAgentStarted = errors.New("an agent has started, and runs the operation")
+
+// RunOperation runs a planned operation once it is delivered. It asks nothing.
+func (r *Runner) RunOperation(ctx context.Context, planned *OperationPlan, receipt submit.Receipt) error {
+	holder, err := r.runInTurn(ctx, planned.target.names(), func() error {
+		current, err := r.refresh(ctx, planned)
+		if err != nil {
+			return err
+		}
+		target, err := r.afterDelivery(ctx, current.target, receipt)
+		if err != nil {
+			return err
+		}
+		return r.runOperations(ctx, target, current.agreement(r.digests()))
+	})
 	if holder != "" {
 		return ErrAgentStarted
 	}
 	return err
 }
 
-// ErrAgentStarted means that the caller should follow the operation instead.
-var ErrAgentStarted = errors.New("an agent has started, and runs the operation")
-
-// CanRunOperation returns why the checkout cannot run an operation of a cluster, or nil.
-func (r *Runner) CanRunOperation(ctx context.Context, cluster string) error {
-	_, err := r.operationTarget(ctx, cluster)
-	return err
-}
-
-func (r *Runner) operationTarget(ctx context.Context, cluster string) (applyTarget, error) {
-	target, err := r.target(ctx, []string{cluster})
-	if err == nil { // An operation's commit would make a branch that is behind look like a replacement.
-		_, err = r.appliedBase(ctx, target, cluster)
+// refresh plans again if another run has applied a commit since the plan. The user has not seen
+// the new plan, so it must contain nothing but the operation.
+func (r *Runner) refresh(ctx context.Context, planned *OperationPlan) (*OperationPlan, error) {
+	status, err := r.Host.Status(ctx, planned.cluster.Name)
+	if err != nil && !errors.Is(err, statefile.ErrNotFound) {
+		return nil, err
 	}
-	return target, err
+	if status.Revision.Applied == planned.cluster.base.commit {
+		return planned, nil
+	}
+	current, err := r.PlanOperation(ctx, planned.proposal)
+	if err == nil && current.More != "" {
+		return nil, r.LeftQueued(current.More)
+	}
+	return current, err
 }
 
-// Check refuses before the signature what a terminal would ask about after it.
-func (r *Runner) Check(ctx context.Context, op *schema.TalosOperation) error {
-	target, err := r.operationTarget(ctx, op.Spec.ClusterRef.Name)
+// LeftQueued returns the error for a delivered operation that this command cannot run.
+func (r *Runner) LeftQueued(because string) error {
+	return &WaitError{Err: fmt.Errorf("the operation is queued and has not run, because %s", because),
+		Hint: fmt.Sprintf("run 'ichor apply' for all of it, or 'ichor operation cancel %s'", r.operations[0].name)}
+}
+
+// afterDelivery adds the commit of a delivered operation to the planned target.
+func (r *Runner) afterDelivery(ctx context.Context, target applyTarget, receipt submit.Receipt) (applyTarget, error) {
+	checkout, head, err := r.openHead()
 	if err != nil {
-		return err
+		return target, err
 	}
-	r.DryRun = true
-	plans, err := r.planApply(ctx, target, io.Discard)
-	for _, p := range plans {
-		_, controlled := op.Spec.Controlled()
-		if more := beyondOperations(target, p, []string{controlled}); more != "" && op.Spec.Kind != schema.OperationCancel {
-			return failure.Refuse(errors.New("there is no agent, and "+more), "run 'ichor apply' first")
-		}
+	target.checkout = checkout
+	// A push leaves a checkout with local changes behind, but its repository has the new commit.
+	delivered, err := checkout.Revision(cmp.Or(receipt.Commit, head.Commit))
+	if err != nil {
+		return target, errNotPulled
+	}
+	// Commits that only add operations count as applied, so that they need no run of their own.
+	if delivered.Commit == head.Commit && target.onlyOperationsUntil(ctx, head) {
+		target.head = head
+		target.operations = nil
+		return target, nil
+	}
+	if target.operations == nil {
+		return target, errNotPulled
+	}
+	target.operations = delivered
+	return target, nil
+}
+
+var errNotPulled = &WaitError{Err: errors.New("there is no agent, and the checkout is not at the operation's commit"), Hint: "pull or merge it, and run 'ichor apply'"}
+
+// runOperations runs under one agreement, and leaves what that does not cover to 'ichor apply'.
+func (r *Runner) runOperations(ctx context.Context, target applyTarget, agreed agreement) error {
+	err := r.runAgreed(ctx, target, agreed)
+	if stopped, is := errors.AsType[*unlistedError](err); is {
+		return &WaitError{Err: stopped, Hint: "run 'ichor apply' to review and confirm a new plan"}
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/printable"
@@ -31,6 +32,10 @@ func (r *Runner) planApply(ctx context.Context, target applyTarget, out io.Write
 		report, err := r.livePlan(ctx, target, cluster, base.commit)
 		if err != nil {
 			return nil, err
+		}
+		r.draft.describeIn(report)
+		if removals := r.awaitedRemovals(ctx, cluster.Metadata.Name, report); removals != nil {
+			return nil, removals
 		}
 		if err := r.Host.WritePlan(report, out); err != nil {
 			return nil, failure.New(err, "")
@@ -109,6 +114,12 @@ func notInHistory(cluster, commit string) error {
 func (r *Runner) livePlan(ctx context.Context, target applyTarget, cluster *schema.TalosCluster, base string) (*plan.Report, error) {
 	request := PlanRequest{Cluster: cluster, Checkout: target.checkout, Commit: target.head.Commit, Base: base, Existing: r.Existing}
 	request.Applied = base == target.head.Commit
+	request.Only = r.digests()
+	request.Draft = r.draft
+	if target.operations != nil {
+		request.Fleet = target.fleet
+		request.Operations, _ = access.LoadFleet(target.operations.Tree, r.Paths) // A later run reports its problems.
+	}
 	if !r.DryRun {
 		request.Patience = r.Timing.ComeBack
 		request.Waiting = func(machine string) {

@@ -26,6 +26,9 @@ func (r *Runner) startRunProgress(target applyTarget, agreed agreement) runProgr
 	}
 	display, stop := r.StartDisplay(r.Err)
 	d := progress.NewClusterDisplay(display, r.Clock, progress.Tracker{Only: agreed.only, Named: len(target.clusters) > 1})
+	for _, name := range target.names() {
+		d.Wait(name, "reading the machines and taking any backup that is due")
+	}
 	return runProgress{stop: stop, show: func(report reconcile.ClusterReport) {
 		switch {
 		case len(agreed.contracts[report.Name].Refused()) > 0: // The command explains that when the run has stopped.

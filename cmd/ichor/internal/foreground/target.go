@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/preflight"
@@ -14,8 +15,12 @@ import (
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
+
+var errShallow = failure.New(errors.New("the checkout is a shallow clone, and each commit since the last run must be validated"), "run 'git fetch --unshallow'")
 
 // applyTarget is the commit to apply, and the clusters in it that were selected.
 type applyTarget struct {
@@ -24,6 +29,8 @@ type applyTarget struct {
 	fleet    *schema.Fleet
 	paths    []string
 	clusters []*schema.TalosCluster
+	// operations is set if head is the applied commit, and the cluster stays on it. It has the operation files.
+	operations *gitsource.Revision
 }
 
 func (t applyTarget) names() []string {
@@ -42,7 +49,7 @@ func (r *Runner) target(ctx context.Context, args []string) (t applyTarget, err 
 		return t, failure.New(fmt.Errorf("only commits are applied, and these files are not committed: %s", plural.List(files, 5)), "commit or stash them")
 	}
 	if t.checkout.Shallow() {
-		return t, failure.New(errors.New("the checkout is a shallow clone, and each commit since the last run must be validated"), "run 'git fetch --unshallow'")
+		return t, errShallow
 	}
 	if t.head, err = t.checkout.Revision("HEAD"); err != nil {
 		return t, failure.New(err, "create a cluster with 'ichor init' or 'ichor import', and commit it")
@@ -69,4 +76,60 @@ func (r *Runner) warnUnrecoverable(ctx context.Context, t applyTarget) {
 			fmt.Fprintf(r.Err, "warning: %s; %s\n", printable.Text(problem), printable.Text(fix))
 		}
 	}
+}
+
+// appliedTarget selects a cluster at its applied commit. HEAD supplies only the operation files, and
+// the working tree nothing.
+func (r *Runner) appliedTarget(ctx context.Context, cluster string) (applyTarget, error) {
+	checkout, head, err := r.openHead()
+	if err != nil {
+		return applyTarget{}, err
+	}
+	// This refuses a branch that is behind, which the operation's commit would make look like a replacement.
+	base, err := r.appliedBase(ctx, applyTarget{checkout: checkout, head: head}, cluster)
+	if err != nil {
+		return applyTarget{}, err
+	}
+	applied, err := checkout.Revision(base.commit)
+	if err != nil {
+		return applyTarget{}, failure.New(err, "run 'ichor apply' first")
+	}
+	fleet, _ := access.LoadFleet(applied.Tree, r.Paths) // Its problems did not stop this cluster.
+	declared := fleet.Cluster(cluster)
+	if declared == nil {
+		return applyTarget{}, failure.New(fmt.Errorf("the applied commit %.12s has no TalosCluster %s", applied.Commit, cluster), "check the name and --path")
+	}
+	return applyTarget{checkout: checkout, head: applied, fleet: fleet, paths: r.Paths, clusters: []*schema.TalosCluster{declared}, operations: head}, nil
+}
+
+func (r *Runner) openHead() (*gitsource.Checkout, *gitsource.Revision, error) {
+	checkout, err := gitsource.OpenCheckout(r.Dir)
+	if err != nil {
+		return nil, nil, failure.New(err, "")
+	}
+	if checkout.Shallow() {
+		return nil, nil, errShallow
+	}
+	head, err := checkout.Revision("HEAD")
+	return checkout, head, err
+}
+
+// onlyOperationsUntil reports whether a revision follows the target's, and no commit in between
+// changes anything but operation files.
+func (t applyTarget) onlyOperationsUntil(ctx context.Context, revision *gitsource.Revision) bool {
+	touched, err := worktree.Tree{Dir: t.checkout.Dir}.Touched(ctx, t.head.Commit, revision.Commit)
+	if err != nil {
+		return false
+	}
+	fleet, _ := access.LoadFleet(revision.Tree, t.paths) // A file that does not decode is not an operation.
+	operations := map[string]bool{}
+	for _, op := range fleet.Operations {
+		operations[op.Source.File] = true
+		operations[op.Source.File+operation.SignatureSuffix] = true
+	}
+	if slices.ContainsFunc(touched, func(file string) bool { return !operations[file] }) {
+		return false
+	}
+	// An operation may have replaced another document in its file.
+	return reconcile.SameDeclaration(t.fleet, fleet, t.names()[0])
 }

@@ -19,9 +19,9 @@ type Foreground interface {
 	// Observe updates a stored state from the machines.
 	Observe(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error)
 	// Check returns why an operation could not be run by itself, or nil.
-	Check(ctx context.Context, op *schema.TalosOperation) error
+	Check(ctx context.Context, p *submit.Proposal) error
 	// Run runs a delivered operation to its end, and nothing else that disrupts a machine.
-	Run(ctx context.Context, op *schema.TalosOperation, data []byte, route submit.Route) error
+	Run(ctx context.Context, p *submit.Proposal, receipt submit.Receipt) error
 }
 
 func (s *Server) route(ctx context.Context, request runop.Request, destination submit.Destination) (submit.Route, error) {
@@ -33,18 +33,18 @@ func (s *Server) route(ctx context.Context, request runop.Request, destination s
 
 // runsItself reports whether this process runs an operation. A run in progress takes a pause or a
 // cancel from the inbox.
-func (s *Server) runsItself(route submit.Route, op *schema.TalosOperation) bool {
-	stops := op.Spec.Kind == schema.OperationPause || op.Spec.Kind == schema.OperationCancel
+func (s *Server) runsItself(route submit.Route, kind schema.OperationKind) bool {
+	stops := kind == schema.OperationPause || kind == schema.OperationCancel
 	return route.NoAgent && s.config.Branch == "" && !(route.Running && stops)
 }
 
 // start runs an operation in the background. If it does not start, its page says why.
-func (s *Server) start(op *schema.TalosOperation, data []byte, route submit.Route) {
+func (s *Server) start(p *submit.Proposal, receipt submit.Receipt) {
 	s.runs.Go(func() {
 		s.running.Lock()
 		defer s.running.Unlock()
-		if err := s.config.Foreground.Run(s.life, op, data, route); err != nil {
-			s.source.explain(op.Spec.ClusterRef.Name, operation.Digest(data), s.config.Scrubber.Text(withHint(err)))
+		if err := s.config.Foreground.Run(s.life, p, receipt); err != nil {
+			s.source.explain(p.Draft.Target.Cluster.Name(), operation.Digest(p.Draft.Data), s.config.Scrubber.Text(withHint(err)))
 		}
 	})
 }

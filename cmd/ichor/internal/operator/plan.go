@@ -76,6 +76,8 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 	if p.route.NoAgent && !p.route.Running {
 		sources.Observe = s.config.Foreground.Observe
 	}
+	runs := s.runsItself(p.route, choice.Request.Kind)
+	sources.PreferApplied = runs
 	proposal, err := submit.Prepare(ctx, sources, submit.Request{Request: choice.Request, Destination: p.route.Destination, Branch: s.config.Branch, ProposeLocalDataLoss: true, At: at})
 	if err != nil {
 		return err
@@ -90,10 +92,12 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 		Destination: describeDestination(p.route.Destination, proposal.Branch),
 	}
 	p.plan.Confirm = choice.Confirmation()
-	runs := s.runsItself(p.route, draft.Operation)
+	if proposal.AtApplied {
+		p.notes = append(p.notes, "it runs against "+p.workspace.ReadAt)
+	}
 	if runs {
 		p.notes = append(p.notes, "there is no agent, so 'ichor ui' runs the operation itself; keep it open until the end")
-		if err := s.config.Foreground.Check(ctx, draft.Operation); err != nil {
+		if err := s.config.Foreground.Check(ctx, proposal); err != nil {
 			p.plan.Blockers = append(p.plan.Blockers, s.config.Scrubber.Text(withHint(err)))
 		}
 	}
@@ -111,7 +115,7 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 		}
 		outcome := s.afterDelivery(ctx, p, proposal.Branch, receipt)
 		if runs {
-			defer s.start(draft.Operation, draft.Data, p.route) // After announce, whose message it may replace.
+			defer s.start(proposal, receipt) // After announce, whose message it may replace.
 		}
 		return s.announce(choice, draft.Operation, p.plan.File, p.content, outcome, runs), nil
 	}

@@ -69,13 +69,29 @@ func (t *Tracker) Observe(c reconcile.ClusterStatus, now time.Time) (Frame, []Ev
 		known.frame.Label, known.frame.Done, known.frame.Total = countOf(c)
 	}
 	events = append(events, known.followProblems(c, first && t.Only == nil)...)
-	if len(known.frame.Rows) == 0 && t.Only == nil && !c.Ready && c.Message != "" {
-		known.frame.Rows = []Row{{Subject: c.Name, Step: "waiting", Detail: calm(c.Message)}}
+	if why := t.awaited(c); len(known.frame.Rows) == 0 && why != "" {
+		known.frame.Rows = []Row{{Subject: c.Name, Step: "waiting", Detail: why}}
 	}
 	for n := range events {
 		events[n].Text = t.prefix(c.Name) + events[n].Text
 	}
 	return t.Frame(), events
+}
+
+// awaited says what a cluster waits for when no machine or operation has a row, or returns "".
+func (t *Tracker) awaited(c reconcile.ClusterStatus) string {
+	if !c.Ready {
+		return calm(c.Message)
+	}
+	for _, digest := range t.Only {
+		if !slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest }) {
+			return "the operation has not been accepted yet"
+		}
+	}
+	if c.Sync.Result == statefile.ResultPending {
+		return calm(c.Sync.Message)
+	}
+	return ""
 }
 
 // Wait returns the frame of all clusters, in which one has nothing but a wait.

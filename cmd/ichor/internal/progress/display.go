@@ -52,6 +52,8 @@ type Options struct {
 const (
 	// A pipe is told what the work waits for after firstReminder of silence, then at twice the interval, up to lastReminder.
 	firstReminder, lastReminder = 2 * time.Minute, 16 * time.Minute
+	// firstWaitReminder replaces firstReminder if nothing is being done, because the user may have to act.
+	firstWaitReminder = 15 * time.Second
 	// A terminal shows what a row waits for once the row is this old.
 	detailAfter = 20 * time.Second
 	barWidth    = 24
@@ -70,6 +72,7 @@ type Display struct {
 	since map[string]time.Time
 	drawn int
 	// quietSince is when the last line was printed, and reminder how long that may be ago.
+	// reminder is zero until the first reminder after an event.
 	quietSince time.Time
 	reminder   time.Duration
 }
@@ -77,7 +80,7 @@ type Display struct {
 // Start returns a display that refreshes itself until it is closed.
 func Start(out io.Writer, options Options) *Display {
 	now, done := options.Clock.Now(), make(chan struct{})
-	d := &Display{out: out, options: options, stop: sync.OnceFunc(func() { close(done) }), started: now, quietSince: now, reminder: firstReminder}
+	d := &Display{out: out, options: options, stop: sync.OnceFunc(func() { close(done) }), started: now, quietSince: now}
 	go func() {
 		ticker := time.NewTicker(time.Second)
 		defer ticker.Stop()
@@ -106,7 +109,7 @@ func (d *Display) Show(frame Frame, events ...Event) {
 	var lines strings.Builder
 	for _, event := range events {
 		lines.WriteString(d.line(event))
-		d.quietSince, d.reminder = now, firstReminder
+		d.quietSince, d.reminder = now, 0
 	}
 	d.frame, d.since = frame, since
 	d.draw(lines.String())
@@ -116,7 +119,7 @@ func (d *Display) Show(frame Frame, events ...Event) {
 func (d *Display) Refresh() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if rows := d.frame.Rows; d.options.Size == nil && len(rows) > 0 && d.options.Clock.Since(d.quietSince) >= d.reminder {
+	if rows := d.frame.Rows; d.options.Size == nil && len(rows) > 0 && d.options.Clock.Since(d.quietSince) >= d.silence() {
 		text := fmt.Sprintf("%s: still %s after %s", rows[0].Subject, rows[0].Step, d.elapsed(d.since[rows[0].Subject]))
 		if rows[0].Detail != "" {
 			text += ": " + rows[0].Detail
@@ -124,11 +127,22 @@ func (d *Display) Refresh() {
 		if len(rows) > 1 {
 			text += fmt.Sprintf(" (and %s in flight)", plural.Of(len(rows)-1, "other", "others"))
 		}
-		d.quietSince, d.reminder = d.options.Clock.Now(), min(2*d.reminder, lastReminder)
+		d.quietSince, d.reminder = d.options.Clock.Now(), min(2*d.silence(), lastReminder)
 		d.draw(d.line(Event{Text: text}))
 		return
 	}
 	d.draw("")
+}
+
+// silence returns how long a pipe may go without a line. The frame must have a row.
+func (d *Display) silence() time.Duration {
+	if d.reminder != 0 {
+		return d.reminder
+	}
+	if d.frame.Rows[0].Step == "waiting" {
+		return firstWaitReminder
+	}
+	return firstReminder
 }
 
 // Write prints whole lines above the frame, so that other output does not tear it.

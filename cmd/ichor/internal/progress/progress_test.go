@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
 )
 
 var noon = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
@@ -141,4 +142,17 @@ func TestTracker_ShowsNoFullBarBeforeTheWork(t *testing.T) {
 	c.Machines[1].Ready = false
 	frame, _ = new(Tracker).Observe(c, noon)
 	require.Equal(t, Frame{Label: "machines done", Done: 1, Total: 2}, frame)
+}
+
+func TestDisplay_SoonTellsAPipeWhatARunWaitsFor(t *testing.T) {
+	pending := reconcile.ClusterStatus{Name: "prod", Ready: true}
+	pending.Sync.Result = statefile.ResultPending
+	pending.Sync.Message = "the manifests are not synced"
+	for why, only := range map[string][]string{pending.Sync.Message: nil, "the operation has not been accepted yet": {"digest"}} {
+		d, out, clock := stopped(nil, true)
+		NewClusterDisplay(d, clock, Tracker{Only: only}).Observe(pending)
+		clock.SetTime(noon.Add(firstWaitReminder))
+		d.Refresh()
+		require.Equal(t, "12:00:15 prod: still waiting after 15s: "+why+"\n", out.String())
+	}
 }

@@ -17,14 +17,13 @@ import (
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
-
-	"ichor.maesh.dev/operation"
 )
 
 // Sources are what [Prepare] reads. Workspace, Rules, Scrubber and Clock are required.
@@ -45,6 +44,9 @@ type Sources struct {
 	Restore RestoreSources
 	// Observe, if set, updates a stored state from the machines, because no agent does.
 	Observe func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error)
+	// PreferApplied drafts the operation for the cluster's applied commit, unless it needs a later one.
+	// Prepare then replaces the Fleet and ReadAt of the workspace.
+	PreferApplied bool
 	// OpenKubernetes, if set, lets the plan name the disruption budgets that block its drain.
 	OpenKubernetes func(*talos.Bundle, []string) (reconcile.Kubernetes, error)
 }
@@ -72,7 +74,10 @@ type Proposal struct {
 	ConfirmLocalDataLoss bool
 	// Branch is the branch to push to if the destination is [Git].
 	Branch string
+	// AtApplied reports that the operation was drafted for the applied commit.
+	AtApplied bool
 
+	copyToInbox bool
 	destination Destination
 	workspace   *Workspace
 	store       statefile.Store
@@ -114,7 +119,7 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if request.Destination == Inbox && sources.State == nil {
 		return nil, errors.New("cannot use the inbox without a state backend")
 	}
-	target, err := runop.Find(w.Fleet, w.revision.Commit, request.Request)
+	target, atApplied, err := findTarget(ctx, sources, request.Request)
 	if err != nil {
 		return nil, requestError(err)
 	}
@@ -131,6 +136,8 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	}
 	proposal := &Proposal{
 		Branch:      cmp.Or(request.Branch, w.Watched),
+		AtApplied:   atApplied,
+		copyToInbox: p.adoptsIntoNewState(),
 		destination: request.Destination, workspace: w, store: p.store, scrubber: p.Scrubber,
 	}
 	p.request.Confirm = request.Type().Confirmation(target.Cluster.Name(), request.Target)

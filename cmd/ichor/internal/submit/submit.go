@@ -7,13 +7,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
-
-	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 )
 
 // Destination is where a signed operation is delivered.
@@ -59,6 +58,14 @@ func Submit(ctx context.Context, p *Proposal, signature Signature) (Receipt, err
 	if len(signature.Document) == 0 {
 		return Receipt{}, errors.New("the operation is not signed")
 	}
+	receipt, err := p.deliver(ctx, signature)
+	if err == nil && p.copyToInbox && p.destination != Inbox {
+		_, err = p.putInbox(ctx, signature.Document)
+	}
+	return receipt, err
+}
+
+func (p *Proposal) deliver(ctx context.Context, signature Signature) (Receipt, error) {
 	switch p.destination {
 	case Git:
 		return p.push(ctx, signature)
@@ -67,15 +74,7 @@ func Submit(ctx context.Context, p *Proposal, signature Signature) (Receipt, err
 	case Checkout:
 		return p.writeFiles(signature.Document)
 	case Local:
-		receipt, err := p.writeFiles(signature.Document)
-		if err != nil {
-			return receipt, err
-		}
-		files := []string{p.Draft.Path, p.Draft.Path + operation.SignatureSuffix}
-		if err := (worktree.Tree{Dir: p.workspace.Dir()}).Commit(ctx, "Add operation "+p.Draft.Operation.Metadata.Name, files); err != nil {
-			return receipt, failure.New(err, "the operation and its signature are written; commit them")
-		}
-		return receipt, nil
+		return p.commit(ctx, signature.Document)
 	}
 	return Receipt{}, fmt.Errorf("unknown destination %d", p.destination)
 }
@@ -133,4 +132,24 @@ func (p *Proposal) writeFiles(signature []byte) (Receipt, error) {
 		return failed(err)
 	}
 	return Receipt{Path: file}, nil
+}
+
+// commit leaves no file behind if Git fails, as it does after Ctrl-C at a passphrase prompt. The
+// user's next commit would otherwise queue the operation.
+func (p *Proposal) commit(ctx context.Context, signature []byte) (Receipt, error) {
+	receipt, err := p.writeFiles(signature)
+	if err != nil {
+		return receipt, err
+	}
+	tree := worktree.Tree{Dir: p.workspace.Dir()}
+	files := []string{p.Draft.Path, p.Draft.Path + operation.SignatureSuffix}
+	err = tree.Commit(ctx, "Add operation "+p.Draft.Operation.Metadata.Name, files)
+	ctx = context.WithoutCancel(ctx)
+	if err == nil || tree.Committed(ctx, p.Draft.Path) {
+		return receipt, nil
+	}
+	if left := tree.DiscardNew(ctx, files); left != nil {
+		return Receipt{}, failure.New(fmt.Errorf("%w; %w", err, left), "delete and unstage "+p.Draft.Path+" and its signature")
+	}
+	return Receipt{}, failure.New(fmt.Errorf("nothing is queued: %w", err), "fix the error and run the command again, or add --via-state")
 }

@@ -8,9 +8,17 @@ import (
 
 // DefaultState returns the --state of a user who has set none, or "" if there is no home directory.
 func DefaultState(getenv func(string) string) string {
-	dir := join(cmp.Or(join(getenv("XDG_STATE_HOME")), join(Home(getenv), ".local", "state")), "ichor")
+	dir := join(stateHome(getenv), "ichor")
 	if dir == "" {
 		return ""
 	}
 	return fileurl.Native.URL(dir)
+}
+
+// LogDir returns the directory for the logs of foreground runs, or "" if there is no home directory.
+// It is outside the default state, whose directories are clusters.
+func LogDir(getenv func(string) string) string { return join(stateHome(getenv), "ichor-logs") }
+
+func stateHome(getenv func(string) string) string {
+	return cmp.Or(join(getenv("XDG_STATE_HOME")), join(Home(getenv), ".local", "state"))
 }

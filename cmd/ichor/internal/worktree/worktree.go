@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,6 +52,32 @@ func (t Tree) Commit(ctx context.Context, message string, files []string) error 
 	}
 	_, err := t.git(ctx, append([]string{"commit", "--only", "--message", message, "--"}, files...)...)
 	return err
+}
+
+// Committed reports whether HEAD has a file, given by its path from the top of the checkout.
+func (t Tree) Committed(ctx context.Context, file string) bool {
+	_, err := t.git(ctx, "cat-file", "-e", "HEAD:"+file)
+	return err == nil
+}
+
+// DiscardNew deletes and unstages files that are not committed.
+func (t Tree) DiscardNew(ctx context.Context, files []string) error {
+	for _, file := range files {
+		if err := os.Remove(filepath.Join(t.Dir, filepath.FromSlash(file))); err != nil {
+			return err
+		}
+	}
+	_, err := t.git(ctx, append([]string{"rm", "--cached", "--force", "--ignore-unmatch", "--"}, files...)...)
+	return err
+}
+
+// Touched returns the files that any commit after from, up to to, changes. It fails unless from is an ancestor.
+func (t Tree) Touched(ctx context.Context, from, to string) ([]string, error) {
+	if _, err := t.git(ctx, "merge-base", "--is-ancestor", from, to); err != nil {
+		return nil, err
+	}
+	names, err := t.git(ctx, "log", "-m", "-z", "--format=", "--name-only", "--no-renames", "--no-show-signature", from+".."+to, "--")
+	return strings.FieldsFunc(names, func(r rune) bool { return r == 0 }), err
 }
 
 // Uncommitted returns the tracked files that differ from HEAD, and the untracked YAML files.

@@ -1,0 +1,42 @@
+package submit
+
+import (
+	"context"
+
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// A new state skips the operation files that it finds, because they may have run before it existed.
+// An adoption is signed before that state exists, so a copy in the state's own inbox shows that it
+// was meant for this state and not for an earlier one.
+
+func isAdoption(kind schema.OperationKind) bool {
+	return kind == schema.OperationAdopt || kind == schema.OperationAdoptCluster
+}
+
+// adoptsIntoNewState reports whether the request is an adoption that the next 'ichor apply' would skip.
+func (p *preparer) adoptsIntoNewState() bool {
+	withoutAgent := p.Observe != nil || p.PreferApplied
+	if !withoutAgent || p.store == nil || !isAdoption(p.request.Kind) {
+		return false
+	}
+	// An operation that awaits a review must not run before it is merged.
+	if p.request.Branch != "" || p.request.Destination == Checkout {
+		return false
+	}
+	return p.state == nil || p.state.OperationsFrom == ""
+}
+
+// InboxAdoptions returns the names of the adoptions that were signed for this state.
+func InboxAdoptions(ctx context.Context, store statefile.Store, cluster string) ([]string, error) {
+	files, _, err := statefile.ReadInbox(ctx, store, cluster)
+	var names []string
+	for _, file := range files {
+		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil && isAdoption(op.Spec.Kind) {
+			names = append(names, file.Name)
+		}
+	}
+	return names, err
+}
