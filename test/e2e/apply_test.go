@@ -118,7 +118,7 @@ func TestReadme_CreateCluster(t *testing.T) {
 	require.Contains(t, l.run(0, "cd fleet; ichor status --wait 5m"), "Healthy: 3 of 3")
 
 	before := l.changes()
-	require.Contains(t, l.run(2, "cd fleet; ichor apply"), "cannot confirm without a terminal")
+	require.Contains(t, l.run(0, "cd fleet; ichor apply"), "nothing would change")
 	require.Contains(t, l.run(2, "cd fleet; echo '  nonsense: 1' >> clusters/prod/cluster.yaml; ichor apply --yes"), "not committed: clusters/prod/cluster.yaml")
 	require.Regexp(t, `cluster.yaml:\d+.*nonsense`, l.run(1, "cd fleet; git commit -qam bad; ichor apply --yes"))
 	require.Contains(t, l.run(1, "cd fleet; git reset -q --hard HEAD^; date > notes; git add notes; git commit -q --amend -m other; ichor apply --yes"), "--allow-rewind")

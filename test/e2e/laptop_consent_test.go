@@ -26,7 +26,8 @@ func (l laptop) operateBesideUnappliedCommit(t *testing.T) {
 	require.Contains(t, l.run(0, restore+" --confirm prod"), "without the later changes to prod")
 	inFleet(0, "git checkout -q .; git revert --no-edit typo")
 	require.Equal(t, commit, inFleet(0, applied))
-	out := inFleet(0, "ichor apply --dry-run")
+	out := inFleet(2, "ichor apply")
+	require.Contains(t, out, "cannot confirm without a terminal")
 	require.Contains(t, out, "2 machines change without a reboot")
 	require.NotContains(t, out, "DATA LOSS")
 
