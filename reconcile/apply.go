@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -71,82 +70,94 @@ func (a *Agent) ApplyRun(ctx context.Context, run Run) (Report, error) {
 	return report, ctx.Err()
 }
 
-// apply makes passes until the cluster has been at rest for long enough. It keeps observing while
+// apply makes passes until the cluster's wait has reached its limit. It keeps observing while
 // other clusters are working, because its status counts as live for as long as the lease is held.
 func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 	defer w.close()
 	a := w.agent
-	rested := sync.OnceFunc(func() {
+	finish := sync.OnceFunc(func() {
 		if working.Add(-1) == 0 {
 			a.wakeAll()
 		}
 	})
-	var rest status.Rest
-	// A flapping machine restarts since again and again. stalled is when the run first had nothing to do.
-	var since, stalled time.Time
+	timer := status.NewRestTimer(a.timing)
 	for {
-		wait := w.once(ctx)
-		// Backups block this loop, so they must not delay the confirmation of a tried config.
-		if s := w.report().State; w.due != nil && w.owned && s != nil && len(s.Intents()) == 0 && !activity.Trying(s) {
-			w.due(ctx)
-			w.refresh()
-		}
+		pause := w.once(ctx)
+		w.takeDueBackups(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		report := a.reportOf(w)
 		run.Progress(report)
-		now := w.restOf(report, run)
-		if now != rest {
-			rest, since = now, a.clock.Now()
+		w.publishRefusals(run.Commit)
+		timer.NoteProgress(w.decided)
+		timer.Enter(w.restOf(report, run), a.clock.Now())
+		if !timer.Expired() {
+			w.sleep(ctx, min(pause, a.timing.Busy))
+			continue
 		}
-		if s := report.State; s != nil && (s.Lock != nil || len(s.Intents()) > 0) || !rest.Reached && a.clock.Since(since) > a.timing.Patience {
-			stalled = time.Time{}
-		} else if rest.Reached && stalled.IsZero() {
-			stalled = a.clock.Now()
-		}
-		flaps := !stalled.IsZero() && a.clock.Since(stalled) >= 2*a.timing.Return
-		if !rest.Reached || a.clock.Since(since) < rest.Hold && !flaps {
-			wait = min(wait, a.timing.Busy)
-		} else if rested(); working.Load() == 0 {
+		finish()
+		if working.Load() == 0 {
 			return
 		}
-		w.sleep(ctx, wait)
+		w.sleep(ctx, pause)
 	}
 }
 
-// restOf reports whether a run can end for this cluster.
-func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
-	a, s := w.agent, report.State
+// takeDueBackups blocks the passes, so it must not delay a call or the confirmation of a tried config.
+func (w *worker) takeDueBackups(ctx context.Context) {
+	s := w.report().State
+	if w.due == nil || !w.owned || s == nil {
+		return
+	}
+	if len(s.Intents()) == 0 && !activity.Trying(s) {
+		w.due(ctx)
+		w.refresh()
+	}
+}
+
+// publishRefusals lets the next run's plan list the calls that this run's contract has refused.
+func (w *worker) publishRefusals(commit string) {
 	if refused := w.contract.Refused(); len(refused) > 0 {
 		w.mu.Lock()
-		w.stop = &contract.Stop{Commit: run.Commit, Refused: refused}
-		w.mu.Unlock()
-		return restAfterRefusal(report, refused, a.timing)
+		defer w.mu.Unlock()
+		w.stop = &contract.Stop{Commit: commit, Refused: refused}
+	}
+}
+
+// restOf returns what the run waits for in this cluster.
+func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
+	limits := status.Limits{Timing: w.agent.timing}
+	if w.good != nil {
+		limits.Cluster = w.good.Fleet.Cluster(w.name)
+	}
+	if refused := w.contract.Refused(); len(refused) > 0 {
+		return restAfterRefusal(report, refused, limits)
 	}
 	if report.Blocked {
-		return status.RestOfBlocked(report.Ready.Reason, a.timing)
+		return status.RestOfBlocked(report.Ready.Reason, limits)
 	}
-	if len(run.Operations) > 0 && status.OperationsAtRest(s, run.Operations) {
-		return status.Rest{Reached: true}
+	if len(run.Operations) > 0 && status.OperationsAtRest(report.State, run.Operations) {
+		return status.Rest{}
 	}
-	return status.RestOf(report.Status(a.clock.Now()), s, a.timing)
+	waits := w.decided.Waits
+	waits.Preparing = waits.Preparing || w.jobs.awaited
+	return status.RestOf(report.Status(w.agent.clock.Now()), report.State, waits, limits)
 }
 
 // restAfterRefusal ends a run whose contract has refused a call, once the work in flight has ended.
-func restAfterRefusal(report ClusterReport, refused []contract.Disruption, timing core.Timing) status.Rest {
+func restAfterRefusal(report ClusterReport, refused []contract.Disruption, limits status.Limits) status.Rest {
 	s := report.State
 	if s == nil || report.Blocked && report.Ready.Reason != "NotDone" {
-		return status.RestOfBlocked(report.Ready.Reason, timing)
+		return status.RestOfBlocked(report.Ready.Reason, limits)
 	}
 	if permittedWorkRuns(s, refused) {
-		return status.Rest{} // Each step has its own deadline.
+		return limits.ForOwnWork()
 	}
 	if len(Unfinished(s)) > 0 {
-		return status.Rest{Reached: true, Hold: timing.ComeBack} // An uncordon usually ends sooner.
+		return limits.ForCleanup()
 	}
-	// The next passes withdraw the refused work, and start any rollback.
-	return status.Rest{Reached: true, Hold: 5 * timing.Busy}
+	return limits.ForPerson() // The next passes withdraw the refused work, and start any rollback.
 }
 
 // permittedWorkRuns reports whether a call, an operation or the change of a machine is under way

@@ -93,6 +93,7 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 		w.known.Update(plan.Next, w.agent.clocks.Now())
 	}
 	w.logChanges(plan)
+	w.decided = plan
 	if w.unstored != nil && w.unstored.Stored != plan.Next.Revision.Applied {
 		w.unstored = nil
 	}

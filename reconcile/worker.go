@@ -78,6 +78,8 @@ type worker struct {
 	known   core.KnownMoments
 	// idle means that the last pass found nothing to do.
 	idle bool
+	// decided is the last stored decision, by which a foreground run tells when to end.
+	decided Plan
 	// logged is the state that the log last described, and logKeys the last text of each logOnce key.
 	logged  *statefile.State
 	logKeys map[string]string

@@ -21,7 +21,8 @@ func (s *scenario) apply(starting func(*process)) (result *reconcile.ClusterStat
 		if starting != nil {
 			starting(p)
 		}
-		report, stopped, err := s.w.planAndApply(ctx, p, func(reconcile.ClusterReport) {})
+		idle := &idleWatch{w: s.w, p: p}
+		report, stopped, err := s.w.planAndApply(ctx, p, func(reconcile.ClusterReport) { idle.check() })
 		s.stopped = stopped
 		if err == nil && !p.isDead() {
 			result = new(report.Clusters[0].Status(time.Now()))

@@ -110,7 +110,9 @@ func (w *World) planRun(ctx context.Context, c *cluster, run reconcile.Run) (*pl
 // runApply is one run of 'ichor apply' on all clusters.
 func (w *World) runApply(ctx context.Context, p *process) {
 	commit := w.git.Tip()
+	idle := &idleWatch{w: w, p: p}
 	report, stopped, err := w.planAndApply(ctx, p, func(reconcile.ClusterReport) {
+		idle.check()
 		if time.Since(p.started) > w.scaled(applyTimeout) && w.git.Tip() != commit {
 			p.terminate("because its commit is superseded")
 		}

@@ -73,15 +73,17 @@ type Outcome int
 const (
 	// Go admits the machine.
 	Go Outcome = iota
-	// Wait has a cause that can end by itself.
+	// Wait holds the step, also for an operation.
 	Wait
-	// Stop has a cause that needs a person. An operation is refused, and other work asks again.
+	// Stop refuses an operation. Other work asks again.
 	Stop
 )
 
 // Verdict is an Outcome, and the first rule that objects.
 type Verdict struct {
 	Outcome Outcome
+	// EndedBy is who can end the objection. Decide and Ask set it.
+	EndedBy core.Awaited
 	Reason  Reason
 	Message string
 }
@@ -100,17 +102,21 @@ func (v Verdict) Split() (refuse, wait string) {
 // Decide answers a request from what the decision already knows. It changes nothing.
 func Decide(d *steps.Decision, r Request) Verdict {
 	r.Exceptions = exceptionsOf(d, r)
-	return evaluate(d, r, rulesOf[r.Step])
+	v := evaluate(d, r, rulesOf[r.Step])
+	v.EndedBy = endedBy(d, r, v)
+	return v
 }
 
 // Ask is Decide, after a comparison of the workloads if only that can change the answer.
+// It records an objection in the plan's waits.
 func Ask(d *steps.Decision, r Request) Verdict {
 	v := Decide(d, r)
-	if !v.Reason.OfWorkloads() || trial.Compared(d) {
-		return v
+	if v.Reason.OfWorkloads() && !trial.Compared(d) {
+		trial.Compare(d)
+		v = Decide(d, r)
 	}
-	trial.Compare(d)
-	return Decide(d, r)
+	noteWait(d, r, v)
+	return v
 }
 
 func evaluate(d *steps.Decision, r Request, reasons []Reason) Verdict {

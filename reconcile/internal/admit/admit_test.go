@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -96,5 +97,12 @@ func TestRecheck_Canary(t *testing.T) {
 		}
 		c.call.Machine = "w-2"
 		require.Equal(t, c.want, Recheck(cluster, s, c.call).Reason, name)
+	}
+}
+
+func TestEndedBy_CoversEveryRule(t *testing.T) {
+	d := &steps.Decision{In: &core.Input{}, Next: &statefile.State{}}
+	for reason := range checks {
+		require.NotZero(t, endedBy(d, Request{}, Verdict{Outcome: Wait, Reason: reason}), "rule %d", reason)
 	}
 }

@@ -37,6 +37,12 @@ func bootstrapPhaseOf(s *statefile.State) bootstrapPhase {
 	return bootstrapDue
 }
 
+// MayBootstrap reports whether the agent may still bootstrap etcd without a signed operation.
+func MayBootstrap(s *statefile.State) bool {
+	phase := bootstrapPhaseOf(s)
+	return phase == bootstrapDue || phase == bootstrapStarted
+}
+
 // bootstrapTarget returns the machine to bootstrap, or "", and the cluster's status.
 func bootstrapTarget(d *steps.Decision) (string, core.Verdict) {
 	switch bootstrapPhaseOf(d.Next) {

@@ -189,6 +189,7 @@ func (f *roller) change(name string) *core.Action {
 			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: move.Act.Why}
 			return move.Act
 		} else if !move.Done() {
+			f.Plan.Waits.Add(name, core.Time)
 			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: move.Wait}
 			return nil
 		}
@@ -210,6 +211,7 @@ func (f *roller) handOver(name string) (call *core.Action, done bool) {
 	case p.Act != nil:
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Act.Why}
 	case p.Wait != "":
+		f.Plan.Waits.Add(name, core.Time)
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Wait}
 	}
 	return p.Act, p.Done()

@@ -103,6 +103,9 @@ func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*
 		default:
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it reboots %s %s, or when you %s", needs, preposition, calendar, signed)
 		}
+		if first == "" { // Otherwise it shares the wait of that machine.
+			admit.NoteWait(f.Decision, f.request(admit.Reboot, name))
+		}
 		return true
 	})
 }

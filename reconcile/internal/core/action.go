@@ -250,6 +250,8 @@ type Plan struct {
 	Restore *RestoreOrder
 	// Jobs are idempotent calls to run in the background once Next is stored.
 	Jobs []Action
+	// Waits tells a foreground run who can let the remaining work continue.
+	Waits Waits
 }
 
 // Beginning is an operation whose audit/once object must be created.

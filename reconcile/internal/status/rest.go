@@ -2,83 +2,168 @@ package status
 
 import (
 	"slices"
-	"time"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 )
 
-// Rest tells a foreground run whether it can end. The zero value means that work remains.
-type Rest struct {
-	Reached bool
-	// Hold is how long the cluster must stay like this, because the agent may be between two steps.
-	Hold time.Duration
-}
-
 // RestOfBlocked is RestOf for a pass that ended without a decision.
-func RestOfBlocked(why string, timing core.Timing) Rest {
+func RestOfBlocked(why string, limits Limits) Rest {
 	switch {
-	case reason.Status.Of(why).Is(reason.NeedsOperator), why == "NoCluster":
-		return Rest{Reached: true}
-	case why == "Standby": // The lease also lapses while a laptop sleeps, and is then acquired again.
-		return Rest{true, 3 * statefile.LeaseTTL}
-	}
-	return Rest{true, timing.Return}
-}
-
-// RestOf reports whether the newest commit has its outcome, or waits for a person or a window.
-func RestOf(c ClusterStatus, s *statefile.State, timing core.Timing) Rest {
-	settle := 5 * timing.Busy
-	unfinished := inFlight(s)
-	switch {
-	case c.Reason == "Paused", c.Reason == "Locked":
-		return Rest{Reached: true}
-	case unfinished && core.FindRollout(s, core.Advances) != nil && !s.Observing:
-		return Rest{} // That includes a rollback, and has its own timeouts.
-	case c.Sync.Result == statefile.ResultFailure && unfinished:
-		return Rest{true, timing.ComeBack} // A rollback or an uncordon usually ends sooner.
-	case c.Sync.Result == statefile.ResultFailure:
-		return Rest{true, settle}
-	case c.Reason == core.WorkloadsUnchecked && s.Lock == nil: // A retry waits for the same read.
-		return Rest{true, settle}
-	case unfinished, len(s.Intents()) > 0, settling(s.Trial):
+	case needsPerson(why), why == "NoCluster":
 		return Rest{}
-	case c.Reason == "SyncingManifests":
-		return Rest{true, timing.Return}
-	case c.Sync.Result != statefile.ResultPending && c.Ready:
-		return Rest{Reached: true}
-	case c.Sync.Result != statefile.ResultPending:
-		return Rest{true, 2 * timing.Quiet} // A machine may only be stabilizing.
-	case c.poweredOn():
-		return Rest{true, 3 * timing.Quiet} // The shutdown ends once every machine has stayed Ready.
-	case c.awaitsRemoval():
-		return Rest{true, settle}
-	case c.Ready, waitsForOperator(c.Reason), !slices.ContainsFunc(c.Machines, MachineStatus.member):
-		return Rest{true, settle}
+	case why == "Standby": // The lease also lapses while a laptop sleeps, and is then acquired again.
+		return Rest{core.Time, 3 * statefile.LeaseTTL}
 	}
-	if c.Reason == "OriginUnknown" && !slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.Reason == "Unreachable" }) {
-		return Rest{true, timing.Patience} // A backup destination cannot be listed.
-	}
-	// Only the machines' reasons tell whether one of them will move on by itself.
-	// A change that needs a reboot stays pending for as long as an upgrade is postponed.
-	followsUpgrade := func(why string) bool {
-		return why == "ChangePending" && s.Upgrade != nil && s.Upgrade.Reason == "" && len(s.GateWaits) == 0
-	}
-	moving := func(m MachineStatus) bool {
-		return m.member() && reason.Status.Of(m.Reason).Severity == reason.Progress && !followsUpgrade(m.Reason)
-	}
-	if (waitsForOperator(c.Sync.WaitingFor) || followsUpgrade(c.Sync.WaitingFor)) && !slices.ContainsFunc(c.Machines, moving) {
-		return Rest{true, settle}
-	}
-	// A fault such as an unreachable machine may pass, but a run must not wait for that forever.
-	return Rest{reason.Status.Of(c.Sync.WaitingFor).Severity > reason.Progress || c.anyMachine(core.WorkloadsRegressed), timing.Return}
+	return limits.ForRecovery()
 }
 
-// awaitsRemoval reports whether the replacement of a control plane needs only a signature.
-func (c ClusterStatus) awaitsRemoval() bool {
-	notReady := func(m MachineStatus) bool { return m.member() && !m.Ready }
-	return c.Reason == "Transitioning" && !slices.ContainsFunc(c.Machines, notReady)
+// RestOf returns what a foreground run waits for after a decision.
+func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
+	if c.Reason == "Paused" || c.Reason == "Locked" {
+		return Rest{} // Not even the work in flight advances.
+	}
+	if workAdvances(s) {
+		return limits.ForOwnWork()
+	}
+	if c.Sync.Result == statefile.ResultFailure {
+		if workMayResume(c, s, waits) {
+			return limits.ForCleanup()
+		}
+		return limits.ForPerson()
+	}
+	if settling(s.Trial) {
+		return limits.ForOwnWork()
+	}
+	if len(s.Intents()) > 0 {
+		return limits.forCall()
+	}
+	if workMayResume(c, s, waits) {
+		if preparing(s, waits) {
+			return limits.ForOwnWork()
+		}
+		return limits.ForRecovery()
+	}
+	if c.Sync.Result == statefile.ResultPending {
+		return restOfPending(c, s, waits, limits)
+	}
+	if c.Ready {
+		return Rest{}
+	}
+	if c.Reason == "SyncingManifests" { // A restore requests a sync without a commit.
+		return restOfPending(c, s, waits, limits)
+	}
+	return limits.forStabilizing()
+}
+
+// restOfPending is RestOf for work that is due, while nothing is in flight.
+func restOfPending(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
+	if c.poweredOn() {
+		return Rest{core.Time, 3 * limits.Timing.Quiet} // The shutdown ends once every machine has stayed Ready.
+	}
+	if c.Ready || needsPerson(c.Reason) {
+		return limits.ForPerson() // A Ready cluster has only changes that the agent does not start.
+	}
+	if preparing(s, waits) {
+		return limits.ForOwnWork()
+	}
+	if waits.EtcdNeedsPerson {
+		return limits.ForPerson()
+	}
+	if c.Reason == "OriginUnknown" && !c.anyMember(MachineStatus.unreachable) {
+		return Rest{core.Time, limits.Timing.Patience} // A backup destination cannot be listed.
+	}
+	if onlyPersonHelps(c, waits) {
+		return limits.ForPerson()
+	}
+	return limits.ForRecovery()
+}
+
+// onlyPersonHelps reports whether something waits for a person, and nothing else can advance.
+func onlyPersonHelps(c ClusterStatus, waits core.Waits) bool {
+	if waits.Any(core.Time) || c.anyMember(MachineStatus.mayRecover) {
+		return false
+	}
+	if waits.Any(core.Recovery) {
+		// No machine recovers by itself, so the step waits for a repair if one of them is unhealthy.
+		return c.anyMember(func(m MachineStatus) bool { return !m.Healthy && needsPerson(m.Reason) })
+	}
+	return waits.Any(core.Person) || c.anyMember(func(m MachineStatus) bool { return needsPerson(m.Reason) })
+}
+
+func needsPerson(why string) bool { return reason.Status.Of(why).Is(reason.NeedsOperator) }
+
+func (c *ClusterStatus) anyMember(match func(MachineStatus) bool) bool {
+	return slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.member() && match(m) })
+}
+
+func (m MachineStatus) unreachable() bool { return m.Reason == "Unreachable" }
+
+// mayRecover reports whether a machine is starting, or has a fault that may pass.
+func (m MachineStatus) mayRecover() bool {
+	if m.Ready || needsPerson(m.Reason) {
+		return false
+	}
+	awaitsAdmission := m.Healthy && m.outOfSync()
+	return !awaitsAdmission
+}
+
+// workAdvances reports whether an operation, a rollout or an upgrade is in a step that has a deadline.
+func workAdvances(s *statefile.State) bool {
+	if core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationRunning }) != nil {
+		return true
+	}
+	if s.Observing {
+		return false
+	}
+	return core.FindRollout(s, core.Advances) != nil || activity.Upgrade.HasLock(s) && slices.ContainsFunc(s.AllFlights(), unfinished)
+}
+
+// workMayResume reports whether a retry, a rollback, an uncordon or an operation can follow without a person.
+func workMayResume(c ClusterStatus, s *statefile.State, waits core.Waits) bool {
+	for _, f := range s.AllFlights() {
+		if !s.Observing && unfinished(f) && !waits.NeedsPerson(f.Machine()) {
+			return true
+		}
+	}
+	for _, op := range s.Operations {
+		if op.Phase == statefile.OperationPending && !heldByPerson(c, s, op) {
+			return true
+		}
+	}
+	return len(s.Cordons) > 0
+}
+
+// heldByPerson reports whether a pending operation waits for a paused machine or a paused operation.
+func heldByPerson(c ClusterStatus, s *statefile.State, op *statefile.OperationState) bool {
+	for _, m := range c.Machines {
+		if m.Name != op.Target {
+			continue
+		}
+		if m.Reason == "Paused" {
+			return true
+		}
+		if !m.Healthy {
+			return false // A repair supersedes the paused operation once the machine has failed for long enough.
+		}
+	}
+	first := activity.Check(s, activity.Holds, activity.Of(op.Kind, op.Action), op).Operation
+	return first != nil && first.Phase == statefile.OperationPaused
+}
+
+// preparing reports whether the next step waits for a background call, a health gate or the
+// workloads, within their deadlines.
+func preparing(s *statefile.State, waits core.Waits) bool {
+	for _, wait := range s.GateWaits {
+		if !slices.ContainsFunc(wait.Gates, func(g statefile.GateStatus) bool { return g.Blocked }) {
+			return true
+		}
+	}
+	undecided := func(f statefile.Finding) bool { return !f.Phase.Reported() }
+	return waits.Preparing || slices.ContainsFunc(trial.Holding(s.Trial), undecided)
 }
 
 // settling reports whether the workloads are watched after a change, and have shown no harm. t may be nil.
@@ -89,19 +174,27 @@ func settling(t *statefile.Trial) bool {
 	return len(t.Findings) == 0 && t.Unread == nil
 }
 
-func waitsForOperator(why string) bool {
-	return reason.Status.Of(why).Is(reason.NeedsOperator | reason.Waits)
+// unfinished reports whether a flight has a rollback, or a change that has not stopped.
+func unfinished(f statefile.Flight) bool {
+	switch {
+	case f.Rollout != nil && f.Rollout.Stopped == "":
+		return true
+	case f.Node != nil && f.Node.Stopped == "":
+		return true
+	case f.Component != nil && f.Component.Stopped == "":
+		return true
+	}
+	return f.Rollback != nil
 }
 
 // inFlight reports whether the agent has started something that it should not abandon.
 func inFlight(s *statefile.State) bool {
-	advances := func(f statefile.Flight) bool {
-		return f.Rollout != nil && f.Rollout.Stopped == "" || f.Rollback != nil || f.Node != nil && f.Node.Stopped == "" || f.Component != nil && f.Component.Stopped == ""
+	if !s.Observing && slices.ContainsFunc(s.AllFlights(), unfinished) {
+		return true
 	}
-	return !s.Observing && slices.ContainsFunc(s.AllFlights(), advances) || len(s.Cordons) > 0 ||
-		slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
-			return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
-		})
+	return len(s.Cordons) > 0 || slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
+		return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
+	})
 }
 
 // OperationsAtRest reports whether the state has all the given operations, and no work in flight.

@@ -50,6 +50,7 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 		return steps.Result{Verdict: v}
 	}
 	if admit.Postponement(d, admit.Kubernetes) != "" {
+		admit.NoteWait(d, admit.Request{Step: admit.Kubernetes, Machine: queue[0].machine})
 		return steps.Result{}
 	}
 	u, next := d.Next.Upgrade, queue[0]

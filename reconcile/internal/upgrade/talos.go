@@ -57,6 +57,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 		}
 	}
 	if admit.Postponement(d, admit.Talos) != "" {
+		admit.NoteWait(d, admit.Request{Step: admit.Talos, Machine: queue[0].Metadata.Name})
 		return steps.Result{}
 	}
 	m := queue[0]

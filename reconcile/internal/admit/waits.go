@@ -1,0 +1,89 @@
+package admit
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+)
+
+// endedBy returns who can end the objection of a rule.
+func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
+	switch v.Reason {
+	case ManualReboots, Calendar, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
+		return core.Person
+	case Queued, OperationFirst, RollingBack, CanaryFirst, RolloutInFlight, UpgradeInFlight, ConfigFirst, Obstacle:
+		return core.OwnWork
+	case GitUnread, WorkloadsNotCompared:
+		return core.Time
+	case NotRunning:
+		return core.Recovery
+	case EtcdUnhealthy, ControlPlaneNeeded, WorkersDown, UnfitToRestart:
+		return endOfUnfitness(d, r)
+	case UnfitToReboot, UnfitToInstall:
+		if roomMayReturn(d, r.Machine) {
+			return core.Recovery
+		}
+		return endOfUnfitness(d, r)
+	case WorkloadsWorse, CorrectionUntested, WouldStrand, WorkloadsUnread:
+		if v.Outcome == Stop {
+			return core.Person
+		}
+		return core.Time
+	}
+	return 0
+}
+
+// endOfUnfitness judges the objection of a health rule. If nothing is unhealthy, its cause is the
+// shape of the cluster: a cordon, a lone worker, or the number of etcd members.
+func endOfUnfitness(d *steps.Decision, r Request) core.Awaited {
+	if !allHealthy(d) {
+		return core.Recovery
+	}
+	if r.Obstacle != "" {
+		return core.OwnWork
+	}
+	return core.Person
+}
+
+func allHealthy(d *steps.Decision) bool {
+	if !d.Etcd.Known || slices.ContainsFunc(d.Wanted, func(name string) bool { return !d.Etcd.Joined[name] }) {
+		return false
+	}
+	return !slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		return isMember(d, m) && (d.Next.Machines[m.Metadata.Name].Unhealthy != nil || core.Unavailable(d.In, m, false))
+	})
+}
+
+func isMember(d *steps.Decision, m *schema.TalosMachine) bool {
+	return m.Spec.Approved && !d.Next.Machines[m.Metadata.Name].Removed
+}
+
+// roomMayReturn reports whether a worker's pods have nowhere to go, although Git declares a Node
+// for them that nobody has cordoned. A controller may have tainted that Node for a while.
+func roomMayReturn(d *steps.Decision, name string) bool {
+	cluster := d.In.Cluster
+	from := cluster.Machine(name)
+	if from == nil || core.IsControlPlane(from) {
+		return false
+	}
+	if d.In.Kubernetes != nil && d.CheckCapacity(name, schema.ActionReboot, false) == "" {
+		return false
+	}
+	return slices.ContainsFunc(cluster.Machines, func(m *schema.TalosMachine) bool {
+		if m == from || !isMember(d, m) || steps.NodeOf(d.In, m).Unschedulable {
+			return false
+		}
+		return steps.DeclaredNode(cluster, m).TakesPodsOf(steps.DeclaredNode(cluster, from))
+	})
+}
+
+// NoteWait records the verdict for a step that its work holds back before it would ask.
+func NoteWait(d *steps.Decision, r Request) { noteWait(d, r, Decide(d, r)) }
+
+func noteWait(d *steps.Decision, r Request, v Verdict) {
+	if !v.Admitted() {
+		d.Plan.Waits.Add(r.Machine, v.EndedBy)
+	}
+}

@@ -1,0 +1,48 @@
+package decide
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/talos"
+)
+
+// noteWaits adds the waits of the work that does not ask for admission. It needs the machines' statuses.
+func noteWaits(d *steps.Decision) {
+	waits := &d.Plan.Waits
+	waits.Preparing = d.Results[activity.Upgrade].Active
+	waits.EtcdNeedsPerson = etcdNeedsPerson(d)
+	if len(d.Wanted) > d.In.Cluster.Object.Spec.ControlPlane.Count {
+		waits.Add("", core.Person) // A replacement ends with a signed removal.
+	}
+}
+
+// etcdNeedsPerson reports whether etcd does not run, and the agent cannot start it.
+func etcdNeedsPerson(d *steps.Decision) bool {
+	if d.Etcd.Known {
+		return false
+	}
+	needsPerson := func(name string) bool {
+		return reason.Status.Of(d.Next.Machines[name].Ready.Reason).Is(reason.NeedsOperator)
+	}
+	if len(d.Wanted) == 0 {
+		return true
+	}
+	if converge.MayBootstrap(d.Next) {
+		return slices.ContainsFunc(d.Wanted, needsPerson) // The bootstrap waits for every control plane.
+	}
+	// There is no second bootstrap, so a cluster without etcd data needs a restore.
+	for _, name := range d.Wanted {
+		seen, responds := d.In.Observed(name)
+		empty := seen.Mode == talos.ModeConfigured && seen.Etcd.Data == talos.No
+		staysWiped := seen.Mode == talos.ModeMaintenance && needsPerson(name)
+		if !responds || !empty && !staysWiped {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,55 @@
+package status
+
+import (
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+)
+
+// Rest is what a foreground run waits for, and for how long it does so without progress.
+// The zero value ends the run at once.
+type Rest struct {
+	For   core.Awaited
+	Limit time.Duration
+}
+
+// Limits gives each kind of wait its limit. Cluster may be nil.
+type Limits struct {
+	Timing  core.Timing
+	Cluster *schema.TalosCluster
+}
+
+// ForPerson allows a few more passes, because the agent may be between two steps.
+func (l Limits) ForPerson() Rest { return Rest{core.Person, 5 * l.Timing.Busy} }
+
+// ForRecovery is the wait for a fault that may pass, and for any cause that is not known.
+func (l Limits) ForRecovery() Rest { return Rest{core.Recovery, l.Timing.Return} }
+
+// ForCleanup is the wait for a rollback or an uncordon that cannot start yet.
+func (l Limits) ForCleanup() Rest { return Rest{core.Recovery, l.Timing.ComeBack} }
+
+// ForOwnWork outlasts the deadline of every step, so it only ends a run in which none has applied.
+func (l Limits) ForOwnWork() Rest {
+	limit := 3*core.InstallTimeout(l.Timing) + l.Timing.Return // An image pull, and a reboot.
+	if l.Cluster != nil {
+		rollout := l.Cluster.Spec.Rollout
+		limit += rollout.Drain.Limit() + rollout.Workloads.Limit()
+		if rollout.Workloads != nil {
+			limit += time.Duration(rollout.Workloads.Settle)
+		}
+		if rollout.Storage != nil {
+			limit += rollout.Storage.Limit()
+		}
+		for _, gate := range rollout.Gates {
+			limit += gate.Limit()
+		}
+	}
+	return Rest{core.OwnWork, limit}
+}
+
+// forCall outlasts the time after which a call without an effect is reported.
+func (l Limits) forCall() Rest { return Rest{core.Time, l.Timing.MendCap + l.Timing.Patience} }
+
+// forStabilizing lets a machine that has just recovered appear as Ready in the final status.
+func (l Limits) forStabilizing() Rest { return Rest{core.Time, 2 * l.Timing.Quiet} }
