@@ -47,6 +47,7 @@ func (c *clusterPlan) readKubernetes(ctx context.Context, in *core.Input, f reco
 	if outside := core.DescribeNodesOutsideGit(in, &view); outside != "" {
 		c.note("%s", outside)
 	}
+	c.noteStranding(ctx, api, *in, &view)
 	drained := map[string]string{}
 	for _, step := range f.Steps {
 		node, known := view.Nodes[step.Machine]

@@ -187,6 +187,24 @@ func predictStranding(d *steps.Decision, previous *statefile.Stranding, scene re
 	return next
 }
 
+// PreviewStranding returns why Git would leave a workload without a Node, or "". Like [Compare], it
+// may first request the workloads.
+func PreviewStranding(d *steps.Decision) string {
+	if !Checks(d) || !anyRelabelingEvicts(d) {
+		return ""
+	}
+	Compare(d)
+	if !Compared(d) || !Strands(d.Next.Trial) {
+		return ""
+	}
+	return d.Next.Trial.Stranding.Message
+}
+
+// Strands reports whether no machine can take the pods that a change would evict. t may be nil.
+func Strands(t *statefile.Trial) bool {
+	return t != nil && t.Stranding != nil && t.Stranding.Phase == statefile.StrandingNoNode
+}
+
 // WouldStrand reports whether a machine waits because its pods would have no Node. t may be nil.
 func WouldStrand(t *statefile.Trial, name string) bool {
 	return t != nil && t.Stranding != nil && slices.Contains(t.Stranding.Machines, name)
