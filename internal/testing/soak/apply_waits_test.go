@@ -64,6 +64,11 @@ func TestApply_DoesNotWaitForAPerson(t *testing.T) {
 		s.setDatabase("ready: false")
 		s.declare(databaseGate)
 	}
+	upgraded := func(s *scenario) {
+		upgradeTalos(s)
+		s.requireApplied(statefile.ResultSuccess, "")
+	}
+	revert := func(s *scenario) { s.bump("v1.13.6", "v1.36.2") }
 	both := func(s *scenario) {
 		upgradeTalos(s)
 		changeWithReboot(s)
@@ -85,6 +90,7 @@ func TestApply_DoesNotWaitForAPerson(t *testing.T) {
 		"replacement, upgrade":    {1, replace, upgradeTalos, "count is 1"},
 		"replacement, reboot":     {1, replace, changeWithReboot, "etcd has 2 members"},
 		"wiped worker, upgrade":   {2, wipeWorker, upgradeTalos, "maintenance mode"},
+		"reverted version":        {1, upgraded, revert, "newer version"},
 		"gate times out, upgrade": {1, closeGate, upgradeTalos, "db"},
 	} {
 		t.Run(name, func(t *testing.T) {

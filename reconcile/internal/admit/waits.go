@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
 )
 
@@ -17,6 +18,8 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 		return core.OwnWork
 	case GitUnread, WorkloadsNotCompared:
 		return core.Time
+	case WouldStrand: // An update of the workload may be on its way. Otherwise the commit fails.
+		return core.Time
 	case NotRunning:
 		return core.Recovery
 	case EtcdUnhealthy, ControlPlaneNeeded, WorkersDown, UnfitToRestart:
@@ -26,7 +29,12 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 			return core.Recovery
 		}
 		return endOfUnfitness(d, r)
-	case WorkloadsWorse, CorrectionUntested, WouldStrand, WorkloadsUnread:
+	case WorkloadsWorse, CorrectionUntested:
+		if trial.AwaitsTimeout(d.Next.Trial) {
+			return core.Time
+		}
+		return core.Person
+	case WorkloadsUnread:
 		if v.Outcome == Stop {
 			return core.Person
 		}

@@ -162,8 +162,7 @@ func preparing(s *statefile.State, waits core.Waits) bool {
 			return true
 		}
 	}
-	undecided := func(f statefile.Finding) bool { return !f.Phase.Reported() }
-	return waits.Preparing || slices.ContainsFunc(trial.Holding(s.Trial), undecided)
+	return waits.Preparing || trial.Strands(s.Trial) || trial.AwaitsTimeout(s.Trial)
 }
 
 // settling reports whether the workloads are watched after a change, and have shown no harm. t may be nil.

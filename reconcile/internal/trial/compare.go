@@ -206,3 +206,10 @@ func checkHealth(d *steps.Decision, name string, m *statefile.TrialMachine) []st
 func healthOf(name string) statefile.Workload {
 	return statefile.Workload{Kind: workload.Machine, Name: name}
 }
+
+// AwaitsTimeout reports whether the workloads hold a change, and still have time to recover. t may be nil.
+func AwaitsTimeout(t *statefile.Trial) bool {
+	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool {
+		return !f.Phase.Reported() || f.Phase == statefile.FindingRetrying
+	})
+}

@@ -70,6 +70,7 @@ func (r *Runner) outcome(ctx context.Context, run result) error {
 		if c.Sync.Result == statefile.ResultPending {
 			waiting = cmp.Or(waiting, fmt.Errorf("%s waits (%s): %s", c.Name, c.Sync.WaitingFor, c.Sync.Message))
 		}
+		waiting = cmp.Or(waiting, unfinishedOperation(c))
 		if err != nil {
 			r.warnUnfinished(cluster.State)
 		}
