@@ -27,6 +27,8 @@ type Signatures struct {
 	// Checked counts the verified signatures, and Unchecked those skipped for lack of allowed
 	// signers.
 	Checked, Unchecked int
+	// UnknownKeys are the indexes of the Findings about a key that the allowed signers do not list.
+	UnknownKeys []int
 }
 
 // CheckOperations validates, as of now, the timestamps of new operations and the signatures of
@@ -115,6 +117,9 @@ func (c *operationCheck) signature(op *schema.TalosOperation, override bool) {
 func (c *operationCheck) add(op *schema.TalosOperation, rule string, at schema.Position, refusal *operation.Refusal) {
 	cluster := c.proposed.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name)
 	cluster = cmp.Or(cluster, op.Spec.ClusterRef.Name)
+	if refusal.Reason == operation.KeyUnknown {
+		c.result.UnknownKeys = append(c.result.UnknownKeys, len(c.result.Findings))
+	}
 	c.result.Findings = append(c.result.Findings, Finding{Rule: rule, Severity: Error, Position: at, Kind: schema.KindOperation,
 		Name: op.Metadata.Name, Cluster: cluster,
 		Message: fmt.Sprintf("%s would be refused (%s): %s", op.Metadata.Name, refusal.Reason, refusal.Message)})

@@ -110,10 +110,13 @@ func rewriteArguments(cmd *cobra.Command, rewrite func([]string) ([]string, erro
 
 // pathOrCluster returns the path to read. An argument that names no file selects a cluster instead.
 func pathOrCluster(args []string, cluster *string) string {
+	if len(args) == 0 {
+		return change.Enclosing(".")
+	}
 	path := pathArgument(args)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) && *cluster == "" && clusterName.MatchString(path) {
 		*cluster = path
-		return "."
+		return change.Enclosing(".")
 	}
 	return path
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -141,5 +142,16 @@ func (a *app) checkOperations(engine *validate.Engine, f *signerFlags, old *sche
 	case signers != nil:
 		fmt.Fprintf(a.err, "checked against %s: %s\n", a.clean(f.allowed), plural.Count(signatures.Checked, "signature"))
 	}
-	return append(signatures.Findings, engine.CheckRemovals(old, proposal.Fleet, proposal.Problems, signers != nil)...), nil
+	verified := signers != nil
+	// The file in a user's config need not list the colleagues that the agent allows.
+	if slices.Contains(a.configured, "allowed-signers") {
+		for _, n := range signatures.UnknownKeys {
+			finding := &signatures.Findings[n]
+			finding.Severity = validate.Warning
+			finding.Message = fmt.Sprintf("%s is signed by a key that %s does not list, so only an agent that allows the key runs it; "+
+				"to verify it, pass the agent's file as --allowed-signers", finding.Name, f.allowed)
+			verified = false
+		}
+	}
+	return append(signatures.Findings, engine.CheckRemovals(old, proposal.Fleet, proposal.Problems, verified)...), nil
 }
