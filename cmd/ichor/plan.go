@@ -50,7 +50,8 @@ func (a *app) planCommand() *cobra.Command {
 		Long: `Applies the branch's changes to the tip of --base and simulates the agent. Shows the settings
 that change, what happens to each machine, and rule violations. --verbose adds each step and the
 config diffs, with secrets redacted. Nothing is changed.
-With --state and without --base, each cluster is compared with its applied commit.
+With --state and without --base, each cluster is compared with its applied commit. With
+--age-identity too, the plan is that of 'ichor apply --dry-run', including uncommitted edits.
 
 With --live, it starts from the running machines and asks them for a dry run; this needs
 --age-identity. Add --state to include the agent's state, and --allowed-signers for its operations.
@@ -64,7 +65,7 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
   ichor plan --live --age-identity key.txt --state s3://ichor/prod`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !f.live && !f.comment.enabled {
+			if !f.mayBeLive() && !f.comment.enabled {
 				a.onlyReads()
 			}
 			return a.plan(cmd.Context(), f, pathOrCluster(args, &f.only))

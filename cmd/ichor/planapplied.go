@@ -4,28 +4,46 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/worktree"
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
-// appliedTimeout keeps an unreachable state from holding up a plan that can do without it.
+// appliedTimeout keeps an unreachable state from holding up a plan.
 const appliedTimeout = 10 * time.Second
+
+const planOfflineHint = "to plan without the state and the machines, set --base REVISION"
+
+// mayBeLive reports whether the flags let the plan ask the machines.
+func (f *planFlags) mayBeLive() bool { return f.live || f.base == "" && f.state.url != "" }
 
 // loadChange loads the change to plan. Without another base, each cluster is compared with the commit
 // that its state names. A live plan needs that too, because only a commit starts an upgrade.
 func (a *app) loadChange(ctx context.Context, f *planFlags, path string) (*change.Change, error) {
 	c, err := change.Load(path, f.base, a.getenv)
-	if err != nil || c.Base != nil || f.state.url == "" || c.Repo.Checkout == nil {
-		return c, err
-	}
-	commits, err := f.appliedCommits(ctx, c)
 	if err != nil {
-		fmt.Fprintf(a.err, "warning: cannot compare with the applied commit: %s\n", a.clean(err.Error()))
+		return nil, err
+	}
+	if c.Base != nil || f.state.url == "" || c.Repo.Checkout == nil {
+		return c, nil
+	}
+	commits, err := a.followState(ctx, f, c)
+	if err != nil {
+		c.Close()
+		return nil, err
 	}
 	if len(commits) == 0 {
 		return c, nil
@@ -43,11 +61,100 @@ func (a *app) loadChange(ctx context.Context, f *planFlags, path string) (*chang
 	return c, nil
 }
 
+// followState returns the applied commits. If an identity permits it, it also makes the plan that
+// of a run: a commit does not show how far its rollout got, or what was changed by hand.
+func (a *app) followState(ctx context.Context, f *planFlags, c *change.Change) ([]appliedAt, error) {
+	locked, err := f.lockedClusters(c)
+	if err != nil {
+		return nil, cannot(err, "")
+	}
+	commits, err := f.appliedCommits(ctx, c)
+	if err != nil {
+		neverApplied := errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(f.state.url, "file:")
+		if len(locked) == 0 && !neverApplied {
+			return nil, cannot(err, planOfflineHint)
+		}
+		fmt.Fprintf(a.err, "warning: cannot compare with the applied commit: %s\n", a.clean(err.Error()))
+		return nil, nil
+	}
+	for _, applied := range commits {
+		if err := applied.checkKnownTo(c.Repo.Checkout); err != nil {
+			return nil, err
+		}
+	}
+	if len(locked) > 0 {
+		if len(commits) > 0 && !f.live {
+			fmt.Fprintf(a.err, "warning: no identity decrypts %s, so this plan assumes that all machines run the applied commit; "+
+				"set --age-identity, or name one cluster\n", a.clean(plural.List(locked, 5)))
+		}
+		return commits, nil
+	}
+	f.live = true
+	f.run = previewedRun(ctx, c.Repo.Checkout, commits)
+	return commits, nil
+}
+
+// previewedRun returns the run that would apply the working tree. Edits have no commit yet.
+func previewedRun(ctx context.Context, checkout *gitsource.Checkout, commits []appliedAt) *foreground.PlanRequest {
+	run := &foreground.PlanRequest{}
+	head, err := checkout.Revision("HEAD")
+	if err != nil {
+		return run
+	}
+	if edited, err := (worktree.Tree{Dir: checkout.Dir}).Uncommitted(ctx); err != nil || len(edited) > 0 {
+		return run
+	}
+	run.Commit = head.Commit
+	behind := func(applied appliedAt) bool { return applied.commit != head.Commit }
+	run.Applied = len(commits) > 0 && !slices.ContainsFunc(commits, behind)
+	return run
+}
+
+// selected returns the clusters to plan.
+func (f *planFlags) selected(c *change.Change) []*schema.TalosCluster {
+	return xslices.Filter(c.Proposal.Fleet.Clusters, func(cluster *schema.TalosCluster) bool {
+		return f.only == "" || cluster.Metadata.Name == f.only
+	})
+}
+
+// lockedClusters returns the selected clusters whose secrets no identity decrypts.
+func (f *planFlags) lockedClusters(c *change.Change) (names []string, err error) {
+	identities, err := f.state.load()
+	if err != nil {
+		return nil, err
+	}
+	for _, cluster := range f.selected(c) {
+		if _, err := reconcile.OpenBundle(c.Proposal.Fleet, cluster, identities); err != nil {
+			names = append(names, cluster.Metadata.Name)
+		}
+	}
+	return names, nil
+}
+
 type appliedAt struct{ cluster, commit string }
+
+// checkKnownTo refuses a checkout that lacks the commit or is behind it, as apply does. Its plan
+// would create the cluster again, or revert the work of others.
+func (at appliedAt) checkKnownTo(checkout *gitsource.Checkout) error {
+	const hint = "pull, or merge the branch that has it; " + planOfflineHint
+	applied, err := checkout.Revision(at.commit)
+	if err != nil {
+		return answerNo(fmt.Errorf("%s is on commit %.12s, which the checkout lacks", at.cluster, at.commit), hint)
+	}
+	head, err := checkout.Revision("HEAD")
+	if err != nil {
+		return cannot(err, "")
+	}
+	fork, _ := checkout.Parted(head, applied)
+	if fork != nil && fork.Commit == head.Commit && head.Commit != at.commit {
+		return answerNo(fmt.Errorf("%s is on commit %.12s, which is ahead of HEAD", at.cluster, at.commit), hint)
+	}
+	return nil
+}
 
 // appliedCommits returns the commit of each cluster that has one.
 func (f *planFlags) appliedCommits(ctx context.Context, c *change.Change) (commits []appliedAt, err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), appliedTimeout) // Ctrl-C ends a plan at once.
+	ctx, cancel := context.WithTimeout(ctx, appliedTimeout)
 	defer cancel()
 	scrubber := scrub.New()
 	store, err := f.state.open(ctx, scrubber, false)
@@ -57,7 +164,7 @@ func (f *planFlags) appliedCommits(ctx context.Context, c *change.Change) (commi
 	defer store.Close()
 	// The commit only selects what is shown, so the state need not be authenticated.
 	reader := reconcile.StatusReader{Store: store, Shards: &reconcile.ShardCache{}, Sealer: func(string) (*statefile.Sealer, error) { return nil, nil }}
-	for _, cluster := range c.Proposal.Fleet.Clusters {
+	for _, cluster := range f.selected(c) {
 		name := cluster.Metadata.Name
 		status, err := reader.Read(ctx, []string{name})
 		if errors.Is(err, statefile.ErrNotFound) {
@@ -68,9 +175,6 @@ func (f *planFlags) appliedCommits(ctx context.Context, c *change.Change) (commi
 		found := status.Clusters[0]
 		if found.ID != cluster.Spec.ID || found.Revision.Applied == "" {
 			continue // The state belongs to another fleet's cluster of that name.
-		}
-		if _, err := c.Repo.Checkout.Revision(found.Revision.Applied); err != nil {
-			return nil, fmt.Errorf("%s is on commit %.12s, which the checkout lacks; run 'git fetch'", name, found.Revision.Applied)
 		}
 		commits = append(commits, appliedAt{name, found.Revision.Applied})
 	}
