@@ -32,9 +32,9 @@ func RaiseCondition(in *Input, m *statefile.MachineState, condition, message str
 	SetCondition(m, statefile.Condition{Type: condition, Status: true, Reason: condition, Message: message, Since: in.Timestamp()})
 }
 
-func DropCondition(m *statefile.MachineState, kind string) {
+func DropCondition(m *statefile.MachineState, condition string) {
 	for i := range m.Conditions {
-		if m.Conditions[i].Type == kind {
+		if m.Conditions[i].Type == condition {
 			m.Conditions = append(m.Conditions[:i:i], m.Conditions[i+1:]...)
 			if len(m.Conditions) == 0 {
 				m.Conditions = nil // Match the decoded form.
