@@ -329,9 +329,25 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	if err == nil {
 		v.BareSame, err = talos.Equivalent(o.Active, wanted.Config, m.Spec.Host())
 	}
+	if err == nil && !v.BareSame {
+		v.BareFields, err = bareFields(o, wanted, m.Spec.Host())
+	}
 	if err != nil {
 		v.Problem = err.Error()
 	}
+}
+
+// bareFields returns ConfigView.BareFields.
+func bareFields(o talos.Observation, wanted *talos.Rendered, host string) (string, error) {
+	active, err := talos.WithoutAdditions(o.Active, host)
+	if err != nil {
+		return "", err
+	}
+	desired, err := talos.WithoutAdditions(wanted.Config, host)
+	if err != nil {
+		return "", err
+	}
+	return plural.List(effect.ChangedFields(active, desired), maxDriftFields), nil
 }
 
 func outsideInstall(c meaning.Change) bool {

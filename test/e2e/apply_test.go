@@ -140,7 +140,7 @@ func TestReadme_ObserveThenTakeControl(t *testing.T) {
 	require.Regexp(t, `(?s)health: Healthy: 2 of 2.*sync: observed.*observe mode: 2 machines are in sync with Git.*Succeeded .* passed`, l.run(0, "cd fleet; ichor status"))
 	require.Contains(t, l.run(1, "cd fleet; ichor node reboot w-1 --yes"), "the cluster is in observe mode")
 	out = l.run(0, `cd fleet; grep -rl 'vm.swappiness: "10"' clusters | xargs sed -i 's/swappiness: "10"/swappiness: "20"/'; git commit -qam swap; ichor apply`)
-	require.Regexp(t, `DiffersFromGit.*\n.*vm.swappiness: "20"`, out)
+	require.Regexp(t, `DiffersFromGit.*\n.*its config differs in \S+vm.swappiness\n`, out)
 	require.Equal(t, attempted, l.mutatingCalls(), "the machines' journals hold only reads and snapshots")
 
 	out = l.run(3, "cd fleet; sed -i '/mode: observe/d' clusters/prod/cluster.yaml; git commit -qam manage; ichor apply --yes")

@@ -54,7 +54,7 @@ func TestObserve_ReportsAndChangesNothing(t *testing.T) {
 
 		s.editByHand("w-1", `kernel.panic: "10"`, `kernel.panic: "11"`)
 		text := s.expectNotices(time.Hour, `prod: w-1: the machine differs from Git \(DiffersFromGit\)`)
-		require.Contains(s.t, text, `kernel.panic: "11"`)
+		require.Contains(s.t, text, "its config differs in machine.sysctls.kernel.panic")
 		c := s.read()
 		require.True(s.t, c.Ready, c.Message)
 		require.Contains(s.t, c.Message, "different from Git: w-1")

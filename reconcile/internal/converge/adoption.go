@@ -41,7 +41,16 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 		return core.Verdict{}
 	}
 	return core.Verdictf("Adopting", "%s was configured outside Ichor and differs from Git%s, so it is only observed; "+
-		"make Git match its config, or let Ichor change it with 'ichor node adopt %s'", name, SummarizeDiff(view.Diff), name)
+		"make Git match its config, or let Ichor change it with 'ichor node adopt %s'", name, DescribeDifference(view), name)
+}
+
+// DescribeDifference names the fields that differ from Git. The diff is only a fallback, because it
+// starts with Ichor's own additions.
+func DescribeDifference(view core.ConfigView) string {
+	if view.BareFields == "" {
+		return SummarizeDiff(view.Diff)
+	}
+	return " in " + view.BareFields
 }
 
 // SummarizeDiff returns the number of changed lines in a redacted diff, with the first few.

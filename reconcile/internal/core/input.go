@@ -62,6 +62,8 @@ type ConfigView struct {
 	// the ownership mark.
 	Diff     string
 	BareSame bool
+	// BareFields names what differs apart from Ichor's additions, separated by commas.
+	BareFields string
 	// Fields names what differs, separated by commas. It is set only if Ichor did not record the
 	// active config.
 	Fields string

@@ -72,7 +72,7 @@ func trackDifference(d *steps.Decision, m *schema.TalosMachine, memory *statefil
 	}
 	var parts []string
 	if !view.BareSame {
-		parts = append(parts, "its config differs"+converge.SummarizeDiff(view.Diff))
+		parts = append(parts, "its config differs"+converge.DescribeDifference(view))
 	}
 	if view.Upgrade != "" {
 		parts = append(parts, "its versions differ ("+view.Upgrade+")")

@@ -81,7 +81,7 @@ func (s Situation) adopted(name string, seen core.Seen) string {
 	if seen.Config.Diff == "" {
 		return said
 	}
-	return said + "; its config differs from Git" + converge.SummarizeDiff(seen.Config.Diff) + ", and the changes are rolled out next"
+	return said + "; its config differs from Git" + converge.DescribeDifference(seen.Config) + ", and the changes are rolled out next"
 }
 
 func describeAdopt(d *description) {
