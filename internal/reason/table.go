@@ -152,6 +152,7 @@ var conditions = []Info{
 	{"DiffersFromGit", Warning, 0, "The machine differs from Git; in observe mode, Ichor only reports that", "compare with 'ichor plan --live', then update Git or the machine", "observe.md"},
 	{"Ahead", Notice, 0, "The machine runs a newer version than Git declares", "declare that version, or downgrade", "upgrades.md#stopping-and-going-back"},
 	{"UpgradePending", Notice, 0, "The versions, schematic or installer options differ from Git", "follow the message", "upgrades.md#when-an-upgrade-starts"},
+	{"ManifestPodsFailing", Fault, Degrades, "Pods of the bootstrap manifests fail during a sync", "correct or revert the manifest", "upgrades.md#bootstrap-manifests"},
 	{"UnsyncedObjects", Notice, NeedsOperator, "The last manifest sync found leftover or missing objects, or skipped those of another tool", "review the objects in the message", "upgrades.md#bootstrap-manifests"},
 	{"BootEntryUnknown", Warning, NeedsOperator, "An install failed or the machine returned to its previous system, so the other one may be the default", "check the default boot entry", "upgrades.md#after-a-failed-boot"},
 	{"InstallerMismatch", Warning, NeedsOperator, "The installer does not suit the machine, so its next upgrade is held", "follow the message", "machines.md#what-an-install-keeps"},

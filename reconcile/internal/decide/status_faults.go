@@ -49,10 +49,12 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 			core.DropCondition(memory, core.ConditionDown)
 		case down != nil:
 			down.Reason, down.Message = "Stabilizing", name+" is recovering: "+core.Unhealthy(d.In, d.Next, name)
+		case failing && upgradeCrashLoops(d, name, seen):
+			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
 		case planned.ExplainsFailure(name, seen) && !failsAgain, planned.Starting(name) && !wasHealthy:
 		case failing:
 			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
-		case rebooted:
+		case rebooted && memory.Unhealthy != nil: // A single observation has no quiet period to wait for.
 			raise(d, memory, core.ConditionDown, core.Verdictf("Stabilizing", "%s has rebooted, and Ichor did not request that", name))
 		}
 	}

@@ -60,6 +60,7 @@ func Track(d *steps.Decision) {
 		dropEmptyMaps(t)
 	}
 	report(d)
+	reportSyncHealth(d)
 }
 
 // needsComparison reports whether the workloads must be read although no machine has asked for admission.
