@@ -70,6 +70,7 @@ type (
 	BackupStatus        = status.BackupStatus
 	ClusterStatus       = status.ClusterStatus
 	CAStatus            = status.CAStatus
+	CheckoutStatus      = status.CheckoutStatus
 	Freshness           = status.Freshness
 	Health              = status.Health
 	Sync                = status.Sync

@@ -23,7 +23,8 @@ directory (~/.config on Linux). Set ICHOR_CONFIG to an absolute path to use anot
 Flags override ICHOR_* variables, which override the file. A command that is given a different
 --state, or a different repository for the agent, ignores the whole file.
 
-Keys are flag names. Those that start with "agent." are only for 'ichor agent', 'apply' and 'check':
+"checkout" is the fleet checkout that 'ichor status' and 'ichor ui' use from other directories. The other
+keys are flag names. Those that start with "agent." are only for 'ichor agent', 'apply' and 'check':
 `,
 	}
 	for row := range slices.Chunk(userconfig.Keys(), 4) {
@@ -45,8 +46,15 @@ func (a *app) setConfig(key string, values []string) error {
 	if err != nil {
 		return err
 	}
+	checkout := savedCheckout(config)
 	if err := config.Set(key, values...); err != nil {
 		return err
+	}
+	// Pointing the agent at a server must not lose the only record of the checkout.
+	if key == "agent.repo" && checkout != "" && savedCheckout(config) == "" {
+		if err := config.Set("checkout", checkout); err != nil {
+			return err
+		}
 	}
 	// Reject a value that the flag cannot parse now, rather than when the agent starts.
 	if flag := a.agentCommand().Flags().Lookup(userconfig.Flag(key)); flag != nil && len(values) > 0 {

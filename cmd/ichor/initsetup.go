@@ -129,6 +129,9 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 		return nil, cannot(fmt.Errorf("%s belongs to another fleet", s.config.Path), "set ICHOR_CONFIG to a new file for this one")
 	}
 	values := map[string][]string{"agent.repo": {remote}, "state": {s.state.url}}
+	if remote != local {
+		values["checkout"] = []string{resolved(s.tree.Dir)}
+	}
 	if remote == local && s.config.Get("agent.repo") == nil {
 		if branch := s.tree.Branch(ctx); s.isNew || branch != "" {
 			values["agent.branch"] = []string{cmp.Or(branch, "main")}

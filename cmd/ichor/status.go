@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/cmd/ichor/internal/localhead"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
@@ -32,6 +32,10 @@ type statusFlags struct {
 	commit string
 	// history also reads each cluster's history.
 	history bool
+	// grace is that of the reader.
+	grace time.Duration
+	// head, if set, is the checkout to compare the clusters with.
+	head localhead.Options
 	// observer, if set, is asked about the clusters that have no agent.
 	observer func(statefile.Store, *stateFlags, string, *scrub.Scrubber) stateObserver
 }
@@ -44,9 +48,10 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: `Reads the status from the state. With --age-identity and a checkout, it also verifies the state's
 integrity. Exits 1 unless all clusters in Git are Ready.
 
-If 'ichor apply' manages a cluster, this command observes its machines, which needs --age-identity and
-the checkout. A status that no agent has confirmed for a minute is Unknown. The stored result of a
-completed 'ichor apply' or 'ichor agent --once' expires only if --max-age is set.
+If no agent is running, this command observes the machines, which needs --age-identity and a checkout:
+the current one, or else the saved one. If it cannot, health is Unknown: at once after 'ichor apply',
+a minute after an agent has stopped, and after 'ichor agent --once' only if --max-age is set. It also
+exits 1 if the agent has been down for a minute.
 
 With --commit, it exits 0 only once the nodes show that commit, and 1 as soon as the commit fails. If
 a later commit supersedes it, the outcome of that one counts.`,
@@ -60,6 +65,13 @@ a later commit supersedes it, the outcome of that one counts.`,
 			}
 			if f.commit != "" && f.follow {
 				return usageError(errors.New("--commit cannot be used with --follow"), "use --commit with --wait 15m")
+			}
+			if !cmd.Flags().Changed("fleet") {
+				f.fleet = a.defaultCheckout(f.state.url)
+			}
+			f.head = a.headOptions(f.fleet)
+			if f.wait > 0 {
+				f.grace = reconcile.DefaultMaxAge
 			}
 			if f.wait > 0 || f.commit != "" {
 				return a.waitForStatus(cmd.Context(), f, args)
@@ -89,30 +101,18 @@ func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string)
 	if err := a.printStatus(f.output, status); err != nil {
 		return err
 	}
-	a.noteUnapplied(f, status)
 	if !allReady(status, clusters) {
 		return errNo
 	}
 	return nil
 }
 
-// noteUnapplied says if the checkout has a commit that no agent will apply.
-func (a *app) noteUnapplied(f *statusFlags, status *reconcile.Status) {
-	for _, c := range status.Clusters {
-		if c.Freshness == nil || !c.Freshness.Observed { // Otherwise the checkout may be another fleet's.
-			continue
-		}
-		if checkout, err := gitsource.OpenCheckout(f.fleet); err == nil {
-			if head, err := checkout.Revision("HEAD"); err == nil && head.Commit != c.Sync.Attempted.Hash {
-				fmt.Fprintf(a.err, "HEAD (%.12s) is not applied to %s; run 'ichor apply'.\n", head.Commit, a.clean(c.Name))
-			}
-		}
-	}
-}
-
 // allReady ignores a retired cluster, which keeps its state, unless it was named.
 func allReady(status *reconcile.Status, named []string) bool {
 	return !slices.ContainsFunc(status.Clusters, func(c reconcile.ClusterStatus) bool {
+		if c.Freshness != nil && c.Freshness.AgentDown {
+			return true
+		}
 		return !c.Ready && (c.Reason != "NoCluster" || len(named) > 0)
 	})
 }
@@ -175,7 +175,8 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 	if len(clusters) == 0 {
 		return nil, answerNo(errors.New("the state contains no cluster"), "run 'ichor apply' or start 'ichor agent' with this --state; for a running cluster, run 'ichor cluster adopt CLUSTER --follow'")
 	}
-	reader := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history}
+	reader := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
+	reader.Checkout = localhead.Read(f.head).Compare
 	if f.observer != nil {
 		reader.Observe = f.observer(store, &f.state, f.fleet, scrubber)
 	}

@@ -71,3 +71,8 @@ func TestStatus_RetiredClusterCountsOnlyIfNamed(t *testing.T) {
 	status.Clusters[0].Ready = false
 	require.False(t, allReady(status, nil))
 }
+
+func TestStatus_FailsWhileTheAgentIsDown(t *testing.T) {
+	c := reconcile.ClusterStatus{Ready: true, Freshness: &reconcile.Freshness{Observed: true, AgentDown: true}}
+	require.False(t, allReady(&reconcile.Status{Clusters: []reconcile.ClusterStatus{c}}, nil))
+}

@@ -155,6 +155,9 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  last successful commit: %s\n", a.clean(describeCommit(*last)))
 	}
+	if c.Checkout != nil {
+		fmt.Fprintf(a.out, "  checkout: %s\n", a.clean(c.Checkout.String()))
+	}
 }
 
 func describeResult(o statefile.CommitOutcome) string {
@@ -183,6 +186,8 @@ func describeCAs(cas []reconcile.CAStatus) string {
 func describeAge(f reconcile.Freshness) string {
 	text := fmt.Sprintf("confirmed %s ago", time.Duration(f.AgeSeconds)*time.Second)
 	switch {
+	case f.Observed && !f.Agentless:
+		text = "machines observed just now"
 	case f.Observed:
 		text = fmt.Sprintf("machines observed just now; nothing has run since 'ichor apply' ended %s ago", time.Duration(f.AgeSeconds)*time.Second)
 	case f.ConfirmedAt == "":
@@ -192,10 +197,10 @@ func describeAge(f reconcile.Freshness) string {
 	case f.Problem == "":
 		text += " by the agent's heartbeat"
 	}
-	if f.Problem != "" {
+	if f.Problem != "" && !f.AgentDown { // Otherwise it is among the problems.
 		text += "; " + f.Problem
 	}
-	if f.NotObserved != "" {
+	if listed := f.Agentless && f.Stale; f.NotObserved != "" && !listed {
 		text += "; cannot observe the machines: " + f.NotObserved
 	}
 	return text

@@ -114,6 +114,9 @@ func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Ve
 			if c.Freshness != nil {
 				hint = cmp.Or(c.Freshness.Problem, hint)
 			}
+			if c.Checkout != nil && c.Checkout.Unpushed && f.commit != "" {
+				hint = "the agent applies only the commits of the branch that it watches"
+			}
 		}
 		result = answerNo(errors.New("timed out waiting for "+verdict.Pending), hint)
 	}
@@ -129,8 +132,15 @@ func nobodyContinues(goal *await.Goal, status *reconcile.Status, waited time.Dur
 		if err := foreground.AgentGone(&c, waited); err != nil {
 			return answerNo(errors.Unwrap(err), asExit(err).hint)
 		}
+		f := c.Freshness
+		if f == nil || !f.Agentless || f.Shared {
+			continue
+		}
+		if f.NotObserved != "" {
+			return answerNo(fmt.Errorf("cannot observe the machines of %s: %s", c.Name, f.NotObserved), "")
+		}
 		// A machine can recover by itself, and the next observation shows that.
-		if f := c.Freshness; f != nil && f.Agentless && !f.Shared && !(f.Observed && goal.AwaitsOnlyHealth(&c)) {
+		if !f.Observed || !goal.AwaitsOnlyHealth(&c) {
 			return answerNo(fmt.Errorf("%s has no agent, so nothing applies or continues its commit", c.Name), "run 'ichor apply'")
 		}
 	}

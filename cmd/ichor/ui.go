@@ -35,15 +35,20 @@ func (a *app) uiCommand() *cobra.Command {
 		Use:   "ui",
 		Short: "Open the web UI, and sign operations from a browser",
 		Long: `Serves the web UI on this machine and prints a link that signs in one browser. The UI reads the state,
-and plans, signs and submits operations as the other commands do. Run it in a checkout of the fleet
-repository. It does not need the Kubernetes API. Without an agent, it observes the machines and runs
+and plans, signs and submits operations as the other commands do. It uses the current checkout, or else
+the saved one. It does not need the Kubernetes API. Without an agent, it observes the machines and runs
 the operations itself.
 
 With --allowed-signers, a key that lacks permission is rejected before anything is submitted.
 Logs, configs, downloads, restores and CA rotations need --age-identity.`,
 		Example: "  ichor ui --state s3://ichor/prod\n  ichor ui --state s3://ichor/prod --branch operations",
 		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runUI(cmd.Context(), f) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("repo") {
+				f.workspace.Repo = a.defaultCheckout(f.state.url)
+			}
+			return a.runUI(cmd.Context(), f)
+		},
 	}
 	f.workspace.add(cmd)
 	f.state.add(cmd)
@@ -88,6 +93,7 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 	remote := f.workspace.Repo
 	if checkout, err := gitsource.OpenCheckout(remote); err == nil && !strings.Contains(remote, "://") {
 		remote, _ = checkout.RemoteURL(f.workspace.Remote) // Without a remote, commits have no links.
+		config.Head = a.headOptions(f.workspace.Repo)
 	}
 	config.CommitURL = forge.Config{Remote: remote}.CommitURL()
 	config.Workspace.Clock = a.clock

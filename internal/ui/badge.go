@@ -56,6 +56,9 @@ func healthBadge(c *reconcile.ClusterStatus) badge {
 }
 
 func syncBadge(c *reconcile.ClusterStatus) badge {
+	if c.Checkout != nil && c.Sync.Result != statefile.ResultFailure {
+		return badge{"OutOfSync", toneWarn}
+	}
 	switch c.Sync.Result {
 	case statefile.ResultSuccess:
 		return badge{"Synced", toneOK}

@@ -48,6 +48,7 @@ type clusterRow struct {
 	LastBackup        instant
 	Heartbeat         instant
 	Stale             bool
+	Agentless         bool
 
 	urgency tone
 }
@@ -125,7 +126,10 @@ func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 		row.Message = c.Problems[0].Cause
 	} else if !c.Ready {
 		row.Message = c.Message
+	} else if c.Checkout != nil {
+		row.Message = c.Checkout.Message
 	}
+	row.Agentless = c.Freshness != nil && c.Freshness.Agentless
 	pages := map[reconcile.ProblemKind]string{"operation": "/operations", "backup": "/backups"}
 	for _, p := range c.Problems {
 		if f := (flag{problemBadge(p), row.URL + pages[p.Kind]}); len(row.Flags) < maxFlags && !slices.Contains(row.Flags, f) {

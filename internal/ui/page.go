@@ -55,6 +55,10 @@ type clusterHeader struct {
 	// Stored is set if the status is the result of a finished run, and NotObserved may say why.
 	Stored      bool
 	NotObserved string
+	// Agentless is set if 'ichor apply' manages the cluster, and Observed if this process has read the machines.
+	Agentless, Observed bool
+	// Checkout is the local commit that has not reached the cluster, or nil.
+	Checkout *reconcile.CheckoutStatus
 }
 
 // message is the content of a page that only explains something.
@@ -99,7 +103,13 @@ func (p *page) Link(c statefile.Commit) commitLink {
 func (p *page) enter(c *reconcile.ClusterStatus) {
 	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
 	p.Cluster.Summary = c.Detail()
+	p.Cluster.Checkout = c.Checkout
+	if c.Checkout != nil && c.Ready {
+		p.Cluster.Summary = c.Health.Message // The cluster's message would claim that it is in sync with Git.
+	}
 	if f := c.Freshness; f != nil {
+		p.Cluster.Agentless = f.Agentless
+		p.Cluster.Observed = f.Observed
 		p.Cluster.Stale, p.Cluster.StaleBecause = f.Stale, f.Problem
 		p.Cluster.Stored, p.Cluster.NotObserved, p.ShowsStored = f.Stored(), f.NotObserved, f.Stored()
 	}
@@ -132,11 +142,8 @@ func (s *Site) Explain(w http.ResponseWriter, r *http.Request, code int, title, 
 	s.writePage(w, p)
 }
 
-// heartbeat returns when an agent last confirmed the status, corrected for clock skew.
+// heartbeat returns when an agent or a run last confirmed the status, corrected for clock skew.
 func heartbeat(c *reconcile.ClusterStatus, now time.Time) instant {
-	if f := c.Freshness; f != nil && f.Observed {
-		return instantOf(now, now)
-	}
 	if f := c.Freshness; f != nil && f.ConfirmedAt != "" {
 		return instantOf(now.Add(-time.Duration(f.AgeSeconds)*time.Second), now)
 	}

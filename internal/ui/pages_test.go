@@ -215,3 +215,15 @@ func TestCommits_LinkToTheForge(t *testing.T) {
 	f.data.Agent.Commit = "../../settings"
 	require.NotContains(t, f.get(t, "/").html, f.CommitURL, "a forged hash must not become a link")
 }
+
+func TestPages_UnappliedCommitWithoutAgent(t *testing.T) {
+	c := healthy("prod", 0)
+	c.Lease.Holder = ""
+	c.Freshness = &reconcile.Freshness{ConfirmedAt: ago(time.Hour), AgeSeconds: 3600, Once: true, Agentless: true, Observed: true}
+	c.Checkout = &reconcile.CheckoutStatus{Message: "HEAD (abc) is not applied to prod", Command: "ichor apply"}
+	f := newFixture(c)
+	require.Regexp(t, "is not applied to prod.*OutOfSync.*No agent", f.get(t, "/").text())
+	text := f.get(t, "/clusters/prod").text()
+	require.Regexp(t, "OutOfSync.*is not applied to prod.*ichor apply.*Agent None Last run 60 min ago", text)
+	require.NotRegexp(t, "Synced|in sync with Git|Heartbeat", text)
+}

@@ -87,12 +87,35 @@ func TestLaptop_ObservesTheMachines(t *testing.T) {
 	l.shown("docs/guides/sick-node.md", out)
 	l.shown("docs/guides/troubleshooting.md", out+l.run(0, "cd fleet; ichor check || true"))
 	require.Regexp(t, `(?s)health: Degraded: 1 of 2.*observed just now`, out)
-	require.Contains(t, l.run(0, "ichor status"), "not live", "there is no checkout here")
+	require.Contains(t, l.run(1, "ichor status"), "Degraded: 1 of 2", "it uses the saved checkout")
+	require.Contains(t, l.run(1, "cd fleet/clusters/prod/machines; ichor status --verbose"), "state integrity checked")
+	require.Regexp(t, `(?s)health: Unknown.*cannot be observed`, l.run(1, "ichor status --fleet nas"))
 	require.NotContains(t, l.run(0, "cd fleet; ichor node remove w-1 --gone --dry-run"), "responds")
 	l.run(0, "cd fleet; ichor apply --yes")
 	l.farm.Node("w-1").PowerOn()
 	require.Contains(t, l.run(0, "cd fleet; ichor status --wait 5m"), "Healthy: 2 of 2")
 	l.run(0, "cd fleet; ichor node reboot w-1 --dry-run")
+
+	// A reboot that no run has seen is over once the machine is healthy.
+	l.run(0, "cd fleet; ichor apply --yes")
+	require.NoError(t, l.farm.Node("w-1").PowerOff())
+	l.farm.Node("w-1").PowerOn()
+	require.Contains(t, l.run(0, "ichor status --wait 2m"), "Healthy: 2 of 2")
+
+	l.run(0, "cd fleet; echo change >> README.md; git commit -qam change")
+	command := regexp.MustCompile(`"command": "(ichor apply .*)"`).FindStringSubmatch(l.run(0, "ichor status -o json"))
+	require.NotNil(t, command)
+	require.NotContains(t, l.run(0, command[1]+" --yes; ichor status"), "checkout:")
+
+	l.run(0, `git init -q --bare -b main remote.git; ichor config set agent.repo "file://$PWD/remote.git"
+cd fleet; git remote add origin ../remote.git; git push -qu origin main; git commit -q --allow-empty -m unpushed`)
+	agent := l.startProcess("agent", []string{"agent", "--listen", "none", "--log-format", "json"}, l.env)
+	agent.awaitSaying(0, `"held":true`)
+	l.run(0, `until ichor status -o json | grep -q '"unpushed": true'; do sleep 1; done`)
+	require.Regexp(t, `Waiting for .*HEAD \(\w+\) is not pushed; run: git push`, l.run(1, "cd fleet; ichor status --wait 2s --commit HEAD"))
+	agent.stop(syscall.SIGTERM)
+	require.NoError(t, l.farm.Node("w-1").PowerOff())
+	require.Regexp(t, `(?s)Degraded: 1 of 2.*observed just now`, l.run(1, "ichor status"))
 }
 
 func TestLaptop_GitHistory(t *testing.T) {
@@ -188,6 +211,7 @@ func TestLaptop_UI(t *testing.T) {
 	require.NoError(t, l.farm.Node("w-1").PowerOff())
 	s.tab.Open(s.base + "/clusters/prod")
 	s.tab.WaitText("#machines h2", "1 of 2 healthy")
+	s.tab.WaitText("#checkout", "ichor apply")
 	_, code := server.stop(syscall.SIGINT)
 	require.Zero(t, code)
 }

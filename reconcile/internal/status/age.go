@@ -33,6 +33,10 @@ type Freshness struct {
 	// dates from ConfirmedAt. Otherwise NotObserved may say why it could not.
 	Observed    bool   `json:"observed,omitempty"`
 	NotObserved string `json:"notObserved,omitempty"`
+	// AgentDown means that the reader observed the machines for an agent whose own status has expired.
+	AgentDown bool `json:"agentDown,omitempty"`
+	// ByApply means that 'ichor apply' manages the cluster, whether or not it is running.
+	ByApply bool `json:"-"`
 	// Running means that a process renews the lease. HostsAgent means that the cluster runs its own agent.
 	Running    bool `json:"-"`
 	HostsAgent bool `json:"-"`
@@ -42,6 +46,25 @@ type Freshness struct {
 
 // Stored reports whether the status is the result of a finished run, which nothing keeps current.
 func (f Freshness) Stored() bool { return f.Once && !f.Running && !f.Observed && !f.Stale }
+
+// unobservable reports whether only the reader could have observed the machines, and failed to.
+func (f Freshness) unobservable() bool { return f.Agentless && f.NotObserved != "" }
+
+// tooOld reports whether the stored status has expired. See [ClusterStatus.Expire] for maxAge.
+func (f Freshness) tooOld(maxAge time.Duration) bool {
+	age := time.Duration(f.AgeSeconds) * time.Second
+	switch {
+	case f.ConfirmedAt == "":
+		return true
+	case maxAge > 0:
+		return age >= maxAge
+	case f.unobservable():
+		return true
+	case f.Once:
+		return false
+	}
+	return age >= DefaultMaxAge
+}
 
 // FreshnessOf returns the age of a state at the reader's time now.
 func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Freshness {
@@ -54,7 +77,8 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 	}
 	dead := h.Lease.Held && now.Sub(h.RenewedAt) > statefile.LeaseTTL
 	f := &Freshness{ConfirmedAt: OptionalTime(confirmed), Once: h.Once && !dead, Running: h.Lease.Held && !dead, HostsAgent: s.AgentOn != ""}
-	f.Agentless = h.Runner == statefile.RunnerApply && !f.Running
+	f.ByApply = h.Runner == statefile.RunnerApply
+	f.Agentless = f.ByApply && !f.Running
 	if !confirmed.IsZero() {
 		f.AgeSeconds = int64(max(0, now.Sub(confirmed)) / time.Second)
 	}
@@ -77,13 +101,14 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 }
 
 // Expire returns the status with everything Unknown if it is older than maxAge. A maxAge of zero
-// means DefaultMaxAge, and no limit for the result of `agent --once`.
+// means DefaultMaxAge, and no limit for the result of `agent --once`. The result of 'ichor apply'
+// then expires as soon as an attempt to observe the machines fails.
 func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 	if c.Freshness == nil || c.Freshness.Stale || c.Freshness.Observed || c.Reason == "NoCluster" {
 		return c
 	}
 	f, limit := *c.Freshness, cmp.Or(maxAge, DefaultMaxAge)
-	if f.ConfirmedAt != "" && (time.Duration(f.AgeSeconds)*time.Second < limit || f.Once && maxAge == 0) {
+	if !f.tooOld(maxAge) {
 		return c
 	}
 	f.Stale, c.Freshness, c.Etcd = true, &f, nil
@@ -91,7 +116,9 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 		*ready, *reason, *message = false, reasonUnknown, "last reported as "+cmp.Or(*reason, reasonUnknown)
 	}
 	unknown(&c.Ready, &c.Reason, &c.Message)
-	c.Message = fmt.Sprintf("no agent has confirmed the status within %s; %s", limit, c.Message)
+	if !f.unobservable() {
+		c.Message = fmt.Sprintf("no agent has confirmed the status within %s; %s", limit, c.Message)
+	}
 	c.Machines, c.Backups = slices.Clone(c.Machines), slices.Clone(c.Backups)
 	for n := range c.Machines {
 		m := &c.Machines[n]

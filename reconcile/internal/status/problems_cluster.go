@@ -21,10 +21,8 @@ func AgentProblem(reasonName, cause, cluster string) Problem {
 
 func (c *ClusterStatus) agentProblems() (list []Problem) {
 	switch {
-	case c.stale():
-		p := AgentProblem(reasonUnknown, cmp.Or(c.Freshness.Problem, c.Message), c.Name)
-		p.Since = c.Freshness.ConfirmedAt
-		list = append(list, p)
+	case c.unconfirmed():
+		list = append(list, c.unconfirmedProblem())
 	case reason.Status.Of(c.Reason).Is(reason.StopsAgent):
 		p := AgentProblem(c.Reason, c.Message, c.Name)
 		p.Since = OptionalTime(c.since)

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -24,8 +25,13 @@ type StatusReader struct {
 	Shards *ShardCache
 	// History also reads ClusterStatus.History, at the cost of one request per cluster.
 	History bool
-	// Observe, if set, updates the state of a cluster that has no agent from its machines.
+	// Observe, if set, updates the state of a cluster from its machines if no agent or run is doing so.
 	Observe func(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error)
+	// Grace is for a reader that follows another process. For this long, it relies on an agent that
+	// may be restarting, and on a finished run if the machines cannot be observed.
+	Grace time.Duration
+	// Checkout, if set, returns ClusterStatus.Checkout.
+	Checkout func(*ClusterStatus) *CheckoutStatus
 }
 
 // Read reads the status of the named clusters.
@@ -64,14 +70,16 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 	heartbeat := r.Shards.heartbeat(ctx, r.Store, name, r.Now)
 	freshness := FreshnessOf(state, heartbeat, r.Now())
 	freshness.Shared = strings.HasPrefix(r.Store.Location(), "s3://")
-	if freshness.Agentless && r.Observe != nil && state.Ready.Reason != "NoCluster" {
+	if r.shouldObserve(freshness) && state.Ready.Reason != "NoCluster" {
 		if observed, details, err := r.Observe(ctx, state); err != nil {
 			freshness.NotObserved = err.Error()
 		} else {
 			if stored := heartbeat.Details; stored != nil {
 				details.Snapshots, details.Reasons = stored.Snapshots, stored.Reasons
+				details.Revision = stored.Revision
 			}
 			state, heartbeat.Details, freshness.Observed = observed, details, true
+			freshness.AgentDown = !freshness.Agentless && freshness.tooOld(r.MaxAge)
 		}
 	}
 	one := StatusOf(state, &heartbeat.Lease)
@@ -84,7 +92,28 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 		one.History, one.Reverts = journal.Entries, journal.Reverts
 	}
 	AddHeartbeat(&one, heartbeat)
+	if r.shouldObserve(freshness) {
+		one.markOverdueBackups(r.Now())
+		one.Assess()
+	}
+	if r.Checkout != nil {
+		one.Checkout = r.Checkout(&one)
+	}
+	if freshness.Agentless {
+		return one.Expire(cmp.Or(r.MaxAge, r.Grace)), nil
+	}
 	return one.Expire(r.MaxAge), nil
+}
+
+// shouldObserve reports whether the reader must stand in for an agent.
+func (r StatusReader) shouldObserve(f *Freshness) bool {
+	if r.Observe == nil || f.Running {
+		return false
+	}
+	if f.Agentless || f.Once {
+		return true
+	}
+	return r.Grace == 0 || f.tooOld(r.Grace)
 }
 
 // WriteJSON writes any part of a status as `ichor status -o json` does.

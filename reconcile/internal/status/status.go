@@ -32,6 +32,8 @@ type ClusterStatus struct {
 	// Health and Sync separate what Ready combines.
 	Health Health `json:"health"`
 	Sync   Sync   `json:"sync"`
+	// Checkout is nil unless the reader's checkout has a commit that has not reached the cluster.
+	Checkout *CheckoutStatus `json:"checkout,omitempty"`
 	// Problems lists what is wrong, worst first.
 	Problems []Problem `json:"problems"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".

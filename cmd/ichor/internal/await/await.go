@@ -105,11 +105,21 @@ func (g *Goal) AwaitsOnlyHealth(c *reconcile.ClusterStatus) bool {
 	commit, _ := g.outcome(c)
 	last := c.Sync.LastSuccessful
 	operates := slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool { return op.Phase == string(statefile.OperationRunning) })
-	return last != nil && last.Hash == commit && !operates && pendingBackup(c) == "" && c.Health.Status != "Healthy"
+	delivered := last != nil && last.Hash == commit
+	if c.Observing { // No commit succeeds in observe mode.
+		delivered = c.Revision.Applied == commit
+	}
+	if !delivered || operates {
+		return false
+	}
+	return pendingBackup(c) == "" && c.Health.Status != "Healthy"
 }
 
 // outcome returns the commit that counts for a cluster, and its outcome.
 func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutcome) {
+	if local := c.Checkout; local != nil && local.Unpushed && local.Head.Hash == g.commit {
+		return g.commit, statefile.CommitOutcome{Result: statefile.ResultPending, Message: local.String()}
+	}
 	if g.commit != "" {
 		if outcome := c.OutcomeOf(g.commit); outcome.Result != statefile.ResultSuperseded {
 			return g.commit, outcome

@@ -113,3 +113,13 @@ func TestCheck_WaitsForEveryClusterInTheCommit(t *testing.T) {
 		require.Zero(t, goal.Check(readyAt(goal.commit)), "only the named clusters count")
 	}
 }
+
+func TestAwaitsOnlyHealth_InObserveMode(t *testing.T) {
+	c := &readyAt("a").Clusters[0]
+	c.Observing = true
+	c.Ready = false
+	c.Health.Status = "Degraded"
+	c.Sync.LastSuccessful = nil
+	require.True(t, (&Goal{}).AwaitsOnlyHealth(c))
+	require.False(t, (&Goal{commit: "b"}).AwaitsOnlyHealth(c))
+}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/scrub"
@@ -46,6 +47,8 @@ type Config struct {
 	Approver string
 	Observe  func(ctx context.Context, address string) talos.Observation
 
+	// Head, if set, is the checkout to compare the clusters with.
+	Head localhead.Options
 	// Foreground, if set, acts for the clusters that have no agent.
 	Foreground Foreground
 

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localhead"
 	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -35,6 +36,7 @@ type source struct {
 	config  Config
 	sealers *sealers
 	names   cached[[]string]
+	head    cached[*localhead.Head]
 	shards  reconcile.ShardCache
 	reads   *semaphore.Weighted
 
@@ -134,6 +136,10 @@ func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatu
 	if s.config.Foreground != nil {
 		reader.Observe = s.config.Foreground.Observe
 	}
+	head, _, _ := s.head.get(ctx, s.config.Clock, statusTTL, func(context.Context) (*localhead.Head, error) {
+		return localhead.Read(s.config.Head), nil
+	})
+	reader.Checkout = head.Compare
 	status, err := reader.Read(ctx, []string{name})
 	if errors.Is(err, statefile.ErrNotFound) {
 		return nil, nil

@@ -20,6 +20,7 @@ var keys = map[string]kind{
 	"revoked-signers":   {path: true},
 	"key":               {path: true},
 	"certificate":       {path: true},
+	"checkout":          {path: true},
 	"path":              {list: true},
 	"node-proxy":        {list: true},
 	"backup-root":       {path: true},

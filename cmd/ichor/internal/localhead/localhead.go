@@ -1,0 +1,123 @@
+// Package localhead compares the HEAD of the user's checkout with the commit that a cluster has.
+package localhead
+
+import (
+	"fmt"
+	"sync"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Options locate a checkout.
+type Options struct {
+	Dir string
+	// Watched is set if the agent reads this checkout instead of its remote.
+	Watched bool
+	// Apply and Push are the shell commands that apply and push HEAD.
+	Apply, Push string
+}
+
+// Head is a checkout's HEAD at one moment. It uses no network, and is safe for concurrent use.
+type Head struct {
+	options  Options
+	checkout *gitsource.Checkout
+	revision *gitsource.Revision
+
+	// The clusters of a fleet mostly ask the same questions, so the answers are kept.
+	mu        sync.Mutex
+	fleet     *schema.Fleet
+	relations map[string]relation
+	sameFiles map[string]bool
+}
+
+// Read returns nil if there is no checkout, or if it has no commit.
+func Read(options Options) *Head {
+	if options.Dir == "" {
+		return nil
+	}
+	checkout, err := gitsource.OpenCheckout(options.Dir)
+	if err != nil {
+		return nil
+	}
+	revision, err := checkout.Revision("HEAD")
+	if err != nil {
+		return nil
+	}
+	return &Head{options: options, checkout: checkout, revision: revision, relations: map[string]relation{}, sameFiles: map[string]bool{}}
+}
+
+// Compare returns nil unless HEAD is known not to have reached the cluster. h may be nil.
+func (h *Head) Compare(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
+	if h == nil {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	attempted := h.relationOf(c.Sync.Attempted.Hash)
+	if attempted.hasHead() || !h.declares(c) {
+		return nil
+	}
+	if c.Freshness.ByApply {
+		if attempted == unknown || h.hasFilesOf(c.Sync.Attempted.Hash) {
+			return nil
+		}
+		return h.report("is not applied to "+c.Name, h.options.Apply)
+	}
+	if unpushed := h.compareWithBranch(c.Branch); unpushed != nil {
+		return unpushed
+	}
+	if attempted == unknown {
+		return nil // The cluster may have a later commit that was not fetched.
+	}
+	return h.report("is not applied to "+c.Name+" yet", "")
+}
+
+// compareWithBranch returns nil unless the branch that the agent watches is known to lack HEAD.
+func (h *Head) compareWithBranch(branch *statefile.Branch) *reconcile.CheckoutStatus {
+	if branch == nil || branch.Name == "" {
+		return nil
+	}
+	for _, commit := range branch.Commits {
+		if commit.Hash == h.revision.Commit {
+			return nil
+		}
+	}
+	local := h.relationOf("refs/heads/" + branch.Name)
+	watched := h.relationOf("refs/remotes/origin/" + branch.Name)
+	if h.options.Watched {
+		watched = local
+	}
+	if watched != lacksHead {
+		return nil
+	}
+	status := h.report("is not merged into "+branch.Name+", which the agent watches", "")
+	if local == isHead {
+		status = h.report("is not pushed", h.options.Push)
+	}
+	status.Unpushed = true
+	return status
+}
+
+func (h *Head) report(predicate, command string) *reconcile.CheckoutStatus {
+	r := h.revision
+	return &reconcile.CheckoutStatus{
+		Head:    statefile.Commit{Hash: r.Commit, Subject: r.Subject, Author: r.Author},
+		Message: fmt.Sprintf("HEAD (%.12s) %s", r.Commit, predicate),
+		Command: command,
+	}
+}
+
+// declares is false in the checkout of another fleet, even if that has a cluster of the same name.
+func (h *Head) declares(c *reconcile.ClusterStatus) bool {
+	if h.fleet == nil {
+		h.fleet, _ = schema.Load(h.revision.Tree, []string{"."}) // Validation reports the problems.
+	}
+	if cluster := h.fleet.Cluster(c.Name); cluster != nil {
+		return cluster.Spec.ID == c.ID
+	}
+	// HEAD may have broken or deleted the cluster's file.
+	return c.Reason != "NoCluster" && h.relationOf(c.Sync.Attempted.Hash) == lacksHead
+}

@@ -1,0 +1,75 @@
+package localhead
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestCompare(t *testing.T) {
+	tier.Integration(t)
+	const id = "1f3a9c0d2b4e6f78"
+	options := Options{Dir: t.TempDir(), Apply: "ichor apply", Push: "git push"}
+	git := func(args ...string) string {
+		out, err := exec.Command("git", append([]string{"-C", options.Dir, "-c", "user.name=Test", "-c", "user.email=test@example.com"}, args...)...).CombinedOutput()
+		require.NoError(t, err, string(out))
+		return strings.TrimSpace(string(out))
+	}
+	commit := func(name, content string) string {
+		file := filepath.Join(options.Dir, name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
+		require.NoError(t, os.WriteFile(file, []byte(content), 0o600))
+		git("add", "-A")
+		git("commit", "-m", name)
+		return git("rev-parse", "HEAD")
+	}
+	push := func() { git("update-ref", "refs/remotes/origin/main", "HEAD") }
+	c := &reconcile.ClusterStatus{Name: "prod", ID: id, Freshness: &reconcile.Freshness{ByApply: true}, Branch: &statefile.Branch{Name: "main"}}
+	compare := func(attempted string) string {
+		c.Sync.Attempted.Hash = attempted
+		status := Read(options).Compare(c)
+		if status == nil {
+			return ""
+		}
+		_, text, _ := strings.Cut(status.String(), ") ")
+		return text
+	}
+	unfetched := strings.Repeat("a", 40)
+	require.Empty(t, compare(unfetched), "there is no checkout")
+
+	git("init", "-b", "main")
+	first := commit("prod.yaml", fleettest.Cluster("prod", id, "10.0.0.10", 1))
+	push()
+	require.Empty(t, compare(first))
+	commit("operations/backup.yaml", "")
+	require.Empty(t, compare(first), "an operation is no change")
+	commit("patch.yaml", "machine: {}")
+	require.Equal(t, "is not applied to prod; run: ichor apply", compare(first))
+
+	c.Freshness.ByApply = false
+	require.Equal(t, "is not pushed; run: git push", compare(first))
+	require.Equal(t, "is not pushed; run: git push", compare(unfetched))
+	options.Watched = true
+	require.Equal(t, "is not applied to prod yet", compare(first))
+	options.Watched = false
+	push()
+	require.Equal(t, "is not applied to prod yet", compare(first))
+	require.Empty(t, compare(unfetched))
+
+	git("switch", "-c", "topic")
+	later := commit("prod.yaml", "broken: [")
+	require.Equal(t, "is not merged into main, which the agent watches", compare(first))
+	git("switch", "main")
+	require.Empty(t, compare(later), "the checkout is only behind")
+	c.ID = "another fleet"
+	require.Empty(t, compare(first))
+}

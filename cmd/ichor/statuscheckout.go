@@ -1,0 +1,64 @@
+package main
+
+import (
+	"cmp"
+	"os"
+
+	"ichor.maesh.dev/cmd/ichor/internal/localhead"
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/schema"
+)
+
+// defaultCheckout returns the fleet that contains the working directory, or else the checkout that
+// was saved for the state.
+func (a *app) defaultCheckout(state string) string {
+	if checkout, err := gitsource.OpenCheckout("."); err == nil && declaresClusters(checkout) {
+		if fleet, _ := loadTree("."); len(fleet.Clusters) > 0 {
+			return "." // The repository may hold several fleets.
+		}
+		return checkout.Dir
+	}
+	config, err := userconfig.Load(a.getenv)
+	if err != nil || config.Differs("state", state) {
+		return "."
+	}
+	return cmp.Or(savedCheckout(config), ".")
+}
+
+func declaresClusters(checkout *gitsource.Checkout) bool {
+	head, err := checkout.Revision("HEAD")
+	if err != nil {
+		return false
+	}
+	fleet, _ := schema.Load(head.Tree, []string{"."})
+	return len(fleet.Clusters) > 0
+}
+
+// savedCheckout returns the directory of the checkout that the config file names, or "".
+func savedCheckout(config *userconfig.File) string {
+	if dir := cmp.Or(config.Get("checkout")...); dir != "" {
+		return dir
+	}
+	if checkout := watchedCheckout(cmp.Or(config.Get("agent.repo")...)); checkout != nil {
+		return checkout.Dir
+	}
+	return ""
+}
+
+// headOptions describes the checkout at dir, with commands that work in the working directory.
+func (a *app) headOptions(dir string) localhead.Options {
+	checkout, err := gitsource.OpenCheckout(dir)
+	if err != nil {
+		return localhead.Options{}
+	}
+	options := localhead.Options{Dir: dir, Watched: a.agentWatches(dir), Apply: a.nextCommand("apply"), Push: "git push"}
+	if here, err := os.Getwd(); err == nil && resolved(here) == resolved(checkout.Dir) {
+		return options
+	}
+	options.Push = "git -C " + quoted(checkout.Dir) + " push"
+	if a.typed["fleet"] == nil && dir != "." {
+		options.Apply += " --fleet " + quoted(dir)
+	}
+	return options
+}

@@ -1,0 +1,21 @@
+package status
+
+import "ichor.maesh.dev/statefile"
+
+// CheckoutStatus describes a commit in the reader's checkout that has not reached the cluster.
+type CheckoutStatus struct {
+	Head statefile.Commit `json:"head"`
+	// Unpushed means that the commit is not on the branch that the agent watches.
+	Unpushed bool   `json:"unpushed"`
+	Message  string `json:"message"`
+	// Command is the shell command that sends the commit to the cluster, if there is one.
+	Command string `json:"command,omitempty"`
+}
+
+// String returns the message and the command.
+func (c CheckoutStatus) String() string {
+	if c.Command == "" {
+		return c.Message
+	}
+	return c.Message + "; run: " + c.Command
+}

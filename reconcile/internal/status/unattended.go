@@ -1,0 +1,64 @@
+package status
+
+import (
+	"cmp"
+	"time"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/keeper"
+)
+
+// markOverdueBackups judges the age of the newest snapshots, as a running agent would.
+func (c *ClusterStatus) markOverdueBackups(now time.Time) {
+	if c.Reason == "ShutDown" || c.Reason == "NoCluster" {
+		return
+	}
+	for n := range c.Backups {
+		b := &c.Backups[n]
+		since, scheduled := b.overdueAt()
+		if !scheduled || now.Before(since) {
+			continue
+		}
+		v := keeper.Verdict{Reason: "Stale", Message: "a snapshot is overdue, because no agent runs the schedule; the newest is from " + b.LastSuccess}
+		b.Ready = false
+		b.Reason = v.Reason
+		b.Message = v.Message
+		b.since = since
+	}
+}
+
+// overdueAt returns when the newest snapshot becomes too old. It returns false for a backup that is
+// suspended, or that already reports why it takes no snapshots.
+func (b BackupStatus) overdueAt() (time.Time, bool) {
+	succeeded := b.Ready || b.Reason == "DrillFailed"
+	if !succeeded || b.Suspended || b.LastSuccess == "" {
+		return time.Time{}, false
+	}
+	schedule, err := backup.ParseSchedule(b.Schedule)
+	if err != nil {
+		return time.Time{}, false
+	}
+	at := schedule.StaleAt(ParseTime(b.LastSuccess))
+	return at, !at.IsZero()
+}
+
+// unconfirmed reports whether the status has expired, or is current only because its reader stood in for the agent.
+func (c *ClusterStatus) unconfirmed() bool {
+	return c.stale() || c.Freshness != nil && c.Freshness.AgentDown
+}
+
+// unconfirmedProblem says why no process confirms the status.
+func (c *ClusterStatus) unconfirmedProblem() Problem {
+	f := c.Freshness
+	p := AgentProblem(reasonUnknown, cmp.Or(f.Problem, c.Message), c.Name)
+	p.Since = f.ConfirmedAt
+	switch {
+	case f.Observed:
+		p.Title = "the agent is down, so no commit is applied and no backup is taken"
+	case f.unobservable():
+		p.Title = "the machines cannot be observed"
+		p.Cause = f.NotObserved
+		p.Remedy = "pass the cluster's identity with --age-identity, and an up-to-date checkout with --fleet"
+	}
+	return p
+}
