@@ -134,6 +134,9 @@ func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
 	if refused := w.contract.Refused(); len(refused) > 0 {
 		return restAfterRefusal(report, refused, limits)
 	}
+	if w.pin != nil && w.pin.outdated {
+		return status.Rest{}
+	}
 	if report.Blocked {
 		return status.RestOfBlocked(report.Ready.Reason, limits)
 	}

@@ -11,6 +11,8 @@ import (
 // pin keeps a cluster on its applied commit while it runs the operations of another.
 type pin struct {
 	applied, operations *gitsource.Revision
+	// outdated is set once the cluster is found on other files, which ends the run.
+	outdated bool
 }
 
 // selectCommits checks that the source has the commits of a run, and pins its workers if it asks for that.
@@ -50,10 +52,25 @@ func (w *worker) head() (*gitsource.Revision, string) {
 
 // selectPinned selects the applied commit. It fails if another process has moved the cluster since the run's plan.
 func (w *worker) selectPinned(current statefile.RevisionState) error {
-	if current.Applied != w.pin.applied.Commit {
+	if current.Applied != w.pin.applied.Commit && !w.movePin(current.Applied) {
+		w.pin.outdated = true
 		return trouble("NotDone", "the run was planned for commit %.12s, and the cluster is now on %.12s", w.pin.applied.Commit, current.Applied)
 	}
 	w.good = w.agent.history.Load(w.pin.applied)
 	w.selection = revisions.Selection{Good: w.good, Ignored: current.NotYet, Verified: current.Verified}
 	return nil
+}
+
+// movePin pins the stored commit if it has the planned files. An agent that dies may not have stored its last commit.
+func (w *worker) movePin(commit string) bool {
+	stored, err := w.agent.source.At(commit)
+	if err != nil {
+		return false
+	}
+	history := w.agent.history
+	if !SameDeclaration(history.Load(stored).Fleet, history.Load(w.pin.applied).Fleet, w.name) {
+		return false
+	}
+	w.pin.applied = stored
+	return true
 }
