@@ -108,6 +108,9 @@ func (r *Runner) ConfirmMore(ctx context.Context, p *OperationPlan) error {
 func (p *OperationPlan) agreement(digests []string) agreement {
 	agreed := agreeOnAll([]clusterPlan{p.cluster})
 	if p.More != "" {
+		if p.proposal.LeavesChanges() {
+			agreed.only = digests // A later commit may revert the change, so it must reach no further machine.
+		}
 		return agreed
 	}
 	agreed.contracts[p.cluster.Name] = contract.New(p.cluster.Terms.OnlyFor(digests...))

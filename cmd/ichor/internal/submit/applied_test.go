@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"testing/fstest"
@@ -10,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 func TestNeedsNewest(t *testing.T) {
@@ -33,13 +35,42 @@ func TestNeedsNewest(t *testing.T) {
 	}{
 		{runop.Request{Kind: schema.OperationEtcdBackup}, nil},
 		{runop.Request{Kind: schema.OperationEtcdRestore}, nil},
-		{runop.Request{Kind: schema.OperationNode, Action: schema.ActionReboot}, nil},
-		{runop.Request{Kind: schema.OperationNode, Action: schema.ActionUpgrade}, []string{"revert"}},
+		{runop.Request{Kind: schema.OperationNode, Action: schema.ActionShutdown}, nil},
 		{runop.Request{Kind: schema.OperationCARotation}, []string{"new CA"}},
 		{runop.Request{Kind: schema.OperationAdoptCluster}, []string{"patch", "revert", "new CA"}},
 	} {
 		for name, newest := range later {
-			require.Equal(t, slices.Contains(test.needs, name), needsNewest(test.request, applied, newest), "%s %s after a %s", test.request.Kind, test.request.Action, name)
+			require.Equal(t, slices.Contains(test.needs, name), needsNewest(test.request, rollout{state: &statefile.State{}}, applied, newest), "%s %s after a %s", test.request.Kind, test.request.Action, name)
 		}
 	}
+}
+
+func TestNeedsNewest_RebootAndUpgrade(t *testing.T) {
+	declare := func(metadata, spec string) declaration {
+		text := fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
+kind: TalosCluster
+metadata: {name: prod, %s}
+spec: {id: 1f3a9c0d2b4e6f78, endpoint: "https://10.0.0.10:6443", talosVersion: v1.13.6, kubernetesVersion: v1.36.2, contract: v1.13,
+  controlPlane: {count: 1}, secrets: {file: secrets.age}, %s}
+`, metadata, spec)
+		fleet, problems := schema.Load(fstest.MapFS{"cluster.yaml": {Data: []byte(text)}}, []string{"."})
+		require.Len(t, fleet.Clusters, 1, problems)
+		return declaration{fleet, &runop.Target{Cluster: reconcile.Cluster{Object: fleet.Clusters[0]}, Machine: &schema.TalosMachine{}}}
+	}
+	state := &statefile.State{Machines: map[string]*statefile.MachineState{
+		"in-sync": {Ready: statefile.Condition{Status: true}},
+		"waiting": {Ready: statefile.Condition{Reason: "RebootRequired"}},
+	}}
+	applied := declare("", "patches: {all: [{inline: {machine: {env: {A: b}}}}]}")
+	needs := func(machine string, newest declaration) bool {
+		return needsNewest(runop.Request{Kind: schema.OperationNode, Action: schema.ActionReboot, Target: machine}, rollout{state: state}, applied, newest)
+	}
+	upgrade := runop.Request{Kind: schema.OperationNode, Action: schema.ActionUpgrade, Target: "in-sync"}
+	require.False(t, needsNewest(upgrade, rollout{state: state}, applied, applied))
+	require.True(t, needsNewest(upgrade, rollout{state: state}, applied, declare("", "")))
+	require.False(t, needs("in-sync", declare("", "")))
+	require.False(t, needs("waiting", applied))
+	require.True(t, needs("waiting", declare("", "")), "it would boot a config that is reverted")
+	require.True(t, needs("in-sync", declare("annotations: {ichor.maesh.dev/paused: x}", "")))
+	require.True(t, needs("in-sync", declare("", "mode: observe")))
 }

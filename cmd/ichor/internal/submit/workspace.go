@@ -61,6 +61,8 @@ type Workspace struct {
 	checkout  *gitsource.Checkout // nil if opened by URL
 	revision  *gitsource.Revision
 	roots     []string
+	// leavesChanges is set if Fleet is that of the applied commit, and later commits change the cluster.
+	leavesChanges bool
 }
 
 var (
