@@ -23,7 +23,9 @@ func (l laptop) operateBesideUnappliedCommit(t *testing.T) {
 	require.Contains(t, inFleet(2, "ichor backup now --yes --follow"), "nothing is queued")
 	require.Equal(t, before, inFleet(0, "rm .git/hooks/pre-commit; "+queue))
 
-	require.Contains(t, l.run(0, restore+" --confirm prod"), "without the later changes to prod")
+	interrupted := l.run(3, restore+` --confirm prod & until grep -qE '"marked": ?true' ~/.local/state/ichor/prod/state.json; do sleep 0.2; done; kill $!; wait $!`)
+	require.Contains(t, interrupted, "without the later changes to prod")
+	require.Regexp(t, `(?s)was interrupted.*restored etcd from.*not committed`, inFleet(2, "ichor apply --yes"))
 	inFleet(0, "git checkout -q .; git revert --no-edit typo")
 	require.Equal(t, commit, inFleet(0, applied))
 	out := inFleet(2, "ichor apply")

@@ -1,6 +1,7 @@
 package foreground
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,9 +24,12 @@ import (
 func (r *Runner) Apply(ctx context.Context, args []string) error {
 	target, err := r.target(ctx, args)
 	if err != nil {
-		return err
+		return cmp.Or(r.continueRestores(ctx, args, ""), err)
 	}
 	if err := r.Host.PrepareState(); err != nil {
+		return err
+	}
+	if err := r.continueRestores(ctx, target.names(), target.head.Commit); err != nil {
 		return err
 	}
 	r.warnUnrecoverable(ctx, target)
@@ -46,8 +50,8 @@ func (r *Runner) Apply(ctx context.Context, args []string) error {
 // showPlans prints the plan with which a run would start.
 func (r *Runner) showPlans(ctx context.Context, target applyTarget) error {
 	_, err := r.planApply(ctx, target, r.Out)
-	if first, is := errors.AsType[*removalsFirstError](err); is {
-		return r.completeRemovals(ctx, first)
+	if first, is := errors.AsType[*operationsFirstError](err); is {
+		return r.completeFirst(ctx, first)
 	}
 	return err
 }
@@ -93,8 +97,8 @@ func (r *Runner) planAndRun(ctx context.Context, target applyTarget) error {
 	var stopped *unlistedError
 	for {
 		agreed, err := r.agreeOnPlan(ctx, target, stopped)
-		if first, is := errors.AsType[*removalsFirstError](err); is {
-			if err := r.completeRemovals(ctx, first); err != nil {
+		if first, is := errors.AsType[*operationsFirstError](err); is {
+			if err := r.completeFirst(ctx, first); err != nil {
 				return err
 			}
 			continue
