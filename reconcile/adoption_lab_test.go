@@ -136,8 +136,8 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 		report := l.run(l.config("agent-1"), func(r Report) bool {
 			return strings.Contains(strings.Join(r.Problems(), "\n"), "ichor cluster bootstrap") && says(map[string]string{"cp-1": "NeedsApproval"})(r)
 		})
-		require.Contains(t, strings.Join(report.Problems(), "\n"), "run 'ichor cluster bootstrap cp-1' if there is nothing to restore")
-		require.Contains(t, saysOf(report, "cp-1").Message, "renew spec.approvalDecision.at")
+		require.Contains(t, strings.Join(report.Problems(), "\n"), "if there is nothing to restore, run 'ichor cluster bootstrap cp-1 --cluster prod'")
+		require.Contains(t, saysOf(report, "cp-1").Message, "ichor approve cp-1 --cluster prod --push")
 		require.Empty(t, l.accepted("ApplyConfiguration"))
 
 		// Somebody says of each machine that it is new. Its config alone bootstraps nothing.

@@ -91,10 +91,12 @@ type Config struct {
 	// RecoverFlags are the flags that give `ichor restore --recover-cluster` the same access as
 	// this agent. They appear in messages that suggest that command.
 	RecoverFlags string
-	Clock        clock.WithTickerAndDelayedExecution
-	Clocks       statefile.Clocks
-	Log          *slog.Logger
-	Scrubber     *scrub.Scrubber
+	// WatchesCheckout is set if the source is a working copy, so that remedies need no push.
+	WatchesCheckout bool
+	Clock           clock.WithTickerAndDelayedExecution
+	Clocks          statefile.Clocks
+	Log             *slog.Logger
+	Scrubber        *scrub.Scrubber
 }
 
 // ShardLease is the lease of one shard. [*statefile.Lease] implements it.

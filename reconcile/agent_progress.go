@@ -55,7 +55,7 @@ func (w *worker) progress() statefile.Progress {
 	forge := w.agent.forgeProblem()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, ForgeProblem: forge, Starts: w.starts, Stop: w.stop}
+	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, Suspect: w.toRevert, ForgeProblem: forge, Starts: w.starts, Stop: w.stop}
 	if p.Current = !w.agent.single && w.failure == "" && (w.agent.clock.Since(w.observedAt) <= passOverdue || w.installing.Load()); !p.Current {
 		p.ObservedAt, p.Once, p.Problem = w.observedAt.UTC(), w.agent.single && !w.observedAt.IsZero(), w.failure
 	}

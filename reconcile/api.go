@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/notice"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
@@ -205,7 +206,7 @@ func WriteJSON(w io.Writer, part any) error { return status.WriteJSON(w, part) }
 
 // Untrusted returns why a machine in maintenance mode must not get a config where it responded, or "".
 func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.Prefix) string {
-	return converge.Untrusted(m, seen, networks)
+	return converge.Untrusted(m, seen, networks).Text(remedy.Renderer{Cluster: m.Spec.ClusterRef.Name})
 }
 
 // GoalTalos is the goal of a Talos upgrade in MachineStatus.Work.

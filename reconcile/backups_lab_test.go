@@ -152,7 +152,7 @@ func TestAFreshClusterWithASnapshotInItsBucketIsNotBootstrapped(t *testing.T) {
 			return len(r.Clusters) > 0 && r.Clusters[0].State != nil && r.Clusters[0].State.Origin == statefile.OriginLost &&
 				strings.Contains(strings.Join(r.Problems(), "\n"), "--recover-cluster")
 		})
-		require.Contains(t, strings.Join(report.Problems(), "\n"), "restore a snapshot with 'ichor restore --recover-cluster'")
+		require.Contains(t, strings.Join(report.Problems(), "\n"), "restore a snapshot with 'ichor restore --recover-cluster --cluster prod'")
 		require.Empty(t, l.accepted("Bootstrap"))
 	})
 }
@@ -189,14 +189,14 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			says    []string
 		}{
 			{"a stream that ends early and looks whole", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.EndEarly}), "Failed",
-				[]string{"member: ", "cp-1: the stream is truncated", "ichor node describe cp-"}},
+				[]string{"member: ", "cp-1: the stream is truncated"}},
 			{"a connection that is cut", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.CutBefore}), "Failed", []string{"member: ", "its stream was interrupted"}},
 			{"an etcd that says why not", inject(talossim.Fault{Method: "EtcdSnapshot", Kind: talossim.Fail, Code: codes.Unavailable, Text: "etcdserver: no leader"}), "Failed",
 				[]string{"member: ", "no leader"}},
 			{"a member that gives no status", inject(talossim.Fault{Method: "EtcdStatus", Kind: talossim.Fail, Code: codes.Unavailable, Text: "no route to etcd"}), "Failed",
 				[]string{"member: ", "cannot read the etcd status of cp-1", "no route to etcd"}},
 			{"a store that answers 503", on("upload snapshot", fmt.Errorf("uploading: %w: it answered 503 SlowDown", statefile.ErrUnavailable)), "Failed",
-				[]string{"store: ", "503", "is up and reachable"}},
+				[]string{"store: ", "503", "the store is unreachable"}},
 			{"a store that can't be listed", on("list", fmt.Errorf("listing: %w (it answered 403 AccessDenied)", statefile.ErrPermission)), "DestinationUnusable",
 				[]string{"store: ", "403", "read, write and list permissions"}},
 			{"an index with a wrong seal", on("get etcd-index.json", &statefile.StateForgedError{Key: "prod/etcd-index.json", Why: "its seal is wrong"}), "IndexForged",

@@ -158,7 +158,7 @@ func (u unasked) kill(t *testing.T, m *mortals, point string, n int) (neededPers
 	w.live(nil, u.over(w))
 	stuck := u.stuck(w.state())
 	if unsent {
-		require.Contains(t, stuck, "the request is not repeated, so power-cycle the machine")
+		require.Contains(t, stuck, "the request is not repeated; power-cycle the machine")
 		for name, m := range w.state().Machines {
 			if m.Ready.Reason == "MendFailed" {
 				w.model.Nodes[name].PowerCycle()

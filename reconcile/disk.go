@@ -11,6 +11,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/placement"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
@@ -20,32 +22,36 @@ import (
 
 // installDisk finds the disk that a first install would take on the machine, as Talos itself would, and says why it is refused:
 // it isn't there, it can't be written, or it holds something and install.wipe isn't true.
-func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.Disk) (path, problem string) {
+func installDisk(m *schema.TalosMachine, wanted config.Provider, disks []talos.Disk) (path string, problem diag.Message) {
 	if wanted.Machine() == nil || wanted.Machine().Install() == nil && wanted.UnattendedInstallConfig() == nil {
-		return "", ""
+		return "", diag.None
 	}
 	switch on, left := earlierTalos(disks); {
 	case left != "":
-		return on, fmt.Sprintf("%s has an earlier Talos installation, which would boot without being reinstalled and keep its %s partition, "+
-			"possibly with another cluster's etcd data, regardless of spec.install.wipe; erase that data with '%s'", on, left, reclaim.Command(m.Spec.ClusterRef.Name, m.Metadata.Name))
+		return on, diag.Newf("%s has an earlier Talos installation, which would boot without being reinstalled and keep its %s partition, "+
+			"possibly with another cluster's etcd data, regardless of spec.install.wipe", on, left).
+			With(reclaim.Remedy(m.Metadata.Name).Bind(remedy.Cluster, m.Spec.ClusterRef.Name).As("erase that data"))
 	case on != "":
-		return on, "" // Talos skips the installation, so no disk is overwritten.
+		return on, diag.None // Talos skips the installation, so no disk is overwritten.
 	}
 	found, problem := matchingDisks(wanted, disks)
-	if problem != "" {
+	if problem != diag.None {
 		return "", problem
 	}
 	wipe := m.Spec.Install != nil && m.Spec.Install.Wipe
 	for _, disk := range found {
 		if disk.ReadOnly {
-			return disk.Path, fmt.Sprintf("its install disk %s is read-only; choose another in spec.install", disk.Path)
+			return disk.Path, diag.Newf("its install disk %s is read-only", disk.Path).With(remedy.Edit("choose another in spec.install"))
 		}
 		if len(disk.Contents) > 0 && !wipe {
-			return disk.Path, fmt.Sprintf("its install disk %s contains %s; erase it with '%s', set spec.install.wipe: true, or choose another disk",
-				disk.Path, strings.Join(disk.Contents, ", "), reclaim.Command(m.Spec.ClusterRef.Name, m.Metadata.Name, disk.Path))
+			return disk.Path, diag.Newf("its install disk %s contains %s", disk.Path, strings.Join(disk.Contents, ", ")).With(
+				reclaim.Remedy(m.Metadata.Name, disk.Path).Bind(remedy.Cluster, m.Spec.ClusterRef.Name).As("erase it"),
+				remedy.Edit("set spec.install.wipe: true"),
+				remedy.Edit("choose another disk"),
+			)
 		}
 	}
-	return found[0].Path, ""
+	return found[0].Path, diag.None
 }
 
 // earlierTalos finds a Talos that is installed, which META shows it, and a partition of it with data that would be there again. Empty: there is none,
@@ -69,10 +75,10 @@ func earlierTalos(disks []talos.Disk) (on, left string) {
 
 // matchingDisks gives the disk named by the config, or all that its selector matches: Talos takes the first of these, in an
 // order that is not promised, so each of them has to be fit.
-func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, string) {
+func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, diag.Message) {
 	path, selector, err := diskChoice(wanted)
 	if err != nil {
-		return nil, "its install.diskSelector is invalid: " + err.Error()
+		return nil, diag.New("its install.diskSelector is invalid: " + err.Error())
 	}
 	var all []string
 	var found []talos.Disk
@@ -86,14 +92,14 @@ func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, st
 		}
 		matches, err := selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": placement.DiskSpec(disk), "system_disk": false})
 		if err != nil {
-			return nil, fmt.Sprintf("cannot evaluate its install.diskSelector for %s: %v", disk.Path, err)
+			return nil, diag.Newf("cannot evaluate its install.diskSelector for %s: %v", disk.Path, err)
 		}
 		if matches {
 			found = append(found, disk)
 		}
 	}
 	if len(found) > 0 {
-		return found, ""
+		return found, diag.None
 	}
 	what := "install.diskSelector matches none of its disks"
 	if wanted.UnattendedInstallConfig() != nil {
@@ -101,7 +107,7 @@ func matchingDisks(wanted config.Provider, disks []talos.Disk) ([]talos.Disk, st
 	} else if selector == nil {
 		what = fmt.Sprintf("its install disk %s does not exist", cmp.Or(path, "(not set)"))
 	}
-	return nil, fmt.Sprintf("%s; it has %s", what, cmp.Or(strings.Join(all, ", "), "no readable disks"))
+	return nil, diag.Newf("%s; it has %s", what, cmp.Or(strings.Join(all, ", "), "no readable disks"))
 }
 
 // diskChoice returns the install disk's path or selector, from either form of the config.

@@ -22,7 +22,7 @@ func (a *Agent) describeBranch(head *gitsource.Revision) {
 	if head == nil {
 		return
 	}
-	branch := &statefile.Branch{}
+	branch := &statefile.Branch{Checkout: a.config.WatchesCheckout}
 	if named, is := a.source.(interface{ Branch() string }); is {
 		branch.Name = named.Branch()
 	}
@@ -122,6 +122,8 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	lastSuccess := status.LastSuccess(next.Entries, c.Commit(state.Revision.Applied), applied.Files)
 	c.History, c.Reverts, c.Sync.LastSuccessful = next.Entries, next.Reverts, lastSuccess
 	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, w.agent.forgeProblem()
+	c.Runner = status.RunnerOf(w.agent.runner, c.Branch)
+	c.Suspect = w.suspectCommit(next.Entries)
 	c.Assess()
 	if w.agent.config.Notify != nil {
 		var messages []Notification
@@ -134,5 +136,6 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.last.History, w.last.Reverts, w.lastSuccess = w.history.Entries, w.history.Reverts, lastSuccess
+	w.toRevert = c.Suspect
 	w.starts = status.AdvanceStarts(w.starts, &c, now)
 }

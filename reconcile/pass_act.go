@@ -133,7 +133,7 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 	}
 	switch {
 	case action.Kind == ActBootstrap:
-		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "")
+		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "").String()
 	case action.Kind == core.ActCreateManifests:
 		c.Manifests = initialmanifest.Load(w.good.Fleet, desired.Object, w.compare.identities)
 		w.agent.hideOpened(w.compare.identities)

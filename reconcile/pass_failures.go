@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/exitcause"
 	"ichor.maesh.dev/talos"
@@ -20,9 +21,17 @@ const (
 	failureLineLength           = 1000
 	failureLogLimit             = 4 << 20
 	failureLogTimeout           = 5 * time.Second
+	// keptLogs is how many machines keep an excerpt in memory.
+	keptLogs = 20
 
 	componentFailed = "component failed"
 )
+
+// ComponentLog is the redacted end of the log of a component that failed during a change.
+type ComponentLog struct {
+	Machine, Component string
+	Lines              []string
+}
 
 // knownFailure is a failure whose log has been read.
 type knownFailure struct {
@@ -87,12 +96,24 @@ func (w *worker) readFailure(ctx context.Context, in *core.Input, name string, k
 		return known
 	}
 	w.log.Warn(componentFailed, "machine", name, "problem", problem.Message, "log", log.Name, "cause", cmp.Or(cause, "not recognized"))
+	excerpt := ComponentLog{Machine: name, Component: log.Name}
 	for _, line := range lines[max(0, len(lines)-failureLines):] {
-		w.log.Warn("component log", "machine", name, "log", log.Name, "line", printable.Truncate(line, failureLineLength))
+		line = printable.Truncate(w.agent.scrubber.Text(line), failureLineLength)
+		w.log.Warn("component log", "machine", name, "log", log.Name, "line", line)
+		excerpt.Lines = append(excerpt.Lines, line)
 	}
+	w.keepLog(excerpt)
 	known.Problem, known.cause = problem.Key(), cause
-	known.Detail = cmp.Or(cause, "run "+core.LogsCommand(in, name, log.Name)+" or, after a rollback, search the agent's log for \""+componentFailed+"\"")
+	known.Detail = cause
 	return known
+}
+
+// keepLog remembers the newest excerpt of a machine beyond its rollback.
+func (w *worker) keepLog(excerpt ComponentLog) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	others := xslices.Filter(w.logs, func(l ComponentLog) bool { return l.Machine != excerpt.Machine })
+	w.logs = append(others[max(0, len(others)+1-keptLogs):], excerpt)
 }
 
 func (n talosNodes) LastLines(ctx context.Context, target talos.Target, log health.Log, count int) (lines []string, err error) {

@@ -60,7 +60,7 @@ const ForcePushed = "the branch was force-pushed"
 // refuseRevision records in the state that the cluster has no usable revision, and returns why.
 func (w *worker) refuseRevision(ctx context.Context, state *statefile.State, head *gitsource.Revision, findings []string, why *problem) error {
 	next := core.CloneState(w.unstored.applyToState(state))
-	next.Revision.Observed, next.Revision.Refused = head.Commit, &statefile.RefusedRevision{Commit: head.Commit, Findings: findings}
+	next.Revision.Observed, next.Revision.Refused = head.Commit, &statefile.RefusedRevision{Commit: head.Commit, Findings: findings, Diagnosis: w.selection.Diagnosis}
 	if !core.WasSplit(next) { // which suspends backups
 		next.Ready = w.notReady(state, why.Reason, why.Error())
 	}
@@ -113,7 +113,7 @@ func (w *worker) desired(ctx context.Context, state *statefile.State, head *gits
 	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.Ignored
 	next.Revision.Refused, next.Revision.Verified = nil, result.Verified
 	if len(result.Refused) > 0 {
-		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.Refused}
+		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.Refused, Diagnosis: result.Diagnosis}
 	}
 	next.SingleAgent, next.Authorities = w.agent.config.SingleAgent, cainfo.Of(w.bundle)
 	next.Cluster = statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID()),

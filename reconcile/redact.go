@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/statefile"
 )
@@ -38,22 +39,33 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 			*field = scrubber.String(*field)
 		}
 	}
+	redactParts := func(messages ...*diag.Message) {
+		for _, m := range messages {
+			if *m != diag.None {
+				*m = m.Redact(scrubber.String)
+			}
+		}
+	}
 	redactDrain := func(e *statefile.Evacuation) {
 		if e != nil {
 			redact(&e.Undrained, &e.Skipped)
 		}
 	}
 	redact(&s.Ready.Message, &s.Revision.Problem)
+	redactParts(&s.Ready.Diagnosis)
 	if r := s.Revision.Refused; r != nil {
 		r.Findings = slices.Clone(r.Findings) // Other workers may share the list.
 		for n := range r.Findings {
 			redact(&r.Findings[n])
 		}
+		redactParts(&r.Diagnosis)
 	}
 	for _, m := range s.Machines {
 		redact(&m.Ready.Message)
+		redactParts(&m.Ready.Diagnosis)
 		for n := range m.Conditions {
 			redact(&m.Conditions[n].Message)
+			redactParts(&m.Conditions[n].Diagnosis)
 		}
 	}
 	if s.Lock != nil {
@@ -65,6 +77,7 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 		}
 		if f.Rollout != nil {
 			redact(&f.Rollout.Stopped, &f.Rollout.Cause)
+			redactParts(&f.Rollout.Diagnosis)
 			redactDrain(f.Rollout.Evacuation)
 		}
 		if f.Rollback != nil {
@@ -72,10 +85,12 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 		}
 		if f.Node != nil {
 			redact(&f.Node.Stopped)
+			redactParts(&f.Node.Diagnosis)
 			redactDrain(f.Node.Evacuation)
 		}
 		if f.Component != nil {
 			redact(&f.Component.Stopped)
+			redactParts(&f.Component.Diagnosis)
 		}
 	}
 	if t := s.Trial; t != nil {
@@ -105,6 +120,7 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	}
 	for _, op := range s.Operations {
 		redact(&op.Message, &op.FailureReason, &op.Answer)
+		redactParts(&op.Diagnosis, &op.FailureDiagnosis)
 		redactDrain(op.Evacuation)
 		if op.Shutdown != nil {
 			redact(&op.Shutdown.Note)
@@ -112,6 +128,7 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	}
 	for _, b := range s.Backups {
 		redact(&b.Ready.Message, &b.LastError, &b.PruneProblem, &b.DrillProblem)
+		redactParts(&b.Ready.Diagnosis)
 		if b.Attempt != nil {
 			redact(&b.Attempt.Problem)
 		}

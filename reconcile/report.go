@@ -47,6 +47,8 @@ type ClusterReport struct {
 	// History and Reverts are nil unless this process manages the cluster. They are shared and must
 	// not be modified.
 	History, Reverts []statefile.HistoryEntry
+	// Logs are those that this process has read. They are not stored, and must not be modified.
+	Logs []ComponentLog
 
 	// historyProblem is why the history is not being kept, or "".
 	historyProblem string
@@ -106,7 +108,7 @@ func (c ClusterReport) machines() []string {
 	}
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(c.State.Machines)) {
-		if m := c.State.Machines[name].Ready; !m.Status && m.Message != "" && !strings.Contains(c.Ready.Message, m.Message) {
+		if m := c.State.Machines[name].Ready; !m.Status && m.Message != "" && !strings.Contains(c.Ready.Message, m.Diagnose().Cause()) {
 			list = append(list, m.Message)
 		}
 	}

@@ -14,7 +14,9 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/cainfo"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
@@ -91,17 +93,17 @@ func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrd
 		case errors.As(err, &away), errors.As(err, &fenced):
 			view.Say = err.Error()
 		case err != nil:
-			view.Problem = err.Error()
+			view.Problem, view.Diagnosis = diag.Store(diag.Of(err))
 		}
-		w.keepRestore(r, view, in)
+		w.keepRestore(r, view)
 		return
 	}
 	r.order.Cancel = order.Cancel
-	w.advanceRestore(ctx, r, in)
+	w.advanceRestore(ctx, r)
 }
 
 // advanceRestore makes one step of a restore whose marker is written.
-func (w *worker) advanceRestore(ctx context.Context, r *restoration, in core.Input) {
+func (w *worker) advanceRestore(ctx context.Context, r *restoration) {
 	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause, Marked: true}
 	r.run.Cancel = r.order.Cancel
 	marker, said, err := r.run.Advance(ctx)
@@ -114,7 +116,7 @@ func (w *worker) advanceRestore(ctx context.Context, r *restoration, in core.Inp
 	case errors.Is(err, recovery.ErrOtherDriver):
 		view.Problem = "another process has taken over this restore: " + err.Error()
 	case errors.As(err, &stopped):
-		view.Problem = stopped.Why
+		view.Problem, view.Diagnosis = diag.Store(stopped.Diagnose())
 	case errors.As(err, &fenced):
 		view.Say = fenced.Why
 	case err != nil:
@@ -122,15 +124,13 @@ func (w *worker) advanceRestore(ctx context.Context, r *restoration, in core.Inp
 	case marker.Phase == recovery.PhaseDone:
 		w.endRestore(ctx, r, &view, marker)
 	}
-	w.keepRestore(r, view, in)
+	w.keepRestore(r, view)
 }
 
-// keepRestore keeps a view. One that can't go on gets the way out, and what it held is given up: a resume begins with the marker.
-func (w *worker) keepRestore(r *restoration, view RestoreView, in core.Input) {
+// keepRestore keeps a view. A restore that cannot continue is closed, because a resume starts from the marker.
+func (w *worker) keepRestore(r *restoration, view RestoreView) {
 	view.Say, view.Problem = w.agent.scrubber.Text(view.Say), w.agent.scrubber.Text(view.Problem)
-	if view.Problem != "" && view.Marked {
-		view.Problem += "; resume it, or stop this agent and finish it with: " + ops.RecoverCommand(&in, &r.order.Spec, false)
-	}
+	view.Diagnosis = view.Diagnosis.Redact(w.agent.scrubber.Text)
 	if view.Problem != "" || view.Done {
 		r.close()
 	}
@@ -233,8 +233,9 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 	case r.order.Marked:
 		return fmt.Errorf("%w: %s", errRestoreLost, backup.DisplayLocation(file.Location()))
 	case found != nil && found.Phase != recovery.PhaseDone:
-		return fmt.Errorf("another restore (%s, from %s, started %s) has a marker at %s; finish that restore first", found.ID, found.Snapshot.Name, found.Began.Format("2006-01-02T15:04:05Z"),
-			backup.DisplayLocation(file.Location()))
+		return diag.Wrap(fmt.Errorf("another restore (%s, from %s, started %s) has a marker at %s",
+			found.ID, found.Snapshot.Name, found.Began.Format("2006-01-02T15:04:05Z"), backup.DisplayLocation(file.Location())),
+			remedy.Do("finish that restore first"))
 	case r.order.Refuse != "":
 		return errors.New(r.order.Refuse)
 	}
@@ -279,7 +280,7 @@ func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restorati
 		view.Done, view.Cancelled, view.Say = true, true, "it was superseded by a recovery from "+found.Snapshot.Name
 	}
 	if view.Done {
-		w.keepRestore(r, view, in)
+		w.keepRestore(r, view)
 	}
 }
 
@@ -334,9 +335,8 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	case err != nil:
 		return err
 	case listed.SHA256 != spec.Snapshot.SHA256:
-		return fmt.Errorf("the index lists %s with SHA-256 %s, but the operation was signed for %s; sign a new operation for the intended snapshot",
-			listed.Name,
-			listed.SHA256, spec.Snapshot.SHA256)
+		return diag.Wrap(fmt.Errorf("the index lists %s with SHA-256 %s, but the operation was signed for %s", listed.Name, listed.SHA256, spec.Snapshot.SHA256),
+			remedy.Cancel.Then(remedy.Do("sign a new operation for the intended snapshot")))
 	}
 	if err := restorecheck.CheckRotation(cainfo.Of(w.bundle), spec.Snapshot.Name, &listed, spec.AcceptOlder); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -24,14 +23,15 @@ func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.
 		"another process drives this restore, and this one has stopped",
 	} {
 		w, r := &worker{agent: &Agent{scrubber: scrub.New()}}, &restoration{order: RestoreOrder{Spec: *s.Spec.EtcdRestore}}
-		w.keepRestore(r, RestoreView{Problem: why, Marked: true}, *s.In)
-		require.True(t, strings.HasPrefix(r.view.Problem, why), r.view.Problem)
-		require.True(t, strings.HasSuffix(r.view.Problem, "; resume it, or stop this agent and finish it with: "+command), r.view.Problem)
+		w.keepRestore(r, RestoreView{Problem: why, Marked: true})
+		r.view.Digest = s.Op.Digest
+		s.In.Restore = r.view
+		require.Equal(t, why+"; resume this operation, or stop this agent, then finish it with '"+command+"'", ops.NextRestore(s).Pause.String())
 
-		w.keepRestore(r, RestoreView{Problem: why}, *s.In)
+		w.keepRestore(r, RestoreView{Problem: why})
 		s.Op.Marked, r.view.Digest = false, s.Op.Digest
 		s.In.Restore = r.view
-		require.Equal(t, ops.NothingChanged+why, ops.NextRestore(s).Pause, "before the marker")
+		require.Equal(t, ops.NothingChanged+why, ops.NextRestore(s).Pause.String(), "before the marker")
 	}
 }
 

@@ -222,7 +222,7 @@ func TestRebootsForAChangeWaitForAWindowOrForSomebodyWhoSigns(t *testing.T) {
 
 		l.wants("one", "  rollout: {reboots: manual}\n")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
-			return says(waits)(r) && strings.Contains(saysOf(r, "w-1").Message, "reboot it with 'ichor node reboot w-1'")
+			return says(waits)(r) && strings.Contains(saysOf(r, "w-1").Message, "reboot it with 'ichor node reboot w-1 --cluster prod'")
 		})
 		require.True(t, says(waits)(report), "%+v", report.Problems())
 		require.Empty(t, l.accepted("Reboot"))
@@ -448,7 +448,7 @@ func TestRollout_LogsLastLinesOnce(t *testing.T) {
 	} {
 		onModel(t, 1, 0, func(t *testing.T, l *lab) {
 			state := pushAndRun(l, configWithLog(t, l, "raw-panic"), withPatches("{inline: "+patch+"}"), rolloutStopped)
-			require.Regexp(t, "was rolled back: "+component+`[^;]*: run 'ichor node logs cp-1 [^;]*' or, after a rollback, search the agent's log for "component failed"`, state.Machines["cp-1"].Ready.Message)
+			require.Regexp(t, "was rolled back: "+component+`.*; revert the commit`, state.Machines["cp-1"].Ready.Message)
 			requireNotStored(t, state, "raw-")
 			log := l.log.String()
 			require.Equal(t, 1, strings.Count(log, `msg="component failed"`))

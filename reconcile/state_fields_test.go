@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
@@ -110,6 +112,12 @@ func filledState(t *testing.T) *statefile.State {
 			v.Set(reflect.MakeMap(v.Type()))
 			v.SetMapIndex(reflect.Zero(v.Type().Key()), element)
 		case reflect.Struct:
+			if m, is := v.Addr().Interface().(*diag.Message); is {
+				r := remedy.Run("ichor %s", fieldSecret).As(fieldSecret).When(fieldSecret)
+				r.Awaits = fieldSecret
+				*m = diag.New(fieldSecret).With(r)
+				return
+			}
 			for n := 0; n < v.NumField() && v.Type() != reflect.TypeFor[time.Time](); n++ {
 				fill(v.Field(n))
 			}

@@ -226,6 +226,6 @@ func TestInstallDisk_Contract114(t *testing.T) {
 		rendered, err := talos.Render(cluster, m, fleettest.Bundle(), talos.RenderOptions{})
 		require.NoError(t, err)
 		path, problem := installDisk(m, rendered.Config, disks)
-		require.Regexp(t, want, path+": "+problem)
+		require.Regexp(t, want, path+": "+problem.String())
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/kernelsettings"
 	"ichor.maesh.dev/internal/meaning"
@@ -238,7 +239,9 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	if o.Mode == talos.ModeMaintenance {
 		v.Targets = talos.ImagesOf(wanted.Config)
 		v.Installer.Version = cmp.Or(talos.ReleaseOf(v.Targets.Installer), v.Installer.Version)
-		v.Disk, v.DiskProblem = installDisk(m, wanted.Config, o.Disks)
+		disk, problem := installDisk(m, wanted.Config, o.Disks)
+		v.Disk = disk
+		v.DiskProblem, v.Diagnosis = diag.Store(problem)
 		v.Problem = talos.FilesProblem(wanted.Config)
 		if install := wanted.Config.UnattendedInstallConfig(); install != nil && o.Installation.Platform != imagename.Container {
 			v.InstallReboots = *cmp.Or(install.RebootAfterInstall(), new(install.InstallerImage() != ""))
@@ -273,7 +276,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		if c.state != nil && c.state.Machines[m.Metadata.Name] != nil {
 			change = core.FollowKeys(c.state.Machines[m.Metadata.Name].Keys, core.Seen{Observation: o, Config: known})
 		}
-		known.Unsafe = locksOut(m.Metadata.Name, change, o, wanted.Config)
+		known.Unsafe, known.Diagnosis = diag.Store(locksOut(m.Metadata.Name, change, o, wanted.Config))
 	}
 	return known
 }

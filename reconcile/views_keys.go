@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +10,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/diskkeys"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -51,8 +52,8 @@ func keptKeys(active, desired []diskkeys.Key) []diskkeys.Key {
 	return slices.DeleteFunc(slices.Clone(active), func(key diskkeys.Key) bool { return !slices.Contains(desired, key) })
 }
 
-// locksOut returns why the desired config could leave a volume without a key that opens it, or "".
-func locksOut(name string, record *statefile.DiskKeys, o talos.Observation, desired config.Provider) string {
+// locksOut returns why the desired config could leave a volume without a key that opens it, or diag.None.
+func locksOut(name string, record *statefile.DiskKeys, o talos.Observation, desired config.Provider) diag.Message {
 	active, wanted := diskkeys.Of(o.Active), diskkeys.Of(desired)
 	for _, id := range slices.Sorted(maps.Keys(active)) {
 		kept := keptKeys(active[id], wanted[id])
@@ -61,22 +62,23 @@ func locksOut(name string, record *statefile.DiskKeys, o talos.Observation, desi
 		case len(kept) == 0 || len(kept) == len(active[id]): // The transition table covers the loss of every key.
 			continue
 		case o.Keys == nil:
-			return fmt.Sprintf("a key of %s is removed, and the machine has not shown which keys open it", id)
+			return diag.Newf("a key of %s is removed, and the machine has not shown which keys open it", id)
 		case !open:
 			continue // The change may be what opens it.
 		}
-		why := ""
+		why := diag.None
 		if !slices.ContainsFunc(kept, func(key diskkeys.Key) bool {
-			why = cmp.Or(opened.Failures[key.Slot], opened.Failures[talos.UnknownSlot])
-			if why == "" && (opened.Types != nil && !slices.Contains(opened.Types, key.Type) || id == stateVolume && !triedOnState(key, opened, record)) {
-				why = fmt.Sprintf("slot %d is proven only by another boot; to keep the commit, run 'ichor node reboot %s'", key.Slot, name)
+			why = diag.New(cmp.Or(opened.Failures[key.Slot], opened.Failures[talos.UnknownSlot]))
+			if why == diag.None && (opened.Types != nil && !slices.Contains(opened.Types, key.Type) || id == stateVolume && !triedOnState(key, opened, record)) {
+				why = diag.Newf("slot %d is proven only by another boot", key.Slot).
+					With(remedy.Run("ichor node reboot %s", name).When("to keep the commit"))
 			}
-			return why == ""
+			return why == diag.None
 		}) {
-			return fmt.Sprintf("a key of %s is removed, but no remaining key is on the disk (%s)", id, why)
+			return diag.Newf("a key of %s is removed, but no remaining key is on the disk (%s)", id, why)
 		}
 	}
-	return ""
+	return diag.None
 }
 
 // triedOnState reports whether Talos had an active key when it opened STATE. Without a record of the

@@ -113,11 +113,11 @@ func TestTheMarkOfAnotherIchorIsReadOnEveryMachine(t *testing.T) {
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			s.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-3", UUID: "uuid-cp-3"}, Action: schema.ActionRemove, Confirm: "cp-3"}}
 			why, _ := ops.RefuseRemove(s)
-			require.Contains(t, why, "cp-3 is managed by another Ichor instance")
+			require.Contains(t, why.String(), "cp-3 is managed by another Ichor instance")
 			o.Active = nil
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			why, _ = ops.RefuseRemove(s)
-			require.Contains(t, why, "to check whether another Ichor instance manages it")
+			require.Contains(t, why.String(), "to check whether another Ichor instance manages it")
 			o.Active = rendered.Config
 			s.In.Seen["cp-3"] = comparer.seen(in, o)
 			refusal := ops.CheckTarget(s.Decision, &statefile.OperationState{Phase: statefile.OperationPending}, s.Spec)
@@ -149,17 +149,17 @@ func TestAnInstalledTalosWithDataGetsNoFirstConfig(t *testing.T) {
 		"etcd's own partition, on another disk": {[]string{"partition META talosmeta"}, []string{"partition ETCD xfs"}, true, "keep its ETCD partition"},
 		"all was wiped but META":                {[]string{"gpt", "partition EFI vfat", "partition META talosmeta", "partition EPHEMERAL"}, nil, true, ""},
 		"another system, which may be lost":     {[]string{"partition EPHEMERAL xfs", "partition root ext4"}, nil, true, ""},
-		"another system":                        {[]string{"partition root ext4"}, nil, false, "'ichor node reclaim cp-1 --cluster prod --disk " + path + "', set spec.install.wipe: true"},
+		"another system":                        {[]string{"partition root ext4"}, nil, false, "'ichor node reclaim cp-1 --cluster prod --disk " + path + "', or set spec.install.wipe: true"},
 		"nothing":                               {nil, nil, false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m.Spec.Install = &schema.MachineInstall{Wipe: test.wipe}
 			_, problem := installDisk(&m, rendered.Config, []talos.Disk{{Path: path, Contents: test.contents}, {Path: "/dev/other", Contents: test.other}})
 			if test.says == "" {
-				require.Empty(t, problem)
+				require.Empty(t, problem.String())
 				return
 			}
-			require.Contains(t, problem, test.says)
+			require.Contains(t, problem.String(), test.says)
 		})
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/kube"
@@ -20,8 +22,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
-
-	"ichor.maesh.dev/internal/contract"
 )
 
 // worker runs one cluster.
@@ -59,6 +59,7 @@ type worker struct {
 	// storedFiles are the cluster's files at the commit that the state names.
 	storedFiles clusterFiles
 	unstored    *unstoredCommit
+	suspect     suspect
 	// earlier is why the bundle was opened from an older commit that the cluster may never have had.
 	// No state is created from such a bundle.
 	earlier string
@@ -137,6 +138,7 @@ type worker struct {
 
 	mu   sync.Mutex
 	last ClusterReport
+	logs []ComponentLog
 	// unsent are the nonces of the last intents whose calls this process did not make, and sending
 	// those of the detached calls.
 	unsent  []string
@@ -144,6 +146,7 @@ type worker struct {
 	// details are published with the progress.
 	details     *statefile.Details
 	lastSuccess *statefile.Commit
+	toRevert    string
 	starts      *statefile.Starts
 	stop        *contract.Stop
 	// historyErr is why the journal could not be read or written after the last pass.
@@ -250,7 +253,8 @@ func (w *worker) recordPass(err error) {
 		return
 	case errors.As(err, &why):
 		report.Blocked = true
-		report.Ready = statefile.Condition{Reason: why.Reason, Message: w.agent.scrubber.Text(why.Error())}
+		report.Ready = statefile.Condition{Reason: why.Reason}
+		report.Ready.SetMessage(diag.Of(why).Redact(w.agent.scrubber.Text))
 	case err != nil:
 		report.Blocked = true
 		report.Ready = statefile.Condition{Reason: "Failed", Message: w.agent.scrubber.Text(err.Error())}
@@ -283,6 +287,7 @@ func (w *worker) report() ClusterReport {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	report := w.last
+	report.Logs = w.logs
 	if w.historyErr != nil && !report.Blocked {
 		report.historyProblem = w.agent.scrubber.Text(w.historyErr.Error())
 	}

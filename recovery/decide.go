@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
@@ -127,13 +129,13 @@ type nextStep struct {
 	// Survivors are to be noted.
 	Survivors *Survivors
 	// Wait says what is waited for.
-	Wait string
+	Wait diag.Message
 	// Stop says why it can't go on.
-	Stop string
+	Stop diag.Message
 }
 
-func wait(format string, args ...any) nextStep { return nextStep{Wait: fmt.Sprintf(format, args...)} }
-func stop(format string, args ...any) nextStep { return nextStep{Stop: fmt.Sprintf(format, args...)} }
+func wait(format string, args ...any) nextStep { return nextStep{Wait: diag.Newf(format, args...)} }
+func stop(format string, args ...any) nextStep { return nextStep{Stop: diag.Newf(format, args...)} }
 
 // none says that a step has nothing to say.
 func (s nextStep) none() bool { return s == nextStep{} }
@@ -201,7 +203,7 @@ func (d *decision) progressing() bool {
 
 // limited ends a wait that has become too long.
 func (d *decision) limited(step nextStep, limit time.Duration) nextStep {
-	if spent := d.spent(); step.Wait != "" && spent > limit && !d.progressing() {
+	if spent := d.spent(); step.Wait != diag.None && spent > limit && !d.progressing() {
 		return stop("timed out after %s (limit %s): %s", spent.Round(time.Minute), limit, step.Wait)
 	}
 	return step
@@ -218,9 +220,8 @@ func (d *decision) identity() nextStep {
 	}
 	for _, m := range d.m.Machines {
 		if seen := d.Seen[m.Name]; seen.UUID != "" && m.UUID != "" && !strings.EqualFold(seen.UUID, m.UUID) {
-			return stop("the machine at %s has UUID %s, but %s has %s, so nothing is sent to it; give the address back to %s or, "+
-				"if it was replaced, change its metadata.name and spec.uuid, and start over",
-				m.Endpoint, seen.UUID, m.Name, m.UUID, m.Name)
+			return stop("the machine at %s has UUID %s, but %s has %s, so nothing is sent to it", m.Endpoint, seen.UUID, m.Name, m.UUID).
+				With(remedy.Do("give the address back to %s or, if it was replaced, change its metadata.name and spec.uuid, and start over", m.Name))
 		}
 	}
 	return nextStep{}
@@ -323,11 +324,11 @@ func (d *decision) all(ask func(name string) nextStep) nextStep {
 	for _, name := range d.order() {
 		step := ask(name)
 		switch {
-		case step.Stop != "":
+		case step.Stop != diag.None:
 			return step
 		case step.Action != nil && action.none():
 			action = step
-		case step.Wait != "" && waiting.none():
+		case step.Wait != diag.None && waiting.none():
 			waiting = step
 		}
 	}
@@ -351,7 +352,7 @@ func (d *decision) empty(name string) nextStep {
 		return nextStep{}
 	case talos.Yes:
 		if !slices.Contains(d.m.Wipe, name) {
-			return stop("%s; %s", holds(name, seen), mayWipe(name))
+			return stop("%s", holds(name, seen)).With(remedy.Do("%s", mayWipe(name)))
 		}
 		return d.reset(name, "old", fmt.Sprintf("wiping %s, which has data from the old etcd", name), maxResets)
 	}
@@ -409,7 +410,8 @@ func (d *decision) configure(name string) nextStep {
 	case last.Outcome == statefile.OutcomeRefused && !neverSent(last):
 		return stop("%s rejected its config: %s", name, last.Message)
 	case last.Attempt >= maxConfigs && d.since(last) > again:
-		return stop("%s received its config %d times but is still in maintenance mode; check its console", name, last.Attempt)
+		return stop("%s received its config %d times but is still in maintenance mode", name, last.Attempt).
+			With(remedy.Do("check its console"))
 	case last.Outcome != statefile.OutcomeOK:
 		again = d.Timing.Retry // nothing tells whether it arrived, and twice does no harm
 	}
@@ -438,9 +440,19 @@ func (d *decision) reset(name, reason, why string, most int) nextStep {
 		}
 	}
 	if last.Attempt >= most && !d.earlier(last) {
-		return stop("%s was reset %d times but still has etcd data; check its console", name, last.Attempt)
+		return stop("%s was reset %d times but still has etcd data", name, last.Attempt).With(remedy.Do("check its console"))
 	}
 	return d.act(ActReset, name, facts, why)
 }
 
 func hexID(id uint64) string { return strconv.FormatUint(id, 16) }
+
+// With adds remedies to a stop or a wait.
+func (s nextStep) With(remedies ...remedy.Remedy) nextStep {
+	if s.Stop != diag.None {
+		s.Stop = s.Stop.With(remedies...)
+	} else {
+		s.Wait = s.Wait.With(remedies...)
+	}
+	return s
+}

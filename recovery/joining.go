@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -15,9 +17,9 @@ func (d *decision) joining() nextStep {
 	name := d.m.Target
 	etcd := d.Seen[name].Etcd
 	if d.Seen[name].Mode != talos.ModeConfigured || etcd.Members == nil {
-		why := cmp.Or(d.Seen[name].Problem, etcd.MembersProblem, "no response")
+		why := diag.New(cmp.Or(d.Seen[name].Problem, etcd.MembersProblem, "no response"))
 		if etcd.Service == "Running" {
-			why += hungRemedy(name)
+			why = why.With(hungRemedy(name))
 		}
 		return wait("the recovered etcd on %s is not responding: %s", name, why)
 	}
@@ -167,9 +169,8 @@ func (d *decision) unjam(on string, members []talos.EtcdMember) nextStep {
 		}
 		switch {
 		case tries >= maxRemovals:
-			return stop("member %s did not finish joining within %s, and %d attempts to remove it failed, which "+
-				"blocks other joins; check %s", id, grace, tries,
-				cmp.Or(d.machineOf(member), "its machine"))
+			return stop("member %s did not finish joining within %s, and %d attempts to remove it failed, which blocks other joins", id, grace, tries).
+				With(remedy.Do("check %s", cmp.Or(d.machineOf(member), "its machine")))
 		case tries > 0 && last < d.Timing.Again:
 			return wait("removing member %s, which did not finish joining within %s", id, grace)
 		}
@@ -209,7 +210,7 @@ func (d *decision) reboot(name string) nextStep {
 			return d.act(ActReboot, name, map[string]string{"data": "absent"}, name+" did not reboot as an earlier run "+
 				"requested; rebooting it now")
 		default:
-			return stop("%s did not reboot as requested; power-cycle it", name)
+			return stop("%s did not reboot as requested", name).With(remedy.Do("power-cycle it"))
 		}
 		return wait("%s is rebooting to rejoin etcd", name)
 	}

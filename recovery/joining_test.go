@@ -161,7 +161,7 @@ func TestNothingRecoversBesideAnOldEtcdOfWhichNothingIsKnown(t *testing.T) {
 			step := decide(*in)
 			if test.waits != "" {
 				require.Nil(t, step.Action)
-				require.Contains(t, step.Wait, test.waits)
+				require.Contains(t, step.Wait.String(), test.waits)
 				return
 			}
 			require.NotNil(t, step.Action, "%+v", step)

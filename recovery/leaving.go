@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -107,10 +109,10 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 	case last.Outcome == statefile.OutcomeOK && d.since(last) < d.Timing.Again, d.since(last) < d.growing(last.Attempt), last.Outcome == "" && d.since(last) < d.Timing.Again:
 		return wait("%s was asked to leave etcd: %s", name, cmp.Or(last.Message, seen.Etcd.ServiceMessage, "in progress"))
 	case last.Attempt >= maxLeaves && !d.died(last) && !d.earlier(last):
-		why := cmp.Or(last.Message, "no reason given")
+		why := diag.New(cmp.Or(last.Message, "no reason given"))
 		if !member { // Talos deletes the data only as part of a leave, which needs a working member.
-			why += fmt.Sprintf("; its member was removed, so first delete its data with 'talosctl -n %s reset --graceful=false --reboot "+
-				"--system-labels-to-wipe EPHEMERAL'", d.m.host(name))
+			why = diag.Newf("%s%s", why, diag.New("; its member was removed").
+				With(remedy.Run("talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL", d.m.host(name)).As("first delete its data")))
 		}
 		return stop("%s did not leave etcd after %d attempts: %s", name, last.Attempt, why)
 	}

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -41,7 +43,8 @@ func (d *decision) reconciling() nextStep {
 	case d.Stuck > d.Timing.Converge:
 		unhealthy := d.unhealthyControlPlanes()
 		if unhealthy != "" && d.StopIfUnhealthy {
-			return stop("etcd is restored, but %s; if the fix is a config change, end this restore first with 'ichor operation cancel', which keeps the restored etcd", unhealthy)
+			return stop("etcd is restored, but %s", unhealthy).
+				With(remedy.Cancel.As("keep the restored etcd, and first cancel this restore").When("if the fix is a config change"))
 		}
 		return nextStep{Phase: PhaseDone, Unhealthy: unhealthy, Note: fmt.Sprintf("%s unresolved after %s without progress: %s",
 			plural.Of(len(open), "problem is", "problems are"), d.Stuck.Round(time.Minute),
@@ -110,7 +113,7 @@ func (d *decision) mend() (next nextStep, open []string) {
 		settled[kubelet.Machine] = step.none()
 		take(step)
 		if !step.none() {
-			open = append(open, step.says())
+			open = append(open, step.says().String())
 		}
 	}
 	held := false // by a pod that is under way: they go one by one
@@ -119,7 +122,7 @@ func (d *decision) mend() (next nextStep, open []string) {
 		if step.none() {
 			continue
 		}
-		open = append(open, step.says())
+		open = append(open, step.says().String())
 		if !settled[pod.Machine] || held {
 			continue
 		}
@@ -138,14 +141,14 @@ func (d *decision) mend() (next nextStep, open []string) {
 }
 
 // says is what a step is about, if nothing more comes of it.
-func (s nextStep) says() string {
+func (s nextStep) says() diag.Message {
 	switch {
 	case s.Action == nil:
 		return s.Wait
 	case s.Action.Kind == ActReplace:
-		return fmt.Sprintf("pod %s on %s predates the restore and has not been replaced", s.Action.Pod.Name, s.Action.Machine)
+		return diag.Newf("pod %s on %s predates the restore and has not been replaced", s.Action.Pod.Name, s.Action.Machine)
 	}
-	return s.Action.Machine + " has a kubelet that predates the restore and has not been restarted"
+	return diag.New(s.Action.Machine + " has a kubelet that predates the restore and has not been restarted")
 }
 
 // kubelet is what must be done until a kubelet that lived through the restore has begun anew and been heard of since. It is restarted once a
@@ -177,7 +180,9 @@ func (d *decision) kubelet(s SurvivingKubelet) nextStep {
 	node, has := d.Kubernetes.Nodes[name]
 	switch {
 	case service.Started.IsZero() || started(service) == last.Facts[factKubelet]:
-		return wait("waiting for the kubelet on %s to restart: it is %s (%s); if this persists, reboot %s", name, cmp.Or(service.State, "missing"), cmp.Or(last.Message, service.Message), name)
+		return wait("waiting for the kubelet on %s to restart: it is %s (%s)",
+			name, cmp.Or(service.State, "missing"), cmp.Or(last.Message, service.Message)).
+			With(remedy.Do("reboot %s", name).When("if this persists"))
 	case !has:
 		return wait("%s has no Node: its kubelet has restarted but not registered yet", name)
 	case !node.Heartbeat.After(service.Started):

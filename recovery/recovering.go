@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -148,9 +149,9 @@ func (d *decision) restored(begun *Intent) nextStep {
 			continue
 		}
 		if !member.Restored() {
-			return stop("%s is member %s of an etcd that was not recovered from the snapshot (it has %s): another "+
-				"control plane still runs the old etcd; find it, and power it off or wipe it", name, hexID(member.ID),
-				plural.Of(len(etcd.Members), "member", "members"))
+			return stop("%s is member %s of an etcd that was not recovered from the snapshot (it has %s): another control plane still runs the old etcd",
+				name, hexID(member.ID), plural.Of(len(etcd.Members), "member", "members")).
+				With(remedy.Do("find it, and power it off or wipe it"))
 		}
 		if etcd.ServiceHealthy == talos.Yes {
 			return nextStep{Phase: PhaseJoining, Member: member.ID}
@@ -165,14 +166,14 @@ func (d *decision) restored(begun *Intent) nextStep {
 	case d.Silent > d.Timing.Broken && (etcd.Stopped() || etcd.CrashLooping() || interrupted):
 		return d.broken(fmt.Sprintf("it has data but etcd is not responding: the service is %s (%s)", cmp.Or(etcd.Service, "missing"), etcd.ServiceMessage))
 	case d.Silent > d.Timing.Broken && etcd.Service == "Running":
-		return wait("%s has recovered the data, but its etcd does not respond (%s)%s", name, etcd.ServiceMessage, hungRemedy(name))
+		return wait("%s has recovered the data, but its etcd does not respond (%s)", name, etcd.ServiceMessage).With(hungRemedy(name))
 	}
 	return wait("%s has recovered the data; waiting for etcd to respond (%s: %s)", name, cmp.Or(etcd.Service, "no service"), etcd.ServiceMessage)
 }
 
 // hungRemedy is for an etcd that runs without responding. The restore holds the lock, so no operation can reboot it.
-func hungRemedy(name string) string {
-	return fmt.Sprintf("; if 'ichor node logs %[1]s etcd' shows no progress, power-cycle %[1]s, and the restore continues", name)
+func hungRemedy(name string) remedy.Remedy {
+	return remedy.Run("ichor node logs %s etcd", name).As("read its log").Then(remedy.Do("if that shows no progress, power-cycle %s", name))
 }
 
 // broken wipes a target whose recovery came to nothing: what it holds is a part of the snapshot, and keeps every other try out.

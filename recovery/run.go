@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sleep"
@@ -103,9 +104,16 @@ type Run struct {
 
 // StoppedError reports that the recovery needs manual action. The marker is kept, and rerunning the
 // command resumes it.
-type StoppedError struct{ Why string }
+type StoppedError struct {
+	Why string
+	// message is Why as data.
+	message diag.Message
+}
 
 func (e *StoppedError) Error() string { return e.Why }
+
+// Diagnose returns the cause and the remedies in Why.
+func (e *StoppedError) Diagnose() diag.Message { return diag.Load(e.Why, e.message) }
 
 // ErrOtherDriver means that another process has taken over the recovery.
 var ErrOtherDriver = errors.New("another process has taken over this recovery")
@@ -234,21 +242,21 @@ func (r *Run) once(ctx context.Context) (waits bool, err error) {
 	step := r.redact(decide(in))
 	r.notice(step.Open)
 	switch {
-	case step.Stop != "":
+	case step.Stop != diag.None:
 		err := r.write(ctx, func(m *Marker) error {
-			m.Problem = step.Stop
+			m.Problem = step.Stop.String()
 			return nil
 		})
 		if errors.Is(err, ErrOtherDriver) {
 			return false, err
 		}
-		return false, &StoppedError{step.Stop} // whether or not the marker has it
+		return false, &StoppedError{Why: step.Stop.String(), message: step.Stop} // whether or not the marker has it
 	case step.Phase != "", step.Survivors != nil:
 		err = r.enter(ctx, step)
 	case step.Action != nil:
 		err = r.doAll(ctx, in, step.Action)
 	default:
-		r.progress(step.Wait)
+		r.progress(step.Wait.String())
 		return true, nil
 	}
 	var fenced *FenceError
@@ -258,9 +266,9 @@ func (r *Run) once(ctx context.Context) (waits bool, err error) {
 	case errors.Is(err, ErrOtherDriver), errors.As(err, &fenced):
 		return false, err
 	case errors.Is(err, errVerified):
-		return false, &StoppedError{err.Error()}
+		return false, &StoppedError{Why: err.Error()}
 	case in.spent() > r.Timing.All:
-		return false, &StoppedError{r.Scrubber.Text(err.Error())}
+		return false, &StoppedError{Why: r.Scrubber.Text(err.Error())}
 	}
 	r.progress(r.Scrubber.Text(err.Error()))
 	if again := r.reread(ctx); errors.Is(again, ErrOtherDriver) {
@@ -347,7 +355,9 @@ func (a *action) batched() bool {
 // redact removes secrets from a step's messages, which quote machines. Facts stay exact, because later
 // decisions compare them.
 func (r *Run) redact(step nextStep) nextStep {
-	messages := []*string{&step.Wait, &step.Stop, &step.Note, &step.Unhealthy}
+	step.Wait = step.Wait.Redact(r.Scrubber.Text)
+	step.Stop = step.Stop.Redact(r.Scrubber.Text)
+	messages := []*string{&step.Note, &step.Unhealthy}
 	if a := step.Action; a != nil {
 		messages = append(messages, &a.Why, &a.Note, &a.Undrained)
 	}

@@ -87,8 +87,8 @@ func TestAClockThatIsSetForwardHasNothingDoneTwice(t *testing.T) {
 					whose(in, passed)
 					return decide(*in)
 				}
-				require.Contains(t, decided(test.soon).Wait, test.says)
-				require.NotContains(t, decided(11*time.Minute).Wait, test.says)
+				require.Contains(t, decided(test.soon).Wait.String(), test.says)
+				require.NotContains(t, decided(11*time.Minute).Wait.String(), test.says)
 			})
 		}
 	}

@@ -70,8 +70,7 @@ var stops = []struct {
 		in.Marker.Machines, in.Marker.Survivors, in.Kubernetes = in.Marker.Machines[:1], &Survivors{}, &kubernetesSeen{}
 		in.Stuck, in.StopIfUnhealthy = 11*time.Minute, true
 		in.see("cp-1", func(o *talos.Observation) { o.Ready, o.StaticPods = true, []talos.StaticPod{{Name: "kube-scheduler"}} })
-	}, "etcd is restored, but cp-1 is not healthy: kube-scheduler has not started; if the fix is a config change, end this restore first with " +
-		"'ichor operation cancel', which keeps the restored etcd"},
+	}, "etcd is restored, but cp-1 is not healthy: kube-scheduler has not started; if the fix is a config change, keep the restored etcd, and first cancel this restore"},
 	{"a marker of another ichor", "wiping", func(*input) {}, `the marker has phase "wiping", which this ichor does not support`},
 	{"an hour in which cp-2 does not answer", PhaseConfiguring, func(in *input) {
 		in.Driven = 61 * time.Minute
@@ -173,10 +172,11 @@ func TestEverySentenceWithWhichARestoreStopsNamesTheMachineAndTheNumber(t *testi
 			in := stopping(one.phase)
 			one.make(in)
 			step := decide(*in)
-			require.Equal(t, nextStep{Stop: one.says}, step)
+			require.Equal(t, nextStep{Stop: step.Stop}, step)
+			require.Equal(t, one.says, step.Stop.String())
 			longest := ""
 			for format, pattern := range sentences {
-				if pattern.MatchString(step.Stop) && len(format) > len(longest) {
+				if pattern.MatchString(step.Stop.Cause()) && len(format) > len(longest) {
 					longest = format
 				}
 			}
@@ -239,6 +239,6 @@ func TestConfigure_WaitsWhenFingerprintChangesAfterConfig(t *testing.T) {
 		in := stopping(PhaseConfiguring)
 		in.begun(ActConfig, "cp-2", 1, statefile.OutcomeOK, "").At = in.Now.Add(-time.Second)
 		in.Seen["cp-2"] = Seen{ConfigProblem: problem, Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: "uuid-of-cp-2", Fingerprint: "renewed"}}
-		require.Contains(t, decide(*in).Wait, "waiting for it to leave maintenance mode")
+		require.Contains(t, decide(*in).Wait.String(), "waiting for it to leave maintenance mode")
 	}
 }

@@ -24,7 +24,7 @@ func stateCopier(content []byte) func() (*State, error) {
 }
 
 // unshare replaces every pointer, slice and map in a decoded value with a copy. It leaves
-// unexported fields alone: only time.Time has them, and it is immutable.
+// unexported fields alone: only time.Time and diag.Message have them, and both are immutable.
 func unshare(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:

@@ -7,12 +7,17 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/diag"
 )
 
 // setAll sets every string and number that v can hold to n, in place where memory is already allocated.
 func setAll(t *testing.T, v reflect.Value, n int) {
 	switch v.Kind() {
 	case reflect.Struct:
+		if v.Type() == reflect.TypeFor[diag.Message]() {
+			return // Like a string, it is immutable.
+		}
 		if v.Type() == reflect.TypeFor[time.Time]() {
 			v.Set(reflect.ValueOf(time.Unix(int64(n), 0).UTC()))
 			return

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 )
 
 func readFormats(t *testing.T) string {
@@ -79,6 +82,10 @@ func TestEveryFieldIsOnTheFormatsPage(t *testing.T) {
 			return
 		}
 		seen[kind] = true
+		if kind == reflect.TypeFor[diag.Message]() { // It encodes itself.
+			walk(reflect.TypeFor[remedy.Remedy]())
+			return
+		}
 		for field := range kind.Fields() {
 			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			if name == "" {

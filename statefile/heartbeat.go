@@ -28,6 +28,8 @@ type Progress struct {
 	Details *Details `json:"details,omitempty"`
 	// LastSuccess is the newest commit that the nodes have shown, or nil.
 	LastSuccess *Commit `json:"lastSuccess,omitempty"`
+	// Suspect is the one commit that has changed the files since they last succeeded, or "".
+	Suspect string `json:"suspect,omitempty"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"forgeProblem,omitempty"`
 	// Starts is nil unless the cluster has a problem whose start the state does not record.

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/wholefile"
 )
 
@@ -17,10 +19,12 @@ type StateRolledBackError struct {
 	Why     string
 }
 
-func (e *StateRolledBackError) Error() string {
-	return fmt.Sprintf("the state of %s was rolled back: %s; the cluster is not reconciled until you run `ichor "+
-		"state accept %s`",
-		e.Cluster, e.Why, e.Cluster)
+func (e *StateRolledBackError) Error() string { return e.Diagnose().String() }
+
+// Diagnose returns the cause and the remedy.
+func (e *StateRolledBackError) Diagnose() diag.Message {
+	return diag.Newf("the state of %s was rolled back: %s; the cluster is not reconciled", e.Cluster, e.Why).
+		With(remedy.Do("review it").Then(remedy.Run("ichor state accept %s", e.Cluster)))
 }
 
 // highWater remembers the highest generation of a cluster's state that this machine has seen, over restarts.

@@ -20,6 +20,8 @@ type Commit struct {
 type Branch struct {
 	// Name is empty if the agent has not reached the server.
 	Name string `json:"name,omitempty"`
+	// Checkout is set if the agent reads a working copy, so that a commit needs no push.
+	Checkout bool `json:"checkout,omitempty"`
 	// Commits are the head and its nearest first-parent ancestors, newest first.
 	Commits []Commit `json:"commits"`
 }

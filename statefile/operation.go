@@ -1,6 +1,10 @@
 package statefile
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/internal/diag"
+)
 
 // OperationPhase is the lifecycle phase of an operation.
 type OperationPhase string
@@ -89,7 +93,11 @@ type OperationState struct {
 	// and Refusal is the reason code if it was refused.
 	Message       string `json:"message,omitempty"`
 	FailureReason string `json:"failureReason,omitempty"`
-	Refusal       string `json:"refusal,omitempty"`
+	// Diagnosis is Message as data, if that has remedies and the operation has not ended.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+	// FailureDiagnosis is FailureReason as data, if that has remedies.
+	FailureDiagnosis diag.Message `json:"failureDiagnosis,omitzero"`
+	Refusal          string       `json:"refusal,omitempty"`
 	// Pause numbers the pauses from 1. A resume specifies which pause it ends.
 	Pause      int       `json:"pause,omitempty"`
 	FirstSeen  time.Time `json:"firstSeen,omitzero"`

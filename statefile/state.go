@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"ichor.maesh.dev/internal/diag"
 )
 
 // SchemaVersion is the version of the state's format that this program reads and writes.
@@ -145,6 +147,8 @@ type RevisionState struct {
 type RefusedRevision struct {
 	Commit   string   `json:"commit"`
 	Findings []string `json:"findings"`
+	// Diagnosis is the only finding as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
 }
 
 // Condition is a boolean status with a CamelCase reason and a message.
@@ -154,6 +158,8 @@ type Condition struct {
 	Reason  string    `json:"reason"`
 	Message string    `json:"message,omitempty"`
 	Since   time.Time `json:"since,omitzero"`
+	// Diagnosis is Message as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
 }
 
 // MachineState is the persisted state of a machine.
@@ -352,6 +358,8 @@ type RolloutState struct {
 	Evacuation *Evacuation `json:"evacuation,omitempty"`
 	// Stopped is set if a machine did not recover, which halts the rollout.
 	Stopped string `json:"stopped,omitempty"`
+	// Diagnosis is Stopped as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
 }
 
 // AuditHead is the end of the chain of audit events.

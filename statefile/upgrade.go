@@ -1,6 +1,10 @@
 package statefile
 
-import "time"
+import (
+	"time"
+
+	"ichor.maesh.dev/internal/diag"
+)
 
 // UpgradeRequest permits the agent to move a machine to the Talos installation in Git.
 type UpgradeRequest struct {
@@ -92,6 +96,8 @@ type NodeUpgrade struct {
 	// Reason and Stopped are set once the upgrade has failed.
 	Reason  string `json:"reason,omitempty"`
 	Stopped string `json:"stopped,omitempty"`
+	// Diagnosis is Stopped as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
 }
 
 // BootIdentity has the properties of a machine that its installer could change. An empty one is not checked.
@@ -121,4 +127,6 @@ type ComponentUpgrade struct {
 	// Failures counts refused calls.
 	Failures int    `json:"failures,omitempty"`
 	Stopped  string `json:"stopped,omitempty"`
+	// Diagnosis is Stopped as data, if that has remedies.
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
 }

@@ -20,11 +20,8 @@ type problem struct {
 func (p *problem) Error() string { return p.err.Error() }
 func (p *problem) Unwrap() error { return p.err }
 
-// ofMember, ofStore and ofSpool say which part failed, why, and what to do.
-func ofMember(err error, nodes []backup.Node) *problem {
-	if len(nodes) > 0 {
-		err = fmt.Errorf("%w; check the control planes, starting with 'ichor node describe %s'", err, nodes[0].Name())
-	}
+// ofMember, ofStore and ofSpool say which part failed, and why.
+func ofMember(err error) *problem {
 	return &problem{"Failed", fmt.Errorf("member: %w; the backup will be retried", err)}
 }
 
@@ -46,7 +43,7 @@ func ofStore(err error) *problem {
 		return &problem{"DestinationUnusable", fmt.Errorf("store: %w; correct the credentials, or grant them read, "+
 			"write and list permissions", err)}
 	case errors.Is(err, statefile.ErrUnavailable), errors.Is(err, statefile.ErrUnacknowledged):
-		return &problem{"Failed", fmt.Errorf("store: %w; check that the store is up and reachable; the backup will be retried", err)}
+		return &problem{"Failed", fmt.Errorf("store: %w; the backup will be retried", err)}
 	}
 	return &problem{"Failed", fmt.Errorf("store: %w", err)}
 }

@@ -241,7 +241,7 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, began time.Time
 	taken, err := backup.Take(ctx, want.Nodes, t.keeper.options.Spool, want.Owner.Passphrase, now)
 	if err != nil {
 		if _, ok := errors.AsType[*backup.MemberError](err); ok {
-			return t.failUnless(ctx, ofMember(err, want.Nodes))
+			return t.failUnless(ctx, ofMember(err))
 		}
 		return t.failUnless(ctx, ofSpool(err))
 	}

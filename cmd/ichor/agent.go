@@ -251,6 +251,7 @@ func (f *agentFlags) config(ctx context.Context, a *app, store statefile.Store, 
 		Identities: f.identities(), StateEndpoint: access.StoreHost(store), Mark: statefile.LocationHash(store), SingleAgent: f.single,
 		Timing: reconcile.DefaultTiming().Scaled(f.timeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.timeScale), RecoverFlags: f.recoverFlags(),
 		Clock: a.clock, Clocks: statefile.SystemClocks(), Log: log, Scrubber: scrubber,
+		WatchesCheckout: watchedCheckout(f.git.URL) != nil,
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
 			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber}))
 		},
@@ -266,7 +267,11 @@ func (f *agentFlags) config(ctx context.Context, a *app, store statefile.Store, 
 
 // recoverFlags are those with which 'ichor restore --recover-cluster' reaches the same state and opens the same files.
 func (f *agentFlags) recoverFlags() string {
-	text := "--fleet CHECKOUT" + f.state.typed() + typedBackupRoot(f.backupRoot)
+	checkout := "CHECKOUT"
+	if f.checkout != nil {
+		checkout = quoted(f.checkout.Dir)
+	}
+	text := "--fleet " + checkout + f.state.typed() + typedBackupRoot(f.backupRoot)
 	if f.timeScale != 1 {
 		text += " --time-scale " + strconv.FormatFloat(f.timeScale, 'g', -1, 64)
 	}

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 
+	"ichor.maesh.dev/cmd/ichor/internal/explain"
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/remedy"
 )
 
 // How a command ends. A script can tell "the answer is no" from "there is no answer".
@@ -45,9 +48,6 @@ func asExit(err error) *exitError {
 	if waits, ok := errors.AsType[*foreground.WaitError](err); ok {
 		return &exitError{code: exitWaiting, err: waits.Err, hint: waits.Hint}
 	}
-	if errors.Is(err, foreground.ErrReported) {
-		return errNo
-	}
 	exit := &exitError{code: exitCannot, err: err}
 	if failed, ok := errors.AsType[*failure.Error](err); ok {
 		exit.hint = failed.Hint
@@ -64,7 +64,13 @@ func (a *app) fail(err error) int {
 	if exit.err == nil {
 		return exit.code
 	}
-	fmt.Fprintf(a.err, "ichor: %s\n", a.clean(err.Error()))
+	if ending, is := errors.AsType[*explain.Ending](err); is {
+		a.printer(a.err, "").Ending(ending)
+		return exit.code
+	}
+	message := diag.Of(err)
+	fmt.Fprintf(a.err, "ichor: %s\n", a.clean(message.Cause()))
+	a.printer(a.err, "  ").Remedies(remedy.Renderer{}.Complete(message.Remedies()))
 	if exit.hint != "" {
 		fmt.Fprintf(a.err, "  → %s\n", a.clean(exit.hint))
 	}

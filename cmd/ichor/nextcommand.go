@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/internal/remedy"
 )
 
 // typedFlags returns the values on the command line that say where the fleet, its state and its keys are.
@@ -28,13 +30,31 @@ func typedFlags(cmd *cobra.Command) map[string][]string {
 
 // nextCommand returns a command line that works where the current one did.
 func (a *app) nextCommand(line string) string {
-	next, _, _ := (&app{terminal: a.terminal, getenv: a.getenv}).rootCommand().Find(strings.Fields(line)) // Callers name existing commands.
+	flags := remedy.Step{Command: a.typedFor(strings.Fields(line))}
+	return strings.TrimSpace("ichor " + line + " " + flags.Line())
+}
+
+// withTypedFlags is nextCommand for a step of a remedy.
+func (a *app) withTypedFlags(step remedy.Step) remedy.Step {
+	if step.Runs("ichor") {
+		step.Command = slices.Concat(step.Command, a.typedFor(step.Command[1:]))
+	}
+	if dir := a.typed["fleet"]; step.Runs("git") && len(dir) == 1 {
+		step.Command = slices.Concat([]string{"git", "-C", dir[0]}, step.Command[1:])
+	}
+	return step
+}
+
+// typedFor returns those of the typed flags that another command accepts and lacks.
+func (a *app) typedFor(args []string) (flags []string) {
+	next, _, _ := (&app{terminal: a.terminal, getenv: a.getenv}).rootCommand().Find(args) // An unknown command has none of the flags.
 	for _, name := range slices.Sorted(maps.Keys(a.typed)) {
+		if next.Flags().Lookup(name) == nil || slices.Contains(args, "--"+name) {
+			continue
+		}
 		for _, value := range a.typed[name] {
-			if next.Flags().Lookup(name) != nil {
-				line += " --" + name + " " + quoted(value)
-			}
+			flags = append(flags, "--"+name, value)
 		}
 	}
-	return "ichor " + line
+	return flags
 }

@@ -92,4 +92,6 @@ func refusedError(file string, refusal *operation.Refusal) error {
 }
 
 // refusalRemedy returns the remedy for a refusal, or "".
-func refusalRemedy(refusal operation.Reason) string { return reason.Refusal.Of(string(refusal)).Remedy }
+func refusalRemedy(refusal operation.Reason) string {
+	return reason.Refusal.Of(string(refusal)).RemedyFor("", "")
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -152,7 +153,7 @@ func (a *app) printOperation(d runop.Detail) {
 	if len(d.Next) > 0 {
 		fmt.Fprintln(a.out, "next:")
 		for _, command := range d.Next {
-			fmt.Fprintf(a.out, "  %s\n", a.clean(foreground.ForTyping(command)))
+			fmt.Fprintf(a.out, "  %s\n", a.clean(forTyping(command)))
 		}
 	}
 }
@@ -176,3 +177,9 @@ func (a *app) printCourse(d runop.Detail) {
 		fmt.Fprintf(a.out, "in progress: %s on %s since %s\n", a.clean(d.Intent.Action), a.clean(d.Intent.Machine), a.clean(d.Intent.Since))
 	}
 }
+
+var digestFlag = regexp.MustCompile(` --digest \w+`)
+
+// forTyping drops the digest, which the command finds in Git or the state. JSON keeps it, so that a
+// program can run the command with neither.
+func forTyping(command string) string { return digestFlag.ReplaceAllString(command, "") }

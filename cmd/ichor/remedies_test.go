@@ -5,16 +5,23 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // remedyPart matches a quoted command, or else a flag outside of quotes.
@@ -50,7 +57,7 @@ func TestRemedies_NameRealCommands(t *testing.T) {
 	commands := 0
 	for kind := reason.Status; kind <= reason.Refusal; kind++ {
 		for _, row := range kind.All() {
-			commands += strings.Count(row.Remedy, "'ichor ")
+			commands += strings.Count(row.RemedyFor("", ""), "'ichor ")
 			require.NoError(t, checkRemedy(row.RemedyFor("prod", "w-1")), row.Name)
 		}
 	}
@@ -60,42 +67,94 @@ func TestRemedies_NameRealCommands(t *testing.T) {
 	}
 }
 
-// textOf returns the text of a concatenation, with "1" for whatever is not a literal.
-func textOf(node ast.Node) string {
-	switch node := node.(type) {
-	case *ast.BinaryExpr:
-		return textOf(node.X) + textOf(node.Y)
-	case *ast.BasicLit:
-		text, _ := strconv.Unquote(node.Value)
-		return text
-	}
-	return "1"
+// inspectProduct visits the source of the product, without its tests and tools.
+func inspectProduct(t *testing.T, visit func(file string, node ast.Node)) {
+	require.NoError(t, fs.WalkDir(os.DirFS("../.."), ".", func(name string, entry fs.DirEntry, err error) error {
+		if slices.Contains([]string{".git", "bin", "test", "internal/testing", "internal/dev"}, name) && entry.IsDir() {
+			return fs.SkipDir
+		}
+		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join("../..", name), nil, parser.SkipObjectResolution)
+		if err == nil {
+			for node := range ast.Preorder(file) {
+				visit(name, node)
+			}
+		}
+		return err
+	}))
 }
 
-func TestRemedies_InMessagesNameRealCommands(t *testing.T) {
-	verb, quoted := regexp.MustCompile(`%(\[\d+\])?[.\d]*[a-z]`), regexp.MustCompile(`'ichor [^']+'`)
-	files, err := filepath.Glob("../../reconcile/internal/*/*.go")
-	require.NoError(t, err)
-	commands := 0
-	for _, name := range files {
-		if strings.HasSuffix(name, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
-		require.NoError(t, err)
-		ast.Inspect(file, func(node ast.Node) bool {
-			if node == nil {
-				return false
-			}
-			for _, command := range quoted.FindAllString(reason.Complete(verb.ReplaceAllString(textOf(node), "1"), "prod", "w-1"), -1) {
-				commands++
-				command = strings.Replace(command, " node 1 ", " node reboot ", 1)
-				if err := checkRemedy(command); err != nil || regexp.MustCompile(` [A-Z]{4,}`).MatchString(command) {
-					t.Errorf("%s: %s does not work as printed: %v", name, command, err)
-				}
-			}
-			return true
-		})
+func literalOf(node ast.Node) (text string) {
+	if literal, is := node.(*ast.BasicLit); is {
+		text, _ = strconv.Unquote(literal.Value)
 	}
-	require.Greater(t, commands, 50)
+	return text
+}
+
+// flagsOf gives the commands to which a remedy may add a flag.
+var flagsOf = map[string][]string{
+	"--skip-drain":      {"ichor node reboot 1", "ichor node upgrade 1", "ichor node shutdown 1", "ichor etcd rejoin 1"},
+	"--allow-downgrade": {"ichor node upgrade 1"},
+	"--disk":            {"ichor node reclaim 1"},
+	"--without":         {"ichor restore --live", "ichor restore --recover-cluster"},
+	"--file":            {"ichor restore --recover-cluster"},
+	"--wipe":            {"ichor restore --recover-cluster"},
+	"--accept-older":    {"ichor restore --recover-cluster"},
+}
+
+// Only a constant can be the template of a command, so the source has every command of every remedy.
+func TestRemedies_EveryCommandParses(t *testing.T) {
+	commands := map[string]string{}
+	fill := strings.NewReplacer("ichor node %s %s", "ichor node reboot 1", "ichor etcd %s %s", "ichor etcd rejoin 1", "rotate %s", "rotate talos", "%s", "1")
+	inspectProduct(t, func(file string, node ast.Node) {
+		call, is := node.(*ast.CallExpr)
+		if !is || len(call.Args) == 0 {
+			return
+		}
+		template, function := literalOf(call.Args[0]), types.ExprString(call.Fun)
+		switch {
+		case strings.HasSuffix(function, ".Flag") && strings.HasPrefix(template, "--"):
+			bases := flagsOf[strings.Fields(template)[0]]
+			require.NotEmpty(t, bases, "%s: add %s to flagsOf", file, template)
+			for _, base := range bases {
+				commands[base+" "+fill.Replace(template)] = file
+			}
+		case slices.Contains([]string{"remedy.Run", "Run", "run"}, function) && strings.Contains(template, " "):
+			commands[fill.Replace(template)] = file
+		default:
+			return
+		}
+		values := xslices.Filter(strings.Fields(template), func(word string) bool { return strings.Contains(word, "%") })
+		require.Equal(t, strings.Repeat("%s", len(call.Args)-1), strings.Join(values, ""), "%s: %s", file, template)
+	})
+	require.Greater(t, len(commands), 70)
+	for command, file := range commands {
+		r := remedy.Remedy{Steps: []remedy.Step{{Kind: remedy.KindCommand, Command: strings.Fields(command)}}}.Bind(remedy.Operation, "op")
+		for _, runner := range []remedy.Runner{remedy.Agent, remedy.NoAgent} {
+			renderer := remedy.Renderer{Cluster: "prod", Machine: "w-1", Backup: "hourly", Commit: "abc", Runner: runner}
+			text := remedy.Sentence(renderer.Complete([]remedy.Remedy{r}))
+			assert.NoError(t, checkRemedy(text), "%s: %s", file, text)
+			assert.NotRegexp(t, "CLUSTER|MACHINE|BACKUP|OPERATION|COMMIT", text, file)
+		}
+	}
+}
+
+func TestRemedies_NoCauseQuotesACommand(t *testing.T) {
+	quotes := regexp.MustCompile(`'(ichor|talosctl|kubectl|git) `)
+	makesText := regexp.MustCompile(`(^|\.)(New|Newf|Verdictf|Resultf|stopf|waitf|stop|wait|block|conflict|Do|Edit|As|When)$`)
+	texts := 0
+	inspectProduct(t, func(file string, node ast.Node) {
+		call, is := node.(*ast.CallExpr)
+		converted := strings.HasPrefix(file, "reconcile/internal/") || strings.HasPrefix(file, "recovery/")
+		if !is || !converted || !makesText.MatchString(types.ExprString(call.Fun)) {
+			return
+		}
+		texts++
+		for part := range ast.Preorder(call) {
+			assert.NotRegexp(t, quotes, literalOf(part), "%s: use remedy.Run", file)
+		}
+	})
+	require.Greater(t, texts, 500)
 }

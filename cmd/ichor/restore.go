@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/disaster"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/remedy"
 )
 
 // restoreFlags are the command line of restore.
@@ -132,12 +133,5 @@ func commandLine(cmd *cobra.Command, without ...string) string {
 	return strings.Join(parts, " ")
 }
 
-// quoted is a word for a shell.
-func quoted(word string) string {
-	if word != "" && !strings.ContainsFunc(word, func(r rune) bool {
-		return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=+./:,@%", r)
-	}) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+// quoted quotes a word for the shell.
+func quoted(word string) string { return remedy.Quote(word) }

@@ -133,6 +133,7 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	}
 	r.executor = r.chooseExecutor(ctx)
 	sources.PreferApplied = r.executor != anotherProcess || f.dryRun && r.route.NoAgent
+	sources.Runner = r.route.Runner()
 	request := submit.Request{Request: f.request, Destination: r.route.Destination, Branch: f.branch}
 	if f.restore != nil {
 		sources.Restore, request.Restore = r.restoreSources(), f.restore.request()

@@ -30,19 +30,19 @@ func TestStatus_EtcdSizes(t *testing.T) {
 }
 
 func TestStatus_ShowsOnlyTablesThatMayExplainAProblem(t *testing.T) {
-	tables := func(troubled string, volumeReady bool) []string {
+	tables := func(why string, volumeReady bool) []string {
 		status := reconcile.StatusOf(&statefile.State{}, nil)
 		status.Etcd = &statefile.EtcdSummary{Members: []statefile.EtcdMemberSummary{{Machine: "cp-1", DBSize: 64 << 20}}}
 		status.Backups = []reconcile.BackupStatus{{Name: "hourly", Ready: true, LastSuccess: "2026-01-01T00:00:00Z"}}
 		status.Machines = []reconcile.MachineStatus{{Name: "cp-1", Role: "controlplane"},
 			{Name: "w-1", Role: "worker", Volumes: []statefile.VolumeSummary{{ID: "u-data", Ready: volumeReady}}}}
-		status.Problems = []reconcile.Problem{{Machines: strings.Fields(troubled)}}
+		status.Problems = []reconcile.Problem{{Reason: why, Machines: []string{"cp-1"}}}
 		var out strings.Builder
 		(&app{terminal: &terminal{out: &out}}).printCluster(status)
 		return regexp.MustCompile(`\b(MACHINE|VOLUME|ETCD|BACKUP)\b`).FindAllString(out.String(), -1)
 	}
-	require.Equal(t, []string{"MACHINE"}, tables("w-1", true))
-	require.Equal(t, []string{"MACHINE", "VOLUME"}, tables("w-1", false))
-	require.Equal(t, []string{"MACHINE", "ETCD"}, tables("w-1 cp-1", true))
-	require.Equal(t, []string{"MACHINE", "ETCD"}, tables("", true))
+	require.Equal(t, []string{"MACHINE"}, tables("NotReady", true))
+	require.Equal(t, []string{"MACHINE", "VOLUME"}, tables("NotReady", false))
+	require.Equal(t, []string{"MACHINE", "ETCD"}, tables("EtcdNearQuota", true))
+	require.Equal(t, []string{"MACHINE", "ETCD"}, tables("DefragmentFailed", true))
 }

@@ -2,7 +2,12 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"os"
 
+	"golang.org/x/term"
+
+	"ichor.maesh.dev/cmd/ichor/internal/explain"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile"
 )
@@ -12,23 +17,27 @@ const mostProblems = 10
 
 // printProblems prints each problem with its cause and remedy, worst first.
 func (a *app) printProblems(c reconcile.ClusterStatus) {
-	for _, p := range c.Problems[:min(len(c.Problems), mostProblems)] {
+	roots := c.Roots()
+	printer := a.printer(a.out, "    ")
+	for _, p := range roots[:min(len(roots), mostProblems)] {
 		since := ""
 		if p.Since != "" {
 			since = ", since " + p.Since
 		}
 		fmt.Fprintf(a.out, "\n  %s: %s (%s)%s\n", p.Severity, a.clean(p.Title), a.clean(p.Reason), a.clean(since))
-		causes := []string{p.Cause}
-		if r := c.Revision.Refused; r != nil && p.Reason == "RevisionRefused" {
-			fmt.Fprintf(a.out, "    the cluster stays on %s\n", shortCommit(c.Revision.Applied))
-			causes = r.Findings
-		}
-		for _, cause := range causes {
-			fmt.Fprintf(a.out, "    cause: %s\n", a.clean(cause))
-		}
-		fmt.Fprintf(a.out, "    remedy: %s\n", a.clean(p.Remedy))
+		printer.Cause(&c, p)
+		printer.Remedies(p.Remedies)
 	}
-	if more := len(c.Problems) - mostProblems; more > 0 {
+	if more := len(roots) - mostProblems; more > 0 {
 		fmt.Fprintf(a.out, "\n  %s not shown; see 'ichor status -o json'\n", plural.Count(more, "more problem"))
 	}
+}
+
+// printer returns a printer of problems that wraps its text if out is a terminal.
+func (a *app) printer(out io.Writer, indent string) explain.Printer {
+	printer := explain.Printer{Out: out, Indent: indent, Amend: a.withTypedFlags}
+	if file, is := out.(*os.File); is {
+		printer.Columns, _, _ = term.GetSize(int(file.Fd())) // Anything but a terminal has no width.
+	}
+	return printer
 }

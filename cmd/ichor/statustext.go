@@ -15,8 +15,6 @@ import (
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
-
-	"ichor.maesh.dev/schema"
 )
 
 // printCluster prints a cluster's two verdicts, its problems, and a line for each machine. Without
@@ -61,12 +59,10 @@ func hasUnreadyVolume(m reconcile.MachineStatus) bool {
 	return slices.ContainsFunc(m.Volumes, func(v statefile.VolumeSummary) bool { return !v.Ready })
 }
 
-// mayConcernEtcd reports whether a problem names a control plane, or no machine at all.
+// mayConcernEtcd reports whether the members' sizes or their leader may explain a problem.
 func mayConcernEtcd(c reconcile.ClusterStatus) bool {
 	return slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool {
-		return len(p.Machines) == 0 || slices.ContainsFunc(c.Machines, func(m reconcile.MachineStatus) bool {
-			return m.Role == string(schema.RoleControlPlane) && slices.Contains(p.Machines, m.Name)
-		})
+		return strings.HasPrefix(p.Reason, "Etcd") || p.Reason == "DefragmentFailed"
 	})
 }
 
@@ -242,8 +238,11 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 	}
 	table.Flush()
 	for _, op := range shown {
-		if op.Message != "" && op.Phase != "Completed" && !said[op.Message] {
+		if op.Message != "" && !said[op.Message] && !explainedElsewhere(c, op) {
 			fmt.Fprintf(a.out, "  %s: %s\n", a.clean(op.Name), a.clean(op.Message))
+		}
+		if op.Phase == string(statefile.OperationRefused) {
+			a.printer(a.out, "    ").Remedies(reason.Refusal.Of(op.FailureReason).Remedies)
 		}
 		if op.WayOut != "" {
 			fmt.Fprintf(a.out, "  %s: to finish it manually, stop the agent and run: %s\n", a.clean(op.Name), a.clean(op.WayOut))
@@ -288,4 +287,10 @@ func shortCommit(commit string) string {
 		return commit[:12]
 	}
 	return cmp.Or(commit, "(none)")
+}
+
+// explainedElsewhere reports whether an operation's message adds nothing to its row and the problems.
+func explainedElsewhere(c reconcile.ClusterStatus, op reconcile.OperationStatus) bool {
+	return op.Phase == string(statefile.OperationCompleted) ||
+		slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return p.Kind == "operation" && p.Subject.Name == op.Name })
 }

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/await"
+	"ichor.maesh.dev/cmd/ichor/internal/explain"
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/progress"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -105,7 +107,15 @@ func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Ve
 	var result error
 	switch {
 	case verdict.Failure != "":
-		result = answerNo(errors.New(verdict.Failure), "")
+		failed := xslices.Find(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == verdict.Current })
+		if failed == nil {
+			result = answerNo(errors.New(verdict.Failure), "")
+			break
+		}
+		result = answerNo(&explain.Ending{Stops: []explain.Stop{explain.FailedCommit(*failed)}}, "")
+		if f.output == "table" && !a.verbose {
+			return result
+		}
 	case verdict.Pending != "" && f.wait == 0:
 		result = answerNo(errors.New("still waiting for "+verdict.Pending), "add --wait 30m")
 	case verdict.Pending != "":

@@ -3,22 +3,24 @@ package installation
 import (
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/talos"
 )
 
 // GRUBRemedy brings a schematic's kernel arguments into effect on a machine that boots with GRUB.
 const GRUBRemedy = "repeat them in machine.install.extraKernelArgs or, from Talos 1.12, replace that with grubUseUKICmdline: true"
 
-// Pending says what a reinstall would bring into effect although the version and schematic match Git, or returns "".
-func (i Install) Pending() string {
-	const remedy = " at the next upgrade ('ichor node upgrade MACHINE')"
+// Pending says what a reinstall would bring into effect although the version and schematic match Git, if anything.
+func (i Install) Pending() diag.Message {
+	upgrade := remedy.Run("ichor node upgrade MACHINE")
 	if i.ChangesPlatform() && lostPlatform(i) == nil {
-		return fmt.Sprintf("the platform changes from %s to %s", i.On.Platform, i.platform()) + remedy
+		return diag.Newf("the platform changes from %s to %s at the next upgrade", i.On.Platform, i.platform()).With(upgrade)
 	}
 	if i.lacksSchematicArgs() && !i.ownCmdline() {
-		return "the kernel lacks arguments of its schematic; they take effect" + remedy
+		return diag.New("the kernel lacks arguments of its schematic; they take effect at the next upgrade").With(upgrade)
 	}
-	return ""
+	return diag.None
 }
 
 // Ignored says which declared kernel arguments no install brings into effect, or returns "".

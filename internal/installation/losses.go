@@ -8,8 +8,10 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/schema"
 )
@@ -45,7 +47,12 @@ type Loss struct {
 }
 
 // Message describes the loss of the named machine.
-func (l Loss) Message(machine string) string { return machine + " " + l.Cause + "; " + l.Remedy }
+func (l Loss) Message(machine string) string { return l.Diagnose(machine).String() }
+
+// Diagnose is Message as data.
+func (l Loss) Diagnose(machine string) diag.Message {
+	return diag.New(machine + " " + l.Cause).With(remedy.Edit("%s", l.Remedy))
+}
 
 // Losses returns what the install would lose. Extensions come first, because a factory image that keeps them keeps the rest too.
 func (i Install) Losses() (losses []Loss) {
@@ -73,14 +80,14 @@ func lostExtensions(i Install) *Loss {
 	if !i.Installer.LosesExtensions(i.On) {
 		return nil
 	}
-	remedy := "set spec.install.schematic or spec.install.image"
+	edit := "set spec.install.schematic or spec.install.image"
 	if i.On.Schematic != "" {
-		remedy = i.setImage()
+		edit = i.setImage()
 	}
 	return &Loss{
 		Of:     Extensions,
 		Cause:  fmt.Sprintf("has extensions or other customizations (%s) that the default installer lacks", cmp.Or(i.On.Extensions, "a schematic")),
-		Remedy: remedy + "; to drop them, declare an empty schematic",
+		Remedy: edit + "; to drop them, declare an empty schematic",
 	}
 }
 
@@ -102,14 +109,14 @@ func lostPlatform(i Install) *Loss {
 		}
 		runs = "ran"
 	}
-	remedy := i.setImage()
+	edit := i.setImage()
 	if platformArgument(append(i.boot().Args(), strings.Fields(i.Options.KernelArgs)...)) == i.platform() {
-		remedy = "remove talos.platform from its extraKernelArgs"
+		edit = "remove talos.platform from its extraKernelArgs"
 	}
 	return &Loss{
 		Of:     Platform,
 		Cause:  fmt.Sprintf("%s on %s, but its installer is for %s, so it could lose its address, hostname and link names", runs, i.ownPlatform(), i.platform()),
-		Remedy: remedy + "; to change the platform, annotate the cluster with " + Platform.Annotation(),
+		Remedy: edit + "; to change the platform, annotate the cluster with " + Platform.Annotation(),
 	}
 }
 

@@ -33,3 +33,12 @@ func Join(names []string, conjunction string) string {
 	last := len(names) - 1
 	return strings.Join(names[:last], ", ") + " " + conjunction + " " + names[last]
 }
+
+// Clauses is List for items that may contain commas.
+func Clauses(items []string, most int) string {
+	text := strings.Join(items[:min(len(items), most)], "; ")
+	if len(items) > most {
+		text += fmt.Sprintf("; and %d more", len(items)-most)
+	}
+	return text
+}

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/remedy"
 )
 
 // Kind is the part of the status that shows a reason. A name is unique within its kind.
@@ -76,6 +78,7 @@ const (
 	Down                             // the machine is unreachable or one of its components fails
 	Waits                            // the agent waits as configured, so the reason is no problem
 	StopsAgent                       // the agent cannot work, usually for all clusters alike
+	ExplainsDown                     // the other problems of its machines follow from it
 )
 
 // Info is a row of the table.
@@ -84,9 +87,8 @@ type Info struct {
 	Severity Severity
 	Traits   Trait
 	Meaning  string
-	// Remedy is empty if there is nothing to do. Commands are in single quotes, and CLUSTER,
-	// MACHINE and BACKUP stand for names.
-	Remedy string
+	// Remedies are for a message that has none of its own. They are empty if there is nothing to do.
+	Remedies []remedy.Remedy
 	// Doc is a page of the manual, relative to docs/. It may be empty.
 	Doc string
 }
@@ -106,7 +108,7 @@ func (i Info) Summary() string {
 // RemedyFor returns the remedy for a cluster and its machine or backup. An empty name leaves its
 // placeholder.
 func (i Info) RemedyFor(cluster, name string) string {
-	return strings.NewReplacer("CLUSTER", cmp.Or(cluster, "CLUSTER"), "MACHINE", cmp.Or(name, "MACHINE"), "BACKUP", cmp.Or(name, "BACKUP")).Replace(i.Remedy)
+	return remedy.Renderer{Cluster: cluster, Machine: name, Backup: name}.Text(i.Remedies...)
 }
 
 // All returns the rows of a kind. The caller must not modify them.

@@ -12,7 +12,7 @@ func TestTable_EveryProblemHasARemedy(t *testing.T) {
 		for _, row := range kind.All() {
 			require.NotEmpty(t, row.Meaning, row.Name)
 			if kind != Refusal && (row.Severity >= Warning || row.Is(NeedsOperator)) {
-				require.NotEmpty(t, row.Remedy, row.Name)
+				require.NotEmpty(t, row.Remedies, row.Name)
 			}
 			if row.Is(NeedsOperator) {
 				require.GreaterOrEqual(t, row.Severity, Notice, row.Name)
@@ -29,7 +29,7 @@ func TestOf(t *testing.T) {
 }
 
 func TestRemedyFor(t *testing.T) {
-	info := Info{Remedy: "run 'ichor approve MACHINE --cluster CLUSTER'"}
+	info := Info{Remedies: either{run("ichor approve MACHINE --cluster CLUSTER")}}
 	require.Equal(t, "run 'ichor approve w-1 --cluster prod'", info.RemedyFor("prod", "w-1"))
 	require.Equal(t, "run 'ichor approve MACHINE --cluster prod'", info.RemedyFor("prod", ""))
 }

@@ -63,7 +63,7 @@ func reference() string {
 			if kind != Refusal {
 				cells = append(cells, row.Severity.String(), map[bool]string{true: "yes"}[row.Is(NeedsOperator)])
 			}
-			remedy := sentence(row.Remedy)
+			remedy := sentence(row.RemedyFor("", ""))
 			if row.Doc != "" {
 				remedy = strings.TrimSpace(fmt.Sprintf("%s [Details](%s)", remedy, row.Doc))
 			}

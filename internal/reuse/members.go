@@ -117,7 +117,7 @@ func premature(m *schema.TalosMachine, field string, old member) validate.Findin
 		Kind:     schema.KindMachine,
 		Name:     m.Metadata.Name,
 		Cluster:  m.Spec.ClusterRef.Name,
-		Message: fmt.Sprintf("%s cannot change its %s, because the removal of %s has not completed; unless an agent is running it, "+
+		Message: fmt.Sprintf("%s cannot change its %s, because the removal of %s has not completed; unless it is queued or running, "+
 			"revert this change, complete a removal, and then declare the machine again", m.Metadata.Name, field, old.name),
 	}
 }

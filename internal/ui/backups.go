@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -19,7 +21,7 @@ const snapshotsPerPage = 10
 
 type backupView struct {
 	Name, Message, Destination, LastError string
-	Remedy                                string
+	Remedies                              []remedy.Remedy
 	Status                                badge
 	Suspended                             bool
 	// Cron is the schedule, and Schedule describes it if it is a common one.
@@ -79,7 +81,7 @@ func newBackupView(c *reconcile.ClusterStatus, b *reconcile.BackupStatus, now ti
 		Retention: describeRetention(b.Retention), LastSuccess: parseInstant(b.LastSuccess, now), LastAttempt: parseInstant(b.LastAttempt, now),
 		Failures: b.Failures, Drill: b.Drill, LastRequest: newRequestView(c, b.LastRequest, now), PendingRequest: newRequestView(c, b.PendingRequest, now),
 		Actions: offered(subject{cluster: c, backup: b}, schema.TargetBackup), Chart: newChart(b.Snapshots),
-		Remedy: remedy(reason.Backup, b.Reason, c.Name, b.Name),
+		Remedies: remediesFor(c, b.Name, reason.Backup.Of(b.Reason), diag.None),
 	}
 	if schedule, err := backup.ParseSchedule(b.Schedule); err == nil && !b.Suspended {
 		v.Next = instantOf(schedule.Next(now), now)

@@ -86,18 +86,6 @@ func phaseBadge(phase string) badge {
 	return b
 }
 
-// remedy returns what to do about a reason. A name that Git could not declare stays a placeholder,
-// so that it cannot alter a copied command.
-func remedy(kind reason.Kind, why, cluster, name string) string {
-	if !ValidName(cluster) {
-		cluster = ""
-	}
-	if !ValidName(name) {
-		name = ""
-	}
-	return kind.Of(why).RemedyFor(cluster, name)
-}
-
 // PhaseSubmitted is the phase of an operation that was delivered and that no agent has seen yet.
 const PhaseSubmitted = "Submitted"
 

@@ -120,6 +120,9 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 			held = append(held, m.Message)
 		}
 		if row := newMachineRow(c, &c.Machines[n]); v.Filter.matches(m.Name, m.Role, row.Role, m.Address, m.Reason, m.TalosVersion, m.KubernetesVersion) {
+			if c.Explains(m) {
+				row.Message = ""
+			}
 			v.Machines = append(v.Machines, row)
 		}
 	}
@@ -183,7 +186,7 @@ func progressOf(c *reconcile.ClusterStatus) (all []progress) {
 	}
 	wave := plural.List(c.InFlight, 10)
 	if u := c.Upgrade; u != nil {
-		p := progress{Title: cmp.Or(u.Stage, "Cluster") + " upgrade", Done: u.Done, Total: u.Done + u.Left, Unit: "machines", Stopped: u.Stopped}
+		p := progress{Title: cmp.Or(u.Stage, "Cluster") + " upgrade", Done: u.Done, Total: u.Done + u.Left, Unit: "machines", Stopped: unlessExplained(c, u.Stopped, u.Machine)}
 		if u.Stage == "Kubernetes" {
 			p.Unit = "components"
 		}
@@ -206,7 +209,8 @@ func progressOf(c *reconcile.ClusterStatus) (all []progress) {
 		all = append(all, p)
 	}
 	if r := c.Rollout; r != nil {
-		p := progress{Title: "Config rollout", Detail: cmp.Or(wave, r.Machine+": "+r.Phase), Stopped: r.Stopped, Total: countMachines(c).Total, Unit: "machines"}
+		p := progress{Title: "Config rollout", Detail: cmp.Or(wave, r.Machine+": "+r.Phase), Stopped: unlessExplained(c, r.Stopped, r.Machine),
+			Total: countMachines(c).Total, Unit: "machines"}
 		for _, m := range c.Machines {
 			if m.Ready && m.Name != r.Machine {
 				p.Done++

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -36,16 +37,18 @@ type nodeView struct {
 	Withheld   string
 	Database   string
 	Machine    reconcile.MachineStatus
-	Remedy     string
+	Cause      string
+	Remedies   []remedy.Remedy
 	Conditions []conditionRow
 	Volumes    []volumeRow
 	Operations []operationRow
 }
 
 type conditionRow struct {
-	Type, Message, Remedy string
-	Status                badge
-	Since                 instant
+	Type, Message string
+	Remedies      []remedy.Remedy
+	Status        badge
+	Since         instant
 }
 
 type volumeRow struct {
@@ -70,7 +73,16 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 		p.notFound("Machine", name)
 		return
 	}
-	v := nodeView{nodeHeader: s.newNodeHeader(c, m, ""), Withheld: withheld(c, m), Machine: *m, Remedy: remedy(reason.Status, m.Reason, c.Name, name)}
+	v := nodeView{nodeHeader: s.newNodeHeader(c, m, ""), Withheld: withheld(c, m), Machine: *m, Cause: m.Diagnose().Cause()}
+	v.Remedies = remediesFor(c, name, reason.Status.Of(m.Reason), m.Diagnose())
+	for _, p := range c.Problems {
+		if p.Subject.Name == name && p.Reason == m.Reason && ValidName(name) {
+			v.Remedies = slices.Clone(p.Remedies)
+		}
+	}
+	if v.Inspect {
+		v.Remedies = slices.DeleteFunc(v.Remedies, onlyInspects)
+	}
 	if member := memberOf(c, name); member != nil {
 		v.Database = databaseSize(*member)
 	}
@@ -79,8 +91,17 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 		switch {
 		case n == 0:
 			row.Status = v.Status
+			if !m.Ready && !p.Cluster.Stale {
+				row.Message = "" // The alert has it.
+			}
 		case condition.Status:
-			row.Status, row.Remedy = badgeOf(reason.Condition, false, condition.Type), remedy(reason.Condition, condition.Type, c.Name, name)
+			row.Status = badgeOf(reason.Condition, false, condition.Type)
+			row.Message = condition.Diagnose().Cause()
+			if condition.Type == "Down" && c.Explains(*m) {
+				row.Message = ""
+			} else {
+				row.Remedies = remediesFor(c, name, reason.Condition.Of(condition.Type), condition.Diagnose())
+			}
 		default:
 			continue
 		}

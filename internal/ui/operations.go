@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -36,7 +37,8 @@ type operationView struct {
 	operationRow
 	Operation reconcile.OperationStatus
 	// Failure is why the operation paused or was refused.
-	Failure, Remedy string
+	Failure  string
+	Remedies []remedy.Remedy
 	// SignerKey is the key, and where it is listed in the allowed signers.
 	SignerKey                        string
 	TargetURL                        string
@@ -108,7 +110,8 @@ func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatu
 	_, key, _ := strings.Cut(op.Signer, " (")
 	v.SignerKey = strings.TrimSuffix(key, ")")
 	if paused(*op) || op.Phase == string(statefile.OperationRefused) {
-		v.Failure, v.Remedy = v.Detail, reason.Refusal.Of(op.FailureReason).Remedy
+		v.Failure = v.Detail
+		v.Remedies = reason.Refusal.Of(op.FailureReason).Remedies
 	}
 	if op.StartedAt == "" && !ended(*op) {
 		v.Expires = parseInstant(op.ExpiresAt, p.now)

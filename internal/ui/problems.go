@@ -4,6 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -14,25 +19,67 @@ type problemRow struct {
 	reconcile.Problem
 	Tone  tone
 	Start instant
+	// Consequences are the titles of the problems that follow from this one.
+	Consequences string
 }
 
-// ownAlerts are the reasons for which the page has a more detailed alert.
-var ownAlerts = []string{"Unknown", "ControlPlaneOverCap"}
+// hasOwnAlert reports whether the page has a more detailed alert for a problem.
+func hasOwnAlert(c *reconcile.ClusterStatus, p reconcile.Problem) bool {
+	switch p.Reason {
+	case "Unknown":
+		return c.Freshness != nil && c.Freshness.Stale
+	case "RevisionRefused":
+		return c.Revision.Refused != nil
+	}
+	return p.Reason == "ControlPlaneOverCap"
+}
 
 // problemRows returns the worst problems, and how many more there are.
 func problemRows(c *reconcile.ClusterStatus, now time.Time) (rows []problemRow, more int) {
-	for _, p := range c.Problems {
+	for _, p := range c.Roots() {
 		switch {
-		case slices.Contains(ownAlerts, p.Reason), p.Reason == "RevisionRefused" && c.Revision.Refused != nil:
+		case hasOwnAlert(c, p):
 		case len(rows) == problemsPerPage:
 			more++
 		default:
 			// A name that Git could not declare must not reach a command that someone copies.
 			if !ValidName(c.Name) || slices.ContainsFunc(p.Machines, func(name string) bool { return !ValidName(name) }) {
-				p.Remedy = ""
+				p.Remedies = nil
 			}
-			rows = append(rows, problemRow{p, problemBadge(p).Tone, parseInstant(p.Since, now)})
+			titles := xslices.Map(c.Consequences(p.ID), func(p reconcile.Problem) string { return p.Title })
+			rows = append(rows, problemRow{p, problemBadge(p).Tone, parseInstant(p.Since, now), plural.Clauses(titles, listLimit)})
 		}
 	}
 	return rows, more
+}
+
+// remediesFor returns what to do about the message of a machine or a backup. A name that Git could
+// not declare stays a placeholder.
+func remediesFor(c *reconcile.ClusterStatus, name string, info reason.Info, message diag.Message) []remedy.Remedy {
+	renderer := remedy.Renderer{Runner: c.Runner}
+	if ValidName(c.Name) {
+		renderer.Cluster = c.Name
+	}
+	if ValidName(name) {
+		renderer.Machine = name
+		renderer.Backup = name
+	}
+	if own := message.Remedies(); len(own) > 0 {
+		return renderer.Complete(own)
+	}
+	return renderer.Complete(info.Remedies)
+}
+
+// onlyInspects reports whether a remedy prints what the tabs of a machine show.
+func onlyInspects(r remedy.Remedy) bool {
+	return len(r.Steps) == 1 && (r.Runs("ichor", "node", "logs") || r.Runs("ichor", "node", "describe"))
+}
+
+// unlessExplained returns why work has stopped, or a pointer to the problem that already says so.
+func unlessExplained(c *reconcile.ClusterStatus, stopped, machine string) string {
+	explains := func(p reconcile.Problem) bool { return p.Kind == "change" && slices.Contains(p.Machines, machine) }
+	if stopped != "" && slices.ContainsFunc(c.Problems, explains) {
+		return "see the problem of " + machine
+	}
+	return stopped
 }

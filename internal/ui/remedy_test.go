@@ -5,7 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 )
@@ -21,10 +23,10 @@ func TestPages_ShowRemedy(t *testing.T) {
 	blocked.Assess()
 	f := newFixture(rolledBack, blocked, failing("edge"), healthy("fine", 1))
 	for url, want := range map[string]string{
-		"/clusters/prod":                     "What to do: review it, then run 'ichor state accept prod'.",
-		"/clusters/prod/machines/w-1":        "'ichor approve w-1 --cluster prod --push'",
-		"/clusters/prod/backups":             "'ichor check --cluster prod'",
-		"/clusters/staging":                  "'ichor node upgrade w-2 --cluster staging'",
+		"/clusters/prod":                     "What to do: review it, then run: ichor state accept prod",
+		"/clusters/prod/machines/w-1":        "ichor approve w-1 --cluster prod --push",
+		"/clusters/prod/backups":             "ichor check --cluster prod",
+		"/clusters/staging":                  "ichor node upgrade w-2 --cluster staging",
 		"/clusters/edge/machines/w-1":        "Talos v1.13.7 is desired What to do:",
 		"/clusters/edge/operations/remove-1": "What to do: use a key listed in the allowed signers",
 	} {
@@ -34,7 +36,8 @@ func TestPages_ShowRemedy(t *testing.T) {
 }
 
 func TestRemedy_OmitsForgedNames(t *testing.T) {
-	require.Contains(t, remedy(reason.Status, "NeedsApproval", "a; reboot", "--all"), "'ichor approve MACHINE --cluster CLUSTER --push'")
+	remedies := remediesFor(&reconcile.ClusterStatus{Name: "a; reboot"}, "--all", reason.Status.Of("NeedsApproval"), diag.None)
+	require.Contains(t, remedy.Sentence(remedies), "'ichor approve MACHINE --cluster CLUSTER --push'")
 }
 
 // The agent refuses to adopt a machine with a ForeignConfig, because it already manages it.
@@ -44,4 +47,12 @@ func TestAdopt_OfferedWhereTheAgentAcceptsIt(t *testing.T) {
 		setStatus(&c.Machines[0], name, "")
 		require.Equal(t, want, actionByID("adopt").appliesTo(subject{cluster: &c, machine: &c.Machines[0]}), name)
 	}
+}
+
+func TestPages_WarnOfAStoppedAgent(t *testing.T) {
+	c := healthy("prod", 1)
+	c.Freshness.Observed = true
+	c.Freshness.AgentDown = true
+	c.Assess()
+	require.Contains(t, newFixture(c).get(t, "/clusters/prod").text(), "the agent is down")
 }

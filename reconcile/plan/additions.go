@@ -43,7 +43,7 @@ func (c *clusterPlan) noteMode(in reconcile.Input) {
 	case is:
 		c.note("the cluster is in observe mode: the agent reports differences and takes backups, but changes no machine")
 	case !refusal.None():
-		c.note("the commit will fail: %s", refusal.Message)
+		c.note("the commit will fail: %s", refusal.Message.String())
 	case was && c.options.Look != nil:
 		c.out.TakesControl = true
 	case was:

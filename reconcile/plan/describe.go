@@ -114,7 +114,8 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 	if slices.ContainsFunc(did, core.Installs) {
 		deferred = slices.DeleteFunc(deferred, func(field string) bool { return field == effect.InstallImage })
 	}
-	m.AtUpgrade, m.Never = effect.Explain(effect.AtUpgrade, deferred), effect.Explain(effect.Never, deferred)
+	m.AtUpgrade = effect.Explain(effect.AtUpgrade, deferred).String()
+	m.Never = effect.Explain(effect.Never, deferred).String()
 	switch m.Outcome = outcome(did, m.Reason, view); {
 	case m.Outcome == OutcomeLive && m.AtUpgrade != "":
 		m.Outcome = OutcomeUpgrade

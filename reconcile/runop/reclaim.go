@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -50,7 +51,7 @@ func DraftReclaim(target *Target, disks []string, facts ReclaimFacts) (*ReclaimD
 		return nil, usage("run this on a host that reaches the machine on port 50000; a configured machine also needs --age-identity",
 			"cannot read the disks of %s: %s", name, cmp.Or(seen.Problem, "no response"))
 	case m.Spec.UUID != "" && !strings.EqualFold(seen.UUID, m.Spec.UUID):
-		return nil, usage("in "+m.Source.File+", "+core.WrongMachineRemedy, "the machine at %s has UUID %s, but %s is declared with %s",
+		return nil, usage("in "+m.Source.File+", "+reason.WrongMachineRemedy, "the machine at %s has UUID %s, but %s is declared with %s",
 			m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID)
 	case seen.Disks == nil:
 		return nil, usage("try again", "cannot read the disks of %s: %s", name, cmp.Or(seen.Problem, "no response"))
@@ -165,7 +166,7 @@ func (d *ReclaimDraft) CheckOSDs(ctx context.Context, open func(servers []string
 	osds, problem := d.osds(ctx, open)
 	if problem != "" {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("cannot check %s for Ceph OSDs from this host (%s); the agent checks before it wipes", name, problem))
-	} else if why := reclaim.OSDRefusal(name, osds); why != "" {
+	} else if why := reclaim.OSDRefusal(name, osds).String(); why != "" {
 		d.Blockers = append(d.Blockers, why)
 	}
 }

@@ -11,7 +11,7 @@ func StateBlockers(draft *Draft, state *statefile.State, host string) []string {
 	if draft.Operation.Spec.Shutdown == nil {
 		return nil
 	}
-	if why := ops.StateInside(draft.Target.Cluster, host, state != nil && state.AgentOn != ""); why != "" {
+	if why := ops.StateInside(draft.Target.Cluster, host, state != nil && state.AgentOn != "").String(); why != "" {
 		return []string{why}
 	}
 	return nil

@@ -47,7 +47,7 @@ func TestShutdown_Plan(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, blockers(reboot), "the cluster is shut down by off")
 	state.Operations[0].Step = statefile.ShutdownReturning
-	require.Contains(t, blockers(reboot), "to repair one, first run 'ichor operation cancel off --cluster prod'")
+	require.Contains(t, blockers(reboot), "to repair one, first cancel it with 'ichor operation cancel off --cluster prod'")
 	require.Empty(t, runop.StateBlockers(reboot, state, "minio.storage.svc:9000"))
 }
 

@@ -111,7 +111,7 @@ func (s *site) repairMember(name string) {
 	require.NoError(s.t, errors.Join(m.PowerOff(), m.DamageEtcdData()))
 	m.PowerOn()
 	s.awaitPrinted("ichor node logs "+declared+" etcd", "crc mismatch")
-	remedy := s.awaitPrinted("ichor status", `'(ichor etcd rejoin [^']+)'`)[1]
+	remedy := s.awaitPrinted("ichor status", `(?m)^ +(ichor etcd rejoin .+)`)[1]
 	s.inFleet(0, remedy+" --follow --confirm "+declared)
 	s.converge()
 	require.Equal(s.t, map[string]int{name: 1}, s.accepted("Reset"))

@@ -78,7 +78,7 @@ func TestForge_PullRequestToNotification(t *testing.T) {
 
 	bad := w.repo.Write(gittest.Commit{Subject: "Tell @everyone <!channel>", Files: gittest.Files{clusterDir + "/cluster.yaml": w.files[clusterDir+"/cluster.yaml"].(string) + "  typo: true\n"}})
 	g.push(bad, "main")
-	require.Equal(t, "Failed: RevisionRefused", g.awaitStatus(bad, "failure"))
+	require.Equal(t, "Failed: RevisionRefused; for the cause and the remedy, run 'ichor status'", g.awaitStatus(bad, "failure"))
 	failed := fmt.Sprintf("prod: commit %.12s failed (RevisionRefused)", bad)
 	receiver.await(failed)
 	metrics, err := request(t.Context(), http.MethodGet, "http://"+listen+"/metrics", "", nil)

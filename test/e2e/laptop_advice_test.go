@@ -23,7 +23,7 @@ func TestLaptop_StatusAfterClusterShutdown(t *testing.T) {
 	}
 	l.run(0, `cd fleet; until [ "$(ichor status | grep -cE '^ *(cp|w)-1 .* Ready')" = 2 ]; do sleep 1; done`)
 	out := l.run(1, "cd fleet; ichor status")
-	require.Contains(t, out, "2 of 2 machines restarted; run 'ichor apply'")
+	require.Contains(t, out, "2 of 2 machines restarted; complete the operation with 'ichor apply prod'")
 	require.NotContains(t, out, "power ")
 	require.Contains(t, l.run(0, "cd fleet; ichor apply --yes; ichor status"), "Healthy: 2 of 2")
 }

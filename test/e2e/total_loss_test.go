@@ -43,10 +43,10 @@ func (s *site) recoverOnNewMachines() string {
 func (s *site) removeLostMachines() {
 	status := s.inFleet(0, "ichor status")
 	require.NotRegexp(s.t, `(?m)^.*\btrue\b.*Unmanaged`, status, "a lost machine is not healthy")
-	removals := regexp.MustCompile(`'(ichor node remove [^']+)'`).FindAllStringSubmatch(status, -1)
+	removals := regexp.MustCompile(`(ichor node remove \S+ --gone[^'\n]*)`).FindAllStringSubmatch(status, -1)
 	require.Len(s.t, removals, len(s.farm.Nodes()))
 	for _, printed := range removals {
-		out := s.inFleet(0, printed[1]+" --gone --follow --confirm "+strings.Fields(printed[1])[3])
+		out := s.inFleet(0, printed[1]+" --follow --confirm "+strings.Fields(printed[1])[3])
 		require.Contains(s.t, out, "that it has taken over is kept")
 	}
 	require.NotContains(s.t, s.converge(), "Unmanaged")
@@ -78,7 +78,7 @@ func TestTotalLoss_NewUUIDsAndNoState(t *testing.T) {
 	// The worker's install needs a full run, and the laptop's cache remembers the lost state.
 	require.Contains(t, s.inFleet(3, "ichor cluster adopt prod --follow --yes"), "with --follow=false, and then run 'ichor apply'")
 	s.inFleet(0, "ichor cluster adopt prod --follow=false --yes")
-	require.Contains(t, s.inFleet(1, "ichor apply --yes"), "run 'ichor state accept prod'")
+	require.Contains(t, s.inFleet(1, "ichor apply --yes"), "  ichor state accept prod\n")
 	s.inFleet(0, "ichor state accept prod --confirm prod")
 	require.NotContains(t, s.converge(), "Unmanaged")
 	require.Regexp(t, `adopt-cluster.*Completed`, s.inFleet(0, "ichor status --verbose"))

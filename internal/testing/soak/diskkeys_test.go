@@ -88,7 +88,7 @@ func TestKeys_RemovalWaitsForTheSecondBoot(t *testing.T) {
 		reboot()
 		s.awaitStatus("cp-1", "^RebootRequired: cp-1 needs another reboot")
 		s.pushKeys(tpmKey)
-		s.awaitStatus("cp-1", "^ChangeRefused: .*run 'ichor node reboot cp-1'")
+		s.awaitStatus("cp-1", "^ChangeRefused: .*run 'ichor node reboot cp-1 --cluster prod'")
 		for range 3 {
 			reboot()
 			s.sleep(2 * time.Minute)

@@ -35,7 +35,7 @@ func TestCanary_FailureAfterASignedRebootStopsTheChange(t *testing.T) {
 				c.then(s)
 				s.sleep(30 * time.Minute)
 				require.Equal(s.t, []string{"w-1"}, s.having(model.SettingStopsBoot))
-				s.awaitStatus("w-2", "w-1 is failing, so repair it")
+				s.awaitStatus("w-2", "w-1 is failing; repair it")
 			}, withReboots(c.reboots))
 		})
 	}
@@ -167,7 +167,7 @@ func TestCanary_SignedRebootSaysThatItLacksTheChange(t *testing.T) {
 		s.die("w-1")
 		op := s.awaitOperation(s.signAction("reboot", "w-2", ""), statefile.OperationCompleted)
 		require.Contains(s.t, op.Message, "it does not have the config change")
-		s.awaitStatus("w-2", "w-1 is unreachable, so start it or pause it")
+		s.awaitStatus("w-2", "w-1 is unreachable; start it, or pause it")
 	}, withReboots("manual"))
 }
 

@@ -57,7 +57,7 @@ func TestNodes_NewAddress(t *testing.T) {
 			}
 		})
 		s.awaitStatus("w-1", "^WrongMachine: .* it is w-2 and not w-1.*its Node is Ready at 10.0.1.57")
-		s.awaitStatus("w-2", "^Unreachable: .*its Node is Ready at 10.0.1.12, .* to that address; behind NAT, check the forwarding instead$")
+		s.awaitStatus("w-2", "^Unreachable: .*its Node is Ready at 10.0.1.12; .* to that address; behind NAT, check the forwarding instead$")
 		s.push("the new addresses")
 		s.awaitReady()
 	}, unreported)

@@ -75,7 +75,7 @@ func TestObserve_ReportsAndChangesNothing(t *testing.T) {
 
 		s.power(false, "w-2")
 		require.Equal(s.t, "Degraded machine/w-2 DiffersFromGit", s.problems())
-		require.NotContains(s.t, s.read().Problems[0].Cause, "--gone", "the removal would be refused")
+		require.NotContains(s.t, s.read().Problems[0].Remedy, "--gone", "the removal would be refused")
 		s.power(true, "w-2")
 		s.sleep(time.Hour)
 		require.Empty(s.t, calls())

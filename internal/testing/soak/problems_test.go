@@ -38,7 +38,7 @@ func TestProblems_LostQuorumLeadsAndNamesARestoreThatRuns(t *testing.T) {
 		s.await("a snapshot", func(state *statefile.State) bool { return len(state.Backups[backupName].Snapshots) > 0 })
 		s.die("cp-2")
 		require.Equal(s.t, "Degraded machine/cp-2", s.problems())
-		require.Contains(s.t, s.read().Problems[0].Cause, "'ichor node remove cp-2 --gone --cluster prod'")
+		require.Contains(s.t, s.read().Problems[0].Remedy, "'ichor node remove cp-2 --gone --cluster prod'")
 
 		s.die("cp-3")
 		require.Regexp(s.t, "^Degraded EtcdNoQuorum machine/cp-1 machine/cp-2 machine/cp-3", s.problems())
@@ -50,7 +50,7 @@ func TestProblems_LostQuorumLeadsAndNamesARestoreThatRuns(t *testing.T) {
 		require.Len(s.t, remedies, 1, "a removal would be blocked")
 		restore := remedies[0]
 		require.Equal(s.t, "ichor restore --live --cluster prod --without cp-2 --without cp-3", restore.command)
-		require.Contains(s.t, c.Problems[0].Cause, restore.command)
+		require.Contains(s.t, c.Problems[0].Remedy, restore.command)
 
 		// The command asks for the snapshot and for the loss of local data.
 		_, snapshots := s.listed(s.cluster.c)
@@ -72,7 +72,7 @@ func TestProblems_PauseHidesNoFault(t *testing.T) {
 		require.Equal(s.t, "Healthy", s.problems())
 		s.die("w-1")
 		require.Equal(s.t, "Degraded machine/w-1", s.problems())
-		require.NotContains(s.t, s.read().Problems[0].Cause, "--gone", "a paused cluster runs no operation")
+		require.NotContains(s.t, s.read().Problems[0].Remedy, "--gone", "a paused cluster runs no operation")
 		s.die("cp-1")
 		s.die("cp-2")
 		require.Regexp(s.t, "^Degraded EtcdNoQuorum", s.problems())

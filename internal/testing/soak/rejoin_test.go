@@ -87,7 +87,7 @@ func TestRejoin_AgentKilled(t *testing.T) {
 				killAtEffect(first, n)
 				// A wipe that was recorded but never sent is not repeated, so the user follows the message.
 				if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
-					require.Contains(t, op.Message, "cancel it and sign a new one")
+					require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
 					require.Empty(t, s.calls("reset-ephemeral"))
 					s.control(s.cluster, op, false, "")
 					s.awaitOperation(rejoin, statefile.OperationCancelled)

@@ -275,7 +275,7 @@ func TestUpgrade_LeavesDeadWorkerBehind(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(s.machine("w-2").PowerOff)
 		s.bump("v1.14.1", "v1.37.0")
-		s.awaitCluster("w-2 is unreachable .*'ichor node remove w-2 --gone', or raise spec.rollout.maxUnavailableWorkers")
+		s.awaitCluster("w-2 is unreachable .*'ichor node remove w-2 --gone --cluster prod'; or raise spec.rollout.maxUnavailableWorkers")
 		s.cluster.rollout = "maxUnavailableWorkers: 2"
 		s.push("a higher limit")
 		s.await("the others", func(*statefile.State) bool {

@@ -187,7 +187,7 @@ func TestRemove_NamesAConfigInUserData(t *testing.T) {
 		s.locked(func() { s.machine("w-1").UserData = s.machine("w-1").Active })
 		removal := s.signAction("remove", "w-1", thenReboot)
 		op := s.awaitOperation(removal, statefile.OperationPaused)
-		require.Regexp(t, "nocloud user data.*destroy the VM, cancel this operation, and run 'ichor node remove w-1 --gone", op.Message)
+		require.Regexp(t, "nocloud user data.*destroy the VM, then cancel this operation .*, then run 'ichor node remove w-1 --gone", op.Message)
 		s.powerOffForGood("w-1")
 		s.control(s.cluster, op, false, "")
 		s.awaitOperation(removal, statefile.OperationCancelled)

@@ -70,7 +70,7 @@ func TestUpgradeConfig_WaitsWithItsImage(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.pushImage()
-		s.awaitStatus("w-1", "^ChangePending: .*'ichor node upgrade w-1'")
+		s.awaitStatus("w-1", "^ChangePending: .*'ichor node upgrade w-1 --cluster prod'")
 		time.Sleep(30 * time.Minute)
 		require.Empty(s.t, s.having(firstImageSetting))
 		s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationCompleted)
@@ -150,7 +150,7 @@ func TestUpgradeConfig_BrokenPairGoesBackTogether(t *testing.T) {
 
 		s.cluster.schematics, s.cluster.reboot = 1, 0
 		s.push("the revert")
-		s.awaitStatus(broken, fmt.Sprintf("'ichor node upgrade %s'", broken))
+		s.awaitStatus(broken, fmt.Sprintf("'ichor node upgrade %s --cluster prod'", broken))
 		time.Sleep(30 * time.Minute)
 		require.Equal(s.t, []string{broken}, s.having("soak.for-image-2"))
 		s.awaitOperation(s.signUpgrade(s.cluster, broken, ""), statefile.OperationCompleted)
@@ -249,7 +249,7 @@ func TestUpgradeConfig_FirstSchematicGoesBack(t *testing.T) {
 		s.awaitCluster("^UpgradeStopped: ")
 		s.cluster.schematics = 0
 		s.push("the revert")
-		s.awaitStatus("cp-1", "only 'customization: {}' .*'ichor node upgrade cp-1'")
+		s.awaitStatus("cp-1", "only 'customization: {}'.*'ichor node upgrade cp-1 --cluster prod'")
 		time.Sleep(20 * time.Minute)
 		require.Empty(s.t, s.calls("config-try"))
 

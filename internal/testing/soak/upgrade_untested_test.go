@@ -50,7 +50,7 @@ func TestUpgrade_UntestedVersionOnSignedWorkerNeedsSnapshot(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").Inject(model.Fault{Method: "EtcdSnapshot", Kind: model.EndEarly}) })
 		s.bumpToUntested()
-		require.Regexp(s.t, "cannot take the snapshot.*; repair the backup($|[^,])", s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationPaused).Message)
+		require.Regexp(s.t, "cannot take the snapshot.*; repair the backup, then resume", s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationPaused).Message)
 		require.Empty(s.t, s.calls("install"))
 	}, atLatestTalos, withBackups, manualReboots)
 }

@@ -143,7 +143,7 @@ func TestWorkloads_WaysOut(t *testing.T) {
 			s.pushLive()
 			s.await("the next change", func(state *statefile.State) bool { return state.Ready.Status })
 			require.Equal(s.t, "Degraded WorkloadsRegressed", s.problems())
-			require.Contains(s.t, s.read().Problems[0].Cause, "'ichor node upgrade cp-1 --allow-downgrade --cluster prod'")
+			require.Contains(s.t, s.read().Problems[0].Remedy, "'ichor node upgrade cp-1 --allow-downgrade --cluster prod'")
 			s.typed("ichor node upgrade cp-1 --allow-downgrade --cluster prod")
 		},
 	} {

@@ -2,10 +2,11 @@ package activity
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -26,7 +27,8 @@ const (
 // Conflict is an activity that does not admit some work. The zero value means that there is none.
 type Conflict struct {
 	// Activity is its name, such as "the CA rotation", and Why the status of the work.
-	Activity, Why string
+	Activity string
+	Why      diag.Message
 	// Operation is the one that must end first, if any.
 	Operation *statefile.OperationState
 	// holder is the holder of the cluster lock, if that is the conflict.
@@ -90,7 +92,7 @@ func Check(s *statefile.State, effect Effect, w Work, self *statefile.OperationS
 		if r.effect != effect || r.admits(w) || r.onlyPending && self != nil && self.Phase != statefile.OperationPending {
 			continue
 		}
-		if c := r.find(s); c.Why != "" && (self == nil || c.Operation != self) && c.holder != w.Holder() {
+		if c := r.find(s); c.Why != diag.None && (self == nil || c.Operation != self) && c.holder != w.Holder() {
 			c.Activity = r.activity
 			return c
 		}
@@ -99,7 +101,7 @@ func Check(s *statefile.State, effect Effect, w Work, self *statefile.OperationS
 }
 
 // Held reports whether an activity holds the agent's own work.
-func Held(s *statefile.State, w Work) bool { return Check(s, Holds, w, nil).Why != "" }
+func Held(s *statefile.State, w Work) bool { return Check(s, Holds, w, nil).Why != diag.None }
 
 // Exclusive returns the operation during which the agent changes nothing else, or nil.
 func Exclusive(s *statefile.State) *statefile.OperationState {
@@ -107,7 +109,7 @@ func Exclusive(s *statefile.State) *statefile.OperationState {
 }
 
 func conflict(op *statefile.OperationState, format string, args ...any) Conflict {
-	return Conflict{Why: fmt.Sprintf(format, args...), Operation: op}
+	return Conflict{Why: diag.Newf(format, args...), Operation: op}
 }
 
 // shuttingDown does not depend on the lock, which a shutdown releases while the cluster is off.
@@ -131,7 +133,7 @@ func restoring(s *statefile.State) Conflict {
 	case op == nil:
 		return Conflict{}
 	case op.Phase == statefile.OperationPaused:
-		return conflict(op, "waiting for restore %s, which is paused; run '%s'", op.Name, core.ResumeCommand(s.Cluster.Name, op))
+		return conflict(op, "waiting for restore %s, which is paused", op.Name).With(core.Resume(op))
 	default:
 		return conflict(op, "waiting for restore %s", op.Name)
 	}
@@ -151,8 +153,8 @@ func rotating(s *statefile.State) Conflict {
 func pausedHalfway(s *statefile.State) Conflict {
 	for _, op := range s.Operations {
 		if w := Of(op.Kind, op.Action); op.Phase == statefile.OperationPaused && !op.Unchanged && Disruptive(op) && w != caRotation && w != nodeUpgrade {
-			return conflict(op, "waiting for %s, which is paused (%s); cancel it with 'ichor operation cancel %s', or resume it with '%s'",
-				op.Name, op.FailureReason, core.OperationArgs(s.Cluster.Name, op), core.ResumeCommand(s.Cluster.Name, op))
+			return conflict(op, "waiting for %s, which is paused (%s)", op.Name, op.Failure().Cause()).
+				With(core.Cancel(op).As("cancel it"), core.Resume(op).As("resume it"))
 		}
 	}
 	return Conflict{}
@@ -188,7 +190,7 @@ func tryingConfig(s *statefile.State) Conflict {
 }
 
 // Trying reports whether a machine tries a config that has to be confirmed.
-func Trying(s *statefile.State) bool { return tryingConfig(s).Why != "" }
+func Trying(s *statefile.State) bool { return tryingConfig(s).Why != diag.None }
 
 // anyRollout includes one that is stopped or waits to retry.
 func anyRollout(s *statefile.State) Conflict {
@@ -219,14 +221,20 @@ func upgrading(s *statefile.State) Conflict {
 	if u := cmp.Or(s.Upgrade, &statefile.Upgrade{}); s.Rotation != nil || u.Reason == "" && len(core.Upgrades(s)) == 0 {
 		return Conflict{}
 	}
-	return conflict(nil, "an upgrade is in progress; wait until it has finished, or revert it")
+	return conflict(nil, "an upgrade is in progress").With(remedy.Do("wait until it has finished"), remedy.Edit("revert it"))
 }
 
 // rolloutLeft is a change that will not have finished when an operation gets its turn.
 func rolloutLeft(s *statefile.State) Conflict {
 	left := core.Rollouts(s) // These include a machine between two steps of its rollback.
-	if s.Rotation != nil || len(left) == 0 || changingMachine(s).Why != "" && !core.IsOperationLock(s.Lock) {
+	if s.Rotation != nil || len(left) == 0 || changingMachine(s).Why != diag.None && !core.IsOperationLock(s.Lock) {
 		return Conflict{}
 	}
-	return conflict(nil, "a config change on %s has not finished; correct or revert the commit", left[0].Machine())
+	return conflict(nil, "a config change on %s has not finished", left[0].Machine()).With(remedy.Revert, remedy.Correct)
+}
+
+// With adds remedies to the message.
+func (c Conflict) With(remedies ...remedy.Remedy) Conflict {
+	c.Why = c.Why.With(remedies...)
+	return c
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -48,7 +49,7 @@ func TestTable_Golden(t *testing.T) {
 		for _, w := range works {
 			cell := "."
 			for _, effect := range []Effect{Queues, Stops, Holds} {
-				if Check(c.State, effect, w, nil).Why != "" {
+				if Check(c.State, effect, w, nil).Why != diag.None {
 					cell = map[Effect]string{Queues: "q", Stops: "S", Holds: "H"}[effect]
 				}
 			}
@@ -67,7 +68,7 @@ func TestTable_Golden(t *testing.T) {
 func TestTable_EveryRowHasAnExample(t *testing.T) {
 	examples := conditions(t)
 	for n, r := range table {
-		require.True(t, slices.ContainsFunc(examples, func(c condition) bool { return r.find(c.State).Why != "" }), "row %d (%s)", n, r.activity)
+		require.True(t, slices.ContainsFunc(examples, func(c condition) bool { return r.find(c.State).Why != diag.None }), "row %d (%s)", n, r.activity)
 	}
 }
 

@@ -6,9 +6,10 @@
 package admit
 
 import (
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -61,8 +62,8 @@ type Request struct {
 	Change canary.Change
 	// Signed is the operation that requests the step, or nil.
 	Signed *schema.NodeOperation
-	// Obstacle is why the config or image itself cannot be sent, or "".
-	Obstacle string
+	// Obstacle is why the config or image itself cannot be sent, if anything.
+	Obstacle diag.Message
 	// Exceptions are those that only the caller knows.
 	Exceptions []core.Exception
 }
@@ -85,18 +86,18 @@ type Verdict struct {
 	// EndedBy is who can end the objection. Decide and Ask set it.
 	EndedBy core.Awaited
 	Reason  Reason
-	Message string
+	Message diag.Message
 }
 
 // Admitted reports whether the step may start.
 func (v Verdict) Admitted() bool { return v.Outcome == Go }
 
 // Split returns the message as a refusal or as a wait, which is how the checks of operations answer.
-func (v Verdict) Split() (refuse, wait string) {
+func (v Verdict) Split() (refuse, wait diag.Message) {
 	if v.Outcome == Stop {
-		return v.Message, ""
+		return v.Message, diag.None
 	}
-	return "", v.Message
+	return diag.None, v.Message
 }
 
 // Decide answers a request from what the decision already knows. It changes nothing.
@@ -134,23 +135,29 @@ func evaluate(d *steps.Decision, r Request, reasons []Reason) Verdict {
 }
 
 func waitf(format string, args ...any) Verdict {
-	return Verdict{Outcome: Wait, Message: fmt.Sprintf(format, args...)}
+	return Verdict{Outcome: Wait, Message: diag.Newf(format, args...)}
 }
 
 func stopf(format string, args ...any) Verdict {
-	return Verdict{Outcome: Stop, Message: fmt.Sprintf(format, args...)}
+	return Verdict{Outcome: Stop, Message: diag.Newf(format, args...)}
 }
 
 // waitIf admits the machine if why is empty.
-func waitIf(why string) Verdict { return verdictOf("", why) }
+func waitIf(why diag.Message) Verdict { return verdictOf(diag.None, why) }
 
 // verdictOf is the inverse of Verdict.Split.
-func verdictOf(refuse, wait string) Verdict {
+func verdictOf(refuse, wait diag.Message) Verdict {
 	switch {
-	case refuse != "":
+	case refuse != diag.None:
 		return Verdict{Outcome: Stop, Message: refuse}
-	case wait != "":
+	case wait != diag.None:
 		return Verdict{Outcome: Wait, Message: wait}
 	}
 	return Verdict{}
+}
+
+// With adds remedies to the message.
+func (v Verdict) With(remedies ...remedy.Remedy) Verdict {
+	v.Message = v.Message.With(remedies...)
+	return v
 }

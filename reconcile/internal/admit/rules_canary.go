@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -30,7 +31,7 @@ func Send(d *steps.Decision, call core.Action) Verdict {
 
 func checkNoFailure(d *steps.Decision, r Request) Verdict {
 	if failed := canary.FailedElsewhere(d.Next, r.Machine); failed != "" {
-		return stopf("a config change has failed on %s; revert or correct the commit", failed)
+		return stopf("a config change has failed on %s", failed).With(remedy.Revert, remedy.Correct)
 	}
 	return Verdict{}
 }

@@ -2,10 +2,11 @@ package admit
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -57,10 +58,11 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 		members = slices.Concat(members, slices.Sorted(maps.Values(d.Etcd.Machine)))
 	}
 	if ok, why := d.Etcd.Intact(members); !ok {
-		return waitf("control planes are changed only while etcd is healthy, but %s%s%s", why, core.DeadMemberHint(d.In, d.Etcd), surplusHint(d.In, d.Etcd, d.Wanted))
+		return waitf("control planes are changed only while etcd is healthy, but %s%s", why, core.DeadMemberHint(d.In, d.Etcd)).
+			With(surplusRemedy(d.In, d.Etcd, d.Wanted))
 	}
 	if seen.FoundAt != "" && d.Etcd.Voters() == 2 {
-		return stopf("changing its address could cost a two-member etcd its quorum; add a third control plane first")
+		return stopf("changing its address could cost a two-member etcd its quorum").With(remedy.Edit("add a third control plane first"))
 	}
 	return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name))
 }
@@ -74,7 +76,7 @@ func checkReplacement(d *steps.Decision, r Request) Verdict {
 	if core.NeedsRepair(d.In, d.Next, r.Machine) || d.Etcd.ReadOnly() {
 		return Verdict{} // The removal waits for this repair.
 	}
-	return stopf("etcd has %d members and count is %d; %s", len(d.Etcd.Members), count, core.FinishReplacement)
+	return stopf("etcd has %d members and count is %d", len(d.Etcd.Members), count).With(core.FinishReplacement...)
 }
 
 func checkReboot(d *steps.Decision, r Request) Verdict {
@@ -92,20 +94,21 @@ func checkInstall(d *steps.Decision, r Request) Verdict {
 	seen, refuse := d.CheckManaged(m)
 	signed := r.Signed != nil
 	switch {
-	case refuse != "":
+	case refuse != diag.None:
 		return stopf("%s", refuse)
-	case r.Obstacle != "":
+	case r.Obstacle != diag.None:
 		return stopf("%s", r.Obstacle)
 	case signed && core.NeedsRepair(d.In, d.Next, name):
 		return verdictOf(d.CheckFailing(m))
 	case signed && !core.RunsReady(seen):
 		return verdictOf(d.CheckRepair(m))
 	case !core.RunsReady(seen):
-		return stopf("%s is not Ready: %s; to upgrade it anyway, run 'ichor node upgrade %s'", name, core.Unhealthy(d.In, d.Next, name), name)
+		return stopf("%s is not Ready: %s", name, core.Unhealthy(d.In, d.Next, name)).
+			With(remedy.Run("ichor node upgrade %s", name).When("to upgrade it anyway"))
 	case core.IsControlPlane(m):
 		return verdictOf(d.CheckControlPlane(name))
 	case signed:
-		return verdictOf(d.CheckCapacity(name, schema.ActionUpgrade, r.Signed.SkipDrain), "")
+		return verdictOf(d.CheckCapacity(name, schema.ActionUpgrade, r.Signed.SkipDrain), diag.None)
 	}
 	return verdictOf(d.CheckCapacity(name, schema.ActionUpgrade, false), steps.TooManyWorkersDown(d, name, true))
 }
@@ -118,7 +121,7 @@ func checkRestart(d *steps.Decision, r Request) Verdict {
 		return stopf("%s", v.Message)
 	}
 	seen, refuse := d.CheckManaged(m)
-	if refuse != "" {
+	if refuse != diag.None {
 		return stopf("%s", refuse)
 	}
 	if seen.Config.Wanted == "" {
@@ -129,7 +132,7 @@ func checkRestart(d *steps.Decision, r Request) Verdict {
 	if why := core.Unhealthy(d.In, d.Next, name); why != "" && !(prepared && core.RunsReady(seen)) {
 		return waitf("%s is not Ready: %s", name, why)
 	}
-	if r.Obstacle != "" {
+	if r.Obstacle != diag.None {
 		return waitIf(r.Obstacle)
 	}
 	if core.IsControlPlane(m) {
@@ -138,13 +141,13 @@ func checkRestart(d *steps.Decision, r Request) Verdict {
 	return checkWorkers(d, r)
 }
 
-// surplusHint returns the remedy for a member that is not desired while etcd refuses the writes
+// surplusRemedy returns the remedy for a member that is not desired while etcd refuses the writes
 // that its removal needs.
-func surplusHint(in *core.Input, etcd core.EtcdView, wanted []string) string {
+func surplusRemedy(in *core.Input, etcd core.EtcdView, wanted []string) remedy.Remedy {
 	for _, name := range core.ControlPlaneNames(in) {
 		if etcd.ReadOnly() && etcd.Holds(name) && !slices.Contains(wanted, name) {
-			return fmt.Sprintf("; approve %s until etcd is repaired, and raise spec.controlPlane.count if that is necessary", name)
+			return remedy.Edit("approve %s until etcd is repaired, and raise spec.controlPlane.count if that is necessary", name)
 		}
 	}
-	return ""
+	return remedy.Remedy{}
 }

@@ -3,6 +3,8 @@ package admit
 import (
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -17,47 +19,48 @@ func checkManualReboots(d *steps.Decision, r Request) Verdict {
 	// this one must not reboot the machines that they left waiting.
 	stagedByOlderRelease := d.Next.Machines[name].StagedDigest == ""
 	if (manual || stagedByOlderRelease) && core.NeedsRepair(d.In, d.Next, name) {
-		return stopf("it is failing (%s); reboot it with 'ichor node reboot %s --skip-drain'", core.Unhealthy(d.In, d.Next, name), name)
+		return stopf("it is failing (%s)", core.Unhealthy(d.In, d.Next, name)).
+			With(remedy.Run("ichor node reboot %s --skip-drain", name).As("reboot it"))
 	}
 	if manual {
-		return stopf("reboot it with 'ichor node reboot %s'", name)
+		return stopf("reboots are manual").With(remedy.Run("ichor node reboot %s", name).As("reboot it"))
 	}
 	return Verdict{}
 }
 
 // checkCalendar keeps a reboot within the windows and out of the freezes.
 func checkCalendar(d *steps.Decision, r Request) Verdict {
-	if preposition, what := d.In.CalendarWait(d.Next); what != "" {
-		return waitf("it reboots %s %s, or when you run 'ichor node reboot %s'", preposition, what, r.Machine)
+	if preposition, what := d.In.CalendarWait(d.Next); what != diag.None {
+		return waitf("it reboots %s %s", preposition, what).With(remedy.Run("ichor node reboot %s", r.Machine).When("to reboot it now"))
 	}
 	return Verdict{}
 }
 
 func checkPostponed(d *steps.Decision, r Request) Verdict { return waitIf(Postponement(d, r.Step)) }
 
-// Postponement returns the policy under which no machine starts the step Talos or Kubernetes now, or "".
-func Postponement(d *steps.Decision, step Step) string {
+// Postponement returns the policy under which no machine starts the step Talos or Kubernetes now, or diag.None.
+func Postponement(d *steps.Decision, step Step) diag.Message {
 	if d.In.Unlisted.EndsRun() {
-		return core.NextRunContinues
+		return diag.New(core.NextRunContinues)
 	}
 	if d.Next.Revision.Refused != nil {
 		// That commit may have been meant to stop the upgrade.
-		return "it is on hold because the newest commit is refused"
+		return diag.New("it is on hold because the newest commit is refused")
 	}
 	soak := d.In.Promotion().KubernetesWait
 	if step == Talos {
 		soak = d.In.Promotion().TalosWait
 	}
-	if soak != "" {
+	if soak != diag.None {
 		return soak
 	}
 	if step == Talos && d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
-		return "reboots are manual, so run 'ichor node upgrade MACHINE'"
+		return diag.New("reboots are manual").With(remedy.Run("ichor node upgrade MACHINE"))
 	}
-	if _, what := d.In.CalendarWait(d.Next); what != "" {
-		return "it waits for " + what
+	if _, what := d.In.CalendarWait(d.Next); what != diag.None {
+		return diag.Newf("it waits for %s", what)
 	}
-	return ""
+	return diag.None
 }
 
 // checkListed leaves a machine alone once the contract of this run has refused a call to it.

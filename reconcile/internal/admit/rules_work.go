@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -45,9 +46,10 @@ func checkRollbacks(d *steps.Decision, r Request) Verdict {
 	}
 	failed := flight.Rollback.Machine
 	if _, responds := d.In.Observed(failed); !responds {
-		return stopf("the change failed on %s, which is unreachable; revert the commit, or start or pause that machine", failed)
+		return stopf("the change failed on %s, which is unreachable", failed).
+			With(remedy.Revert, remedy.Do("start that machine"), remedy.Edit("pause it"))
 	}
-	return stopf("the change failed on %s; the rollout is stopped until you revert or correct the commit", failed)
+	return stopf("the change failed on %s; the rollout is stopped", failed).With(remedy.Revert, remedy.Correct)
 }
 
 func checkRollouts(d *steps.Decision, _ Request) Verdict {
@@ -75,7 +77,8 @@ func checkUpgrades(d *steps.Decision, r Request) Verdict {
 		case n.Stopped == "":
 			return waitf("waiting for the upgrade of %s", n.Machine)
 		case !retries:
-			return stopf("the upgrade is stopped at %s; retry or pause that machine first, or revert the commit", n.Machine)
+			return stopf("the upgrade is stopped at %s", n.Machine).
+				With(remedy.Run("ichor node upgrade %s", n.Machine).As("retry that machine first"), remedy.Edit("pause it"), remedy.Revert)
 		}
 	}
 	return Verdict{}

@@ -3,6 +3,7 @@ package admit
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -124,6 +125,6 @@ func checkCompared(d *steps.Decision, _ Request) Verdict {
 }
 
 // WhileDrained returns the function by which a drain asks whether its change may still follow.
-func WhileDrained(d *steps.Decision, r Request) func() (refuse, wait string) {
-	return func() (string, string) { return Ask(d, r).Split() }
+func WhileDrained(d *steps.Decision, r Request) func() (refuse, wait diag.Message) {
+	return func() (diag.Message, diag.Message) { return Ask(d, r).Split() }
 }

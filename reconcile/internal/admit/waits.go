@@ -3,6 +3,7 @@ package admit
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -49,7 +50,7 @@ func endOfUnfitness(d *steps.Decision, r Request) core.Awaited {
 	if !allHealthy(d) {
 		return core.Recovery
 	}
-	if r.Obstacle != "" {
+	if r.Obstacle != diag.None {
 		return core.OwnWork
 	}
 	return core.Person
@@ -76,7 +77,7 @@ func roomMayReturn(d *steps.Decision, name string) bool {
 	if from == nil || core.IsControlPlane(from) {
 		return false
 	}
-	if d.In.Kubernetes != nil && d.CheckCapacity(name, schema.ActionReboot, false) == "" {
+	if d.In.Kubernetes != nil && d.CheckCapacity(name, schema.ActionReboot, false) == diag.None {
 		return false
 	}
 	return slices.ContainsFunc(cluster.Machines, func(m *schema.TalosMachine) bool {

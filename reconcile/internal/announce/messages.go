@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
@@ -45,9 +47,10 @@ func alarmMessage(cluster string, opened []finding) notice.Message {
 		m.Title = about(cluster, fmt.Sprintf("%s again (%s)", worst.Title, worst.Reason))
 		m.Lines = append(m.Lines, fmt.Sprintf("Repeated: this is outage %d, with less than %.0f minutes between them", worst.episodes, memory.Minutes()))
 	}
-	m.Lines = append(m.Lines, "Cause: "+printable.Truncate(worst.Cause, maxCause))
-	if worst.Remedy != "" {
-		m.Lines = append(m.Lines, "Remedy: "+worst.Remedy)
+	root := cmp.Or(xslices.Find(opened, func(f finding) bool { return f.ID == worst.FollowsFrom }), &worst)
+	m.Lines = append(m.Lines, "Cause: "+printable.Truncate(root.Cause, maxCause))
+	if root.Remedy != "" {
+		m.Lines = append(m.Lines, "Remedy: "+root.Remedy)
 	}
 	var others []string
 	for _, f := range opened[1:] {
@@ -72,7 +75,7 @@ func recoveryMessage(cluster string, resolved []statefile.TrackedProblem, end ev
 		}
 	}
 	if open > 0 && cluster != "" {
-		m.Lines = append(m.Lines, fmt.Sprintf("Still open: %s; see 'ichor status %s'", plural.Count(open, "problem"), cluster))
+		m.Lines = append(m.Lines, diag.Newf("Still open: %s", plural.Count(open, "problem")).With(remedy.Run("ichor status %s", cluster)).String())
 	}
 	return m
 }
@@ -90,11 +93,7 @@ func appendList(lines []string, label string, items []string) []string {
 	if items = slices.Compact(items); len(items) == 0 {
 		return lines
 	}
-	text := strings.Join(items[:min(len(items), maxListed)], "; ")
-	if len(items) > maxListed {
-		text += fmt.Sprintf("; and %d more", len(items)-maxListed)
-	}
-	return append(lines, label+": "+text)
+	return append(lines, label+": "+plural.Clauses(items, maxListed))
 }
 
 func describeCommit(c statefile.Commit) string {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -19,8 +20,9 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	memory := next.Machines[name]
 	view := seen.Config
 	if !steps.Marked(in, memory, view.Owner) {
-		return core.Verdictf(core.ReasonManagedElsewhere, "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed; "+
-			"run one instance per cluster, or take it over with 'ichor node adopt %s'", name, view.Owner, in.Mark, name)
+		return core.Verdictf(core.ReasonManagedElsewhere, "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed",
+			name, view.Owner, in.Mark).
+			With(remedy.Do("run one instance per cluster"), remedy.Run("ichor node adopt %s", name).As("take it over"))
 	}
 	if memory.Managed {
 		if view.Owner == in.Mark && CompareConfigs(next, name, view) == ConfigSame {
@@ -40,8 +42,8 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 		memory.PersistentDigest = view.Persistent
 		return core.Verdict{}
 	}
-	return core.Verdictf("Adopting", "%s was configured outside Ichor and differs from Git%s, so it is only observed; "+
-		"make Git match its config, or let Ichor change it with 'ichor node adopt %s'", name, DescribeDifference(view), name)
+	return core.Verdictf("Adopting", "%s was configured outside Ichor and differs from Git%s, so it is only observed", name, DescribeDifference(view)).
+		With(remedy.Edit("make Git match its config"), remedy.Run("ichor node adopt %s", name).As("let Ichor change it"))
 }
 
 // DescribeDifference names the fields that differ from Git. The diff is only a fallback, because it
@@ -97,9 +99,13 @@ func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 // Unmanaged returns the verdict for a machine that is in the state but not in Git.
 func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
 	if first, uuid, aside := strings.Cut(name, steps.AsideMark); aside {
-		return core.Verdictf("Unmanaged", "machine %s, formerly named %s (%s), lost its name to another machine but was not removed from the cluster; "+
-			"to remove it, add its YAML back under a new name and sign its removal, or remove it manually", uuid, first, memory.Address)
+		return core.Verdictf("Unmanaged", "machine %s, formerly named %s (%s), lost its name to another machine but was not removed from the cluster",
+			uuid, first, memory.Address).
+			With(
+				remedy.Edit("add its YAML back under a new name").Then(remedy.Do("sign its removal")).When("to remove it"),
+				remedy.Do("remove it manually"),
+			)
 	}
-	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git but was not removed from the cluster; "+
-		"to remove it, run 'ichor node remove %s', with --gone if it is permanently down", name, memory.Address, name)
+	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git but was not removed from the cluster", name, memory.Address).
+		With(remedy.Run("ichor node remove %s", name).When("to remove it"), core.RemoveGone(name))
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -15,13 +17,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// LostStateRemedy is the advice given when Ichor must not bootstrap. Any of the control planes will do.
-func LostStateRemedy(controlPlanes ...string) string {
-	remedy := "restore a snapshot with 'ichor restore --recover-cluster' (docs/guides/disaster.md)"
+// LostStateRemedies are for a cluster that Ichor must not bootstrap. Any of the control planes will do.
+func LostStateRemedies(controlPlanes ...string) []remedy.Remedy {
+	remedies := []remedy.Remedy{remedy.Run("ichor restore --recover-cluster").As("restore a snapshot")}
 	if len(controlPlanes) > 0 {
-		remedy += fmt.Sprintf(", or run 'ichor cluster bootstrap %s' if there is nothing to restore", controlPlanes[0])
+		remedies = append(remedies, remedy.Run("ichor cluster bootstrap %s", controlPlanes[0]).When("if there is nothing to restore"))
 	}
-	return remedy
+	return remedies
 }
 
 // bootstrap plans the cluster's only Bootstrap call, on the earliest approved control plane. Every
@@ -33,7 +35,7 @@ func bootstrap(d *steps.Decision) steps.Result {
 		core.ReleaseLock(d.Next, core.LockBootstrap)
 		return steps.Result{}
 	}
-	if target == "" || d.Queued(activity.Bootstrap) != "" {
+	if target == "" || d.Queued(activity.Bootstrap) != diag.None {
 		return steps.Result{}
 	}
 	seen, _ := d.In.Observed(target)
@@ -43,66 +45,66 @@ func bootstrap(d *steps.Decision) steps.Result {
 
 // BootstrapObjection rechecks the guards against the state that will hold the intent. A signed
 // bootstrap overrides backups that show an earlier cluster.
-func BootstrapObjection(in core.Input, state *statefile.State, signed bool) string {
+func BootstrapObjection(in core.Input, state *statefile.State, signed bool) diag.Message {
 	in.State = state
 	wanted := steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in)))
-	if why := CannotBootstrap(&in, state, wanted, nil); why != "" {
+	if why := CannotBootstrap(&in, state, wanted, nil); why != diag.None {
 		return why
 	}
 	if signed {
-		return ""
+		return diag.None
 	}
 	_, why, need := speaksOfPast(&in)
 	if need {
-		return "the backup destinations have not been listed"
+		return diag.New("the backup destinations have not been listed")
 	}
-	return why
+	return diag.New(why)
 }
 
-// CannotBootstrap describes the first guard that fails, or returns "".
-func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, says map[string]core.Verdict) string {
+// CannotBootstrap describes the first guard that fails, or returns diag.None.
+func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, says map[string]core.Verdict) diag.Message {
 	if len(wanted) == 0 {
-		return "no control plane is approved; " + steps.ApproveAllRemedy(in.Cluster.Name())
+		return diag.New("no control plane is approved").With(steps.ApproveAll...)
 	}
 	if next.Intent != nil {
-		return fmt.Sprintf("the result of %s on %s is not known yet", next.Intent.Action, next.Intent.Machine)
+		return diag.Newf("the result of %s on %s is not known yet", next.Intent.Action, next.Intent.Machine)
 	}
 	for _, name := range wanted {
 		seen, ok := in.Observed(name)
 		memory := next.Machines[name]
 		switch {
 		case !ok || seen.Mode == talos.ModeUnknown:
-			return fmt.Sprintf("%s (%s) is unreachable; every desired control plane must first report that it has no etcd data",
+			return diag.Newf("%s (%s) is unreachable; every desired control plane must first report that it has no etcd data",
 				name, in.Endpoint(name))
 		case seen.Mode != talos.ModeConfigured, memory != nil && !memory.Managed && memory.Installs:
 			if v, said := says[name]; said && !v.None() {
-				return fmt.Sprintf("%s is not configured yet (%s): %s", name, v.Reason, v.Message)
+				return diag.Newf("%s is not configured yet (%s): %s", name, v.Reason, v.Message)
 			}
-			return fmt.Sprintf("%s is not configured yet", name)
+			return diag.Newf("%s is not configured yet", name)
 		case seen.Stage != "booting" && seen.Stage != "running":
-			return fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
+			return diag.Newf("%s is %s", name, cmp.Or(seen.Stage, "in an unknown stage"))
 		case seen.Etcd.Data == talos.Unknown:
-			return fmt.Sprintf("cannot tell whether %s has etcd data: %s", name, cmp.Or(seen.Problem, "it is still booting"))
+			return diag.Newf("cannot tell whether %s has etcd data: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		case seen.Etcd.Data == talos.Yes:
-			return fmt.Sprintf("%s has etcd data", name)
+			return diag.Newf("%s has etcd data", name)
 		case !configuredByUs(in, memory, seen) || !memory.Managed:
-			return fmt.Sprintf("%s was not configured by this Ichor instance", name)
+			return diag.Newf("%s was not configured by this Ichor instance", name)
 		case seen.Discovery == nil:
-			return fmt.Sprintf("cannot read the discovered members on %s: %s", name, cmp.Or(seen.Problem, "it is still booting"))
+			return diag.Newf("cannot read the discovered members on %s: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		case etcdAnswers(seen):
-			return fmt.Sprintf("etcd is already running on %s", name)
+			return diag.Newf("etcd is already running on %s", name)
 		case seen.Etcd.Service == "":
-			return fmt.Sprintf("%s does not list its etcd service: %s", name, cmp.Or(seen.Problem, "it is still booting"))
+			return diag.Newf("%s does not list its etcd service: %s", name, cmp.Or(seen.Problem, "it is still booting"))
 		}
 	}
 	return otherMembers(in, next, wanted)
 }
 
-// otherMembers describes a machine outside wanted that may be an etcd member, or returns "".
-func otherMembers(in *core.Input, next *statefile.State, wanted []string) string {
+// otherMembers describes a machine outside wanted that may be an etcd member, or returns diag.None.
+func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.Message {
 	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
 		if m := next.Machines[name]; m.MemberID != "" && !m.Removed && !slices.Contains(wanted, name) {
-			return fmt.Sprintf("%s was last seen as an etcd member and is not a desired control plane", name)
+			return diag.Newf("%s was last seen as an etcd member and is not a desired control plane", name)
 		}
 	}
 	// Any machine with a certificate of this cluster counts, even if its UUID is unexpected.
@@ -112,9 +114,9 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) string
 			continue
 		}
 		if seen.Etcd.Data == talos.Yes {
-			return fmt.Sprintf("the machine at %s (%s) has etcd data", in.Endpoint(name), name)
+			return diag.Newf("the machine at %s (%s) has etcd data", in.Endpoint(name), name)
 		}
-		return fmt.Sprintf("cannot tell whether the machine at %s (%s) has etcd data: %s", in.Endpoint(name), name,
+		return diag.Newf("cannot tell whether the machine at %s (%s) has etcd data: %s", in.Endpoint(name), name,
 			cmp.Or(seen.Problem, "it is still booting"))
 	}
 	looked := append(slices.Clone(wanted), withoutData(in, next)...)
@@ -122,12 +124,13 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) string
 		seen, _ := in.Observed(name)
 		for _, found := range seen.Discovery {
 			if found.MachineType != "worker" && !Explained(in, looked, found) {
-				return fmt.Sprintf("discovery lists an unexpected control plane, %s (%s), that may be an etcd member; "+
-					"remove it, or wait 30 minutes for its discovery entry to expire", found.Name, strings.Join(found.Addresses, ", "))
+				return diag.Newf("discovery lists an unexpected control plane, %s (%s), that may be an etcd member",
+					found.Name, strings.Join(found.Addresses, ", ")).
+					With(remedy.Do("remove it, or wait 30 minutes for its discovery entry to expire"))
 			}
 		}
 	}
-	return ""
+	return diag.None
 }
 
 // withoutData returns the control planes that this Ichor configured and that have no etcd data,

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -43,7 +45,7 @@ func bootstrapKeepsLock(_ *statefile.State, intent statefile.Intent, outcome ste
 }
 
 func reportBootstrap(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {
-	if bootstrapFailure(d.In, intent) != "" {
+	if bootstrapFailure(d.In, intent) != diag.None {
 		progress.Reason = "BootstrapFailed"
 	}
 	return progress
@@ -55,20 +57,20 @@ func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 	if d.Etcd.Known {
 		// A member list from any machine proves that the cluster is bootstrapped.
 		d.Next.Bootstrap.Done = d.In.Timestamp()
-		return steps.Done(fmt.Sprintf("etcd is running on %s (members: %d)", d.Etcd.Source, len(d.Etcd.Members)))
+		return steps.Done(diag.Newf("etcd is running on %s (members: %d)", d.Etcd.Source, len(d.Etcd.Members)))
 	}
 	seen, ok := d.In.Observed(intent.Machine)
 	if !ok || seen.Mode != talos.ModeConfigured {
-		return steps.Waiting("the machine is unreachable; it may return with a running etcd, so no other machine is bootstrapped; " +
-			"start it, or see docs/operations/bootstrap.md if it is permanently down")
+		return steps.Waiting(diag.New("the machine is unreachable; it may return with a running etcd, so no other machine is bootstrapped").
+			With(remedy.Do("start it"), remedy.Do("see docs/operations/bootstrap.md").When("if it is permanently down")))
 	}
 	etcd := seen.Etcd
 	untouched := etcdServiceID(seen) != "" && etcdServiceID(seen) == intent.Facts[factEtcdService]
 	switch failure := bootstrapFailure(d.In, intent); {
 	case etcd.Data == talos.Yes:
-		return steps.Waiting(cmp.Or(failure, "it has etcd data, but etcd has not responded yet"))
+		return steps.Waiting(cmp.Or(failure, diag.New("it has etcd data, but etcd has not responded yet")))
 	case etcd.Data == talos.Unknown || seen.BootID == "":
-		return steps.Waiting("cannot tell whether it has etcd data")
+		return steps.Waiting(diag.New("cannot tell whether it has etcd data"))
 	case intent.BootID != seen.BootID:
 		return steps.Ineffective("it rebooted without etcd data, so the bootstrap had no effect")
 	case intent.Outcome == statefile.OutcomeRefused && d.In.IntentAge(intent) >= d.In.Timing.Retry:
@@ -78,35 +80,38 @@ func resolveBootstrap(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 		return steps.Ineffective("it has no etcd data, and its etcd service is " + describeService(etcd))
 	case untouched && intent.Outcome != statefile.OutcomeOK:
 		return steps.Ineffective("its etcd service has not restarted, so the call did not arrive")
-	case failure != "":
+	case failure != diag.None:
 		return steps.Waiting(failure)
 	}
 	// Talos does not report the pull, but nothing else takes long in a service that a bootstrap has replaced.
 	if etcd.Service == "Preparing" && !untouched && intent.Outcome != statefile.OutcomeRefused {
-		return steps.Waiting("it is pulling the etcd image, and etcd starts once the pull completes")
+		return steps.Waiting(diag.New("it is pulling the etcd image, and etcd starts once the pull completes"))
 	}
-	return steps.Waiting("it has no etcd data yet, and its etcd service is " + describeService(etcd))
+	return steps.Waiting(diag.New("it has no etcd data yet, and its etcd service is " + describeService(etcd)))
 }
 
 // bootstrapFailure returns the cause and the remedy if the etcd of a pending bootstrap does not
-// start, or "". The intent stays, so that a late etcd still completes it.
-func bootstrapFailure(in *core.Input, intent statefile.Intent) string {
+// start, or diag.None. The intent stays, so that a late etcd still completes it.
+func bootstrapFailure(in *core.Input, intent statefile.Intent) diag.Message {
 	seen, _ := in.Observed(intent.Machine)
-	etcd, talosctl := seen.Etcd, "talosctl -n "+core.Host(in.Endpoint(intent.Machine))
+	etcd := seen.Etcd
+	host := core.Host(in.Endpoint(intent.Machine))
 	age := in.IntentAge(intent)
-	logs := core.LogsCommand(in, intent.Machine, "etcd")
+	logs := core.Logs(intent.Machine, "etcd").As("read its log")
 	hangs := etcd.Service == "Running" && age >= in.Timing.Return
 	fails := etcd.Stopped() || etcd.CrashLooping() || hangs
 	switch {
 	case age < in.Timing.BootstrapQuiet:
 	case etcd.Data == talos.Yes && fails:
-		return fmt.Sprintf("it has etcd data, but etcd does not respond, and its service is %s; see %s, and run '%s reboot'; "+
-			"if etcd still does not respond and the cluster was never used, erase the data with "+
-			"'%[3]s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL', after which Ichor bootstraps again", describeService(etcd), logs, talosctl)
+		return diag.Newf("it has etcd data, but etcd does not respond, and its service is %s", describeService(etcd)).With(
+			logs.Then(remedy.Run("talosctl -n %s reboot", host)),
+			core.EraseEtcdData(host).As("let Ichor bootstrap again by erasing the data").
+				When("if etcd still does not respond and the cluster was never used"),
+		)
 	case etcd.Data == talos.No && etcd.CrashLooping():
-		return fmt.Sprintf("etcd exits at each start; see %s, and correct its settings in Git", logs)
+		return diag.New("etcd exits at each start").With(logs.Then(remedy.Edit("correct its settings in Git")))
 	}
-	return ""
+	return diag.None
 }
 
 func describeService(etcd talos.EtcdObservation) string {

@@ -3,6 +3,8 @@ package converge
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -48,7 +50,8 @@ func bootstrapTarget(d *steps.Decision) (string, core.Verdict) {
 	switch bootstrapPhaseOf(d.Next) {
 	case bootstrapForbidden:
 		return "", core.Verdict{Reason: "NotBootstrapped",
-			Message: "no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically; " + LostStateRemedy(d.Wanted...)}
+			Message: diag.New("no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically").
+				With(LostStateRemedies(d.Wanted...)...)}
 	case bootstrapDue:
 		return startBootstrap(d)
 	case bootstrapStarted:
@@ -70,26 +73,26 @@ func retryBootstrap(d *steps.Decision) (string, core.Verdict) {
 	}
 	target := d.Next.Bootstrap.Machine
 	if !slices.Contains(d.Wanted, target) {
-		return "", core.Verdictf("BootstrapRefused", "a bootstrap of %s was started, but it is no longer a desired control plane; "+
-			"bootstrapping another machine could create a second cluster, so add %s back", target, target)
+		return "", core.Verdictf("BootstrapRefused", "a bootstrap of %s was started, but it is no longer a desired control plane; bootstrapping another machine could create a second cluster",
+			target).With(remedy.Edit("add %s back", target))
 	}
 	return bootstrapOn(d, target)
 }
 
 // awaitBootstrapGuards returns a verdict until the machines and the backups show that there is no other etcd.
 func awaitBootstrapGuards(d *steps.Decision) core.Verdict {
-	if why := CannotBootstrap(d.In, d.Next, d.Wanted, d.Verdicts); why != "" {
+	if why := CannotBootstrap(d.In, d.Next, d.Wanted, d.Verdicts); why != diag.None {
 		return core.Verdict{Reason: "WaitingForBootstrap", Message: why}
 	}
 	past, why, need := speaksOfPast(d.In)
 	switch {
 	case need:
 		d.Plan.NeedBackups = true
-		return core.Verdict{Reason: "WaitingForBootstrap", Message: "the backup destinations have not been listed yet"}
+		return core.Verdict{Reason: "WaitingForBootstrap", Message: diag.New("the backup destinations have not been listed yet")}
 	case past:
-		return core.Verdict{Reason: "BootstrapRefused", Message: why + "; " + LostStateRemedy(d.Wanted...)}
+		return core.Verdict{Reason: "BootstrapRefused", Message: diag.New(why).With(LostStateRemedies(d.Wanted...)...)}
 	case why != "":
-		return core.Verdict{Reason: "BootstrapRefused", Message: why}
+		return core.Verdict{Reason: "BootstrapRefused", Message: diag.New(why)}
 	}
 	return core.Verdict{}
 }

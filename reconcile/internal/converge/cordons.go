@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -15,7 +16,7 @@ import (
 // cancellation, pause or crash. It waits while the cluster lock is held, because the holder may be
 // working on the same machine.
 func uncordonLeftovers(d *steps.Decision) (r steps.Result) {
-	if d.Queued(activity.Upkeep) != "" {
+	if d.Queued(activity.Upkeep) != diag.None {
 		return r
 	}
 	for _, op := range d.Next.Operations {

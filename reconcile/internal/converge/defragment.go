@@ -1,10 +1,11 @@
 package converge
 
 import (
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -29,7 +30,7 @@ func defragment(d *steps.Decision) (r steps.Result) {
 	if err != nil {
 		return r // Decoding refuses such a schedule.
 	}
-	if due := schedule.Next(run.After); due.IsZero() || due.After(d.In.Now) || d.Queued(activity.Defragment) != "" || !stillReady(d) {
+	if due := schedule.Next(run.After); due.IsZero() || due.After(d.In.Now) || d.Queued(activity.Defragment) != diag.None || !stillReady(d) {
 		return r
 	}
 	dropDefragmentFailures(d.Next)
@@ -42,7 +43,7 @@ func defragment(d *steps.Decision) (r steps.Result) {
 	case !seen.Leads() || len(d.Etcd.Members) == 1:
 		r.Action = DefragmentAction(name, seen, "on schedule")
 	case run.Forfeits >= mostForfeits:
-		failDefragmentation(d.In, d.Next, name, fmt.Sprintf("%s is the etcd leader after %d requests to forfeit leadership", name, run.Forfeits))
+		failDefragmentation(d.In, d.Next, name, diag.Newf("%s is the etcd leader after %d requests to forfeit leadership", name, run.Forfeits))
 		return r
 	default:
 		r.Action = ForfeitAction(name, seen, "before its scheduled defragmentation")
@@ -100,21 +101,21 @@ func resolveDefragmentation(d *steps.Decision, intent statefile.Intent) steps.Ou
 			run.Sent = slices.DeleteFunc(run.Sent, func(name string) bool { return name == intent.Machine })
 		}
 	case forfeit:
-		outcome = ResolveForfeit(d.In, intent, "")
+		outcome = ResolveForfeit(d.In, intent)
 	default:
-		outcome = ResolveDefragment(d.In, intent, "")
+		outcome = ResolveDefragment(d.In, intent)
 	}
-	if outcome.Failure != "" {
+	if outcome.Failure != diag.None {
 		failDefragmentation(d.In, d.Next, intent.Machine, outcome.Failure)
 	}
 	return outcome
 }
 
-func failDefragmentation(in *core.Input, next *statefile.State, name, why string) {
+func failDefragmentation(in *core.Input, next *statefile.State, name string, why diag.Message) {
 	endDefragmentation(in, next)
 	if memory := next.Machines[name]; memory != nil {
-		core.RaiseCondition(in, memory, core.ConditionDefragmentFailed, fmt.Sprintf("the scheduled defragmentation stopped: %s; wait for the next run, or run %s",
-			why, core.EtcdCommand(in.Cluster.Name(), "defrag", name, "--allow-leader")))
+		core.RaiseCondition(in, memory, core.ConditionDefragmentFailed, diag.Newf("the scheduled defragmentation stopped: %s", why).
+			With(remedy.Do("wait for the next run"), remedy.Run("ichor etcd defrag %s --allow-leader", name)))
 	}
 }
 

@@ -3,6 +3,7 @@ package converge
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 )
@@ -35,6 +36,6 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 	case view.Active == memory.ConfigDigest && memory.StagedDigest == "":
 		core.DropCondition(memory, core.ConditionDrifted) // Someone else has undone it.
 	case state == configChange && stored && view.Fields != "" && !slices.Contains(own, view.Active):
-		core.RaiseCondition(d.In, memory, core.ConditionDrifted, core.DriftMessage(view.Fields))
+		core.RaiseCondition(d.In, memory, core.ConditionDrifted, diag.New(core.DriftMessage(view.Fields)))
 	}
 }

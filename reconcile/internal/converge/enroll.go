@@ -3,6 +3,7 @@ package converge
 import (
 	"cmp"
 
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -81,8 +82,9 @@ func awaitNewApproval(in *core.Input, m *schema.TalosMachine, memory *statefile.
 	name := m.Metadata.Name
 	recordInstallFailure(in, memory, in.LastJobResult(awaitInstall(name, memory)).Output)
 	return core.Verdictf("NeedsApproval", "%s%s (%s) is in maintenance mode, but its approval of %s was already used to send a config; "+
-		"its address and UUID do not prove that it is the same machine, so check its console and %s",
-		installNote(name, memory), name, m.Spec.Endpoint, memory.ConfigSentFor, steps.ReapproveRemedy(in.Cluster.Name(), name))
+		"its address and UUID do not prove that it is the same machine",
+		installNote(name, memory), name, m.Spec.Endpoint, memory.ConfigSentFor).
+		With(remedy.Do("check its console").Then(steps.Approve(name)))
 }
 
 // manage adopts a machine that runs an installed system, or reports why it is left alone.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -27,12 +29,12 @@ func approvalKey(in *core.Input, m *schema.TalosMachine) string {
 func sendFirstConfigs(d *steps.Decision) steps.Result {
 	// A removal of a machine in maintenance mode completes without a call.
 	due := slices.DeleteFunc(d.FirstConfigs, func(a core.Action) bool { return !d.Excluded(d.In.Cluster.Machine(a.Machine)).None() })
-	if c := activity.Check(d.Next, activity.Holds, activity.FirstConfig, nil); c.Why != "" {
+	if c := activity.Check(d.Next, activity.Holds, activity.FirstConfig, nil); c.Why != diag.None {
 		for _, held := range due {
 			d.Verdicts[held.Machine] = core.Verdictf("Waiting", "%s is configured after %s", held.Machine, c.Activity)
 		}
 	}
-	if d.Queued(activity.FirstConfig) != "" {
+	if d.Queued(activity.FirstConfig) != diag.None {
 		return steps.Result{}
 	}
 	return steps.Calls(due)
@@ -45,10 +47,10 @@ func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) co
 	name := m.Metadata.Name
 	// The state forgets a removal with the machine's record, which a revert can bring back.
 	if removal := reuse.RemovalSince(in.Cluster.Operations, m, steps.ApprovedAt(in, m)); removal != nil {
-		return core.Verdictf("NeedsApproval", "the approval of %s is older than its removal in %s; to install it, %s",
-			name, removal.Source.File, steps.ReapproveRemedy(in.Cluster.Name(), name))
+		return core.Verdictf("NeedsApproval", "the approval of %s is older than its removal in %s", name, removal.Source.File).
+			With(steps.Approve(name).When("to install it"))
 	}
-	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != "" {
+	if why := Untrusted(m, seen.Observation, in.TrustedNetworks); why != diag.None {
 		return core.Verdict{Reason: "NotTrusted", Message: why}
 	}
 	if seen.Config.Problem != "" {
@@ -58,11 +60,15 @@ func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) co
 		return core.Verdictf("Waiting", "cannot read the disks of %s: %s", name, seen.Problem)
 	}
 	if seen.Config.DiskProblem != "" {
-		return core.Verdictf("DiskRefused", "cannot install %s: %s", name, seen.Config.DiskProblem)
+		return core.Verdictf("DiskRefused", "cannot install %s: %s", name, diag.Load(seen.Config.DiskProblem, seen.Config.Diagnosis))
 	}
 	if seen.Config.LinkHarm {
-		return core.Verdictf("LinkRefused", "the first config is withheld: %s; correct the patch or, to send it anyway, annotate the cluster with '%s: %s'",
-			seen.Config.LinkProblem, schema.AnnotationAllowChange, transition.MissingLink.Name)
+		return core.Verdictf("LinkRefused", "the first config is withheld: %s", seen.Config.LinkProblem).
+			With(
+				remedy.Edit("correct the patch"),
+				remedy.Edit("annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, transition.MissingLink.Name).
+					When("to send it anyway"),
+			)
 	}
 	if seen.LinksUnread {
 		return core.Verdictf("Waiting", "cannot read the links of %s: %s", name, seen.Problem)
@@ -110,17 +116,20 @@ func refusalOr(memory *statefile.MachineState, digest string, progress core.Verd
 	return progress
 }
 
-// Untrusted returns why a machine in maintenance mode must not get a config where it responded, or "".
-func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.Prefix) string {
+// Untrusted returns why a machine in maintenance mode must not get a config where it responded, or diag.None.
+func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.Prefix) diag.Message {
 	found := *m
 	found.Spec.Endpoint = cmp.Or(seen.FoundAt, m.Spec.Endpoint)
 	if Trusted(&found, seen.Fingerprint, networks) {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("%s has fingerprint %s, which is not its spec.fingerprint, and %s is not in a trusted network; "+
-		"check the current fingerprint on its console (it changes at each boot, every 12 hours, and with the machine's addresses, "+
-		"hostname or time sync) and run 'ichor approve %[1]s --cluster %[4]s --push', or use --trust-maintenance-network",
-		m.Metadata.Name, seen.Fingerprint, found.Spec.Endpoint, m.Spec.ClusterRef.Name)
+	return diag.Newf("%s has fingerprint %s, which is not its spec.fingerprint, and %s is not in a trusted network",
+		m.Metadata.Name, seen.Fingerprint, found.Spec.Endpoint).With(
+		remedy.Do("check the current fingerprint on its console (it changes at each boot, every 12 hours, "+
+			"and with the machine's addresses, hostname or time sync)").
+			Then(steps.Approve(m.Metadata.Name)),
+		remedy.Do("use --trust-maintenance-network"),
+	)
 }
 
 // Trusted reports whether a machine in maintenance mode has the declared fingerprint or is in a
@@ -165,9 +174,9 @@ func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome ste
 	case memory == nil:
 		return steps.TimedOut("the machine is no longer in the state")
 	case intent.Outcome == statefile.OutcomeOK:
-		return steps.Done("the machine accepted its config")
+		return steps.Done(diag.New("the machine accepted its config"))
 	case ok && seen.Mode == talos.ModeConfigured:
-		return steps.Done("the machine is configured")
+		return steps.Done(diag.New("the machine is configured"))
 	case ok && seen.Mode == talos.ModeMaintenance && seen.Fingerprint != intent.BootID && intent.Outcome != statefile.OutcomeRefused:
 		// An unchanged fingerprint proves the same boot. A new one proves nothing.
 		return steps.TimedOut("the machine is in maintenance mode with a new certificate, so it may have accepted the config and lost it")
@@ -176,8 +185,8 @@ func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome ste
 		memory.ConfigSentTo = ""
 		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
 			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
-			core.SetCondition(memory, statefile.Condition{Type: conditionRefused, Status: true, Reason: conditionRefused, Since: d.In.Timestamp(),
-				Message: fmt.Sprintf("%s refused its config: %s; %s", intent.Machine, intent.Message, upgrade.FirstConfigRemedy(seen))})
+			core.RaiseCondition(d.In, memory, conditionRefused,
+				diag.Newf("%s refused its config: %s", intent.Machine, intent.Message).With(upgrade.FirstConfigRemedies(seen)...))
 			return steps.Ineffective("the machine refused it: " + intent.Message)
 		}
 		if intent.Withdrawn() { // Otherwise a slow machine may still boot with it, and must then be adopted.
@@ -187,5 +196,5 @@ func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome ste
 	case d.In.IntentAge(intent) > d.In.Timing.ComeBack:
 		return steps.TimedOut(fmt.Sprintf("the machine has been unreachable for %s; its config is treated as sent", d.In.Timing.ComeBack))
 	}
-	return steps.Waiting("waiting for the machine to confirm its config")
+	return steps.Waiting(diag.New("waiting for the machine to confirm its config"))
 }

@@ -1,8 +1,8 @@
 package converge
 
 import (
-	"fmt"
-
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -37,8 +37,11 @@ func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict 
 	}
 	recordInstallFailure(d.In, memory, failure)
 	if reported, failed := installFailure(memory); failed && seen.Unattended.Pending {
-		return core.Verdictf("InstallFailed", "%s is retrying its install (%s); to change its config, correct Git, power-cycle the machine, "+
-			"which returns it to maintenance mode, and %s", name, reported, steps.ReapproveRemedy(d.In.Cluster.Name(), name))
+		return core.Verdictf("InstallFailed", "%s is retrying its install (%s)", name, reported).
+			With(remedy.Edit("correct Git").
+				Then(remedy.Do("power-cycle the machine, which returns it to maintenance mode")).
+				Then(steps.Approve(name)).
+				When("to change its config"))
 	}
 	return core.Verdictf("Configuring", "%s is installing Talos", name)
 }
@@ -48,11 +51,13 @@ func followInstall(d *steps.Decision, name string, seen core.Seen) core.Verdict 
 func reportStalledInstall(d *steps.Decision, name string) core.Verdict {
 	cause, failed := installFailure(d.Next.Machines[name])
 	if !failed {
-		cause = "Talos reports no error"
+		cause = diag.New("Talos reports no error")
 	}
-	return core.Verdictf("InstallFailed", "%s has ended its install (%s), but has not booted from its disk; correct the image or the disk, "+
-		"wipe the disk with 'talosctl -n %s -e %[3]s reset --graceful=false --reboot --wipe-mode system-disk', and %s",
-		name, cause, core.Host(d.In.Endpoint(name)), steps.ReapproveRemedy(d.In.Cluster.Name(), name))
+	return core.Verdictf("InstallFailed", "%s has ended its install (%s), but has not booted from its disk", name, cause).
+		With(remedy.Do("correct the image or the disk").
+			Then(remedy.Run("talosctl -n %s -e %s reset --graceful=false --reboot --wipe-mode system-disk",
+				core.Host(d.In.Endpoint(name)), core.Host(d.In.Endpoint(name))).As("wipe the disk")).
+			Then(steps.Approve(name)))
 }
 
 // awaitInstall is the job that follows the install of the last observed boot. Talos 1.13 and
@@ -68,13 +73,13 @@ func recordInstallFailure(in *core.Input, memory *statefile.MachineState, failur
 }
 
 // installNote describes the install of a machine that is back in maintenance mode, as the start of a
-// message. It returns "" if the machine ran before.
-func installNote(name string, memory *statefile.MachineState) string {
+// message. It returns diag.None if the machine ran before.
+func installNote(name string, memory *statefile.MachineState) diag.Message {
 	if reported, failed := installFailure(memory); failed {
-		return fmt.Sprintf("%s could not install Talos (%s); ", name, reported)
+		return diag.Newf("%s could not install Talos (%s); ", name, reported)
 	}
 	if awaitsFirstBoot(memory) {
-		return name + " has not booted an installed system since it received its config, so the install may have failed; "
+		return diag.New(name + " has not booted an installed system since it received its config, so the install may have failed; ")
 	}
-	return ""
+	return diag.None
 }

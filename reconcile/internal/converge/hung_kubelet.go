@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -55,7 +56,7 @@ func resolveKubeletRestart(d *steps.Decision, intent statefile.Intent) steps.Out
 	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
 	switch {
 	case !kubelet.Started.IsZero() && core.StartedFact(seen.Services, health.Kubelet) != intent.Facts["started"]:
-		return steps.Done("the kubelet restarted")
+		return steps.Done(diag.New("the kubelet restarted"))
 	case intent.Withdrawn(), intent.Outcome == "" && steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
 		if memory := d.Next.Machines[intent.Machine]; memory != nil {
 			memory.KubeletRestarted = false
@@ -64,5 +65,5 @@ func resolveKubeletRestart(d *steps.Decision, intent statefile.Intent) steps.Out
 	case intent.Outcome == statefile.OutcomeRefused, steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2):
 		return steps.TimedOut(fmt.Sprintf("the kubelet did not restart (%s), so the machine may take 20 minutes to go down", cmp.Or(intent.Message, "no error")))
 	}
-	return steps.Waiting("waiting for the unhealthy kubelet to restart before the machine goes down")
+	return steps.Waiting(diag.New("waiting for the unhealthy kubelet to restart before the machine goes down"))
 }

@@ -3,6 +3,8 @@ package converge
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -68,8 +70,11 @@ func awaitCNI(in *core.Input) steps.Result {
 	if outside == nil || outside.Nodes.Problem != "" || len(outside.Nodes.Nodes) == 0 {
 		return steps.Result{}
 	}
-	return steps.Resultf("WaitingForCNI", "no Node is Ready, and spec.initialManifests is empty; install a CNI, "+
-		"or pipe its manifests to 'ichor manifests add cni --cluster %s' and push them", in.Cluster.Name())
+	return steps.Resultf("WaitingForCNI", "no Node is Ready, and spec.initialManifests is empty").
+		With(
+			remedy.Do("install a CNI"),
+			remedy.Run("ichor manifests add cni").As("add its manifests from standard input").Then(remedy.Edit("review them")),
+		)
 }
 
 // createObjects runs the job for the current commit once the Kubernetes API answers.
@@ -77,9 +82,10 @@ func createObjects(d *steps.Decision) steps.Result {
 	record := d.Next.InitialManifests
 	cluster := d.In.Cluster
 	if outside := d.In.Outside(); outside != nil && outside.Nodes.Problem != "" {
-		why := outside.Nodes.Problem
+		why := diag.New(outside.Nodes.Problem)
 		if slices.ContainsFunc(d.Wanted, func(name string) bool { return d.In.Seen[name].APIServer.Blocked }) {
-			why = "the agent cannot connect to port 6443 of the control planes; allow it through the firewall"
+			why = diag.New("the agent cannot connect to port 6443 of the control planes").
+				With(remedy.Do("allow it through the firewall"))
 		}
 		return steps.Resultf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", why)
 	}
@@ -97,7 +103,8 @@ func createObjects(d *steps.Decision) steps.Result {
 	case result.Output == core.JobWaiting && d.In.Elapsed(core.InitialManifestsMoment, record.Since) < d.In.Timing.ComeBack:
 		return steps.Resultf("ApplyingInitialManifests", "waiting to create %s", result.Failure)
 	}
-	return steps.Resultf("InitialManifestFailed", "%s; Ichor retries with the newest commit, so correct the file or remove it from spec.initialManifests", result.Failure)
+	return steps.Resultf("InitialManifestFailed", "%s; Ichor retries with the newest commit", result.Failure).
+		With(remedy.Edit("correct the file or remove it from spec.initialManifests"))
 }
 
 func anyNodeReady(in *core.Input) bool {

@@ -3,6 +3,7 @@ package converge
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/virtualip"
@@ -49,7 +50,7 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 }
 
 // ReportPending returns the cluster's status while an intent is pending.
-func ReportPending(d *steps.Decision, intent statefile.Intent, message string) core.Verdict {
+func ReportPending(d *steps.Decision, intent statefile.Intent, message diag.Message) core.Verdict {
 	progress := core.Verdict{Reason: "InProgress", Message: message}
 	if report := owner(intent).report; report != nil {
 		return report(d, intent, progress)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -24,7 +26,7 @@ func joins(d *steps.Decision) steps.Result {
 	}
 	watch(d.In, d.Next, d.Etcd)
 	var action *core.Action
-	says, free := map[string]core.Verdict{}, d.Queued(activity.Join) == ""
+	says, free := map[string]core.Verdict{}, d.Queued(activity.Join) == diag.None
 	// Every repair reports its machines, but only the first that is possible gets the call.
 	mendable := func(name string) bool { return free && action == nil && d.Eligible(name) }
 	for _, repair := range []func(*core.Input, *statefile.State, core.EtcdView, map[string]core.Verdict, func(string) bool) *core.Action{
@@ -157,8 +159,8 @@ func repairStaleName(in *core.Input, next *statefile.State, etcd core.EtcdView, 
 			continue
 		}
 		if other := claimed(in, next, name, member); other != "" {
-			says[name] = core.Verdictf("JoinStuck", "member %s (%s) has the address of %s but belongs to %s, so it is not removed; "+
-				"give each machine its own address", core.HexID(member.ID), member.Name, name, other)
+			says[name] = core.Verdictf("JoinStuck", "member %s (%s) has the address of %s but belongs to %s, so it is not removed",
+				core.HexID(member.ID), member.Name, name, other).With(remedy.Do("give each machine its own address"))
 			continue
 		}
 		says[name] = core.Verdictf("JoinStuck", "member %s has the address of %s and its former name %s; removing it so that %s can join",
@@ -223,8 +225,8 @@ func awaitRepair(in *core.Input, join *statefile.JoinState, seen core.Seen) core
 	case repairSent:
 		return core.Verdictf("Mending", "%s has not rebooted since the %s request at %s", join.Machine, join.Step, at)
 	case repairIgnored:
-		return core.Verdictf("MendFailed", "%s has not rebooted since the %s request at %s, more than %s ago; "+
-			"the request is not repeated, so power-cycle the machine", join.Machine, join.Step, at, in.Timing.MendCap)
+		return core.Verdictf("MendFailed", "%s has not rebooted since the %s request at %s, more than %s ago; the request is not repeated",
+			join.Machine, join.Step, at, in.Timing.MendCap).With(remedy.Do("power-cycle the machine"))
 	}
 	return core.Verdict{}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -48,14 +49,14 @@ func resolveJoin(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		if join != nil {
 			join.Step = stepRemoved
 		}
-		return steps.Done(fmt.Sprintf("member %s is no longer in etcd", intent.Member))
+		return steps.Done(diag.Newf("member %s is no longer in etcd", intent.Member))
 	case d.Etcd.Known && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.WriterQuiet):
 		if join != nil {
 			join.Step = ""
 		}
 		return steps.Ineffective(fmt.Sprintf("member %s is still in etcd: %s", intent.Member, cmp.Or(intent.Message, "no response")))
 	}
-	return steps.Waiting("etcd has not returned a member list since the request" + steps.LostEtcdRemedy(d.In, intent))
+	return steps.Waiting(diag.New("etcd has not returned a member list since the request").With(steps.LostEtcdRemedies(d.In, intent)...))
 }
 
 // ResolveRepair waits for a new boot and, after a reset, for the old etcd data to be gone.
@@ -73,11 +74,11 @@ func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	staysUp := ok && seen.BootID == intent.BootID && !steps.GoingDown(seen.Stage)
 	switch {
 	case rebooted && core.ActionKind(intent.Action) == core.ActReboot:
-		return steps.Done("it has a new boot ID")
+		return steps.Done(diag.New("it has a new boot ID"))
 	case rebooted && wiped:
-		return steps.Done("it rebooted, and its old data is gone")
+		return steps.Done(diag.New("it rebooted, and its old data is gone"))
 	case rebooted && seen.Etcd.Data == talos.Yes && seen.Etcd.MemberID == 0 && !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.MendCap):
-		return steps.Waiting("it rebooted and has etcd data that may be new")
+		return steps.Waiting(diag.New("it rebooted and has etcd data that may be new"))
 	case rebooted && seen.Etcd.Data == talos.Yes:
 		return steps.Ineffective("it rebooted and still has its old data")
 	case ok && intent.Outcome == statefile.OutcomeRefused:
@@ -90,5 +91,5 @@ func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	case d.In.IntentAge(intent) > d.In.Timing.MendCap:
 		return steps.TimedOut(fmt.Sprintf("no effect was observed within %s; the call is not repeated before the next boot", d.In.Timing.MendCap))
 	}
-	return steps.Waiting("waiting for the machine to reboot")
+	return steps.Waiting(diag.New("waiting for the machine to reboot"))
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -82,7 +84,8 @@ func kubeProxyNeeded(in *core.Input) core.Verdict {
 	case unknown != "":
 		return core.Verdictf("RemovingKubeProxy", "waiting to learn whether kube-proxy is still needed: %s", unknown)
 	case proxy.Needed != "":
-		return core.Verdictf("KubeProxyNeeded", "kube-proxy is still needed: %s; to keep it, remove spec.network.kubeProxy", proxy.Needed)
+		return core.Verdictf("KubeProxyNeeded", "kube-proxy is still needed: %s", proxy.Needed).
+			With(remedy.Edit("remove spec.network.kubeProxy").When("to keep it"))
 	}
 	return core.Verdict{}
 }
@@ -132,7 +135,7 @@ func removeKubeProxy(d *steps.Decision) steps.Result {
 	if v := kubeProxyNeeded(d.In); !v.None() {
 		return steps.Result{Verdict: v}
 	}
-	if why := kubeProxyWait(d); why != "" {
+	if why := kubeProxyWait(d); why != diag.None {
 		return steps.Resultf("RemovingKubeProxy", "waiting to delete the kube-proxy DaemonSet: %s", why)
 	}
 	proxy, _ := observedKubeProxy(d.In)
@@ -141,9 +144,11 @@ func removeKubeProxy(d *steps.Decision) steps.Result {
 		endKubeProxyRemoval(d)
 		return steps.Result{}
 	case proxyRecreated:
-		return steps.Resultf("KubeProxyNotRemoved", "the kube-proxy DaemonSet was created again, and Ichor deletes it only once; %s", deleteKubeProxyByHand)
+		return steps.Resultf("KubeProxyNotRemoved", "the kube-proxy DaemonSet was created again, and Ichor deletes it only once").
+			With(deleteKubeProxyByHand)
 	case proxyRemains:
-		return steps.Resultf("KubeProxyNotRemoved", "the kube-proxy DaemonSet remains after %d attempts to delete it; %s", removal.Attempts, deleteKubeProxyByHand)
+		return steps.Resultf("KubeProxyNotRemoved", "the kube-proxy DaemonSet remains after %d attempts to delete it", removal.Attempts).
+			With(deleteKubeProxyByHand)
 	default:
 		seen, _ := d.In.Observed(d.Wanted[0])
 		return steps.Result{Verdict: core.Verdictf("RemovingKubeProxy", "deleting the kube-proxy DaemonSet"), Action: &core.Action{
@@ -154,26 +159,26 @@ func removeKubeProxy(d *steps.Decision) steps.Result {
 	}
 }
 
-const deleteKubeProxyByHand = "run 'kubectl -n kube-system delete daemonset kube-proxy'"
+var deleteKubeProxyByHand = remedy.Run("kubectl -n kube-system delete daemonset kube-proxy")
 
-// kubeProxyWait returns why the DaemonSet must not be deleted yet, or "".
-func kubeProxyWait(d *steps.Decision) string {
+// kubeProxyWait returns why the DaemonSet must not be deleted yet, or diag.None.
+func kubeProxyWait(d *steps.Decision) diag.Message {
 	for _, name := range d.Wanted {
 		if seen, _ := d.In.Observed(name); seen.Config.Active == "" || seen.BootID == "" {
-			return "cannot read the config of " + name
+			return diag.New("cannot read the config of " + name)
 		} else if enablesKubeProxy(d.In, name) {
-			return "the config of " + name + " still enables it"
+			return diag.New("the config of " + name + " still enables it")
 		}
 	}
 	switch s := d.Next; {
 	case anyEnablesKubeProxy(d.In):
-		return "a control plane that is being replaced still enables it"
+		return diag.New("a control plane that is being replaced still enables it")
 	case s.Revision.Problem != "":
-		return "Git cannot be read, so a revert would go unnoticed"
+		return diag.New("Git cannot be read, so a revert would go unnoticed")
 	case s.Revision.Refused != nil:
-		return "the newest commit is refused, and it may be a revert"
+		return diag.New("the newest commit is refused, and it may be a revert")
 	case d.In.QueuedOperation() != "":
-		return fmt.Sprintf("operation %s runs first", d.In.QueuedOperation())
+		return diag.Newf("operation %s runs first", d.In.QueuedOperation())
 	}
 	return d.Queued(activity.KubeProxy)
 }
@@ -184,7 +189,7 @@ func endKubeProxyRemoval(d *steps.Decision) {
 	d.Plan.Busy = true
 	for _, memory := range d.Next.Machines {
 		if deleted && memory.Managed && !memory.Removed {
-			core.RaiseCondition(d.In, memory, conditionKubeProxyRules, "kube-proxy was removed, and its packet rules remain until the next reboot")
+			core.RaiseCondition(d.In, memory, conditionKubeProxyRules, diag.New("kube-proxy was removed, and its packet rules remain until the next reboot"))
 		}
 	}
 }
@@ -198,9 +203,9 @@ func resolveKubeProxy(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 	proxy, unknown := observedKubeProxy(d.In)
 	switch {
 	case unknown == "" && proxy.UID != intent.Facts[core.FactDaemonSet]:
-		return steps.Done("the kube-proxy DaemonSet is deleted")
+		return steps.Done(diag.New("the kube-proxy DaemonSet is deleted"))
 	case d.In.Kubernetes == nil || !steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet+d.In.Timing.Call):
-		return steps.Waiting("waiting for the kube-proxy DaemonSet to be deleted")
+		return steps.Waiting(diag.New("waiting for the kube-proxy DaemonSet to be deleted"))
 	}
 	return steps.TimedOut(fmt.Sprintf("the kube-proxy DaemonSet may still exist: %s", cmp.Or(unknown, intent.Message, "no response")))
 }

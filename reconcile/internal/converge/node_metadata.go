@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/noderestriction"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -23,7 +24,7 @@ const mostNodeUpdates = 100
 // updateNodes plans an update for each worker whose Node differs from Git. It runs only when
 // nothing else is due, so a controller that reverts the updates cannot starve a rollout.
 func updateNodes(d *steps.Decision) steps.Result {
-	if d.Queued(activity.Upkeep) != "" {
+	if d.Queued(activity.Upkeep) != diag.None {
 		return steps.Result{}
 	}
 	var updates []core.Action

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -15,40 +16,40 @@ import (
 // decideOrigin distinguishes a new cluster from one whose state was lost. A cluster is new only if
 // every wanted control plane is in maintenance mode and no backup exists. Any configured control
 // plane proves an earlier cluster. A missing state alone proves nothing.
-func decideOrigin(d *steps.Decision) (origin statefile.Origin, unknown string) {
+func decideOrigin(d *steps.Decision) (origin statefile.Origin, unknown diag.Message) {
 	in, wanted := d.In, d.Wanted
 	if len(wanted) == 0 {
-		return "", "no control plane is approved; " + steps.ApproveAllRemedy(in.Cluster.Name())
+		return "", diag.New("no control plane is approved").With(steps.ApproveAll...)
 	}
 	var waiting []string
 	for _, name := range wanted {
 		seen, ok := in.Observed(name)
 		switch {
 		case ok && seen.Mode == talos.ModeConfigured:
-			return statefile.OriginLost, ""
+			return statefile.OriginLost, diag.None
 		case !ok || seen.Mode != talos.ModeMaintenance:
 			waiting = append(waiting, fmt.Sprintf("%s (%s)", name, in.Endpoint(name)))
 		}
 	}
 	for name, seen := range in.Seen {
 		if seen.Mode == talos.ModeConfigured && mayHoldEtcd(in, name) {
-			return statefile.OriginLost, ""
+			return statefile.OriginLost, diag.None
 		}
 	}
 	if len(waiting) > 0 {
-		return "", fmt.Sprintf("cannot tell whether the cluster is new until all desired control planes (%d) respond; waiting for %s",
+		return "", diag.Newf("cannot tell whether the cluster is new until all desired control planes (%d) respond; waiting for %s",
 			len(wanted), strings.Join(waiting, ", "))
 	}
 	switch past, why, need := speaksOfPast(in); {
 	case need:
 		d.Plan.NeedBackups = true
-		return "", "the backup destinations have not been listed yet"
+		return "", diag.New("the backup destinations have not been listed yet")
 	case past:
-		return statefile.OriginLost, ""
+		return statefile.OriginLost, diag.None
 	case why != "":
-		return "", why
+		return "", diag.New(why)
 	}
-	return statefile.OriginNew, ""
+	return statefile.OriginNew, diag.None
 }
 
 // speaksOfPast reports whether a backup destination holds a snapshot or a marker. If one could not
@@ -84,7 +85,7 @@ func SettleOrigin(d *steps.Decision) bool {
 	if d.Next.Origin != "" {
 		return true
 	}
-	var unknown string
+	var unknown diag.Message
 	d.Next.Origin, unknown = decideOrigin(d)
 	switch d.Next.Origin {
 	case "":

@@ -3,6 +3,7 @@ package converge
 import (
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -24,7 +25,7 @@ func refusalOf(memory *statefile.MachineState, digest string) (configRefusal, bo
 	if c == nil || memory.ConfigDigest != digest {
 		return configRefusal{}, false
 	}
-	return configRefusal{at: c.Since, verdict: core.Verdict{Reason: conditionRefused, Message: c.Message}}, true
+	return configRefusal{at: c.Since, verdict: core.Verdict{Reason: conditionRefused, Message: c.Diagnose()}}, true
 }
 
 // conditionInstallFailed keeps the error of a first install. Talos forgets it when it retries or
@@ -32,12 +33,12 @@ func refusalOf(memory *statefile.MachineState, digest string) (configRefusal, bo
 const conditionInstallFailed = "InstallFailed"
 
 // installFailure returns the error that Talos reported for a machine's first install, if there is one.
-func installFailure(memory *statefile.MachineState) (cause string, failed bool) {
+func installFailure(memory *statefile.MachineState) (cause diag.Message, failed bool) {
 	c := core.FindCondition(memory, conditionInstallFailed)
 	if c == nil {
-		return "", false
+		return diag.None, false
 	}
-	return c.Message, true
+	return c.Diagnose(), true
 }
 
 // hasDrifted reports whether a machine's config was changed outside Ichor and has not been restored.

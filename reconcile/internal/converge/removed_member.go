@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -26,7 +28,7 @@ func TrackRemovedMembers(d *steps.Decision) {
 		switch removalPhaseOf(d, name) {
 		case removalNoticed:
 			id, _ := core.MemberKey(d.In.Record(name).MemberID)
-			core.RaiseCondition(d.In, memory, core.ConditionMemberRemoved, fmt.Sprintf("its etcd member %s was removed", core.HexID(id)))
+			core.RaiseCondition(d.In, memory, core.ConditionMemberRemoved, diag.Newf("its etcd member %s was removed", core.HexID(id)))
 		case notRemoved, removalSettled, etcdReplaced:
 			core.DropCondition(memory, core.ConditionMemberRemoved)
 		}
@@ -89,12 +91,12 @@ func sameEtcd(d *steps.Decision) bool {
 
 // RefuseRejoin returns why the etcd data of a machine must not be wiped so that it joins again, or
 // "". A member is refused unless it is the only one that a CORRUPT alarm names, or its etcd keeps failing.
-func RefuseRejoin(d *steps.Decision, name string) string {
+func RefuseRejoin(d *steps.Decision, name string) diag.Message {
 	return refuseRejoin(d, name, memberKeepsFailing)
 }
 
 // refuseRejoin takes the test for a member that has failed.
-func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, string) bool) string {
+func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, string) bool) diag.Message {
 	seen, _ := d.In.Observed(name)
 	unknown, mayHold := d.Etcd.MayHold(name)
 	holds := d.Etcd.Holds(name)
@@ -102,26 +104,29 @@ func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, s
 	outvoted := slices.Equal(corrupt, []string{name}) && holds && d.Etcd.Voters() >= 3
 	switch {
 	case d.Etcd.Split != "":
-		return d.Etcd.Split + "; inspect both, and restore one from a backup"
+		return diag.New(d.Etcd.Split).With(remedy.Do("inspect both, and restore one from a backup"))
 	case !d.Etcd.Known:
-		return fmt.Sprintf("no control plane returns a member list, so the data on %s may be the only copy; wait for etcd, or restore it", name)
+		return diag.Newf("no control plane returns a member list, so the data on %s may be the only copy", name).
+			With(remedy.Do("wait for etcd, or restore it"))
 	case holds && !slices.Contains(corrupt, name) && !failed(d, name):
-		return fmt.Sprintf("%s is an etcd member (%s), so its data is not wiped", name, core.HexID(d.Etcd.Member[name].ID))
+		return diag.Newf("%s is an etcd member (%s), so its data is not wiped", name, core.HexID(d.Etcd.Member[name].ID))
 	case d.Etcd.AllCorrupt() || len(corrupt) > 0 && !outvoted:
-		return fmt.Sprintf("%s, so the data on %s may be needed; %s", d.Etcd.DescribeAlarms(), name, core.SeeStatus(d.In))
+		return diag.Newf("%s, so the data on %s may be needed", d.Etcd.DescribeAlarms(), name).With(core.SeeStatus)
 	case !holds && mayHold:
-		return fmt.Sprintf("etcd has a member that matches no machine (%s) and may belong to %s; remove or repair it first", unknown, name)
+		return diag.Newf("etcd has a member that matches no machine (%s) and may belong to %s", unknown, name).
+			With(remedy.Do("remove or repair it first"))
 	case d.Etcd.Unavailable(name) != "":
-		return fmt.Sprintf("%s, and etcd accepts no new member until %s is healthy; repair it first", core.CountMembers(d.Etcd), d.Etcd.Unavailable(name))
+		return diag.Newf("%s, and etcd accepts no new member until %s is healthy", core.CountMembers(d.Etcd), d.Etcd.Unavailable(name)).
+			With(remedy.Do("repair it first"))
 	case seen.Etcd.Data == talos.No:
-		return fmt.Sprintf("%s has no etcd data, so it joins by itself", name)
+		return diag.Newf("%s has no etcd data, so it joins by itself", name)
 	case seen.Etcd.Data != talos.Yes:
-		return fmt.Sprintf("cannot read whether %s has etcd data", name)
+		return diag.Newf("cannot read whether %s has etcd data", name)
 	case !holds && !core.MemberWasRemoved(d.Next.Machines[name]):
-		return fmt.Sprintf("Ichor did not see %s leave the running etcd, so its data may be the only copy of another one; if you do not need it, "+
-			"run 'talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL'", name, core.Host(d.In.Endpoint(name)))
+		return diag.Newf("Ichor did not see %s leave the running etcd, so its data may be the only copy of another one", name).
+			With(core.EraseEtcdData(core.Host(d.In.Endpoint(name))).When("if you do not need it"))
 	}
-	return ""
+	return diag.None
 }
 
 // memberKeepsFailing reports whether a voter's etcd has exited on a machine that has failed for too long to be starting.
@@ -138,29 +143,29 @@ func spareVoter(d *steps.Decision, name string) bool {
 	return d.Etcd.IsVoter(name) && d.Etcd.Voters() >= 3
 }
 
-// RejoinWaits returns why it is too early to tell whether a member needs to rejoin, or "". An etcd that
+// RejoinWaits returns why it is too early to tell whether a member needs to rejoin, or diag.None. An etcd that
 // crashes is running for a moment after each start.
-func RejoinWaits(d *steps.Decision, name string) string {
+func RejoinWaits(d *steps.Decision, name string) diag.Message {
 	if !spareVoter(d, name) || d.Etcd.Joined[name] || d.Etcd.Corrupt() {
-		return ""
+		return diag.None
 	}
 	if memberKeepsFailing(d, name) {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("etcd on %s may still start, so its data is kept until it crashes after %s of failure; if it hangs, cancel this operation and reboot the machine",
-		name, d.In.Timing.Patience)
+	return diag.Newf("etcd on %s may still start, so its data is kept until it crashes after %s of failure", name, d.In.Timing.Patience).
+		With(remedy.Cancel.Then(remedy.Run("ichor node reboot %s", name)).When("if it hangs"))
 }
 
-// RejoinHint returns a message suffix for a member whose etcd does not start, and whose data can be replaced.
+// RejoinRemedy returns the remedy for a member whose etcd does not start, and whose data can be replaced.
 // Only the operation waits for the failure to last: without an agent, a status rests on one observation.
-func RejoinHint(d *steps.Decision, name string) string {
+func RejoinRemedy(d *steps.Decision, name string) remedy.Remedy {
 	if d.In.Observes() || rejoining(d.Next, name) != nil {
-		return ""
+		return remedy.Remedy{}
 	}
-	if !memberCrashes(d, name) || refuseRejoin(d, name, memberCrashes) != "" {
-		return ""
+	if !memberCrashes(d, name) || refuseRejoin(d, name, memberCrashes) != diag.None {
+		return remedy.Remedy{}
 	}
-	return "; if the log shows damaged or outdated data, wipe its EPHEMERAL partition with " + core.EtcdCommand(d.In.Cluster.Name(), "rejoin", name)
+	return remedy.Run("ichor etcd rejoin %s", name).As("wipe its EPHEMERAL partition").When("if the log shows damaged or outdated data")
 }
 
 // RemovedMember returns the status of a control plane that has etcd data but no member, unless
@@ -185,13 +190,14 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	if voters, healthy, need := d.Etcd.Quorum(); healthy == need {
 		message += fmt.Sprintf("; etcd has %d of %d voters and needs %d, so one more failure loses quorum", healthy, voters, need)
 	}
-	remedy := RefuseRejoin(d, name)
 	if op := rejoining(d.Next, name); op != nil {
-		remedy = fmt.Sprintf("operation %s is %s", op.Name, op.Phase)
-	} else if remedy == "" {
-		remedy = "to wipe its EPHEMERAL partition and let it join again, run " + core.EtcdCommand(d.In.Cluster.Name(), "rejoin", name)
+		return core.Verdictf("MemberRemoved", "%s; operation %s is %s", message, op.Name, op.Phase)
 	}
-	return core.Verdict{Reason: "MemberRemoved", Message: message + "; " + remedy}
+	if refusal := RefuseRejoin(d, name); refusal != diag.None {
+		return core.Verdictf("MemberRemoved", "%s; %s", message, refusal)
+	}
+	return core.Verdictf("MemberRemoved", "%s", message).
+		With(remedy.Run("ichor etcd rejoin %s", name).When("to wipe its EPHEMERAL partition and let it join again"))
 }
 
 // reportRemovedMembers replaces the status of work that waits for such a machine in vain.

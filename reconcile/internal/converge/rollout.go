@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -90,15 +92,18 @@ func (f *roller) leftOut(name string, seen core.Seen) core.Verdict {
 	case state == ConfigSame:
 		return core.Verdict{}
 	case state == configForeign:
-		return core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s); "+
-			"apply or revert it, or boot the stored config with 'ichor node reboot %[1]s' so that Ichor can replace it",
-			name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent))
+		return core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s)",
+			name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent)).
+			With(
+				remedy.Do("apply or revert it"),
+				remedy.Run("ichor node reboot %s", name).As("boot the stored config").When("to let Ichor replace it"),
+			)
 	case heldByAlarm(f.Decision, name):
 		return waitsForAlarm(f.Decision, name)
 	case state == configUnstored && !upgrade.StagedForInstall(f.Decision, name):
 		return core.Verdict{} // Storing what it runs changes nothing.
 	}
-	if why := upgrade.HoldsConfig(f.Decision, name); why != "" {
+	if why := upgrade.HoldsConfig(f.Decision, name); why != diag.None {
 		return core.Verdictf("ChangePending", "the config of %s differs from Git; %s", name, why)
 	}
 	if state == configChange {
@@ -143,16 +148,16 @@ const noResponse = "the Talos API did not respond"
 // Interrupt stops a rollout that waits for the machine. It continues if the machine recovers.
 func Interrupt(next *statefile.State, name, why string) {
 	if r := core.FlightOf(next, name).Rollout; r != nil && r.Stopped == "" {
-		r.Stopped = why + "; " + stoppedRemedy
+		r.SetStopped(diag.Newf("%s; the rollout is stopped", why).With(stoppedRemedies...))
 		releaseLock(next)
 	}
 }
 
-// stoppedRemedy is the advice for a rollout stopped at an unavailable machine.
-const stoppedRemedy = "the rollout is stopped until you repair the machine, correct the commit, or pause the machine"
+// stoppedRemedies continue a rollout that has stopped at an unhealthy machine.
+var stoppedRemedies = []remedy.Remedy{remedy.Do("repair the machine"), remedy.Revert, remedy.Edit("correct it, or pause the machine")}
 
-func (f *roller) stop(r *statefile.RolloutState, why string) {
-	r.Stopped = why
+func (f *roller) stop(r *statefile.RolloutState, why diag.Message) {
+	r.SetStopped(why)
 	releaseLock(f.Next)
 	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: why}
 }
@@ -162,7 +167,7 @@ func (f *roller) begin(changed []*schema.TalosMachine) []core.Action {
 	for n, m := range changed {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
-		if why := cmp.Or(f.ask(admit.Config, m).Message, outOfTurn(f.In, f.Next, f.Wanted, changed[0], m)); why != "" {
+		if why := cmp.Or(f.ask(admit.Config, m).Message, diag.New(outOfTurn(f.In, f.Next, f.Wanted, changed[0], m))); why != diag.None {
 			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 			continue
 		}
@@ -186,7 +191,7 @@ func (f *roller) change(name string) *core.Action {
 	}
 	if kind == core.ActTry && seen.Config.RestartsAPIServer {
 		if move := virtualip.Move(f.In, f.Next, f.Wanted, name); move.Act != nil {
-			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: move.Act.Why}
+			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: diag.New(move.Act.Why)}
 			return move.Act
 		} else if !move.Done() {
 			f.Plan.Waits.Add(name, core.Time)
@@ -206,11 +211,11 @@ func (f *roller) change(name string) *core.Action {
 func (f *roller) handOver(name string) (call *core.Action, done bool) {
 	p := handover.Await(f.Decision, name, func(other string) bool { return f.In.Seen[other].Config.ChangesManager })
 	switch {
-	case p.Stuck != "":
+	case p.Stuck != diag.None:
 		f.verdicts[name] = core.Verdict{Reason: handover.ReasonUnproved, Message: p.Stuck}
 	case p.Act != nil:
-		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Act.Why}
-	case p.Wait != "":
+		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: diag.New(p.Act.Why)}
+	case p.Wait != diag.None:
 		f.Plan.Waits.Add(name, core.Time)
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Wait}
 	}
@@ -285,9 +290,10 @@ func Queued(s *statefile.State, name string, seen core.Seen) core.Verdict {
 	if r := core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped != "" }); r != nil {
 		return core.Verdictf("ChangePending", "%s; the rollout is stopped at %s", message, r.Machine)
 	}
-	return core.Verdict{Reason: "ChangePending", Message: message + "; the change is queued"}
+	return core.Verdict{Reason: "ChangePending", Message: diag.New(message + "; the change is queued")}
 }
 
 func UnsafeChange(name string, seen core.Seen) core.Verdict {
-	return core.Verdictf("ChangeRefused", "the config in Git is unsafe for %s: %s; revert or correct the commit", name, seen.Config.Unsafe)
+	return core.Verdictf("ChangeRefused", "the config in Git is unsafe for %s: %s", name, diag.Load(seen.Config.Unsafe, seen.Config.Diagnosis)).
+		With(remedy.Revert, remedy.Correct)
 }

@@ -1,8 +1,7 @@
 package converge
 
 import (
-	"fmt"
-
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
@@ -12,8 +11,8 @@ import (
 func (f *roller) request(step admit.Step, name string) admit.Request {
 	seen, _ := f.In.Observed(name)
 	r := admit.Request{Step: step, Machine: name, Obstacle: upgrade.EtcdImageObjection(f.In, f.Next, name)}
-	if r.Obstacle == "" && upgrade.TooOldForConfig(seen) {
-		r.Obstacle = fmt.Sprintf("the config has documents that need Talos %s, and %s runs %s", seen.Config.NeedsTalos, name, seen.TalosVersion)
+	if r.Obstacle == diag.None && upgrade.TooOldForConfig(seen) {
+		r.Obstacle = diag.Newf("the config has documents that need Talos %s, and %s runs %s", seen.Config.NeedsTalos, name, seen.TalosVersion)
 	}
 	if f.repairs(name) {
 		r.Exceptions = append(r.Exceptions, admit.Repair)
@@ -28,10 +27,10 @@ func (f *roller) ask(step admit.Step, m *schema.TalosMachine) admit.Verdict {
 	return admit.Ask(f.Decision, f.request(step, m.Metadata.Name))
 }
 
-// describeRebootWait returns the end of the status of a machine whose reboot is not admitted, or "".
-func describeRebootWait(v admit.Verdict) string {
+// describeRebootWait returns the end of the status of a machine whose reboot is not admitted, or diag.None.
+func describeRebootWait(v admit.Verdict) diag.Message {
 	if v.Admitted() || v.Reason == admit.ManualReboots || v.Reason == admit.Calendar {
 		return v.Message
 	}
-	return "waiting: " + v.Message
+	return diag.Newf("waiting: %s", v.Message)
 }

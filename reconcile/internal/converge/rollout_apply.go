@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -66,7 +67,7 @@ func (f *roller) supersede(r *statefile.RolloutState, seen core.Seen) (action *c
 		return nil, true
 	}
 	revertsLive := seen.Config.Wanted == r.From && !seen.Config.NeedsReboot
-	if revertsLive && f.Queued(activity.Rollout) == "" {
+	if revertsLive && f.Queued(activity.Rollout) == diag.None {
 		action = configAction(f.In, core.ActConfirm, r.Machine, seen)
 		action.Why = fmt.Sprintf("rolling %s back to its previous config", r.Machine)
 		return action, false
@@ -83,7 +84,7 @@ func (f *roller) watchStopped(r *statefile.RolloutState) (done bool) {
 	if arrived && f.isBack(r) {
 		return true
 	}
-	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
+	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()}
 	return false
 }
 
@@ -94,8 +95,9 @@ func (f *roller) awaitConfig(r *statefile.RolloutState) (done bool) {
 		return true
 	}
 	if f.late(r) && !f.In.Stabilizing(name) {
-		f.stop(r, fmt.Sprintf("%s is not healthy %s after its config changed (%s); %s", name, f.In.Timing.ComeBack,
-			cmp.Or(core.Unhealthy(f.In, f.Next, name), DescribePhase(r.Phase)), stoppedRemedy))
+		f.stop(r, diag.Newf("%s is not healthy %s after its config changed (%s); the rollout is stopped",
+			name, f.In.Timing.ComeBack, cmp.Or(core.Unhealthy(f.In, f.Next, name), DescribePhase(r.Phase))).
+			With(stoppedRemedies...))
 		return false
 	}
 	_, responds := f.In.Observed(name)
@@ -111,7 +113,7 @@ func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.
 	if f.In.Elapsed(core.RolloutMoment(r), r.Since) < 12*f.In.Timing.Retry {
 		return nil
 	}
-	if why := f.ask(admit.Config, m).Message; why != "" {
+	if why := f.ask(admit.Config, m).Message; why != diag.None {
 		f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 		return nil
 	}
@@ -126,8 +128,8 @@ func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.
 func again(in *core.Input, next *statefile.State, r *statefile.RolloutState, why string) {
 	r.Failures++
 	if r.Failures >= maxFailures {
-		r.Stopped = fmt.Sprintf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
-			r.Failures, why)
+		r.SetStopped(diag.Newf("the change failed on %s %d times (last error: %s); the rollout is stopped until Git changes", r.Machine,
+			r.Failures, why))
 	}
 	r.Phase = core.PhaseAgain
 	r.Since = in.Timestamp()
@@ -151,6 +153,6 @@ func (f *roller) revertedTry(r *statefile.RolloutState, seen core.Seen) {
 		return
 	}
 	if phaseOf(r).stopped() {
-		f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
+		f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()}
 	}
 }

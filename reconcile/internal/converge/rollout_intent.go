@@ -2,9 +2,10 @@ package converge
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -81,10 +82,10 @@ func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 	answered := ok && seen.Mode == talos.ModeConfigured && view.Active != ""
 	if !answered {
 		if d.In.IntentAge(intent) <= d.In.Timing.ComeBack {
-			return steps.Waiting("waiting for the machine to report the config")
+			return steps.Waiting(diag.New("waiting for the machine to report the config"))
 		}
-		r.Stopped = fmt.Sprintf("%s has been unreachable for %s since its config changed (%s); %s", intent.Machine, d.In.Timing.ComeBack,
-			intent.Action, stoppedRemedy)
+		r.SetStopped(diag.Newf("%s has been unreachable for %s since its config changed (%s); the rollout is stopped",
+			intent.Machine, d.In.Timing.ComeBack, intent.Action).With(stoppedRemedies...))
 		return steps.TimedOut("no response")
 	}
 	active := view.Active == intent.Digest
@@ -94,24 +95,24 @@ func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 		r.Phase = core.PhaseTried
 		r.Since = d.In.Timestamp()
 		core.RestartQuietPeriod(d.In, intent.Machine, memory)
-		return steps.Done("the config is active in try mode")
+		return steps.Done(diag.New("the config is active in try mode"))
 	case kind == core.ActConfirm && active && stored:
 		memory.ConfigDigest = intent.Digest
 		memory.PersistentDigest = intent.Digest
 		memory.StagedDigest = ""
 		r.Phase = core.PhaseSettle
 		r.Since = d.In.Timestamp()
-		return steps.Done("the config is confirmed")
+		return steps.Done(diag.New("the config is confirmed"))
 	case kind == core.ActStage && stored:
 		memory.ConfigDigest = view.Active
 		memory.PersistentDigest = intent.Digest
-		return steps.Done("the config is staged for the next boot")
+		return steps.Done(diag.New("the config is staged for the next boot"))
 	case intent.Outcome == statefile.OutcomeRefused:
 		return refusedConfig(d, r, intent)
 	case steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):
 		return ineffectiveConfig(d, r, intent, view)
 	}
-	return steps.Waiting("waiting for the machine to report the config")
+	return steps.Waiting(diag.New("waiting for the machine to report the config"))
 }
 
 // ineffectiveConfig handles a config that the machine has neither refused nor shown.
@@ -159,24 +160,27 @@ func refusedConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 func resolveRolledReboot(d *steps.Decision, r *statefile.RolloutState, intent statefile.Intent) steps.Outcome {
 	if intent.Outcome == statefile.OutcomeRefused {
 		r.Phase = core.PhaseDrain
-		if failure := steps.RefusedByMachine(intent).Failure; failure != "" {
+		if failure := steps.RefusedByMachine(intent).Failure; failure != diag.None {
 			r.Failures++
 			r.Phase = core.PhaseUncordon
 			r.Since = d.In.Timestamp()
-			r.Cause = failure
+			r.Cause = failure.Cause()
 			if r.Failures >= maxFailures {
-				r.Stopped = failure + "; the rollout is stopped until Git changes"
+				r.SetStopped(diag.Newf("%s; the rollout is stopped until Git changes", failure))
 			}
 		}
 		return steps.Ineffective(intent.Message)
 	}
 	e := steps.ResolveReboot(d.In, intent)
-	if e.Failure != "" {
-		way := "the request is not repeated; run 'ichor node reboot " + intent.Machine + "', or change the config in Git"
+	if e.Failure != diag.None {
+		remedies := []remedy.Remedy{core.Reboot(intent.Machine), remedy.Edit("change the config in Git")}
 		if _, answers := d.In.Observed(intent.Machine); !answers {
-			way = "the request is not repeated; check its console, because the change may have made it unreachable; " + stoppedRemedy
+			console := remedy.Do("check its console, because the change may have made it unreachable")
+			remedies = append([]remedy.Remedy{console}, stoppedRemedies...)
 		}
-		r.Stopped = fmt.Sprintf("%s did not reboot for a config change within %s (%s%s); %s", intent.Machine, d.In.Timing.Return, steps.DescribeBoot(d.In, intent), steps.ResponseNote(d.In, intent), way)
+		r.SetStopped(diag.Newf("%s did not reboot for a config change within %s (%s%s); the request is not repeated",
+			intent.Machine, d.In.Timing.Return, steps.DescribeBoot(d.In, intent), steps.ResponseNote(d.In, intent)).
+			With(remedies...))
 	}
 	return e
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -36,16 +37,16 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 		if seen.Config.Active == seen.Config.Wanted {
 			stored = fmt.Sprintf("%s needs another reboot: %s", name, keyBoot)
 		}
-		if why := describeRebootWait(f.ask(admit.Reboot, m)); why != "" {
-			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; " + why}
+		if why := describeRebootWait(f.ask(admit.Reboot, m)); why != diag.None {
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; %s", stored, why)
 			continue
 		}
-		why := outOfTurn(f.In, f.Next, f.Wanted, staged[0], m)
-		if why == "" {
+		why := diag.New(outOfTurn(f.In, f.Next, f.Wanted, staged[0], m))
+		if why == diag.None {
 			why = f.awaitGates(name)
 		}
-		if why != "" {
-			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: stored + "; waiting: " + why}
+		if why != diag.None {
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; waiting: %s", stored, why)
 			continue
 		}
 		if seen.Config.ChangesManager && !f.repairs(name) { // A signed reboot stages its config before the handover.
@@ -84,8 +85,8 @@ func (f *roller) beginDrains(wave []*schema.TalosMachine, together bool) (calls 
 	return calls
 }
 
-// awaitGates returns what the health gates wait for, or "". It precedes taking the lock.
-func (f *roller) awaitGates(name string) string {
+// awaitGates returns what the health gates wait for, or diag.None. It precedes taking the lock.
+func (f *roller) awaitGates(name string) diag.Message {
 	return steps.AwaitGates(f.Decision, name, CordonForRollout, steps.GateRequest{}).Wait
 }
 
@@ -147,7 +148,7 @@ func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *statefile.Rollout
 	if act := f.disrupt(m, r, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
 		return act, false
 	}
-	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Stopped}
+	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()}
 	state := f.stateOf(r.Machine)
 	if state == configUnknown {
 		return nil, false
@@ -161,22 +162,23 @@ func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *statefile.Rollout
 // awaitNextDrain repeats a failed drain after a delay, once the machine is admitted again.
 func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
 	name := r.Machine
-	if _, calendar := f.In.CalendarWait(f.Next); calendar != "" && !rollsBack(f.Next, name) {
+	if _, calendar := f.In.CalendarWait(f.Next); calendar != diag.None && !rollsBack(f.Next, name) {
 		return nil, true // Its config must not stay staged meanwhile.
 	}
 	if f.timeInPhase(r) < f.In.Timing.ComeBack && !f.needsNoReboot(name) {
-		f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes; %s",
-			name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z"), steps.FailedDrainHint(f.In, schema.ActionReboot, name))
+		f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes",
+			name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z")).
+			With(steps.FailedDrainRemedies(f.In, core.Reboot(name), name)...)
 		return nil, false
 	}
 	why := describeRebootWait(f.ask(admit.Reboot, m))
-	if why == "" && f.stateOf(name) == configStaged {
+	if why == diag.None && f.stateOf(name) == configStaged {
 		why = f.awaitGates(name)
-		if why == "" {
+		if why == diag.None {
 			return f.drainAgain(m, r)
 		}
 	}
-	if why != "" {
+	if why != diag.None {
 		if otherNeedsRepair(f.Decision, name) {
 			return nil, true // It may be waiting for that machine, whose repair is queued behind it.
 		}
@@ -210,9 +212,9 @@ func (f *roller) disrupt(m *schema.TalosMachine, r *statefile.RolloutState, from
 	_, compared := f.states[name]
 	x := steps.Disruption{Machine: name, Owner: CordonForRollout, Record: &r.Evacuation, Boot: r.BootID, Drain: steps.Drain, Queued: f.Queued(activity.Rollout)}
 	x.Admit = admit.WhileDrained(f.Decision, f.request(admit.DrainedForConfig, name))
-	x.Check = func() (refuse, wait string) {
+	x.Check = func() (refuse, wait diag.Message) {
 		if refuse, wait = f.CheckReboot(m, false); !compared {
-			refuse = cmp.Or(refuse, wait, name+" is unreachable")
+			refuse = cmp.Or(refuse, wait, diag.New(name+" is unreachable"))
 		}
 		return refuse, wait
 	}
@@ -232,7 +234,7 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 	step := f.disrupt(m, r, steps.StageCheck)
 	steps.ReclaimCordon(f.Next, r.Evacuation)
 	switch why, checking := cmp.Or(step.Stuck, step.Wait), step.Stage == steps.StageCheck; {
-	case checking && step.Stuck == "" && r.Evacuation == nil, step.Stage == steps.StageGates:
+	case checking && step.Stuck == diag.None && r.Evacuation == nil, step.Stage == steps.StageGates:
 		// Nothing was changed yet, and the cause may be an operation that needs the lock.
 		f.verdicts[name] = core.Verdictf("RebootRequired", "waiting to reboot %s for a config change: %s", name, why)
 		endRollout(f.Next, r)
@@ -241,11 +243,11 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 	case checking && f.timeInPhase(r) < f.In.Cluster.Object.Spec.Rollout.Drain.Limit():
 		f.verdicts[name] = core.Verdictf("RollingOut", "waiting to reboot %s for a config change: %s", name, why)
 		return nil
-	case checking, step.Stuck != "":
+	case checking, step.Stuck != diag.None:
 		return f.giveUp(m, r, why)
 	case step.Stage != steps.StageCall:
 		if step.Act != nil {
-			why = step.Act.Why + steps.AgentNodeNote(f.Next, *step.Act)
+			why = diag.New(step.Act.Why + steps.AgentNodeNote(f.Next, *step.Act))
 		}
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}
 		return step.Act
@@ -260,14 +262,14 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 }
 
 // giveUp uncordons a machine that could not be drained, and counts the attempt.
-func (f *roller) giveUp(m *schema.TalosMachine, r *statefile.RolloutState, why string) *core.Action {
+func (f *roller) giveUp(m *schema.TalosMachine, r *statefile.RolloutState, why diag.Message) *core.Action {
 	name := m.Metadata.Name
 	r.Failures++
-	r.Cause = why
+	r.Cause = why.Cause()
 	r.DrainSettings = steps.DrainSettings(f.In)
 	if r.Failures >= maxFailures {
-		f.stop(r, fmt.Sprintf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes; %s",
-			name, r.Failures, why, steps.FailedDrainHint(f.In, schema.ActionReboot, name)))
+		f.stop(r, diag.Newf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes",
+			name, r.Failures, why).With(steps.FailedDrainRemedies(f.In, core.Reboot(name), name)...))
 		return nil
 	}
 	f.phase(r, core.PhaseUncordon)

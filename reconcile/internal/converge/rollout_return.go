@@ -1,8 +1,7 @@
 package converge
 
 import (
-	"fmt"
-
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -29,7 +28,7 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, r *statefile.RolloutState) 
 			return nil, true // It needs the corrected config.
 		}
 	}
-	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: step.Wait + steps.WaitNote(f.In, name, r.Since)}
+	f.verdicts[name] = core.Verdictf("RollingOut", "%s%s", step.Wait, steps.WaitNote(f.In, name, r.Since))
 	deadline := f.In.Timing.Return
 	switch {
 	case !booted:
@@ -42,8 +41,8 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, r *statefile.RolloutState) 
 		deadline += f.In.Timing.ComeBack
 	}
 	if f.timeInPhase(r) >= deadline && !f.In.Stabilizing(name) {
-		f.stop(r, fmt.Sprintf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and %s",
-			name, f.In.Timing.Return, step.Wait, stoppedRemedy))
+		f.stop(r, diag.Newf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and the rollout is stopped",
+			name, f.In.Timing.Return, step.Wait).With(stoppedRemedies...))
 	}
 	return nil, false
 }

@@ -1,10 +1,11 @@
 package converge
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -14,8 +15,6 @@ import (
 
 // A rollback has no steps of its own. While a flight has one, the machine's previous config
 // replaces the one in Git, and the rollout treats that like a revert of the commit.
-
-const fixTheCommit = "the rollout is stopped until you revert or correct the commit"
 
 func rollsBack(s *statefile.State, name string) bool { return core.FlightOf(s, name).Rollback != nil }
 
@@ -82,8 +81,8 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 	case seen.Config.Wanted != b.Digest && !continues:
 		setRollback(d.Next, b.Machine, nil) // Git changed.
 	case seen.Previous == nil:
-		endRollback(d, b, r, fmt.Sprintf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back; %s",
-			b.Machine, b.Cause, fixTheCommit))
+		endRollback(d, b, r, diag.Newf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back",
+			b.Machine, b.Cause).With(remedy.Revert, remedy.Correct))
 	case r == nil && CompareConfigs(d.Next, b.Machine, *seen.Previous) == ConfigSame:
 		endRollback(d, b, r, rolledBack(b.Machine, b.Cause))
 	default:
@@ -93,7 +92,7 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 }
 
 // endRollback leaves a stopped rollout, which holds the failed config back until Git changes.
-func endRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, message string) {
+func endRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, message diag.Message) {
 	if d.Next.Intent != nil || core.FlightOf(d.Next, b.Machine).Intent != nil {
 		return
 	}
@@ -104,20 +103,21 @@ func endRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutS
 	if r == nil {
 		r = &statefile.RolloutState{Machine: b.Machine, Digest: b.Digest, From: b.To, Phase: core.PhaseAgain, Since: d.In.Timestamp(), WasReady: true}
 	}
-	r.Stopped = message
+	r.SetStopped(message)
 	core.EditFlight(d.Next, b.Machine, func(f *statefile.Flight) { f.Rollout, f.Rollback = r, nil })
 	releaseLock(d.Next)
 }
 
-func rolledBack(machine, cause string) string {
-	return fmt.Sprintf("the new config failed on %s and was rolled back: %s; %s", machine, cause, fixTheCommit)
+func rolledBack(machine, cause string) diag.Message {
+	return diag.Newf("the new config failed on %s and was rolled back: %s", machine, cause).With(remedy.Revert, remedy.Correct)
 }
 
 // RollingBack is the status of a machine during its rollback; step is what it would be otherwise.
 func RollingBack(b *statefile.Rollback, step core.Verdict) core.Verdict {
-	message := fmt.Sprintf("the new config failed on %s and is being rolled back: %s; %s", b.Machine, b.Cause, fixTheCommit)
+	message := diag.Newf("the new config failed on %s and is being rolled back: %s", b.Machine, b.Cause).
+		With(remedy.Revert, remedy.Correct)
 	if step.Reason != "RollingOut" && step.Reason != "Ready" {
-		message += "; " + step.Message
+		message = diag.Newf("%s; %s", message, step.Message)
 	}
 	return core.Verdict{Reason: "RolloutStopped", Message: message}
 }

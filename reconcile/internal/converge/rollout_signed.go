@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
@@ -13,8 +15,8 @@ import (
 )
 
 // StageForReboot plans the calls that give a machine its config before a signed reboot. It returns
-// what the reboot waits for, or "" if it can start, with that config or without.
-func StageForReboot(d *steps.Decision, name string) string {
+// what the reboot waits for, or diag.None if it can start, with that config or without.
+func StageForReboot(d *steps.Decision, name string) diag.Message {
 	if d.In.OnlyOperations { // This staging is part of the operation.
 		d.In.OnlyOperations = false
 		defer func() { d.In.OnlyOperations = true }()
@@ -24,7 +26,7 @@ func StageForReboot(d *steps.Decision, name string) string {
 	changed, _ := f.survey()
 	toStage := slices.Contains(changed, m) && f.needsStaging(name)
 	if !toStage && !f.hasOwnStaged(name) {
-		return ""
+		return diag.None
 	}
 	switch v := f.ask(admit.StagedConfig, m); v.Outcome {
 	case admit.Wait:
@@ -33,47 +35,47 @@ func StageForReboot(d *steps.Decision, name string) string {
 		return f.unstageForReboot(name, v.Message)
 	}
 	if !toStage {
-		return ""
+		return diag.None
 	}
 	return f.stageForReboot(m)
 }
 
 // unstageForReboot lets a signed reboot start without the config that is held.
-func (f *roller) unstageForReboot(name, why string) string {
+func (f *roller) unstageForReboot(name string, why diag.Message) diag.Message {
 	if !f.hasOwnStaged(name) {
-		return ""
+		return diag.None
 	}
-	if f.Signed.Action == nil && f.Queued(activity.Rollout) == "" {
+	if f.Signed.Action == nil && f.Queued(activity.Rollout) == diag.None {
 		f.Signed.Action = f.unstage(name, why)
 	}
 	return why
 }
 
-func (f *roller) stageForReboot(m *schema.TalosMachine) string {
+func (f *roller) stageForReboot(m *schema.TalosMachine) diag.Message {
 	name := m.Metadata.Name
 	wait := fmt.Sprintf("staging the config change on %s first", name)
 	if f.Signed.Action != nil || retries(core.FlightOf(f.Next, name)) {
-		return wait
+		return diag.New(wait)
 	}
 	request := f.request(admit.Config, name)
 	request.Exceptions = append(request.Exceptions, admit.SignedReboot)
 	if core.AnyRollout(f.Next) != nil || !admit.Ask(f.Decision, request).Admitted() {
-		return ""
+		return diag.None
 	}
 	call := f.change(name)
 	if admit.Send(f.Decision, *call).Admitted() {
 		f.Signed.Action = call
-		return wait
+		return diag.New(wait)
 	}
 	other := firstOther(canary.ByRole(f.In.Cluster, f.Next)[string(m.Spec.Role)], name)
 	switch {
 	case other == "":
-		return ""
+		return diag.None
 	case hasSignedReboot(f.Next, other) && f.Next.Machines[other].StagedDigest != "":
-		return fmt.Sprintf("%s tests the config change first; wait for its reboot, or cancel that operation", other)
+		return diag.Newf("%s tests the config change first", other).With(remedy.Do("wait for its reboot, or cancel that operation"))
 	case !f.canUnstage(other):
-		return ""
+		return diag.None
 	}
-	f.Signed.Action = f.unstage(other, name+" is rebooted first")
-	return wait
+	f.Signed.Action = f.unstage(other, diag.New(name+" is rebooted first"))
+	return diag.New(wait)
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
@@ -77,31 +79,31 @@ func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*
 			return false
 		}
 		first := ""
-		if len(staged) > 0 && !manual && calendar == "" {
+		if len(staged) > 0 && !manual && calendar == diag.None {
 			first = staged[0].Metadata.Name
 		} else if !canary.Proved(f.Next, canary.ConfigChange(f.In, m)) {
 			first = firstOther(ahead[string(m.Spec.Role)], name)
 		}
-		signed := fmt.Sprintf("run 'ichor node reboot %s'", name)
+		now := core.Reboot(name).When("to reboot it now")
 		needs := fmt.Sprintf("%s has a config change that needs a reboot (changing %s)", name, cmp.Or(f.In.Seen[name].Config.Why, "it"))
-		switch waitsForSignature := manual || calendar != ""; {
-		case first == "" && calendar == "":
+		switch waitsForSignature := manual || calendar != diag.None; {
+		case first == "" && calendar == diag.None:
 			if manual || core.IsControlPlane(m) {
 				return false
 			}
 			noRoom := f.CheckCapacity(name, schema.ActionReboot, false)
-			if noRoom == "" {
+			if noRoom == diag.None {
 				return false
 			}
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; waiting: %s", needs, noRoom)
 		case first != "" && (!waitsForSignature || !f.canUnstage(first)):
 			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted and is healthy with its config change%s", name, first, f.canaryHint(first))
 		case manual && first != "":
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged once %s has rebooted with it, or when you %s", needs, first, signed)
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged once %s has rebooted with it", needs, first).With(now)
 		case manual:
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged %s %s, or when you %s", needs, preposition, calendar, signed)
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged %s %s", needs, preposition, calendar).With(now)
 		default:
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it reboots %s %s, or when you %s", needs, preposition, calendar, signed)
+			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it reboots %s %s", needs, preposition, calendar).With(now)
 		}
 		if first == "" { // Otherwise it shares the wait of that machine.
 			admit.NoteWait(f.Decision, f.request(admit.Reboot, name))
@@ -118,14 +120,15 @@ func firstOther(names []string, name string) string {
 }
 
 // canaryHint returns a message suffix with the remedy for a canary that does not proceed by itself.
-func (f *roller) canaryHint(name string) string {
+func (f *roller) canaryHint(name string) diag.Message {
 	if _, responds := f.In.Observed(name); !responds {
-		return fmt.Sprintf("; %s is unreachable, so start it or pause it; %s", name, core.RemoveGoneHint(name))
+		return diag.Newf("; %s is unreachable", name).With(remedy.Do("start it"), remedy.Edit("pause it"), core.RemoveGone(name))
 	}
 	if core.NeedsRepair(f.In, f.Next, name) {
-		return fmt.Sprintf("; %s is failing, so repair it, correct the commit, or pause the machine", name)
+		return diag.Newf("; %s is failing", name).
+			With(remedy.Do("repair it"), remedy.Edit("correct the commit, or pause the machine"))
 	}
-	return ""
+	return diag.None
 }
 
 // canUnstage reports whether a machine has a config that Ichor staged, and no work that needs it.
@@ -155,7 +158,7 @@ func hasSignedReboot(s *statefile.State, name string) bool {
 
 // unstageSurplus returns the call that removes a config which must not stay staged, or nil.
 func (f *roller) unstageSurplus() *core.Action {
-	if f.Queued(activity.Rollout) != "" || core.WaveWaits(f.Next) || activity.Trying(f.Next) {
+	if f.Queued(activity.Rollout) != diag.None || core.WaveWaits(f.Next) || activity.Trying(f.Next) {
 		return nil
 	}
 	var surplus []*schema.TalosMachine
@@ -176,21 +179,21 @@ func (f *roller) unstageSurplus() *core.Action {
 		held := admit.Decide(f.Decision, f.request(admit.StagedConfig, name))
 		switch failed, other := canary.FailedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
 		case failed != "":
-			return f.unstage(name, "a change has failed on "+failed)
+			return f.unstage(name, diag.New("a change has failed on "+failed))
 		case f.In.Seen[name].Config.ChangesManager && handover.Stopped(f.Decision, name):
-			return f.unstage(name, "it has the last working controller manager")
+			return f.unstage(name, diag.New("it has the last working controller manager"))
 		case held.Outcome == admit.Stop:
 			return f.unstage(name, held.Message)
 		case upgrade.NeedsImageFirst(f.Decision, name):
-			return f.unstage(name, "it is meant for another image")
-		case upgrade.InstallFailed(f.Next, name) && upgrade.HoldsConfig(f.Decision, name) != "":
-			return f.unstage(name, "the install of its image has failed")
+			return f.unstage(name, diag.New("it is meant for another image"))
+		case upgrade.InstallFailed(f.Next, name) && upgrade.HoldsConfig(f.Decision, name) != diag.None:
+			return f.unstage(name, diag.New("the install of its image has failed"))
 		case f.staysOutdated(m):
-			return f.unstage(name, "Git no longer has it")
-		case calendar != "":
-			return f.unstage(name, "its reboot waits for "+calendar)
+			return f.unstage(name, diag.New("Git no longer has it"))
+		case calendar != diag.None:
+			return f.unstage(name, diag.Newf("its reboot waits for %s", calendar))
 		case other != "" && canary.Is(f.Next, name):
-			return f.unstage(name, other+" must be healthy with it first")
+			return f.unstage(name, diag.New(other+" must be healthy with it first"))
 		}
 	}
 	return nil
@@ -202,11 +205,11 @@ func (f *roller) staysOutdated(m *schema.TalosMachine) bool {
 	return view.Wanted != "" && view.Persistent != view.Wanted && !f.ask(admit.Config, m).Admitted()
 }
 
-func (f *roller) unstage(name, why string) *core.Action {
+func (f *roller) unstage(name string, why diag.Message) *core.Action {
 	seen := f.In.Seen[name]
 	return &core.Action{Kind: core.ActStage, Machine: name, UUID: seen.UUID, Boot: seen.BootID, Digest: seen.Config.Active, Lock: core.LockRollout, Attempt: 1,
 		Facts: map[string]string{"active": seen.Config.Active, "persistent": seen.Config.Persistent, canary.FactUnstage: "yes"},
-		Why:   fmt.Sprintf("removing the staged config from %s, because %s", name, why)}
+		Why:   fmt.Sprintf("removing the staged config from %s, because %s", name, why.Cause())}
 }
 
 // Unstages reports whether a call stages the machine's active config.
@@ -222,12 +225,12 @@ func resolveUnstage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		memory.PersistentDigest = intent.Digest
 		memory.StagedDigest = ""
 		memory.Unproved = nil
-		return steps.Done("the machine has no staged config")
+		return steps.Done(diag.New("the machine has no staged config"))
 	case intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn():
 		memory.StagedDigest = "" // Repeating the call would hold up the rollout forever.
 		return steps.RefusedByMachine(intent)
 	case steps.NoEffect(d.In, d.Next, intent, min(d.In.Timing.TryTimeout, time.Minute)):
 		return steps.Ineffective("the call had no effect")
 	}
-	return steps.Waiting("waiting for the machine to report the config")
+	return steps.Waiting(diag.New("waiting for the machine to report the config"))
 }

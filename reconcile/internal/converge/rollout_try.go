@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -25,7 +26,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && f.In.Elapsed(core.RolloutMoment(r), r.Since) >= limit/2
 	lost, blame := core.LostCheck(f.In, r)
 	if lost == "" && (why == "" || noWorse) {
-		if f.Queued(activity.Rollout) != "" {
+		if f.Queued(activity.Rollout) != diag.None {
 			return nil
 		}
 		return configAction(f.In, core.ActConfirm, name, seen)

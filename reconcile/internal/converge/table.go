@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -110,7 +111,7 @@ func Advance(d *steps.Decision) {
 		}
 		result := r.next(d)
 		d.Results[r.work] = result
-		if d.Queued(r.work) != "" {
+		if d.Queued(r.work) != diag.None {
 			continue // Queued work only reports, and must not hold up the work that it waits for.
 		}
 		active = active || result.Active

@@ -81,11 +81,11 @@ func TestQueued_LockHolderYieldsOnlyToAPlannedCall(t *testing.T) {
 	d := &steps.Decision{In: &core.Input{}, Next: &statefile.State{
 		Lock: &statefile.Lock{Holder: core.LockUpgrade}, Rollout: &statefile.RolloutState{Phase: core.PhaseDrain},
 	}}
-	require.Empty(t, d.Queued(activity.Upgrade))
-	require.Empty(t, d.Queued(activity.FirstConfig))
-	require.Contains(t, d.Queued(activity.Rollout), "the cluster lock is held by upgrade")
+	require.Empty(t, d.Queued(activity.Upgrade).String())
+	require.Empty(t, d.Queued(activity.FirstConfig).String())
+	require.Contains(t, d.Queued(activity.Rollout).String(), "the cluster lock is held by upgrade")
 	d.Plan.Actions = []core.Action{{Kind: core.ActUncordon}}
 	for _, r := range table {
-		require.NotEmpty(t, d.Queued(r.work), r.work)
+		require.NotEmpty(t, d.Queued(r.work).String(), r.work)
 	}
 }

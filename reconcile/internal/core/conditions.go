@@ -1,14 +1,19 @@
 package core
 
 import (
-	"fmt"
+	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/statefile"
 )
 
 // Verdict is a status reason and a message with the remedy. The zero value means no verdict.
-type Verdict struct{ Reason, Message string }
+type Verdict struct {
+	Reason  string
+	Message diag.Message
+}
 
 func (v Verdict) None() bool { return v.Reason == "" }
 
@@ -28,8 +33,8 @@ func SetCondition(m *statefile.MachineState, c statefile.Condition) {
 }
 
 // RaiseCondition sets a condition that is true and is its own reason.
-func RaiseCondition(in *Input, m *statefile.MachineState, condition, message string) {
-	SetCondition(m, statefile.Condition{Type: condition, Status: true, Reason: condition, Message: message, Since: in.Timestamp()})
+func RaiseCondition(in *Input, m *statefile.MachineState, condition string, message diag.Message) {
+	SetCondition(m, Verdict{Reason: condition, Message: message}.Condition(condition, in.Timestamp()))
 }
 
 func DropCondition(m *statefile.MachineState, condition string) {
@@ -46,7 +51,7 @@ func DropCondition(m *statefile.MachineState, condition string) {
 
 // Verdictf returns a Verdict with a formatted message.
 func Verdictf(reason, format string, args ...any) Verdict {
-	return Verdict{Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return Verdict{Reason: reason, Message: diag.Newf(format, args...)}
 }
 
 // ConditionUpgradePending marks a machine that is behind the versions in Git.
@@ -57,3 +62,19 @@ const ConditionAhead = "Ahead"
 
 // ConditionUnschedulable marks a machine that someone other than Ichor has cordoned.
 const ConditionUnschedulable = "Unschedulable"
+
+// With adds remedies to the message.
+func (v Verdict) With(remedies ...remedy.Remedy) Verdict {
+	v.Message = v.Message.With(remedies...)
+	return v
+}
+
+// Condition returns the verdict as a condition that is true.
+func (v Verdict) Condition(kind string, since time.Time) statefile.Condition {
+	c := statefile.Condition{Type: kind, Status: true, Reason: v.Reason, Since: since}
+	c.SetMessage(v.Message)
+	return c
+}
+
+// NotInEffect are the conditions of a Ready machine that does not run all that Git declares.
+var NotInEffect = []string{ConditionUpgradePending, ConditionAhead, "NotInEffect"}

@@ -7,6 +7,8 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/talos"
 )
 
@@ -322,25 +324,25 @@ func (in *Input) Observed(name string) (Seen, bool) {
 	return seen, true
 }
 
-// QuorumWithoutMember returns why etcd would lose quorum if the member were removed, or "".
-func QuorumWithoutMember(v EtcdView, id uint64) string {
+// QuorumWithoutMember returns why etcd would lose quorum if the member were removed, or diag.None.
+func QuorumWithoutMember(v EtcdView, id uint64) diag.Message {
 	voters, healthy, _ := v.Quorum()
 	member, listed := v.Find(id)
 	if !listed {
-		return fmt.Sprintf("member %s is not in etcd's member list", HexID(id))
+		return diag.Newf("member %s is not in etcd's member list", HexID(id))
 	}
 	if member.Learner {
-		return ""
+		return diag.None
 	}
 	left, name := healthy, v.Machine[member.ID]
 	if v.Joined[name] && v.Member[name].ID == member.ID {
 		left--
 	}
 	if need := (voters-1)/2 + 1; voters == 1 || left < need {
-		return fmt.Sprintf("%d of %d etcd members are healthy; without member %s there would be %d of %d, and quorum is %d; repair the others first",
-			healthy, voters, HexID(member.ID), left, voters-1, need)
+		return diag.Newf("%d of %d etcd members are healthy; without member %s there would be %d of %d, and quorum is %d",
+			healthy, voters, HexID(member.ID), left, voters-1, need).With(remedy.Do("repair the others first"))
 	}
-	return ""
+	return diag.None
 }
 
 // DescribeMember formats a member as a fact that must still hold when the call is sent.
@@ -388,15 +390,15 @@ func QuorumWithout(v EtcdView, name string) string {
 }
 
 // DeadMemberHint returns advice to append to a message if an etcd voter is unreachable.
-func DeadMemberHint(in *Input, etcd EtcdView) string {
+func DeadMemberHint(in *Input, etcd EtcdView) diag.Message {
 	for _, member := range etcd.Members {
 		name := etcd.Machine[member.ID]
 		if _, responds := in.Observed(name); name != "" && !responds && !member.Learner {
 			if Trying(in.State, name) {
-				return fmt.Sprintf("; etcd accepts no new member while %s is down; %s", name, TryingHint)
+				return diag.Newf("; etcd accepts no new member while %s is down", name).With(AwaitTry)
 			}
-			return fmt.Sprintf("; etcd accepts no new member while %s is down: bring it back, or run 'ichor node remove %s --gone'", name, name)
+			return diag.Newf("; etcd accepts no new member while %s is down", name).With(remedy.Do("bring it back"), RemoveGone(name))
 		}
 	}
-	return ""
+	return diag.None
 }

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/talos"
 )
 
@@ -112,37 +114,29 @@ func ChangesEtcd(seen Seen) bool {
 	return seen.Config.NeedsReboot && slices.Contains(strings.Split(seen.Config.Why, ", "), "cluster.etcd")
 }
 
-// EtcdCommand returns a quoted 'ichor etcd' command for a control plane.
-func EtcdCommand(cluster, verb, machine string, flags ...string) string {
-	return "'" + strings.Join(append([]string{"ichor etcd", verb, machine, "--cluster", cluster}, flags...), " ") + "'"
-}
-
-// SeeStatus replaces AlarmRemedy in messages that are kept after the remedy has changed.
-func SeeStatus(in *Input) string {
-	return "'ichor status " + in.Cluster.Name() + "' shows the next step"
-}
-
 // AlarmRemedy returns the next step against etcd's alarms. It prints a command only when the agent
 // would accept it, and no size that changes from pass to pass.
-func AlarmRemedy(in *Input, v EtcdView) string {
-	cluster, corrupt, over := in.Cluster.Name(), v.CorruptMachines(), OverQuotaMachines(in, v)
+func AlarmRemedy(in *Input, v EtcdView) diag.Message {
+	corrupt, over := v.CorruptMachines(), OverQuotaMachines(in, v)
 	switch {
 	case len(corrupt) == 1 && !v.AllCorrupt() && v.Voters() >= 3 && in.Cluster.Machine(corrupt[0]) != nil:
 		if other := v.Unavailable(corrupt[0]); other != "" {
-			return fmt.Sprintf("the data of %s differs from the other members; repair %s first", corrupt[0], other)
+			return diag.Newf("the data of %s differs from the other members", corrupt[0]).With(remedy.Do("repair %s first", other))
 		}
-		return fmt.Sprintf("the data of %s differs from the other members; replace it with %s, then disarm the alarm", corrupt[0], EtcdCommand(cluster, "rejoin", corrupt[0]))
+		return diag.Newf("the data of %s differs from the other members", corrupt[0]).
+			With(remedy.Run("ichor etcd rejoin %s", corrupt[0]).As("replace it").Then(SeeStatus))
 	case len(corrupt) > 0 || v.AllCorrupt():
-		return "no majority of the members is known to have good data; restore a snapshot (docs/guides/disaster.md)"
+		return diag.New("no majority of the members is known to have good data").
+			With(remedy.Do("restore a snapshot (docs/guides/disaster.md)"))
 	case len(over) > 0:
 		return quotaRemedy(in, v, over)
 	case v.Corrupt():
-		return "the corrupt member is gone, so run " + EtcdCommand(cluster, "disarm", v.Source, "--allow-corrupt")
+		return diag.New("the corrupt member is gone").With(remedy.Run("ichor etcd disarm %s --allow-corrupt", v.Source))
 	}
-	return "every member is below its quota, so run " + EtcdCommand(cluster, "disarm", v.Source)
+	return diag.New("every member is below its quota").With(remedy.Run("ichor etcd disarm %s", v.Source))
 }
 
-func quotaRemedy(in *Input, v EtcdView, over []string) string {
+func quotaRemedy(in *Input, v EtcdView, over []string) diag.Message {
 	var quota, size int64
 	reclaimable, pending := true, true
 	for _, name := range over {
@@ -154,31 +148,28 @@ func quotaRemedy(in *Input, v EtcdView, over []string) string {
 	fact := fmt.Sprintf("the database has reached its quota of %s on %s", bytesize.Text(quota), strings.Join(slices.Sorted(slices.Values(over)), ", "))
 	for _, name := range over {
 		if m := in.Cluster.Machine(name); m != nil && !m.Spec.Approved {
-			return fmt.Sprintf("%s; Ichor changes only approved machines, so approve %s until etcd is repaired (set spec.approved: true in %s)", fact, name, m.Source.File)
+			return diag.Newf("%s; Ichor changes only approved machines", fact).
+				With(remedy.Edit("approve %s until etcd is repaired (set spec.approved: true in %s)", name, m.Source.File))
 		}
 		if in.Record(name).Ready.Reason == "ControlPlaneOverCap" {
-			return fmt.Sprintf("%s; %s is held, so raise spec.controlPlane.count until etcd is repaired", fact, name)
+			return diag.Newf("%s; %s is held", fact, name).With(remedy.Edit("raise spec.controlPlane.count until etcd is repaired"))
 		}
 	}
 	switch other := v.Unavailable(""); {
 	case other != "" && AnyRollout(in.State) == nil && in.State.Lock == nil:
-		return fmt.Sprintf("%s; repair %s first, then defragment or %s", fact, other, RaiseQuota(max(quota, size)))
+		return diag.New(fact).With(remedy.Do("repair %s first", other).Then(SeeStatus))
 	case pending && other == "" && v.Voters() == 2:
-		return fact + "; neither of two members can restart with the larger quota without losing quorum, " +
-			"so approve a third control plane, and raise spec.controlPlane.count if it is 1"
+		return diag.Newf("%s; neither of two members can restart with the larger quota without losing quorum", fact).
+			With(remedy.Edit("approve a third control plane, and raise spec.controlPlane.count if it is 1"))
 	case pending || other != "":
-		return fact + "; once the members have restarted with a larger quota, disarm the alarm"
+		return diag.New(fact).With(SeeStatus.When("once the members have restarted with a larger quota"))
 	case reclaimable && !v.Corrupt():
-		return fmt.Sprintf("%s; defragment each, starting with %s, or %s; then disarm the alarm", fact, EtcdCommand(in.Cluster.Name(), "defrag", over[0]), RaiseQuota(max(quota, size)))
+		return diag.New(fact).With(
+			remedy.Run("ichor etcd defrag %s", over[0]).As("defragment each, starting").Then(SeeStatus),
+			RaiseQuota(max(quota, size)).Then(SeeStatus),
+		)
 	}
-	return fmt.Sprintf("%s, and defragmenting would free too little; %s; then disarm the alarm", fact, RaiseQuota(max(quota, size)))
-}
-
-// RaiseQuota describes the patch that about doubles a quota, to a whole number of GiB.
-func RaiseQuota(quota int64) string {
-	const gib = 1 << 30
-	return fmt.Sprintf(`raise the quota by setting cluster.etcd.extraArgs.quota-backend-bytes to "%d" in a patch under spec.patches.controlPlane`,
-		max(1, (2*quota+gib/2)/gib)*gib)
+	return diag.Newf("%s, and defragmenting would free too little", fact).With(RaiseQuota(max(quota, size)).Then(SeeStatus))
 }
 
 // ExplainsFailure reports whether a machine fails only in ways that last as long as etcd's alarm.

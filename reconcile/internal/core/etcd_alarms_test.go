@@ -13,7 +13,7 @@ func TestQuotaRemedy_MemberThatIchorMayNotChange(t *testing.T) {
 	m := &schema.TalosMachine{}
 	m.Metadata.Name, m.Source.File = "cp-4", "cp-4.yaml"
 	in := &Input{Cluster: Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{m}}, State: &statefile.State{}}
-	remedy := func() string { return quotaRemedy(in, EtcdView{}, []string{"cp-4"}) }
+	remedy := func() string { return quotaRemedy(in, EtcdView{}, []string{"cp-4"}).String() }
 
 	require.Contains(t, remedy(), "approve cp-4 until etcd is repaired (set spec.approved: true in cp-4.yaml)")
 	require.NotContains(t, remedy(), "ichor etcd defrag")
@@ -22,7 +22,7 @@ func TestQuotaRemedy_MemberThatIchorMayNotChange(t *testing.T) {
 	require.Contains(t, remedy(), "ichor etcd defrag cp-4")
 
 	in.State.Machines = map[string]*statefile.MachineState{"cp-4": {Ready: statefile.Condition{Reason: "ControlPlaneOverCap"}}}
-	require.Contains(t, remedy(), "cp-4 is held, so raise spec.controlPlane.count")
+	require.Contains(t, remedy(), "cp-4 is held; raise spec.controlPlane.count")
 
 	in.State.Machines["cp-4"].Ready.Reason = ""
 	in.Cluster.Machines = nil // A member may be known only from the state.

@@ -179,11 +179,11 @@ func WaveWaits(s *statefile.State) bool {
 func Stopped(f statefile.Flight) Verdict {
 	switch {
 	case f.Node != nil && f.Node.Stopped != "":
-		return Verdict{Reason: f.Node.Reason, Message: f.Node.Stopped}
+		return Verdict{Reason: f.Node.Reason, Message: f.Node.Diagnose()}
 	case f.Component != nil && f.Component.Stopped != "":
-		return Verdict{Reason: "UpgradeStopped", Message: f.Component.Stopped}
+		return Verdict{Reason: "UpgradeStopped", Message: f.Component.Diagnose()}
 	case f.Rollout != nil && f.Rollout.Stopped != "":
-		return Verdict{Reason: "RolloutStopped", Message: f.Rollout.Stopped}
+		return Verdict{Reason: "RolloutStopped", Message: f.Rollout.Diagnose()}
 	}
 	return Verdict{}
 }

@@ -51,5 +51,3 @@ func StartedFact(services []talos.Service, id string) string {
 	}
 	return fmt.Sprintf("%s %s", service.State, service.Started.UTC().Format(time.RFC3339Nano))
 }
-
-const FinishReplacement = "sign the removal of the old control plane, or raise spec.controlPlane.count"

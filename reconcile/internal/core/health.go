@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -117,10 +118,10 @@ func NeedsRepair(in *Input, s *statefile.State, name string) bool {
 	return FailingFor(in, s, name, in.Timing.Patience)
 }
 
-// OtherAPIServerDown returns why the API server on name must not be interrupted, or "".
-func OtherAPIServerDown(in *Input, s *statefile.State, controlPlanes []string, name string) string {
+// OtherAPIServerDown returns why the API server on name must not be interrupted, or diag.None.
+func OtherAPIServerDown(in *Input, s *statefile.State, controlPlanes []string, name string) diag.Message {
 	if seen, _ := in.Observed(name); Problems(seen).Has(health.APIServer) {
-		return ""
+		return diag.None
 	}
 	for _, other := range controlPlanes {
 		seen, _ := in.Observed(other)
@@ -128,27 +129,10 @@ func OtherAPIServerDown(in *Input, s *statefile.State, controlPlanes []string, n
 		switch why := Unhealthy(in, s, other); {
 		case other == name || why == "":
 		case problems.Has(health.APIServer):
-			return fmt.Sprintf("the API server on %s must be ready first (%s); %s", other, why, InspectHint(in, other))
+			return diag.Newf("the API server on %s must be ready first (%s)", other, why).With(Inspect(in, other))
 		case len(problems) == 0:
-			return fmt.Sprintf("%s must be healthy first (%s)", other, why)
+			return diag.Newf("%s must be healthy first (%s)", other, why)
 		}
 	}
-	return ""
-}
-
-// InspectHint names the command that shows why a machine is not healthy.
-func InspectHint(in *Input, name string) string {
-	seen, _ := in.Observed(name)
-	if problems := Problems(seen); len(problems) > 0 {
-		// The kernel log is only a fallback, and a Node's conditions say more than its kubelet's log.
-		if log := health.LogOf(seen.Observation, problems[0]); log.Name != talos.KernelLog && problems[0].Component != health.Node {
-			return "if this persists, run " + LogsCommand(in, name, log.Name)
-		}
-	}
-	return fmt.Sprintf("if this persists, run 'ichor node describe %s --cluster %s'", name, in.Cluster.Object.Metadata.Name)
-}
-
-// LogsCommand returns the quoted command that prints a machine's log.
-func LogsCommand(in *Input, name, log string) string {
-	return fmt.Sprintf("'ichor node logs %s %s --cluster %s'", name, log, in.Cluster.Object.Metadata.Name)
+	return diag.None
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -87,6 +88,8 @@ type ConfigView struct {
 	Upgrade string
 	// Disk is the install disk. DiskProblem is set if it is missing or not empty.
 	Disk, DiskProblem string
+	// Diagnosis is DiskProblem or Unsafe as data, if that has remedies.
+	Diagnosis diag.Message
 	// LinkProblem names the links that the desired config needs and the machine lacks, if its links were
 	// read. LinkHarm is set if a first config must be withheld for that.
 	LinkProblem string

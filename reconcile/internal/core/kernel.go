@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -57,7 +58,7 @@ func FailedSettings(in *Input, seen Seen) (messages []string) {
 
 func describeSetting(name string) string {
 	if kernelsettings.IsModule(name) {
-		return printable.Text(name) + " is not loaded; check its name, and the extension that provides it"
+		return fmt.Sprintf("%s is not loaded", printable.Text(name))
 	}
-	return printable.Text(name) + " is not in effect; check its name and value"
+	return fmt.Sprintf("%s is not in effect", printable.Text(name))
 }

@@ -145,14 +145,3 @@ func FindOperation(s *statefile.State, matches func(*statefile.OperationState) b
 	}
 	return nil
 }
-
-// OperationArgs returns the arguments that identify an operation to resume and cancel. The
-// command finds the digest in the state or in Git.
-func OperationArgs(cluster string, op *statefile.OperationState) string {
-	return fmt.Sprintf("%s --cluster %s", op.Name, cluster)
-}
-
-// ResumeCommand returns the command that resumes a paused operation.
-func ResumeCommand(cluster string, op *statefile.OperationState) string {
-	return fmt.Sprintf("ichor operation resume %s --pause %d", OperationArgs(cluster, op), op.Pause)
-}

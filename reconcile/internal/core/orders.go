@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
@@ -77,4 +78,6 @@ type RestoreView struct {
 	Step, Say string
 	// Problem is why the restore cannot continue, with the remedy.
 	Problem string
+	// Diagnosis is Problem as data, if that has remedies.
+	Diagnosis diag.Message
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -20,7 +21,7 @@ type Promotion struct {
 	Upstream *Upstream
 	// TalosWait and KubernetesWait are why the decision holds back that stage of the upgrade, or "".
 	// KubernetesFirst is set if Talos waits for the Kubernetes version.
-	TalosWait, KubernetesWait string
+	TalosWait, KubernetesWait diag.Message
 	KubernetesFirst           bool
 }
 

@@ -1,9 +1,6 @@
 package core
 
 import (
-	"fmt"
-
-	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -43,15 +40,4 @@ func Trying(s *statefile.State, name string) bool {
 		return false
 	}
 	return r.Phase == PhaseTry || r.Phase == PhaseTried || r.Phase == PhaseConfirm
-}
-
-// TryingHint replaces RemoveGoneHint while a machine is [Trying] a config.
-const TryingHint = "it is trying a new config, so wait for Talos to roll that back"
-
-// WrongMachineRemedy is the advice for a machine that reports another UUID.
-const WrongMachineRemedy = reason.WrongMachineRemedy
-
-// RemoveGoneHint is the remedy for a machine that may never respond again.
-func RemoveGoneHint(name string) string {
-	return fmt.Sprintf("if it is permanently down, run 'ichor node remove %s --gone'", name)
 }

@@ -10,7 +10,7 @@ import (
 type Unlisted []contract.Disruption
 
 // NextRunContinues is why work does not start in this run.
-const NextRunContinues = "the next 'ichor apply' continues"
+const NextRunContinues = "the next run continues"
 
 // EndsRun reports whether the run only finishes the work in flight.
 func (u Unlisted) EndsRun() bool { return len(u) > 0 }

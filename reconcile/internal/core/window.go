@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -17,48 +19,50 @@ const MaxClockLag = time.Hour
 // MinuteFormat is how messages show when a wait ends. The time must be in UTC.
 const MinuteFormat = "2006-01-02 15:04Z"
 
-// CalendarWait returns the window or the end of a freeze that reboots and upgrades wait for, or "".
+// CalendarWait returns the window or the end of a freeze that reboots and upgrades wait for, or diag.None.
 // The preposition fits "it reboots in a maintenance window".
-func (in *Input) CalendarWait(s *statefile.State) (preposition, what string) {
+func (in *Input) CalendarWait(s *statefile.State) (preposition string, what diag.Message) {
 	rollout := in.Cluster.Object.Spec.Rollout
 	if rollout.RebootPolicy() == schema.RebootsWindow {
 		if open, next := in.WindowOpen(s); !open {
-			return "in", "a maintenance window (" + next + ")"
+			return "in", diag.Newf("a maintenance window (%s)", next)
 		}
 	} else if len(rollout.Freezes) > 0 {
-		if next := in.closed(s, calendar{freezes: rollout.Freezes}); next != "" {
-			return "at", "the end of a freeze (" + next + ")"
+		if next := in.closed(s, calendar{freezes: rollout.Freezes}); next != diag.None {
+			return "at", diag.Newf("the end of a freeze (%s)", next)
 		}
 	}
-	return "", ""
+	return "", diag.None
 }
 
 // Frozen reports whether a freeze applies.
 func (in *Input) Frozen(s *statefile.State) bool {
 	freezes := in.Cluster.Object.Spec.Rollout.Freezes
-	return len(freezes) > 0 && in.closed(s, calendar{freezes: freezes}) != ""
+	return len(freezes) > 0 && in.closed(s, calendar{freezes: freezes}) != diag.None
 }
 
 // WindowOpen reports whether a window is open and no freeze applies, or else when that will be.
-func (in *Input) WindowOpen(s *statefile.State) (open bool, next string) {
+func (in *Input) WindowOpen(s *statefile.State) (open bool, next diag.Message) {
 	rollout := in.Cluster.Object.Spec.Rollout
 	next = in.closed(s, calendar{windowed: true, windows: rollout.Windows, freezes: rollout.Freezes})
-	return next == "", next
+	return next == diag.None, next
 }
 
 // closed checks both the local clock and the last writer's, so that one wrong clock cannot cause
 // a reboot at a forbidden time.
-func (in *Input) closed(s *statefile.State, c calendar) string {
+func (in *Input) closed(s *statefile.State, c calendar) diag.Message {
 	if behind := s.Latest.Sub(in.Now); behind > MaxClockLag {
 		unknown := "one applies"
 		if c.windowed {
 			unknown = "one is open"
 		}
-		return fmt.Sprintf("cannot tell whether %s: the state was last written at %s, and the local clock is %s behind that; "+
-			"correct the clock, or run 'ichor state accept %s' if the previous writer's clock was ahead",
-			unknown, s.Latest.UTC().Format(time.RFC3339), behind.Round(time.Second), in.Cluster.Name())
+		return diag.Newf("cannot tell whether %s: the state was last written at %s, and the local clock is %s behind that",
+			unknown, s.Latest.UTC().Format(time.RFC3339), behind.Round(time.Second)).With(
+			remedy.Do("correct the clock"),
+			remedy.Run("ichor state accept %s", in.Cluster.Name()).When("if the previous writer's clock was ahead"),
+		)
 	}
-	return cmp.Or(c.closed(in.Now), c.closed(s.Time(in.Now)))
+	return diag.New(cmp.Or(c.closed(in.Now), c.closed(s.Time(in.Now))))
 }
 
 // calendar permits work outside its freezes and, if it is windowed, only in its windows.

@@ -23,7 +23,7 @@ func utc(text string) time.Time {
 func calendarWait(rollout schema.RolloutSpec, now, latest time.Time) string {
 	in := &Input{Now: now, Cluster: Cluster{Object: &schema.TalosCluster{Spec: schema.ClusterSpec{Rollout: rollout}}}}
 	_, what := in.CalendarWait(&statefile.State{Latest: latest})
-	return what
+	return what.String()
 }
 
 func TestCalendarWait_TimeZones(t *testing.T) {

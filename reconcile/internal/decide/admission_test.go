@@ -216,7 +216,7 @@ func TestRefusal_SurvivesAChangeOfSigners(t *testing.T) {
 				require.False(t, p.accepted("refused"))
 				refused := decidetest.OperationNamed(p.in.State, "refused")
 				require.Equal(t, reason, refused.Refusal)
-				require.Contains(t, refused.Message, "this refusal is final, so sign a new operation")
+				require.Contains(t, refused.Message, "this refusal is final")
 				require.True(t, p.accepted("unsigned"), "a signature that arrives later counts")
 				require.True(t, p.accepted("new"))
 			})

@@ -260,7 +260,7 @@ func TestACallOfAWriterWithAnotherClockIsSettledInTime(t *testing.T) {
 			next := core.CloneState(in.State)
 			next.Intent = &intent
 			got, say := decide.Resolve(in, next, core.ViewEtcd(in), *next.Intent)
-			require.Equal(t, test.want, got, say)
+			require.Equal(t, test.want, got, say.String())
 		})
 	}
 }
@@ -274,12 +274,12 @@ func TestACallThatOnlyALostEtcdCouldSettleSaysTheWayOut(t *testing.T) {
 		next := core.CloneState(s.In.State)
 		next.Intent = &statefile.Intent{Action: string(core.ActRemoveMember), Machine: "cp-3", Member: "3", Operation: operation, At: s.In.Now}
 		_, say := decide.Resolve(s.In, next, s.Etcd, *next.Intent)
-		require.Contains(t, say, "etcd has not returned a member list since")
-		require.NotContains(t, say, "recover-cluster")
+		require.Contains(t, say.String(), "etcd has not returned a member list since")
+		require.NotContains(t, say.String(), "recover-cluster")
 		next.Intent.At = s.In.Now.Add(-s.In.Timing.Return)
 		got, say := decide.Resolve(s.In, next, s.Etcd, *next.Intent)
 		require.Equal(t, steps.ResolveWait, got)
-		require.Contains(t, say, "ichor restore --recover-cluster")
+		require.Contains(t, say.String(), "ichor restore --recover-cluster")
 	}
 }
 
@@ -304,7 +304,7 @@ func TestAWindowIsOpenByBothClocks(t *testing.T) {
 			in.Now, in.Cluster.Object.Spec.Rollout.Windows = test.now, []schema.Window{{Schedule: "0 2 * * *", Duration: schema.Duration(time.Hour)}}
 			open, next := in.WindowOpen(&statefile.State{Latest: test.latest})
 			require.Equal(t, test.open, open)
-			require.Contains(t, next, test.says)
+			require.Contains(t, next.String(), test.says)
 		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
@@ -55,7 +56,7 @@ func decide(d *steps.Decision) {
 	ops.FollowRotation(d)
 	ops.Admit(d)
 	if reason, is := core.Paused(d.In.Cluster.Object.Metadata); is {
-		d.Cluster = core.Verdict{Reason: "Paused", Message: "the cluster is paused: " + cmp.Or(reason, "no reason given") + "; no changes are made"}
+		d.Cluster = core.Verdict{Reason: "Paused", Message: diag.New("the cluster is paused: " + cmp.Or(reason, "no reason given") + "; no changes are made")}
 		for _, f := range d.Next.AllFlights() {
 			if f.Rollout != nil {
 				f.Rollout.Epoch = 0 // An unconfirmed try reverts, which is not the change's fault.

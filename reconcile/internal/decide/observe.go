@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/noderestriction"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -24,7 +26,8 @@ const conditionDiffers = "DiffersFromGit"
 // changes meanwhile still needs a signed adoption when the mode ends.
 func observe(d *steps.Decision) {
 	if op := activity.Exclusive(d.Next); op != nil {
-		d.Cluster = core.Verdictf("Paused", "operation %s cannot continue in observe mode; remove spec.mode to let it finish", op.Name)
+		d.Cluster = core.Verdictf("Paused", "operation %s cannot continue in observe mode", op.Name).
+			With(remedy.Edit("remove spec.mode to let it finish"))
 		return
 	}
 	if d.Next.Origin == "" && converge.SettleOrigin(d) {
@@ -49,8 +52,8 @@ func ContainerVerdict(in *core.Input) core.Verdict {
 	for _, m := range in.Cluster.Machines {
 		seen, _ := in.Observed(m.Metadata.Name)
 		if seen.InContainer && m.Spec.Approved {
-			return core.Verdictf("InContainer", "%s runs in a container, which Ichor can only observe and back up; set spec.mode to observe in %s",
-				m.Metadata.Name, steps.FileOr(in.Cluster.Object))
+			return core.Verdictf("InContainer", "%s runs in a container, which Ichor can only observe and back up", m.Metadata.Name).
+				With(remedy.Edit("set spec.mode to observe in %s", steps.FileOr(in.Cluster.Object)))
 		}
 	}
 	return core.Verdict{}
@@ -92,7 +95,7 @@ func trackDifference(d *steps.Decision, m *schema.TalosMachine, memory *statefil
 		core.DropCondition(memory, conditionDiffers)
 		return
 	}
-	core.RaiseCondition(d.In, memory, conditionDiffers, strings.Join(parts, "; "))
+	core.RaiseCondition(d.In, memory, conditionDiffers, diag.New(strings.Join(parts, "; ")))
 }
 
 // observedSummary is the message of a Ready cluster in observe mode.

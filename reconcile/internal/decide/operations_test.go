@@ -273,7 +273,7 @@ func TestARemovalThatEtcdRefusesForTooLongPausesWithItsLastWord(t *testing.T) {
 	require.Equal(t, statefile.OperationRunning, op.Phase, op.Message)
 	op, _ = d.Passes(t, 3*time.Minute)
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
-	require.Regexp(t, `etcd did not remove member [0-9a-f]+ \(cp-4\) after 20m0s and 1[01] requests: etcdserver: unhealthy cluster; check etcd and resume this operation`, op.FailureReason)
+	require.Regexp(t, `etcd did not remove member [0-9a-f]+ \(cp-4\) after 20m0s and 1[01] requests: etcdserver: unhealthy cluster; check etcd, then resume this operation`, op.FailureReason)
 	require.Zero(t, d.Model.Accepted["reset-machine cp-4"])
 
 	d.Resume(t, "remove-cp-4")
@@ -308,20 +308,20 @@ func TestAMachineWhoseNodeIsInDoubtIsNeitherTakenForEmptyNorForGone(t *testing.T
 	var kept *statefile.Evacuation
 	stranger := kube.Node{Name: "cp-1", UID: "u", SystemUUID: "uuid of no machine here", Addresses: []string{"10.9.9.9"}, Ready: kube.Yes}
 	look(stranger)
-	require.Contains(t, steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck, "cannot drain cp-1: Node cp-1 matches the name of cp-1")
+	require.Contains(t, steps.Drain(s.In, "cp-1", "op-1", &kept).Stuck.String(), "cannot drain cp-1: Node cp-1 matches the name of cp-1")
 	require.Empty(t, kept.Undrained)
-	require.Contains(t, s.Runs("cp-1"), "cannot tell whether it is still running")
+	require.Contains(t, s.Runs("cp-1").String(), "cannot tell whether it is still running")
 
 	its := stranger
 	its.Addresses = []string{"10.0.0.11"}
 	look(its, kube.Node{Name: "other", UID: "o", Ready: kube.Yes}) // Without another node there is no drain.
 	kept = nil
 	require.Equal(t, core.ActCordon, steps.Drain(s.In, "cp-1", "op-1", &kept).Act.Kind)
-	require.Contains(t, s.Runs("cp-1"), "its Node is Ready")
+	require.Contains(t, s.Runs("cp-1").String(), "its Node is Ready")
 
 	look()
 	kept = nil
 	require.Empty(t, steps.Drain(s.In, "cp-1", "op-1", &kept))
 	require.Contains(t, kept.Undrained, "has no Node in Kubernetes")
-	require.Empty(t, s.Runs("cp-1"))
+	require.Empty(t, s.Runs("cp-1").String())
 }

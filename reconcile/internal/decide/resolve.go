@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -19,7 +20,7 @@ func settleIntent(d *steps.Decision, intent statefile.Intent) *core.ResolvedInte
 	d.Plan.Busy = true
 	result, say := Resolve(d.In, d.Next, d.Etcd, intent)
 	if result != steps.ResolveWait {
-		return &core.ResolvedIntent{Intent: intent, Outcome: say}
+		return &core.ResolvedIntent{Intent: intent, Outcome: say.String()}
 	}
 	if repair := ops.PendingRepair(d); repair != nil && ops.EndsIntent(d, repair, intent) {
 		// Like a call that timed out, it counts as sent.
@@ -31,7 +32,7 @@ func settleIntent(d *steps.Decision, intent statefile.Intent) *core.ResolvedInte
 	}
 	d.Cluster = converge.ReportPending(d, intent, say)
 	if op := core.OperationOf(d.Next, intent.Operation); op != nil && !d.Cluster.None() {
-		d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Message)
+		d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Diagnose())
 	}
 	return nil
 }
@@ -60,25 +61,25 @@ func interrupt(d *steps.Decision, repair *statefile.OperationState) {
 	upgrade.Interrupt(d, repair.Target, why)
 	// A tried config reverts, and a rollback ends, sooner than a reboot would.
 	rollingBack := core.FlightOf(d.Next, repair.Target).Rollback != nil
-	if _, responds := d.In.Observed(repair.Target); !responds || !rollingBack && activity.Check(d.Next, activity.Queues, activity.FirstConfig, nil).Why == "" {
+	if _, responds := d.In.Observed(repair.Target); !responds || !rollingBack && activity.Check(d.Next, activity.Queues, activity.FirstConfig, nil).Why == diag.None {
 		converge.Interrupt(d.Next, repair.Target, why)
 	}
 }
 
 // Resolve determines the outcome of a pending intent and applies it to next. The message
 // describes the outcome or what is still awaited.
-func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView, intent statefile.Intent) (steps.Resolution, string) {
+func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView, intent statefile.Intent) (steps.Resolution, diag.Message) {
 	what := fmt.Sprintf("%s on %s (started %s, %s)", intent.Action, intent.Machine, intent.At.Format(time.RFC3339),
 		cmp.Or(string(intent.Outcome), "no outcome recorded"))
 	if intent.Writer.Epoch != next.Writer.Epoch && in.TimeAsWriter(next) < in.Timing.WriterQuiet {
-		return steps.ResolveWait, fmt.Sprintf("another writer started %s; waiting %s before continuing", what, in.Timing.WriterQuiet)
+		return steps.ResolveWait, diag.Newf("another writer started %s; waiting %s before continuing", what, in.Timing.WriterQuiet)
 	}
 	if in.Sending[intent.Nonce] && intent.Outcome == "" {
-		return steps.ResolveWait, what + ": the call has not returned"
+		return steps.ResolveWait, diag.New(what + ": the call has not returned")
 	}
 	resolve := converge.Resolver(intent)
 	if resolve == nil && intent.Operation == "" {
-		return steps.ResolveWait, fmt.Sprintf("another version of Ichor started %s and must finish it", what)
+		return steps.ResolveWait, diag.Newf("another version of Ichor started %s and must finish it", what)
 	} else if resolve == nil {
 		resolve = ops.ResolveOperation
 	}
@@ -86,5 +87,5 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView, intent s
 	if outcome.Result != steps.ResolveWait {
 		converge.EndIntent(next, intent, outcome)
 	}
-	return outcome.Result, fmt.Sprintf("%s: %s", what, outcome.Message)
+	return outcome.Result, diag.Newf("%s: %s", what, outcome.Message)
 }

@@ -8,9 +8,11 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
@@ -39,8 +41,8 @@ func writeStatus(d *steps.Decision) {
 			v = machineStatus(d, m)
 		}
 		if at := d.In.Seen[name].FoundAt; at != "" && v.Reason == "Ready" {
-			v = core.Verdictf("AddressPending", "%s responds at %s, but not at its endpoint %s; give it that address with a patch, DHCP or DNS, or correct spec.endpoint",
-				name, at, m.Spec.Endpoint)
+			v = core.Verdictf("AddressPending", "%s responds at %s, but not at its endpoint %s", name, at, m.Spec.Endpoint).
+				With(remedy.Edit("give it that address with a patch, DHCP or DNS, or correct spec.endpoint"))
 		}
 		if v.Reason == "Ready" {
 			v = cmp.Or(trial.MachineVerdict(d, name), v)
@@ -49,7 +51,11 @@ func writeStatus(d *steps.Decision) {
 			v = converge.RollingBack(b, v)
 		}
 		memory := d.Next.Machines[name]
-		v.Message += cmp.Or(movedHint(d, m), repairHint(d, m, v))
+		if moved := movedHint(d, m); moved != diag.None {
+			v.Message = diag.Newf("%s%s", v.Message, moved)
+		} else {
+			v = v.With(repairRemedy(d, m, v))
+		}
 		setReady(d, &memory.Ready, v.Reason == "Ready", v)
 		if v.Reason == "NotApproved" || v.Reason == "Removed" {
 			continue
@@ -76,7 +82,7 @@ func writeStatus(d *steps.Decision) {
 	recordClusterFaults(d, planned, quorum)
 	setReady(d, &d.Next.Ready, false, withAlarm(d, clusterStatus(d, ready, total, notReady, quorum), notReady))
 	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
-	dropBlockedRemovals(d)
+	settleRemedies(d)
 	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
 	if !d.Next.Ready.Status && !awaitsRemoval && !reason.Status.Of(d.Next.Ready.Reason).Is(reason.SlowPoll) {
 		d.Plan.Busy = true
@@ -87,28 +93,29 @@ func writeStatus(d *steps.Decision) {
 // hidesFailure are the reasons that a broken machine can keep until someone repairs it.
 var hidesFailure = []string{"Unreachable", "NotReady", "NodeNotReady", "EtcdUnhealthy", "ChangePending", "RebootRequired", "RolloutStopped", "UpgradeStopped"}
 
-// repairHint returns a message suffix with the operation that may repair a broken machine.
-func repairHint(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) string {
+// repairRemedy returns the operation that may repair a broken machine.
+func repairRemedy(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) remedy.Remedy {
 	name := m.Metadata.Name
 	if memory := d.Next.Machines[name]; !slices.Contains(hidesFailure, v.Reason) || d.In.Observes() || !memory.Managed && memory.ConfigSentTo == "" {
-		return ""
+		return remedy.Remedy{}
 	}
 	seen, looked := d.In.Seen[name]
 	switch {
 	case seen.Unwitnessed:
-		return "; check the node proxy first, because nothing responds through it"
+		return remedy.Do("check the node proxy first, because nothing responds through it")
 	case looked && seen.Mode == talos.ModeUnknown:
 		// A worker's removal would wait until etcd accepts writes.
-		if !strings.Contains(v.Message, "remove "+name+" --gone") && (core.IsControlPlane(m) || !d.Etcd.ReadOnly()) {
-			return "; " + core.RemoveGoneHint(name)
+		if core.IsControlPlane(m) || !d.Etcd.ReadOnly() {
+			return core.RemoveGone(name)
 		}
 	case core.MemberWasRemoved(d.Next.Machines[name]): // A reboot cannot make it a member.
-	case core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && !d.Etcd.ExplainsFailure(seen) && !strings.Contains(v.Message, "reboot "+name):
-		if refuse, wait := d.CheckSignedReboot(m, false); refuse == "" && wait == "" {
-			return fmt.Sprintf("; to reboot it, run 'ichor node reboot %s'", name)
+	case slices.ContainsFunc(v.Message.Remedies(), func(r remedy.Remedy) bool { return r.Runs("ichor", "node", "reboot", name) }):
+	case core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && !d.Etcd.ExplainsFailure(seen):
+		if refuse, wait := d.CheckSignedReboot(m, false); refuse == diag.None && wait == diag.None {
+			return core.Reboot(name).When("to reboot it")
 		}
 	}
-	return ""
+	return remedy.Remedy{}
 }
 
 func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quorum core.Verdict) core.Verdict {
@@ -122,7 +129,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	case !d.Cluster.None():
 		return d.Cluster
 	case total == 0:
-		return core.Verdict{Reason: "NoMachines", Message: "no machine is approved; " + steps.ApproveAllRemedy(d.In.Cluster.Name())}
+		return core.Verdict{Reason: "NoMachines", Message: diag.New("no machine is approved").With(steps.ApproveAll...)}
 	case d.Etcd.Split != "":
 		return core.Verdict{Reason: core.ReasonEtcdSplit, Message: describeSplit(d)}
 	case d.Next.Rotation != nil:
@@ -133,40 +140,40 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 		return initial
 	case !unread.None() && etcdOK && apiServerRuns(d):
 		return unread
-	case transition != "" && ready < total:
+	case transition != diag.None && ready < total:
 		return core.Verdictf("Transitioning", "%s; not Ready: %s%s", transition, strings.Join(notReady, ", "), statusSuffix(d))
-	case transition != "":
-		return core.Verdict{Reason: "Transitioning", Message: transition + statusSuffix(d)}
+	case transition != diag.None:
+		return core.Verdictf("Transitioning", "%s%s", transition, statusSuffix(d))
 	case !d.Upgrade.None():
-		return core.Verdict{Reason: d.Upgrade.Reason, Message: d.Upgrade.Message + statusSuffix(d)}
+		return core.Verdict{Reason: d.Upgrade.Reason, Message: diag.Newf("%s%s", d.Upgrade.Message, statusSuffix(d))}
 	case !initial.None():
 		return initial
 	case kubeProxy.Reason == "KubeProxyNeeded":
 		return kubeProxy
 	case !quorum.None():
-		return core.Verdict{Reason: "EtcdUnhealthy", Message: quorum.Message + statusSuffix(d)}
+		return core.Verdictf("EtcdUnhealthy", "%s%s", quorum.Message, statusSuffix(d))
 	case ready < total && rollingOut(d):
 		return core.Verdictf("MachinesNotReady", "a change is rolling out, and %d of %d machines have it; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case ready < total:
 		return core.Verdictf("MachinesNotReady", "%d of %d machines are Ready; not Ready: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case bootstrapped && !etcdOK:
-		return core.Verdict{Reason: "EtcdUnhealthy", Message: "etcd is not healthy: " + etcdWhy + statusSuffix(d)}
+		return core.Verdictf("EtcdUnhealthy", "etcd is not healthy: %s%s", etcdWhy, statusSuffix(d))
 	case !bootstrapped:
-		return core.Verdict{Reason: "NotBootstrapped", Message: "etcd is not bootstrapped yet"}
+		return core.Verdict{Reason: "NotBootstrapped", Message: diag.New("etcd is not bootstrapped yet")}
 	}
 	if v := endpointVerdict(d); !v.None() {
 		return v
 	}
-	if list := ops.PausedOperations(d.Next); len(list) > 0 {
-		return core.Verdict{Reason: "OperationPaused", Message: strings.Join(list, "; ")}
+	if paused := ops.PausedOperations(d.Next); paused != diag.None {
+		return core.Verdict{Reason: "OperationPaused", Message: paused}
 	}
-	if why := ops.ClockSkew(d); why != "" {
+	if why := ops.ClockSkew(d); why != diag.None {
 		return core.Verdict{Reason: "ClockSkew", Message: why}
 	}
 	if v := cmp.Or(kubeProxy, d.Results[activity.Manifests].Verdict, trial.SettlingVerdict(d)); !v.None() {
 		return v
 	}
-	return core.Verdict{Reason: "Ready", Message: readySummary(d, total) + missingMembers(d) + caveats(d.Next.Machines) + statusSuffix(d)}
+	return core.Verdictf("Ready", "%s%s%s%s", readySummary(d, total), missingMembers(d), caveats(d.Next.Machines), statusSuffix(d))
 }
 
 // apiServerRuns is false if the machines' own failures explain why Kubernetes cannot be read.
@@ -217,22 +224,22 @@ func readySummary(d *steps.Decision, total int) string {
 }
 
 // statusSuffix lists unmanaged etcd members, an untested Talos version and paused operations.
-func statusSuffix(d *steps.Decision) string {
-	also := ""
+func statusSuffix(d *steps.Decision) diag.Message {
+	also := diag.None
 	if len(d.UnknownMembers) > 0 {
-		also = fmt.Sprintf("; unmanaged etcd members: %s", strings.Join(d.UnknownMembers, ", "))
+		also = diag.Newf("; unmanaged etcd members: %s", strings.Join(d.UnknownMembers, ", "))
 	}
 	for _, m := range d.In.Cluster.Machines {
 		if memory := d.Next.Machines[m.Metadata.Name]; memory != nil && memory.Managed && talosrelease.IsUntested(memory.TalosVersion) {
-			also += fmt.Sprintf("; this Ichor was not tested with Talos %s, which %s runs", memory.TalosVersion, m.Metadata.Name)
+			also = diag.Newf("%s; this Ichor was not tested with Talos %s, which %s runs", also, memory.TalosVersion, m.Metadata.Name)
 			break
 		}
 	}
-	if reminder := ops.RotationReminder(d); reminder != "" {
-		also += "; " + reminder
+	if reminder := ops.RotationReminder(d); reminder != diag.None {
+		also = diag.Newf("%s; %s", also, reminder)
 	}
-	for _, paused := range ops.PausedOperations(d.Next) {
-		also += "; " + paused
+	if paused := ops.PausedOperations(d.Next); paused != diag.None {
+		also = diag.Newf("%s; %s", also, paused.Cause())
 	}
 	return also
 }
@@ -271,9 +278,9 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	case seen.Ready && seen.Stage != "running":
 		return core.Verdictf("Booting", "%s is booting", name)
 	case seen.Ready && seen.NodeReady == talos.No:
-		return core.Verdictf("NodeNotReady", "%s is not ready: %s; %s", name, why, core.InspectHint(d.In, name))
+		return core.Verdictf("NodeNotReady", "%s is not ready: %s", name, why).With(core.Inspect(d.In, name))
 	case !core.RunsReady(seen):
-		return core.Verdictf("NotReady", "%s is not ready: %s; %s", name, why, core.InspectHint(d.In, name))
+		return core.Verdictf("NotReady", "%s is not ready: %s", name, why).With(core.Inspect(d.In, name))
 	case seen.Config.Problem != "":
 		return core.Verdictf("RenderFailed", "cannot render the config of %s: %s", name, seen.Config.Problem)
 	}
@@ -322,7 +329,10 @@ func setReady(d *steps.Decision, c *statefile.Condition, status bool, v core.Ver
 	if c.Status != status && v.Reason != c.Reason || c.Reason != v.Reason || c.Since.IsZero() {
 		c.Since = d.In.Timestamp()
 	}
-	c.Type, c.Status, c.Reason, c.Message = "Ready", status, v.Reason, Stable(completeRemedies(d, v.Message))
+	c.Type = "Ready"
+	c.Status = status
+	c.Reason = v.Reason
+	c.SetMessage(v.Message)
 }
 
 // localEnd matches a connection's local address in an error. Its port varies.

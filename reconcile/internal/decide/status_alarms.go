@@ -1,11 +1,12 @@
 package decide
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -28,7 +29,7 @@ func memberAlarm(d *steps.Decision, name string) core.Verdict {
 	case slices.Contains(d.Etcd.CorruptMachines(), name):
 		return core.Verdictf(core.ReasonEtcdCorrupt, "the etcd data of %s differs from the other members", name)
 	case d.Etcd.ReadOnly() && d.Etcd.Joined[name]:
-		return core.Verdict{Reason: alarmReason(d.Etcd), Message: fmt.Sprintf("%s votes, but %s", name, d.Etcd.DescribeAlarms())}
+		return core.Verdict{Reason: alarmReason(d.Etcd), Message: diag.Newf("%s votes, but %s", name, d.Etcd.DescribeAlarms())}
 	}
 	return core.Verdict{}
 }
@@ -37,7 +38,7 @@ func memberAlarm(d *steps.Decision, name string) core.Verdict {
 // that reports.
 func withAlarm(d *steps.Decision, v core.Verdict, notReady []string) core.Verdict {
 	if v = alarmVerdict(d, v, notReady); v.Reason != reasonEndpointDown {
-		v.Message += endpointSuffix(d)
+		v.Message = diag.Newf("%s%s", v.Message, endpointSuffix(d))
 	}
 	return v
 }
@@ -49,28 +50,32 @@ func alarmVerdict(d *steps.Decision, v core.Verdict, notReady []string) core.Ver
 	}
 	alarm := d.Etcd.DescribeAlarms() + " and refuses writes"
 	if !d.Cluster.None() {
-		return core.Verdict{Reason: v.Reason, Message: v.Message + "; " + alarm}
+		return core.Verdict{Reason: v.Reason, Message: diag.Newf("%s; %s", v.Message, alarm)}
 	}
 	others := ""
 	if notReady = slices.DeleteFunc(notReady, func(m string) bool { return strings.HasSuffix(m, "("+alarmReason(d.Etcd)+")") }); len(notReady) > 0 {
 		others = "; also not Ready: " + strings.Join(notReady, ", ")
 	}
-	remedy := core.AlarmRemedy(d.In, d.Etcd)
+	next := core.AlarmRemedy(d.In, d.Etcd)
 	if op := repairingEtcd(d.Next); op != nil {
-		remedy = fmt.Sprintf("operation %s is %s", op.Name, op.Phase)
+		next = diag.Newf("operation %s is %s", op.Name, op.Phase)
 	}
-	return core.Verdict{Reason: alarmReason(d.Etcd), Message: alarm + "; " + remedy + others + statusSuffix(d)}
+	return core.Verdict{Reason: alarmReason(d.Etcd), Message: diag.Newf("%s; %s%s%s", alarm, next, others, statusSuffix(d))}
 }
 
 // quotaConditions returns the messages of EtcdNearQuota and EtcdOverQuota. They omit the size,
 // because every change of a message is a write of the state.
-func quotaConditions(seen core.Seen) (near, over string) {
+func quotaConditions(seen core.Seen) (near diag.Message, over string) {
 	size, quota := seen.Etcd.DBSize, core.EtcdQuota(seen)
 	switch {
 	case core.OverQuota(size, quota):
 		over = "the etcd database has reached its quota of " + bytesize.Text(quota)
 	case quota > 0 && size > quota/10*8:
-		near = fmt.Sprintf("the etcd database exceeds 80%% of its quota of %s; defragment it (spec.etcd.defragment), or %s", bytesize.Text(quota), core.RaiseQuota(quota))
+		near = diag.Newf("the etcd database exceeds 80%% of its quota of %s", bytesize.Text(quota)).With(
+			remedy.Run("ichor etcd defrag MACHINE --allow-leader").As("defragment it"),
+			remedy.Edit("set spec.etcd.defragment"),
+			core.RaiseQuota(quota),
+		)
 	}
 	return near, over
 }

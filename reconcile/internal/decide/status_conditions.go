@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/installation"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -32,12 +34,12 @@ const (
 
 // updateConditions refreshes them. Without the facts, the last known conditions remain.
 func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefile.MachineState) {
-	set := func(condition string, messages ...string) {
-		if messages = slices.DeleteFunc(messages, func(s string) bool { return s == "" }); len(messages) == 0 {
+	set := func(condition string, message diag.Message) {
+		if message == diag.None {
 			core.DropCondition(memory, condition)
 			return
 		}
-		core.RaiseCondition(d.In, memory, condition, strings.Join(messages, "; "))
+		core.RaiseCondition(d.In, memory, condition, message)
 	}
 	seen, _ := d.In.Observed(m.Metadata.Name)
 	if seen.Mode == talos.ModeMaintenance || memory.Removed {
@@ -48,25 +50,26 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	applied := trackDeferred(d, memory, seen)
 	upgrade.TrackManifests(d, m.Metadata.Name)
 	pending, newer := upgrade.Conditions(d, m.Metadata.Name, seen)
-	blocked := ""
-	if pending != "" {
+	blocked := diag.None
+	if pending != diag.None {
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == effect.InstallImage })
 	}
 	if seen.APIServer.Blocked {
-		blocked = "the agent cannot connect to the API server's port, so it checks only that the pod stays up; allow the agent through the firewall to check /readyz"
+		blocked = diag.New("the agent cannot connect to the API server's port, so it checks only that the pod stays up").
+			With(remedy.Do("allow the agent through the firewall to check /readyz"))
 	}
 	pendingArgs, ignoredArgs := upgrade.KernelArgsConditions(seen)
-	if pendingArgs != "" || seen.Installation.SDBoot == talos.Yes { // Those options configure only GRUB.
+	if pendingArgs != diag.None || seen.Installation.SDBoot == talos.Yes { // Those options configure only GRUB.
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == "machine.install" })
 	}
 	install := upgrade.DeclaredInstall(d.In, m, seen)
 	if seen.Installation.Known || seen.UUID == "" {
 		set(conditionInstallerMismatch, installerMismatch(install))
-		set(conditionOtherSystemDisk, otherSystemDisk(seen))
+		set(conditionOtherSystemDisk, diag.New(otherSystemDisk(seen)))
 	}
 	set(conditionAhead, newer)
 	set(upgrade.ConditionBootEntryUnknown, upgrade.BootEntryCondition(d.In, m.Metadata.Name, memory, seen))
-	set(core.ConditionUpgradePending, pending, pendingArgs, install.Pending(), acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
+	set(core.ConditionUpgradePending, diag.Join(pending, pendingArgs, install.Pending(), acknowledgeable(effect.Explain(effect.AtUpgrade, applied))))
 	awaitsSync := upgrade.AwaitsSync(d, m.Metadata.Name)
 	for _, r := range memory.Deferred {
 		if n := slices.Index(applied, r.Field); n >= 0 && r.Sync && effect.Synced(d.In.Cluster.Object.Spec.Rollout.ManifestPolicy(), seen.Active, r.Field) {
@@ -77,37 +80,37 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if awaitsSync {
 		unsynced = "a changed manifest is synced once all control planes have the same manifests and versions"
 	}
-	set(conditionNotInEffect, unsynced, ignoredArgs, install.Ignored(), acknowledgeable(effect.Explain(effect.Never, applied)))
+	set(conditionNotInEffect, diag.Join(diag.New(unsynced), ignoredArgs, diag.New(install.Ignored()), acknowledgeable(effect.Explain(effect.Never, applied))))
 	if core.IsControlPlane(m) {
-		set(conditionUnsyncedObjects, acknowledgeable(upgrade.Unsynced(d)))
+		set(conditionUnsyncedObjects, acknowledgeable(diag.New(upgrade.Unsynced(d))))
 	}
 	set(conditionReadyzUnreachable, blocked)
 	near, over := quotaConditions(seen)
 	set(conditionEtcdNearQuota, near)
-	set(core.ConditionEtcdOverQuota, over)
+	set(core.ConditionEtcdOverQuota, diag.New(over))
 	set(conditionKubeletCertificate, kubeletCertificateCondition(d.In, m.Metadata.Name, seen))
 	node, endpoint, volumes := outsideConditions(d, m, seen)
-	set(conditionNodeUnchecked, node)
+	set(conditionNodeUnchecked, diag.New(node))
 	set(conditionEndpointUnreachable, endpoint)
-	set(conditionVolumeNotReady, volumes...)
+	set(conditionVolumeNotReady, diag.New(strings.Join(volumes, "; ")))
 	if memory.Kernel == nil && (seen.Kernel != nil || seen.UUID == "") { // During a change, they are among its problems.
-		set(conditionSettingFailed, core.FailedSettings(d.In, seen)...)
+		set(conditionSettingFailed, diag.New(strings.Join(core.FailedSettings(d.In, seen), "; ")))
 	}
-	set(conditionKeyNotEnrolled, core.KeyFailures(seen)...)
+	set(conditionKeyNotEnrolled, diag.New(strings.Join(core.KeyFailures(seen), "; ")))
 	if _, registered := core.NodeOf(d.In, m.Metadata.Name); registered || seen.UUID == "" {
-		set(conditionStaleNode, staleNodes(d.In.Kubernetes, seen.UUID)...)
+		set(conditionStaleNode, staleNodes(d.In.Kubernetes, seen.UUID))
 	} else if core.FindCondition(memory, conditionStaleNode) != nil {
 		d.In.RequestKubernetes()
 	}
 }
 
 // installerMismatch warns of a hold before an upgrade is due. Other extensions alone already show as a pending upgrade.
-func installerMismatch(install installation.Install) string {
+func installerMismatch(install installation.Install) diag.Message {
 	losses := install.Losses()
 	if !slices.ContainsFunc(losses, func(l installation.Loss) bool { return l.Of != installation.Extensions }) {
-		return ""
+		return diag.None
 	}
-	return losses[0].Message("the machine")
+	return losses[0].Diagnose("the machine")
 }
 
 func otherSystemDisk(seen core.Seen) string {
@@ -119,23 +122,25 @@ func otherSystemDisk(seen core.Seen) string {
 
 // staleNodes describes the Nodes that a machine had under earlier hostnames. Ichor does not delete
 // them, because local volumes and storage systems may still refer to them.
-func staleNodes(view *core.KubernetesView, uuid string) (messages []string) {
+func staleNodes(view *core.KubernetesView, uuid string) (stale diag.Message) {
 	if uuid == "" {
-		return nil
+		return diag.None
 	}
 	for _, node := range view.Strangers {
 		if talos.SameUUID(uuid, node.SystemUUID) {
-			messages = append(messages, fmt.Sprintf("the Node of an earlier hostname still exists; once no volume needs it, run 'kubectl delete node %s'", node.Name))
+			stale = diag.Join(stale, diag.New("the Node of an earlier hostname still exists").
+				With(remedy.Run("kubectl delete node %s", node.Name).When("once no volume needs it")))
 		}
 	}
-	return messages
+	return stale
 }
 
-func acknowledgeable(message string) string {
-	if message == "" {
-		return ""
+func acknowledgeable(message diag.Message) diag.Message {
+	if message == diag.None {
+		return diag.None
 	}
-	return fmt.Sprintf("%s; to clear this condition, set the cluster annotation %s to a new value", message, schema.AnnotationAcknowledged)
+	return message.
+		With(remedy.Edit("set the cluster annotation %s to a new value", schema.AnnotationAcknowledged).When("to clear this condition"))
 }
 
 // trackDeferred records the changes that Talos accepts but does not act on, and returns the fields

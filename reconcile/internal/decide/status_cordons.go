@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/drain"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -57,7 +59,7 @@ func reportCordons(d *steps.Decision) {
 		case has || memory.Removed || seen.Unschedulable == talos.No:
 			core.DropCondition(memory, core.ConditionUnschedulable)
 		case seen.Unschedulable == talos.Yes && seen.CordonedBy == "":
-			core.RaiseCondition(d.In, memory, core.ConditionUnschedulable, "the Node is cordoned, but not by Ichor")
+			core.RaiseCondition(d.In, memory, core.ConditionUnschedulable, diag.New("the Node is cordoned, but not by Ichor"))
 		}
 		if !has || memory.Removed || uncordoned(d, name) {
 			core.DropCondition(memory, conditionCordoned)
@@ -73,8 +75,8 @@ func reportCordons(d *steps.Decision) {
 			limit, why = longest, "its change has not finished"
 		}
 		if core.FindCondition(memory, conditionCordoned) != nil || cordonAge(d, c.drain) >= limit {
-			core.RaiseCondition(d.In, memory, conditionCordoned, fmt.Sprintf("Ichor cordoned %s at %s, and %s; once the machine can run pods, run 'kubectl uncordon %s'",
-				name, c.drain.Since.Format(core.MinuteFormat), why, c.drain.Node))
+			core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s at %s, and %s", name, c.drain.Since.Format(core.MinuteFormat), why).
+				With(remedy.Run("kubectl uncordon %s", c.drain.Node).When("once the machine can run pods")))
 		}
 	}
 }

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -14,39 +16,40 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// describeTransition describes a control plane replacement that is in progress, or returns "".
-func describeTransition(d *steps.Decision) string {
+// describeTransition describes a control plane replacement that is in progress, or returns diag.None.
+func describeTransition(d *steps.Decision) diag.Message {
 	if !d.Etcd.Known {
-		return "" // Lost quorum matters more.
+		return diag.None // Lost quorum matters more.
 	}
 	for _, name := range core.ControlPlaneNames(d.In) {
 		if op := core.Removing(d.Next, name); op != nil {
-			return fmt.Sprintf("the control plane %s is being removed (%s)", name, op.Name)
+			return diag.Newf("the control plane %s is being removed (%s)", name, op.Name)
 		}
 	}
 	count := d.In.Cluster.Object.Spec.ControlPlane.Count
 	if len(d.Wanted) <= count {
-		return ""
+		return diag.None
 	}
 	message := fmt.Sprintf("%d control planes are approved and count is %d", len(d.Wanted), count)
-	if hint := core.DeadMemberHint(d.In, d.Etcd); hint != "" {
-		return message + hint
+	if hint := core.DeadMemberHint(d.In, d.Etcd); hint != diag.None {
+		return diag.Newf("%s%s", message, hint)
 	}
 	if n := slices.IndexFunc(d.Wanted, func(name string) bool { return !d.Etcd.IsVoter(name) }); n >= 0 {
-		return fmt.Sprintf("%s; once %s has joined etcd, %s", message, d.Wanted[n], core.FinishReplacement)
+		return diag.New(message).
+			With(remedy.Do("sign the removal of the old control plane").When("once %s has joined etcd", d.Wanted[n]), core.RaiseCount)
 	}
 	signed := core.FindOperation(d.Next, func(op *statefile.OperationState) bool {
 		return op.Action == schema.ActionRemove && !op.Phase.Over() && slices.Contains(d.Wanted, op.Target)
 	})
 	if signed != nil {
-		return fmt.Sprintf("%s; operation %s removes %s", message, signed.Name, signed.Target)
+		return diag.Newf("%s; operation %s removes %s", message, signed.Name, signed.Target)
 	}
 	oldest := oldestControlPlane(d)
-	remedy := fmt.Sprintf("run 'ichor node remove %s'", oldest)
+	remove := remedy.Run("ichor node remove %s", oldest).As("sign the removal of the oldest control plane")
 	if d.In.URLNames(d.In.Cluster.Object.Spec.Endpoint, oldest) {
-		remedy = "move the cluster's spec.endpoint, and then " + remedy
+		remove = remedy.Edit("move the cluster's spec.endpoint").Then(remove)
 	}
-	return fmt.Sprintf("%s; %s; for the oldest, %s", message, core.FinishReplacement, remedy)
+	return diag.New(message).With(remove, core.RaiseCount)
 }
 
 // oldestControlPlane returns the wanted control plane that was approved first.
@@ -78,6 +81,7 @@ func notJoined(d *steps.Decision, name string, seen core.Seen) core.Verdict {
 	if !d.Etcd.IsVoter(name) {
 		return core.Verdictf("Joining", "%s has not joined etcd yet (its etcd service is %s)%s", name, service, core.DeadMemberHint(d.In, d.Etcd))
 	}
-	return core.Verdictf("EtcdUnhealthy", "%s is an etcd voter but is not healthy (%s); if this persists, run %s",
-		name, cmp.Or(strings.Join(seen.Etcd.Errors, ", "), "its etcd service is "+service), core.LogsCommand(d.In, name, "etcd")+converge.RejoinHint(d, name))
+	return core.Verdictf("EtcdUnhealthy", "%s is an etcd voter but is not healthy (%s)",
+		name, cmp.Or(strings.Join(seen.Etcd.Errors, ", "), "its etcd service is "+service)).
+		With(core.Logs(name, "etcd").When("if this persists"), converge.RejoinRemedy(d, name))
 }

@@ -1,10 +1,11 @@
 package decide
 
 import (
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -24,13 +25,13 @@ func recordNodes(d *steps.Decision) {
 	outside := core.DescribeNodesOutsideGit(d.In, view)
 	for name, memory := range d.Next.Machines {
 		if pressure := view.Nodes[name].Pressure; len(pressure) > 0 && !memory.Removed {
-			core.RaiseCondition(d.In, memory, conditionNodePressure, "the Node reports "+plural.Join(pressure, "and")+", so its kubelet evicts pods")
+			core.RaiseCondition(d.In, memory, conditionNodePressure, diag.New("the Node reports "+plural.Join(pressure, "and")+", so its kubelet evicts pods"))
 		} else {
 			core.DropCondition(memory, conditionNodePressure)
 		}
 		// The control planes carry the conditions of the whole cluster.
 		if outside != "" && slices.Contains(d.Wanted, name) {
-			core.RaiseCondition(d.In, memory, conditionNodesOutsideGit, outside)
+			core.RaiseCondition(d.In, memory, conditionNodesOutsideGit, diag.New(outside))
 		} else {
 			core.DropCondition(memory, conditionNodesOutsideGit)
 		}
@@ -38,17 +39,20 @@ func recordNodes(d *steps.Decision) {
 }
 
 // movedHint returns a message suffix for a machine that is not at its endpoint and seems to run elsewhere.
-func movedHint(d *steps.Decision, m *schema.TalosMachine) string {
+func movedHint(d *steps.Decision, m *schema.TalosMachine) diag.Message {
 	name := m.Metadata.Name
 	if _, responds := d.In.Observed(name); responds || d.In.Unidentified(name) {
-		return ""
+		return diag.None
 	}
 	if core.FlightOf(d.Next, name).Machine() != "" {
-		return "" // A reboot or a tried config explains the silence.
+		return diag.None // A reboot or a tried config explains the silence.
 	}
 	address := core.NewAddress(d.In, m)
 	if address == "" {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("; its Node is Ready at %s, so if it has moved, set spec.endpoint to that address; behind NAT, check the forwarding instead", address)
+	return diag.Newf("; its Node is Ready at %s", address).With(
+		remedy.Edit("set spec.endpoint to that address").When("if it has moved"),
+		remedy.Do("check the forwarding instead").When("behind NAT"),
+	)
 }

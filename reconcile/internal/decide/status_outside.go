@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/virtualip"
@@ -22,7 +24,7 @@ const (
 const reasonEndpointDown = "EndpointDown"
 
 // outsideConditions returns the message of each of those conditions, or "" if it does not apply.
-func outsideConditions(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) (node, endpoint string, volumes []string) {
+func outsideConditions(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) (node string, endpoint diag.Message, volumes []string) {
 	for _, volume := range seen.Volumes {
 		if !volume.Ready && seen.Stage == "running" {
 			volumes = append(volumes, core.DescribeVolume(volume))
@@ -30,7 +32,7 @@ func outsideConditions(d *steps.Decision, m *schema.TalosMachine, seen core.Seen
 	}
 	outside := d.In.Outside()
 	if outside == nil {
-		return "", "", volumes
+		return "", diag.None, volumes
 	}
 	ready := core.RunsReady(seen) // A machine that is not ready claims nothing that needs a caveat.
 	if why := core.NodeUnchecked(seen); why != "" && ready {
@@ -42,32 +44,35 @@ func outsideConditions(d *steps.Decision, m *schema.TalosMachine, seen core.Seen
 	return node, endpoint, volumes
 }
 
-// describeEndpoint returns the problem of an endpoint that does not answer, and its remedy.
-func describeEndpoint(d *steps.Decision) string {
+// describeEndpoint returns the problem of an endpoint that does not answer.
+func describeEndpoint(d *steps.Decision) diag.Message {
 	outside := d.In.Outside()
-	state, remedy := "has not answered since the agent started", "check spec.endpoint and the agent's route to it"
+	state := "has not answered since the agent started"
+	check := remedy.Do("check spec.endpoint and the agent's route to it")
 	if outside.EndpointAnswered {
-		state, remedy = "no longer answers", "check its load balancer, DNS name or virtual IP"
+		state = "no longer answers"
+		check = remedy.Do("check its load balancer, DNS name or virtual IP")
 	}
+	cause := fmt.Sprintf("the cluster endpoint %s %s (%s)", d.In.Cluster.Object.Spec.Endpoint, state, endpointCause(outside))
 	if vip, held := virtualip.OfEndpoint(d.In); vip != "" && !held && d.Etcd.ReadOnly() {
-		remedy = fmt.Sprintf("no control plane can take the virtual IP %s during the alarm, and disarming it restores the endpoint", vip)
+		return diag.Newf("%s; no control plane can take the virtual IP %s during the alarm, and disarming it restores the endpoint", cause, vip)
 	}
-	return fmt.Sprintf("the cluster endpoint %s %s (%s); %s", d.In.Cluster.Object.Spec.Endpoint, state, endpointCause(outside), remedy)
+	return diag.New(cause).With(check)
 }
 
 // endpointSuffix returns what the cluster's status must add about an endpoint that is down, or
 // that etcd's alarm endangers.
-func endpointSuffix(d *steps.Decision) string {
+func endpointSuffix(d *steps.Decision) diag.Message {
 	outside := d.In.Outside()
 	vip, held := virtualip.OfEndpoint(d.In)
 	endangered := vip != "" && d.Etcd.ReadOnly()
 	switch {
 	case outside != nil && (outside.EndpointDown || endangered && !held && outside.EndpointProblem != ""):
-		return "; " + describeEndpoint(d)
+		return diag.Newf("; %s", describeEndpoint(d))
 	case endangered:
-		return "; " + virtualip.AlarmWarning(vip)
+		return diag.New("; " + virtualip.AlarmWarning(vip))
 	}
-	return ""
+	return diag.None
 }
 
 // endpointCause drops what the probe was doing from its error.
@@ -82,7 +87,7 @@ func endpointVerdict(d *steps.Decision) core.Verdict {
 	if outside == nil || !outside.EndpointDown {
 		return core.Verdict{}
 	}
-	return core.Verdict{Reason: reasonEndpointDown, Message: "the machines are Ready, but " + describeEndpoint(d)}
+	return core.Verdict{Reason: reasonEndpointDown, Message: diag.Newf("the machines are Ready, but %s", describeEndpoint(d))}
 }
 
 // caveats returns a suffix for the status of a Ready cluster that says what it does not cover.

@@ -1,10 +1,11 @@
 package decide
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -12,84 +13,121 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// rebootCommand matches a command in single quotes that reboots a machine.
-var rebootCommand = regexp.MustCompile(`\x27ichor node (?:reboot|upgrade) ([a-z0-9-]+)[^\x27]*\x27`)
-
-// completeRemedies adds what each reboot command in a message needs in order to run: a settled
-// config, room for a worker's pods, or the repair of another etcd member.
-func completeRemedies(d *steps.Decision, message string) string {
-	return rebootCommand.ReplaceAllStringFunc(message, func(command string) string {
-		m := d.In.Cluster.Machine(rebootCommand.FindStringSubmatch(command)[1])
-		if m == nil {
-			return command
-		}
-		if c := d.In.Seen[m.Metadata.Name].Config; strings.Contains(command, " node upgrade ") && c.Persistent != "" && c.Persistent != c.Active {
-			return command + " (once its config change has finished)"
-		}
-		if !core.IsControlPlane(m) {
-			return withRoomForPods(d, m, command)
-		}
-		other := d.Etcd.Unavailable(m.Metadata.Name)
-		if n := slices.IndexFunc(d.Wanted, func(name string) bool { return name != m.Metadata.Name && !d.Etcd.Joined[name] }); other == "" && n >= 0 && d.Etcd.Known {
-			other = d.Wanted[n] // It is not a member at all.
-		}
-		if refuse, _ := d.CheckSignedReboot(m, false); other == "" || refuse == "" {
-			return command
-		}
-		return command + " (once etcd on " + other + " is healthy)"
-	})
-}
-
-// withRoomForPods skips the drain only if Git declares no room. Otherwise, waiting for the other
-// machines is better.
-func withRoomForPods(d *steps.Decision, worker *schema.TalosMachine, command string) string {
-	name := worker.Metadata.Name
-	noRoom := d.CheckCapacity(name, schema.ActionReboot, strings.Contains(command, "--skip-drain"))
-	switch refuse, _ := d.CheckSignedReboot(worker, false); {
-	case noRoom == "" || refuse != noRoom:
-		return command
-	case steps.PodsCanMoveAsDeclared(d.In.Cluster, d.Next, name):
-		return command + " (once another machine can take its pods)"
-	}
-	return strings.TrimSuffix(command, "'") + " --skip-drain' (no other machine can take its pods)"
-}
-
-// removalHint matches core.RemoveGoneHint at the end of a clause, and its machine.
-var removalHint = regexp.MustCompile("; " + core.RemoveGoneHint("([a-z0-9-]+)"))
-
-// dropBlockedRemovals deletes the advice to remove a machine from the status wherever the removal
-// could not run. It needs the finished status, because plans are made from that.
-func dropBlockedRemovals(d *steps.Decision) {
-	blocked := map[string]bool{}
-	check := func(c *statefile.Condition) {
-		if !strings.Contains(c.Message, "--gone") {
-			return
-		}
-		c.Message = removalHint.ReplaceAllStringFunc(c.Message, func(hint string) string {
-			name := removalHint.FindStringSubmatch(hint)[1]
-			if _, known := blocked[name]; !known {
-				blocked[name] = removalBlocked(d, name)
-			}
-			if blocked[name] {
-				return ""
-			}
-			return hint
-		})
-	}
-	check(&d.Next.Ready)
-	for _, memory := range d.Next.Machines {
-		check(&memory.Ready)
-		if down := core.FindCondition(memory, core.ConditionDown); down != nil {
-			check(down)
+// settleRemedies tests the remedies in the status against the checks that their operations must pass.
+// It needs the finished status, because plans are made from that.
+func settleRemedies(d *steps.Decision) {
+	check := remedyCheck{Decision: d, removable: map[string]bool{}}
+	check.settle(&d.Next.Ready, "")
+	for name, memory := range d.Next.Machines {
+		check.settle(&memory.Ready, name)
+		for n := range memory.Conditions {
+			check.settle(&memory.Conditions[n], name)
 		}
 	}
 }
 
-func removalBlocked(d *steps.Decision, name string) bool {
-	m := d.In.Cluster.Machine(name)
+type remedyCheck struct {
+	*steps.Decision
+	// removable caches mayRemove, because many machines can wait for the same one.
+	removable map[string]bool
+}
+
+func (d remedyCheck) settle(c *statefile.Condition, machine string) {
+	message := c.Diagnose()
+	message = message.WithCause(Stable(message.Cause())).Map(d.feasible)
+	c.SetMessage(message)
+	// The reader names the machine, so that a plan can group the machines that have the same message.
+	renderer := remedy.Renderer{Cluster: d.In.Cluster.Name()}
+	if staysWhenHealthy(*c) {
+		c.Diagnosis = diag.None // An older release can read the state of a healthy cluster.
+		renderer.Machine = machine
+	}
+	c.Message = message.Text(renderer)
+}
+
+// staysWhenHealthy reports whether a condition is neither a problem nor a reason for a commit to wait.
+func staysWhenHealthy(c statefile.Condition) bool {
+	if c.Type == "Ready" {
+		return slices.Contains([]string{"Ready", "NotApproved", "Removed"}, c.Reason)
+	}
+	return reason.Condition.Of(c.Type).Severity < reason.Warning && !slices.Contains(core.NotInEffect, c.Type)
+}
+
+// feasible returns a remedy with what its last step needs in order to run, or none if that cannot run.
+func (d remedyCheck) feasible(r remedy.Remedy) remedy.Remedy {
+	last := r.Steps[len(r.Steps)-1]
+	if !last.Runs("ichor", "node") {
+		return r
+	}
+	action := last.Command[2]
+	m := d.In.Cluster.Machine(last.Command[3])
+	if m == nil {
+		return r
+	}
+	switch action {
+	case schema.ActionReboot, schema.ActionUpgrade:
+		return d.readyToReboot(r, m, action, slices.Contains(last.Command, "--skip-drain"))
+	case schema.ActionRemove:
+		if remedy.Same(r, core.RemoveGone(m.Metadata.Name)) && !d.mayRemove(m) {
+			return remedy.Remedy{}
+		}
+	}
+	return r
+}
+
+func (d remedyCheck) readyToReboot(r remedy.Remedy, m *schema.TalosMachine, action string, skipsDrain bool) remedy.Remedy {
+	name := m.Metadata.Name
+	config := d.In.Seen[name].Config
+	configSettled := config.Persistent == "" || config.Persistent == config.Active
+	if action == schema.ActionUpgrade && !configSettled {
+		r.Awaits = "its config change has finished"
+		return r
+	}
+	refusal, _ := d.CheckSignedReboot(m, false)
+	if refusal == diag.None {
+		return r
+	}
+	if core.IsControlPlane(m) {
+		if other := d.otherMemberDown(name); other != "" {
+			r.Awaits = "etcd on " + other + " is healthy"
+		}
+		return r
+	}
+	if refusal != d.CheckCapacity(name, schema.ActionReboot, skipsDrain) {
+		return r
+	}
+	// The drain is skipped only if Git declares no room. Otherwise, waiting for the other machines is better.
+	if steps.PodsCanMoveAsDeclared(d.In.Cluster, d.Next, name) {
+		r.Awaits = "another machine can take its pods"
+		return r
+	}
+	return r.Flag("--skip-drain")
+}
+
+// otherMemberDown returns another control plane that is not a healthy member of etcd, or "".
+func (d remedyCheck) otherMemberDown(name string) string {
+	if other := d.Etcd.Unavailable(name); other != "" || !d.Etcd.Known {
+		return other
+	}
+	for _, other := range d.Wanted {
+		if other != name && !d.Etcd.Joined[other] {
+			return other
+		}
+	}
+	return ""
+}
+
+func (d remedyCheck) mayRemove(m *schema.TalosMachine) bool {
+	name := m.Metadata.Name
+	if _, known := d.removable[name]; !known {
+		d.removable[name] = !removalBlocked(d.Decision, m)
+	}
+	return d.removable[name]
+}
+
+func removalBlocked(d *steps.Decision, m *schema.TalosMachine) bool {
+	name := m.Metadata.Name
 	switch {
-	case m == nil:
-		return false
 	case d.Cluster.Reason == "Paused", d.In.Observes(), recordedFault(d.Next, core.ConditionNoQuorum) != nil:
 		return true
 	case core.Trying(d.Next, name):

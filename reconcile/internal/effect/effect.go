@@ -14,6 +14,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/machinefiles"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/talosrelease"
@@ -80,20 +81,20 @@ func (f field) changed(active, desired config.Provider) bool {
 // Of returns when a field in Change.Deferred takes effect.
 func Of(name string) When { return fieldNamed(name).when }
 
-// Explain describes those of the fields that take effect at the given time, with the remedy. It
-// returns "" if there are none.
-func Explain(when When, names []string) string {
-	byRemedy := map[string][]string{}
+// Explain describes those of the fields that take effect at the given time, if there are any.
+func Explain(when When, names []string) diag.Message {
+	byEffect := map[diag.Message][]string{}
 	for _, name := range names {
 		if f := fieldNamed(name); f.when == when {
-			byRemedy[f.remedy] = append(byRemedy[f.remedy], name)
+			byEffect[f.remedy] = append(byEffect[f.remedy], name)
 		}
 	}
-	var parts []string
-	for _, remedy := range slices.Sorted(maps.Keys(byRemedy)) {
-		parts = append(parts, fmt.Sprintf("the change to %s %s", strings.Join(byRemedy[remedy], ", "), remedy))
+	byCause := func(a, b diag.Message) int { return strings.Compare(a.Cause(), b.Cause()) }
+	var parts []diag.Message
+	for _, effect := range slices.SortedFunc(maps.Keys(byEffect), byCause) {
+		parts = append(parts, diag.Newf("the change to %s %s", strings.Join(byEffect[effect], ", "), effect))
 	}
-	return strings.Join(parts, "; ")
+	return diag.Join(parts...)
 }
 
 // Hash identifies the value of a field. It is keyed, because a manifest may contain a password.

@@ -79,7 +79,7 @@ func TestClassify(t *testing.T) {
 			want.Reboot = []string{c.field}
 		case AtUpgrade, Never:
 			want.Deferred = []string{c.field}
-			require.Contains(t, Explain(c.when, want.Deferred), c.field)
+			require.Contains(t, Explain(c.when, want.Deferred).String(), c.field)
 			require.NotEqual(t, Hash(from, c.field), Hash(to, c.field))
 		}
 		got, err := Classify(from, to, "v1.13.6")

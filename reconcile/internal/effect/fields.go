@@ -13,6 +13,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/stableyaml"
 	"ichor.maesh.dev/talos"
 )
@@ -20,11 +22,13 @@ import (
 // InstallImage is the installer's repository. Its tag is compared with the running version instead.
 const InstallImage = "machine.install.image"
 
-const (
-	byUpgrade   = "takes effect at the next upgrade ('ichor node upgrade MACHINE')"
-	byReinstall = "does not affect what is already on disk (wipe the volume or reinstall the machine)"
-	byErasing   = "does not move Talos (run 'ichor node remove MACHINE --erase-system-disk --then reboot', and approve the machine again)"
-	bySync      = "does not reach existing Kubernetes objects (use kubectl; a sync updates only what spec.rollout.manifests selects, and deletes nothing)"
+var (
+	byUpgrade   = diag.New("takes effect at the next upgrade").With(remedy.Run("ichor node upgrade MACHINE"))
+	byReinstall = diag.New("does not affect what is already on disk").With(remedy.Do("wipe the volume or reinstall the machine"))
+	byErasing   = diag.New("does not move Talos").With(
+		remedy.Run("ichor node remove MACHINE --erase-system-disk --then reboot").Then(remedy.Run("ichor approve MACHINE --push")))
+	bySync = diag.New("does not reach existing Kubernetes objects (a sync updates only what spec.rollout.manifests selects, and deletes nothing)").
+		With(remedy.Do("use kubectl"))
 )
 
 // values are the named items of a field.
@@ -35,7 +39,7 @@ type field struct {
 	// name is stored in the state.
 	name   string
 	when   When
-	remedy string
+	remedy diag.Message
 	// liveFrom is the first Talos release that acts on a change at once, if any.
 	liveFrom string
 	// controlPlane is set if workers ignore the field.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
@@ -36,7 +37,8 @@ func Log(log *slog.Logger, cluster string, events []Event) {
 func LogStatus(log *slog.Logger, msg, cluster, machine string, c statefile.Condition, args ...any) {
 	info := reason.Status.Of(c.Reason)
 	args = append(args, "reason", c.Reason, "message", c.Message)
-	if remedy := info.RemedyFor(cluster, machine); remedy != "" && info.Is(reason.NeedsOperator) {
+	hasRemedy := c.Diagnosis != diag.None
+	if remedy := info.RemedyFor(cluster, machine); !hasRemedy && info.Is(reason.NeedsOperator) {
 		args = append(args, "remedy", remedy)
 	}
 	log.Log(context.Background(), info.Severity.Level(), msg, args...)

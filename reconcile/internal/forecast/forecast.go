@@ -252,7 +252,7 @@ func (f *forecaster) refusals(state *statefile.State) func(core.Action) string {
 			UUID: action.UUID, Boot: action.Boot, Facts: action.Facts, State: state, Etcd: etcd(), LeaseHeld: true, HasDeadline: true,
 			Worker: !core.IsControlPlane(target), Mode: gate.CallSpecs[action.Kind].Mode, Partitions: gate.CallSpecs[action.Kind].Partitions}
 		if action.Kind == core.ActBootstrap {
-			a.Objection = converge.BootstrapObjection(in, state, action.Operation != "")
+			a.Objection = converge.BootstrapObjection(in, state, action.Operation != "").String()
 		}
 		if err := gate.Refuse(a); err != nil {
 			return err.Error()

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -18,6 +19,7 @@ const unseenFingerprint = "(not probed)"
 // Waiting returns an assumed observation of the declared machine in maintenance mode.
 func Waiting(m *schema.TalosMachine, config core.ConfigView) core.Seen {
 	config.Active, config.Persistent, config.Owner, config.Disk, config.DiskProblem = "", "", "", "", ""
+	config.Diagnosis = diag.None
 	config.ActiveSettings = ""
 	return core.Seen{Config: config, Observation: talos.Observation{
 		Mode: talos.ModeMaintenance, UUID: m.Spec.UUID, Fingerprint: cmp.Or(m.Spec.Fingerprint, unseenFingerprint), Stage: "maintenance",

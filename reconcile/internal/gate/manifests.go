@@ -33,7 +33,7 @@ func syncManifests(ctx context.Context, d delivery) error {
 			return fmt.Errorf("%s has not rendered its manifests yet", target.Name)
 		}
 		if n > 0 && !reflect.DeepEqual(agreed.Selected, selected.Selected) {
-			return fmt.Errorf("%s and %s have different manifests; 'ichor plan --live' shows how their configs differ from Git", d.Action.Reads[0].Name, target.Name)
+			return fmt.Errorf("%s and %s have different manifests, so one of their configs differs from Git", d.Action.Reads[0].Name, target.Name)
 		}
 		agreed = selected
 	}

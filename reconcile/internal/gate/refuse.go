@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/reconcile/internal/converge"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -119,7 +119,7 @@ func refuseMachine(a Attempt) string {
 	switch {
 	case a.Declared == "" || !strings.EqualFold(a.UUID, a.Declared):
 		return fmt.Sprintf("the machine has UUID %s, but %s is declared with %s; %s",
-			cmp.Or(a.UUID, "(unreadable)"), core.Recipient(a.Action), cmp.Or(a.Declared, "(none)"), core.WrongMachineRemedy)
+			cmp.Or(a.UUID, "(unreadable)"), core.Recipient(a.Action), cmp.Or(a.Declared, "(none)"), reason.WrongMachineRemedy)
 	case a.Boot == "" || a.Boot != a.Action.Boot:
 		return fmt.Sprintf("%s has boot ID %s, but the call was planned for %s; retrying", core.Recipient(a.Action),
 			cmp.Or(a.Boot, "(unreadable)"), cmp.Or(a.Action.Boot, "(none)"))
@@ -200,7 +200,7 @@ func refuseBootstrap(a Attempt) string {
 	case a.Action.Facts["data"] != "absent":
 		return "the machine had etcd data, or may have had some, when the call was planned"
 	case a.State.Origin != statefile.OriginNew && a.Action.Operation == "": // A signed operation overrides this.
-		return "the cluster may have run before this state was created; " + converge.LostStateRemedy(a.Action.Machine)
+		return "the cluster may have run before this state was created"
 	case record != nil && !record.Done.IsZero():
 		return fmt.Sprintf("the cluster was already bootstrapped on %s at %s; a second bootstrap would create a second cluster", record.Machine,
 			record.Done.Format(time.RFC3339))
@@ -245,7 +245,7 @@ func refuseQuorum(a Attempt) string {
 	case pausesMember:
 		return ""
 	case removesMember:
-		return core.QuorumWithoutMember(a.Etcd, a.Action.Member)
+		return core.QuorumWithoutMember(a.Etcd, a.Action.Member).String()
 	case erasesMember:
 		if a.Action.Operation != "" {
 			return refuseRejoin(a)

@@ -11,7 +11,7 @@ import (
 
 // refuseSpread keeps an untested or failed change from reaching a further machine.
 func refuseSpread(a Attempt) string {
-	return admit.Recheck(core.Cluster{Object: a.Cluster, Machines: a.Machines}, a.State, a.Action).Message
+	return admit.Recheck(core.Cluster{Object: a.Cluster, Machines: a.Machines}, a.State, a.Action).Message.String()
 }
 
 // refuseUndrained lets a rollout, an upgrade or a signed reboot or shutdown take a machine down only

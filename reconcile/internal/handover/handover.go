@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -41,8 +43,8 @@ func Await(d *steps.Decision, name string, pending func(other string) bool) step
 // AwaitSigned is Await for a signed operation, which has one more way to continue after a stop.
 func AwaitSigned(d *steps.Decision, name string, pending func(other string) bool) steps.Progress {
 	p := Await(d, name, pending)
-	if p.Stuck != "" {
-		p.Stuck += "; to change this machine anyway, cancel this operation and sign another with --skip-gates"
+	if p.Stuck != diag.None {
+		p.Stuck = p.Stuck.With(remedy.Cancel.Then(remedy.Do("sign another with --skip-gates")).When("to change this machine anyway"))
 	}
 	return p
 }
@@ -97,27 +99,27 @@ func progress(d *steps.Decision, h *statefile.Handover, l lease) steps.Progress 
 		return steps.Progress{Stuck: stopMessage(d, h, l)}
 	}
 	if l.state == unreadable {
-		return steps.Progress{Wait: "cannot read the lease of the controller manager: " + l.problem}
+		return steps.Progress{Wait: diag.New("cannot read the lease of the controller manager: " + l.problem)}
 	}
-	return steps.Progress{Wait: fmt.Sprintf("a changed controller manager must lead before the one on %s changes", h.Machine)}
+	return steps.Progress{Wait: diag.Newf("a changed controller manager must lead before the one on %s changes", h.Machine)}
 }
 
-func stopMessage(d *steps.Decision, h *statefile.Handover, l lease) string {
+func stopMessage(d *steps.Decision, h *statefile.Handover, l lease) diag.Message {
 	cause := "no changed controller manager keeps the lease"
-	remedy := "revert or correct the commit"
+	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
 	switch {
 	case h.Phase == statefile.HandoverTimedOut && l.state == unreadable:
 		cause = fmt.Sprintf("the lease of the controller manager cannot be read (%s)", l.problem)
-		remedy = "repair the Kubernetes API"
+		remedies = []remedy.Remedy{remedy.Do("repair the Kubernetes API")}
 	case h.Phase == statefile.HandoverTimedOut:
 		cause = "no changed controller manager has led within " + core.FormatDuration(d.In.Timing.ComeBack)
-		remedy = "repair the other control planes, correct the commit"
+		remedies = []remedy.Remedy{remedy.Do("repair the other control planes"), remedy.Revert, remedy.Correct}
 	case h.Lost > 0:
-		logs := core.LogsCommand(d.In, h.LostBy, string(talos.ControllerManager))
-		cause = fmt.Sprintf("the changed controller manager stops whenever it leads (see %s)", logs)
+		cause = "the changed controller manager stops whenever it leads"
+		remedies = append(remedies, core.Logs(h.LostBy, string(talos.ControllerManager)).When("to see why"))
 	}
-	return fmt.Sprintf("%s, so the last working one, on %s, is not changed; %s, or add %s to spec.rollout.workloads.ignore",
-		cause, h.Machine, remedy, workload.ManagerLease)
+	remedies = append(remedies, remedy.Edit("add %s to spec.rollout.workloads.ignore", workload.ManagerLease))
+	return diag.Newf("%s, so the last working one, on %s, is not changed", cause, h.Machine).With(remedies...)
 }
 
 // UnreadVerdict keeps a stop reported while the workloads cannot be read, when no machine is admitted

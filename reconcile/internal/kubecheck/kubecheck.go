@@ -11,8 +11,10 @@ import (
 	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
 	"k8s.io/client-go/rest"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/remedy"
 )
 
 // Run returns an error that names each removed API that has objects. A nil api has none.
@@ -22,7 +24,8 @@ func Run(ctx context.Context, api *rest.Config, from, to string) error {
 		return err
 	}
 	if !path.IsSupported() { // The library would check nothing and report success.
-		return fmt.Errorf("this Ichor does not know which APIs are removed between %s and %s; use a newer Ichor, or 'talosctl upgrade-k8s'", from, to)
+		return diag.Wrap(fmt.Errorf("this Ichor does not know which APIs are removed between %s and %s", from, to),
+			remedy.Do("use a newer Ichor"), remedy.Run("talosctl upgrade-k8s"))
 	}
 	// Without nodes, the library checks only the APIs. Package kuberelease checks the rest.
 	checks, err := upgrade.NewChecks(path, nil, api, nil, nil, func(string, ...any) {})
@@ -36,7 +39,8 @@ func Run(ctx context.Context, api *rest.Config, from, to string) error {
 			parts = append(parts, fmt.Sprintf("the API %s (%s)", resource, plural.Of(count, "object", "objects")))
 		}
 		slices.Sort(parts)
-		return fmt.Errorf("it removes %s; delete those objects", strings.Join(parts, ", "))
+		return diag.Wrap(fmt.Errorf("it removes %s", strings.Join(parts, ", ")),
+			remedy.Do("delete those objects"))
 	}
 	if err != nil {
 		return fmt.Errorf("the checks could not run: %.400s", printable.Text(err.Error()))

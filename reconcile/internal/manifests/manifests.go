@@ -36,7 +36,7 @@ func Describe(report kube.ManifestReport) string {
 		parts = append(parts, "no longer in any manifest, and not deleted: "+list(report.Leftovers))
 	}
 	if len(report.Missing) > 0 {
-		parts = append(parts, "deleted, and Talos does not create them again (use 'kubectl apply'): "+list(report.Missing))
+		parts = append(parts, "deleted, and Talos does not create them again: "+list(report.Missing))
 	}
 	if len(report.Skipped) > 0 {
 		parts = append(parts, "managed by another tool, and not synced: "+list(report.Skipped))

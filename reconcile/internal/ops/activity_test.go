@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -60,8 +61,8 @@ func TestActivities_AgentAndPlanAgree(t *testing.T) {
 			op := &statefile.OperationState{Name: "new", Digest: "new", Kind: string(typ.Kind), Action: typ.Action, Phase: statefile.OperationPending}
 			d.Next.Operations = append(d.Next.Operations, op)
 			decided := "starts"
-			switch why := mayNotStart(d, op, spec); {
-			case typ.Kind == schema.OperationCARotation && newSituation(d, op, spec).checkIdle() != "":
+			switch why := mayNotStart(d, op, spec).String(); {
+			case typ.Kind == schema.OperationCARotation && newSituation(d, op, spec).checkIdle() != diag.None:
 				decided = "blocked"
 			case d.In.QueuedOperation() != "" && !core.IsOperationLock(d.Next.Lock):
 				decided = "queued"

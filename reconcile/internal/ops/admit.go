@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -63,7 +65,7 @@ func Admit(d *steps.Decision) {
 		}
 		d.Next.OperationsFrom = ops.Commit
 	}
-	if ClockSkew(d) != "" {
+	if ClockSkew(d) != diag.None {
 		return // A wrong clock would permanently refuse valid operations.
 	}
 	trackUnlisted(d)
@@ -74,26 +76,28 @@ func Admit(d *steps.Decision) {
 // operationTime returns the current time, but never earlier than the latest time in the state.
 func operationTime(d *steps.Decision) time.Time { return core.Stamp(d.In.State.Time(d.In.Now)) }
 
-// ClockSkew returns why the local clock cannot be trusted, or "".
-func ClockSkew(d *steps.Decision) string {
+// ClockSkew returns why the local clock cannot be trusted, or diag.None.
+func ClockSkew(d *steps.Decision) diag.Message {
 	if d.In.Operations == nil {
-		return ""
+		return diag.None
 	}
 	if behind := d.In.State.Latest.Sub(d.In.Now); behind > core.MaxClockLag {
 		// Use whole hours, because each change to the message causes a state write.
-		return fmt.Sprintf("the state was last written at %s, and the local clock is more than %dh behind that; "+
-			"correct the clock, or run 'ichor state accept %s' if the previous writer's clock was ahead",
-			d.In.State.Latest.UTC().Format(time.RFC3339), int(behind/time.Hour), d.In.Cluster.Name())
+		return diag.Newf("the state was last written at %s, and the local clock is more than %dh behind that",
+			d.In.State.Latest.UTC().Format(time.RFC3339), int(behind/time.Hour)).With(
+			remedy.Do("correct the clock"),
+			remedy.Run("ichor state accept %s", d.In.Cluster.Name()).When("if the previous writer's clock was ahead"),
+		)
 	}
 	if d.In.Operations.Skew.Abs() <= maxSkew {
-		return ""
+		return diag.None
 	}
 	way := "ahead of"
 	if d.In.Operations.Skew < 0 {
 		way = "behind"
 	}
-	return fmt.Sprintf("the local clock is about %s %s the state backend's clock, and operations allow at most %s; correct the clock",
-		d.In.Operations.Skew.Abs().Round(time.Minute), way, maxSkew)
+	return diag.Newf("the local clock is about %s %s the state backend's clock, and operations allow at most %s",
+		d.In.Operations.Skew.Abs().Round(time.Minute), way, maxSkew).With(remedy.Do("correct the clock"))
 }
 
 // dropOperations drops finished operations after their retention period.
@@ -179,8 +183,8 @@ func skipExisting(d *steps.Decision) bool {
 		}
 		op := recordFile(d, f)
 		op.Phase, op.FinishedAt = statefile.OperationSkipped, now
-		op.Message = fmt.Sprintf("skipped because it existed before the state was created and may have run already; "+
-			"create a new operation, or start the agent with --run-existing-operations %s before the state is created", name)
+		op.SetMessage(diag.Newf("skipped because it existed before the state was created and may have run already; "+
+			"create a new operation, or start the agent with --run-existing-operations %s before the state is created", name))
 	}
 	return true
 }
@@ -325,11 +329,17 @@ func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *
 func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitted, admitted operation.Admitted, override bool, refusal *operation.Refusal) {
 	now := operationTime(d)
 	if refusal != nil {
-		op.Phase, op.Refusal, op.Message, op.FinishedAt = statefile.OperationRefused, string(refusal.Reason), refusalMessage(refusal.Reason, refusal.Message), now
+		op.Phase = statefile.OperationRefused
+		op.Refusal = string(refusal.Reason)
+		op.SetMessage(refusalMessage(refusal.Reason, diag.New(refusal.Message)))
+		op.FinishedAt = now
 		return
 	}
 	spec := admitted.Operation.Spec
-	op.Phase, op.Refusal, op.Message, op.FinishedAt = statefile.OperationPending, "", "accepted and queued", time.Time{}
+	op.Phase = statefile.OperationPending
+	op.Refusal = ""
+	op.SetMessage(diag.New("accepted and queued"))
+	op.FinishedAt = time.Time{}
 	op.Source, op.File = f.Source, core.FileName(f)
 	op.Data, op.Signature = string(f.Data), string(f.Signature)
 	op.Override = override || spec.NeedsOverride()
@@ -345,13 +355,13 @@ func endPending(d *steps.Decision) {
 		switch {
 		case op.Phase != statefile.OperationPending:
 		case d.In.Operations.Gone[core.FileLocation(op.Source, op.File)]:
-			finish(d, op, statefile.OperationCancelled, fmt.Sprintf("its file %s was removed before it started", op.File))
+			finish(d, op, statefile.OperationCancelled, diag.Newf("its file %s was removed before it started", op.File))
 		case d.In.Observes() && !changesNothing(schema.OperationKind(op.Kind)):
 			// The refusal is final, so that the end of the mode starts no forgotten request.
-			refuseAccepted(d, op, refusedObserveMode, observeMode)
+			refuseAccepted(d, op, refusedObserveMode, diag.New(observeMode))
 		case !now.Before(op.ExpiresAt):
-			refuseAccepted(d, op, operation.Expired, fmt.Sprintf("it expired at %s before it started (%s); create a new operation",
-				op.ExpiresAt.Format(time.RFC3339), cmp.Or(op.Message, "it was queued")))
+			refuseAccepted(d, op, operation.Expired, diag.Newf("it expired at %s before it started (%s)",
+				op.ExpiresAt.Format(time.RFC3339), cmp.Or(op.Diagnose(), diag.New("it was queued"))))
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -14,43 +16,43 @@ import (
 
 const stepAdopt = "adopt"
 
-func refuseAdopt(s Situation) (refuse, wait string) {
+func refuseAdopt(s Situation) (refuse, wait diag.Message) {
 	m, refuse := s.target(s.Spec.Adopt.MachineRef)
-	if refuse == "" {
+	if refuse == diag.None {
 		refuse = s.cannotAdopt(m)
 	}
-	if name := s.Spec.Adopt.MachineRef.Name; refuse == "" && s.isAdopted(name) && !upgrade.NeedsRequest(s.Decision, name) {
-		refuse = fmt.Sprintf("%s is already managed by this Ichor instance; cancel this operation", name)
+	if name := s.Spec.Adopt.MachineRef.Name; refuse == diag.None && s.isAdopted(name) && !upgrade.NeedsRequest(s.Decision, name) {
+		refuse = diag.Newf("%s is already managed by this Ichor instance", name).With(remedy.Cancel)
 	}
-	return refuse, ""
+	return refuse, diag.None
 }
 
 // cannotAdopt requires a reachable machine with a readable config, so that changes can be shown.
-func (s Situation) cannotAdopt(m *schema.TalosMachine) string {
+func (s Situation) cannotAdopt(m *schema.TalosMachine) diag.Message {
 	name := m.Metadata.Name
 	switch seen, ok := s.In.Observed(name); {
 	case !ok:
 		return s.Unobserved(m).Message
 	case seen.Mode != talos.ModeConfigured:
-		return fmt.Sprintf("%s is in maintenance mode and needs no adoption; it is configured like any new machine", name)
+		return diag.Newf("%s is in maintenance mode and needs no adoption; it is configured like any new machine", name)
 	case seen.Config.Active == "":
-		return fmt.Sprintf("cannot read the config of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
+		return diag.Newf("cannot read the config of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case seen.Config.Problem != "":
-		return fmt.Sprintf("cannot render the config of %s: %s", name, seen.Config.Problem)
+		return diag.Newf("cannot render the config of %s: %s", name, seen.Config.Problem)
 	}
-	return ""
+	return diag.None
 }
 
 func nextAdopt(s Situation) move {
 	name := s.Spec.Adopt.MachineRef.Name
 	if !s.isAdopted(name) {
-		if refuse, _ := refuseAdopt(s); refuse != "" {
+		if refuse, _ := refuseAdopt(s); refuse != diag.None {
 			return move{Step: stepAdopt, Pause: refuse}
 		}
 	}
 	s.adopt(name)
 	seen, _ := s.In.Observed(name)
-	return move{Step: stepAdopt, Done: s.adopted(name, seen)}
+	return move{Step: stepAdopt, Done: diag.New(s.adopted(name, seen))}
 }
 
 func (s Situation) isAdopted(name string) bool {

@@ -2,17 +2,19 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
-const machinesChanged = "the approved machines in Git changed after this operation was signed; cancel it and sign a new one"
+var machinesChanged = diag.New("the approved machines in Git changed after this operation was signed").
+	With(remedy.Cancel.Then(remedy.Do("sign a new one")))
 
 // adoptable returns the machines that a cluster adoption covers, or why one of them prevents it.
-func adoptable(s Situation) (names []string, refuse string) {
+func adoptable(s Situation) (names []string, refuse diag.Message) {
 	if *s.Spec.AdoptCluster != schema.AdoptionOf(s.In.Cluster.Machines) {
 		return nil, machinesChanged
 	}
@@ -22,38 +24,38 @@ func adoptable(s Situation) (names []string, refuse string) {
 		if !m.Spec.Approved || s.Next.Machines[name].Removed || observed && seen.Mode == talos.ModeMaintenance {
 			continue
 		}
-		if refuse := cmp.Or(s.Excluded(m).Message, s.cannotAdopt(m)); refuse != "" {
+		if refuse := cmp.Or(s.Excluded(m).Message, s.cannotAdopt(m)); refuse != diag.None {
 			return nil, refuse
 		}
 		names = append(names, name)
 	}
 	if len(names) == 0 {
-		return nil, "no approved machine is configured, so there is nothing to adopt; cancel this operation"
+		return nil, diag.New("no approved machine is configured, so there is nothing to adopt").With(remedy.Cancel)
 	}
-	return names, ""
+	return names, diag.None
 }
 
-func refuseAdoptCluster(s Situation) (refuse, wait string) {
+func refuseAdoptCluster(s Situation) (refuse, wait diag.Message) {
 	_, refuse = adoptable(s)
-	return refuse, ""
+	return refuse, diag.None
 }
 
 // nextAdoptCluster adopts all machines in one state write, so a crash cannot leave it half done.
 func nextAdoptCluster(s Situation) move {
 	names, refuse := adoptable(s)
-	if refuse != "" {
+	if refuse != diag.None {
 		return move{Step: stepAdopt, Pause: refuse}
 	}
 	for _, name := range names {
 		s.adopt(name)
 	}
-	return move{Step: stepAdopt, Done: fmt.Sprintf("Ichor now manages %s; differences from Git are rolled out next", plural.Of(len(names), "machine", "machines"))}
+	return move{Step: stepAdopt, Done: diag.Newf("Ichor now manages %s; differences from Git are rolled out next", plural.Of(len(names), "machine", "machines"))}
 }
 
 func describeAdoptCluster(d *description) {
 	switch signed := *d.spec.AdoptCluster; {
 	case signed != schema.AdoptionOf(d.cluster.Machines):
-		d.block(machinesChanged)
+		d.refuse(machinesChanged)
 	case signed.Machines == 0:
 		d.block("%s has no approved machines", d.cluster.Name())
 	}

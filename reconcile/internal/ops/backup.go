@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -21,16 +23,16 @@ func (s Situation) backup() *schema.TalosEtcdBackup {
 }
 
 // refuseBackup requires a backup that exists and is not suspended.
-func refuseBackup(s Situation) (refuse, wait string) {
+func refuseBackup(s Situation) (refuse, wait diag.Message) {
 	name := s.Spec.EtcdBackup.BackupRef.Name
 	b := s.backup()
 	switch {
 	case b == nil:
-		return fmt.Sprintf("TalosEtcdBackup %s is not in the applied revision (%.12s), or backups are disabled on this agent", name, s.In.Cluster.Commit), ""
+		return diag.Newf("TalosEtcdBackup %s is not in the applied revision (%.12s), or backups are disabled on this agent", name, s.In.Cluster.Commit), diag.None
 	case b.Spec.Suspend:
-		return fmt.Sprintf("backup %s is suspended; set spec.suspend: false and resume this operation", name), ""
+		return diag.Newf("backup %s is suspended", name).With(remedy.Edit("set spec.suspend: false").Then(remedy.Resume)), diag.None
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
 // nextBackup requests one snapshot and waits for the result. Only a resume retries it.
@@ -46,25 +48,26 @@ func nextBackup(s Situation) move {
 	m := move{Step: stepRequested}
 	switch {
 	case mine && request.Started.IsZero() && request.Done.IsZero():
-		m.Wait = fmt.Sprintf("waiting for backup %s to start the snapshot", name)
+		m.Wait = diag.Newf("waiting for backup %s to start the snapshot", name)
 		if !memory.Ready.Status && memory.Ready.Message != "" {
-			m.Wait += ": " + memory.Ready.Message
+			m.Wait = diag.Newf("%s: %s", m.Wait, memory.Ready.Diagnose())
 		}
 	case mine && request.Done.IsZero():
-		m.Wait = fmt.Sprintf("taking and uploading a snapshot (backup %s)", name)
+		m.Wait = diag.Newf("taking and uploading a snapshot (backup %s)", name)
 	case mine && request.Stored():
-		m.Done = fmt.Sprintf("backup %s %s", name, request.Outcome)
+		m.Done = diag.Newf("backup %s %s", name, request.Outcome)
 	case mine && asked && memory.LastReason == "DirectoryMissing": // A pause would remain a problem after the remount.
-		m.Done, m.cancelled = fmt.Sprintf("backup %s did not store a snapshot: %s", name, request.Outcome), true
+		m.Done, m.cancelled = diag.Newf("backup %s did not store a snapshot: %s", name, request.Outcome), true
 	case mine && asked:
-		m.Pause = fmt.Sprintf("backup %s did not store a snapshot: %s", name, request.Outcome)
+		m.Pause = diag.Newf("backup %s did not store a snapshot: %s", name, request.Outcome)
 	case asked:
-		m.Pause = fmt.Sprintf("the result of the snapshot is unknown, because backup %s has since received another request; check 'ichor backup list'", name)
+		m.Pause = diag.Newf("the result of the snapshot is unknown, because backup %s has since received another request", name).
+			With(remedy.Run("ichor backup list").As("look for the snapshot").Then(remedy.Cancel))
 	case request != nil && request.Done.IsZero(), slices.ContainsFunc(s.Plan.Backups, func(o core.BackupOrder) bool { return o.Backup == name }):
-		m.Wait = fmt.Sprintf("waiting for backup %s to finish another requested snapshot", name)
+		m.Wait = diag.Newf("waiting for backup %s to finish another requested snapshot", name)
 	default:
 		s.ask(name)
-		m.Wait = fmt.Sprintf("requesting a snapshot (backup %s)", name)
+		m.Wait = diag.Newf("requesting a snapshot (backup %s)", name)
 	}
 	return m
 }
@@ -91,7 +94,7 @@ func describeBackup(d *description) {
 			where = " to the directory " + directory
 		}
 		if b.Spec.Suspend {
-			d.block("backup %s is suspended; set spec.suspend: false in %s", name, b.Source.File)
+			d.refuse(diag.Newf("backup %s is suspended", name).With(remedy.Edit("set spec.suspend: false in %s", b.Source.File)))
 		}
 	}
 	d.step("a snapshot is taken from a healthy control plane, preferably a follower, and its digest is verified")

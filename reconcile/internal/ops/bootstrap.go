@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -14,33 +15,33 @@ const stepBootstrap = "bootstrap"
 
 // refuseSignedBootstrap applies every bootstrap guard except those about an earlier cluster, which
 // the signature overrides. A running etcd or existing etcd data always blocks it.
-func refuseSignedBootstrap(s Situation) (refuse, wait string) {
+func refuseSignedBootstrap(s Situation) (refuse, wait diag.Message) {
 	m, refuse := s.target(s.Spec.Bootstrap.MachineRef)
-	if refuse != "" {
-		return refuse, ""
+	if refuse != diag.None {
+		return refuse, diag.None
 	}
 	name := m.Metadata.Name
 	switch record := s.Next.Bootstrap; {
 	case s.Spec.Bootstrap.Confirm != s.In.Cluster.Name():
-		return fmt.Sprintf("a bootstrap must set confirm: %s (the cluster's name)", s.In.Cluster.Name()), ""
+		return diag.Newf("a bootstrap must set confirm: %s (the cluster's name)", s.In.Cluster.Name()), diag.None
 	case record != nil && !record.Done.IsZero():
-		return fmt.Sprintf("etcd was already bootstrapped at %s on %s; a second bootstrap would create a second cluster", record.Done.Format(time.RFC3339), record.Machine), ""
+		return diag.Newf("etcd was already bootstrapped at %s on %s; a second bootstrap would create a second cluster", record.Done.Format(time.RFC3339), record.Machine), diag.None
 	case record != nil && record.Machine != name:
-		return fmt.Sprintf("a bootstrap of %s was started at %s, so no other machine can be bootstrapped", record.Machine, record.At.Format(time.RFC3339)), ""
+		return diag.Newf("a bootstrap of %s was started at %s, so no other machine can be bootstrapped", record.Machine, record.At.Format(time.RFC3339)), diag.None
 	case s.Etcd.Known:
-		return fmt.Sprintf("etcd is already running on %s with %s", s.Etcd.Source, plural.Count(len(s.Etcd.Members), "member")), ""
+		return diag.Newf("etcd is already running on %s with %s", s.Etcd.Source, plural.Count(len(s.Etcd.Members), "member")), diag.None
 	case !slices.Contains(s.Wanted, name):
-		return fmt.Sprintf("%s is not a desired control plane in Git", name), ""
+		return diag.Newf("%s is not a desired control plane in Git", name), diag.None
 	}
-	return converge.CannotBootstrap(s.In, s.Next, s.Wanted, s.Verdicts), ""
+	return converge.CannotBootstrap(s.In, s.Next, s.Wanted, s.Verdicts), diag.None
 }
 
 func nextSignedBootstrap(s Situation) move {
 	name := s.Spec.Bootstrap.MachineRef.Name
 	if record := s.Next.Bootstrap; record != nil && record.Machine == name && !record.Done.IsZero() && s.sent(core.ActBootstrap) > 0 {
-		return move{Step: stepBootstrap, Done: fmt.Sprintf("etcd was bootstrapped on %s", name)}
+		return move{Step: stepBootstrap, Done: diag.Newf("etcd was bootstrapped on %s", name)}
 	}
-	if refuse, _ := refuseSignedBootstrap(s); refuse != "" {
+	if refuse, _ := refuseSignedBootstrap(s); refuse != diag.None {
 		if s.Op.Step == stepBootstrap && s.Since() >= s.In.Timing.Patience {
 			return move{Step: stepBootstrap, Pause: refuse}
 		}

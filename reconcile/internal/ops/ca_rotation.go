@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -39,7 +41,7 @@ func nextRotation(s Situation) move {
 	case switching(s.Decision):
 		return s.switchControlPlanes(r)
 	case s.Op.FailureReason != "":
-		return s.pauseRotation(s.Op.FailureReason)
+		return s.pauseRotation(s.Op.Failure())
 	case r.Phase == statefile.RotationDone:
 		return s.finishRotation(r)
 	}
@@ -50,9 +52,9 @@ func nextRotation(s Situation) move {
 func (s Situation) startRotation() move {
 	refuse, wait := checkRotation(s)
 	switch {
-	case refuse != "":
+	case refuse != diag.None:
 		return move{Pause: refuse}
-	case wait != "":
+	case wait != diag.None:
 		return move{Wait: wait}
 	case s.In.Kubernetes == nil:
 		return move{needKubernetes: true}
@@ -67,9 +69,9 @@ func (s Situation) startRotation() move {
 		}
 	}
 	switch p := s.rotationSnapshot("before"); {
-	case p.Stuck != "":
-		return move{Step: stepRequested, Pause: NothingChanged + p.Stuck + "; repair or suspend the backup, then resume this operation"}
-	case p.Wait != "":
+	case p.Stuck != diag.None:
+		return move{Step: stepRequested, Pause: diag.Newf("%s%s", NothingChanged, p.Stuck).With(remedy.Do("repair or suspend the backup").Then(remedy.Resume))}
+	case p.Wait != diag.None:
 		return move{Step: stepRequested, Wait: p.Wait}
 	}
 	signed := s.Spec.CARotation
@@ -82,7 +84,7 @@ func (s Situation) startRotation() move {
 func (s Situation) takeOverRotation() move {
 	r := s.Next.Rotation
 	if earlier := core.OperationOf(s.Next, r.Operation); earlier != nil && !earlier.Phase.Over() {
-		finish(s.Decision, earlier, statefile.OperationCancelled, "continued by "+s.Op.Name)
+		finish(s.Decision, earlier, statefile.OperationCancelled, diag.New("continued by "+s.Op.Name))
 	}
 	r.Operation = s.Op.Digest
 	return s.enterPhase(r.Phase)
@@ -93,11 +95,11 @@ func (s Situation) enterPhase(phase statefile.RotationPhase) move {
 	setRotationPhase(s.Decision, phase)
 	switch phase {
 	case statefile.RotationRestart:
-		return move{Step: stepRestartPods, Wait: restartingPods}
+		return move{Step: stepRestartPods, Wait: diag.New(restartingPods)}
 	case statefile.RotationDone:
-		return move{Step: stepSnapshotAfter, Wait: "every machine has dropped the old CA"}
+		return move{Step: stepSnapshotAfter, Wait: diag.New("every machine has dropped the old CA")}
 	}
-	return move{Step: string(phase), Wait: phaseGoal(s.Next.Rotation)}
+	return move{Step: string(phase), Wait: diag.New(phaseGoal(s.Next.Rotation))}
 }
 
 func phaseGoal(r *statefile.CARotation) string {
@@ -117,8 +119,8 @@ func (s Situation) rotateMachines(r *statefile.CARotation) move {
 	}
 	p := s.rotateMachine(r, r.Machine)
 	if limit := s.In.Timing.ComeBack; !p.Done() && s.rotationAge(r) >= limit && !s.In.Stabilizing(r.Machine) {
-		return s.pauseRotation(fmt.Sprintf("%s has not finished %s within %s: %s", r.Machine, phaseGoal(r), core.FormatDuration(limit),
-			cmp.Or(p.Wait, "its config does not keep the change")))
+		return s.pauseRotation(diag.Newf("%s has not finished %s within %s: %s", r.Machine, phaseGoal(r), core.FormatDuration(limit),
+			cmp.Or(p.Wait, diag.New("its config does not keep the change"))))
 	}
 	return s.turnMove(r, p)
 }
@@ -135,16 +137,16 @@ func (s Situation) turnMove(r *statefile.CARotation, p steps.Progress) move {
 	progress := fmt.Sprintf("%s (%d of %d machines done)", phaseGoal(r), len(r.Proved), len(rotationOrder(s.Decision, r)))
 	if p.Done() {
 		r.Proved, r.Machine, r.Kubelet = slices.Sorted(slices.Values(append(r.Proved, name))), "", ""
-		return move{Step: string(r.Phase), Wait: fmt.Sprintf("%s: %s is done", progress, name)}
+		return move{Step: string(r.Phase), Wait: diag.Newf("%s: %s is done", progress, name)}
 	}
-	s.report(name, "Operating", fmt.Sprintf("%s is %s (operation %s)", name, phaseGoal(r), s.Op.Name))
+	s.report(name, "Operating", diag.Newf("%s is %s (operation %s)", name, phaseGoal(r), s.Op.Name))
 	if p.Act != nil {
 		p.Act.Why = progress + ": " + p.Act.Why
 		// ApplyMove limits a step's first call by the step's age. A phase has many calls and its own limits.
 		p.Act.Attempt = s.sent(p.Act.Kind) + 1
 		return move{Step: string(r.Phase), act: p.Act}
 	}
-	return move{Step: string(r.Phase), Wait: progress + ": " + p.Wait}
+	return move{Step: string(r.Phase), Wait: diag.Newf("%s: %s", progress, p.Wait)}
 }
 
 // rotationAge returns the time spent on the current machine or phase since the last resume.
@@ -153,7 +155,7 @@ func (s Situation) rotationAge(r *statefile.CARotation) time.Duration {
 }
 
 func (s Situation) endPhase(r *statefile.CARotation) move {
-	if why := leftBehind(s.Decision); why != "" {
+	if why := leftBehind(s.Decision); why != diag.None {
 		return s.pauseRotation(why)
 	}
 	switch {
@@ -167,11 +169,11 @@ func (s Situation) endPhase(r *statefile.CARotation) move {
 
 const safeToPause = "; the rotation is safe to leave paused"
 
-func (s Situation) pauseRotation(why string) move {
+func (s Situation) pauseRotation(why diag.Message) move {
 	if r := s.Next.Rotation; r.OlderPods != "" {
-		why += "; " + r.OlderPods
+		why = diag.Newf("%s; %s", why, r.OlderPods)
 	}
-	return move{Pause: why + safeToPause + ": repair or remove the machine, then resume this operation"}
+	return move{Pause: diag.Newf("%s%s", why, safeToPause).With(remedy.Do("repair or remove the machine"))}
 }
 
 // finishRotation removes the last trust in the old CA and takes the first snapshot without it. A
@@ -183,23 +185,24 @@ func (s Situation) finishRotation(r *statefile.CARotation) move {
 		switch result := s.In.Job(job); {
 		case result.Done:
 		case result.Failure != "" && s.rotationAge(r) >= s.In.Timing.ComeBack:
-			return move{Pause: "the controller manager, the scheduler and aggregated API servers may still accept the old CA: " + result.Failure +
-				"; fix the cause, then resume this operation"}
+			return move{Pause: diag.Newf("the controller manager, the scheduler and aggregated API servers may still accept the old CA: %s", result.Failure).
+				With(remedy.Do("fix the cause").Then(remedy.Resume))}
 		default:
-			return move{Step: stepSnapshotAfter, Wait: cmp.Or(result.Failure, "removing the old CA from the controller manager and the scheduler")}
+			return move{Step: stepSnapshotAfter, Wait: diag.New(cmp.Or(result.Failure, "removing the old CA from the controller manager and the scheduler"))}
 		}
 	}
 	p := s.rotationSnapshot("after")
-	if p.Wait != "" {
+	if p.Wait != diag.None {
 		return move{Step: stepSnapshotAfter, Wait: p.Wait}
 	}
-	done := fmt.Sprintf("rotated the %s CA on %s, and certificates from the old CA are refused; %s", bundles.RotationOf(r).Authority.Title(),
-		plural.Of(len(rotationOrder(s.Decision, r)), "machine", "machines"), finishHint(s.In.Cluster))
+	done := diag.Newf("rotated the %s CA on %s, and certificates from the old CA are refused",
+		bundles.RotationOf(r).Authority.Title(), plural.Of(len(rotationOrder(s.Decision, r)), "machine", "machines")).
+		With(finishInGit)
 	if r.OlderPods != "" {
-		done += "; " + r.OlderPods
+		done = diag.Newf("%s; %s", done, r.OlderPods)
 	}
-	if p.Stuck != "" {
-		done += "; " + p.Stuck + ": run 'ichor backup now'"
+	if p.Stuck != diag.None {
+		done = diag.Newf("%s%s", done, diag.Newf("; %s", p.Stuck).With(remedy.Run("ichor backup now")))
 	}
 	s.Next.Rotation = nil
 	return move{Step: stepSnapshotAfter, Done: done}
@@ -212,8 +215,8 @@ func (s Situation) rotationSnapshot(when string) steps.Progress {
 		return steps.Progress{}
 	}
 	p := steps.AwaitSnapshot(s.Decision, b.Metadata.Name, fmt.Sprintf("rotation:%.12s:%d:%s", s.Op.Digest, s.Op.Pause, when))
-	if p.Stuck != "" {
-		p.Stuck = fmt.Sprintf("backup %s cannot take the snapshot %s the rotation (%s)", b.Metadata.Name, when, p.Stuck)
+	if p.Stuck != diag.None {
+		p.Stuck = diag.Newf("backup %s cannot take the snapshot %s the rotation (%s)", b.Metadata.Name, when, p.Stuck)
 	}
 	return p
 }

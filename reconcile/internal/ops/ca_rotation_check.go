@@ -1,11 +1,12 @@
 package ops
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -16,38 +17,40 @@ import (
 
 // checkRotation requires the signed bundles, and that every machine that trusts the old CA can be
 // changed. One that is left out would be cut off.
-func checkRotation(s Situation) (refuse, wait string) {
+func checkRotation(s Situation) (refuse, wait diag.Message) {
 	if s.In.NextBundle.Stale {
-		return "", "reading the secrets bundles of the new commit"
+		return diag.None, diag.New("reading the secrets bundles of the new commit")
 	}
 	s.In.RequestKubernetes()
-	for _, check := range []func() string{s.checkBundles, s.checkRotatingMachines, s.checkIdle} {
-		if why := check(); why != "" {
-			return NothingChanged + why, ""
+	for _, check := range []func() diag.Message{s.checkBundles, s.checkRotatingMachines, s.checkIdle} {
+		if why := check(); why != diag.None {
+			return diag.Newf("%s%s", NothingChanged, why), diag.None
 		}
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
-func (s Situation) checkBundles() string {
+func (s Situation) checkBundles() diag.Message {
 	signed, next, cluster := signedRotation(s.Spec), s.In.NextBundle, s.In.Cluster
 	switch {
 	case s.Spec.CARotation.Confirm != cluster.Name():
-		return fmt.Sprintf("a CA rotation must have confirm: %s, the cluster's name", cluster.Name())
+		return diag.Newf("a CA rotation must have confirm: %s, the cluster's name", cluster.Name())
 	case s.Next.Rotation == nil && s.Next.Cluster.CAs[signed.Authority.Key()] == signed.To:
-		return "the machines already use the new CA; cancel this operation"
+		return diag.New("the machines already use the new CA").With(remedy.Cancel)
 	case next.Problem != "":
-		return next.Problem
+		return diag.New(next.Problem)
 	case next.Rotation == talos.Rotation{}:
-		return fmt.Sprintf("commit %.12s has no next secrets bundle (%s); merge it, then resume this operation", cluster.Commit, cluster.Object.Spec.NextSecrets().File)
+		return diag.Newf("commit %.12s has no next secrets bundle (%s)", cluster.Commit, cluster.Object.Spec.NextSecrets().File).
+			With(remedy.Edit("merge it").Then(remedy.Resume))
 	case next.Rotation != signed:
-		return fmt.Sprintf("the bundles in Git rotate the %s CA from %.12s to %.12s, which is not what was signed; cancel this operation and sign a new one",
-			next.Rotation.Authority.Title(), next.Rotation.From, next.Rotation.To)
+		return diag.Newf("the bundles in Git rotate the %s CA from %.12s to %.12s, which is not what was signed",
+			next.Rotation.Authority.Title(), next.Rotation.From, next.Rotation.To).
+			With(remedy.Cancel.Then(remedy.Do("sign a new one")))
 	}
-	return ""
+	return diag.None
 }
 
-func (s Situation) checkRotatingMachines() string {
+func (s Situation) checkRotatingMachines() diag.Message {
 	signed := signedRotation(s.Spec)
 	// The effects of an unfinished rotation must not prevent its completion.
 	mustBeHealthy := signed.Authority == talos.AuthorityKubernetes && s.Next.Rotation == nil
@@ -57,7 +60,7 @@ func (s Situation) checkRotatingMachines() string {
 		seen, observed := s.In.Observed(name)
 		switch {
 		case observed && seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == seen.Fingerprint:
-			return name + " is being installed; resume this operation once it is Ready"
+			return diag.Newf("%s is being installed", name).With(remedy.Resume.When("once it is Ready"))
 		case switching(s.Decision): // The pods must not wait for a machine that is down.
 			continue
 		case !rotates(s.Decision, name) && (observed || memory.Removed || !m.Spec.Approved):
@@ -65,35 +68,36 @@ func (s Situation) checkRotatingMachines() string {
 		}
 		seen, _, why := s.rotatable(signed, name)
 		switch {
-		case why != "":
-			return why + "; every machine must take part, so repair or remove it, then resume this operation"
+		case why != diag.None:
+			return diag.Newf("%s; every machine must take part", why).With(remedy.Do("repair or remove it").Then(remedy.Resume))
 		case s.Next.Rotation == nil && (unsettledConfig(seen) || memory.StagedDigest != ""):
 			return stagedConfig(name, memory)
 		case signed.Authority == talos.AuthorityKubernetes && seen.APIServer.Blocked:
-			return fmt.Sprintf("the agent cannot connect to the API server on %s, so it could not verify the new CA; allow the agent through the firewall", name)
+			return diag.Newf("the agent cannot connect to the API server on %s, so it could not verify the new CA", name).
+				With(remedy.Do("allow the agent through the firewall"))
 		case mustBeHealthy && seen.ServingCertificate == talos.No:
 			return unapproved(name)
 		case mustBeHealthy && !core.RunsReady(seen):
-			return fmt.Sprintf("%s is not Ready: %s", name, core.Unhealthy(s.In, s.Next, name))
+			return diag.Newf("%s is not Ready: %s", name, core.Unhealthy(s.In, s.Next, name))
 		}
 	}
 	if view := s.In.Kubernetes; view != nil && view.Problem != "" && mustBeHealthy {
-		return view.Problem
+		return diag.New(view.Problem)
 	}
 	return leftBehind(s.Decision)
 }
 
-func (s Situation) checkIdle() string {
+func (s Situation) checkIdle() diag.Message {
 	if s.Next.Rotation == nil && (len(s.Wanted) == 0 || !core.Bootstrapped(s.Next)) {
-		return "etcd is not bootstrapped yet"
+		return diag.New("etcd is not bootstrapped yet")
 	}
 	if s.Next.Rotation == nil && s.Etcd.ReadOnly() { // A rotation would hold a larger quota.
-		return s.Etcd.DescribeAlarms() + "; " + core.SeeStatus(s.In) + "; then resume this operation"
+		return diag.New(s.Etcd.DescribeAlarms()).With(core.SeeStatus.Then(remedy.Resume))
 	}
-	if c := activity.Check(s.Next, activity.Stops, activity.Of(s.Spec.Kind, ""), s.Op); c.Why != "" {
-		return c.Why + ", then resume this operation"
+	if c := activity.Check(s.Next, activity.Stops, activity.Of(s.Spec.Kind, ""), s.Op); c.Why != diag.None {
+		return c.Why
 	}
-	return ""
+	return diag.None
 }
 
 // rotates reports whether a machine in Git has, or may have, a config.
@@ -126,8 +130,8 @@ func rotationOrder(d *steps.Decision, r *statefile.CARotation) []string {
 	return append(controlPlanes, workers...)
 }
 
-// leftBehind describes members of the cluster that Git does not declare, or returns "".
-func leftBehind(d *steps.Decision) string {
+// leftBehind describes members of the cluster that Git does not declare, or returns diag.None.
+func leftBehind(d *steps.Decision) diag.Message {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(d.Next.Machines)) {
 		if memory := d.Next.Machines[name]; d.In.Cluster.Machine(name) == nil && memory.Managed && !memory.Removed {
@@ -145,7 +149,8 @@ func leftBehind(d *steps.Decision) string {
 		}
 	}
 	if len(names) == 0 {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("the rotation would cut off machines that are not in Git (%s); declare or remove them first", strings.Join(names, ", "))
+	return diag.Newf("the rotation would cut off machines that are not in Git (%s)", strings.Join(names, ", ")).
+		With(remedy.Edit("declare or remove them first"))
 }

@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/talos"
@@ -43,7 +45,7 @@ func describeRotation(d *description) {
 	} else {
 		d.warn("the cluster has no active backup, so no snapshot is taken")
 	}
-	d.step("afterwards, %s", finishHint(d.cluster))
+	d.step("afterwards, %s", remedy.Renderer{Cluster: d.cluster.Name()}.Text(finishInGit))
 	if signed.Authority == talos.AuthorityKubernetes {
 		d.warn("every kubeconfig with a client certificate stops working; one with a token only needs the new CA")
 		d.warn("a kubelet with a CA-signed serving certificate needs a new one approved in drop; with a VIP, the endpoint is then down while its holder's API server restarts")
@@ -68,17 +70,18 @@ func (d *description) rotationBlockers(signed talos.Rotation) {
 	}
 	switch r, current := d.state.Rotation, d.state.Cluster.CAs[signed.Authority.Key()]; {
 	case r != nil && bundles.RotationOf(r) != signed:
-		d.block("another rotation is unfinished (the %s CA, to %.12s); restore its secrets bundles in Git", bundles.RotationOf(r).Authority.Title(), r.To)
+		d.refuse(diag.Newf("another rotation is unfinished (the %s CA, to %.12s)", bundles.RotationOf(r).Authority.Title(), r.To).
+			With(remedy.Edit("restore its secrets bundles in Git")))
 	case r != nil:
 	case current == signed.To:
-		d.block("the machines already use the new CA; %s", finishHint(d.cluster))
+		d.refuse(diag.New("the machines already use the new CA").With(finishInGit))
 	case current != signed.From:
 		d.block("the machines use the %s CA %.12s, and the secrets bundle in Git has %.12s", signed.Authority.Title(), current, signed.From)
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.state.Machines)) {
 		m := d.state.Machines[name]
 		if reason.Status.Of(m.Ready.Reason).Is(reason.BlocksRotation) || m.Ready.Reason == "Unmanaged" && m.Managed && !m.Removed {
-			d.block("every machine must take part, but %s", m.Ready.Message)
+			d.block("every machine must take part, but %s", m.Ready.Diagnose())
 		}
 	}
 }

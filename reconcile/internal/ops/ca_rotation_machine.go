@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -16,20 +18,20 @@ import (
 const factStage = "stage"
 
 // rotatable returns a machine's observation and stage, or why its CAs cannot be changed now.
-func (s Situation) rotatable(rotation talos.Rotation, name string) (seen core.Seen, at talos.CAStage, why string) {
+func (s Situation) rotatable(rotation talos.Rotation, name string) (seen core.Seen, at talos.CAStage, why diag.Message) {
 	m := s.In.Cluster.Machine(name)
 	if v := s.Excluded(m); !v.None() {
 		return seen, at, v.Message
 	}
-	if seen, why = s.CheckManaged(m); why != "" {
+	if seen, why = s.CheckManaged(m); why != diag.None {
 		return seen, at, why
 	}
 	at, known := rotation.StageOf(seen.Active)
 	switch {
 	case !known:
-		why = fmt.Sprintf("the config of %s has a %s CA that is in neither secrets bundle", name, rotation.Authority.Title())
+		why = diag.Newf("the config of %s has a %s CA that is in neither secrets bundle", name, rotation.Authority.Title())
 	case seen.BootID == "" || seen.Stage != "running" && seen.Stage != "booting":
-		why = fmt.Sprintf("%s is %s", name, cmp.Or(seen.Stage, "not running"))
+		why = diag.Newf("%s is %s", name, cmp.Or(seen.Stage, "not running"))
 	}
 	return seen, at, why
 }
@@ -39,11 +41,13 @@ func unsettledConfig(seen core.Seen) bool {
 	return seen.Config.Persistent != "" && seen.Config.Persistent != seen.Config.Active
 }
 
-func stagedConfig(name string, memory *statefile.MachineState) string {
+func stagedConfig(name string, memory *statefile.MachineState) diag.Message {
 	if core.MemberWasRemoved(memory) { // It would not be Ready after a reboot.
-		return fmt.Sprintf("a config is staged on %s, whose etcd member was removed; let it rejoin first, as its status describes", name)
+		return diag.Newf("a config is staged on %s, whose etcd member was removed", name).
+			With(remedy.Do("let it rejoin first, as its status describes"))
 	}
-	return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor node reboot %s' first", name, name)
+	return diag.Newf("a config is staged or being tried on %s", name).
+		With(remedy.Run("ichor node reboot %s", name).When("if it is staged"))
 }
 
 // betweenMachines reports whether the system pods work, and no machine has a change that is still
@@ -57,7 +61,7 @@ func betweenMachines(s Situation) bool {
 		return true
 	}
 	_, at, why := s.rotatable(bundles.RotationOf(r), r.Machine)
-	return why != "" || at < bundles.StageOf(r.Phase)
+	return why != diag.None || at < bundles.StageOf(r.Phase)
 }
 
 // stillProved reports whether a machine has completed the phase and shows it in this observation.
@@ -66,7 +70,7 @@ func (s Situation) stillProved(r *statefile.CARotation, name string) bool {
 		return false
 	}
 	seen, at, why := s.rotatable(bundles.RotationOf(r), name)
-	return why == "" && at >= bundles.StageOf(r.Phase) && !unsettledConfig(seen)
+	return why == diag.None && at >= bundles.StageOf(r.Phase) && !unsettledConfig(seen)
 }
 
 // rotateMachine changes a machine's CAs, verifies them and makes sure that they are stored. Each
@@ -74,7 +78,7 @@ func (s Situation) stillProved(r *statefile.CARotation, name string) bool {
 func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Progress {
 	rotation, stage := bundles.RotationOf(r), bundles.StageOf(r.Phase)
 	seen, at, why := s.rotatable(rotation, name)
-	if why != "" {
+	if why != diag.None {
 		return steps.Progress{Wait: why}
 	}
 	kubernetes, controlPlane := rotation.Authority == talos.AuthorityKubernetes, core.IsControlPlane(s.In.Cluster.Machine(name))
@@ -89,7 +93,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 	case !kubernetes: // Talos rolls back a change that locks the agent out.
 		return steps.Progress{Act: call(core.ActTryCAs, stage, "trying the change on "+name)}
 	default:
-		if why := s.apiServerNeeded(name); why != "" && controlPlane {
+		if why := s.apiServerNeeded(name); why != diag.None && controlPlane {
 			return steps.Progress{Wait: why}
 		}
 		r.Kubelet = core.StartedFact(seen.Services, "kubelet")
@@ -97,7 +101,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 	}
 	if kubernetes {
 		if why := s.kubeletUnproved(r, name, seen, controlPlane); why != "" {
-			return steps.Progress{Wait: why}
+			return steps.Progress{Wait: diag.New(why)}
 		}
 	}
 	if kubernetes && stage == talos.CADrop && seen.ServingCertificate == talos.No {
@@ -110,7 +114,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 			proof.Port = seen.Active.K8sAPIServerConfig().APIPort()
 		}
 		if result := s.In.Job(*proof); !result.Done {
-			return steps.Progress{Wait: cmp.Or(result.Failure, "verifying "+name+" on new connections")}
+			return steps.Progress{Wait: diag.New(cmp.Or(result.Failure, "verifying "+name+" on new connections"))}
 		}
 	}
 	if seen.Config.Persistent != seen.Config.Active { // After a boot, Talos does not show what is stored.
@@ -119,18 +123,18 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 	return steps.Progress{}
 }
 
-// apiServerNeeded returns why a control plane's API server must not restart now, or "". While pods are
+// apiServerNeeded returns why a control plane's API server must not restart now, or diag.None. While pods are
 // cut off, one other server that has proved the new CA is enough.
-func (s Situation) apiServerNeeded(name string) string {
+func (s Situation) apiServerNeeded(name string) diag.Message {
 	if switching(s.Decision) && slices.ContainsFunc(s.Wanted, func(other string) bool { return other != name && servesNewCA(s.Decision, other) }) {
-		return ""
+		return diag.None
 	}
 	return core.OtherAPIServerDown(s.In, s.Next, s.Wanted, name)
 }
 
-func unapproved(name string) string {
-	return fmt.Sprintf("the kubelet on %s has no serving certificate; find its request with 'kubectl get csr', "+
-		"and repair the approver or run 'kubectl certificate approve' on it", name)
+func unapproved(name string) diag.Message {
+	return diag.Newf("the kubelet on %s has no serving certificate", name).
+		With(remedy.Run("kubectl get csr").As("find its request").Then(remedy.Do("repair the approver, or approve the request")))
 }
 
 // kubeletUnproved returns "" once the kubelet has restarted and the API server has accepted it.
@@ -168,9 +172,9 @@ func resolveCAs(s Situation, intent statefile.Intent) steps.Outcome {
 		if memory.ConfigDigest = seen.Config.Active; stored {
 			memory.PersistentDigest = seen.Config.Active
 		}
-		return steps.Done("its config has the CAs")
+		return steps.Done(diag.New("its config has the CAs"))
 	case steps.Elapsed(s.In, s.Next, intent, s.In.Timing.Call):
 		return steps.TimedOut("its config does not show the CAs")
 	}
-	return steps.Waiting(s.Op.Message)
+	return steps.Waiting(s.Op.Diagnose())
 }

@@ -11,8 +11,8 @@ import (
 
 func TestStagedConfig_NoRebootForRemovedMember(t *testing.T) {
 	memory := &statefile.MachineState{}
-	require.Contains(t, stagedConfig("cp-3", memory), "'ichor node reboot cp-3'")
+	require.Contains(t, stagedConfig("cp-3", memory).String(), "'ichor node reboot cp-3'")
 	memory.Conditions = []statefile.Condition{{Type: core.ConditionMemberRemoved, Status: true}}
-	require.Contains(t, stagedConfig("cp-3", memory), "let it rejoin first")
-	require.NotContains(t, stagedConfig("cp-3", memory), "reboot")
+	require.Contains(t, stagedConfig("cp-3", memory).String(), "let it rejoin first")
+	require.NotContains(t, stagedConfig("cp-3", memory).String(), "reboot")
 }

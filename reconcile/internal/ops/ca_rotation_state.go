@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -79,9 +81,7 @@ func rotated(d *steps.Decision) bool {
 	return r.To != "" && d.Next.Cluster.CAs[r.Authority.Key()] == r.To
 }
 
-func finishHint(c core.Cluster) string {
-	return fmt.Sprintf("run 'ichor secrets rotate --finish --cluster %s' and merge the result", c.Name())
-}
+var finishInGit = remedy.Run("ichor secrets rotate --finish").Then(remedy.Do("merge the result"))
 
 // RotationVerdict returns the status of a cluster whose CA is being rotated, or the zero Verdict.
 func RotationVerdict(d *steps.Decision) core.Verdict {
@@ -96,25 +96,26 @@ func RotationVerdict(d *steps.Decision) core.Verdict {
 	}
 	switch {
 	case op != nil && op.Phase == statefile.OperationPaused:
-		why := op.FailureReason
+		why := op.Failure()
 		if switching(d) { // Earlier releases paused here, and called it safe.
-			why, _, _ = strings.Cut(why, safeToPause)
+			cause, _, _ := strings.Cut(why.Cause(), safeToPause)
+			why = why.WithCause(cause)
 		}
-		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and %s: %s; to continue, run '%s'",
-			ca, r.Phase, waiting, why, core.ResumeCommand(d.In.Cluster.Name(), op))
+		return core.Verdictf("OperationPaused", "the rotation of the %s CA is paused in phase %s, and %s: %s", ca, r.Phase, waiting, why).
+			With(core.Resume(op).When("to continue"))
 	case op != nil:
-		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Message)
+		return core.Verdictf("RotatingCA", "operation %s: %s", op.Name, op.Diagnose())
 	}
-	return core.Verdictf("RotationUnfinished", "a rotation of the %s CA stopped in phase %s, and %s; "+
-		"to continue, run 'ichor cluster rotate-ca %s --confirm %[4]s'", ca, r.Phase, waiting, name)
+	return core.Verdictf("RotationUnfinished", "a rotation of the %s CA stopped in phase %s, and %s", ca, r.Phase, waiting).
+		With(remedy.Run("ichor cluster rotate-ca %s --confirm %s", name, name).When("to continue"))
 }
 
-// RotationReminder returns what is left to do in Git after a rotation, or "".
-func RotationReminder(d *steps.Decision) string {
+// RotationReminder returns what is left to do in Git after a rotation, or diag.None.
+func RotationReminder(d *steps.Decision) diag.Message {
 	if d.Next.Rotation != nil || d.In.NextBundle.Stale || !rotated(d) {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("the %s CA was rotated: %s", d.In.NextBundle.Rotation.Authority.Title(), finishHint(d.In.Cluster))
+	return diag.Newf("the %s CA was rotated", d.In.NextBundle.Rotation.Authority.Title()).With(finishInGit)
 }
 
 // cancelRotation lets a rotation only go forward once a machine may use the new CA.

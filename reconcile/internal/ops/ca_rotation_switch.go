@@ -2,12 +2,13 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -54,7 +55,9 @@ func servesNewCA(d *steps.Decision, name string) bool {
 // switchControlPlanes finishes the phase issue. The workers have completed it already.
 func (s Situation) switchControlPlanes(r *statefile.CARotation) move {
 	if s.Op.FailureReason != "" {
-		r.Failure, r.Since, s.Op.FailureReason = s.Op.FailureReason, s.In.Timestamp(), ""
+		r.Failure = s.Op.FailureReason
+		r.Since = s.In.Timestamp()
+		s.Op.SetFailure(diag.None)
 	}
 	pending := slices.DeleteFunc(rotatingControlPlanes(s.Decision), func(name string) bool {
 		at, known := observedStage(s.Decision, name)
@@ -66,15 +69,15 @@ func (s Situation) switchControlPlanes(r *statefile.CARotation) move {
 	if name := s.nextToSwitch(r, pending); name != "" {
 		s.startTurn(r, name)
 	}
-	p := steps.Progress{Wait: r.Failure}
+	p := steps.Progress{Wait: diag.New(r.Failure)}
 	if r.Failure == "" {
 		p = s.rotateMachine(r, r.Machine)
 	}
 	if p.Act != nil && s.rotationAge(r) >= s.In.Timing.ComeBack {
 		r.Failure, r.Since = "the config of "+r.Machine+" does not keep the change", s.In.Timestamp()
-		p = steps.Progress{Wait: r.Failure}
+		p = steps.Progress{Wait: diag.New(r.Failure)}
 	}
-	if p.Wait == "" || !s.turnStalled(r) {
+	if p.Wait == diag.None || !s.turnStalled(r) {
 		return s.turnMove(r, p)
 	}
 	pods := "no API server serves the new CA yet"
@@ -85,8 +88,8 @@ func (s Situation) switchControlPlanes(r *statefile.CARotation) move {
 		}
 	}
 	s.allowRepairs()
-	return move{Step: string(r.Phase), Wait: fmt.Sprintf("%s has not finished %s (%s); %s; repair or remove %[1]s, and the rotation continues by itself",
-		r.Machine, phaseGoal(r), p.Wait, pods)}
+	return move{Step: string(r.Phase), Wait: diag.Newf("%s has not finished %s (%s); %s", r.Machine, phaseGoal(r), p.Wait, pods).
+		With(remedy.Do("repair or remove %s, and the rotation continues by itself", r.Machine))}
 }
 
 // allowRepairs releases the cluster lock until the next pass.
@@ -95,7 +98,7 @@ func (s Situation) allowRepairs() { core.ReleaseLock(s.Next, core.OperationLock(
 // turnStalled reports whether the current control plane should no longer hold up the others.
 func (s Situation) turnStalled(r *statefile.CARotation) bool {
 	limit := s.In.Timing.ComeBack
-	if _, _, why := s.rotatable(bundles.RotationOf(r), r.Machine); why != "" {
+	if _, _, why := s.rotatable(bundles.RotationOf(r), r.Machine); why != diag.None {
 		limit = s.In.Timing.Patience
 	}
 	return r.Failure != "" || s.rotationAge(r) >= limit
@@ -137,14 +140,14 @@ func (s Situation) restartForRotation(r *statefile.CARotation) move {
 	result, _ := s.restartPods(r.To)
 	if result.Failure != "" {
 		s.allowRepairs()
-		return move{Step: stepRestartPods, Wait: "system pods that have not restarted are cut off from the API: " + result.Failure +
-			"; fix the cause, and the rotation continues by itself"}
+		return move{Step: stepRestartPods, Wait: diag.Newf("system pods that have not restarted are cut off from the API: %s", result.Failure).
+			With(remedy.Do("fix the cause, and the rotation continues by itself"))}
 	}
 	if !result.Done {
-		return move{Step: stepRestartPods, Wait: restartingPods}
+		return move{Step: stepRestartPods, Wait: diag.New(restartingPods)}
 	}
 	r.OlderPods = result.Output
-	if why := leftBehind(s.Decision); why != "" {
+	if why := leftBehind(s.Decision); why != diag.None {
 		return s.pauseRotation(why)
 	}
 	return s.enterPhase(statefile.RotationDrop)
@@ -158,7 +161,7 @@ func finishUnattended(d *steps.Decision) {
 	}
 	r, declared := d.Next.Rotation, d.In.NextBundle.Rotation
 	if r == nil {
-		if declared.Authority == talos.AuthorityKubernetes && RotationReminder(d) != "" {
+		if declared.Authority == talos.AuthorityKubernetes && RotationReminder(d) != diag.None {
 			d.In.Job(pruneClientCAs(declared.To, declared.From))
 		}
 		return

@@ -2,11 +2,12 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -23,10 +24,10 @@ type clusterShutdown struct {
 
 // checkClusterShutdown requires the signed machines, all of which Ichor may change. It does not
 // require health: a power cut will not wait for that.
-func checkClusterShutdown(s Situation) (refuse, wait string) {
+func checkClusterShutdown(s Situation) (refuse, wait diag.Message) {
 	machines := core.ShutdownMachines(s.In.Cluster, s.Next)
-	if why := cmp.Or(otherMachines(*s.Spec.Shutdown, machines), StateInside(s.In.Cluster, s.In.StateEndpoint, s.Next.AgentOn != "")); why != "" {
-		return why, ""
+	if why := cmp.Or(otherMachines(*s.Spec.Shutdown, machines), StateInside(s.In.Cluster, s.In.StateEndpoint, s.Next.AgentOn != "")); why != diag.None {
+		return why, diag.None
 	}
 	responds := false
 	for _, name := range slices.Sorted(maps.Keys(machines)) {
@@ -34,35 +35,38 @@ func checkClusterShutdown(s Situation) (refuse, wait string) {
 		if !ok || seen.Mode != talos.ModeConfigured || s.Next.Machines[name].Removed {
 			continue
 		}
-		if why := s.mayNotStop(name, seen); why != "" {
-			return why, ""
+		if why := s.mayNotStop(name, seen); why != diag.None {
+			return why, diag.None
 		}
 		responds = true
 	}
 	if !responds {
 		// Waiting would shut the cluster down as soon as its power returns.
-		return "no configured machine responds; cancel if the cluster is already off, or repair the agent's network and resume", ""
+		return diag.New("no configured machine responds").
+			With(remedy.Do("repair the agent's network").Then(remedy.Resume), remedy.Cancel.When("if the cluster is already off")), diag.None
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
-// mayNotStop returns why Ichor must not shut down a machine that responds, or "".
-func (s Situation) mayNotStop(name string, seen core.Seen) string {
+// mayNotStop returns why Ichor must not shut down a machine that responds, or diag.None.
+func (s Situation) mayNotStop(name string, seen core.Seen) diag.Message {
 	if m := s.In.Cluster.Machine(name); m != nil {
 		if _, paused := core.Paused(m.Metadata); paused {
-			return fmt.Sprintf("%s is paused in Git; remove its %s annotation, or power it off yourself", name, schema.AnnotationPaused)
+			return diag.Newf("%s is paused in Git", name).
+				With(remedy.Edit("remove its %s annotation, or power it off yourself", schema.AnnotationPaused))
 		}
 	}
 	if memory := s.Next.Machines[name]; !memory.Managed || !steps.Marked(s.In, memory, seen.Config.Owner) {
-		return fmt.Sprintf("%s is not managed by this agent; run 'ichor node adopt %s', or power it off yourself", name, name)
+		return diag.Newf("%s is not managed by this agent", name).
+			With(remedy.Run("ichor node adopt %s", name), remedy.Do("power it off yourself"))
 	}
-	return ""
+	return diag.None
 }
 
-// otherMachines describes how the signed machines differ from the cluster's, or returns "".
-func otherMachines(signed schema.ShutdownOperation, machines map[string]string) string {
+// otherMachines describes how the signed machines differ from the cluster's, or returns diag.None.
+func otherMachines(signed schema.ShutdownOperation, machines map[string]string) diag.Message {
 	if signed.Names(machines) {
-		return ""
+		return diag.None
 	}
 	detail := ""
 	if signed.Digest == "" {
@@ -71,7 +75,8 @@ func otherMachines(signed schema.ShutdownOperation, machines map[string]string) 
 		slices.Sort(names)
 		detail = " in " + someOf(slices.Compact(names))
 	}
-	return fmt.Sprintf("the signed machines differ from the cluster's%s; cancel this operation and run 'ichor cluster shutdown' again with --state", detail)
+	return diag.Newf("the signed machines differ from the cluster's%s", detail).
+		With(remedy.Cancel.Then(remedy.Run("ichor cluster shutdown CLUSTER").As("sign a new one, with access to the state,")))
 }
 
 // runClusterShutdown advances a cluster shutdown. No other reconciliation runs meanwhile.
@@ -110,11 +115,11 @@ func shutdownStatus(in *core.Input, op *statefile.OperationState) (core.Verdict,
 	}
 	switch op.Phase {
 	case statefile.OperationShutDown:
-		return core.Verdictf("ShutDown", "%s: %s", op.Name, op.Message), verdicts
+		return core.Verdictf("ShutDown", "%s: %s", op.Name, op.Diagnose()), verdicts
 	case statefile.OperationPaused:
-		return core.Verdictf("OperationPaused", "the shutdown %s is paused, and nothing else runs until it is resumed or cancelled: %s", op.Name, op.FailureReason), verdicts
+		return core.Verdictf("OperationPaused", "the shutdown %s is paused, and nothing else runs until it is resumed or cancelled: %s", op.Name, op.Failure()), verdicts
 	}
-	return core.Verdictf("ShuttingDown", "%s: %s", op.Name, op.Message), verdicts
+	return core.Verdictf("ShuttingDown", "%s: %s", op.Name, op.Diagnose()), verdicts
 }
 
 func nextClusterShutdown(s Situation) move {
@@ -122,7 +127,7 @@ func nextClusterShutdown(s Situation) move {
 		return s.failing("")
 	}
 	if s.sent(core.ActShutdown) == 0 && s.Op.Phase == statefile.OperationRunning {
-		if why, _ := checkClusterShutdown(s); why != "" {
+		if why, _ := checkClusterShutdown(s); why != diag.None {
 			return move{Pause: why}
 		}
 		if s.Op.Shutdown == nil || s.Op.Shutdown.Pause != s.Op.Pause {
@@ -130,22 +135,22 @@ func nextClusterShutdown(s Situation) move {
 		}
 	}
 	if s.Op.Shutdown == nil {
-		return move{Pause: "the state has no record of this shutdown's progress; cancel it"}
+		return move{Pause: diag.New("the state has no record of this shutdown's progress").With(remedy.Cancel)}
 	}
 	c := clusterShutdown{s, s.Op.Shutdown}
 	c.refresh()
 	if c.Op.Phase == statefile.OperationShutDown {
 		return c.awaitReturn()
 	}
-	if why := c.restarted(); why != "" {
+	if why := c.restarted(); why != diag.None {
 		return move{Pause: why}
 	}
 	if !c.Prepared {
 		m := c.snapshot()
-		if m.Done == "" {
+		if m.Done == diag.None {
 			return m
 		}
-		c.Prepared, c.Note = true, m.Done
+		c.Prepared, c.Note = true, m.Done.String()
 	}
 	return c.stop()
 }
@@ -185,21 +190,21 @@ func (c clusterShutdown) snapshot() move {
 	waited := c.Op.Step == stepRequested
 	switch {
 	case b == nil:
-		return move{Done: "no snapshot was taken, because the cluster has no active backup"}
+		return move{Done: diag.New("no snapshot was taken, because the cluster has no active backup")}
 	case !c.Etcd.Known && c.Op.Sent[stepRequested] <= c.Op.Pause:
 		if waited && c.Since() >= c.In.Timing.Patience {
-			return move{Done: "no snapshot was taken, because etcd did not respond"}
+			return move{Done: diag.New("no snapshot was taken, because etcd did not respond")}
 		}
-		return move{Step: stepRequested, Wait: "waiting for etcd, to take a snapshot"}
+		return move{Step: stepRequested, Wait: diag.New("waiting for etcd, to take a snapshot")}
 	}
 	sub := c.Situation
 	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: schema.NameRef{Name: b.Metadata.Name}}
 	m := nextBackup(sub)
-	if memory := c.In.State.Backups[b.Metadata.Name]; m.Wait != "" && waited && c.Since() >= c.In.Timing.ComeBack && (memory == nil || memory.Attempt == nil) {
-		m.Pause, m.Wait = m.Wait, ""
+	if memory := c.In.State.Backups[b.Metadata.Name]; m.Wait != diag.None && waited && c.Since() >= c.In.Timing.ComeBack && (memory == nil || memory.Attempt == nil) {
+		m.Pause, m.Wait = m.Wait, diag.None
 	}
-	if m.Pause != "" {
-		m.Pause = "no machine was stopped: " + m.Pause + "; repair or suspend the backup, then resume"
+	if m.Pause != diag.None {
+		m.Pause = diag.Newf("no machine was stopped: %s", m.Pause).With(remedy.Do("repair or suspend the backup").Then(remedy.Resume))
 	}
 	return m
 }

@@ -1,26 +1,28 @@
 package ops
 
 import (
-	"fmt"
 	"maps"
 	"net/url"
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
 
-// StateInside returns why the state backend at host would stop with the cluster, or "". Service
+// StateInside returns why the state backend at host would stop with the cluster, or diag.None. Service
 // names and networks repeat across clusters, so they count only if the agent runs in this one.
-func StateInside(c core.Cluster, host string, agentInside bool) string {
+func StateInside(c core.Cluster, host string, agentInside bool) diag.Message {
 	is := validate.Inside(&schema.Fleet{Clusters: []*schema.TalosCluster{c.Object}, Machines: c.Machines}, host)
 	if is == "" || !agentInside && !isAddressOf(c, host) {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("the state backend (%s) is %s, so it would stop halfway through the shutdown; move the state outside the cluster", host, is)
+	return diag.Newf("the state backend (%s) is %s, so it would stop halfway through the shutdown", host, is).
+		With(remedy.Do("move the state outside the cluster"))
 }
 
 // isAddressOf reports whether an endpoint is at one of the cluster's own addresses.
@@ -37,7 +39,7 @@ func isAddressOf(c core.Cluster, endpoint string) bool {
 
 func describeClusterShutdown(d *description) {
 	machines := core.ShutdownMachines(d.cluster, d.state)
-	if why := otherMachines(*d.spec.Shutdown, machines); why != "" {
+	if why := otherMachines(*d.spec.Shutdown, machines); why != diag.None {
 		d.block("%s", why)
 	}
 	if b := steps.ActiveBackup(d.cluster); b != nil {
@@ -88,7 +90,7 @@ func (d *description) shutdownGroups(machines map[string]string) (workers, contr
 			d.warn("%s is not managed yet: in maintenance mode it stays on, and otherwise it pauses the operation", name)
 		case m != nil:
 			if _, paused := core.Paused(m.Metadata); paused {
-				d.block("%s is paused in Git; remove its %s annotation", name, schema.AnnotationPaused)
+				d.refuse(diag.Newf("%s is paused in Git", name).With(remedy.Edit("remove its %s annotation", schema.AnnotationPaused)))
 			}
 		}
 		switch {

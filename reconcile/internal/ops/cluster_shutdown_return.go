@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -40,12 +42,13 @@ func offMessage(c *statefile.ClusterShutdown) string {
 // wait for those that were down before, since that would keep backups and alerts suspended.
 func (c clusterShutdown) awaitReturn() move {
 	var stopped, back int
-	var missing, unhealthy string
+	var missing string
+	var unhealthy diag.Message
 	for n := range c.Machines {
 		m := &c.Machines[n]
 		seen, ok := c.In.Observed(m.Name)
 		if ok && m.BootID != "" && seen.BootID == m.BootID {
-			if why := c.stillRuns(m, seen); why != "" {
+			if why := c.stillRuns(m, seen); why != diag.None {
 				return move{Pause: why}
 			}
 		}
@@ -60,21 +63,22 @@ func (c clusterShutdown) awaitReturn() move {
 		stopped++
 	}
 	if back == 0 {
-		return move{Step: statefile.ShutdownOff, rest: offMessage(c.ClusterShutdown)}
+		return move{Step: statefile.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
 	}
 	for _, m := range c.Machines {
-		if m.Sent && missing == "" && unhealthy == "" {
+		if m.Sent && missing == "" && unhealthy == diag.None {
 			unhealthy = c.notHealthy(m)
 		}
 	}
 	count := plural.Of(stopped, "machine", "machines")
-	if why := cmp.Or(missing, unhealthy); why != "" {
-		return move{Step: statefile.ShutdownReturning, rest: fmt.Sprintf("%d of %s restarted, and %s; to stop waiting, run 'ichor operation cancel %s'", back, count, why, c.Op.Name)}
+	if why := cmp.Or(diag.New(missing), unhealthy); why != diag.None {
+		return move{Step: statefile.ShutdownReturning, rest: diag.Newf("%d of %s restarted, and %s", back, count, why).
+			With(remedy.Run("ichor operation cancel %s", c.Op.Name).When("to stop waiting"))}
 	}
 	if c.Etcd.ReadOnly() { // Kubernetes cannot confirm that the machines are Ready.
-		return move{Step: statefile.ShutdownReturning, Done: fmt.Sprintf("the cluster is back: %s restarted, but %s", count, c.Etcd.DescribeAlarms())}
+		return move{Step: statefile.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted, but %s", count, c.Etcd.DescribeAlarms())}
 	}
-	return move{Step: statefile.ShutdownReturning, Done: fmt.Sprintf("the cluster is back: %s restarted and Ready, and %s", count, core.CountMembers(c.Etcd))}
+	return move{Step: statefile.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted and Ready, and %s", count, core.CountMembers(c.Etcd))}
 }
 
 // ReportReturn updates the status of a cluster shutdown whose machines have restarted while no agent runs.
@@ -98,33 +102,34 @@ func ReportReturn(in *core.Input, s *statefile.State) {
 	if back == 0 {
 		return
 	}
-	remedy := "run 'ichor apply' to complete the operation"
+	complete := remedy.Apply.As("complete the operation")
 	if back < stopped {
-		remedy = "once all are on, " + remedy
+		complete = complete.When("once all are on")
 	}
 	op.Step = statefile.ShutdownReturning
-	op.Message = fmt.Sprintf("%d of %s restarted; %s", back, plural.Count(stopped, "machine"), remedy)
-	s.Ready.Message = op.Name + ": " + op.Message
+	op.SetMessage(diag.Newf("%d of %s restarted", back, plural.Count(stopped, "machine")).With(complete))
+	s.Ready.SetMessage(diag.Newf("%s: %s", op.Name, op.Diagnose()))
 }
 
-// stillRuns returns why a machine in its old boot contradicts the phase ShutDown, or "". The
+// stillRuns returns why a machine in its old boot contradicts the phase ShutDown, or diag.None. The
 // agent's own machine may still be stopping.
-func (c clusterShutdown) stillRuns(m *statefile.ShutdownMachine, seen core.Seen) string {
+func (c clusterShutdown) stillRuns(m *statefile.ShutdownMachine, seen core.Seen) diag.Message {
 	if m.Off && !steps.GoingDown(seen.Stage) || c.Since() >= c.In.Timing.Return {
-		return fmt.Sprintf("%s has not shut down: it responds with its old boot ID; resume to continue shutting down, or cancel", m.Name)
+		return diag.Newf("%s has not shut down: it responds with its old boot ID", m.Name).
+			With(remedy.Resume.When("to continue shutting down"), remedy.Cancel)
 	}
 	return c.ignoredCall(m)
 }
 
-// notHealthy returns what a restarted machine still lacks, or "".
-func (c clusterShutdown) notHealthy(m statefile.ShutdownMachine) string {
+// notHealthy returns what a restarted machine still lacks, or diag.None.
+func (c clusterShutdown) notHealthy(m statefile.ShutdownMachine) diag.Message {
 	if c.Next.Bootstrap == nil || c.controlPlane(m.Name) && c.Etcd.Known && !c.Etcd.IsVoter(m.Name) {
-		return "" // It needs a bootstrap or a join repair, which wait for this operation.
+		return diag.None // It needs a bootstrap or a join repair, which wait for this operation.
 	}
 	var drain *statefile.Evacuation
 	step := steps.Disrupt(c.Decision, steps.Disruption{Machine: m.Name, Boot: m.BootID, Record: &drain}, steps.StageReturn)
 	if step.Stage == steps.StageDone {
-		return ""
+		return diag.None
 	}
-	return cmp.Or(step.Wait, "its Node has not been read")
+	return cmp.Or(step.Wait, diag.New("its Node has not been read"))
 }

@@ -2,10 +2,11 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -69,7 +70,7 @@ func (c clusterShutdown) stop() move {
 	groups := map[stopGroup][]*statefile.ShutdownMachine{}
 	for n := range c.Machines {
 		m := &c.Machines[n]
-		if why := c.watch(m); why != "" {
+		if why := c.watch(m); why != diag.None {
 			return move{Pause: why}
 		}
 		if !m.Off {
@@ -87,9 +88,10 @@ func (c clusterShutdown) stop() move {
 		}
 	}
 	if c.sent(core.ActShutdown) == 0 {
-		return move{Pause: "no machine responds, so none was shut down; check the agent's network, then resume or cancel"}
+		return move{Pause: diag.New("no machine responds, so none was shut down").
+			With(remedy.Do("check the agent's network").Then(remedy.Resume), remedy.Cancel)}
 	}
-	return move{Step: statefile.ShutdownOff, rest: offMessage(c.ClusterShutdown)}
+	return move{Step: statefile.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
 }
 
 // survey records the etcd leader and the storage workers. It returns false if the decision must be
@@ -128,20 +130,22 @@ func (c clusterShutdown) due(m *statefile.ShutdownMachine) bool {
 	return !m.Sent && m.BootID != "" && seen.BootID == m.BootID && !steps.GoingDown(seen.Stage)
 }
 
-// restarted returns why the shutdown must not continue, or "". If the power has failed and returned
+// restarted returns why the shutdown must not continue, or diag.None. If the power has failed and returned
 // halfway, continuing would stop a cluster that is meant to run.
-func (c clusterShutdown) restarted() string {
+func (c clusterShutdown) restarted() diag.Message {
 	if !slices.ContainsFunc(c.Machines, func(m statefile.ShutdownMachine) bool { return !m.Sent && !m.Off }) {
-		return ""
+		return diag.None
 	}
 	for n := range c.Machines {
 		if m := &c.Machines[n]; c.newBoot(m) && !m.Sent {
-			return fmt.Sprintf("%s has restarted since the shutdown began; cancel if the power is back, or resume to continue shutting down", m.Name)
+			return diag.Newf("%s has restarted since the shutdown began", m.Name).
+				With(remedy.Cancel.When("if the power is back"), remedy.Resume.When("to continue shutting down"))
 		} else if c.newBoot(m) {
-			return fmt.Sprintf("%s is running again, and is not shut down twice; cancel this operation, or power it off yourself and resume", m.Name)
+			return diag.Newf("%s is running again, and is not shut down twice", m.Name).
+				With(remedy.Cancel, remedy.Do("power it off yourself").Then(remedy.Resume))
 		}
 	}
-	return ""
+	return diag.None
 }
 
 func (c clusterShutdown) newBoot(m *statefile.ShutdownMachine) bool {
@@ -149,26 +153,27 @@ func (c clusterShutdown) newBoot(m *statefile.ShutdownMachine) bool {
 	return m.BootID != "" && seen.BootID != "" && seen.BootID != m.BootID
 }
 
-// watch tracks a machine's silence. It returns why the operation must pause, or "".
-func (c clusterShutdown) watch(m *statefile.ShutdownMachine) string {
+// watch tracks a machine's silence. It returns why the operation must pause, or diag.None.
+func (c clusterShutdown) watch(m *statefile.ShutdownMachine) diag.Message {
 	seen, _ := c.In.Observed(m.Name)
 	switch {
 	case (m.Sent || m.Off) && c.newBoot(m), seen.Mode == talos.ModeMaintenance:
 		m.Off = true // The recorded boot has ended.
-		return ""
+		return diag.None
 	case c.responds(m):
 		m.SilentSince, m.Heartbeat, m.Off, m.Witnessed = time.Time{}, time.Time{}, false, false
 		return c.ignoredCall(m)
 	case m.Off:
-		return ""
+		return diag.None
 	case c.In.Seen[m.Name].Unwitnessed:
 		m.SilentSince = time.Time{}
-		return ""
+		return diag.None
 	}
 	node, known := core.NodeOf(c.In, m.Name)
 	if known && !node.Heartbeat.Equal(m.Heartbeat) {
 		if !m.Heartbeat.IsZero() && c.Op.Step == stopSteps[c.group(m)] && c.Since() >= c.In.Timing.Patience {
-			return fmt.Sprintf("%s is unreachable, but Kubernetes still gets its heartbeats; repair the network or power it off yourself, then resume", m.Name)
+			return diag.Newf("%s is unreachable, but Kubernetes still gets its heartbeats", m.Name).
+				With(remedy.Do("repair the network or power it off yourself").Then(remedy.Resume))
 		}
 		m.SilentSince, m.Heartbeat = time.Time{}, node.Heartbeat
 	}
@@ -178,17 +183,18 @@ func (c clusterShutdown) watch(m *statefile.ShutdownMachine) string {
 		// The last known boot tells a repaired network from returning power.
 		m.Off, m.Witnessed, m.BootID = true, known, cmp.Or(m.BootID, c.Next.Machines[m.Name].BootID, "unknown")
 	}
-	return ""
+	return diag.None
 }
 
 // ignoredCall returns a message if a machine still runs normally long after its call. Talos drops
 // a request that arrives during another sequence.
-func (c clusterShutdown) ignoredCall(m *statefile.ShutdownMachine) string {
+func (c clusterShutdown) ignoredCall(m *statefile.ShutdownMachine) diag.Message {
 	seen, _ := c.In.Observed(m.Name)
 	if !m.Sent || seen.BootID != m.BootID || steps.GoingDown(seen.Stage) || c.Since() < c.In.Timing.Patience {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("%s is still running, and the shutdown request is not sent twice; power it off yourself and resume, or cancel and sign a new shutdown", m.Name)
+	return diag.Newf("%s is still running, and the shutdown request is not sent twice", m.Name).
+		With(remedy.Do("power it off yourself").Then(remedy.Resume), remedy.Cancel.Then(remedy.Do("sign a new shutdown")))
 }
 
 // stopGroup sends the group's remaining calls, or waits for its machines.
@@ -202,13 +208,14 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 		if !c.due(m) {
 			if c.Op.Step == step && c.Since() >= c.In.Timing.Return && c.In.WatchedFor(c.In.Timing.Silent) {
 				if c.In.Seen[m.Name].Unwitnessed {
-					return move{Pause: fmt.Sprintf("cannot confirm that %s is off: %s; then resume", m.Name, unwitnessedSilence)}
+					return move{Pause: diag.Newf("cannot confirm that %s is off: %s", m.Name, unwitnessedSilence)}
 				}
-				return move{Pause: fmt.Sprintf("%s is not off after %s; check its console, and resume once it is off", m.Name, core.FormatDuration(c.In.Timing.Return))}
+				return move{Pause: diag.Newf("%s is not off after %s", m.Name, core.FormatDuration(c.In.Timing.Return)).
+					With(remedy.Do("check its console, and wait until it is off").Then(remedy.Resume))}
 			}
 			continue
 		}
-		if why := c.mayNotStop(m.Name, seen); why != "" {
+		if why := c.mayNotStop(m.Name, seen); why != diag.None {
 			return move{Pause: why}
 		}
 		// Force skips the drain, which has nowhere to move pods. Talos still stops them gracefully.
@@ -220,7 +227,7 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 		calls = append(calls, call)
 	}
 	if len(calls) == 0 {
-		return move{Step: step, Wait: fmt.Sprintf("waiting until %s has been silent for %s", someOf(names), core.FormatDuration(c.In.Timing.Silent))}
+		return move{Step: step, Wait: diag.Newf("waiting until %s has been silent for %s", someOf(names), core.FormatDuration(c.In.Timing.Silent))}
 	}
 	return move{Step: step, act: &calls[0], more: calls[1:min(len(calls), stopBatch)]}
 }
@@ -229,10 +236,10 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 // stop in parallel. The operation's record keeps the call from being repeated.
 func resolveClusterShutdown(in *core.Input, next *statefile.State, intent statefile.Intent) steps.Outcome {
 	if intent.Outcome != statefile.OutcomeOK && !steps.Elapsed(in, next, intent, in.Timing.Call) {
-		return steps.Waiting(fmt.Sprintf("%s has not acknowledged the shutdown request", intent.Machine))
+		return steps.Waiting(diag.Newf("%s has not acknowledged the shutdown request", intent.Machine))
 	}
 	ShutdownSent(next, intent)
-	return steps.Done(cmp.Or(intent.Message, "it counts as sent, and is not repeated"))
+	return steps.Done(diag.New(cmp.Or(intent.Message, "it counts as sent, and is not repeated")))
 }
 
 // ShutdownSent records a cluster shutdown's call. Once the agent's own machine has accepted it, the
@@ -245,7 +252,8 @@ func ShutdownSent(s *statefile.State, intent statefile.Intent) {
 	}
 	m.Sent, op.StepSince = true, intent.At // Timeouts count from the latest call.
 	if intent.Facts[factLast] != "" && intent.Outcome == statefile.OutcomeOK {
-		op.Phase, op.Message = statefile.OperationShutDown, offMessage(op.Shutdown)
+		op.Phase = statefile.OperationShutDown
+		op.SetMessage(diag.New(offMessage(op.Shutdown)))
 		recordStep(op, statefile.ShutdownOff, intent.At)
 		core.ReleaseLock(s, core.OperationLock(op.Digest))
 		s.Ready = statefile.Condition{Type: "Ready", Reason: "ShutDown", Message: op.Name + ": " + op.Message, Since: intent.At}

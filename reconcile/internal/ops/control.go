@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -31,7 +32,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	op := namedOperation(d, spec)
 	switch {
 	case op == nil:
-		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest; see 'ichor operation list'", d.In.Cluster.Name(), operation.TargetOf(spec))
+		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest", d.In.Cluster.Name(), operation.TargetOf(spec))
 	case IsControl(schema.OperationKind(op.Kind)):
 		return no(refusedOperationUnknown, "%s is a %s operation, which cannot be resumed or cancelled", op.Name, op.Kind)
 	case op.Phase.Over():
@@ -45,7 +46,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 		case op.Phase != statefile.OperationPaused:
 			return no(refusedNotPaused, "%s is %s; only a paused operation can be resumed", op.Name, op.Phase)
 		case op.Pause != r.Pause:
-			return no(refusedOtherPause, "%s is at pause %d, but this resume is for pause %d; check why it paused and sign a new resume",
+			return no(refusedOtherPause, "%s is at pause %d, but this resume is for pause %d",
 				op.Name, op.Pause, r.Pause)
 		}
 		return nil
@@ -86,7 +87,7 @@ func cancellation(state *statefile.State, op *statefile.OperationState) (effect,
 	case op.Phase == statefile.OperationShutDown:
 		return "", fmt.Sprintf("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	}
-	return "", fmt.Sprintf("%s is running (%s); only a pending or paused operation can be cancelled, so first run 'ichor operation pause %[1]s'",
+	return "", fmt.Sprintf("%s is running (%s); only a pending or paused operation can be cancelled",
 		op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
 }
 
@@ -99,11 +100,11 @@ func Controls(state *statefile.State, op *statefile.OperationState) (pausable, c
 	return mayNotPause(op) == nil, refusal == ""
 }
 
-// controlWaits returns why a resume must wait for the cluster lock, or "".
-func controlWaits(d *steps.Decision, spec schema.OperationSpec) string {
+// controlWaits returns why a resume must wait for the cluster lock, or diag.None.
+func controlWaits(d *steps.Decision, spec schema.OperationSpec) diag.Message {
 	op := namedOperation(d, spec)
 	if spec.Resume == nil || op == nil || !activity.Disruptive(op) {
-		return ""
+		return diag.None
 	}
 	why, queued := waitsFor(d.Next, op)
 	if queued {
@@ -119,7 +120,7 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 		return
 	}
 	if refusal := checkControl(d, spec); refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, refusal.Message)
+		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 		return
 	}
 	other := namedOperation(d, spec)
@@ -128,21 +129,21 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 		if other.Phase == statefile.OperationPaused {
 			GoesOn(other, operationTime(d))
 		}
-		other.Message = fmt.Sprintf("being cancelled by %s", op.Name)
-		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s is being cancelled; its status shows the progress", other.Name))
+		other.SetMessage(diag.Newf("being cancelled by %s", op.Name))
+		finish(d, op, statefile.OperationCompleted, diag.Newf("%s is being cancelled; its status shows the progress", other.Name))
 		return
 	}
 	if spec.Cancel != nil {
-		finish(d, other, statefile.OperationCancelled, fmt.Sprintf("cancelled by %s", op.Name))
-		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("cancelled %s", other.Name))
+		finish(d, other, statefile.OperationCancelled, diag.Newf("cancelled by %s", op.Name))
+		finish(d, op, statefile.OperationCompleted, diag.Newf("cancelled %s", other.Name))
 		return
 	}
-	if why := cmp.Or(cannotVerify(d), controlWaits(d, spec)); why != "" {
-		op.Message = why
+	if why := cmp.Or(cannotVerify(d), controlWaits(d, spec)); why != diag.None {
+		op.SetMessage(why)
 		return
 	}
 	if _, refusal := verify(d, other, operationTime(d)); refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, fmt.Sprintf("cannot resume %s: %s", other.Name, refusal.Message))
+		refuseAccepted(d, op, refusal.Reason, diag.Newf("cannot resume %s: %s", other.Name, refusal.Message))
 		return
 	}
 	markAuthorized(d, other)
@@ -150,13 +151,16 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 		return
 	}
 	GoesOn(other, operationTime(d))
-	other.Message = fmt.Sprintf("resumed by %s after pause %d", op.Name, other.Pause)
-	finish(d, op, statefile.OperationCompleted, fmt.Sprintf("resumed %s after pause %d", other.Name, other.Pause))
+	other.SetMessage(diag.Newf("resumed by %s after pause %d", op.Name, other.Pause))
+	finish(d, op, statefile.OperationCompleted, diag.Newf("resumed %s after pause %d", other.Name, other.Pause))
 }
 
 // GoesOn resumes a paused operation. Its drain and drain timeout restart, as pods may be back.
 func GoesOn(op *statefile.OperationState, now time.Time) {
-	op.Phase, op.FailureReason, op.StepSince, op.Unchanged = statefile.OperationRunning, "", now, false
+	op.Phase = statefile.OperationRunning
+	op.SetFailure(diag.None)
+	op.StepSince = now
+	op.Unchanged = false
 	if e := op.Evacuation; e != nil && !endedBoot(op) {
 		e.Since, e.Drained, e.Undrained, e.Skipped = now, false, "", ""
 	}

@@ -1,8 +1,8 @@
 package ops
 
 import (
-	"fmt"
-
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -13,42 +13,44 @@ import (
 const stepDefragment = "defragment"
 
 // etcdTarget checks that the target is a reachable control plane of an etcd that responds.
-func (s Situation) etcdTarget() (m *schema.TalosMachine, seen core.Seen, refuse string) {
-	if m, refuse = s.target(s.Spec.Node.MachineRef); refuse != "" {
+func (s Situation) etcdTarget() (m *schema.TalosMachine, seen core.Seen, refuse diag.Message) {
+	if m, refuse = s.target(s.Spec.Node.MachineRef); refuse != diag.None {
 		return nil, seen, refuse
 	}
 	if !core.IsControlPlane(m) {
-		return nil, seen, fmt.Sprintf("%s is a worker and does not run etcd", m.Metadata.Name)
+		return nil, seen, diag.Newf("%s is a worker and does not run etcd", m.Metadata.Name)
 	}
-	if seen, refuse = s.ours(m); refuse == "" && !s.Etcd.Known {
-		refuse = "cannot check etcd's health, because no control plane returns a member list; wait for etcd, or restore it"
+	if seen, refuse = s.ours(m); refuse == diag.None && !s.Etcd.Known {
+		refuse = diag.New("cannot check etcd's health, because no control plane returns a member list").
+			With(remedy.Do("wait for etcd, or restore it"))
 	}
 	return m, seen, refuse
 }
 
 // member checks that the target is an etcd member, and that every member has joined.
-func (s Situation) member() (m *schema.TalosMachine, seen core.Seen, refuse string) {
+func (s Situation) member() (m *schema.TalosMachine, seen core.Seen, refuse diag.Message) {
 	switch m, seen, refuse = s.etcdTarget(); {
-	case refuse != "":
+	case refuse != diag.None:
 	case s.Etcd.Corrupt():
-		refuse = s.Etcd.DescribeAlarms() + "; " + core.SeeStatus(s.In)
+		refuse = diag.New(s.Etcd.DescribeAlarms()).With(core.SeeStatus)
 	case s.Etcd.Unavailable("") != "":
-		refuse = fmt.Sprintf("%s: %s is unavailable; wait for it, or repair it", core.CountMembers(s.Etcd), s.Etcd.Unavailable(""))
+		refuse = diag.Newf("%s: %s is unavailable", core.CountMembers(s.Etcd), s.Etcd.Unavailable("")).
+			With(remedy.Do("wait for it, or repair it"))
 	case !s.Etcd.Holds(m.Metadata.Name):
-		refuse = fmt.Sprintf("%s is not an etcd member", m.Metadata.Name)
+		refuse = diag.Newf("%s is not an etcd member", m.Metadata.Name)
 	}
 	return m, seen, refuse
 }
 
 // refuseDefragment requires all members, because the target is unresponsive while it defragments.
 // The leader of several members also requires allowLeader, unless etcd refuses writes anyway.
-func refuseDefragment(s Situation) (refuse, wait string) {
+func refuseDefragment(s Situation) (refuse, wait diag.Message) {
 	m, seen, refuse := s.member()
-	if refuse == "" && seen.Leads() && len(s.Etcd.Members) > 1 && !s.Spec.Node.AllowLeader && !s.Etcd.ReadOnly() {
-		return fmt.Sprintf("%s is the etcd leader, so defragmenting it would pause writes; cancel this operation, then run %s", m.Metadata.Name,
-			core.EtcdCommand(s.In.Cluster.Name(), "defrag", m.Metadata.Name, "--allow-leader")), ""
+	if refuse == diag.None && seen.Leads() && len(s.Etcd.Members) > 1 && !s.Spec.Node.AllowLeader && !s.Etcd.ReadOnly() {
+		return diag.Newf("%s is the etcd leader, so defragmenting it would pause writes", m.Metadata.Name).
+			With(remedy.Cancel.Then(remedy.Run("ichor etcd defrag %s --allow-leader", m.Metadata.Name))), diag.None
 	}
-	return refuse, ""
+	return refuse, diag.None
 }
 
 func nextDefragment(s Situation) move {
@@ -56,7 +58,7 @@ func nextDefragment(s Situation) move {
 	seen, _ := s.In.Observed(name)
 	if s.sent(core.ActDefragment) > 0 {
 		core.DropCondition(s.Next.Machines[name], core.ConditionDefragmentFailed)
-		return move{Step: stepDefragment, Done: fmt.Sprintf("defragmented etcd on %s (%s)%s", name, converge.DatabaseSize(seen), s.alarmNote())}
+		return move{Step: stepDefragment, Done: diag.Newf("defragmented etcd on %s (%s)%s", name, converge.DatabaseSize(seen), s.alarmNote())}
 	}
 	refuse, wait := refuseDefragment(s)
 	if held, is := s.held(name, refuse, wait); is {
@@ -66,15 +68,15 @@ func nextDefragment(s Situation) move {
 }
 
 // alarmNote is the suffix for the result of an operation that leaves an alarm active.
-func (s Situation) alarmNote() string {
+func (s Situation) alarmNote() diag.Message {
 	if !s.Etcd.ReadOnly() {
-		return ""
+		return diag.None
 	}
-	return "; " + s.Etcd.DescribeAlarms() + "; " + core.SeeStatus(s.In)
+	return diag.Newf("; %s", s.Etcd.DescribeAlarms()).With(core.SeeStatus)
 }
 
 func resolveDefragment(s Situation, intent statefile.Intent) steps.Outcome {
-	return converge.ResolveDefragment(s.In, intent, "; resume this operation to retry")
+	return converge.ResolveDefragment(s.In, intent, remedy.Resume.When("to retry"))
 }
 
 func describeDefragment(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -24,6 +25,8 @@ type OperationPlan struct {
 	Steps    []string `json:"steps"`
 	Warnings []string `json:"warnings"`
 	Blockers []string `json:"blockers"`
+	// Remedies are those of the blockers.
+	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 	// Routine are those of Warnings that hold for every drain.
 	Routine []string `json:"-"`
 	// Drains is the machine that the operation drains, or "".
@@ -36,6 +39,17 @@ type OperationPlan struct {
 	Restores []string `json:"restores,omitempty"`
 	Lost     []string `json:"lost,omitempty"`
 	WayOut   string   `json:"wayOut,omitempty"`
+
+	// refusals are the first of Blockers, as data. Callers may append further blockers.
+	refusals []diag.Message
+}
+
+// Render writes the blockers and their remedies for a reader.
+func (p *OperationPlan) Render(renderer remedy.Renderer) {
+	for n, refusal := range p.refusals {
+		p.Blockers[n] = refusal.Text(renderer)
+	}
+	p.Remedies = renderer.Complete(diag.Join(p.refusals...).Remedies())
 }
 
 // DescribeOperation returns an operation's steps and the problems known in advance. state is nil if
@@ -49,12 +63,14 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 	d.named = d.operationNamed()
 	_, d.plan.Confirm = op.Spec.Confirmation()
 	d.plan.Namespace = operation.Namespaces(op.Spec, d.named != nil && d.named.Override)[0]
-	d.plan.Blockers = append(d.plan.Blockers, objections...)
+	for _, objection := range objections {
+		d.refuse(diag.New(objection))
+	}
 	if cluster.Object != nil && cluster.Object.Spec.Observes() && !changesNothing(op.Spec.Kind) {
-		d.block("%s; remove spec.mode from its TalosCluster to take control", observeMode)
+		d.refuse(diag.New(observeMode).With(remedy.Edit("remove spec.mode from its TalosCluster to take control")))
 	}
 	if state != nil && state.Ready.Reason == "InContainer" && op.Spec.Cancel == nil {
-		d.block("%s", state.Ready.Message)
+		d.refuse(state.Ready.Diagnose())
 	}
 	d.confirmed()
 	d.others()
@@ -71,9 +87,7 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 	if d.state == nil {
 		d.warn("the state was not read, so running and paused operations are unknown")
 	}
-	for n, blocker := range d.plan.Blockers {
-		d.plan.Blockers[n] = reason.Complete(blocker, cluster.Name(), "")
-	}
+	d.plan.Render(remedy.Renderer{Cluster: cluster.Name()})
 	return d.plan
 }
 
@@ -94,7 +108,7 @@ func (d *description) step(format string, args ...any) {
 }
 
 func (d *description) warn(format string, args ...any) {
-	d.plan.Warnings = append(d.plan.Warnings, fmt.Sprintf(format, args...))
+	d.plan.Warnings = append(d.plan.Warnings, withoutControls(diag.Newf(format, args...)).Text(remedy.Renderer{Cluster: d.cluster.Name()}))
 }
 
 func (d *description) warnRoutinely(format string, args ...any) {
@@ -102,8 +116,12 @@ func (d *description) warnRoutinely(format string, args ...any) {
 	d.plan.Routine = append(d.plan.Routine, fmt.Sprintf(format, args...))
 }
 
-func (d *description) block(format string, args ...any) {
-	d.plan.Blockers = append(d.plan.Blockers, fmt.Sprintf(format, args...))
+func (d *description) block(format string, args ...any) { d.refuse(diag.Newf(format, args...)) }
+
+func (d *description) refuse(why diag.Message) {
+	why = withoutControls(why)
+	d.plan.refusals = append(d.plan.refusals, why)
+	d.plan.Blockers = append(d.plan.Blockers, why.String())
 }
 
 // confirmed blocks the plan if the confirmation is wrong.
@@ -125,7 +143,7 @@ func (d *description) others() {
 	}
 	for _, effect := range []activity.Effect{activity.Holds, activity.Stops, activity.Queues} {
 		switch c := activity.Check(d.state, effect, work, nil); {
-		case c.Why == "":
+		case c.Why == diag.None:
 			continue
 		case c.Operation != nil:
 			d.blockedBy(c.Operation)
@@ -146,16 +164,19 @@ func (d *description) others() {
 func (d *description) blockedBy(other *statefile.OperationState) {
 	switch other.Phase {
 	case statefile.OperationPaused:
-		d.block("operation %s is paused (%s); resume or cancel it first ('ichor operation resume %[1]s', 'ichor operation cancel %[1]s')",
-			other.Name, cmp.Or(other.FailureReason, "no reason given"))
+		d.refuse(diag.Newf("operation %s is paused (%s)", other.Name, cmp.Or(other.Failure().Cause(), "no reason given")).
+			With(core.Resume(other).As("resume it"), core.Cancel(other).As("cancel it")))
 	case statefile.OperationShutDown:
 		if other.Step == statefile.ShutdownReturning {
-			d.block("operation %s waits for every machine to be Ready again; to repair one, first run 'ichor operation cancel %[1]s'", other.Name)
+			d.refuse(diag.Newf("operation %s waits for every machine to be Ready again", other.Name).
+				With(core.Cancel(other).As("first cancel it").When("to repair one")))
 		} else {
-			d.block("the cluster is shut down by %s; power it on, or cancel that operation", other.Name)
+			d.refuse(diag.Newf("the cluster is shut down by %s", other.Name).
+				With(remedy.Do("power it on"), core.Cancel(other).As("cancel that operation")))
 		}
 	default:
-		d.block("operation %s is running (%s); wait for it to finish, or run 'ichor apply' if there is no agent", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
+		d.refuse(diag.Newf("operation %s is running (%s)", other.Name, cmp.Or(stepname.Text(other.Step), "starting")).
+			With(remedy.Do("wait for it to finish"), remedy.Apply.When("if there is no agent")))
 	}
 }
 
@@ -176,11 +197,13 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 		})
 		switch {
 		case memory != nil && memory.Removed:
-			d.block("%s was removed from the cluster; to add it again, approve it in maintenance mode", ref.Name)
+			d.refuse(diag.Newf("%s was removed from the cluster", ref.Name).
+				With(remedy.Do("boot it in maintenance mode").Then(steps.Approve(ref.Name)).When("to add it again")))
 		case removing:
 			d.block("%s is being removed", ref.Name)
 		case d.spec.Node != nil && d.spec.Node.Action != schema.ActionRemove && (memory == nil || !memory.Managed):
-			d.block("%s is not managed by this Ichor instance; adopt it first ('ichor node adopt %s')", ref.Name, ref.Name)
+			d.refuse(diag.Newf("%s is not managed by this Ichor instance", ref.Name).
+				With(remedy.Run("ichor node adopt %s", ref.Name).As("adopt it first")))
 		}
 	}
 	return d.cluster.Machine(ref.Name)
@@ -296,9 +319,8 @@ func (d *description) away(name, what, until string) {
 	case len(members)-1 < quorum && d.failing(name): // Its member may be why there is no quorum.
 		d.warn("%s is one of %d control planes, so the operation pauses unless its etcd member is already down", name, len(members))
 	case len(members)-1 < quorum:
-		d.block("%s is one of %d control planes: without it etcd would have %d of %d members, and quorum is %d; add a third control plane first",
-			name, len(members),
-			len(members)-1, len(members), quorum)
+		d.refuse(diag.Newf("%s is one of %d control planes: without it etcd would have %d of %d members, and quorum is %d",
+			name, len(members), len(members)-1, len(members), quorum).With(remedy.Edit("add a third control plane first")))
 	default:
 		up := slices.DeleteFunc(slices.Clone(members), func(other string) bool { return other == name || d.unreachable(other) })
 		d.warn("while %s is %s, etcd has %d of %d members, and quorum is %d", name, what, len(up), len(members), quorum)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -46,15 +48,17 @@ func (d *description) resume(resume schema.ResumeOperation) {
 	case d.state == nil:
 		d.step("%s resumes where it paused", resume.Operation)
 	case op == nil || op.Name != resume.Operation:
-		d.block("the state has no accepted operation %s with that digest; see 'ichor operation list'", resume.Operation)
+		d.refuse(diag.Newf("the state has no accepted operation %s with that digest", resume.Operation).
+			With(remedy.Run("ichor operation list")))
 	case op.Phase != statefile.OperationPaused:
 		d.block("%s is %s; only a paused operation can be resumed", op.Name, op.Phase)
 	case op.Pause != resume.Pause:
-		d.block("%s is at pause %d, but this resume is for pause %d; check why it paused and sign a new resume", op.Name, op.Pause, resume.Pause)
+		d.refuse(diag.Newf("%s is at pause %d, but this resume is for pause %d", op.Name, op.Pause, resume.Pause).
+			With(remedy.Do("check why it paused").Then(core.Resume(op))))
 	default:
 		d.step("%s (%s) resumes at %s, after pause %d", op.Name, about(op), stepOf(op), op.Pause)
-		d.warn("reason for the pause: %s", cmp.Or(op.FailureReason, "no reason given"))
-		if why, _ := waitsFor(d.state, op); why != "" && activity.Disruptive(op) {
+		d.warn("reason for the pause: %s", cmp.Or(op.Failure(), diag.New("no reason given")))
+		if why, _ := waitsFor(d.state, op); why != diag.None && activity.Disruptive(op) {
 			d.warn("it is queued, and does not resume yet: %s", why)
 		}
 	}
@@ -68,14 +72,19 @@ func (d *description) cancel(cancel schema.CancelOperation) {
 	case core.FindOperation(d.state, func(o *statefile.OperationState) bool { return o.Digest == cancel.Digest || o.Name == cancel.Operation }) == nil:
 		d.step("%s is cancelled before it starts", cancel.Operation) // It has not been admitted yet.
 	case op == nil || op.Name != cancel.Operation:
-		d.block("the state has no accepted operation %s with that digest; see 'ichor operation list'", cancel.Operation)
+		d.refuse(diag.Newf("the state has no accepted operation %s with that digest", cancel.Operation).
+			With(remedy.Run("ichor operation list")))
 	case op.Phase.Over():
 		d.block("%s is already %s", op.Name, op.Phase)
 	default:
-		if effect, refusal := cancellation(d.state, op); refusal != "" {
-			d.block("%s", refusal)
-		} else {
+		effect, refusal := cancellation(d.state, op)
+		switch {
+		case refusal == "":
 			d.step("%s", effect)
+		case mayNotPause(op) == nil:
+			d.refuse(diag.New(refusal).With(remedy.Run("ichor operation pause %s", op.Name).As("first pause it")))
+		default:
+			d.block("%s", refusal)
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -14,21 +16,21 @@ const stepDisarm = "disarm"
 
 // refuseDisarm requires that the cause of each alarm is gone, or that the signer has accepted it.
 // It needs only the target's member, because no member is interrupted.
-func refuseDisarm(s Situation) (refuse, wait string) {
+func refuseDisarm(s Situation) (refuse, wait diag.Message) {
 	m, seen, refuse := s.etcdTarget()
 	switch {
-	case refuse != "":
-		return refuse, ""
+	case refuse != diag.None:
+		return refuse, diag.None
 	case seen.Etcd.Members == nil:
-		return fmt.Sprintf("etcd on %s does not respond; cancel this operation, then run %s", m.Metadata.Name,
-			core.EtcdCommand(s.In.Cluster.Name(), "disarm", s.Etcd.Source)), ""
+		return diag.Newf("etcd on %s does not respond", m.Metadata.Name).
+			With(remedy.Cancel.Then(remedy.Run("ichor etcd disarm %s", s.Etcd.Source))), diag.None
 	case s.Etcd.Corrupt() && !s.Spec.Node.AllowCorrupt:
-		return fmt.Sprintf("%s, which Talos would disarm too, and this operation does not set allowCorrupt; cancel it; %s",
-			s.Etcd.DescribeAlarms(), core.SeeStatus(s.In)), ""
+		return diag.Newf("%s, which Talos would disarm too, and this operation does not set allowCorrupt", s.Etcd.DescribeAlarms()).
+			With(remedy.Cancel.Then(core.SeeStatus)), diag.None
 	case s.Etcd.ReadOnly() && len(core.OverQuotaMachines(s.In, s.Etcd)) > 0:
-		return "the alarm would return at once: " + core.AlarmRemedy(s.In, s.Etcd), ""
+		return diag.Newf("the alarm would return at once: %s", core.AlarmRemedy(s.In, s.Etcd)), diag.None
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
 func nextDisarm(s Situation) move {
@@ -36,15 +38,15 @@ func nextDisarm(s Situation) move {
 	seen, _ := s.In.Observed(name)
 	switch {
 	case noAlarms(seen) && s.sent(core.ActDisarm) > 0:
-		return move{Step: stepDisarm, Done: "disarmed the alarms; etcd accepts writes again"}
+		return move{Step: stepDisarm, Done: diag.New("disarmed the alarms; etcd accepts writes again")}
 	case noAlarms(seen):
-		return move{Done: "etcd has no alarms, so nothing was sent"}
+		return move{Done: diag.New("etcd has no alarms, so nothing was sent")}
 	case s.sent(core.ActDisarm) > 0 && len(seen.Etcd.Alarms) > 0:
 		return s.fail(name, alarmRemains(s))
 	}
 	refuse, wait := refuseDisarm(s)
-	if refuse == "" && len(seen.Etcd.Alarms) == 0 {
-		refuse = fmt.Sprintf("cannot read the etcd alarms on %s", name)
+	if refuse == diag.None && len(seen.Etcd.Alarms) == 0 {
+		refuse = diag.Newf("cannot read the etcd alarms on %s", name)
 	}
 	if held, is := s.held(name, refuse, wait); is {
 		return held
@@ -58,8 +60,9 @@ func nextDisarm(s Situation) move {
 // noAlarms requires a status as evidence. etcd lists every alarm among its errors.
 func noAlarms(seen core.Seen) bool { return seen.Etcd.MemberID != 0 && len(seen.Etcd.Errors) == 0 }
 
-func alarmRemains(s Situation) string {
-	return s.Etcd.DescribeAlarms() + " after the request to disarm it; resume this operation to retry, or cancel it; " + core.SeeStatus(s.In)
+func alarmRemains(s Situation) diag.Message {
+	return diag.Newf("%s after the request to disarm it", s.Etcd.DescribeAlarms()).
+		With(remedy.Resume.When("to retry"), remedy.Cancel.Then(core.SeeStatus))
 }
 
 // resolveDisarm waits for a status without alarms. A call is not repeated without a resume, because
@@ -68,15 +71,15 @@ func resolveDisarm(s Situation, intent statefile.Intent) steps.Outcome {
 	seen, _ := s.In.Observed(intent.Machine)
 	switch {
 	case noAlarms(seen):
-		return steps.Done("etcd has no alarms")
+		return steps.Done(diag.New("etcd has no alarms"))
 	case len(seen.Etcd.Alarms) > 0 && steps.NoEffect(s.In, s.Next, intent, s.In.Timing.Call+s.In.Timing.WriterQuiet):
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "an alarm is active", Failure: alarmRemains(s)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("an alarm is active"), Failure: alarmRemains(s)}
 	case s.In.IntentAge(intent) >= s.In.Timing.Patience && s.In.WatchedFor(0):
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "etcd does not respond",
-			Failure: fmt.Sprintf("etcd on %s has not responded since the request to disarm its alarms (%s); resume this operation once it does",
-				intent.Machine, cmp.Or(intent.Message, "no error"))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("etcd does not respond"),
+			Failure: diag.Newf("etcd on %s has not responded since the request to disarm its alarms (%s)", intent.Machine, cmp.Or(intent.Message, "no error")).
+				With(remedy.Resume.When("once it does"))}
 	}
-	return steps.Waiting("disarming the etcd alarms through " + intent.Machine)
+	return steps.Waiting(diag.New("disarming the etcd alarms through " + intent.Machine))
 }
 
 func describeDisarm(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
@@ -89,11 +92,11 @@ func describeDisarm(d *description, _ *schema.TalosMachine, node schema.NodeOper
 		return
 	}
 	if d.state.Ready.Reason == core.ReasonEtcdCorrupt && !node.AllowCorrupt {
-		d.block("Talos would also disarm the CORRUPT alarm, which needs --allow-corrupt; the status is: %s", d.state.Ready.Message)
+		d.block("Talos would also disarm the CORRUPT alarm, which needs --allow-corrupt; the status is: %s", d.state.Ready.Diagnose())
 	}
 	for _, name := range d.controlPlanes() {
 		if memory := d.state.Machines[name]; memory != nil && memory.Ready.Reason != "Unreachable" && core.FindCondition(memory, core.ConditionEtcdOverQuota) != nil {
-			d.block("the alarm would return at once, because %s is over its quota; the status is: %s", name, d.state.Ready.Message)
+			d.block("the alarm would return at once, because %s is over its quota; the status is: %s", name, d.state.Ready.Diagnose())
 			return
 		}
 	}

@@ -2,9 +2,10 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -19,11 +20,11 @@ const (
 )
 
 // disruption describes a node operation that takes its machine down.
-func (s Situation) disruption(check func(Situation) (refuse, wait string)) steps.Disruption {
+func (s Situation) disruption(check func(Situation) (refuse, wait diag.Message)) steps.Disruption {
 	node := s.Spec.Node
 	x := steps.Disruption{
 		Machine: node.MachineRef.Name, Owner: cordonOwner(s.Op), Record: &s.Op.Evacuation, Boot: s.Op.BootID,
-		Check: func() (string, string) { return check(s) }, Drain: steps.Drain, Gates: s.gateRequest(),
+		Check: func() (diag.Message, diag.Message) { return check(s) }, Drain: steps.Drain, Gates: s.gateRequest(),
 	}
 	if node.Action == schema.ActionReboot && steps.HasStaged(s.In.Seen[x.Machine]) {
 		x.Admit = admit.WhileDrained(s.Decision, admit.Request{Step: admit.DrainedForConfig, Machine: x.Machine, Signed: node})
@@ -49,21 +50,21 @@ func (s Situation) skipsDrain() bool {
 
 // awaitWrites returns the wait of an operation whose drain cannot start while etcd refuses writes.
 // It would stall with the lock, which the repair of etcd needs.
-func (s Situation) awaitWrites(m *schema.TalosMachine) string {
+func (s Situation) awaitWrites(m *schema.TalosMachine) diag.Message {
 	name := m.Metadata.Name
 	if s.skipsDrain() || !s.untouched() || core.NeedsRepair(s.In, s.Next, name) {
-		return ""
+		return diag.None
 	}
 	if core.IsControlPlane(m) && s.Spec.Node.Action != schema.ActionUpgrade || !steps.PodsCanMoveAsDeclared(s.In.Cluster, s.Next, name) {
-		return "" // It goes down without a drain.
+		return diag.None // It goes down without a drain.
 	}
 	switch {
 	case s.Etcd.ReadOnly():
 		return s.writesRefused()
 	case s.recoversFromAlarm():
-		return "waiting for the control planes to recover from etcd's alarm"
+		return diag.New("waiting for the control planes to recover from etcd's alarm")
 	}
-	return ""
+	return diag.None
 }
 
 // recoversFromAlarm reports whether a control plane is still unhealthy shortly after a disarm. An API
@@ -76,8 +77,8 @@ func (s Situation) recoversFromAlarm() bool {
 	return disarmed && slices.ContainsFunc(s.Wanted, func(name string) bool { return core.Unhealthy(s.In, s.Next, name) != "" })
 }
 
-func (s Situation) writesRefused() string {
-	return fmt.Sprintf("waiting until Kubernetes accepts writes: %s; %s", s.Etcd.DescribeAlarms(), core.SeeStatus(s.In))
+func (s Situation) writesRefused() diag.Message {
+	return diag.Newf("waiting until Kubernetes accepts writes: %s", s.Etcd.DescribeAlarms()).With(core.SeeStatus)
 }
 
 // prepare returns the move for a stage before the call.
@@ -89,22 +90,25 @@ func (s Situation) prepare(step steps.Step) move {
 		return held
 	case step.Stage == steps.StageGates:
 		return move{Step: stepGates, Wait: step.Wait, Pause: step.Stuck}
-	case step.Stuck == "":
+	case step.Stuck == diag.None:
 		return move{Step: stepDrain, act: step.Act, Wait: step.Wait}
 	case action == schema.ActionRemove:
 		return s.fail(name, step.Stuck)
 	}
-	return s.fail(name, step.Stuck+"; "+steps.SkipDrainHint(action, name))
+	if len(step.Stuck.Remedies()) == 0 {
+		step.Stuck = step.Stuck.With(remedy.Do("let the pods be evicted"))
+	}
+	return s.fail(name, step.Stuck.With(steps.SkipDrainRemedy(core.NodeAction(action, name))))
 }
 
 // held tolerates a failing check for a while, so that one missed observation does not pause the
 // operation. If nothing was changed yet, it waits without the lock, which its cause may need.
-func (s Situation) held(machine, why, wait string) (move, bool) {
+func (s Situation) held(machine string, why, wait diag.Message) (move, bool) {
 	late := s.Op.Step == stepHeld && s.overdue(s.In.Timing.Patience)
 	switch {
-	case why == "" && wait == "":
+	case why == diag.None && wait == diag.None:
 		return move{}, false
-	case why == "" && s.untouched():
+	case why == diag.None && s.untouched():
 		return move{later: wait}, true
 	case late:
 		return s.fail(machine, cmp.Or(why, wait)), true

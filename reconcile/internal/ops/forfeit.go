@@ -2,8 +2,9 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -14,24 +15,25 @@ import (
 const stepForfeit = "forfeit"
 
 // refuseForfeit requires the target to lead a multi-member etcd cluster.
-func refuseForfeit(s Situation) (refuse, wait string) {
+func refuseForfeit(s Situation) (refuse, wait diag.Message) {
 	m, seen, refuse := s.member()
 	switch {
-	case refuse != "":
-		return refuse, ""
+	case refuse != diag.None:
+		return refuse, diag.None
 	case len(s.Etcd.Members) < 2:
-		return fmt.Sprintf("%s is the only etcd member, so no other member can become the leader", m.Metadata.Name), ""
+		return diag.Newf("%s is the only etcd member, so no other member can become the leader", m.Metadata.Name), diag.None
 	case !seen.Leads():
-		return fmt.Sprintf("%s is not the etcd leader (current leader: %s); cancel this operation", m.Metadata.Name, cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], "none")), ""
+		return diag.Newf("%s is not the etcd leader (current leader: %s)", m.Metadata.Name, cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], "none")).
+			With(remedy.Cancel), diag.None
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
 func nextForfeit(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
 	seen, ok := s.In.Observed(name)
 	if s.sent(core.ActForfeit) > 0 && ok && seen.Etcd.Leader != 0 && !seen.Leads() {
-		return move{Step: stepForfeit, Done: fmt.Sprintf("%s is now the etcd leader instead of %s", cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], core.HexID(seen.Etcd.Leader)), name)}
+		return move{Step: stepForfeit, Done: diag.Newf("%s is now the etcd leader instead of %s", cmp.Or(s.Etcd.Machine[seen.Etcd.Leader], core.HexID(seen.Etcd.Leader)), name)}
 	}
 	refuse, wait := refuseForfeit(s)
 	if held, is := s.held(name, refuse, wait); is {
@@ -41,7 +43,7 @@ func nextForfeit(s Situation) move {
 }
 
 func resolveForfeit(s Situation, intent statefile.Intent) steps.Outcome {
-	return converge.ResolveForfeit(s.In, intent, "; check the machine, and resume this operation once it responds")
+	return converge.ResolveForfeit(s.In, intent, remedy.Do("check the machine, and wait until it responds").Then(remedy.Resume))
 }
 
 func describeForfeit(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {

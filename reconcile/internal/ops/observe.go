@@ -1,6 +1,8 @@
 package ops
 
 import (
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -21,7 +23,7 @@ func changesNothing(kind schema.OperationKind) bool {
 func PauseChanges(d *steps.Decision) {
 	for _, op := range d.Next.Operations {
 		if op.Phase == statefile.OperationRunning && !changesNothing(schema.OperationKind(op.Kind)) {
-			Pause(d, op, observeMode+"; remove spec.mode before you resume it")
+			Pause(d, op, diag.New(observeMode).With(remedy.Edit("remove spec.mode").Then(remedy.Resume)))
 		}
 	}
 }

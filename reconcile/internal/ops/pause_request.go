@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -74,27 +76,28 @@ func (s Situation) nextUnlessPaused(proc Procedure) move {
 		}
 	}
 	if !request.Once {
-		return move{Wait: "pausing, as requested by " + request.Name}
+		return move{Wait: diag.New("pausing, as requested by " + request.Name)}
 	}
-	return s.fail(s.Op.Target, fmt.Sprintf("paused by %s; continue with 'ichor operation resume %s'", request.Name, s.Op.Name))
+	return s.fail(s.Op.Target, diag.Newf("paused by %s", request.Name).With(remedy.Resume))
 }
 
 // awaitPause completes a pause once the operation that it names has stopped.
 func awaitPause(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
 	other := namedOperation(d, spec)
 	if other != nil && other.Phase == statefile.OperationPaused {
-		finish(d, op, statefile.OperationCompleted, fmt.Sprintf("%s is paused at %s", other.Name, stepOf(other)))
+		finish(d, op, statefile.OperationCompleted, diag.Newf("%s is paused at %s", other.Name, stepOf(other)))
 	} else if refusal := checkControl(d, spec); refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, refusal.Message)
+		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 	} else {
-		op.Message = fmt.Sprintf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(stepname.Text(other.Step), "starting"))
+		op.SetMessage(diag.Newf("waiting for %s to reach a safe step (%s)", other.Name, cmp.Or(stepname.Text(other.Step), "starting")))
 	}
 }
 
 func (d *description) pause(pause schema.PauseOperation) {
 	switch op := d.named; {
 	case d.state != nil && (op == nil || op.Name != pause.Operation):
-		d.block("the state has no accepted operation %s with that digest; see 'ichor operation list'", pause.Operation)
+		d.refuse(diag.Newf("the state has no accepted operation %s with that digest", pause.Operation).
+			With(remedy.Run("ichor operation list")))
 	case op != nil && mayNotPause(op) != nil:
 		d.block("%s", mayNotPause(op).Message)
 	default:

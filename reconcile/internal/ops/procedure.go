@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -24,16 +25,16 @@ type move struct {
 	// more are calls to other machines that may follow act in the same pass.
 	more []core.Action
 	// Wait describes what the operation is waiting for.
-	Wait string
+	Wait diag.Message
 	// later is like Wait, but releases the lock and requeues an operation that has done nothing.
-	later string
+	later diag.Message
 	// Done is the final message. cancelled ends the operation as Cancelled.
-	Done      string
+	Done      diag.Message
 	cancelled bool
 	// Pause is why the operation cannot continue. Nothing is retried until a signed resume.
-	Pause string
+	Pause diag.Message
 	// rest is the message while the machine is off. The operation awaits it without the lock.
-	rest string
+	rest diag.Message
 	// needKubernetes repeats the decision in the same pass with Input.Kubernetes set.
 	needKubernetes bool
 }
@@ -42,13 +43,13 @@ type move struct {
 type Procedure struct {
 	// check returns why the operation cannot start, naming the object, values and remedy. Temporary
 	// causes, such as a control plane replacement, are returned as wait.
-	check func(Situation) (refuse, wait string)
+	check func(Situation) (refuse, wait diag.Message)
 	// next is called until it returns Done or Pause. It must depend only on the state and the
 	// machines, because another process may take over.
 	next func(Situation) move
 	// late, if set, returns the final message of a paused operation whose machine has succeeded
 	// after a timeout, or "". It makes no call, so it needs no resume.
-	late func(Situation) string
+	late func(Situation) diag.Message
 	// describe writes the plan that is shown before signing.
 	describe func(*description)
 	// lock is set if the operation holds the cluster lock throughout. It comes from package activity.

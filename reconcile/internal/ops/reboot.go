@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -14,10 +16,10 @@ import (
 const StepRebooted = "reboot"
 
 // refuseReboot requires a machine that the cluster can do without.
-func refuseReboot(s Situation) (refuse, wait string) {
+func refuseReboot(s Situation) (refuse, wait diag.Message) {
 	m, refuse := s.target(s.Spec.Node.MachineRef)
-	if refuse != "" {
-		return refuse, ""
+	if refuse != diag.None {
+		return refuse, diag.None
 	}
 	refuse, wait = s.CheckSignedReboot(m, s.skipsDrain())
 	return refuse, cmp.Or(wait, s.awaitWrites(m))
@@ -37,12 +39,12 @@ func nextReboot(s Situation) move {
 	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseReboot), steps.StageCheck)
 	if step.Stage == steps.StageDrain {
-		s.report(name, "Rebooting", fmt.Sprintf("draining %s before its reboot (operation %s)", name, s.Op.Name))
+		s.report(name, "Rebooting", diag.Newf("draining %s before its reboot (operation %s)", name, s.Op.Name))
 	}
 	if step.Stage != steps.StageCall {
 		return s.prepare(step)
 	}
-	s.report(name, "Rebooting", fmt.Sprintf("%s is about to reboot (operation %s)", name, s.Op.Name))
+	s.report(name, "Rebooting", diag.Newf("%s is about to reboot (operation %s)", name, s.Op.Name))
 	seen, _ := s.In.Observed(name)
 	s.Op.BootID = seen.BootID
 	return move{Step: StepRebooted, act: steps.RebootAction(name, seen, fmt.Sprintf("rebooting %s for operation %s", name, s.Op.Name))}
@@ -52,38 +54,38 @@ func nextReboot(s Situation) move {
 func (s Situation) finishReboot(name string) move {
 	step := steps.Disrupt(s.Decision, s.disruption(refuseReboot), steps.StageReturn)
 	late := !step.NeedKubernetes && s.overdue(s.In.Timing.Return)
-	state := "it is back"
+	state := diag.New("it is back")
 	if step.Stage == steps.StageReturn {
 		seen, _ := s.In.Observed(name)
 		switch state = step.Wait; {
 		case late:
-			return s.fail(name, fmt.Sprintf("%s did not come back within %s of its reboot: %s; this operation does not reboot it again; "+
-				"check its console; %s completes once it is back, or cancel it", name, s.In.Timing.Return, state, s.Op.Name))
+			return s.fail(name, diag.Newf("%s did not come back within %s of its reboot: %s; this operation does not reboot it again; %s completes once it is back",
+				name, s.In.Timing.Return, state, s.Op.Name).With(remedy.Do("check its console"), remedy.Cancel))
 		case seen.BootID != s.Op.BootID && core.NeedsRepair(s.In, s.Next, name) && seen.Config.Wanted != "" && seen.Config.Wanted != seen.Config.Active:
 			// The lock would keep out the config that may repair it.
-			return s.fail(name, fmt.Sprintf("%s; the config in Git may repair it, so the rollout goes next, and %s completes once the machine is Ready", state, s.Op.Name))
+			return s.fail(name, diag.Newf("%s; the config in Git may repair it, so the rollout goes next, and %s completes once the machine is Ready", state, s.Op.Name))
 		}
-		state += steps.WaitNote(s.In, name, s.Op.StepSince)
+		state = diag.Newf("%s%s", state, steps.WaitNote(s.In, name, s.Op.StepSince))
 	}
-	s.report(name, "Rebooting", fmt.Sprintf("rebooting %s (operation %s): %s", name, s.Op.Name, state))
+	s.report(name, "Rebooting", diag.Newf("rebooting %s (operation %s): %s", name, s.Op.Name, state))
 	switch {
 	case step.Stage == steps.StageDone:
 		return move{Step: StepRebooted, Done: s.rebooted(name)}
 	case late:
-		return s.fail(name, fmt.Sprintf("%s rebooted and is Ready (boot %s), but could not be uncordoned", name, core.Short(s.Op.BootID)))
+		return s.fail(name, diag.Newf("%s rebooted and is Ready (boot %s), but could not be uncordoned", name, core.Short(s.Op.BootID)))
 	}
 	return move{Step: StepRebooted, act: step.Act, Wait: step.Wait}
 }
 
 // lateReboot completes a reboot once its machine is back and uncordoned.
-func lateReboot(s Situation) string {
+func lateReboot(s Situation) diag.Message {
 	if s.sent(core.ActReboot) == 0 || steps.Disrupt(s.Decision, s.disruption(refuseReboot), steps.StageReturn).Stage != steps.StageDone {
-		return ""
+		return diag.None
 	}
 	return s.rebooted(s.Spec.Node.MachineRef.Name)
 }
 
-func (s Situation) rebooted(name string) string {
+func (s Situation) rebooted(name string) diag.Message {
 	seen, _ := s.In.Observed(name)
 	state := "is Ready"
 	if s.Etcd.ReadOnly() {
@@ -93,7 +95,7 @@ func (s Situation) rebooted(name string) string {
 	if view := seen.Config; view.NeedsReboot && view.Wanted != view.Active {
 		said += "; it does not have the config change in Git yet, and its status says why"
 	}
-	return said + steps.DrainNote(s.Op.Evacuation) + s.alarmNote()
+	return diag.Newf("%s%s%s", said, steps.DrainNote(s.Op.Evacuation), s.alarmNote())
 }
 
 func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOperation) {
@@ -116,7 +118,7 @@ func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOper
 	}
 	if d.state != nil && d.state.Machines[name] != nil {
 		if unknown := core.FindCondition(d.state.Machines[name], upgrade.ConditionBootEntryUnknown); unknown != nil {
-			d.warn("%s", unknown.Message)
+			d.warn("%s", unknown.Diagnose())
 		}
 	}
 	d.evacuates(name)

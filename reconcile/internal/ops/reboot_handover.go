@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 )
@@ -15,7 +16,7 @@ func (s Situation) awaitHandover(name string) steps.Progress {
 	if !staged || !view.ChangesManager {
 		return steps.Progress{}
 	}
-	if refuse, wait := refuseReboot(s); refuse != "" || wait != "" {
+	if refuse, wait := refuseReboot(s); refuse != diag.None || wait != diag.None {
 		return steps.Progress{} // The same check holds the reboot, and reports why.
 	}
 	return handover.AwaitSigned(s.Decision, name, func(other string) bool { return s.In.Seen[other].Config.ChangesManager })

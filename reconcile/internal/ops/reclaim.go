@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
@@ -20,63 +22,65 @@ import (
 // A reclaim sends one wipe or one reset, and never a second: a resume only looks at the machine again.
 
 // checkReclaim requires the situation and the disks that the signer saw.
-func checkReclaim(s Situation) (refuse, wait string) {
+func checkReclaim(s Situation) (refuse, wait diag.Message) {
 	node := s.Spec.Node
 	name := node.MachineRef.Name
 	m, refuse := s.named(node.MachineRef)
 	seen, ok := s.In.Observed(name)
 	switch {
-	case refuse != "":
-		return refuse, ""
+	case refuse != diag.None:
+		return refuse, diag.None
 	case node.Confirm != name:
-		return fmt.Sprintf("a reclaim of %s must set confirm: %s, but it sets %s", name, name, cmp.Or(node.Confirm, "nothing")), ""
+		return diag.Newf("a reclaim of %s must set confirm: %s, but it sets %s", name, name, cmp.Or(node.Confirm, "nothing")), diag.None
 	case !ok:
-		return s.Unobserved(m).Message, ""
+		return s.Unobserved(m).Message, diag.None
 	case !core.Reclaiming(s.In.State, name): // It was accepted after the machine was observed.
-		return "", "reading the disks of " + name
+		return diag.None, diag.New("reading the disks of " + name)
 	}
-	if refuse = s.reclaimable(m, seen); refuse != "" {
-		return refuse, ""
+	if refuse = s.reclaimable(m, seen); refuse != diag.None {
+		return refuse, diag.None
 	}
 	if seen.Disks == nil {
-		return fmt.Sprintf("cannot read the disks of %s: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+		return diag.Newf("cannot read the disks of %s: %s", name, cmp.Or(seen.Problem, "no reason given")), diag.None
 	}
 	switch _, err := reclaim.Resolve(*node.Reclaim, seen.Disks); {
 	case errors.Is(err, reclaim.ErrChanged):
-		return fmt.Sprintf("cannot reclaim %s: %s; %s", name, err, s.reclaimAgain()), ""
+		return diag.Newf("cannot reclaim %s: %s", name, err).With(s.reclaimAgain()), diag.None
 	case err != nil:
-		return fmt.Sprintf("cannot reclaim %s: %s", name, err), ""
+		return diag.Newf("cannot reclaim %s: %s", name, err), diag.None
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
 // reclaimable returns why the machine is not in the signed mode, or may not be wiped in it.
-func (s Situation) reclaimable(m *schema.TalosMachine, seen core.Seen) string {
+func (s Situation) reclaimable(m *schema.TalosMachine, seen core.Seen) diag.Message {
 	name, r := m.Metadata.Name, s.Spec.Node.Reclaim
 	switch mode := ReclaimMode(seen.Mode, s.In.Record(name).Removed); {
 	case mode != r.Mode:
-		return fmt.Sprintf("the operation was signed for the mode %s, but that of %s is %s; %s", r.Mode, name, mode, s.reclaimAgain())
+		return diag.Newf("the operation was signed for the mode %s, but that of %s is %s", r.Mode, name, mode).With(s.reclaimAgain())
 	case mode == schema.ReclaimMaintenance && seen.Fingerprint != r.Fingerprint:
-		return fmt.Sprintf("%s has fingerprint %s, but the operation was signed for %s; %s", name, seen.Fingerprint, r.Fingerprint, s.reclaimAgain())
+		return diag.Newf("%s has fingerprint %s, but the operation was signed for %s", name, seen.Fingerprint, r.Fingerprint).
+			With(s.reclaimAgain())
 	case mode == schema.ReclaimMaintenance:
-		return ""
+		return diag.None
 	case mode == schema.ReclaimRunning:
 		_, refuse := s.target(s.Spec.Node.MachineRef)
-		if refuse == "" {
+		if refuse == diag.None {
 			_, refuse = s.ours(m)
 		}
 		return refuse
 	case seen.BootID == "" || seen.Config.Active == "" && seen.Active == nil:
-		return fmt.Sprintf("cannot read the boot ID and the owner of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
+		return diag.Newf("cannot read the boot ID and the owner of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case !core.IsControlPlane(m) || s.Next.Bootstrap == nil:
-		return ""
+		return diag.None
 	case !s.Etcd.Known:
-		return fmt.Sprintf("cannot confirm that %s is not an etcd member, because no control plane returns a member list; wait for etcd, or restore it", name)
+		return diag.Newf("cannot confirm that %s is not an etcd member, because no control plane returns a member list", name).
+			With(remedy.Do("wait for etcd, or restore it"))
 	}
 	if member, may := s.Etcd.MayHold(name); may {
-		return fmt.Sprintf("%s may be an etcd member again (%s), and a reset would cost that vote; see 'ichor status'", name, member)
+		return diag.Newf("%s may be an etcd member again (%s), and a reset would cost that vote", name, member).With(core.SeeStatus)
 	}
-	return ""
+	return diag.None
 }
 
 // ReclaimMode returns the mode in which a machine can be reclaimed.
@@ -91,7 +95,7 @@ func ReclaimMode(mode talos.Mode, removed bool) string {
 }
 
 // reclaimAgain is the remedy for an operation that can no longer succeed.
-func (s Situation) reclaimAgain() string {
+func (s Situation) reclaimAgain() remedy.Remedy {
 	var paths []string
 	if spec, refusal := SpecOf(s.Op); refusal == nil {
 		seen, _ := s.In.Observed(s.Op.Target)
@@ -101,8 +105,7 @@ func (s Situation) reclaimAgain() string {
 			}
 		}
 	}
-	cluster := s.In.Cluster.Name()
-	return fmt.Sprintf("run 'ichor operation cancel %s', then '%s'", core.OperationArgs(cluster, s.Op), reclaim.Command(cluster, s.Op.Target, paths...))
+	return remedy.Cancel.Then(reclaim.Remedy(s.Op.Target, paths...))
 }
 
 func nextReclaim(s Situation) move {
@@ -126,7 +129,7 @@ func nextReclaim(s Situation) move {
 	}
 	devices, _ := reclaim.Resolve(*r, seen.Disks) // checkReclaim has reported any error.
 	if len(devices) == 0 {
-		return move{Step: stepWipe, Done: fmt.Sprintf("nothing was wiped: %s no longer has the data that the operation lists", name)}
+		return move{Step: stepWipe, Done: diag.Newf("nothing was wiped: %s no longer has the data that the operation lists", name)}
 	}
 	if m, is := s.awaitNoOSDs(name, *r, seen); is {
 		return m
@@ -146,14 +149,15 @@ func (s Situation) awaitNoOSDs(name string, r schema.Reclaim, seen core.Seen) (m
 		return move{needKubernetes: true}, true
 	}
 	if problem := cmp.Or(s.In.Kubernetes.Problem, view.OSDProblem); problem != "" {
-		return s.held(name, fmt.Sprintf("cannot check %s for Ceph OSDs: %s; resume this operation once the Kubernetes API responds", name, problem), "")
+		return s.held(name, diag.Newf("cannot check %s for Ceph OSDs: %s", name, problem).
+			With(remedy.Resume.When("once the Kubernetes API responds")), diag.None)
 	}
 	node, known := core.NodeOf(s.In, name)
 	if !known {
 		node = kube.Node{Name: s.In.Hostname(name)} // An OSD's Deployment outlives the Node.
 	}
-	if why := reclaim.OSDRefusal(name, view.FixedOSDsOn(node)); why != "" {
-		return s.fail(name, why+", then resume this operation"), true
+	if why := reclaim.OSDRefusal(name, view.FixedOSDsOn(node)); why != diag.None {
+		return s.fail(name, why), true
 	}
 	return move{}, false
 }
@@ -183,14 +187,14 @@ func (s Situation) afterDiskWipe(name string, r schema.Reclaim) move {
 	if s.Op.Answer != "" {
 		why += " (response: " + s.Op.Answer + ")"
 	}
-	return s.fail(name, fmt.Sprintf("the wipe of %s is not confirmed and is not repeated: %s; %s", name, why, s.reclaimAgain()))
+	return s.fail(name, diag.Newf("the wipe of %s is not confirmed and is not repeated: %s", name, why).With(s.reclaimAgain()))
 }
 
 // lateReclaim returns the final message once a wipe shows its effect, even after a pause.
-func lateReclaim(s Situation) string {
+func lateReclaim(s Situation) diag.Message {
 	name, r := s.Spec.Node.MachineRef.Name, *s.Spec.Node.Reclaim
 	if s.sent(core.ActWipeDisks) == 0 || s.wipeUnproven(name, r) != "" {
-		return ""
+		return diag.None
 	}
 	seen, _ := s.In.Observed(name)
 	var paths []string
@@ -198,14 +202,14 @@ func lateReclaim(s Situation) string {
 		disk, _ := reclaim.Find(pin, seen.Disks) // wipeUnproven has found it.
 		paths = append(paths, disk.Path)
 	}
-	return fmt.Sprintf("reclaimed %s: the listed data is erased from %s", name, strings.Join(paths, ", "))
+	return diag.Newf("reclaimed %s: the listed data is erased from %s", name, strings.Join(paths, ", "))
 }
 
 // resolveWipeDisks waits until the pinned data is gone. afterDiskWipe reports a timeout.
 func resolveWipeDisks(s Situation, intent statefile.Intent) steps.Outcome {
 	spec, refusal := SpecOf(s.Op)
 	if refusal != nil || spec.Node == nil || spec.Node.Reclaim == nil {
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "its operation is not a reclaim", Failure: "the operation in the state is damaged; cancel it"}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("its operation is not a reclaim"), Failure: diag.New("the operation in the state is damaged").With(remedy.Cancel)}
 	}
 	why := s.wipeUnproven(intent.Machine, *spec.Node.Reclaim)
 	limit := s.In.Timing.Patience
@@ -214,28 +218,30 @@ func resolveWipeDisks(s Situation, intent statefile.Intent) steps.Outcome {
 	}
 	switch {
 	case why == "":
-		return steps.Done("the data is erased")
+		return steps.Done(diag.New("the data is erased"))
 	case steps.Elapsed(s.In, s.Next, intent, limit):
 		s.Op.Answer = intent.Message
 		return steps.TimedOut(why)
 	}
-	return steps.Waiting(fmt.Sprintf("wiping %s on %s: %s", intent.Facts["devices"], intent.Machine, why))
+	return steps.Waiting(diag.Newf("wiping %s on %s: %s", intent.Facts["devices"], intent.Machine, why))
 }
 
 // afterReclaimReset requires maintenance mode, and deletes the Node that the kubelet has recreated.
 func (s Situation) afterReclaimReset(name string) move {
 	switch seen, ok := s.In.Observed(name); {
 	case !ok && s.Op.Step != StepDelete:
-		m, _ := s.held(name, fmt.Sprintf("%s is unreachable after its reset; check its console, and resume this operation once it is in maintenance mode", name), "")
+		m, _ := s.held(name, diag.Newf("%s is unreachable after its reset", name).
+			With(remedy.Do("check its console, and wait until it is in maintenance mode").Then(remedy.Resume)), diag.None)
 		return m
 	case seen.Mode == talos.ModeConfigured && imagename.IsCloud(seen.Installation.Platform):
-		return s.fail(name, fmt.Sprintf("%s is still configured after the reset request; delete any config from its user data, then %s", name, s.reclaimAgain()))
+		return s.fail(name, diag.Newf("%s is still configured after the reset request", name).
+			With(remedy.Do("delete any config from its user data").Then(s.reclaimAgain())))
 	case seen.Mode == talos.ModeConfigured:
-		return s.fail(name, fmt.Sprintf("%s is still configured after the reset request, which is not repeated; %s", name, s.reclaimAgain()))
+		return s.fail(name, diag.Newf("%s is still configured after the reset request, which is not repeated", name).With(s.reclaimAgain()))
 	}
 	m := s.deleteNode(s.removed())
-	if m.Done != "" {
-		m.Done = fmt.Sprintf("reclaimed %s: it is in maintenance mode without its config, and its Node is deleted; delete its YAML", name)
+	if m.Done != diag.None {
+		m.Done = diag.Newf("reclaimed %s: it is in maintenance mode without its config, and its Node is deleted; delete its YAML", name)
 	}
 	return m
 }
@@ -245,7 +251,8 @@ func describeReclaim(d *description) {
 	switch r.Mode {
 	case schema.ReclaimRemoved:
 		if d.state != nil && !d.removed(name) {
-			d.block("%s has not been removed; to wipe it, run 'ichor node remove %s --then reboot --cluster %s'", name, name, d.cluster.Name())
+			d.refuse(diag.Newf("%s has not been removed", name).
+				With(remedy.Run("ichor node remove %s --then reboot", name).When("to wipe it")))
 		}
 		d.step("Talos wipes STATE and EPHEMERAL on %s and reboots it, without a drain or an etcd call; this step ends when %s is in maintenance mode", name, name)
 		d.step("the Kubernetes Node of %s is deleted", name)

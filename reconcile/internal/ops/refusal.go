@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -26,10 +27,10 @@ var signerRefusals = []operation.Reason{
 	operation.CertificateExpired, operation.NamespacesMissing, operation.NamespaceNotAllowed,
 }
 
-// refusalMessage adds the remedy to a refusal that looks as if editing the signers would clear it.
-func refusalMessage(reason operation.Reason, why string) string {
+// refusalMessage marks as final a refusal that looks as if editing the signers would clear it.
+func refusalMessage(reason operation.Reason, why diag.Message) diag.Message {
 	if slices.Contains(signerRefusals, reason) {
-		return why + "; this refusal is final, so sign a new operation"
+		return diag.Newf("%s; this refusal is final", why)
 	}
 	return why
 }

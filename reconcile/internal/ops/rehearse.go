@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -30,11 +31,11 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 	}
 	refuse, wait := checkRecorded(Situation{Decision: steps.NewDecision(d.recordedInput()), Op: &statefile.OperationState{}, Spec: d.spec})
 	switch {
-	case refuse != "" && d.state.Lock == nil && d.state.Intent == nil:
-		d.block("%s", refuse)
-	case refuse != "":
+	case refuse != diag.None && d.state.Lock == nil && d.state.Intent == nil:
+		d.refuse(refuse)
+	case refuse != diag.None:
 		d.warn("it pauses if this still holds when its turn comes: %s", refuse)
-	case wait != "" && d.spec.Node.Action != schema.ActionRemove: // A removal's steps name its waits.
+	case wait != diag.None && d.spec.Node.Action != schema.ActionRemove: // A removal's steps name its waits.
 		d.warn("it waits: %s", wait)
 	}
 }
@@ -49,28 +50,28 @@ func Refuses(cluster core.Cluster, state *statefile.State, now time.Time, node s
 }
 
 // checkRecorded runs the checks of a node action that need only the facts in the state.
-func checkRecorded(s Situation) (refuse, wait string) {
+func checkRecorded(s Situation) (refuse, wait diag.Message) {
 	switch s.Spec.Node.Action {
 	case schema.ActionReboot, schema.ActionShutdown, schema.ActionRemove:
 		proc, _ := procedureFor(s.Spec)
 		return proc.check(s)
 	case schema.ActionEtcdDefrag, schema.ActionEtcdForfeit:
 		_, _, refuse = s.member()
-		return refuse, ""
+		return refuse, diag.None
 	case schema.ActionUpgrade, schema.ActionRestartService:
 		m, refuse := s.target(s.Spec.Node.MachineRef)
-		if refuse == "" {
+		if refuse == diag.None {
 			_, refuse = s.ours(m)
 		}
-		if refuse != "" || s.Spec.Node.Action != schema.ActionUpgrade || skipsKubernetesSoak(s) {
-			return refuse, ""
+		if refuse != diag.None || s.Spec.Node.Action != schema.ActionUpgrade || skipsKubernetesSoak(s) {
+			return refuse, diag.None
 		}
 		if core.IsControlPlane(m) {
 			return s.CheckControlPlane(m.Metadata.Name)
 		}
-		return s.CheckCapacity(m.Metadata.Name, schema.ActionUpgrade, s.Spec.Node.SkipDrain), ""
+		return s.CheckCapacity(m.Metadata.Name, schema.ActionUpgrade, s.Spec.Node.SkipDrain), diag.None
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
 // unreachable reports whether a machine did not respond when the agent last observed it.

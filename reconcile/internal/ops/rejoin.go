@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -14,15 +16,15 @@ import (
 
 const stepRejoin = "rejoin"
 
-func refuseRejoin(s Situation) (refuse, wait string) {
+func refuseRejoin(s Situation) (refuse, wait diag.Message) {
 	m, _, refuse := s.etcdTarget()
-	if refuse != "" {
-		return refuse, ""
+	if refuse != diag.None {
+		return refuse, diag.None
 	}
-	if wait = converge.RejoinWaits(s.Decision, m.Metadata.Name); wait != "" {
+	if wait = converge.RejoinWaits(s.Decision, m.Metadata.Name); wait != diag.None {
 		return s.waitWithDeadline(wait)
 	}
-	return converge.RefuseRejoin(s.Decision, m.Metadata.Name), ""
+	return converge.RefuseRejoin(s.Decision, m.Metadata.Name), diag.None
 }
 
 // nextRejoin drains the machine, removes its member if that is corrupt or failing, wipes EPHEMERAL once, and
@@ -33,7 +35,7 @@ func nextRejoin(s Situation) move {
 		return s.finishRejoin(name)
 	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseRejoin), steps.StageCheck)
-	s.report(name, "Operating", fmt.Sprintf("preparing %s to rejoin etcd (operation %s)", name, s.Op.Name))
+	s.report(name, "Operating", diag.Newf("preparing %s to rejoin etcd (operation %s)", name, s.Op.Name))
 	if step.Stage != steps.StageCall {
 		return s.prepare(step)
 	}
@@ -48,28 +50,29 @@ func nextRejoin(s Situation) move {
 
 func (s Situation) finishRejoin(name string) move {
 	step := steps.Disrupt(s.Decision, s.disruption(refuseRejoin), steps.StageReturn)
-	state := cmp.Or(step.Wait, "it is back")
-	s.report(name, "Operating", fmt.Sprintf("%s is rejoining etcd (operation %s): %s", name, s.Op.Name, state))
+	state := cmp.Or(step.Wait, diag.New("it is back"))
+	s.report(name, "Operating", diag.Newf("%s is rejoining etcd (operation %s): %s", name, s.Op.Name, state))
 	switch {
 	case step.Stage == steps.StageDone:
 		return move{Step: stepRejoin, Done: s.rejoined(name)}
 	case !step.NeedKubernetes && s.overdue(s.In.Timing.Return):
-		return s.fail(name, fmt.Sprintf("%s has not rejoined etcd within %s: %s; it is not wiped again; %s completes once it has joined, or cancel it",
-			name, s.In.Timing.Return, state, s.Op.Name))
+		return s.fail(name, diag.Newf("%s has not rejoined etcd within %s: %s; it is not wiped again; %s completes once it has joined",
+			name, s.In.Timing.Return, state, s.Op.Name).
+			With(core.Logs(name, "etcd").As("read its log").Then(remedy.Do("repair it")), remedy.Cancel))
 	}
 	return move{Step: stepRejoin, act: step.Act, Wait: step.Wait}
 }
 
 // lateRejoin completes a paused operation once its machine has joined.
-func lateRejoin(s Situation) string {
+func lateRejoin(s Situation) diag.Message {
 	if s.sent(core.ActReset) == 0 || steps.Disrupt(s.Decision, s.disruption(refuseRejoin), steps.StageReturn).Stage != steps.StageDone {
-		return ""
+		return diag.None
 	}
 	return s.rejoined(s.Spec.Node.MachineRef.Name)
 }
 
-func (s Situation) rejoined(name string) string {
-	return fmt.Sprintf("%s joined etcd as member %s; %s%s%s", name, core.HexID(s.Etcd.Member[name].ID), core.CountMembers(s.Etcd),
+func (s Situation) rejoined(name string) diag.Message {
+	return diag.Newf("%s joined etcd as member %s; %s%s%s", name, core.HexID(s.Etcd.Member[name].ID), core.CountMembers(s.Etcd),
 		steps.DrainNote(s.Op.Evacuation), s.alarmNote())
 }
 
@@ -77,8 +80,9 @@ func (s Situation) rejoined(name string) string {
 func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
 	outcome := converge.ResolveRepair(s.Decision, intent)
 	if seen, _ := s.In.Observed(intent.Machine); outcome.Result != steps.ResolveWait && outcome.Result != steps.ResolveDone && seen.Etcd.Data != talos.No {
-		outcome.Failure = fmt.Sprintf("the wipe of %s is not confirmed: %s; this operation does not wipe it again; "+
-			"it completes if the machine joins, or cancel it and sign a new one", intent.Machine, outcome.Message)
+		outcome.Failure = diag.Newf("the wipe of %s is not confirmed: %s; this operation does not wipe it again; "+
+			"it completes if the machine joins", intent.Machine, outcome.Message).
+			With(remedy.Cancel.Then(remedy.Run("ichor etcd rejoin %s", intent.Machine).As("sign a new one")).When("if it does not"))
 	}
 	return outcome
 }

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -50,68 +52,68 @@ func (s Situation) removed() removed {
 }
 
 // RefuseRemove requires that the cluster can spare the machine, which must respond or be gone.
-func RefuseRemove(s Situation) (refuse, wait string) {
+func RefuseRemove(s Situation) (refuse, wait diag.Message) {
 	node, r := s.Spec.Node, s.removed()
 	memory := s.Next.Machines[r.name]
 	switch {
 	case node.Confirm != r.name:
-		return fmt.Sprintf("a removal of %s must set confirm: %s, but it sets %s", r.name, r.name, cmp.Or(node.Confirm, "nothing")), ""
+		return diag.Newf("a removal of %s must set confirm: %s, but it sets %s", r.name, r.name, cmp.Or(node.Confirm, "nothing")), diag.None
 	case memory == nil:
-		return fmt.Sprintf("%s is not in Git or in the state", r.name), ""
+		return diag.Newf("%s is not in Git or in the state", r.name), diag.None
 	case memory.Removed:
-		return fmt.Sprintf("%s was already removed; see 'ichor status'", r.name), ""
+		return diag.Newf("%s was already removed", r.name).With(remedy.Cancel), diag.None
 	case s.In.Seen[r.name].Unwitnessed:
-		return "", fmt.Sprintf("%s is unreachable: %s", r.name, unwitnessedSilence)
+		return diag.None, diag.Newf("%s is unreachable: %s", r.name, unwitnessedSilence)
 	case node.Gone && s.In.Unidentified(r.name):
-		return fmt.Sprintf("a machine responds at the address of %s but cannot be identified (%s), so %s may still be running; check it, or power it off",
-			r.name,
-			cmp.Or(s.In.Seen[r.name].Problem, "no reason given"), r.name), ""
+		return diag.Newf("a machine responds at the address of %s but cannot be identified (%s), so %s may still be running",
+			r.name, cmp.Or(s.In.Seen[r.name].Problem, "no reason given"), r.name).With(remedy.Do("check it, or power it off")), diag.None
 	case node.Gone && r.answers:
-		return fmt.Sprintf("%s responds, so it cannot be removed as gone; sign a removal without --gone", r.name), ""
+		return diag.Newf("%s responds, so it cannot be removed as gone", r.name).
+			With(remedy.Cancel.Then(remedy.Run("ichor node remove %s", r.name).As("sign a removal without --gone"))), diag.None
 	case !node.Gone && !r.answers:
-		return fmt.Sprintf("%s is unreachable and cannot be wiped; start it, or, if it is permanently down, run %s", r.name,
-			removeGoneCommand(r.name)), ""
+		return diag.Newf("%s is unreachable and cannot be wiped", r.name).With(remedy.Do("start it"), core.RemoveGone(r.name)), diag.None
 	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
-		return "", fmt.Sprintf("waiting for %s to finish its install, so that it can be wiped", r.name)
+		return diag.None, diag.Newf("waiting for %s to finish its install, so that it can be wiped", r.name)
 	case !r.controlPlane && steps.RunningRole(s.In, r.name) == schema.RoleControlPlane:
-		return fmt.Sprintf("%s runs as a control plane, but is known as a worker, so etcd's quorum cannot be checked; "+
-			"cancel this operation, and declare it as a control plane", r.name), ""
+		return diag.Newf("%s runs as a control plane, but is known as a worker, so etcd's quorum cannot be checked", r.name).
+			With(remedy.Cancel.Then(remedy.Edit("declare it as a control plane"))), diag.None
 	case node.EraseSystemDisk && r.seen.Installation.VolumeDisks != "":
-		return fmt.Sprintf("%s also has system volumes on %s, which Talos would erase whole; "+
-			"cancel this operation, and remove the machine without --erase-system-disk", r.name, r.seen.Installation.VolumeDisks), ""
+		return diag.Newf("%s also has system volumes on %s, which Talos would erase whole", r.name, r.seen.Installation.VolumeDisks).
+			With(remedy.Cancel.Then(remedy.Run("ichor node remove %s", r.name).As("remove the machine without --erase-system-disk"))), diag.None
 	case node.EraseSystemDisk && r.seen.Mode == talos.ModeMaintenance && r.seen.Preinstalled != talos.No:
-		return fmt.Sprintf("%s is in maintenance mode, in which Talos cannot erase its system disk; "+
-			"cancel this operation, and erase or detach the disk, or remove the machine without --erase-system-disk", r.name), ""
+		return diag.Newf("%s is in maintenance mode, in which Talos cannot erase its system disk", r.name).
+			With(remedy.Cancel.Then(remedy.Do("erase or detach the disk, or remove the machine without --erase-system-disk"))), diag.None
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.BootID == "":
-		return fmt.Sprintf("cannot read the boot ID of %s: %s", r.name, cmp.Or(r.seen.Problem, "no reason given")), ""
+		return diag.Newf("cannot read the boot ID of %s: %s", r.name, cmp.Or(r.seen.Problem, "no reason given")), diag.None
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.Config.Active == "" && r.seen.Active == nil:
-		return fmt.Sprintf("cannot read the config of %s (%s) to check whether another Ichor instance manages it", r.name,
-			cmp.Or(r.seen.Problem, "no reason given")), ""
+		return diag.Newf("cannot read the config of %s (%s) to check whether another Ichor instance manages it", r.name,
+			cmp.Or(r.seen.Problem, "no reason given")), diag.None
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && !steps.Marked(s.In, memory, r.seen.Config.Owner):
-		return fmt.Sprintf("%s is managed by another Ichor instance", r.name), ""
+		return diag.Newf("%s is managed by another Ichor instance", r.name), diag.None
 	}
 	// It would stall with the lock, which the repair of etcd needs. A dead member may be in the way of that.
 	if s.Etcd.ReadOnly() && (!r.controlPlane || !node.Gone) && !s.Op.Left {
-		return "", s.writesRefused()
+		return diag.None, s.writesRefused()
 	}
 	if r.controlPlane {
 		return s.mayLoseControlPlane(r)
 	}
 	if node.Gone {
-		return "", "" // It runs no pods, even if it is the last worker.
+		return diag.None, diag.None // It runs no pods, even if it is the last worker.
 	}
-	return s.lastWorker(r.name), ""
+	return s.lastWorker(r.name), diag.None
 }
 
 // mayLoseControlPlane returns why a control plane's removal is refused or must wait.
-func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
+func (s Situation) mayLoseControlPlane(r removed) (refuse, wait diag.Message) {
 	if s.Etcd.Split != "" {
-		return s.Etcd.Split + "; inspect both, and restore one from a backup", ""
+		return diag.New(s.Etcd.Split).With(remedy.Do("inspect both, and restore one from a backup")), diag.None
 	}
 	record := s.Next.Bootstrap
 	bootstraps := s.Next.Origin == statefile.OriginNew && (record == nil || record.Done.IsZero())
 	if !s.Etcd.Known && !bootstraps {
-		return "cannot check etcd's quorum, because no control plane returns a member list; wait for etcd, or restore it", ""
+		return diag.New("cannot check etcd's quorum, because no control plane returns a member list").
+			With(remedy.Do("wait for etcd, or restore it")), diag.None
 	}
 	left := 0
 	for _, name := range s.Wanted {
@@ -122,47 +124,43 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait string) {
 	count := s.In.Cluster.Object.Spec.ControlPlane.Count
 	switch {
 	case left == 0:
-		return fmt.Sprintf("%s is the last control plane and cannot be removed", r.name), ""
+		return diag.Newf("%s is the last control plane and cannot be removed", r.name), diag.None
 	case !s.Spec.Node.Gone && left < count:
-		return fmt.Sprintf("count is %d, and removing %s would leave %d approved; approve another control plane first, or lower spec.controlPlane.count",
-			count, r.name, left), ""
+		return diag.Newf("count is %d, and removing %s would leave %d approved", count, r.name, left).
+			With(remedy.Edit("approve another control plane first, or lower spec.controlPlane.count")), diag.None
 	case !s.Etcd.Known && s.beforeEtcd() && s.Spec.Node.Gone:
-		return "", "" // It would block the bootstrap. Nothing is lost or sent.
+		return diag.None, diag.None // It would block the bootstrap. Nothing is lost or sent.
 	case !s.Etcd.Known:
-		return "", fmt.Sprintf("waiting for etcd to be bootstrapped before removing %s", r.name)
+		return diag.None, diag.Newf("waiting for etcd to be bootstrapped before removing %s", r.name)
 	}
 	if s.Etcd.Voters() == 1 && s.Etcd.Joined[r.name] {
-		return "", s.awaitReplacement(r.name, count)
+		return diag.None, s.awaitReplacement(r.name, count)
 	}
-	if refuse = s.mayLoseMember(r); refuse != "" {
-		return refuse, ""
+	if refuse = s.mayLoseMember(r); refuse != diag.None {
+		return refuse, diag.None
 	}
 	wait = s.awaitReplacement(r.name, count)
-	if wait != "" {
-		return "", wait
+	if wait != diag.None {
+		return diag.None, wait
 	}
 	return s.checkEndpointMoved(r)
 }
 
 // awaitReplacement returns why a healthy member must stay for now: without it, fewer than count
 // would vote, or one of those does not serve the Kubernetes API yet.
-func (s Situation) awaitReplacement(name string, count int) string {
+func (s Situation) awaitReplacement(name string, count int) diag.Message {
 	_, healthy, _ := s.Etcd.Quorum()
 	if !s.Etcd.Joined[name] {
-		return ""
+		return diag.None
 	}
 	if healthy > count {
 		voters := slices.DeleteFunc(slices.Clone(s.Wanted), func(other string) bool { return !s.Etcd.Joined[other] })
 		return core.OtherAPIServerDown(s.In, s.Next, voters, name)
 	}
 	joining := slices.DeleteFunc(slices.Clone(s.Wanted), func(other string) bool { return s.Etcd.Joined[other] })
-	return fmt.Sprintf("waiting for the replacement (%s) to vote in etcd: without %s there would be %s, and count is %d; "+
-		"'ichor status' shows why it has not joined, and 'ichor operation cancel %s' withdraws the removal",
-		strings.Join(joining, ", "), name, plural.Count(healthy-1, "voting member"), count, core.OperationArgs(s.In.Cluster.Name(), s.Op))
-}
-
-func removeGoneCommand(machine string) string {
-	return fmt.Sprintf("'ichor node remove %s --gone'", machine)
+	return diag.Newf("waiting for the replacement (%s) to vote in etcd: without %s there would be %s, and count is %d",
+		strings.Join(joining, ", "), name, plural.Count(healthy-1, "voting member"), count).
+		With(remedy.Run("ichor status CLUSTER").As("see why it has not joined"), remedy.Cancel.When("to withdraw the removal"))
 }
 
 // beforeEtcd reports whether the cluster is new and no bootstrap was attempted.
@@ -172,8 +170,8 @@ func beforeBootstrap(s *statefile.State) bool {
 	return s.Origin == statefile.OriginNew && s.Bootstrap == nil && s.Intent == nil
 }
 
-// mayLoseMember returns why etcd cannot spare the machine's member, or "".
-func (s Situation) mayLoseMember(r removed) string {
+// mayLoseMember returns why etcd cannot spare the machine's member, or diag.None.
+func (s Situation) mayLoseMember(r removed) diag.Message {
 	// Removing a member that is down needs only the quorum, or two dead ones would block each other.
 	if r.listed && !s.Etcd.Joined[r.name] && (s.Spec.Node.Gone || core.NeedsRepair(s.In, s.Next, r.name)) {
 		return core.QuorumWithoutMember(s.Etcd, r.member.ID)
@@ -181,43 +179,43 @@ func (s Situation) mayLoseMember(r removed) string {
 	for _, member := range s.Etcd.Members {
 		on := s.Etcd.Machine[member.ID]
 		if !member.Learner && on != r.name && (on == "" || !s.Etcd.Joined[on]) {
-			remove := "'talosctl etcd remove-member " + core.HexID(member.ID) + "'"
+			remove := remedy.Run("talosctl etcd remove-member %s", core.HexID(member.ID))
 			if on != "" {
-				remove = removeGoneCommand(on)
+				remove = core.RemoveGone(on)
 			}
-			return fmt.Sprintf("%s: %s is unavailable; repair it first, or run %s if it is permanently down", core.CountMembers(s.Etcd),
-				cmp.Or(on, member.Name, core.HexID(member.ID)), remove)
+			return diag.Newf("%s: %s is unavailable", core.CountMembers(s.Etcd), cmp.Or(on, member.Name, core.HexID(member.ID))).
+				With(remedy.Do("repair it first"), remove.When("if it is permanently down"))
 		}
 	}
 	if !r.listed {
-		return ""
+		return diag.None
 	}
 	if !s.Spec.Node.Gone && !s.Etcd.Joined[r.name] && r.seen.Mode == talos.ModeConfigured && !r.member.Learner {
-		return fmt.Sprintf("%s: %s itself is unavailable; repair it, or shut it down permanently and run %s", core.CountMembers(s.Etcd), r.name,
-			removeGoneCommand(r.name))
+		return diag.Newf("%s: %s itself is unavailable", core.CountMembers(s.Etcd), r.name).
+			With(remedy.Do("repair it"), remedy.Do("shut it down permanently").Then(core.RemoveGone(r.name)))
 	}
 	return core.QuorumWithoutMember(s.Etcd, r.member.ID)
 }
 
 // lastWorker guards the last machine on which pods may run.
-func (s Situation) lastWorker(name string) string {
+func (s Situation) lastWorker(name string) diag.Message {
 	if s.In.Cluster.Object.Spec.ControlPlanesSchedulable() {
-		return ""
+		return diag.None
 	}
 	for _, m := range s.In.Cluster.Machines {
 		if other := m.Metadata.Name; other != name && !core.IsControlPlane(m) && m.Spec.Approved && !s.In.Record(other).Removed {
-			return ""
+			return diag.None
 		}
 	}
-	return fmt.Sprintf("%s is the last worker, and control planes are not schedulable (spec.controlPlane.schedulable: false); approve another worker first",
-		name)
+	return diag.Newf("%s is the last worker, and control planes are not schedulable (spec.controlPlane.schedulable: false)", name).
+		With(remedy.Edit("approve another worker first"))
 }
 
 // NextRemove drains the machine, removes it from etcd, wipes it and deletes its Node. The order
 // keeps it from rejoining etcd after a power cycle, and its kubelet from recreating the Node.
 func NextRemove(s Situation) move {
 	r := s.removed()
-	s.report(r.name, "Removing", fmt.Sprintf("removing %s (operation %s)", r.name, s.Op.Name))
+	s.report(r.name, "Removing", diag.Newf("removing %s (operation %s)", r.name, s.Op.Name))
 	wiped := r.answers && r.seen.Mode == talos.ModeMaintenance || s.Spec.Node.Gone
 	if r.answers {
 		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
@@ -244,8 +242,10 @@ func (s Situation) unerased(r removed) move {
 		m, _ := s.unwiped(r, "cannot read the disks of "+r.name)
 		return m
 	}
-	return s.fail(r.name, fmt.Sprintf("%s has lost its config, but a disk still holds Talos; erase or detach that disk and resume this operation, "+
-		"or cancel it and remove the machine without --erase-system-disk", r.name))
+	return s.fail(r.name, diag.Newf("%s has lost its config, but a disk still holds Talos", r.name).With(
+		remedy.Do("erase or detach that disk").Then(remedy.Resume),
+		remedy.Cancel.Then(remedy.Run("ichor node remove %s", r.name).As("remove the machine without --erase-system-disk")),
+	))
 }
 
 // takenOut drains the machine and removes it from etcd, and reports whether both are done. If it
@@ -270,9 +270,9 @@ func (s Situation) takenOut(r removed, wiped bool) (move, bool) {
 		return move{}, true
 	}
 	if m, out := s.leave(r); !out {
-		if m.Wait != "" && s.Op.Step == stepLeave && s.Since() >= s.In.Timing.Return {
-			return s.fail(r.name, fmt.Sprintf("could not remove %s from etcd within %s: %s; fix the cause and resume this operation",
-				r.name, s.In.Timing.Return, m.Wait)), false
+		if m.Wait != diag.None && s.Op.Step == stepLeave && s.Since() >= s.In.Timing.Return {
+			return s.fail(r.name, diag.Newf("could not remove %s from etcd within %s: %s", r.name, s.In.Timing.Return, m.Wait).
+				With(remedy.Do("fix the cause").Then(remedy.Resume))), false
 		}
 		return m, false
 	}
@@ -281,8 +281,8 @@ func (s Situation) takenOut(r removed, wiped bool) (move, bool) {
 }
 
 // checkRemoval also requires that a machine that is declared gone sends no heartbeats.
-func checkRemoval(s Situation) (refuse, wait string) {
-	if refuse, wait = RefuseRemove(s); refuse == "" && wait == "" && s.Spec.Node.Gone {
+func checkRemoval(s Situation) (refuse, wait diag.Message) {
+	if refuse, wait = RefuseRemove(s); refuse == diag.None && wait == diag.None && s.Spec.Node.Gone {
 		refuse = s.Runs(s.Spec.Node.MachineRef.Name)
 	}
 	return refuse, wait
@@ -290,15 +290,15 @@ func checkRemoval(s Situation) (refuse, wait string) {
 
 // Runs returns a refusal if Kubernetes suggests that a machine declared gone is still running. While
 // etcd has an alarm, a Node keeps its last status and proves nothing.
-func (s Situation) Runs(name string) string {
+func (s Situation) Runs(name string) diag.Message {
 	if node, known := core.NodeOf(s.In, name); s.In.Kubernetes.Problem == "" && known && node.Ready == kube.Yes && !s.Etcd.ReadOnly() {
-		return fmt.Sprintf("%s still sends heartbeats to Kubernetes (its Node is Ready), so it cannot be removed as gone; "+
-			"power it off, or sign a removal without --gone", name)
+		return diag.Newf("%s still sends heartbeats to Kubernetes (its Node is Ready), so it cannot be removed as gone", name).
+			With(remedy.Do("power it off"), remedy.Run("ichor node remove %s", name).As("sign a removal without --gone"))
 	}
 	if doubt := s.In.Kubernetes.Doubts[name]; doubt != "" {
-		return "cannot tell whether it is still running: " + doubt
+		return diag.New("cannot tell whether it is still running: " + doubt)
 	}
-	return ""
+	return diag.None
 }
 
 // leave removes the machine's etcd member through another control plane. It verifies the member's
@@ -311,57 +311,58 @@ func (s Situation) leave(r removed) (move, bool) {
 		return move{}, true
 	}
 	if !s.Etcd.Known {
-		return move{Step: stepLeave, Wait: "waiting for a control plane to return the etcd member list"}, false
+		return move{Step: stepLeave, Wait: diag.New("waiting for a control plane to return the etcd member list")}, false
 	}
 	if !r.listed {
 		if member, may := s.Etcd.MayHold(r.name); may {
-			return s.fail(r.name, fmt.Sprintf("etcd has a member that matches no machine (%s) and may belong to %s; "+
-				"remove or repair it manually, then resume this operation", member, r.name)), false
+			return s.fail(r.name, diag.Newf("etcd has a member that matches no machine (%s) and may belong to %s", member, r.name).
+				With(remedy.Do("remove or repair it manually").Then(remedy.Resume))), false
 		}
 		return move{}, true
 	}
-	if why := s.identity(r); why != "" {
+	if why := s.identity(r); why != diag.None {
 		return s.fail(r.name, why), false
 	}
 	asked := s.sent(core.ActRemoveMember)
 	switch due, over := Repeated(asked, s.Since(), s.In.Timing.Return); {
 	case over:
-		return s.fail(r.name, fmt.Sprintf("etcd did not remove member %s (%s) after %s and %d requests: %s; check etcd and resume this operation",
-			core.HexID(r.member.ID), r.name,
-			s.In.Timing.Return, asked, cmp.Or(s.Op.Answer, "no response"))), false
+		return s.fail(r.name, diag.Newf("etcd did not remove member %s (%s) after %s and %d requests: %s",
+			core.HexID(r.member.ID), r.name, s.In.Timing.Return, asked, cmp.Or(s.Op.Answer, "no response")).
+			With(remedy.Do("check etcd").Then(remedy.Resume))), false
 	case s.Since() < due:
-		return move{Step: stepLeave, Wait: fmt.Sprintf("etcd did not remove member %s (%s) after %d requests: %s; retrying at %s",
+		return move{Step: stepLeave, Wait: diag.Newf("etcd did not remove member %s (%s) after %d requests: %s; retrying at %s",
 			core.HexID(r.member.ID), r.name, asked,
 			cmp.Or(s.Op.Answer, "no response"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}, false
 	}
 	act := steps.RemoveMemberAction(s.In, s.Etcd, s.Eligible, r.name, r.member,
 		fmt.Sprintf("removing %s from etcd (member %s) for operation %s", r.name, core.HexID(r.member.ID), s.Op.Name))
 	if act == nil {
-		return move{Step: stepLeave, Wait: fmt.Sprintf("no other control plane is available to remove %s from etcd", r.name)}, false
+		return move{Step: stepLeave, Wait: diag.Newf("no other control plane is available to remove %s from etcd", r.name)}, false
 	}
 	s.Op.Member, act.Attempt = core.HexID(r.member.ID), asked+1
 	return move{Step: stepLeave, act: act}, false
 }
 
-// identity returns why the listed member may not be the machine's, or "".
-func (s Situation) identity(r removed) string {
+// identity returns why the listed member may not be the machine's, or diag.None.
+func (s Situation) identity(r removed) diag.Message {
 	id := core.HexID(r.member.ID)
 	if r.answers && r.seen.Mode == talos.ModeConfigured && r.seen.Etcd.MemberID != 0 {
 		if r.seen.Etcd.MemberID != r.member.ID {
-			return fmt.Sprintf("etcd lists member %s for %s, but the machine reports member %s; check etcd before removing anything",
-				id, r.name, core.HexID(r.seen.Etcd.MemberID))
+			return diag.Newf("etcd lists member %s for %s, but the machine reports member %s", id, r.name, core.HexID(r.seen.Etcd.MemberID)).
+				With(remedy.Do("check etcd before removing anything"))
 		}
-		return ""
+		return diag.None
 	}
 	memory := s.Next.Machines[r.name]
 	if memory.MemberID == id {
-		return ""
+		return diag.None
 	}
 	if memory.MemberID == "" && strings.EqualFold(r.member.Name, s.In.Hostname(r.name)) && core.ContainsAny(core.MemberHosts(r.member), s.In.Addresses(r.name)) {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("cannot confirm that member %s (%s) belongs to %s (recorded member: %s); remove it manually with 'talosctl etcd remove-member %s'", id,
-		cmp.Or(r.member.Name, "unnamed"), r.name, cmp.Or(memory.MemberID, "none"), id)
+	return diag.Newf("cannot confirm that member %s (%s) belongs to %s (recorded member: %s)",
+		id, cmp.Or(r.member.Name, "unnamed"), r.name, cmp.Or(memory.MemberID, "none")).
+		With(remedy.Run("talosctl etcd remove-member %s", id).As("remove it manually"))
 }
 
 // off reports whether the machine was already found to be off after its wipe.
@@ -383,10 +384,10 @@ func (s Situation) wipe(r removed) (move, bool) {
 	case r.seen.BootID == "" && r.answers:
 		return s.unwiped(r, fmt.Sprintf("cannot read the boot ID of %s (%s)", r.name, cmp.Or(r.seen.Problem, "no reason given")))
 	case sent > 0 && r.seen.BootID != s.Op.BootID:
-		return s.fail(r.name, stillConfigured(r.name, r.seen)), false
+		return s.fail(r.name, stillConfigured(s.In, r.name, r.seen)), false
 	case sent >= 2:
-		return s.fail(r.name, fmt.Sprintf("%s is still configured and has not rebooted after two wipe requests; "+
-			"run 'talosctl reset', then resume this operation", r.name)), false
+		return s.fail(r.name, diag.Newf("%s is still configured and has not rebooted after two wipe requests", r.name).
+			With(resetByHand(s.In, r.name).Then(remedy.Resume))), false
 	case !r.answers:
 		return s.unwiped(r, fmt.Sprintf("%s is unreachable", r.name))
 	}
@@ -413,65 +414,67 @@ func (s Situation) silent(r removed) (move, bool) {
 	case off:
 		return move{}, true
 	case s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Wiped+2*s.In.Timing.Return && s.In.WatchedFor(s.In.Timing.Wiped):
-		return s.fail(r.name, fmt.Sprintf("cannot confirm that %s is off after the wipe request: %s; "+
-			"check the machine, and resume this operation once it is off or in maintenance mode", r.name, say)), false
+		return s.fail(r.name, diag.Newf("cannot confirm that %s is off after the wipe request: %s", r.name, say).
+			With(remedy.Do("check the machine, and wait until it is off or in maintenance mode").Then(remedy.Resume))), false
 	}
-	return move{Step: stepWipe, Wait: fmt.Sprintf("waiting for %s to finish its wipe: %s", r.name, say)}, false
+	return move{Step: stepWipe, Wait: diag.Newf("waiting for %s to finish its wipe: %s", r.name, say)}, false
 }
 
 // unwiped waits up to Timing.Return for a machine that cannot be wiped yet.
 func (s Situation) unwiped(r removed, why string) (move, bool) {
 	if s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Return {
-		return s.fail(r.name, fmt.Sprintf("%s has left etcd but could not be wiped within %s: %s; "+
-			"start it and resume this operation, or, if it is permanently down, cancel this operation and sign a removal with --gone",
-			r.name, s.In.Timing.Return, why)), false
+		return s.fail(r.name, diag.Newf("%s has left etcd but could not be wiped within %s: %s", r.name, s.In.Timing.Return, why).
+			With(remedy.Do("start it").Then(remedy.Resume), remedy.Cancel.Then(core.RemoveGone(r.name)).When("if it is permanently down"))), false
 	}
-	return move{Step: stepWipe, Wait: why + "; waiting to wipe it"}, false
+	return move{Step: stepWipe, Wait: diag.New(why + "; waiting to wipe it")}, false
 }
 
-func stillConfigured(name string, seen core.Seen) string {
+func stillConfigured(in *core.Input, name string, seen core.Seen) diag.Message {
 	if imagename.IsCloud(seen.Installation.Platform) {
-		return fmt.Sprintf("%s rebooted and is still configured, which a config in its %s user data causes; "+
-			"destroy the VM, cancel this operation, and run %s; without such a config, run 'talosctl reset' and resume",
-			name, seen.Installation.Platform, removeGoneCommand(name))
+		return diag.Newf("%s rebooted and is still configured, which a config in its %s user data causes", name, seen.Installation.Platform).With(
+			remedy.Do("destroy the VM").Then(remedy.Cancel).Then(core.RemoveGone(name)),
+			resetByHand(in, name).Then(remedy.Resume).When("without such a config"),
+		)
 	}
-	return fmt.Sprintf("the wipe of %s failed: it rebooted and is still configured; run 'talosctl reset', then resume this operation", name)
+	return diag.Newf("the wipe of %s failed: it rebooted and is still configured", name).
+		With(resetByHand(in, name).Then(remedy.Resume))
 }
 
 // deleteNode deletes the machine's Node, which nothing else would, and completes the removal.
 func (s Situation) deleteNode(r removed) move {
 	if r.answers && r.seen.Mode == talos.ModeConfigured {
 		if s.Spec.Node.Gone {
-			return s.fail(r.name, fmt.Sprintf("%s responds, so it cannot be removed as gone; cancel this operation and sign a removal without --gone", r.name))
+			return s.fail(r.name, diag.Newf("%s responds, so it cannot be removed as gone", r.name).
+				With(remedy.Cancel.Then(remedy.Run("ichor node remove %s", r.name).As("sign a removal without --gone"))))
 		}
-		return s.fail(r.name, stillConfigured(r.name, r.seen))
+		return s.fail(r.name, stillConfigured(s.In, r.name, r.seen))
 	}
 	if s.In.Kubernetes == nil {
 		return move{Step: StepDelete, needKubernetes: true}
 	}
 	if problem := s.In.Kubernetes.Problem; problem != "" && !s.beforeEtcd() {
 		if s.Op.Step == StepDelete && s.Since() >= s.In.Timing.ComeBack {
-			return s.fail(r.name, fmt.Sprintf("%s has left the cluster, but its Node cannot be deleted: the Kubernetes API is unavailable: %s; "+
-				"resume this operation once the API responds", r.name, problem))
+			return s.fail(r.name, diag.Newf("%s has left the cluster, but its Node cannot be deleted: the Kubernetes API is unavailable: %s", r.name, problem).
+				With(remedy.Resume.When("once the API responds")))
 		}
-		return move{Step: StepDelete, Wait: fmt.Sprintf("waiting to delete the Node of %s: the Kubernetes API is unavailable: %s", r.name, problem)}
+		return move{Step: StepDelete, Wait: diag.Newf("waiting to delete the Node of %s: the Kubernetes API is unavailable: %s", r.name, problem)}
 	}
 	node, known := s.In.Kubernetes.Nodes[r.name]
-	if why := s.Runs(r.name); why != "" && s.Spec.Node.Gone && s.sent(core.ActDeleteNode) == 0 {
+	if why := s.Runs(r.name); why != diag.None && s.Spec.Node.Gone && s.sent(core.ActDeleteNode) == 0 {
 		return s.fail(r.name, why)
 	}
 	if doubt := s.In.Kubernetes.Doubts[r.name]; !known && doubt != "" {
-		return s.fail(r.name, fmt.Sprintf("cannot delete the Node of %s: %s; then resume this operation", r.name, doubt))
+		return s.fail(r.name, diag.Newf("cannot delete the Node of %s: %s", r.name, doubt))
 	}
 	if known {
 		asked := s.sent(core.ActDeleteNode)
 		switch due, over := Repeated(asked, s.Since(), s.In.Timing.ComeBack); {
 		case over:
-			return s.fail(r.name, fmt.Sprintf("could not delete the Node of %s after %s and %d requests: %s; check the Node and resume this operation",
-				r.name, s.In.Timing.ComeBack,
-				asked, cmp.Or(s.Op.Answer, "no response")))
+			return s.fail(r.name, diag.Newf("could not delete the Node of %s after %s and %d requests: %s",
+				r.name, s.In.Timing.ComeBack, asked, cmp.Or(s.Op.Answer, "no response")).
+				With(remedy.Do("check the Node").Then(remedy.Resume)))
 		case s.Since() < due:
-			return move{Step: StepDelete, Wait: fmt.Sprintf("the Node of %s still exists after %d requests: %s; retrying at %s", r.name, asked,
+			return move{Step: StepDelete, Wait: diag.Newf("the Node of %s still exists after %d requests: %s; retrying at %s", r.name, asked,
 				cmp.Or(s.Op.Answer, "no response"), s.Op.StepSince.Add(due).Format("15:04:05Z"))}
 		}
 		return move{Step: StepDelete, act: &core.Action{Kind: core.ActDeleteNode, Machine: r.name, UUID: s.In.UUID(r.name), Boot: cmp.Or(s.Op.BootID, "gone"), Node: node.Name, NodeUID: node.UID,
@@ -483,4 +486,10 @@ func (s Situation) deleteNode(r removed) move {
 		s.Op.Evacuation.Lifted = true // the cordon went with the Node
 	}
 	return move{Step: StepDelete, Done: done}
+}
+
+// resetByHand wipes a machine that Ichor cannot wipe. Talos would otherwise erase every disk.
+func resetByHand(in *core.Input, name string) remedy.Remedy {
+	host := core.Host(in.Endpoint(name))
+	return remedy.Run("talosctl -n %s -e %s reset --graceful=false --wipe-mode system-disk", host, host)
 }

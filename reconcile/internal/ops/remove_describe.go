@@ -4,8 +4,10 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/schema"
@@ -59,7 +61,7 @@ func describeRemove(d *description, m *schema.TalosMachine, node schema.NodeOper
 		d.warn("%s is no longer in Git; its record is deleted from the state", name)
 	}
 	if d.state != nil && d.state.Machines[name] == nil && m == nil {
-		d.block("machine %s is not in Git or in the state; see 'ichor status'", name)
+		d.refuse(diag.Newf("machine %s is not in Git or in the state", name).With(core.SeeStatus))
 	}
 }
 
@@ -79,7 +81,8 @@ func (d *description) removalQuorum(name string, gone bool) {
 	}
 	switch {
 	case left == 0:
-		d.block("%s is the last control plane; add another one first, or restore the cluster elsewhere", name)
+		d.refuse(diag.Newf("%s is the last control plane", name).
+			With(remedy.Edit("add another one first, or restore the cluster elsewhere")))
 	case gone && left == 1:
 		d.warn("if %s votes in etcd, the other member has no quorum and the removal pauses; bring it back, or restore without it", name)
 	case gone:

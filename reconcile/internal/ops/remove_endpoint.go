@@ -1,19 +1,23 @@
 package ops
 
 import (
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/talos"
 )
 
 // checkEndpointMoved keeps a working control plane for as long as it may be a machine's cluster endpoint.
-func (s Situation) checkEndpointMoved(r removed) (refuse, wait string) {
+func (s Situation) checkEndpointMoved(r removed) (refuse, wait diag.Message) {
 	if !s.Etcd.Joined[r.name] || s.Spec.Node.SkipGates {
-		return "", ""
+		return diag.None, diag.None
 	}
 	if s.In.URLNames(s.In.Cluster.Object.Spec.Endpoint, r.name) {
-		return fmt.Sprintf("%s is the cluster's spec.endpoint; move the endpoint first, or sign a removal with --skip-gates", r.name), ""
+		return diag.Newf("%s is the cluster's spec.endpoint", r.name).With(
+			remedy.Edit("move the endpoint first"),
+			remedy.Cancel.Then(remedy.Do("sign a removal with --skip-gates")).When("to remove it anyway"),
+		), diag.None
 	}
 	// The issuer keeps the old endpoint, so it shows that there was a move even after the rollout.
 	wasEndpoint := r.seen.Active != nil && slices.ContainsFunc(talos.TokenIssuerOf(r.seen.Active).Issuers, func(issuer string) bool {
@@ -28,14 +32,16 @@ func (s Situation) checkEndpointMoved(r removed) (refuse, wait string) {
 			continue
 		}
 		if s.In.HostNames(seen.Config.OldEndpoint, r.name) {
-			return s.waitWithDeadline(fmt.Sprintf("%s still uses %s as the cluster endpoint; "+
+			return s.waitWithDeadline(diag.Newf("%s still uses %s as the cluster endpoint; "+
 				"the new one must roll out first, without an upgrade or any change that needs a reboot", name, r.name))
 		}
 		compared := seen.Config.Active != "" && seen.Config.Wanted != ""
 		if wasEndpoint && !compared {
-			return s.waitWithDeadline(fmt.Sprintf("cannot read whether %s still uses %s as the cluster endpoint; "+
-				"start or remove that machine, or sign a removal with --skip-gates", name, r.name))
+			return s.waitWithDeadline(diag.Newf("cannot read whether %s still uses %s as the cluster endpoint", name, r.name).With(
+				remedy.Do("start or remove that machine"),
+				remedy.Cancel.Then(remedy.Do("sign a removal with --skip-gates")).When("to remove it anyway"),
+			))
 		}
 	}
-	return "", ""
+	return diag.None, diag.None
 }

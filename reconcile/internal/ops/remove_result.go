@@ -1,10 +1,11 @@
 package ops
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/talos"
@@ -37,27 +38,27 @@ func (s Situation) deleted(r removed) string {
 	return "it has no etcd member and " + node
 }
 
-func (s Situation) goodbye(r removed) string {
+func (s Situation) goodbye(r removed) diag.Message {
 	out := s.deleted(r)
 	inMaintenance := r.answers && r.seen.Mode == talos.ModeMaintenance
 	switch {
 	case r.controlPlane && s.beforeEtcd():
-		return fmt.Sprintf("removed %s: it never joined etcd, which is not bootstrapped yet; the machine was declared gone and was not wiped", r.name)
+		return diag.Newf("removed %s: it never joined etcd, which is not bootstrapped yet; the machine was declared gone and was not wiped", r.name)
 	case s.Spec.Node.Gone:
-		return fmt.Sprintf("removed %s: %s; the machine was declared gone and was not wiped", r.name, out)
+		return diag.Newf("removed %s: %s; the machine was declared gone and was not wiped", r.name, out)
 	case inMaintenance && s.sent(core.ActResetMachine) == 0:
-		return fmt.Sprintf("removed %s: %s; it was already in maintenance mode and could not be wiped, so its disk may still hold etcd and pod data; "+
-			"check with '%s', then delete its YAML", r.name, out, reclaim.Command(s.In.Cluster.Name(), r.name))
+		return diag.Newf("removed %s: %s; it was already in maintenance mode and could not be wiped, so its disk may still hold etcd and pod data",
+			r.name, out).With(reclaim.Remedy(r.name).As("check").Then(remedy.Edit("delete its YAML")))
 	case inMaintenance && r.controlPlane && etcdLeftOn(r.seen) != "":
-		return fmt.Sprintf("removed %s: STATE and EPHEMERAL are wiped, it is in maintenance mode, and %s; "+
-			"the ETCD partition on %s was not wiped and may still hold etcd data; run '%s', then delete its YAML",
-			r.name, out, etcdLeftOn(r.seen), reclaim.Command(s.In.Cluster.Name(), r.name))
+		return diag.Newf("removed %s: STATE and EPHEMERAL are wiped, it is in maintenance mode, and %s; "+
+			"the ETCD partition on %s was not wiped and may still hold etcd data", r.name, out, etcdLeftOn(r.seen)).
+			With(reclaim.Remedy(r.name).Then(remedy.Edit("delete its YAML")))
 	case r.answers && s.Spec.Node.EraseSystemDisk:
-		return fmt.Sprintf("removed %s: its system disk is erased, and %s; approve it to install it again, or delete its YAML", r.name, out)
+		return diag.Newf("removed %s: its system disk is erased, and %s; approve it to install it again, or delete its YAML", r.name, out)
 	case inMaintenance:
-		return fmt.Sprintf("removed %s: it is wiped and in maintenance mode, and %s; delete its YAML", r.name, out)
+		return diag.Newf("removed %s: it is wiped and in maintenance mode, and %s; delete its YAML", r.name, out)
 	}
-	return fmt.Sprintf("removed %s: it is off, and %s; the wipe could not be verified because the machine powered off; delete its YAML", r.name, out)
+	return diag.Newf("removed %s: it is off, and %s; the wipe could not be verified because the machine powered off; delete its YAML", r.name, out)
 }
 
 // etcdLeftOn returns a disk that still has an ETCD partition, or "".

@@ -36,7 +36,7 @@ func TestOnlyAWipeOfItsOwnIsCalledOne(t *testing.T) {
 			seen.Disks = []talos.Disk{{Path: "/dev/vda", Contents: []string{test.holds}}}
 		})
 		m := ops.NextRemove(s)
-		require.Contains(t, m.Done, test.says)
+		require.Contains(t, m.Done.String(), test.says)
 		require.True(t, s.Next.Machines["cp-3"].Removed)
 	}
 }

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -14,11 +15,11 @@ func ResolveOperation(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 	case intent.Outcome == statefile.OutcomeRefused:
 		e = steps.RefusedByMachine(intent)
 	case op == nil:
-		e = steps.Waiting("the operation that requested it is not in the state")
+		e = steps.Waiting(diag.New("the operation that requested it is not in the state"))
 	case core.StopsCluster(d.Next, core.ActionKind(intent.Action), intent.Operation):
 		e = resolveClusterShutdown(d.In, d.Next, intent)
 	case resolver == nil:
-		e = steps.Waiting("another version of Ichor started it and must finish it")
+		e = steps.Waiting(diag.New("another version of Ichor started it and must finish it"))
 	default:
 		e = resolver(Situation{Decision: d, Op: op}, intent)
 	}
@@ -27,12 +28,12 @@ func ResolveOperation(d *steps.Decision, intent statefile.Intent) steps.Outcome 
 	}
 	switch {
 	case e.Result == steps.ResolveWait:
-		op.Message = e.Message
+		op.SetMessage(e.Message)
 	case e.Result == steps.ResolveNoEffect && intent.Outcome == statefile.OutcomeRefused && op.Sent[intent.Action] > 0:
 		op.Sent[intent.Action]-- // The call never started.
 	}
-	if e.Failure != "" {
-		op.FailureReason = e.Failure
+	if e.Failure != diag.None {
+		op.SetFailure(e.Failure)
 	}
 	if e.Result != steps.ResolveWait {
 		restartStep(d, op, intent)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -19,23 +20,23 @@ const stepRestart = "restart"
 var restartable = []string{"kubelet", "containerd", "cri"}
 
 // refuseRestartService requires a restartable service that the machine lists.
-func refuseRestartService(s Situation) (refuse, wait string) {
+func refuseRestartService(s Situation) (refuse, wait diag.Message) {
 	id := s.Spec.Node.Service
 	if !slices.Contains(restartable, id) {
-		return fmt.Sprintf("cannot restart service %s; the supported services are %s", cmp.Or(id, "(none)"), strings.Join(restartable, ", ")), ""
+		return diag.Newf("cannot restart service %s; the supported services are %s", cmp.Or(id, "(none)"), strings.Join(restartable, ", ")), diag.None
 	}
 	m, refuse := s.target(s.Spec.Node.MachineRef)
-	if refuse != "" {
-		return refuse, ""
+	if refuse != diag.None {
+		return refuse, diag.None
 	}
 	seen, refuse := s.ours(m)
-	if refuse != "" {
-		return refuse, ""
+	if refuse != diag.None {
+		return refuse, diag.None
 	}
 	if _, is := talos.ServiceNamed(seen.Services, id); !is {
-		return fmt.Sprintf("there is no service %s on %s", id, m.Metadata.Name), ""
+		return diag.Newf("there is no service %s on %s", id, m.Metadata.Name), diag.None
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
 // nextRestartService restarts the service once, and waits until the machine is Ready again.
@@ -66,12 +67,12 @@ func (s Situation) readyAgain(name, id string) move {
 	case why != "":
 		missing = fmt.Sprintf("%s is not Ready: %s", name, why)
 	default:
-		return move{Step: stepRestart, Done: fmt.Sprintf("restarted %s on %s; the service is healthy, and %s is Ready", id, name, name)}
+		return move{Step: stepRestart, Done: diag.Newf("restarted %s on %s; the service is healthy, and %s is Ready", id, name, name)}
 	}
 	if s.overdue(s.In.Timing.ComeBack) {
-		return s.fail(name, fmt.Sprintf("restarted %s on %s, but it did not recover within %s: %s", id, name, s.In.Timing.ComeBack, missing))
+		return s.fail(name, diag.Newf("restarted %s on %s, but it did not recover within %s: %s", id, name, s.In.Timing.ComeBack, missing))
 	}
-	return move{Step: stepRestart, Wait: missing}
+	return move{Step: stepRestart, Wait: diag.New(missing)}
 }
 
 // resolveRestartService waits until the service has started again and is healthy.
@@ -83,19 +84,19 @@ func resolveRestartService(s Situation, intent statefile.Intent) steps.Outcome {
 	age := s.In.IntentAge(intent)
 	switch {
 	case again && service.Healthy != talos.No:
-		return steps.Done(id + " restarted")
+		return steps.Done(diag.New(id + " restarted"))
 	case slices.Contains([]string{"Stopping", "Starting", "Waiting", "Preparing"}, service.State) && age < s.In.Timing.ComeBack:
 		// The restart can outlast its call.
 	case !again && intent.Outcome == statefile.OutcomeUnknown && intent.Message != "" && age >= s.In.Timing.ServiceQuiet:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it did not restart", Failure: fmt.Sprintf("%s did not restart %s: %s", name, id, intent.Message)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it did not restart"), Failure: diag.Newf("%s did not restart %s: %s", name, id, intent.Message)}
 	case age >= s.In.Timing.Patience && !again:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "no restart was observed",
-			Failure: fmt.Sprintf("%s did not restart on %s within %s (state: %s; response: %s)",
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("no restart was observed"),
+			Failure: diag.Newf("%s did not restart on %s within %s (state: %s; response: %s)",
 				id, name, s.In.Timing.Patience, cmp.Or(service.State, "not listed"), cmp.Or(intent.Message, string(intent.Outcome), "none"))}
 	case age >= s.In.Timing.ComeBack:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is not healthy", Failure: fmt.Sprintf("%s restarted on %s but is not healthy: %s", id, name, service.Message)}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it is not healthy"), Failure: diag.Newf("%s restarted on %s but is not healthy: %s", id, name, service.Message)}
 	}
-	return steps.Waiting(fmt.Sprintf("restarting %s on %s (state: %s)", id, name, cmp.Or(service.State, "not listed")))
+	return steps.Waiting(diag.Newf("restarting %s on %s (state: %s)", id, name, cmp.Or(service.State, "not listed")))
 }
 
 func describeRestartService(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {

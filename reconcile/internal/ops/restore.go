@@ -7,6 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mattn/go-shellwords"
+
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -28,6 +32,8 @@ const (
 // NothingChanged prefixes every restore failure that occurs before the marker is written.
 const NothingChanged = "nothing was changed: "
 
+func unchanged(why diag.Message) diag.Message { return why.WithCause(NothingChanged + why.Cause()) }
+
 // way assigns the control planes their roles in a restore. See core.RestoreOrder.
 type way struct {
 	Machines       []recovery.Machine
@@ -47,61 +53,60 @@ func runRestore(d *steps.Decision, op *statefile.OperationState) {
 		d.Results[activity.Manifests] = upgrade.SyncManifests(d)
 		return
 	}
-	d.Cluster = core.Verdictf("Restoring", "%s is restoring etcd (%s): %s; all other changes are suspended", op.Name, cmp.Or(op.Step, "starting"), op.Message)
+	d.Cluster = core.Verdictf("Restoring", "%s is restoring etcd (%s): %s; all other changes are suspended", op.Name, cmp.Or(op.Step, "starting"), op.Diagnose())
 	if op.Phase == statefile.OperationPaused {
-		d.Cluster = core.Verdictf("OperationPaused", "restore %s is paused and holds the cluster lock: %s; resume it with '%s'", op.Name, op.FailureReason,
-			core.ResumeCommand(d.In.Cluster.Name(), op))
+		d.Cluster = core.Verdictf("OperationPaused", "restore %s is paused and holds the cluster lock: %s", op.Name, op.Failure())
 	}
 }
 
 // RefuseRestore checks a restore's guards before anything is changed. An inconclusive observation
 // is not a refusal: [NextRestore] waits for it to settle.
-func RefuseRestore(s Situation) (refuse, wait string) {
-	if refuse = cmp.Or(s.missigned(), s.brokenByConfig()); refuse == "" && s.unsettled() == "" {
+func RefuseRestore(s Situation) (refuse, wait diag.Message) {
+	if refuse = cmp.Or(s.missigned(), s.brokenByConfig()); refuse == diag.None && s.unsettled() == diag.None {
 		refuse = s.RefuseRestore()
 	}
-	return refuse, ""
+	return refuse, diag.None
 }
 
-// missigned returns a refusal caused by the confirmation or the backup, or "".
-func (s Situation) missigned() string {
+// missigned returns a refusal caused by the confirmation or the backup, or diag.None.
+func (s Situation) missigned() diag.Message {
 	if cluster := s.In.Cluster.Name(); s.Spec.EtcdRestore.Confirm != cluster {
-		return NothingChanged + fmt.Sprintf("a restore must set confirm: %s (the cluster's name)", cluster)
+		return diag.New(NothingChanged + fmt.Sprintf("a restore must set confirm: %s (the cluster's name)", cluster))
 	}
-	if why := s.restoresFrom(s.Spec.EtcdRestore); why != "" {
-		return NothingChanged + why
+	if why := s.restoresFrom(s.Spec.EtcdRestore); why != diag.None {
+		return unchanged(why)
 	}
-	return ""
+	return diag.None
 }
 
-func (s Situation) RefuseRestore() string {
-	if why := s.missigned(); why != "" {
+func (s Situation) RefuseRestore() diag.Message {
+	if why := s.missigned(); why != diag.None {
 		return why
 	}
 	spec := s.Spec.EtcdRestore
 	cluster := s.In.Cluster.Name()
 	way, why := s.Way()
-	if why != "" {
-		return NothingChanged + why
+	if why != diag.None {
+		return unchanged(why)
 	}
 	switch {
 	case s.In.Cluster.Object.Spec.ControlPlanesSchedulable() && spec.LocalDataLoss != localDataLossAccepted:
-		return NothingChanged + fmt.Sprintf("the control planes of %s are schedulable, and wiping EPHEMERAL (%s) erases their local and hostPath "+
-			"volumes; sign it with localDataLoss: %s", cluster, way.wiped(), localDataLossAccepted)
+		return unchanged(diag.Newf("the control planes of %s are schedulable, and wiping EPHEMERAL (%s) erases their local and hostPath volumes",
+			cluster, way.wiped()).With(remedy.Cancel.Then(remedy.Do("sign it with localDataLoss: %s", localDataLossAccepted))))
 	case way.own == "" || way.Holder != "":
-		return ""
+		return diag.None
 	case len(way.Machines) == 1:
-		return NothingChanged + fmt.Sprintf("this agent runs on %s, the only control plane to restore on, and would be wiped with it; "+
-			"stop the agent and run this on another machine: %s", way.own, s.wayOut(true))
+		return unchanged(diag.Newf("this agent runs on %s, the only control plane to restore on, and would be wiped with it", way.own).
+			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine"))))
 	case way.Target == way.own:
-		return NothingChanged + fmt.Sprintf("only %s has the oldest etcd version, so it must be wiped and recovered first, but this agent runs on it; "+
-			"stop the agent and run this on another machine: %s",
-			way.own, s.wayOut(true))
+		return unchanged(diag.Newf("only %s has the oldest etcd version, so it must be wiped and recovered first, but this agent runs on it", way.own).
+			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine"))))
 	case s.livesAlone(way.own):
-		return NothingChanged + fmt.Sprintf("this agent runs on %s, which would keep its old etcd until the others have recovered, "+
-			"and that etcd could keep running as a second cluster; stop the agent and run this on another machine: %s", way.own, s.wayOut(true))
+		return unchanged(diag.Newf("this agent runs on %s, which would keep its old etcd until the others have recovered, "+
+			"and that etcd could keep running as a second cluster", way.own).
+			With(remedy.Do("stop the agent").Then(Recover(s.In, s.Spec.EtcdRestore, true).As("recover from another machine"))))
 	}
-	return ""
+	return diag.None
 }
 
 // livesAlone reports whether a machine's etcd may have quorum on its own.
@@ -123,72 +128,73 @@ func (s Situation) livesAlone(name string) bool {
 	return others == 0
 }
 
-// restoresFrom returns why the backup cannot be used, or "".
-func (s Situation) restoresFrom(spec *schema.RestoreOperation) string {
+// restoresFrom returns why the backup cannot be used, or diag.None.
+func (s Situation) restoresFrom(spec *schema.RestoreOperation) diag.Message {
 	at := slices.IndexFunc(s.In.Cluster.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == spec.BackupRef.Name })
 	switch {
 	case at < 0:
-		return fmt.Sprintf("TalosEtcdBackup %s is not in the applied revision (%.12s), or backups are disabled on this agent", spec.BackupRef.Name, s.In.Cluster.Commit)
+		return diag.Newf("TalosEtcdBackup %s is not in the applied revision (%.12s), or backups are disabled on this agent", spec.BackupRef.Name, s.In.Cluster.Commit)
 	case s.Etcd.Known && s.In.Cluster.Backups[at].Spec.Suspend:
-		return fmt.Sprintf("backup %s is suspended, so the pre-restore snapshot cannot be taken; set spec.suspend: false", spec.BackupRef.Name)
+		return diag.Newf("backup %s is suspended, so the pre-restore snapshot cannot be taken", spec.BackupRef.Name).
+			With(remedy.Edit("set spec.suspend: false"))
 	}
-	return ""
+	return diag.None
 }
 
 // Way assigns the control planes their roles, or returns why it cannot.
-func (s Situation) Way() (w way, why string) {
-	if w, why = s.defaultWay(); why == "" {
+func (s Situation) Way() (w way, why diag.Message) {
+	if w, why = s.defaultWay(); why == diag.None {
 		why = s.useSignedTarget(&w)
 	}
 	return w, why
 }
 
 // defaultWay ignores the signed target, whose refusal can depend on etcd's health.
-func (s Situation) defaultWay() (w way, why string) {
+func (s Situation) defaultWay() (w way, why diag.Message) {
 	spec := s.Spec.EtcdRestore
 	if s.Etcd.Known && len(s.UnknownMembers) > 0 {
-		return w, fmt.Sprintf("etcd has members that match no desired control plane (%s) and would keep the old etcd running; remove them first",
-			strings.Join(s.UnknownMembers, ", "))
+		return w, diag.Newf("etcd has members that match no desired control plane (%s) and would keep the old etcd running",
+			strings.Join(s.UnknownMembers, ", ")).With(remedy.Do("remove them first"))
 	}
 	for _, member := range s.Etcd.Members {
 		if on := s.Etcd.Machine[member.ID]; !slices.Contains(s.Wanted, on) {
-			return w, fmt.Sprintf("etcd member %s runs on %s, which is not a desired control plane, and would keep the old etcd running; remove it first",
-				core.HexID(member.ID), cmp.Or(on, "an unknown machine"))
+			return w, diag.Newf("etcd member %s runs on %s, which is not a desired control plane, and would keep the old etcd running",
+				core.HexID(member.ID), cmp.Or(on, "an unknown machine")).With(remedy.Do("remove it first"))
 		}
 	}
-	if why = s.leftBehind(); why != "" {
+	if why = s.leftBehind(); why != diag.None {
 		return w, why
 	}
-	if why = s.signedAside(); why != "" {
+	if why = s.signedAside(); why != diag.None {
 		return w, why
 	}
 	for _, name := range s.Wanted {
 		m := s.In.Cluster.Machine(name)
 		if uuid, gone := spec.Without[name]; gone {
-			if why := s.isGone(m, uuid); why != "" {
+			if why := s.isGone(m, uuid); why != diag.None {
 				return w, why
 			}
 			continue
 		}
-		if why := s.canBeRestored(m, spec.ControlPlanes[name]); why != "" {
+		if why := s.canBeRestored(m, spec.ControlPlanes[name]); why != diag.None {
 			return w, why
 		}
 		w.Machines = append(w.Machines, recovery.Machine{Name: name, Endpoint: m.Spec.Endpoint, UUID: strings.ToLower(m.Spec.UUID)})
 	}
 	if len(w.Machines) == 0 {
-		return w, "no control plane is left to restore on"
+		return w, diag.New("no control plane is left to restore on")
 	}
 	if own := core.OwnMachine(s.In); slices.ContainsFunc(w.Machines, func(m recovery.Machine) bool { return m.Name == own }) {
 		w.own = own
 	}
 	w.releases = s.releases(w.Machines)
 	s.choose(&w)
-	return w, ""
+	return w, diag.None
 }
 
 // unsettled returns what is inconclusive, such as an unreachable machine or an unhealthy etcd. One
 // slow response must neither refuse a restore nor wipe all control planes when one would do.
-func (s Situation) unsettled() string {
+func (s Situation) unsettled() diag.Message {
 	spec := s.Spec.EtcdRestore
 	for _, name := range s.Wanted {
 		if _, gone := spec.Without[name]; gone {
@@ -198,22 +204,22 @@ func (s Situation) unsettled() string {
 		case seen.Mode == talos.ModeUnknown:
 			return s.Unobserved(s.In.Cluster.Machine(name)).Message
 		case seen.Mode == talos.ModeConfigured && seen.Etcd.Data == talos.Unknown:
-			return fmt.Sprintf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
+			return diag.Newf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 		}
 	}
 	if why := s.aboutToJoin(); why != "" {
-		return why
+		return diag.New(why)
 	}
-	if why := s.leftBehind(); why != "" {
+	if why := s.leftBehind(); why != diag.None {
 		return why // A member list in the next pass may settle this.
 	}
-	if _, why := s.defaultWay(); why != "" {
-		return "" // Refused regardless of etcd's health.
+	if _, why := s.defaultWay(); why != diag.None {
+		return diag.None // Refused regardless of etcd's health.
 	}
 	if healthy, why := s.Etcd.Healthy(s.Wanted); !healthy && len(s.Wanted) > 1 && len(spec.Without) == 0 {
-		return fmt.Sprintf("etcd is not healthy (%s)", why)
+		return diag.Newf("etcd is not healthy (%s)", why)
 	}
-	return ""
+	return diag.None
 }
 
 func (s Situation) releases(machines []recovery.Machine) restorecheck.Nodes {
@@ -273,7 +279,7 @@ func (s Situation) workers() []recovery.Machine {
 		if core.IsControlPlane(m) || !s.Excluded(m).None() {
 			continue
 		}
-		if _, why := s.CheckManaged(m); why != "" && s.In.Seen[m.Metadata.Name].Mode != talos.ModeUnknown {
+		if _, why := s.CheckManaged(m); why != diag.None && s.In.Seen[m.Metadata.Name].Mode != talos.ModeUnknown {
 			continue
 		}
 		list = append(list, recovery.Machine{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, UUID: strings.ToLower(m.Spec.UUID)})
@@ -281,40 +287,54 @@ func (s Situation) workers() []recovery.Machine {
 	return list
 }
 
-func (s Situation) isGone(m *schema.TalosMachine, uuid string) string {
+func (s Situation) isGone(m *schema.TalosMachine, uuid string) diag.Message {
 	name := m.Metadata.Name
 	if !strings.EqualFold(uuid, m.Spec.UUID) {
-		return fmt.Sprintf("the operation excludes %s with UUID %s, but Git declares %s; sign a new operation", name, uuid, m.Spec.UUID)
+		return diag.Newf("the operation excludes %s with UUID %s, but Git declares %s", name, uuid, m.Spec.UUID).
+			With(remedy.Cancel.Then(remedy.Do("sign a new operation")))
 	}
 	if s.In.Seen[name].Mode != talos.ModeUnknown {
-		return fmt.Sprintf("the operation declares %s permanently down, but it responds; power it off, or sign a new operation that lists it in controlPlanes",
-			name)
+		return diag.Newf("the operation declares %s permanently down, but it responds", name).With(
+			remedy.Do("power it off").Then(remedy.Resume),
+			remedy.Cancel.Then(remedy.Do("sign a new operation that lists it in controlPlanes")),
+		)
 	}
-	return ""
+	return diag.None
 }
 
 // canBeRestored requires the signed machine to be reachable, managed and report its etcd data.
-func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) string {
+func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) diag.Message {
 	name := m.Metadata.Name
 	switch {
 	case uuid == "":
-		return fmt.Sprintf("control plane %s is not listed in the operation's controlPlanes or without; sign a new operation", name)
+		return diag.Newf("control plane %s is not listed in the operation's controlPlanes or without", name).
+			With(remedy.Cancel.Then(remedy.Do("sign a new operation")))
 	case !strings.EqualFold(uuid, m.Spec.UUID):
-		return fmt.Sprintf("the operation names %s with UUID %s, but Git declares %s; sign a new operation for the intended machine", name, uuid, m.Spec.UUID)
+		return diag.Newf("the operation names %s with UUID %s, but Git declares %s", name, uuid, m.Spec.UUID).
+			With(remedy.Cancel.Then(remedy.Do("sign a new operation for the intended machine")))
 	}
 	if v := s.Excluded(m); !v.None() {
 		return v.Message
 	}
 	seen, why := s.CheckManaged(m)
 	switch {
-	case why != "" && s.In.Seen[name].Mode == talos.ModeUnknown:
-		return why + "; start it, or sign a restore with --without if it is permanently down"
-	case why != "":
+	case why != diag.None && s.In.Seen[name].Mode == talos.ModeUnknown:
+		return why.With(
+			remedy.Do("start it").Then(remedy.Resume),
+			remedy.Cancel.Then(remedy.Do("sign a restore with --without")).When("if it is permanently down"),
+		)
+	case why != diag.None && s.In.Seen[name].Mode == talos.ModeMaintenance:
+		return why.With(
+			steps.Approve(name).As("install it first"),
+			remedy.Cancel.Then(remedy.Run("ichor restore --recover-cluster")).When("if no control plane has etcd data"),
+		)
+	case why != diag.None:
 		return why
 	case seen.Etcd.Data == talos.Unknown:
-		return fmt.Sprintf("cannot tell whether %s has etcd data (%s); wait until it is running", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
+		return diag.Newf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting"))).
+			With(remedy.Do("wait until it is running"))
 	}
-	return ""
+	return diag.None
 }
 
 // NextRestore takes a pre-restore snapshot, then requests each step and reports the last result.
@@ -325,18 +345,18 @@ func NextRestore(s Situation) move {
 	}
 	order := &core.RestoreOrder{Digest: s.Op.Digest, Pause: s.Op.Pause, Spec: *s.Spec.EtcdRestore, Marked: s.Op.Marked, Cancel: s.Op.Cancelling}
 	if view == nil && !s.Op.Marked {
-		if why := s.unsettled(); why != "" && s.missigned() == "" && (s.Op.Step != StepLooking || s.Since() < s.In.Timing.Patience) {
-			return move{Step: StepLooking, Wait: fmt.Sprintf("%s; waiting up to %s for this to clear before changing anything", why, s.In.Timing.Patience)}
+		if why := s.unsettled(); why != diag.None && s.missigned() == diag.None && (s.Op.Step != StepLooking || s.Since() < s.In.Timing.Patience) {
+			return move{Step: StepLooking, Wait: diag.Newf("%s; waiting up to %s for this to clear before changing anything", why, s.In.Timing.Patience)}
 		}
 		refuse := s.RefuseRestore()
 		switch {
-		case refuse != "" && s.Op.Sent[SentRestore] == 0:
+		case refuse != diag.None && s.Op.Sent[SentRestore] == 0:
 			return move{Step: StepPreparing, Pause: refuse}
-		case refuse != "":
+		case refuse != diag.None:
 			// A crashed agent may have written the marker. Check for it before refusing.
-			order.Refuse = strings.TrimPrefix(refuse, NothingChanged)
+			order.Refuse = strings.TrimPrefix(refuse.String(), NothingChanged)
 		default:
-			if m := s.snapshotOfNow(); m.Done == "" {
+			if m := s.snapshotOfNow(); m.Done == diag.None {
 				return m
 			}
 			way, _ := s.Way()
@@ -346,13 +366,13 @@ func NextRestore(s Situation) move {
 	}
 	if view == nil {
 		s.Plan.Restore = order
-		return move{Step: cmp.Or(s.Op.Step, StepPreparing), Wait: fmt.Sprintf("downloading, decrypting and preparing snapshot %s",
+		return move{Step: cmp.Or(s.Op.Step, StepPreparing), Wait: diag.Newf("downloading, decrypting and preparing snapshot %s",
 			s.Spec.EtcdRestore.Snapshot.Name)}
 	}
 	s.Op.Marked = s.Op.Marked || view.Marked
 	s.Op.Undo = string(view.Undo)
 	if s.Op.Marked {
-		s.Op.WayOut = s.wayOut(false)
+		s.Op.WayOut = RecoverCommand(s.In, s.Spec.EtcdRestore, false)
 	}
 	m := move{Step: cmp.Or(view.Step, StepPreparing)}
 	switch {
@@ -361,23 +381,24 @@ func NextRestore(s Situation) move {
 		if restarting {
 			order.Marked = true
 			s.Plan.Restore, s.Op.Undo = order, string(recovery.UndoEnd)
-			return move{Step: stepRestartPods, Wait: "etcd is restored; making sure that it brought back no earlier Kubernetes CA"}
+			return move{Step: stepRestartPods, Wait: diag.New("etcd is restored; making sure that it brought back no earlier Kubernetes CA")}
 		}
 		note, pending := s.snapshotAfter(view)
 		if pending {
 			order.Marked = true
 			s.Plan.Restore, s.Op.Undo = order, string(recovery.UndoEnd)
-			return move{Step: stepRequested, Wait: "etcd is restored; taking a snapshot of it"}
+			return move{Step: stepRequested, Wait: diag.New("etcd is restored; taking a snapshot of it")}
 		}
 		m = s.finishRestore(view)
-		m.Done += note + podsNote
+		m.Done = diag.Newf("%s%s%s", m.Done, note, podsNote)
 	case view.Problem != "" && !s.Op.Marked:
-		m.Pause = NothingChanged + view.Problem
+		m.Pause = unchanged(diag.Load(view.Problem, view.Diagnosis))
 	case view.Problem != "":
-		m.Pause = view.Problem
+		byHand := remedy.Do("stop this agent").Then(Recover(s.In, s.Spec.EtcdRestore, false).As("finish it"))
+		m.Pause = diag.Load(view.Problem, view.Diagnosis).With(remedy.Resume, byHand)
 	default:
 		order.Marked = s.Op.Marked
-		s.Plan.Restore, m.Wait = order, cmp.Or(view.Say, restorePhaseWords(view.Step))
+		s.Plan.Restore, m.Wait = order, diag.New(cmp.Or(view.Say, restorePhaseWords(view.Step)))
 	}
 	return m
 }
@@ -385,44 +406,47 @@ func NextRestore(s Situation) move {
 // snapshotOfNow stores a snapshot, if etcd responds, so that the restore can be undone.
 func (s Situation) snapshotOfNow() move {
 	if !s.Etcd.Known {
-		return move{Done: "etcd is down, so no snapshot can be taken"}
+		return move{Done: diag.New("etcd is down, so no snapshot can be taken")}
 	}
 	sub := s
 	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: s.Spec.EtcdRestore.BackupRef}
 	m := nextBackup(sub)
 	m.Step = StepPreparing
-	if m.Pause != "" {
-		m.Pause = NothingChanged + "cannot take the pre-restore snapshot: " + m.Pause
+	if m.Pause != diag.None {
+		m.Pause = diag.Newf("%scannot take the pre-restore snapshot: %s", NothingChanged, m.Pause)
 	}
 	backup := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
-	if held := backup != nil && backup.Ready.Reason == "RestoreInProgress"; held && m.Done == "" && s.Op.Step == StepPreparing && s.Since() >= s.In.Timing.Patience {
-		m.Pause = NothingChanged + fmt.Sprintf("backup %s cannot store a snapshot, because its destination has the marker of another restore; "+
-			"if no operation in 'ichor status' created it, check who can write to the bucket; "+
-			"if it belongs to this cluster, finish it with 'ichor restore --recover-cluster'", s.Spec.EtcdRestore.BackupRef.Name)
+	if held := backup != nil && backup.Ready.Reason == "RestoreInProgress"; held && m.Done == diag.None && s.Op.Step == StepPreparing && s.Since() >= s.In.Timing.Patience {
+		m.Pause = unchanged(diag.Newf("backup %s cannot store a snapshot, because its destination has the marker of another restore",
+			s.Spec.EtcdRestore.BackupRef.Name).With(
+			remedy.Do("check who can write to the bucket").When("if no operation of the cluster created it"),
+			remedy.Run("ichor restore --recover-cluster").As("finish it").When("if it belongs to this cluster"),
+		))
 	}
 	return m
 }
 
-// wayOut returns the manual recovery command. With anew, it starts over and wipes any etcd data.
-func (s Situation) wayOut(anew bool) string { return RecoverCommand(s.In, s.Spec.EtcdRestore, anew) }
-
-func RecoverCommand(in *core.Input, spec *schema.RestoreOperation, anew bool) string {
-	text := fmt.Sprintf("ichor restore --recover-cluster --cluster %s --backup %s --snapshot %s", in.Cluster.Name(), spec.BackupRef.Name, spec.Snapshot.Name)
+// Recover returns the manual recovery. With startOver, it wipes any etcd data.
+func Recover(in *core.Input, spec *schema.RestoreOperation, startOver bool) remedy.Remedy {
+	command := remedy.Run("ichor restore --recover-cluster --cluster %s --backup %s --snapshot %s", in.Cluster.Name(), spec.BackupRef.Name, spec.Snapshot.Name)
 	for _, name := range slices.Sorted(maps.Keys(spec.Without)) {
-		text += " --without " + name
+		command = command.Flag("--without %s", name)
 	}
 	if spec.AcceptOlder {
-		text += " --accept-older"
+		command = command.Flag("--accept-older")
 	}
-	if anew {
+	if startOver {
 		for _, name := range slices.Sorted(maps.Keys(spec.ControlPlanes)) {
-			text += " --wipe " + name
+			command = command.Flag("--wipe %s", name)
 		}
 	}
-	if in.RecoverFlags != "" {
-		text += " " + in.RecoverFlags
-	}
-	return text
+	flags, _ := shellwords.Parse(in.RecoverFlags) // The agent has quoted its own flags.
+	return command.Args(flags...)
+}
+
+// RecoverCommand returns the command line of Recover.
+func RecoverCommand(in *core.Input, spec *schema.RestoreOperation, startOver bool) string {
+	return Recover(in, spec, startOver).Steps[0].Line()
 }
 
 // SentRestore is the Sent key that counts a restore's effects, each before its marker and call.

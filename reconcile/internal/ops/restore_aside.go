@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -17,9 +19,9 @@ import (
 // leftBehind returns a refusal if a held, unapproved or undeclared control plane may keep old etcd
 // data. Enough of them could form a quorum beside the restored etcd. If etcd responds, Way checks
 // its member list instead.
-func (s Situation) leftBehind() string {
+func (s Situation) leftBehind() diag.Message {
 	if s.Etcd.Known {
-		return ""
+		return diag.None
 	}
 	for _, m := range s.In.Cluster.Machines {
 		name := m.Metadata.Name
@@ -31,35 +33,41 @@ func (s Situation) leftBehind() string {
 		switch {
 		case has == "":
 		case gone:
-			if why := s.isGone(m, uuid); why != "" {
+			if why := s.isGone(m, uuid); why != diag.None {
 				return why
 			}
 		default:
-			return fmt.Sprintf("%s, and the restore does not include it, so the old etcd could keep running there; "+
-				"%swipe it (talosctl reset), or power it off permanently and sign a restore with --without", has, s.takeIn(m))
+			return diag.Newf("%s, and the restore does not include it, so the old etcd could keep running there", has).With(
+				s.takeIn(m),
+				resetByHand(s.In, name).As("wipe it"),
+				remedy.Do("power it off permanently").Then(remedy.Do("sign a restore with --without")),
+			)
 		}
 	}
 	return cmp.Or(s.forgotten(), s.discovered())
 }
 
 // forgotten checks machines dropped from Git, which cannot be removed while etcd is down.
-func (s Situation) forgotten() string {
+func (s Situation) forgotten() diag.Message {
 	for _, name := range core.ControlPlaneNames(s.In) {
 		if s.In.Cluster.Machine(name) != nil || s.In.Record(name).Removed {
 			continue
 		}
 		if has := s.mayHoldOldData(name); has != "" {
 			first, _, _ := strings.Cut(name, steps.AsideMark)
-			return fmt.Sprintf("%s, and %s (%s, UUID %s) is no longer in Git, so the old etcd could keep running there; "+
-				"wipe it (talosctl reset), or add its YAML back under an unused name and then include it in the restore or, "+
-				"if it is permanently down, use --without", has, first, s.In.Endpoint(name), s.In.UUID(name))
+			return diag.Newf("%s, and %s (%s, UUID %s) is no longer in Git, so the old etcd could keep running there",
+				has, first, s.In.Endpoint(name), s.In.UUID(name)).With(
+				resetByHand(s.In, name).As("wipe it"),
+				remedy.Edit("add its YAML back under an unused name").
+					Then(remedy.Do("include it in the restore or, if it is permanently down, use --without")),
+			)
 		}
 	}
-	return ""
+	return diag.None
 }
 
 // discovered checks for control planes that only discovery knows. Their etcd state is unknown.
-func (s Situation) discovered() string {
+func (s Situation) discovered() diag.Message {
 	names := core.ControlPlaneNames(s.In)
 	for _, name := range s.Wanted {
 		seen, _ := s.In.Observed(name)
@@ -67,13 +75,14 @@ func (s Situation) discovered() string {
 			if found.MachineType == "worker" || converge.Explained(s.In, names, found) || s.unseenAs(names, found.Name) {
 				continue
 			}
-			return fmt.Sprintf("discovery lists %s (%s) as a control plane that is not in Git or in the state, "+
-				"so the old etcd could keep running there; add it to Git, "+
-				"or wipe it (talosctl reset) or power it off and wait 30 minutes for its discovery entry to expire",
-				found.Name, strings.Join(found.Addresses, ", "))
+			return diag.Newf("discovery lists %s (%s) as a control plane that is not in Git or in the state, so the old etcd could keep running there",
+				found.Name, strings.Join(found.Addresses, ", ")).With(
+				remedy.Edit("add it to Git"),
+				remedy.Do("wipe it or power it off, and wait 30 minutes for its discovery entry to expire"),
+			)
 		}
 	}
-	return ""
+	return diag.None
 }
 
 // unseenAs matches unreachable control planes by hostname, since their addresses are unknown.
@@ -122,14 +131,14 @@ func (s Situation) mayHoldOldData(name string) string {
 	return ""
 }
 
-// takeIn returns advice on including a control plane in the restore, or "" if no count suffices.
-func (s Situation) takeIn(m *schema.TalosMachine) string {
+// takeIn returns advice on including a control plane in the restore, or none if no count suffices.
+func (s Situation) takeIn(m *schema.TalosMachine) remedy.Remedy {
 	name := m.Metadata.Name
 	if op := core.Removing(s.In.State, name); op != nil {
-		return fmt.Sprintf("finish or cancel its removal (%s), ", op.Name)
+		return remedy.Do("finish or cancel its removal (%s)", op.Name)
 	}
-	if s.Decision.Held[name] == "" {
-		return "approve it until etcd is restored, "
+	if s.Decision.Held[name] == diag.None {
+		return remedy.Edit("approve it until etcd is restored")
 	}
 	enough := 0
 	for _, count := range []int{3, 5} {
@@ -137,33 +146,34 @@ func (s Situation) takeIn(m *schema.TalosMachine) string {
 		cluster.Spec.ControlPlane.Count = count
 		in := *s.In
 		in.Cluster.Object = &cluster
-		if steps.Hold(&in, s.Etcd)[name] == "" {
+		if steps.Hold(&in, s.Etcd)[name] == diag.None {
 			enough = count
 			break
 		}
 	}
 	if enough == 0 {
-		return ""
+		return remedy.Remedy{}
 	}
-	return fmt.Sprintf("raise spec.controlPlane.count (now %d, which holds it back) in %s to %d until etcd is restored, ", s.In.Cluster.Object.Spec.ControlPlane.Count,
+	return remedy.Edit("raise spec.controlPlane.count (now %d, which holds it back) in %s to %d until etcd is restored", s.In.Cluster.Object.Spec.ControlPlane.Count,
 		steps.FileOr(s.In.Cluster.Object), enough)
 }
 
 // signedAside returns a refusal if a signed control plane is no longer wanted. Held ones are
 // exempt: the signer names all approved machines, and earlier checks ruled out old etcd data.
-func (s Situation) signedAside() string {
+func (s Situation) signedAside() diag.Message {
 	for _, name := range slices.Sorted(maps.Keys(s.Spec.EtcdRestore.ControlPlanes)) {
 		if slices.Contains(s.Wanted, name) {
 			continue
 		}
 		if op := core.Removing(s.In.State, name); op != nil {
-			return fmt.Sprintf("%s is removing %s, which this operation names; let it finish or cancel it, then sign a new operation", op.Name, name)
+			return diag.Newf("%s is removing %s, which this operation names", op.Name, name).
+				With(remedy.Do("let it finish or cancel it").Then(remedy.Cancel).Then(remedy.Do("sign a new operation")))
 		}
-		if s.Decision.Held[name] != "" {
+		if s.Decision.Held[name] != diag.None {
 			continue
 		}
-		return fmt.Sprintf("the operation names %s, but %s is no longer a desired control plane in Git (commit %.12s); sign a new operation",
-			name, name, s.In.Cluster.Commit)
+		return diag.Newf("the operation names %s, but %s is no longer a desired control plane in Git (commit %.12s)", name, name, s.In.Cluster.Commit).
+			With(remedy.Cancel.Then(remedy.Do("sign a new operation")))
 	}
-	return ""
+	return diag.None
 }

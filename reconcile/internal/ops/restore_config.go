@@ -1,14 +1,14 @@
 package ops
 
 import (
-	"fmt"
-
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 )
 
 // brokenByConfig refuses a restore while a config change keeps a control plane from booting. The
 // machine could not start etcd after its wipe, and the restore would hold up the config's repair.
-func (s Situation) brokenByConfig() string {
+func (s Situation) brokenByConfig() diag.Message {
 	for _, name := range s.Wanted {
 		seen, responds := s.In.Observed(name)
 		if _, gone := s.Spec.EtcdRestore.Without[name]; gone || !responds || s.Op.Marked || seen.Stage != "booting" || seen.Etcd.Service != "" {
@@ -18,9 +18,9 @@ func (s Situation) brokenByConfig() string {
 		// A change that was already waiting while the machine was healthy is not its repair.
 		repairs := c.NeedsReboot && c.Active != c.Wanted && s.Next.Machines[name].Withheld == "" && core.NeedsRepair(s.In, s.Next, name)
 		if repairs || r != nil && r.WasReady && r.Digest == c.Active {
-			return NothingChanged + fmt.Sprintf("%s does not finish booting with its config, and a restore cannot change that; "+
-				"revert or correct the commit, and resume this operation only if etcd still fails afterwards", name)
+			return unchanged(diag.Newf("%s does not finish booting with its config, and a restore cannot change that", name).
+				With(remedy.Cancel.Then(remedy.Edit("revert or correct the commit")), remedy.Resume.When("only if etcd still fails with a working config")))
 		}
 	}
-	return ""
+	return diag.None
 }

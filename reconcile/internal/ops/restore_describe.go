@@ -12,7 +12,9 @@ import (
 	"ichor.maesh.dev/backup/keyspace"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
@@ -67,8 +69,8 @@ func describeRestore(d *description) {
 	d.restores(restore)
 	d.restoreSteps(restore, forecast)
 	d.restoreLoses(restore, forecast)
-	if forecast != nil && forecast.Refuse != "" {
-		d.block("%s", forecast.Refuse)
+	if forecast != nil && forecast.Refuse != diag.None {
+		d.refuse(forecast.Refuse)
 	}
 	if forecast != nil {
 		d.checkVersions(restore, forecast.releases)
@@ -192,7 +194,8 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		case s.Drill.Passed:
 			say("it passed a drill at %s (%d keys)", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Keys)
 		default:
-			d.block("its last drill failed at %s: %s; choose another snapshot, or repeat the drill if the cause was local", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Problem)
+			d.refuse(diag.Newf("its last drill failed at %s: %s", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Problem).
+				With(remedy.Do("choose another snapshot, or repeat the drill if the cause was local")))
 		}
 	}
 	if known.PreRestore != "" {

@@ -35,7 +35,7 @@ func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
 		"the agent runs on cp-3":   {func(ops.Situation, *schema.RestoreOperation) {}, "cp-3", "cp-3", "cp-2", "", []string{"cp-2"}, ""},
 		"etcd gives no answer":     {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "", "cp-1", "", "no control plane returned a member list", []string{"cp-1", "cp-2", "cp-3"}, ""},
 		"the agent would be wiped": {func(s ops.Situation, _ *schema.RestoreOperation) { deaf(s) }, "cp-1", "cp-2", "", "no control plane returned", []string{"cp-1", "cp-2", "cp-3"}, "ichor restore --recover-cluster"},
-		"one gives no answer":      {func(s ops.Situation, _ *schema.RestoreOperation) { decidetest.SilenceMachine(s, "cp-3") }, "", "", "", "", nil, "sign a restore with --without if it is permanently down"},
+		"one gives no answer":      {func(s ops.Situation, _ *schema.RestoreOperation) { decidetest.SilenceMachine(s, "cp-3") }, "", "", "", "", nil, "if it is permanently down, cancel this operation, then sign a restore with --without"},
 		"one is another machine":   {func(_ ops.Situation, spec *schema.RestoreOperation) { spec.ControlPlanes["cp-3"] = "other" }, "", "", "", "", nil, "cp-3 with UUID other"},
 		"local data is asked elsewhere": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Schedulable = nil
@@ -52,9 +52,9 @@ func TestARestoreIsForecastAsItIsBegun(t *testing.T) {
 			require.Equal(t, test.wiped, forecast.Wiped)
 			require.Contains(t, forecast.Full, test.full)
 			require.Equal(t, test.full == "", forecast.Full == "")
-			require.Equal(t, test.refuse == "", forecast.Refuse == "", forecast.Refuse)
-			require.Contains(t, forecast.Refuse, test.refuse)
-			require.NotContains(t, forecast.Refuse, ops.NothingChanged)
+			require.Equal(t, test.refuse == "", forecast.Refuse.String() == "", forecast.Refuse.String())
+			require.Contains(t, forecast.Refuse.String(), test.refuse)
+			require.NotContains(t, forecast.Refuse.String(), ops.NothingChanged)
 		})
 	}
 }
@@ -195,8 +195,8 @@ func TestForecastRestore_MixedEtcd(t *testing.T) {
 			in.State, in.NodeName = s.Next, test.agent
 			forecast := ops.ForecastRestore(in, *s.Spec.EtcdRestore, nil)
 			require.Equal(t, []string{"cp-3", test.holder}, []string{forecast.Target, forecast.Holder})
-			require.Equal(t, test.refuse == "", forecast.Refuse == "", forecast.Refuse)
-			require.Contains(t, forecast.Refuse, test.refuse)
+			require.Equal(t, test.refuse == "", forecast.Refuse.String() == "", forecast.Refuse.String())
+			require.Contains(t, forecast.Refuse.String(), test.refuse)
 		})
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -25,16 +27,16 @@ func (s Situation) finishRestore(view *core.RestoreView) move {
 	for _, name := range slices.Sorted(maps.Keys(view.Cordons)) {
 		s.Next.Cordons = append(s.Next.Cordons, statefile.LeftCordon{Machine: name, Evacuation: view.Cordons[name]})
 	}
-	return move{Step: view.Step, Done: view.Say, cancelled: view.Cancelled}
+	return move{Step: view.Step, Done: diag.New(view.Say), cancelled: view.Cancelled}
 }
 
 // restartAfterRestore removes what a snapshot may have brought back of an earlier Kubernetes CA: the
 // trust of the controller manager and the scheduler, and the CA of the system pods. A failure only
 // adds a note.
-func (s Situation) restartAfterRestore(view *core.RestoreView) (note string, pending bool) {
+func (s Situation) restartAfterRestore(view *core.RestoreView) (note diag.Message, pending bool) {
 	older := s.Spec.EtcdRestore.AcceptOlder
 	if !older && !restorecheck.KubernetesCAReplaced(s.Next.Authorities) || view.Restored == nil || view.Cancelled || s.Op.Cancelling {
-		return "", false
+		return diag.None, false
 	}
 	ca := s.Next.Cluster.CAs[talos.AuthorityKubernetes.Key()]
 	job := pruneClientCAs(ca, "")
@@ -45,16 +47,16 @@ func (s Situation) restartAfterRestore(view *core.RestoreView) (note string, pen
 	}
 	late := s.Op.Step == stepRequested || s.Op.Step == stepRestartPods && s.Since() >= limit
 	if !late && (!pruned.Done || !restarted.Done) {
-		return "", true
+		return diag.None, true
 	}
 	if !pruned.Done {
-		note = fmt.Sprintf("; the controller manager and the scheduler may accept an earlier Kubernetes CA (%s): run '%s'",
-			cmp.Or(pruned.Failure, "not checked yet"), kube.PruneClientCAsCommand)
+		note = diag.Newf("; the controller manager and the scheduler may accept an earlier Kubernetes CA (%s)",
+			cmp.Or(pruned.Failure, "not checked yet")).With(remedy.Run(kube.PruneClientCAsCommand))
 	}
 	if !restarted.Done {
-		note += fmt.Sprintf("; the system pods may not have restarted (%s): check them with kubectl", cmp.Or(restarted.Failure, "still rolling out"))
+		note = diag.Newf("%s; the system pods may not have restarted (%s): check them with kubectl", note, cmp.Or(restarted.Failure, "still rolling out"))
 	} else if restarted.Output != "" {
-		note += "; " + restarted.Output
+		note = diag.Newf("%s; %s", note, restarted.Output)
 	}
 	return note, false
 }
@@ -62,9 +64,9 @@ func (s Situation) restartAfterRestore(view *core.RestoreView) (note string, pen
 // snapshotAfter records the restore, which makes a snapshot due at every destination, and waits for
 // the one at its own. A failure only adds a note to the result: etcd is restored, and the backup
 // retries.
-func (s Situation) snapshotAfter(view *core.RestoreView) (note string, pending bool) {
+func (s Situation) snapshotAfter(view *core.RestoreView) (note diag.Message, pending bool) {
 	if view.Restored == nil || view.Cancelled || s.Op.Cancelling {
-		return "", false
+		return diag.None, false
 	}
 	s.Next.LastRestore = view.Restored
 	ref := s.Spec.EtcdRestore.BackupRef
@@ -73,7 +75,7 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note string, pending b
 	switch b, memory := s.backup(), s.In.State.Backups[ref.Name]; {
 	case memory != nil && memory.AfterRestore.Equal(view.Restored.At) && memory.Attempt == nil:
 		if why = memory.LastError; why == "" {
-			return "; a snapshot of the restored etcd is stored", false
+			return diag.New("; a snapshot of the restored etcd is stored"), false
 		}
 	case b == nil || b.Spec.Suspend:
 		why = "the backup is suspended or no longer in Git"
@@ -81,9 +83,9 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note string, pending b
 	case s.Op.Step == stepRequested && s.Since() >= s.In.Timing.ComeBack:
 		why = "it did not finish within " + core.FormatDuration(s.In.Timing.ComeBack)
 	default:
-		return "", true
+		return diag.None, true
 	}
-	return fmt.Sprintf("; there is no snapshot of the restored etcd yet (%s): run 'ichor backup now'", why), false
+	return diag.Newf("; there is no snapshot of the restored etcd yet (%s)", why).With(remedy.Run("ichor backup now")), false
 }
 
 // endIfFinishedByHand ends a paused restore once its marker shows that 'restore --recover-cluster'

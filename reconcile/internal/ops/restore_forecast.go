@@ -3,6 +3,7 @@ package ops
 import (
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -18,8 +19,8 @@ type restoreForecast struct {
 	Target, Holder, Full string
 	// Machines are the control planes to restore. Wiped are those that lose EPHEMERAL.
 	Machines, Wiped []string
-	// Refuse is why the restore would not start, or "".
-	Refuse   string
+	// Refuse is why the restore would not start, if anything.
+	Refuse   diag.Message
 	releases restorecheck.Nodes
 }
 
@@ -30,14 +31,15 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 	spec.Confirm, spec.LocalDataLoss = in.Cluster.Name(), localDataLossAccepted
 	d := steps.NewDecision(&in)
 	s := Situation{Decision: d, Op: &statefile.OperationState{}, Spec: schema.OperationSpec{EtcdRestore: &spec}}
-	forecast := restoreForecast{Refuse: strings.TrimPrefix(s.RefuseRestore(), NothingChanged)}
+	refusal := s.RefuseRestore()
+	forecast := restoreForecast{Refuse: refusal.WithCause(strings.TrimPrefix(refusal.Cause(), NothingChanged))}
 	way, why := s.Way()
-	if why != "" {
+	if why != diag.None {
 		return forecast
 	}
 	chosen := &recovery.Marker{Machines: way.Machines, Target: way.Target, Holder: way.Holder, Own: way.own}
-	if err := SettleTarget(chosen, spec.Target, recovery.LastTarget(previous, in.State.LastRestore), way.releases); err != nil && forecast.Refuse == "" {
-		forecast.Refuse = err.Error()
+	if err := SettleTarget(chosen, spec.Target, recovery.LastTarget(previous, in.State.LastRestore), way.releases); err != nil && forecast.Refuse == diag.None {
+		forecast.Refuse = diag.Of(err)
 	}
 	forecast.releases = way.releases
 	forecast.Target, forecast.Holder = chosen.Target, chosen.Holder

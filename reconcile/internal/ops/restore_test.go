@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/ops"
@@ -29,7 +30,7 @@ func TestARestoreThatMustNotBeginSaysWhyAndThatNothingWasChanged(t *testing.T) {
 			s.In.Cluster.Machines[2].Spec.Approved = false
 			decidetest.LookAgain(s)
 		}, "not a desired control plane"},
-		"one doesn't answer": {func(s ops.Situation, _ *schema.RestoreOperation) { decidetest.SilenceMachine(s, "cp-3") }, "sign a restore with --without if it is permanently down"},
+		"one doesn't answer": {func(s ops.Situation, _ *schema.RestoreOperation) { decidetest.SilenceMachine(s, "cp-3") }, "if it is permanently down, cancel this operation, then sign a restore with --without"},
 		"one that is gone for good is on": {func(_ ops.Situation, spec *schema.RestoreOperation) {
 			spec.Without = map[string]string{"cp-3": "uuid-cp-3"}
 		}, "declares cp-3 permanently down, but it responds"},
@@ -51,22 +52,22 @@ func TestARestoreThatMustNotBeginSaysWhyAndThatNothingWasChanged(t *testing.T) {
 			for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 				decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd.Members = nil })
 			}
-		}, "as a second cluster; stop the agent and run this on another machine: ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --wipe cp-1 --wipe cp-2 --wipe cp-3 --state s3://ichor/prod"},
+		}, "as a second cluster; stop the agent, then recover from another machine with 'ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --wipe cp-1 --wipe cp-2 --wipe cp-3 --state s3://ichor/prod"},
 		"the agent is on the only one": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			s.In.NodeName = "cp-1"
 			s.In.Cluster.Machines = s.In.Cluster.Machines[:1]
 			spec.ControlPlanes = map[string]string{"cp-1": "uuid-cp-1"}
 			decidetest.ChangeSeen(s, "cp-1", func(seen *core.Seen) { seen.Etcd.Members = seen.Etcd.Members[:1] })
-		}, "and would be wiped with it; stop the agent and run this on another machine: ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --wipe cp-1 --state s3://ichor/prod"},
+		}, "and would be wiped with it; stop the agent, then recover from another machine with 'ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --wipe cp-1 --state s3://ichor/prod"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := decidetest.Restorable()
 			refuse, _ := ops.RefuseRestore(s)
-			require.Empty(t, refuse, "before it is spoilt")
+			require.Empty(t, refuse.String(), "before it is spoilt")
 			test.spoil(s, s.Spec.EtcdRestore)
 			refuse = s.RefuseRestore()
-			require.Contains(t, refuse, test.says)
-			require.Contains(t, refuse, ops.NothingChanged)
+			require.Contains(t, refuse.String(), test.says)
+			require.Contains(t, refuse.String(), ops.NothingChanged)
 		})
 	}
 }
@@ -93,7 +94,7 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 		// after is what it comes to where it lasts: a refusal, "gentle" where it goes on with what it saw, else all are wiped.
 		after string
 	}{
-		"one doesn't answer": {func(s ops.Situation) { decidetest.SilenceMachine(s, "cp-3") }, "cp-3 (10.0.0.13) is unreachable", "sign a restore with --without if it is permanently down"},
+		"one doesn't answer": {func(s ops.Situation) { decidetest.SilenceMachine(s, "cp-3") }, "cp-3 (10.0.0.13) is unreachable", "if it is permanently down, cancel this operation, then sign a restore with --without"},
 		"one may hold data or not": {func(s ops.Situation) {
 			decidetest.ChangeSeen(s, "cp-3", func(seen *core.Seen) { seen.Etcd.Data = talos.Unknown })
 		},
@@ -116,30 +117,30 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 			s := decidetest.Restorable()
 			test.spoil(s)
 			refuse, wait := ops.RefuseRestore(s)
-			require.Empty(t, refuse+wait, "it begins, which changes nothing")
+			require.Empty(t, refuse.String()+wait.String(), "it begins, which changes nothing")
 			s.Op.Step, s.Op.StepSince = ops.StepPreparing, s.In.Now.Add(-time.Hour)
 			m := ops.NextRestore(s)
-			require.Contains(t, m.Wait, test.waits)
+			require.Contains(t, m.Wait.String(), test.waits)
 			require.Equal(t, ops.StepLooking, m.Step, "however long it was prepared before")
 			require.Nil(t, s.Plan.Restore)
 
 			s.Op.Step, s.Op.StepSince = m.Step, s.In.Now.Add(-s.In.Timing.Patience+time.Second)
-			require.Contains(t, ops.NextRestore(s).Wait, test.waits)
+			require.Contains(t, ops.NextRestore(s).Wait.String(), test.waits)
 			s.Op.StepSince = s.In.Now.Add(-s.In.Timing.Patience)
 			m = ops.NextRestore(s)
 			if test.after == "gentle" {
-				require.Empty(t, m.Pause, "it may be off for good")
+				require.Empty(t, m.Pause.String(), "it may be off for good")
 				way, why := s.Way()
-				require.Empty(t, why)
+				require.Empty(t, why.String())
 				require.NotEmpty(t, way.Holder)
 				return
 			}
 			if test.after != "" {
-				require.Contains(t, m.Pause, ops.NothingChanged)
-				require.Contains(t, m.Pause, test.after)
+				require.Contains(t, m.Pause.String(), ops.NothingChanged)
+				require.Contains(t, m.Pause.String(), test.after)
 				return
 			}
-			require.Empty(t, m.Pause)
+			require.Empty(t, m.Pause.String())
 			way, _ := s.Way()
 			require.Empty(t, way.Holder)
 		})
@@ -148,11 +149,11 @@ func TestOneLookNeitherRefusesARestoreNorHasAllWiped(t *testing.T) {
 		s := decidetest.Restorable()
 		decidetest.SilenceMachine(s, "cp-3")
 		s.Spec.EtcdRestore.Confirm = "staging"
-		require.Contains(t, ops.NextRestore(s).Pause, "a restore must set confirm: prod")
+		require.Contains(t, ops.NextRestore(s).Pause.String(), "a restore must set confirm: prod")
 		s = decidetest.Restorable()
 		s.Spec.EtcdRestore.ControlPlanes["cp-3"] = "other"
 		decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = talos.No })
-		require.Contains(t, ops.NextRestore(s).Pause, "Git declares uuid-cp-3")
+		require.Contains(t, ops.NextRestore(s).Pause.String(), "Git declares uuid-cp-3")
 	})
 }
 
@@ -184,14 +185,14 @@ func TestWhoIsWipedAndWhoRecovers(t *testing.T) {
 				decidetest.ChangeSeen(s, name, func(seen *core.Seen) { seen.Etcd.Members = nil })
 				s.Next.Machines[name].MemberID = "1"
 			}
-			require.Empty(t, s.RefuseRestore())
+			require.Empty(t, s.RefuseRestore().String())
 		}, "cp-2", "", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := decidetest.Restorable()
 			test.change(s, s.Spec.EtcdRestore)
 			way, why := s.Way()
-			require.Empty(t, why)
+			require.Empty(t, why.String())
 			require.Equal(t, []string{test.target, test.holder}, []string{way.Target, way.Holder})
 			require.Len(t, way.Machines, test.machines)
 		})
@@ -217,12 +218,12 @@ func TestARestoreSaysHowItStandsAndKeepsItsLockPastItsMarker(t *testing.T) {
 			test.view.Digest = s.Op.Digest
 			s.In.Restore = &test.view
 			m := ops.NextRestore(s)
-			require.Contains(t, m.Wait, test.wait)
-			require.Contains(t, m.Pause, test.pause)
-			require.Equal(t, test.done, m.Done != "")
+			require.Contains(t, m.Wait.String(), test.wait)
+			require.Contains(t, m.Pause.String(), test.pause)
+			require.Equal(t, test.done, m.Done != diag.None)
 			require.Equal(t, test.ordered, s.Plan.Restore != nil)
 			require.Equal(t, test.marked, s.Op.Marked)
-			if m.Pause != "" {
+			if m.Pause != diag.None {
 				s.Next.Lock = &statefile.Lock{Holder: core.OperationLock(s.Op.Digest)}
 				ops.Pause(s.Decision, s.Op, m.Pause)
 				require.Equal(t, test.marked, s.Next.Lock != nil)
@@ -236,19 +237,19 @@ func TestWhatAnAgentThatDiedMayHaveMarkedIsLookedForBeforeARestoreIsRefused(t *t
 	decidetest.SilenceMachine(s, "cp-3")
 	s.Op.Step, s.Op.StepSince = ops.StepLooking, s.In.Now.Add(-time.Hour)
 	m := ops.NextRestore(s)
-	require.Contains(t, m.Pause, ops.NothingChanged, "nothing was begun: it is refused")
+	require.Contains(t, m.Pause.String(), ops.NothingChanged, "nothing was begun: it is refused")
 	require.Nil(t, s.Plan.Restore)
 
 	s.Op.Sent = map[string]int{ops.SentRestore: 1}
 	m = ops.NextRestore(s)
-	require.Empty(t, m.Pause)
+	require.Empty(t, m.Pause.String())
 	require.NotNil(t, s.Plan.Restore)
-	require.Contains(t, s.Plan.Restore.Refuse, "sign a restore with --without if it is permanently down")
+	require.Contains(t, s.Plan.Restore.Refuse, "if it is permanently down, cancel this operation, then sign a restore with --without")
 	require.NotContains(t, s.Plan.Restore.Refuse, ops.NothingChanged)
 
 	s.In.Restore = &core.RestoreView{Digest: s.Op.Digest, Problem: s.Plan.Restore.Refuse}
 	m = ops.NextRestore(s)
-	require.Contains(t, m.Pause, ops.NothingChanged, "there was no marker")
+	require.Contains(t, m.Pause.String(), ops.NothingChanged, "there was no marker")
 }
 
 func TestTheMachineThatTheAgentRunsOnIsFoundByWhatItsNodeIsCalled(t *testing.T) {
@@ -290,8 +291,9 @@ func shrunk() ops.Situation {
 }
 
 func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
-	raise := "raise spec.controlPlane.count (now 3, which holds it back) in the TalosCluster to 5 until etcd is restored, wipe it (talosctl reset), or power it off " +
-		"permanently and sign a restore with --without"
+	raise := "raise spec.controlPlane.count (now 3, which holds it back) in the TalosCluster to 5 until etcd is restored, or wipe it with " +
+		"'talosctl -n 10.0.0.15 -e 10.0.0.15 reset --graceful=false --wipe-mode system-disk', or power it off " +
+		"permanently, then sign a restore with --without"
 	unsigned := func(spec *schema.RestoreOperation) { delete(spec.ControlPlanes, "cp-5") }
 	gone := func(spec *schema.RestoreOperation, uuid string) {
 		unsigned(spec)
@@ -342,12 +344,12 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 			s.In.Cluster.Machines[4].Spec.Approved = false
 			unsigned(spec)
 			decidetest.LookAgain(s)
-		}, "cp-5 has etcd data, and the restore does not include it, so the old etcd could keep running there; approve it until etcd is restored, wipe it", 0, false},
+		}, "cp-5 has etcd data, and the restore does not include it, so the old etcd could keep running there; approve it until etcd is restored, or wipe it", 0, false},
 		"one that Git has no more was a member, and gives no answer": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.Cluster.Object.Spec.ControlPlane.Count = 5
 			s.In.State.Machines["old"] = &statefile.MachineState{Managed: true, Role: "controlplane", UUID: "uuid-old", Address: "10.0.0.19", MemberID: "a9"}
 		}, "old is unreachable and was last seen as etcd member a9, and old (10.0.0.19, UUID uuid-old) is no longer in Git, so the old etcd could keep running there; " +
-			"wipe it (talosctl reset), or add its YAML back", 0, false},
+			"wipe it with 'talosctl -n 10.0.0.19 -e 10.0.0.19 reset --graceful=false --wipe-mode system-disk', or add its YAML back", 0, false},
 		"one that Git has no more holds data": {func(s ops.Situation, spec *schema.RestoreOperation) {
 			delete(spec.ControlPlanes, "cp-5")
 			s.In.Cluster.Machines = s.In.Cluster.Machines[:4]
@@ -382,7 +384,7 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 		"a removal that is not over has nothing left": {func(s ops.Situation, _ *schema.RestoreOperation) {
 			s.In.State.Operations = []*statefile.OperationState{{Name: "out", Target: "cp-5", Action: schema.ActionRemove, Left: true, Phase: statefile.OperationPaused}}
 			decidetest.ChangeSeen(s, "cp-5", func(seen *core.Seen) { seen.Etcd.Data = talos.No })
-		}, "out is removing cp-5, which this operation names; let it finish or cancel it, then sign a new operation", 0, true},
+		}, "out is removing cp-5, which this operation names; let it finish or cancel it, then cancel this operation, then sign a new operation", 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := shrunk()
@@ -390,21 +392,21 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 			decidetest.LookAgain(s)
 			refuse, _ := ops.RefuseRestore(s)
 			if test.atOnce {
-				require.Contains(t, refuse, test.says)
+				require.Contains(t, refuse.String(), test.says)
 				return
 			}
-			require.Empty(t, refuse, "etcd gives no list: another look is waited for")
+			require.Empty(t, refuse.String(), "etcd gives no list: another look is waited for")
 			s.Op.Step, s.Op.StepSince = ops.StepLooking, s.In.Now.Add(-s.In.Timing.Patience+time.Second)
-			require.NotEmpty(t, ops.NextRestore(s).Wait)
+			require.NotEmpty(t, ops.NextRestore(s).Wait.String())
 			s.Op.StepSince = s.In.Now.Add(-s.In.Timing.Patience)
 			m := ops.NextRestore(s)
 			if test.says != "" {
-				require.Contains(t, m.Pause, ops.NothingChanged)
-				require.Contains(t, m.Pause, test.says)
+				require.Contains(t, m.Pause.String(), ops.NothingChanged)
+				require.Contains(t, m.Pause.String(), test.says)
 				require.Nil(t, s.Plan.Restore)
 				return
 			}
-			require.Empty(t, m.Pause)
+			require.Empty(t, m.Pause.String())
 			require.Len(t, s.Plan.Restore.Machines, test.on)
 			require.Empty(t, s.Plan.Restore.Holder)
 		})
@@ -418,16 +420,16 @@ func TestAHeldControlPlaneIsRestoredWithTheOthersAndRemovedAfterwards(t *testing
 	remove := s
 	remove.Spec = schema.OperationSpec{Node: &schema.NodeOperation{MachineRef: schema.MachineRef{Name: "cp-5", UUID: "uuid-cp-5"}, Action: schema.ActionRemove, Confirm: "cp-5"}}
 	refuse, _ := ops.RefuseRemove(remove)
-	require.Contains(t, refuse, "no control plane returns a member list")
+	require.Contains(t, refuse.String(), "no control plane returns a member list")
 
 	s.Op.Step, s.Op.StepSince = ops.StepLooking, s.In.Now.Add(-s.In.Timing.Patience)
-	require.Contains(t, ops.NextRestore(s).Pause, "raise spec.controlPlane.count (now 3, which holds it back) in the TalosCluster to 5")
+	require.Contains(t, ops.NextRestore(s).Pause.String(), "raise spec.controlPlane.count (now 3, which holds it back) in the TalosCluster to 5")
 	require.Nil(t, s.Plan.Restore)
 
 	s.In.Cluster.Object.Spec.ControlPlane.Count = 5
 	decidetest.LookAgain(s)
 	s.Op.Step, s.Op.Pause = ops.StepLooking, 1
-	require.Empty(t, ops.NextRestore(s).Pause)
+	require.Empty(t, ops.NextRestore(s).Pause.String())
 	require.Len(t, s.Plan.Restore.Machines, 5)
 
 	var members []talos.EtcdMember
@@ -441,9 +443,9 @@ func TestAHeldControlPlaneIsRestoredWithTheOthersAndRemovedAfterwards(t *testing
 	}
 	s.In.Cluster.Object.Spec.ControlPlane.Count = 3
 	decidetest.LookAgain(s)
-	require.Contains(t, s.Decision.Held["cp-5"], "count is 3")
+	require.Contains(t, s.Decision.Held["cp-5"].Cause(), "count is 3")
 	refuse, wait := ops.RefuseRemove(remove)
-	require.Empty(t, refuse+wait)
+	require.Empty(t, refuse.String()+wait.String())
 }
 
 func TestRestore_SignedTarget(t *testing.T) {
@@ -467,12 +469,12 @@ func TestRestore_SignedTarget(t *testing.T) {
 				decidetest.ChangeSeen(s, "cp-2", func(seen *core.Seen) { seen.Etcd.ServiceHealthy = talos.No })
 			}
 			if test.refusal != "" {
-				require.Contains(t, s.RefuseRestore(), test.refusal)
+				require.Contains(t, s.RefuseRestore().String(), test.refusal)
 				refuse, _ := ops.RefuseRestore(s)
-				require.Equal(t, test.unhealthy, refuse == "", "an unhealthy etcd is waited for first")
+				require.Equal(t, test.unhealthy, refuse == diag.None, "an unhealthy etcd is waited for first")
 				return
 			}
-			require.Empty(t, s.RefuseRestore())
+			require.Empty(t, s.RefuseRestore().String())
 			way, _ := s.Way()
 			require.Equal(t, []string{test.target, test.holder}, []string{way.Target, way.Holder})
 		})

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
@@ -61,7 +63,7 @@ func completeLate(d *steps.Decision, op *statefile.OperationState) {
 		return
 	}
 	done := proc.late(newSituation(d, op, spec))
-	if done == "" || d.In.Operations.Signers == nil {
+	if done == diag.None || d.In.Operations.Signers == nil {
 		return
 	}
 	if _, refusal := verify(d, op, op.JudgedAt); refusal == nil {
@@ -71,8 +73,8 @@ func completeLate(d *steps.Decision, op *statefile.OperationState) {
 
 // start begins an operation if its turn has come.
 func start(d *steps.Decision, op *statefile.OperationState) {
-	if why := cannotVerify(d); why != "" {
-		op.Message = why
+	if why := cannotVerify(d); why != diag.None {
+		op.SetMessage(named(d.Next, op, why))
 		return
 	}
 	spec, refusal := verifyToStart(d, op)
@@ -84,13 +86,13 @@ func start(d *steps.Decision, op *statefile.OperationState) {
 			KindName(spec))}
 	}
 	if refusal != nil {
-		refuseAccepted(d, op, refusal.Reason, refusal.Message)
+		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 		return
 	}
-	if why := mayNotStart(d, op, spec); why != "" {
+	if why := mayNotStart(d, op, spec); why != diag.None {
 		// Leave JudgedAt alone, or every pass would write the state while the operation waits.
 		markVerified(d, op)
-		op.Message = why
+		op.SetMessage(named(d.Next, op, why))
 		return
 	}
 	markAuthorized(d, op)
@@ -110,37 +112,39 @@ func verifyToStart(d *steps.Decision, op *statefile.OperationState) (schema.Oper
 	return spec, refusal
 }
 
-// cannotVerify returns why signatures and times cannot be checked now, or "".
-func cannotVerify(d *steps.Decision) string {
-	if why := ClockSkew(d); why != "" {
-		return "ClockSkew: " + why
+// cannotVerify returns why signatures and times cannot be checked now, or diag.None.
+func cannotVerify(d *steps.Decision) diag.Message {
+	if why := ClockSkew(d); why != diag.None {
+		return diag.Newf("ClockSkew: %s", why)
 	}
 	if d.In.Operations.Signers == nil {
-		return d.In.Operations.Problem
+		return diag.New(d.In.Operations.Problem)
 	}
-	return ""
+	return diag.None
 }
 
 // begin marks an operation as running and assigns its nonce.
 func begin(d *steps.Decision, op *statefile.OperationState) {
-	op.Phase, op.StartedAt, op.Message = statefile.OperationRunning, operationTime(d), "starting"
+	op.Phase = statefile.OperationRunning
+	op.StartedAt = operationTime(d)
+	op.SetMessage(diag.New("starting"))
 	if op.OnceNonce == "" {
 		op.OnceNonce = d.In.Operations.Nonce + "-" + core.Short(op.Digest)
 	}
 }
 
-// mayNotStart returns what a pending operation is waiting for, or "".
-func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) string {
+// mayNotStart returns what a pending operation is waiting for, or diag.None.
+func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) diag.Message {
 	if IsControl(spec.Kind) {
 		return controlWaits(d, spec)
 	}
 	if d.In.Unlisted.EndsRun() {
-		return core.NextRunContinues
+		return diag.New(core.NextRunContinues)
 	}
-	if why := cmp.Or(beingCancelled(d, op), targetPaused(d, spec)); why != "" {
+	if why := cmp.Or(diag.New(beingCancelled(d, op)), targetPaused(d, spec)); why != diag.None {
 		return why
 	}
-	if why, queued := waitsFor(d.Next, op); why != "" {
+	if why, queued := waitsFor(d.Next, op); why != diag.None {
 		if queued {
 			queue(d, op, spec)
 		}
@@ -148,7 +152,7 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	}
 	proc, _ := procedureFor(spec)
 	refuse, wait := proc.check(newSituation(d, op, spec))
-	if refuse == "" && wait == "" && op.Action == schema.ActionReboot {
+	if refuse == diag.None && wait == diag.None && op.Action == schema.ActionReboot {
 		return converge.StageForReboot(d, op.Target)
 	}
 	return wait
@@ -164,16 +168,16 @@ func queue(d *steps.Decision, op *statefile.OperationState, spec schema.Operatio
 
 // waitsFor describes the activity that an operation must wait for, or returns "". queued is set if
 // it only awaits its turn.
-func waitsFor(s *statefile.State, op *statefile.OperationState) (why string, queued bool) {
+func waitsFor(s *statefile.State, op *statefile.OperationState) (why diag.Message, queued bool) {
 	if core.LockOwner(s) == op { // A restore with a marker keeps the lock while paused.
-		return "", false
+		return diag.None, false
 	}
 	work := activity.Of(op.Kind, op.Action)
-	if why = activity.Check(s, activity.Holds, work, op).Why; why != "" {
+	if why = activity.Check(s, activity.Holds, work, op).Why; why != diag.None {
 		return why, false
 	}
 	why = activity.Check(s, activity.Queues, work, op).Why
-	return why, why != ""
+	return why, why != diag.None
 }
 
 func newSituation(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) Situation {
@@ -193,17 +197,17 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 		Control(d, op, spec)
 		return
 	}
-	if why := targetPaused(d, spec); why != "" {
-		op.Message = why
+	if why := targetPaused(d, spec); why != diag.None {
+		op.SetMessage(named(d.Next, op, why))
 		return
 	}
 	if refusal := CheckTarget(d, op, spec); refusal != nil {
 		leftGit := refusal.Reason == refusedTargetUnknown || refusal.Reason == refusedTargetDiffers
 		if op.Phase == statefile.OperationShutDown && leftGit {
-			finish(d, op, statefile.OperationCompleted, op.Target+" was shut down and is no longer in Git")
+			finish(d, op, statefile.OperationCompleted, diag.New(op.Target+" was shut down and is no longer in Git"))
 			return
 		}
-		Pause(d, op, refusal.Message)
+		Pause(d, op, diag.New(refusal.Message).With(signAgain))
 		return
 	}
 	proc, _ := procedureFor(spec)
@@ -224,20 +228,20 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 	if judged && op.JudgedEpoch == d.Next.Writer.Epoch && operation.Digest([]byte(op.Data)) == op.Digest {
 		spec, refusal := SpecOf(op)
 		if refusal != nil {
-			refuseAccepted(d, op, refusal.Reason, refusal.Message)
+			refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 			return spec, false
 		}
 		return spec, true
 	}
 	if d.In.Operations.Signers == nil {
-		op.Message = "another agent started it, and this agent cannot verify it: " + d.In.Operations.Problem
+		op.SetMessage(diag.New("another agent started it, and this agent cannot verify it: " + d.In.Operations.Problem))
 		return schema.OperationSpec{}, false
 	}
 	// Verify as of the start or last resume, so that later expiry does not stop it halfway.
 	spec, refusal := verify(d, op, op.JudgedAt)
 	switch {
 	case refusal == nil && !Supported(spec):
-		op.Message = fmt.Sprintf("another version of Ichor started it, and this version does not support %s operations", KindName(spec))
+		op.SetMessage(diag.Newf("another version of Ichor started it, and this version does not support %s operations", KindName(spec)))
 		return spec, false
 	case refusal == nil:
 		markVerified(d, op)
@@ -248,9 +252,10 @@ func verifyAgain(d *steps.Decision, op *statefile.OperationState) (schema.Operat
 		spec, refusal := SpecOf(op)
 		return spec, refusal == nil
 	case slices.Contains(signerRefusals, refusal.Reason):
-		Pause(d, op, "another agent started it, and its signer is no longer authorized: "+refusal.Message)
+		Pause(d, op, diag.New("another agent started it, and its signer is no longer authorized: "+refusal.Message).
+			With(remedy.Do("add the signer again"), signAgain))
 	default:
-		refuseAccepted(d, op, refusal.Reason, "the started operation in the state failed verification: "+refusal.Message)
+		refuseAccepted(d, op, refusal.Reason, diag.New("the started operation in the state failed verification: "+refusal.Message))
 	}
 	return spec, false
 }
@@ -263,25 +268,25 @@ func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.Oper
 		op.Once = true
 		return true
 	case ops.Taken[op.Digest] != "":
-		refuseAccepted(d, op, refusedAlreadyRan, ops.Taken[op.Digest])
+		refuseAccepted(d, op, refusedAlreadyRan, diag.New(ops.Taken[op.Digest]))
 		return false
 	}
 	if why := ops.Unbegun[core.StartKey(op.Digest, op.Pause)]; why != "" {
 		// Left running, it would block the cluster for as long as the error lasts.
 		if IsControl(spec.Kind) {
-			refuseAccepted(d, op, refusedCannotBegin, why+"; fix the cause and create a new operation")
+			refuseAccepted(d, op, refusedCannotBegin, diag.New(why).With(remedy.Do("fix the cause and create a new operation")))
 		} else {
-			Pause(d, op, "nothing was done: "+why+"; fix the cause and resume this operation")
+			Pause(d, op, diag.Newf("nothing was done: %s", why).With(remedy.Do("fix the cause").Then(remedy.Resume)))
 		}
 		return false
 	}
 	if proc, is := procedureFor(spec); is {
 		why, wait := proc.check(newSituation(d, op, spec))
 		switch {
-		case why != "":
+		case why != diag.None:
 			Pause(d, op, why)
 			return false
-		case wait != "":
+		case wait != diag.None:
 			requeue(d, op, wait)
 			return false
 		case proc.lock && !takeLock(d, op):
@@ -299,8 +304,8 @@ func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
 	if l := d.Next.Lock; l != nil && l.Holder == holder {
 		return true
 	}
-	if why, _ := waitsFor(d.Next, op); why != "" {
-		op.Message = why
+	if why, _ := waitsFor(d.Next, op); why != diag.None {
+		op.SetMessage(named(d.Next, op, why))
 		return false
 	}
 	d.Next.Lock = &statefile.Lock{Holder: holder, Reason: fmt.Sprintf("%s: %s of %s", op.Name, cmp.Or(op.Action, op.Kind), cmp.Or(op.Target, d.In.Cluster.Name())), Since: d.In.Timestamp()}
@@ -313,8 +318,8 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 	if since := d.In.Elapsed(core.StepMoment(op), op.StepSince); m.act != nil && !core.Idempotent(m.act.Kind) && op.Step == m.Step && since >= d.In.Timing.Return &&
 		m.act.Attempt <= 1 && !d.In.Stabilizing(m.act.Machine) {
 		spec, _ := SpecOf(op)
-		m = newSituation(d, op, spec).fail(op.Target, fmt.Sprintf("the %s call for %s could not be sent for %s; "+
-			"check the agent's log, fix the cause and resume this operation", m.act.Kind, m.act.Machine, since.Round(time.Second)))
+		m = newSituation(d, op, spec).fail(op.Target, diag.Newf("the %s call for %s could not be sent for %s", m.act.Kind, m.act.Machine, since.Round(time.Second)).
+			With(remedy.Do("check the agent's log, fix the cause").Then(remedy.Resume)))
 	}
 	enterStep(d, op, m.Step)
 	if m.Step == stepGates {
@@ -330,32 +335,34 @@ func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, 
 		if op.Shutdown == nil { // Its calls go to different machines.
 			act.Attempt = max(act.Attempt, op.Sent[string(act.Kind)]+1)
 		}
-		op.Message = act.Why + steps.AgentNodeNote(d.Next, act)
+		op.SetMessage(diag.New(act.Why + steps.AgentNodeNote(d.Next, act)))
 		if d.Signed.Action == nil {
 			d.Signed = steps.Result{Action: &act, More: m.more}
 		}
-	case m.Done != "":
+	case m.Done != diag.None:
 		phase := statefile.OperationCompleted
 		if m.cancelled {
 			phase = statefile.OperationCancelled
 		}
 		finish(d, op, phase, m.Done)
-	case m.Pause != "":
+	case m.Pause != diag.None:
 		Pause(d, op, m.Pause)
-	case m.rest != "":
-		op.Phase, op.Message = statefile.OperationShutDown, m.rest
+	case m.rest != diag.None:
+		op.Phase = statefile.OperationShutDown
+		op.SetMessage(named(d.Next, op, m.rest))
 		core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
-	case m.later != "":
+	case m.later != diag.None:
 		requeue(d, op, m.later)
-	case m.Wait != "":
-		op.Message = m.Wait
+	case m.Wait != diag.None:
+		op.SetMessage(named(d.Next, op, m.Wait))
 	}
 }
 
 // requeue returns an operation that has done nothing to Pending and releases its lock, so that
 // others can run and it can be cancelled.
-func requeue(d *steps.Decision, op *statefile.OperationState, why string) {
-	op.Phase, op.Message = statefile.OperationPending, why
+func requeue(d *steps.Decision, op *statefile.OperationState, why diag.Message) {
+	op.Phase = statefile.OperationPending
+	op.SetMessage(named(d.Next, op, why))
 	op.Step, op.StepSince, op.Steps = "", time.Time{}, nil
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
@@ -376,37 +383,45 @@ func recordStep(op *statefile.OperationState, name string, at time.Time) {
 }
 
 // Pause stops an operation until a signed resume or cancel. Only a marked restore keeps the lock.
-func Pause(d *steps.Decision, op *statefile.OperationState, why string) {
-	op.Phase, op.FailureReason = statefile.OperationPaused, why
+func Pause(d *steps.Decision, op *statefile.OperationState, why diag.Message) {
+	op.Phase = statefile.OperationPaused
 	op.Pause++
 	op.Unchanged = changedNothing(op)
-	op.Message = why
+	why = withControls(d.Next, op, why)
+	op.SetFailure(why)
+	op.SetMessage(why)
 	if !op.Marked {
 		core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 	}
 }
 
 // finish ends an operation and drops its signed data.
-func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.OperationPhase, say string) {
-	op.Phase, op.Message, op.FinishedAt = phase, say, operationTime(d)
-	op.Data, op.Signature, op.FailureReason, op.Answer, op.Unchanged = "", "", "", "", false
+func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.OperationPhase, say diag.Message) {
+	op.Phase = phase
+	// The record stays for weeks, so it keeps only the text, which older releases can read.
+	op.SetMessage(diag.New(withoutControls(say).Text(remedy.Renderer{Cluster: d.In.Cluster.Name()})))
+	op.FinishedAt = operationTime(d)
+	op.Data = ""
+	op.Signature = ""
+	op.SetFailure(diag.None)
+	op.Answer = ""
+	op.Unchanged = false
 	op.Shutdown = nil
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
 
 // refuseAccepted refuses a previously accepted operation. Its name cannot be reused.
-func refuseAccepted(d *steps.Decision, op *statefile.OperationState, reason operation.Reason, why string) {
+func refuseAccepted(d *steps.Decision, op *statefile.OperationState, reason operation.Reason, why diag.Message) {
 	finish(d, op, statefile.OperationRefused, refusalMessage(reason, why))
 	op.Refusal = string(reason)
 }
 
 // PausedOperations describes each paused operation and its cause.
-func PausedOperations(s *statefile.State) []string {
-	var list []string
+func PausedOperations(s *statefile.State) (paused diag.Message) {
 	for _, op := range s.Operations {
 		if op.Phase == statefile.OperationPaused {
-			list = append(list, fmt.Sprintf("operation %s is paused (%s); run 'ichor operation resume %[1]s' or 'ichor operation cancel %[1]s'", op.Name, op.FailureReason))
+			paused = diag.Join(paused, diag.Newf("operation %s is paused (%s)", op.Name, op.Failure()))
 		}
 	}
-	return list
+	return paused
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -15,28 +17,28 @@ import (
 const stepShutdown = "shutdown"
 
 // refuseShutdown requires that the cluster can do without the machine, which need not be Ready.
-func refuseShutdown(s Situation) (refuse, wait string) {
+func refuseShutdown(s Situation) (refuse, wait diag.Message) {
 	m, refuse := s.target(s.Spec.Node.MachineRef)
-	if refuse != "" {
-		return refuse, ""
+	if refuse != diag.None {
+		return refuse, diag.None
 	}
 	name := m.Metadata.Name
 	seen, refuse := s.ours(m)
 	switch {
-	case refuse != "":
-		return refuse, ""
+	case refuse != diag.None:
+		return refuse, diag.None
 	case core.IsControlPlane(m) && s.Etcd.Known && core.NeedsRepair(s.In, s.Next, name):
 		return s.CheckFailing(m)
 	case core.IsControlPlane(m):
 		return s.CheckControlPlane(name)
 	case seen.BootID == "":
-		return fmt.Sprintf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+		return diag.Newf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given")), diag.None
 	}
 	return s.CheckCapacity(name, schema.ActionShutdown, s.skipsDrain()), s.awaitWrites(m)
 }
 
 // ours requires a managed machine that responds, in any state of health.
-func (s Situation) ours(m *schema.TalosMachine) (core.Seen, string) {
+func (s Situation) ours(m *schema.TalosMachine) (core.Seen, diag.Message) {
 	name := m.Metadata.Name
 	seen, ok := s.In.Observed(name)
 	memory := s.Next.Machines[name]
@@ -44,13 +46,14 @@ func (s Situation) ours(m *schema.TalosMachine) (core.Seen, string) {
 	case !ok:
 		return seen, s.Unobserved(m).Message
 	case seen.Mode != talos.ModeConfigured:
-		return seen, fmt.Sprintf("%s is in maintenance mode, where Talos does not support this call", name)
+		return seen, diag.Newf("%s is in maintenance mode, where Talos does not support this call", name)
 	case seen.BootID == "":
-		return seen, fmt.Sprintf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
+		return seen, diag.Newf("cannot read the boot ID of %s: %s", name, cmp.Or(seen.Problem, "no reason given"))
 	case memory == nil || !memory.Managed || !steps.Marked(s.In, memory, seen.Config.Owner):
-		return seen, fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it first ('ichor node adopt %s')", name, s.WhyUnmanaged(name, seen), name)
+		return seen, diag.Newf("%s is not managed by this Ichor instance (%s)", name, s.WhyUnmanaged(name, seen)).
+			With(remedy.Run("ichor node adopt %s", name).As("adopt it first"))
 	}
-	return seen, ""
+	return seen, diag.None
 }
 
 // nextShutdown drains the machine, shuts it down once, rests while it is off, and is complete when it is back.
@@ -61,7 +64,7 @@ func nextShutdown(s Situation) move {
 	}
 	step := steps.Disrupt(s.Decision, s.disruption(refuseShutdown), steps.StageCheck)
 	if step.Stage == steps.StageDrain {
-		s.report(name, "Operating", fmt.Sprintf("draining %s before its shutdown (operation %s)", name, s.Op.Name))
+		s.report(name, "Operating", diag.Newf("draining %s before its shutdown (operation %s)", name, s.Op.Name))
 	}
 	if step.Stage != steps.StageCall {
 		return s.prepare(step)
@@ -77,7 +80,7 @@ func nextShutdown(s Situation) move {
 func (s Situation) resting(name string) move {
 	memory, seen := s.Next.Machines[name], core.Seen{}
 	if memory == nil || memory.Removed {
-		return move{Step: stepShutdown, Done: name + " was shut down and then removed from the cluster"}
+		return move{Step: stepShutdown, Done: diag.New(name + " was shut down and then removed from the cluster")}
 	}
 	x := s.disruption(refuseShutdown)
 	x.IgnoreNode = true
@@ -85,8 +88,8 @@ func (s Situation) resting(name string) move {
 	returned, missing := step.Stage > steps.StageReturn, step.Wait
 	if returned && s.Op.Pause > 0 && s.Op.SilentSince.IsZero() {
 		// It paused because nothing showed that the call had arrived, and whatever booted it since, nobody saw it off.
-		return s.fail(name, fmt.Sprintf("%s rebooted and was never observed to be off, so the shutdown is unconfirmed; "+
-			"cancel this operation, and sign a new one to shut it down", name))
+		return s.fail(name, diag.Newf("%s rebooted and was never observed to be off, so the shutdown is unconfirmed", name).
+			With(remedy.Cancel.Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one"))))
 	}
 	if returned {
 		// Whoever holds the lock may rely on the cordon. Then, or without an API, the removal of leftover cordons does it later.
@@ -100,18 +103,19 @@ func (s Situation) resting(name string) move {
 			said = "is running again, although it was never observed to be off"
 		}
 		seen, _ = s.In.Observed(name)
-		return move{Step: stepShutdown, Done: fmt.Sprintf("%s was shut down and %s (boot %s)", name, said, core.Short(seen.BootID)) + steps.DrainNote(s.Op.Evacuation)}
+		return move{Step: stepShutdown, Done: diag.Newf("%s was shut down and %s (boot %s)%s", name, said, core.Short(seen.BootID), steps.DrainNote(s.Op.Evacuation))}
 	}
 	seen, ok := s.In.Observed(name)
 	if ok && seen.BootID == s.Op.BootID && s.Op.Phase != statefile.OperationShutDown {
 		if s.Since() >= s.In.Timing.Return {
-			return s.fail(name, fmt.Sprintf("%s did not shut down; cancel this operation and sign a new one", name))
+			return s.fail(name, diag.Newf("%s did not shut down", name).
+				With(remedy.Cancel.Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one"))))
 		}
 		return move{Step: stepShutdown, Wait: missing}
 	}
-	rest := fmt.Sprintf("%s is off; the operation completes when it is back", name) + steps.DrainNote(s.Op.Evacuation)
+	rest := diag.Newf("%s is off; the operation completes when it is back%s", name, steps.DrainNote(s.Op.Evacuation))
 	if ok {
-		rest = fmt.Sprintf("%s is starting again: %s", name, missing)
+		rest = diag.Newf("%s is starting again: %s", name, missing)
 	}
 	s.report(name, "ShutDown", rest)
 	return move{Step: stepShutdown, rest: rest}
@@ -124,19 +128,20 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	late := s.In.IntentAge(intent) >= s.In.Timing.Return
 	switch {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK && s.Op.SilentSince.IsZero():
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it rebooted and was never observed to be off",
-			Failure: fmt.Sprintf("%s rebooted and was never observed to be off, and the shutdown request may not have reached it (%s); "+
-				"cancel this operation, and sign a new one to shut it down", name, cmp.Or(intent.Message, "the agent stopped before it recorded a response"))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it rebooted and was never observed to be off"),
+			Failure: diag.Newf("%s rebooted and was never observed to be off, and the shutdown request may not have reached it (%s)",
+				name, cmp.Or(intent.Message, "the agent stopped before it recorded a response")).
+				With(remedy.Cancel.Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one")))}
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
-		return steps.Done("it has a new boot ID")
+		return steps.Done(diag.New("it has a new boot ID"))
 	case ok && late:
-		return steps.Outcome{Result: steps.ResolveTimedOut, Message: "it is still running",
-			Failure: fmt.Sprintf("%s did not shut down within %s (%s%s); the request is not repeated, so check its console, "+
-				"cancel this operation and sign a new one",
-				name, s.In.Timing.Return, steps.DescribeBoot(s.In, intent), steps.ResponseNote(s.In, intent))}
+		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it is still running"),
+			Failure: diag.Newf("%s did not shut down within %s (%s%s); the request is not repeated",
+				name, s.In.Timing.Return, steps.DescribeBoot(s.In, intent), steps.ResponseNote(s.In, intent)).
+				With(remedy.Do("check its console").Then(remedy.Cancel).Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one")))}
 	case ok:
 		s.Op.SilentSince, s.Op.Heartbeat = time.Time{}, time.Time{}
-		return steps.Waiting(fmt.Sprintf("waiting for the shutdown of %s, requested at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
+		return steps.Waiting(diag.Newf("waiting for the shutdown of %s, requested at %s: %s", name, intent.At.Format("15:04:05Z"), steps.DescribeBoot(s.In, intent)))
 	}
 	off, say := GoneSilent(s.In, s.Op, name, s.In.Timing.Silent)
 	switch {
@@ -144,15 +149,15 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 		return steps.Done(say)
 	case late && s.In.WatchedFor(s.In.Timing.Silent):
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say,
-			Failure: fmt.Sprintf("cannot confirm that %s is off after the shutdown request: %s; "+
-				"check the machine, and resume this operation once it is off or running again", name, say)}
+			Failure: diag.Newf("cannot confirm that %s is off after the shutdown request: %s", name, say).
+				With(remedy.Do("check the machine, and wait until it is off or running again").Then(remedy.Resume))}
 	}
-	return steps.Waiting(fmt.Sprintf("waiting for %s to shut down: %s", name, say))
+	return steps.Waiting(diag.Newf("waiting for %s to shut down: %s", name, say))
 }
 
 // GoneSilent reports whether a silent machine is off: Kubernetes has had no heartbeat from it
 // for as long or, for a sole control plane, is down too.
-func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long time.Duration) (off bool, say string) {
+func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long time.Duration) (off bool, say diag.Message) {
 	if in.Seen[name].Unwitnessed {
 		op.SilentSince = time.Time{}
 		return false, unwitnessedSilence
@@ -162,29 +167,29 @@ func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long 
 	}
 	if in.Kubernetes == nil {
 		in.RequestKubernetes()
-		return false, "it is unreachable"
+		return false, diag.New("it is unreachable")
 	}
 	node, known := core.NodeOf(in, name)
 	if known && !node.Heartbeat.Equal(op.Heartbeat) {
 		lives := !op.Heartbeat.IsZero() // else this is the first heartbeat that is looked at
 		op.SilentSince, op.Heartbeat = in.Timestamp(), node.Heartbeat
 		if lives {
-			return false, "it is unreachable from the agent, but still sends heartbeats to Kubernetes"
+			return false, diag.New("it is unreachable from the agent, but still sends heartbeats to Kubernetes")
 		}
 	}
 	since := fmt.Sprintf("it has been unreachable since %s", op.SilentSince.Format("15:04:05Z"))
 	alone := onlyControlPlane(in, name)
 	switch problem := in.Kubernetes.Problem; {
 	case in.ElapsedAtLeast(core.SilentMoment(op), op.SilentSince) < long:
-		return false, since
+		return false, diag.New(since)
 	case problem != "" && alone:
-		return true, since + ", as has the Kubernetes API that ran on it"
+		return true, diag.New(since + ", as has the Kubernetes API that ran on it")
 	case problem != "":
-		return false, since + ", and its heartbeat cannot be read from Kubernetes: " + problem
+		return false, diag.New(since + ", and its heartbeat cannot be read from Kubernetes: " + problem)
 	case !known:
-		return true, since + ", and it has no Node in Kubernetes"
+		return true, diag.New(since + ", and it has no Node in Kubernetes")
 	}
-	return true, since + ", and it has sent no heartbeat to Kubernetes since then"
+	return true, diag.New(since + ", and it has sent no heartbeat to Kubernetes since then")
 }
 
 // onlyControlPlane reports whether a machine is the cluster's sole control plane.
@@ -213,5 +218,7 @@ func describeShutdown(d *description, m *schema.TalosMachine, node schema.NodeOp
 }
 
 // unwitnessedSilence explains why a machine with [talos.Observation.Unwitnessed] does not count as off.
-const unwitnessedSilence = "nothing responds through the node proxy, so its silence proves nothing; " +
-	"repair the proxy or, if every machine is off, add ?witness=HOST:PORT to the agent's --node-proxy"
+var unwitnessedSilence = diag.New("nothing responds through the node proxy, so its silence proves nothing").With(
+	remedy.Do("repair the proxy"),
+	remedy.Do("add ?witness=HOST:PORT to the agent's --node-proxy").When("if every machine is off"),
+)

@@ -1,11 +1,12 @@
 package ops
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -48,39 +49,39 @@ func (s Situation) overdue(limit time.Duration) bool {
 	return s.Since() >= limit && !s.In.Stabilizing(s.Op.Target)
 }
 
-func (s Situation) report(machine, reason, message string) {
+func (s Situation) report(machine, reason string, message diag.Message) {
 	s.Verdicts[machine] = core.Verdict{Reason: reason, Message: message}
 }
 
 // target returns the machine in Git with the signed name and UUID, unless it is excluded.
-func (s Situation) target(ref schema.MachineRef) (m *schema.TalosMachine, refuse string) {
-	if m, refuse = s.named(ref); refuse != "" {
+func (s Situation) target(ref schema.MachineRef) (m *schema.TalosMachine, refuse diag.Message) {
+	if m, refuse = s.named(ref); refuse != diag.None {
 		return nil, refuse
 	}
 	if v := s.Excluded(m); !v.None() {
 		return nil, v.Message
 	}
-	return m, ""
+	return m, diag.None
 }
 
-func (s Situation) named(ref schema.MachineRef) (m *schema.TalosMachine, refuse string) {
+func (s Situation) named(ref schema.MachineRef) (m *schema.TalosMachine, refuse diag.Message) {
 	m = s.In.Cluster.Machine(ref.Name)
 	switch {
 	case m == nil:
-		return nil, fmt.Sprintf("%s is not in Git (commit %.12s)", ref.Name, s.In.Cluster.Commit)
+		return nil, diag.Newf("%s is not in Git (commit %.12s)", ref.Name, s.In.Cluster.Commit)
 	case !strings.EqualFold(m.Spec.UUID, ref.UUID):
-		return nil, fmt.Sprintf("the operation names %s with UUID %s, but Git declares %s; sign a new operation for the intended machine",
-			ref.Name, ref.UUID, m.Spec.UUID)
+		return nil, diag.Newf("the operation names %s with UUID %s, but Git declares %s", ref.Name, ref.UUID, m.Spec.UUID).
+			With(remedy.Cancel.Then(remedy.Do("sign a new operation for the intended machine")))
 	}
-	return m, ""
+	return m, diag.None
 }
 
 // stepUncordon is the step that undoes an operation's cordon before it pauses.
 const stepUncordon = "lift the cordon"
 
 // fail pauses the operation, after undoing its cordon of the machine.
-func (s Situation) fail(machine, why string) move {
-	s.Op.FailureReason = why
+func (s Situation) fail(machine string, why diag.Message) move {
+	s.Op.SetFailure(why)
 	return s.failing(machine)
 }
 
@@ -98,10 +99,11 @@ func (s Situation) failing(machine string) move {
 		return move{Step: step, needKubernetes: true}
 	case back.Act != nil && !late:
 		return move{Step: step, act: back.Act}
-	case back.Wait != "" && !late:
+	case back.Wait != diag.None && !late:
 		return move{Step: step, Wait: back.Wait}
 	case !back.Done():
-		return move{Step: step, Pause: fmt.Sprintf("%s; it could not be uncordoned, so run 'kubectl uncordon %s'", s.Op.FailureReason, e.Node)}
+		return move{Step: step, Pause: diag.Newf("%s; it could not be uncordoned", s.Op.Failure()).
+			With(remedy.Run("kubectl uncordon %s", e.Node).When("in any case"))}
 	}
 	for _, kind := range []core.ActionKind{core.ActRestartService, core.ActDefragment, core.ActForfeit, core.ActDisarm, core.ActRemoveMember, core.ActDeleteNode} {
 		delete(s.Op.Sent, string(kind)) // A resume may repeat these calls.
@@ -110,7 +112,7 @@ func (s Situation) failing(machine string) move {
 	if e != nil && !endedBoot(s.Op) {
 		s.Op.Evacuation = nil // A resume starts a new drain.
 	}
-	return move{Step: step, Pause: s.Op.FailureReason}
+	return move{Step: step, Pause: s.Op.Failure()}
 }
 
 // cordonOwner returns the annotation value that marks an operation's cordon.
@@ -118,9 +120,9 @@ func cordonOwner(op *statefile.OperationState) string { return "operation/" + op
 
 // waitWithDeadline is the result of a check for something that may never happen. The wait becomes a
 // refusal once the operation is Timing.Return old. That only pauses it, so the wall clock is enough.
-func (s Situation) waitWithDeadline(why string) (refuse, wait string) {
+func (s Situation) waitWithDeadline(why diag.Message) (refuse, wait diag.Message) {
 	if s.Op.AcceptedAt.IsZero() || operationTime(s.Decision).Sub(s.Op.AcceptedAt) < s.In.Timing.Return {
-		return "", why
+		return diag.None, why
 	}
-	return why, ""
+	return why, diag.None
 }

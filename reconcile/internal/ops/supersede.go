@@ -1,9 +1,9 @@
 package ops
 
 import (
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -30,17 +30,17 @@ func PendingRepair(d *steps.Decision) *statefile.OperationState {
 			continue
 		}
 		held := activity.Check(d.Next, activity.Holds, activity.Of(op.Kind, op.Action), op)
-		if held.Why != "" && !superseded(d.Next, held.Operation, op) {
+		if held.Why != diag.None && !superseded(d.Next, held.Operation, op) {
 			continue
 		}
-		if why, _ := waitsFor(d.Next, op); why == "" && len(d.Next.Intents()) == 0 || cannotVerify(d) != "" {
+		if why, _ := waitsFor(d.Next, op); why == diag.None && len(d.Next.Intents()) == 0 || cannotVerify(d) != diag.None {
 			continue
 		}
 		spec, refusal := verifyToStart(d, op)
-		if refusal != nil || targetPaused(d, spec) != "" {
+		if refusal != nil || targetPaused(d, spec) != diag.None {
 			continue
 		}
-		if refuse, wait := procedureOf(op).check(newSituation(d, op, spec)); refuse == "" && wait == "" {
+		if refuse, wait := procedureOf(op).check(newSituation(d, op, spec)); refuse == diag.None && wait == diag.None {
 			return op
 		}
 	}
@@ -78,7 +78,7 @@ func superseded(s *statefile.State, op, repair *statefile.OperationState) bool {
 func Supersede(d *steps.Decision, repair *statefile.OperationState) {
 	for _, op := range d.Next.Operations {
 		if superseded(d.Next, op, repair) && (op.Target == repair.Target || core.NeedsRepair(d.In, d.Next, op.Target)) {
-			finish(d, op, statefile.OperationCancelled, fmt.Sprintf("superseded by %s at %s; %s was not Ready", repair.Name, stepOf(op), op.Target))
+			finish(d, op, statefile.OperationCancelled, diag.Newf("superseded by %s at %s; %s was not Ready", repair.Name, stepOf(op), op.Target))
 		}
 	}
 }
@@ -101,13 +101,13 @@ func (d *description) supersedes() bool {
 	}
 	name, work := node.MachineRef.Name, activity.Work(KindName(d.spec))
 	c := activity.Check(d.state, activity.Holds, work, nil)
-	if c.Why == "" {
+	if c.Why == diag.None {
 		c = activity.Check(d.state, activity.Queues, work, nil)
 	}
 	switch f := core.FlightOf(d.state, name); {
 	case superseded(d.state, c.Operation, &statefile.OperationState{Action: node.Action, Target: name, Override: d.spec.NeedsOverride()}):
 		d.step("operation %s, which waits for %s, is cancelled", c.Operation.Name, c.Operation.Target)
-	case c.Why == "" || c.Operation != nil || d.state.Rotation != nil:
+	case c.Why == diag.None || c.Operation != nil || d.state.Rotation != nil:
 		return false
 	case f.Node != nil || f.Component != nil:
 		d.step("the upgrade stops waiting for %s", name)

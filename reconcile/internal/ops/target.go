@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -13,18 +15,19 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// targetPaused returns a message if the operation's machine is paused, or "".
-func targetPaused(d *steps.Decision, spec schema.OperationSpec) string {
+// targetPaused returns a message if the operation's machine is paused, or diag.None.
+func targetPaused(d *steps.Decision, spec schema.OperationSpec) diag.Message {
 	ref := spec.Machine()
 	if ref == nil {
-		return ""
+		return diag.None
 	}
 	if m := d.In.Cluster.Machine(ref.Name); m != nil {
 		if reason, is := core.Paused(m.Metadata); is {
-			return fmt.Sprintf("%s is paused (%s); remove the pause annotation to continue", ref.Name, cmp.Or(reason, "no reason given"))
+			return diag.Newf("%s is paused (%s)", ref.Name, cmp.Or(reason, "no reason given")).
+				With(remedy.Edit("remove the pause annotation to continue"))
 		}
 	}
-	return ""
+	return diag.None
 }
 
 // CheckTarget checks that the machine in the applied revision is the one that the signer saw.
@@ -37,7 +40,7 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	removal := spec.Node != nil && spec.Node.Action == schema.ActionRemove
 	if seen, ok := d.In.Observed(ref.Name); ok && spec.Node != nil && seen.Config.Owner != "" && seen.Config.Owner != d.In.Mark {
 		return &operation.Refusal{Reason: RefusedTargetNotManaged,
-			Message: fmt.Sprintf("%s is managed by another Ichor instance (state ID %s); adopt it, then create a new operation", ref.Name, seen.Config.Owner)}
+			Message: fmt.Sprintf("%s is managed by another Ichor instance (state ID %s)", ref.Name, seen.Config.Owner)}
 	}
 	switch {
 	case m == nil && removal && memory != nil:
@@ -47,7 +50,7 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 		return nil
 	case m == nil:
 		return &operation.Refusal{Reason: refusedTargetUnknown,
-			Message: fmt.Sprintf("machine %s is not in the applied revision (%.12s); create a new operation once it is", ref.Name, d.In.Cluster.Commit)}
+			Message: fmt.Sprintf("machine %s is not in the applied revision (%.12s)", ref.Name, d.In.Cluster.Commit)}
 	case !strings.EqualFold(m.Spec.UUID, ref.UUID) && d.Next.Revision.Refused != nil:
 		refusal := differs(ref, m.Spec.UUID, "the applied commit has")
 		refusal.Message += " once the refused commit is reverted or corrected"
@@ -56,15 +59,15 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 		return differs(ref, m.Spec.UUID, "Git declares")
 	case wipesLaterInstallation(d, op, spec, m):
 		return &operation.Refusal{Reason: refusedTargetDiffers,
-			Message: fmt.Sprintf("the operation was created before %s was approved and installed; create a new operation", ref.Name)}
+			Message: fmt.Sprintf("the operation was created before %s was approved and installed", ref.Name)}
 	case removal, spec.Node != nil && spec.Node.Reclaim != nil && spec.Node.Reclaim.Mode != schema.ReclaimRunning:
 		return nil
 	case !m.Spec.Approved:
 		return &operation.Refusal{Reason: refusedTargetNotApproved,
-			Message: fmt.Sprintf("%s is not approved; %s; then create a new operation", ref.Name, steps.ApproveRemedy(m))}
+			Message: fmt.Sprintf("%s is not approved", ref.Name)}
 	case spec.Node != nil && op.Phase == statefile.OperationPending && (memory == nil || !memory.Managed):
 		return &operation.Refusal{Reason: RefusedTargetNotManaged,
-			Message: fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it, then create a new operation",
+			Message: fmt.Sprintf("%s is not managed by this Ichor instance (%s)",
 				ref.Name, cmp.Or(d.In.Record(ref.Name).Ready.Reason, "it was configured elsewhere"))}
 	}
 	return nil
@@ -93,6 +96,6 @@ func checkBackup(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 
 func differs(ref *schema.MachineRef, uuid, who string) *operation.Refusal {
 	return &operation.Refusal{Reason: refusedTargetDiffers,
-		Message: fmt.Sprintf("the operation was signed for %s with UUID %s, but %s UUID %s for %s; create a new operation",
+		Message: fmt.Sprintf("the operation was signed for %s with UUID %s, but %s UUID %s for %s",
 			ref.Name, ref.UUID, who, cmp.Or(uuid, "(none)"), ref.Name)}
 }

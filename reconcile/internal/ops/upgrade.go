@@ -2,8 +2,8 @@ package ops
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -12,10 +12,10 @@ import (
 
 const stepPrepare = "prepare"
 
-func checkUpgrade(s Situation) (refuse, wait string) {
+func checkUpgrade(s Situation) (refuse, wait diag.Message) {
 	m, refuse := s.target(s.Spec.Node.MachineRef)
-	if refuse != "" || skipsKubernetesSoak(s) {
-		return refuse, ""
+	if refuse != diag.None || skipsKubernetesSoak(s) {
+		return refuse, diag.None
 	}
 	refuse, wait = upgrade.CheckSigned(s.Decision, m, upgradeSpec(s))
 	return refuse, cmp.Or(wait, s.awaitWrites(m))
@@ -34,36 +34,36 @@ func upgradeSpec(s Situation) *schema.NodeOperation {
 }
 
 // lateUpgrade completes an upgrade once the agent has finished its machine.
-func lateUpgrade(s Situation) string {
+func lateUpgrade(s Situation) diag.Message {
 	name := s.Spec.Node.MachineRef.Name
 	if core.FlightOf(s.Next, name).Node != nil || !upgrade.Arrived(s.Decision, name, s.Op, s.Spec.Node) {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("%s runs %s and is Ready", name, s.Spec.Node.Image)
+	return diag.Newf("%s runs %s and is Ready", name, s.Spec.Node.Image)
 }
 
 // nextUpgrade drives the state machine of package upgrade. If the operation pauses, the agent
 // uncordons or finishes the machine as it does for an upgrade from Git.
 func nextUpgrade(s Situation) move {
 	m, refuse := s.target(s.Spec.Node.MachineRef)
-	if refuse != "" {
+	if refuse != diag.None {
 		return move{Pause: refuse}
 	}
 	if skipsKubernetesSoak(s) {
-		return move{Done: fmt.Sprintf("Kubernetes %s no longer waits for another cluster; nothing was installed", upgrade.SkipKubernetesSoak(s.Decision))}
+		return move{Done: diag.Newf("Kubernetes %s no longer waits for another cluster; nothing was installed", upgrade.SkipKubernetesSoak(s.Decision))}
 	}
 	name, image := m.Metadata.Name, upgrade.Describe(s.Next, s.Op, s.Spec.Node)
 	r := upgrade.AdvanceSigned(s.Decision, m, s.Op, upgradeSpec(s))
 	upgrade.Report(s.Decision, name, r)
 	switch n := core.FlightOf(s.Next, name).Node; {
 	case r.None():
-		return move{Done: fmt.Sprintf("%s runs %s and is Ready", name, image)}
+		return move{Done: diag.Newf("%s runs %s and is Ready", name, image)}
 	case upgrade.Failed(r):
 		return move{Pause: r.Message}
 	case r.AtGates:
 		return move{Step: stepGates, Wait: r.Message}
 	case !r.Active:
-		held, _ := s.held(name, r.Message, "")
+		held, _ := s.held(name, r.Message, diag.None)
 		return held
 	case n == nil || n.Operation != s.Op.Digest:
 		return move{Step: stepPrepare, act: r.Action, Wait: r.Message}
@@ -104,7 +104,7 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 		d.warn("if the running system is not the default boot entry of %s, the install overwrites it", name)
 	} else if d.state != nil && d.state.Machines[name] != nil {
 		if unknown := core.FindCondition(d.state.Machines[name], upgrade.ConditionBootEntryUnknown); unknown != nil {
-			d.block("%s", unknown.Message)
+			d.block("%s", unknown.Diagnose())
 		}
 	}
 	if node.AllowDowngrade {

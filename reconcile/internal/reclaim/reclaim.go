@@ -12,6 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -24,9 +26,18 @@ var bootLabels = []string{
 // ErrChanged is wrapped by errors that only a new operation can resolve.
 var ErrChanged = errors.New("it has changed since the operation was signed")
 
-// Command returns the command that reclaims a machine.
-func Command(cluster, machine string, disks ...string) string {
-	return strings.Join(append([]string{fmt.Sprintf("ichor node reclaim %s --cluster %s", machine, cluster)}, disks...), " --disk ")
+// Remedy reclaims a machine.
+func Remedy(machine string, disks ...string) remedy.Remedy {
+	command := remedy.Run("ichor node reclaim %s --cluster CLUSTER", machine)
+	for _, disk := range disks {
+		command = command.Flag("--disk %s", disk)
+	}
+	return command
+}
+
+// Command returns the command line of Remedy.
+func Command(cluster, machine string) string {
+	return Remedy(machine).Bind(remedy.Cluster, cluster).Steps[0].Line()
 }
 
 // isSystemData reports whether a partition holds what Talos keeps in /var.
@@ -112,9 +123,11 @@ func Find(pin schema.ReclaimDisk, disks []talos.Disk) (talos.Disk, error) {
 	case len(found) == 0:
 		return talos.Disk{}, fmt.Errorf("the machine has no disk with %s: %w", pin, ErrChanged)
 	case len(found) > 1:
-		return talos.Disk{}, fmt.Errorf("%s and %s both have %s; detach one of them, or give them different serial numbers", found[0].Path, found[1].Path, pin)
+		return talos.Disk{}, diag.Wrap(fmt.Errorf("%s and %s both have %s", found[0].Path, found[1].Path, pin),
+			remedy.Do("detach one of them, or give them different serial numbers"))
 	case found[0].Layout == nil:
-		return talos.Disk{}, fmt.Errorf("the content of %s is unknown, because Talos has not probed it; check that the disk works", found[0].Path)
+		return talos.Disk{}, diag.Wrap(fmt.Errorf("the content of %s is unknown, because Talos has not probed it", found[0].Path),
+			remedy.Do("check that the disk works"))
 	}
 	return found[0], nil
 }
@@ -167,9 +180,11 @@ func checkReset(pin schema.ReclaimDisk, disk talos.Disk) ([]talos.DeviceWipe, er
 func resolveDisk(pin schema.ReclaimDisk, disk talos.Disk) (devices []talos.DeviceWipe, err error) {
 	switch layout := disk.Layout; {
 	case disk.ReadOnly || disk.CDROM:
-		return nil, fmt.Errorf("%s is read-only; choose another disk", disk.Path)
+		return nil, diag.Wrap(fmt.Errorf("%s is read-only", disk.Path),
+			remedy.Do("choose another disk"))
 	case pin.Whole && layout.System:
-		return nil, fmt.Errorf("%s is the system disk; choose a data disk, or remove the machine to wipe it", disk.Path)
+		return nil, diag.Wrap(fmt.Errorf("%s is the system disk", disk.Path),
+			remedy.Do("choose a data disk, or remove the machine to wipe it"))
 	case pin.Whole && layout.Whole.UsedBy != "":
 		return nil, inUse(layout.Whole)
 	}
@@ -194,11 +209,11 @@ func resolveDisk(pin schema.ReclaimDisk, disk talos.Disk) (devices []talos.Devic
 }
 
 func inUse(device talos.BlockDevice) error {
-	remedy := "remove that device first: from Talos 1.14 with 'talosctl wipe vg NAME' or 'talosctl wipe md DEVICE', otherwise from a privileged pod or a live system"
+	err := fmt.Errorf("/dev/%s is in use by %s", device.Name, device.UsedBy)
 	if strings.HasPrefix(device.UsedBy, "volume ") {
-		remedy = "delete that volume from the machine's config first"
+		return diag.Wrap(err, remedy.Edit("delete that volume from the machine's config first"))
 	}
-	return fmt.Errorf("/dev/%s is in use by %s; %s", device.Name, device.UsedBy, remedy)
+	return diag.Wrap(err, remedy.Do("remove that device first: from Talos 1.14 with talosctl wipe vg or md, otherwise from a privileged pod or a live system"))
 }
 
 // Names lists devices for messages and for the gate's comparison.
@@ -223,12 +238,13 @@ func MayHoldOSD(r schema.Reclaim, disks []talos.Disk) bool {
 	})
 }
 
-// OSDRefusal returns the refusal for a machine whose Node has OSDs, or "" if it has none.
-func OSDRefusal(machine string, osds []string) string {
+// OSDRefusal returns the refusal for a machine whose Node has OSDs, or diag.None if it has none.
+func OSDRefusal(machine string, osds []string) diag.Message {
 	if len(osds) == 0 {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("%s has Ceph OSDs (%s), which may use the disk; remove them with Rook first", machine, strings.Join(osds, ", "))
+	return diag.Newf("%s has Ceph OSDs (%s), which may use the disk", machine, strings.Join(osds, ", ")).
+		With(remedy.Do("remove them with Rook first"))
 }
 
 // Named reports whether a pin erases more than Pin would without naming the disk.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -30,6 +31,8 @@ type Selection struct {
 	Good *Contents
 	// Refused says why the newest commit is not applied. It is empty if that commit is Good.
 	Refused []string
+	// Diagnosis is Refused as data, if no correction of the files would help.
+	Diagnosis diag.Message
 	// Ignored describes the cluster's documents that the agent does not support.
 	Ignored []string
 	// Verified is as in Position. It is empty if commits need no signature.
@@ -77,7 +80,8 @@ func (h *History) Select(ctx context.Context, cluster string, at Position, head 
 	signed, why := h.countSigned(commits, at)
 	result := h.walk(cluster, base, commits[:signed], last, at.Evidence)
 	if why != "" {
-		result.Refused = []string{why + signatureRemedy(result.Good.Revision.Commit, head.Commit)}
+		result.Diagnosis = unsignedCommit(why, result.Good.Revision.Commit, head.Commit)
+		result.Refused = []string{result.Diagnosis.String()}
 		result.unsigned, result.unsignedWhy = commits[signed], why
 	}
 	return result, nil
@@ -133,7 +137,8 @@ func (h *History) rewind(cluster string, head *gitsource.Revision, at Position) 
 // Standalone checks a revision's own signature, and the rules that need no base.
 func (h *History) Standalone(cluster string, revision *gitsource.Revision, now time.Time) Selection {
 	if why := h.Unsigned(revision, now); why != "" {
-		return Selection{Refused: []string{why + signatureRemedy("", revision.Commit)}, unsigned: revision, unsignedWhy: why}
+		refusal := unsignedCommit(why, "", revision.Commit)
+		return Selection{Refused: []string{refusal.String()}, Diagnosis: refusal, unsigned: revision, unsignedWhy: why}
 	}
 	stopped := h.Validate(nil, revision)
 	if findings := stopped.Of(cluster); len(findings) > 0 {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/signedcommit"
 	"ichor.maesh.dev/operation"
 )
@@ -82,13 +84,19 @@ func (h *History) Unsigned(r *gitsource.Revision, now time.Time) string {
 		cmp.Or(r.Subject, "no subject"), why)
 }
 
-// signatureRemedy says how to get past an unsigned commit. Good is the cluster's commit, or empty.
-func signatureRemedy(good, head string) string {
+// unsignedCommit says how to get past an unsigned commit. Good is the cluster's commit, or empty.
+func unsignedCommit(why, good, head string) diag.Message {
 	if good == "" {
-		return "; push a commit on top of it that is signed by an allowed signer"
+		return diag.New(why).With(remedy.Do("push a commit on top of it that is signed by an allowed signer"))
 	}
-	return fmt.Sprintf("; an allowed signer must review it and push a signed merge on top of %.12s: "+
-		"git checkout %.12s && git merge -S --no-ff %.12s (add -s ours to discard it)", good, good, head)
+	merge := func(command remedy.Remedy) remedy.Remedy {
+		return remedy.Run("git checkout %s", fmt.Sprintf("%.12s", good)).Then(command).Then(remedy.Do("push that merge to the branch"))
+	}
+	head = fmt.Sprintf("%.12s", head)
+	return diag.New(why).With(
+		merge(remedy.Run("git merge -S --no-ff %s", head)).When("as an allowed signer who has reviewed it"),
+		merge(remedy.Run("git merge -S --no-ff -s ours %s", head)).When("to discard it"),
+	)
 }
 
 // countSigned returns how many commits, oldest first, precede the first unsigned one, and why that

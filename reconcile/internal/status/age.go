@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -42,7 +44,12 @@ type Freshness struct {
 	HostsAgent bool `json:"-"`
 	// Shared means that the state is in a bucket, so that a run may start on another host.
 	Shared bool `json:"-"`
+
+	// diagnosis is Problem as data.
+	diagnosis diag.Message
 }
+
+func (f *Freshness) setProblem(m diag.Message) { f.Problem, f.diagnosis = diag.Store(m) }
 
 // Stored reports whether the status is the result of a finished run, which nothing keeps current.
 func (f Freshness) Stored() bool { return f.Once && !f.Running && !f.Observed && !f.Stale }
@@ -86,16 +93,17 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 	case h.Lease.Problem != "":
 		f.Problem = h.Lease.Problem
 	case f.Agentless && !f.Once:
-		f.Problem = "the last 'ichor apply' did not finish; run it again"
+		f.setProblem(diag.New("the last run did not finish").With(remedy.Run("ichor apply")))
 	case dead:
-		f.Problem = fmt.Sprintf("the agent's last heartbeat was at %s; check that 'ichor agent' is running and can reach the state", OptionalTime(h.RenewedAt))
+		f.setProblem(diag.Newf("the agent's last heartbeat was at %s", OptionalTime(h.RenewedAt)).
+			With(remedy.Do("check that the agent is running and can reach the state")))
 	case h.Problem != "":
 		f.Problem = "the agent's last reconciliation failed: " + h.Problem
 	case f.Once:
 	case !h.Lease.Held:
-		f.Problem = "no agent is running; start 'ichor agent'"
+		f.setProblem(diag.New("no agent is running").With(remedy.Do("start the agent")))
 	case !h.Current:
-		f.Problem = "the agent has not reconciled the cluster since then; see its log if this lasts"
+		f.setProblem(diag.New("the agent has not reconciled the cluster since then").With(remedy.Do("see its log if this lasts")))
 	}
 	return f
 }

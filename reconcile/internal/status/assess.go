@@ -34,6 +34,7 @@ func (c *ClusterStatus) Assess() {
 	case statefile.ResultPending:
 		c.Sync.WaitingFor = c.wait().Reason
 	}
+	c.WaitsOn = c.waitsOn()
 }
 
 // problems returns what is wrong, worst first.
@@ -51,13 +52,11 @@ func (c *ClusterStatus) problems() []Problem {
 		}
 	}
 	slices.SortStableFunc(list, CompareProblems)
-	// Signed operations would be blocked, or wait, until etcd works again. So would the endpoint.
-	if len(list) > 0 && list[0].Kind == KindEtcd {
-		for n, p := range list {
-			if p.Kind != KindEtcd && p.Kind != KindOperation && (reason.NamesOperation(p.Remedy) || p.Reason == "EndpointDown") {
-				list[n].Remedy = "repair etcd first"
-			}
-		}
+	c.linkProblems(list)
+	c.offerDowngrades(list)
+	c.deferToEtcd(list)
+	for n, p := range list {
+		list[n] = c.complete(p)
 	}
 	return append([]Problem{}, list...)
 }
@@ -137,7 +136,8 @@ func (m MachineStatus) down() *statefile.Condition {
 	if m.Healthy || m.excused || !m.member() || !info.Is(reason.Down) && (!m.Managed || info.Is(reason.Degrades)) {
 		return nil
 	}
-	derived := &statefile.Condition{Reason: "NotReady", Message: m.Message}
+	derived := &statefile.Condition{Reason: "NotReady"}
+	derived.SetMessage(m.Diagnose())
 	if info.Is(reason.Down) {
 		derived.Reason, derived.Since = m.Reason, m.since()
 	}

@@ -120,6 +120,9 @@ func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	addDetails(c, h.Details)
 	c.Branch, c.Sync.LastSuccessful, c.ForgeProblem = h.Branch, h.LastSuccess, h.ForgeProblem
 	c.starts = h.Starts
+	c.Runner = RunnerOf(h.Runner, h.Branch)
+	c.Suspect = h.Suspect
+	c.renderMessages()
 	c.Assess()
 }
 

@@ -31,7 +31,7 @@ func (g MessageGroup) String() string {
 func (c ClusterStatus) NotReadyGroups() []MessageGroup {
 	var g grouper
 	for _, m := range c.Machines {
-		if !m.Ready && !strings.Contains(c.Message, m.Message) {
+		if !m.Ready && !strings.Contains(c.Message, m.Diagnose().Cause()) {
 			g.add(m.Reason, m.Name, m.Message)
 		}
 	}
@@ -53,7 +53,9 @@ func (c ClusterStatus) ConditionGroups() []MessageGroup {
 
 // Detail returns the cluster's message, unless the problems have its content.
 func (c ClusterStatus) Detail() string {
-	repeated := slices.ContainsFunc(c.Problems, func(p Problem) bool { return strings.HasPrefix(c.Message, p.Cause) })
+	repeated := slices.ContainsFunc(c.Problems, func(p Problem) bool {
+		return strings.HasPrefix(c.Message, p.Cause) || p.Kind == KindOperation && p.Reason == c.Reason
+	})
 	if repeated || c.Reason == "MachinesNotReady" && len(c.Problems) > 0 {
 		return ""
 	}
@@ -68,13 +70,14 @@ func (c ClusterStatus) Remarks() []MessageGroup {
 	}
 	var g grouper
 	for _, m := range c.Machines {
-		covered := causes[m.Message] || slices.ContainsFunc(c.Problems, func(p Problem) bool { return p.Kind == KindEtcd && p.Reason == m.Reason })
-		if !m.Ready && !covered && !strings.Contains(c.Message, m.Message) {
+		covered := causes[m.Diagnose().Cause()] || c.Explains(m)
+		if !m.Ready && !covered && !strings.Contains(c.Message, m.Diagnose().Cause()) {
 			g.add(m.Reason, m.Name, m.Message)
 		}
 	}
 	return append(g.groups, slices.DeleteFunc(c.ConditionGroups(), func(group MessageGroup) bool {
-		return causes[group.Message] || reason.Condition.Of(group.Label).Is(reason.Degrades)
+		isProblem := slices.ContainsFunc(c.Problems, func(p Problem) bool { return p.Reason == group.Label && strings.HasPrefix(group.Message, p.Cause) })
+		return isProblem || causes[group.Message] || reason.Condition.Of(group.Label).Is(reason.Degrades)
 	})...)
 }
 
@@ -117,4 +120,16 @@ func (g *grouper) add(label, machine, message string) {
 		g.index[[2]string{label, text}] = len(g.groups)
 	}
 	g.groups = append(g.groups, MessageGroup{Label: label, Machines: []string{machine}, Message: message})
+}
+
+// Explains reports whether a problem already says why a machine is not Ready.
+func (c ClusterStatus) Explains(m MachineStatus) bool {
+	cause := m.Diagnose().Cause()
+	return slices.ContainsFunc(c.Problems, func(p Problem) bool {
+		if p.Reason != m.Reason {
+			return false
+		}
+		ofItsOperation := p.Kind == KindOperation && slices.Contains(p.Machines, m.Name)
+		return p.Kind == KindEtcd || ofItsOperation || strings.Contains(p.Cause, cause)
+	})
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/statefile"
-
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
 )
 
 // Sync is whether a cluster matches Git: the outcome of the newest commit that the agent has seen.
@@ -21,9 +21,6 @@ type Sync struct {
 	// WaitingFor is the reason or condition that keeps a pending commit from succeeding.
 	WaitingFor string `json:"waitingFor,omitempty"`
 }
-
-// notInEffect are the conditions of a Ready machine that does not run all that Git declares.
-var notInEffect = []string{"UpgradePending", "Ahead", "NotInEffect"}
 
 // Commit returns a commit with its subject and author, if they are known.
 func (c *ClusterStatus) Commit(hash string) statefile.Commit {
@@ -83,7 +80,7 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	}
 	for _, p := range c.reportedProblems() {
 		if p.Kind == KindChange && (p.Reason != core.WorkloadsRegressed || c.blamedForWorkloads()) {
-			return outcome(statefile.ResultFailure, p.Reason, p.Cause)
+			return outcome(statefile.ResultFailure, p.Reason, p.message.Text(remedy.Renderer{Cluster: c.Name}))
 		}
 	}
 	if c.Observing && !c.stale() {
@@ -116,7 +113,7 @@ func (c *ClusterStatus) blamedForWorkloads() bool {
 func (c *ClusterStatus) deferredChange() statefile.CommitOutcome {
 	for _, m := range c.Machines {
 		for _, condition := range m.otherConditions() {
-			if condition.Status && m.member() && slices.Contains(notInEffect, condition.Type) {
+			if condition.Status && m.member() && slices.Contains(core.NotInEffect, condition.Type) {
 				return outcome(statefile.ResultPending, condition.Type, m.Name+": "+condition.Message)
 			}
 		}

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -20,15 +22,38 @@ type Problem struct {
 	Degrades bool   `json:"degrades,omitempty"`
 	Reason   string `json:"reason"`
 	// Title is a short description, and Cause has the observed details.
-	Title  string `json:"title"`
-	Cause  string `json:"cause"`
-	Remedy string `json:"remedy"`
+	Title string `json:"title"`
+	Cause string `json:"cause"`
+	// Remedies are alternatives, with the preferred one first. Remedy has them on one line.
+	Remedy   string          `json:"remedy"`
+	Remedies []remedy.Remedy `json:"remedies"`
+	Subject  Subject         `json:"subject"`
+	// FollowsFrom is the ID of the problem that explains this one, or "".
+	FollowsFrom string `json:"followsFrom,omitempty"`
 	// Since is when the problem started, or "" if that is not known.
 	Since    string   `json:"since"`
 	Machines []string `json:"machines,omitempty"`
 	// Occurrence changes if the problem happens again before it has been resolved.
 	Occurrence string `json:"-"`
+
+	// message is what the agent reported, without the remedies of its reason.
+	message diag.Message
 }
+
+// Subject is what has a problem. If several machines have it, this is the one that its cause describes.
+type Subject struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+}
+
+// The kinds of subject.
+const (
+	SubjectCluster   = "cluster"
+	SubjectMachine   = "machine"
+	SubjectOperation = "operation"
+	SubjectBackup    = "backup"
+	SubjectCommit    = "commit"
+)
 
 // ProblemKind is the part of a cluster that has a problem.
 type ProblemKind string

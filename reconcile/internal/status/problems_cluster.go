@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -16,7 +18,7 @@ import (
 func AgentProblem(reasonName, cause, cluster string) Problem {
 	info := reason.Status.Of(reasonName)
 	return Problem{ID: "agent/" + reasonName, Kind: KindAgent, Severity: max(reason.Warning, info.Severity), Reason: reasonName,
-		Title: info.Summary(), Cause: cause, Remedy: info.RemedyFor(cluster, "")}
+		Title: info.Summary(), Cause: cause, Remedy: info.RemedyFor(cluster, ""), Remedies: info.Remedies}
 }
 
 func (c *ClusterStatus) agentProblems() (list []Problem) {
@@ -46,9 +48,11 @@ func (c *ClusterStatus) refusedCommit() []Problem {
 		return nil
 	}
 	findings := strings.Join(r.Findings, "; ")
+	message := diag.Load(findings, r.diagnosis)
 	// Every later commit is refused for the same findings, until the mistake is fixed.
 	return []Problem{{ID: RefusedID, Kind: KindChange, Severity: reason.Fault, Reason: "RevisionRefused", Occurrence: findings,
-		Title: fmt.Sprintf("commit %.12s is refused", r.Commit), Cause: findings, Remedy: reason.Status.Of("RevisionRefused").Remedy}}
+		Title: fmt.Sprintf("commit %.12s is refused", r.Commit), Cause: message.Cause(),
+		Subject: Subject{SubjectCommit, r.Commit}, Remedies: remediesOf(message, reason.Status.Of("RevisionRefused"))}}
 }
 
 // OperationID returns the ID of the problem that an operation is paused.
@@ -59,9 +63,10 @@ func (c *ClusterStatus) pausedOperations() (list []Problem) {
 		if op.Phase != string(statefile.OperationPaused) {
 			continue
 		}
+		why := diag.Load(cmp.Or(op.FailureReason, op.Message), op.diagnosis)
 		p := Problem{ID: OperationID(op.Name), Kind: KindOperation, Severity: reason.Fault, Reason: "OperationPaused", Occurrence: strconv.Itoa(op.Pause),
-			Title: fmt.Sprintf("operation %s is paused", op.Name), Cause: cmp.Or(op.FailureReason, op.Message),
-			Remedy: fmt.Sprintf("fix the cause, then run 'ichor operation resume %s --cluster %s'", op.Name, c.Name)}
+			Title: fmt.Sprintf("operation %s is paused", op.Name), Cause: why.Cause(),
+			Subject: Subject{SubjectOperation, op.Name}, Remedies: op.PauseRemedies()}
 		if len(op.Steps) > 0 {
 			p.Since = op.Steps[len(op.Steps)-1].At
 		}
@@ -81,12 +86,13 @@ func (c *ClusterStatus) backupProblems() (list []Problem) {
 		// DrillFailed implies that snapshots succeed, and any other reason would hide the drill.
 		if info := reason.Backup.Of(b.Reason); !b.Ready && b.Reason != "" && b.Reason != "DrillFailed" && info.Severity >= reason.Fault {
 			list = append(list, Problem{ID: BackupID(b.Name), Kind: KindBackup, Severity: info.Severity, Reason: b.Reason,
-				Title: fmt.Sprintf("backup %s is failing", b.Name), Cause: b.Message, Remedy: info.RemedyFor(c.Name, b.Name), Since: OptionalTime(b.since)})
+				Title: fmt.Sprintf("backup %s is failing", b.Name), Cause: b.Message,
+				Subject: Subject{SubjectBackup, b.Name}, Remedies: info.Remedies, Since: OptionalTime(b.since)})
 		}
 		if d, info := b.Drill, reason.Backup.Of("DrillFailed"); d != nil && !d.Passed {
 			list = append(list, Problem{ID: "drill/" + b.Name, Kind: KindBackup, Severity: info.Severity, Reason: info.Name, Since: OptionalTime(d.At),
 				Title: fmt.Sprintf("the drill of backup %s failed", b.Name), Cause: d.Snapshot + ": " + d.Problem,
-				Remedy: fmt.Sprintf("list older snapshots with 'ichor backup list --cluster %s', and drill one", c.Name)})
+				Subject: Subject{SubjectBackup, b.Name}, Remedies: info.Remedies})
 		}
 	}
 	return list
@@ -119,13 +125,13 @@ func (c *ClusterStatus) expiringCAs() (list []Problem) {
 func (c *ClusterStatus) expiringCA(ca CAStatus, days int, severity reason.Severity, since time.Time) Problem {
 	p := Problem{ID: "ca/" + ca.Name, Kind: KindCertificate, Severity: severity, Reason: "ExpiringCA", Occurrence: strconv.Itoa(days), Since: OptionalTime(since),
 		Title: fmt.Sprintf("the %s CA expires within %d days", ca.Name, days), Cause: "it is valid until " + ca.ExpiresAt,
-		Remedy: "Ichor cannot rotate this CA; see docs/operations/ca-rotation.md#expiry"}
+		Remedies: []remedy.Remedy{remedy.Do("Ichor cannot rotate this CA; see docs/operations/ca-rotation.md#expiry")}}
 	switch authority := map[string]string{"os": "talos", "kubernetes": "kubernetes"}[ca.Name]; {
 	case days == 0:
 		p.Title, p.Cause = fmt.Sprintf("the %s CA has expired", ca.Name), "it was valid until "+ca.ExpiresAt
-		p.Remedy = "Ichor cannot rotate an expired CA; see docs/operations/ca-rotation.md#expiry"
+		p.Remedies = []remedy.Remedy{remedy.Do("Ichor cannot rotate an expired CA; see docs/operations/ca-rotation.md#expiry")}
 	case authority != "":
-		p.Remedy = fmt.Sprintf("rotate it before then, starting with 'ichor secrets rotate %s --cluster %s'", authority, c.Name)
+		p.Remedies = []remedy.Remedy{remedy.Run("ichor secrets rotate %s", authority).As("rotate it before then, starting")}
 	}
 	return p
 }

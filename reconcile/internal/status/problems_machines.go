@@ -1,12 +1,13 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 )
 
@@ -19,12 +20,14 @@ func (c *ClusterStatus) downMachines() (list []Problem) {
 		}
 		info := reason.Status.Of(down.Reason)
 		p := Problem{ID: "machine/" + m.Name, Kind: KindMachine, Severity: max(reason.Fault, info.Severity), Degrades: true, Reason: down.Reason,
-			Title: m.Name + " is not healthy", Cause: down.Message, Remedy: info.RemedyFor(c.Name, m.Name), Since: OptionalTime(down.Since), Machines: []string{m.Name}}
+			Title: m.Name + " is not healthy", Cause: down.Diagnose().Cause(), Since: OptionalTime(down.Since), Machines: []string{m.Name},
+			Subject: Subject{SubjectMachine, m.Name}, Remedies: remediesOf(down.Diagnose(), info)}
 		switch down.Reason {
 		case "Unreachable":
 			p.Title = m.Name + " is unreachable"
+			p.Remedies = remedy.Merge(info.Remedies, p.Remedies)
 		case "Stabilizing":
-			p.Remedy = "wait until it has stayed healthy"
+			p.Remedies = []remedy.Remedy{remedy.Do("wait until it has stayed healthy")}
 		}
 		list = append(list, p)
 	}
@@ -38,7 +41,7 @@ var etcdFaults = []string{core.ConditionNoQuorum, "EtcdSplit", core.ReasonEtcdNo
 // many machines have it.
 func (c *ClusterStatus) reportedProblems() []Problem {
 	var list []Problem
-	add := func(kind reason.Kind, name, cause, machine string, since time.Time) {
+	add := func(kind reason.Kind, name string, message diag.Message, machine string, since time.Time) {
 		info := kind.Of(name)
 		if name == "" || info.Severity < reason.Warning || info.Is(reason.Waits|reason.StopsAgent) || name == "OperationPaused" ||
 			info.Is(reason.FailsCommit) && !c.fails(name) {
@@ -46,9 +49,12 @@ func (c *ClusterStatus) reportedProblems() []Problem {
 		}
 		n := slices.IndexFunc(list, func(p Problem) bool { return p.Reason == name })
 		if n < 0 {
-			n, list = len(list), append(list, c.newProblem(info, cause, machine))
+			n, list = len(list), append(list, newProblem(info, message, machine))
 		}
 		p := &list[n]
+		if machine != "" && machine == p.Subject.Name {
+			p.Remedies = remedy.Merge(p.Remedies, message.Remedies())
+		}
 		if at := OptionalTime(since); at != "" && (p.Since == "" || at < p.Since) {
 			p.Since = at
 		}
@@ -62,16 +68,16 @@ func (c *ClusterStatus) reportedProblems() []Problem {
 		if u := c.Upgrade; u != nil && u.Reason == c.Reason {
 			machine = u.Machine
 		}
-		add(reason.Status, c.Reason, c.Message, machine, c.since)
+		add(reason.Status, c.Reason, c.Diagnose(), machine, c.since)
 	}
 	for _, m := range c.Machines {
 		// The condition Down says whether a machine's failure is a problem.
 		if !reason.Status.Of(m.Reason).Is(reason.Down) {
-			add(reason.Status, m.Reason, m.Message, m.Name, m.since())
+			add(reason.Status, m.Reason, m.Diagnose(), m.Name, m.since())
 		}
 		for _, condition := range m.otherConditions() {
 			if condition.Status && condition.Type != core.ConditionDown {
-				add(reason.Condition, condition.Type, condition.Message, m.Name, condition.Since)
+				add(reason.Condition, condition.Type, condition.Diagnose(), m.Name, condition.Since)
 			}
 		}
 	}
@@ -81,17 +87,17 @@ func (c *ClusterStatus) reportedProblems() []Problem {
 	return list
 }
 
-func (c *ClusterStatus) newProblem(info reason.Info, cause, machine string) Problem {
+func newProblem(info reason.Info, message diag.Message, machine string) Problem {
 	p := Problem{ID: info.Name, Kind: KindOther, Severity: info.Severity, Degrades: info.Is(reason.Degrades), Reason: info.Name,
-		Title: info.Summary(), Cause: cause, Remedy: cmp.Or(info.RemedyFor(c.Name, machine), "follow the message")}
+		Title: info.Summary(), Cause: message.Cause(), Remedies: remediesOf(message, info), message: message}
 	switch {
 	case slices.Contains(etcdFaults, info.Name):
 		p.Kind = KindEtcd
 	case info.Is(reason.FailsCommit):
 		p.Kind = KindChange
 	}
-	if machine == "" && info.RemedyFor(c.Name, "-") != p.Remedy {
-		p.Remedy = "follow the message" // The command would lack its machine.
+	if machine != "" && p.Kind != KindEtcd {
+		p.Subject = Subject{SubjectMachine, machine}
 	}
 	return p
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -35,6 +36,9 @@ func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits
 		}
 		return limits.ForPerson()
 	}
+	if len(s.Intents()) == 0 && awaitsDowngrade(c, s) {
+		return limits.forStabilizing()
+	}
 	if settling(s.Trial) {
 		return limits.ForOwnWork()
 	}
@@ -59,10 +63,22 @@ func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits
 	return limits.forStabilizing()
 }
 
+// awaitsDowngrade reports whether a machine has failed with a reverted version, and nothing else is due.
+func awaitsDowngrade(c ClusterStatus, s *statefile.State) bool {
+	pending := core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationPending })
+	if pending != nil || slices.ContainsFunc(s.AllFlights(), unfinished) || c.anyMember(MachineStatus.outOfSync) {
+		return false
+	}
+	return c.anyMember(func(m MachineStatus) bool { return m.downgrade() != nil })
+}
+
 // restOfPending is RestOf for work that is due, while nothing is in flight.
 func restOfPending(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
 	if c.poweredOn() {
 		return Rest{core.Time, 3 * limits.Timing.Quiet} // The shutdown ends once every machine has stayed Ready.
+	}
+	if slices.ContainsFunc(s.GateWaits, reopened) {
+		return limits.ForOwnWork()
 	}
 	if c.Ready || needsPerson(c.Reason) {
 		return limits.ForPerson() // A Ready cluster has only changes that the agent does not start.
@@ -163,6 +179,12 @@ func preparing(s *statefile.State, waits core.Waits) bool {
 		}
 	}
 	return waits.Preparing || trial.Strands(s.Trial) || trial.AwaitsTimeout(s.Trial)
+}
+
+// reopened reports whether gates that had timed out only have to stay open for their hold.
+func reopened(wait *statefile.GateWait) bool {
+	blocked := xslices.Filter(wait.Gates, func(g statefile.GateStatus) bool { return g.Blocked })
+	return len(blocked) > 0 && !slices.ContainsFunc(blocked, func(g statefile.GateStatus) bool { return g.OpenSince.IsZero() })
 }
 
 // settling reports whether the workloads are watched after a change, and have shown no harm. t may be nil.

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/schema"
@@ -36,6 +38,12 @@ type ClusterStatus struct {
 	Checkout *CheckoutStatus `json:"checkout,omitempty"`
 	// Problems lists what is wrong, worst first.
 	Problems []Problem `json:"problems"`
+	// WaitsOn is what a pending commit waits for, if a person can end that wait. It need not be among the problems.
+	WaitsOn *Problem `json:"waitsOn,omitempty"`
+	// Runner is what applies the commits, which decides the commands in remedies. Call Assess after changing it.
+	Runner remedy.Runner `json:"-"`
+	// Suspect is the commit that a remedy reverts, or "".
+	Suspect string `json:"-"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"-"`
 	// Reverts lists the manual changes that the agent has undone, oldest first. It is nil unless the
@@ -74,6 +82,8 @@ type ClusterStatus struct {
 	// CAs are the cluster's certificate authorities, the first to expire first.
 	CAs []CAStatus `json:"cas,omitempty"`
 
+	// diagnosis is Message as data.
+	diagnosis diag.Message
 	// since is when the cluster got its reason.
 	since time.Time
 	// starts are published by the agent, and may be nil.
@@ -101,6 +111,8 @@ type RevisionStatus struct {
 type RefusedRevision struct {
 	Commit   string   `json:"commit"`
 	Findings []string `json:"findings"`
+
+	diagnosis diag.Message
 }
 
 // LeaseStatus identifies the agent that manages the cluster.
@@ -228,6 +240,9 @@ type OperationStatus struct {
 	// Pausable and Cancellable report whether a pause or a cancel would be accepted now.
 	Pausable    bool `json:"pausable,omitempty"`
 	Cancellable bool `json:"cancellable,omitempty"`
+
+	// diagnosis is Message as data.
+	diagnosis diag.Message
 }
 
 // OperationStepStatus is a step of an operation and its start time.
@@ -245,7 +260,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		Rollout: rolloutStatus(s), Upgrade: upgradeStatus(s), InFlight: core.Wave(s), Rotation: rotationStatus(s.Rotation), since: s.Ready.Since,
 	}
 	if s.Revision.Refused != nil {
-		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings}
+		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings, diagnosis: s.Revision.Refused.Diagnosis}
 	}
 	if lease != nil {
 		status.Lease = LeaseStatus{Holder: lease.Holder, Token: lease.Token}
@@ -282,25 +297,10 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		}
 		return a.Name < b.Name
 	})
-	status.completeCommands()
+	status.diagnosis = s.Ready.Diagnosis
+	status.renderMessages()
 	status.Assess()
 	return status
-}
-
-// completeCommands makes the commands in the messages work as printed.
-func (c *ClusterStatus) completeCommands() {
-	c.Message = reason.Complete(c.Message, c.Name, "")
-	for n := range c.Machines {
-		m := &c.Machines[n]
-		m.Message = reason.Complete(m.Message, c.Name, m.Name)
-		for k := range m.Conditions {
-			m.Conditions[k].Message = reason.Complete(m.Conditions[k].Message, c.Name, m.Name)
-		}
-	}
-	for n := range c.Operations {
-		op := &c.Operations[n]
-		op.Message, op.FailureReason = reason.Complete(op.Message, c.Name, ""), reason.Complete(op.FailureReason, c.Name, "")
-	}
 }
 
 func machineStatus(s *statefile.State, name string, planned core.Downtime) MachineStatus {
@@ -336,6 +336,7 @@ func operationStatus(op *statefile.OperationState) OperationStatus {
 		StartedAt: OptionalTime(op.StartedAt), FinishedAt: OptionalTime(op.FinishedAt), FirstSeen: OptionalTime(op.FirstSeen), ExpiresAt: OptionalTime(op.ExpiresAt),
 		Source: op.Source, File: op.File, Steps: []OperationStepStatus{},
 		Snapshot: op.Snapshot, SnapshotTime: snapshotTime(op.Snapshot)}
+	status.diagnosis = op.Diagnosis
 	if !op.Phase.Over() {
 		status.WayOut = op.WayOut
 	}

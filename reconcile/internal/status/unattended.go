@@ -6,6 +6,9 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 )
 
 // markOverdueBackups judges the age of the newest snapshots, as a running agent would.
@@ -50,7 +53,9 @@ func (c *ClusterStatus) unconfirmed() bool {
 // unconfirmedProblem says why no process confirms the status.
 func (c *ClusterStatus) unconfirmedProblem() Problem {
 	f := c.Freshness
-	p := AgentProblem(reasonUnknown, cmp.Or(f.Problem, c.Message), c.Name)
+	why := diag.Load(cmp.Or(f.Problem, c.Message), f.diagnosis)
+	p := AgentProblem(reasonUnknown, why.Cause(), c.Name)
+	p.Remedies = remediesOf(why, reason.Status.Of(reasonUnknown))
 	p.Since = f.ConfirmedAt
 	switch {
 	case f.Observed:
@@ -58,7 +63,7 @@ func (c *ClusterStatus) unconfirmedProblem() Problem {
 	case f.unobservable():
 		p.Title = "the machines cannot be observed"
 		p.Cause = f.NotObserved
-		p.Remedy = "pass the cluster's identity with --age-identity, and an up-to-date checkout with --fleet"
+		p.Remedies = []remedy.Remedy{remedy.Do("pass the cluster's identity with --age-identity, and an up-to-date checkout with --fleet")}
 	}
 	return p
 }

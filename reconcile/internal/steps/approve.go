@@ -1,24 +1,14 @@
 package steps
 
-import (
-	"fmt"
+import "ichor.maesh.dev/internal/remedy"
 
-	"ichor.maesh.dev/schema"
-)
+// approveInstalled is needed because the command works only in maintenance mode.
+var approveInstalled = remedy.Edit("set spec.approved: true on a machine that is already installed")
 
-// ApproveRemedy tells how to approve a machine. The command works only in maintenance mode.
-func ApproveRemedy(m *schema.TalosMachine) string {
-	return approveRemedy(m.Metadata.Name, m.Spec.ClusterRef.Name)
-}
+// ApproveAll are the remedies for a cluster without approved machines.
+var ApproveAll = []remedy.Remedy{remedy.Run("ichor approve --all --cluster CLUSTER --push"), approveInstalled}
 
-// ApproveAllRemedy tells how to approve a cluster's machines.
-func ApproveAllRemedy(cluster string) string { return approveRemedy("--all", cluster) }
-
-func approveRemedy(what, cluster string) string {
-	return fmt.Sprintf("run 'ichor approve %s --cluster %s --push', or set spec.approved: true on a machine that is already installed", what, cluster)
-}
-
-// ReapproveRemedy tells how to renew the approval of a machine in maintenance mode.
-func ReapproveRemedy(cluster, machine string) string {
-	return fmt.Sprintf("run 'ichor approve %s --cluster %s --push' to renew spec.approvalDecision.at", machine, cluster)
+// Approve gives or renews the approval of a machine in maintenance mode.
+func Approve(machine string) remedy.Remedy {
+	return remedy.Run("ichor approve %s --cluster CLUSTER --push", machine)
 }

@@ -2,9 +2,10 @@ package steps
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -24,10 +25,11 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 		return d.removedVerdict(name)
 	}
 	if op := core.Removing(d.Next, name); op != nil {
-		return core.Verdictf("Removing", "%s is being removed (%s): %s", name, op.Name, op.Message)
+		return core.Verdictf("Removing", "%s is being removed (%s): %s", name, op.Name, op.Diagnose())
 	}
 	if !m.Spec.Approved {
-		return core.Verdictf("NotApproved", "%s is not approved, so it is only observed; %s", name, ApproveRemedy(m))
+		return core.Verdictf("NotApproved", "%s is not approved, so it is only observed", name).
+			With(Approve(name), approveInstalled)
 	}
 	if reason, is := core.Paused(m.Metadata); is {
 		return core.Verdictf("Paused", "%s is paused: %s; no changes are made", name, cmp.Or(reason, "no reason given"))
@@ -36,8 +38,8 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 		return core.Verdict{Reason: "ControlPlaneOverCap", Message: why}
 	}
 	if role := RunningRole(d.In, name); role != "" && role != m.Spec.Role {
-		return core.Verdictf("ChangeRefused", "%s runs as a %s, but is declared as a %s; delete its file, add it as a %[2]s in the next commit, "+
-			"and remove the machine before you change its role", name, role, m.Spec.Role)
+		return core.Verdictf("ChangeRefused", "%s runs as a %s, but is declared as a %s", name, role, m.Spec.Role).
+			With(remedy.Edit("delete its file, add it as a %s in the next commit, and remove the machine before you change its role", role))
 	}
 	return core.Verdict{}
 }
@@ -66,7 +68,7 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 		return core.Verdictf("NotLookedAt", "%s has not been probed yet", name)
 	case seen.Mode == talos.ModeUnknown:
 		if seen.DialProblem != "" { // Problem already names the machine and its address.
-			return core.Verdict{Reason: "Unreachable", Message: seen.Problem}
+			return core.Verdict{Reason: "Unreachable", Message: diag.New(seen.Problem)}
 		}
 		return core.Verdictf("Unreachable", "%s (%s) is unreachable: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no response"))
 	case seen.UUID == "":
@@ -74,10 +76,11 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 			m.Spec.Endpoint, cmp.Or(seen.Problem, "no reason given"), name)
 	}
 	if other := d.In.MachineWithUUID(seen.UUID); other != "" && other != name {
-		return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, so it is %s and not %s; correct spec.endpoint of both", m.Spec.Endpoint, seen.UUID, other, name)
+		return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, so it is %s and not %s", m.Spec.Endpoint, seen.UUID, other, name).
+			With(remedy.Edit("correct spec.endpoint of both"))
 	}
-	return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, but %s is declared with %s; %s",
-		m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID, core.WrongMachineRemedy)
+	return core.Verdictf("WrongMachine", "the machine at %s has UUID %s, but %s is declared with %s", m.Spec.Endpoint, seen.UUID, name, m.Spec.UUID).
+		With(core.WrongMachineRemedy)
 }
 
 // Eligible reports whether a machine may be changed: not excluded, and observed to be managed.
@@ -102,84 +105,85 @@ func (d *Decision) repairedByReboot(name string) bool {
 }
 
 // CheckRepair is CheckReboot for such a machine. A running etcd member keeps its protection.
-func (d *Decision) CheckRepair(m *schema.TalosMachine) (refuse, wait string) {
+func (d *Decision) CheckRepair(m *schema.TalosMachine) (refuse, wait diag.Message) {
 	if name := m.Metadata.Name; core.IsControlPlane(m) && !d.Etcd.Stopped[name] {
 		return d.CheckControlPlane(name)
 	}
-	return "", ""
+	return diag.None, diag.None
 }
 
 // CheckFailing checks a signed reboot, shutdown or upgrade of a machine that needs repair. The
 // health of the cluster is no condition, because this machine may be the reason that it is
 // unhealthy. Only etcd's quorum and the last API server are protected.
-func (d *Decision) CheckFailing(m *schema.TalosMachine) (refuse, wait string) {
+func (d *Decision) CheckFailing(m *schema.TalosMachine) (refuse, wait diag.Message) {
 	name := m.Metadata.Name
 	switch {
 	case !core.IsControlPlane(m) || d.Etcd.Stopped[name] || d.Etcd.Lost:
-		return "", ""
+		return diag.None, diag.None
 	case !d.Etcd.Known || d.Etcd.Split != "":
 		return d.CheckControlPlane(name)
 	}
 	if why := core.QuorumWithout(d.Etcd, name); why != "" {
-		return why + "; repair the other members first", ""
+		return diag.New(why).With(remedy.Do("repair the other members first")), diag.None
 	}
-	return "", core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
+	return diag.None, core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
 }
 
 // CheckSignedReboot is CheckReboot for an operation, which may also reboot a failing machine.
-func (d *Decision) CheckSignedReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
+func (d *Decision) CheckSignedReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait diag.Message) {
 	name := m.Metadata.Name
 	seen, refuse := d.CheckManaged(m)
 	up := seen.Stage == "running" || seen.Stage == "booting"
 	switch {
-	case refuse != "" || seen.BootID == "":
+	case refuse != diag.None || seen.BootID == "":
 		return d.CheckReboot(m, skipDrain)
 	case d.repairedByReboot(name):
 		return d.CheckFailing(m)
 	case core.RunsReady(seen) || !core.Bootstrapped(d.Next) || !up:
 		return d.CheckReboot(m, skipDrain)
 	case !core.NeedsRepair(d.In, d.Next, name):
-		return "", fmt.Sprintf("%s is not Ready and may still be starting; it is rebooted once it is Ready or has failed for %s",
+		return diag.None, diag.Newf("%s is not Ready and may still be starting; it is rebooted once it is Ready or has failed for %s",
 			name, core.FormatDuration(d.In.Timing.Patience))
 	case !core.IsControlPlane(m) && acceptsPods(d.In, name):
-		return d.CheckCapacity(name, schema.ActionReboot, skipDrain), ""
+		return d.CheckCapacity(name, schema.ActionReboot, skipDrain), diag.None
 	}
 	return d.CheckFailing(m)
 }
 
 // CheckReboot checks the guards shared by signed and rollout reboots.
-func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait string) {
+func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait diag.Message) {
 	name := m.Metadata.Name
 	seen, refuse := d.CheckManaged(m)
 	switch {
-	case refuse != "":
-		return refuse, ""
+	case refuse != diag.None:
+		return refuse, diag.None
 	case seen.BootID == "":
-		return fmt.Sprintf("cannot read the boot ID of %s, which is needed to confirm a reboot: %s", name, cmp.Or(seen.Problem, "no reason given")), ""
+		return diag.Newf("cannot read the boot ID of %s, which is needed to confirm a reboot: %s", name, cmp.Or(seen.Problem, "no reason given")), diag.None
 	case d.repairedByReboot(name):
 		return d.CheckRepair(m)
 	case !core.RunsReady(seen):
-		return fmt.Sprintf("%s is not Ready: %s", name, core.Unhealthy(d.In, d.Next, name)), ""
+		return diag.Newf("%s is not Ready: %s", name, core.Unhealthy(d.In, d.Next, name)), diag.None
 	}
 	if core.IsControlPlane(m) {
 		return d.CheckControlPlane(name)
 	}
-	return d.CheckCapacity(name, schema.ActionReboot, skipDrain), ""
+	return d.CheckCapacity(name, schema.ActionReboot, skipDrain), diag.None
 }
 
 // CheckManaged returns a machine's observation, and a refusal unless it is configured and managed.
-func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, string) {
+func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, diag.Message) {
 	name := m.Metadata.Name
 	seen, ok := d.In.Observed(name)
 	switch {
 	case !ok:
 		return seen, d.Unobserved(m).Message
 	case seen.Mode != talos.ModeConfigured:
-		return seen, fmt.Sprintf("%s is in maintenance mode", name)
+		return seen, diag.Newf("%s is in maintenance mode", name)
 	case !d.Eligible(name):
-		return seen, fmt.Sprintf("%s is not managed by this Ichor instance (%s); adopt it first ('ichor node adopt %s')", name, d.WhyUnmanaged(name, seen), name)
+		return seen, diag.Newf("%s is not managed by this Ichor instance (%s)", name, d.WhyUnmanaged(name, seen)).
+			With(remedy.Run("ichor node adopt %s", name).As("adopt it first"))
 	}
-	return seen, ""
+	return seen, diag.None
 }
 
 // WhyUnmanaged returns why Ichor may not change a reachable machine.
@@ -194,53 +198,57 @@ func (d *Decision) WhyUnmanaged(name string, seen core.Seen) string {
 }
 
 // CheckControlPlane returns why a control plane must not be interrupted. wait is a temporary cause.
-func (d *Decision) CheckControlPlane(name string) (refuse, wait string) {
+func (d *Decision) CheckControlPlane(name string) (refuse, wait diag.Message) {
 	if !core.Bootstrapped(d.Next) {
-		return "control planes cannot be interrupted before etcd is bootstrapped", ""
+		return diag.New("control planes cannot be interrupted before etcd is bootstrapped"), diag.None
 	}
 	if count := d.In.Cluster.Object.Spec.ControlPlane.Count; len(d.Etcd.Members) > count && !d.Etcd.ReadOnly() {
-		return "", fmt.Sprintf("etcd has %d members and count is %d, so control planes cannot be interrupted; "+
-			"%s", len(d.Etcd.Members), count, core.FinishReplacement)
+		return diag.None, diag.Newf("etcd has %d members and count is %d, so control planes cannot be interrupted", len(d.Etcd.Members), count).
+			With(core.FinishReplacement...)
 	}
-	if why := core.QuorumWithout(d.Etcd, name); why != "" {
+	if why := diag.New(core.QuorumWithout(d.Etcd, name)); why != diag.None {
 		if d.Etcd.Voters() == 2 {
-			why += "; add a third control plane"
+			why = why.With(remedy.Edit("add a third control plane"))
 		}
-		return why, ""
+		return why, diag.None
 	}
 	if ok, why := d.Etcd.Intact(d.Wanted); !ok {
-		return fmt.Sprintf("%s: %s; wait until etcd is healthy, or repair it", core.CountMembers(d.Etcd), why), ""
+		return diag.Newf("%s: %s", core.CountMembers(d.Etcd), why).With(remedy.Do("wait until etcd is healthy, or repair it")), diag.None
 	}
-	return "", core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
+	return diag.None, core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
 }
 
 // CheckCapacity returns a refusal if no other Ready machine can take the machine's pods.
-func (d *Decision) CheckCapacity(name, action string, skipDrain bool) string {
+func (d *Decision) CheckCapacity(name, action string, skipDrain bool) diag.Message {
 	if skipDrain || drained(d.Next, name) || hasRoom(d.In, name) {
-		return ""
+		return diag.None
 	}
-	remedy := "start or uncordon another machine first"
+	makeRoom := remedy.Do("start or uncordon another machine first")
 	if slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool { return m.Metadata.Name != name && core.TakesPods(d.In, m) }) {
-		remedy += ", or remove a taint"
+		makeRoom = remedy.Do("start or uncordon another machine first, or remove a taint")
 	}
 	if !PodsCanMoveAsDeclared(d.In.Cluster, d.Next, name) {
 		if d.In.Cluster.Object.Spec.Rollout.Drain.SkipLoneWorker {
-			return ""
+			return diag.None
 		}
-		remedy = "add a worker, or set spec.rollout.drain.skipLoneWorker"
+		makeRoom = remedy.Edit("add a worker, or set spec.rollout.drain.skipLoneWorker")
 	}
-	return fmt.Sprintf("no other Ready machine can take the pods of %s; %s; %s", name, remedy, SkipDrainHint(action, name))
+	return diag.Newf("no other Ready machine can take the pods of %s", name).
+		With(makeRoom, SkipDrainRemedy(core.NodeAction(action, name)))
 }
 
-// FailedDrainHint is the remedy for a drain that has failed. Skipping the drain does not help a
+// FailedDrainRemedies are for a drain that has failed. Skipping the drain does not help a
 // machine that is unreachable.
-func FailedDrainHint(in *core.Input, action, machine string) string {
+func FailedDrainRemedies(in *core.Input, retry remedy.Remedy, machine string) []remedy.Remedy {
 	if _, responds := in.Observed(machine); !responds {
-		return "start it; " + core.RemoveGoneHint(machine)
+		return []remedy.Remedy{remedy.Do("start it"), core.RemoveGone(machine)}
 	}
-	return SkipDrainHint(action, machine)
+	withDrain := retry
+	withDrain.Awaits = "you have let its pods be evicted"
+	return []remedy.Remedy{withDrain, SkipDrainRemedy(retry)}
 }
 
-func SkipDrainHint(action, machine string) string {
-	return fmt.Sprintf("to proceed without a drain, run 'ichor node %s %s --skip-drain'", action, machine)
+// SkipDrainRemedy runs an operation without its drain.
+func SkipDrainRemedy(operation remedy.Remedy) remedy.Remedy {
+	return operation.Flag("--skip-drain").When("to proceed without a drain")
 }

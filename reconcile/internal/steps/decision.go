@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -26,7 +27,7 @@ type Decision struct {
 	In             *core.Input
 	Next           *statefile.State
 	Etcd           core.EtcdView
-	Held           map[string]string
+	Held           map[string]diag.Message
 	Wanted         []string
 	UnknownMembers []string
 	Verdicts       map[string]core.Verdict

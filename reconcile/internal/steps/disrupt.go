@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -87,7 +88,7 @@ type Disruption struct {
 	Owner  string
 	Record **statefile.Evacuation
 	// Check is repeated until the call is sent. A refusal becomes Step.Stuck.
-	Check func() (refuse, wait string)
+	Check func() (refuse, wait diag.Message)
 	// Gates are checked until the drain starts. The zero value is a reboot without an operation.
 	Gates GateRequest
 	// Drain is nil for a machine that no longer runs.
@@ -96,11 +97,11 @@ type Disruption struct {
 	Boot string
 	// Admit is set if the call gives the machine a change that it can still do without. A refusal
 	// gives the drain up, and a wait delays only the call.
-	Admit func() (refuse, wait string)
+	Admit func() (refuse, wait diag.Message)
 	// IgnoreNode lets the machine return without a Ready Node.
 	IgnoreNode bool
 	// Queued is why the caller must not plan a call now. The stages that need one wait.
-	Queued string
+	Queued diag.Message
 }
 
 // Step is the first stage that is not complete, and what it needs.
@@ -122,7 +123,7 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 			} else if x.Admit != nil {
 				p.Wait, _ = x.Admit()
 			}
-			if x.Gates.Operation != "" && *x.Record != nil && p.Wait != "" { // An operation cannot return to a queue.
+			if x.Gates.Operation != "" && *x.Record != nil && p.Wait != diag.None { // An operation cannot return to a queue.
 				return Step{Stage: StageDrain, Progress: Progress{Stuck: p.Wait}}
 			}
 		case StageDrain:
@@ -141,7 +142,7 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 				p = Uncordon(d.In, x.Machine, *x.Record)
 			}
 			if p.Act != nil && d.Etcd.ReadOnly() { // The call would fail in every pass, and take the turn of etcd's repair.
-				p = Progress{Wait: "waiting to uncordon " + x.Machine + " until Kubernetes accepts writes"}
+				p = Progress{Wait: diag.New("waiting to uncordon " + x.Machine + " until Kubernetes accepts writes")}
 			}
 		case StageCall, StageDone:
 			return Step{Stage: stage}
@@ -159,11 +160,11 @@ func (x Disruption) awaitReturn(d *Decision) Progress {
 	missing := awaitMachine(d, x.Machine, x.Boot)
 	switch e := *x.Record; {
 	case missing != "", x.IgnoreNode, e != nil && e.Undrained != "", d.Etcd.ReadOnly(): // During an alarm, no Node is updated.
-		return Progress{Wait: missing}
+		return Progress{Wait: diag.New(missing)}
 	case d.In.Kubernetes == nil:
 		return Progress{NeedKubernetes: true}
 	}
-	return Progress{Wait: awaitNode(d.In, x.Machine)}
+	return Progress{Wait: diag.New(awaitNode(d.In, x.Machine))}
 }
 
 // DrainSettings identifies the settings that a drain failed with. New ones permit another attempt.

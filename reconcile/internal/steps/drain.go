@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/drain"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -13,9 +15,9 @@ import (
 // Progress is what a drain or an uncordon needs next. The zero value means that it is done.
 type Progress struct {
 	Act  *core.Action
-	Wait string
+	Wait diag.Message
 	// Stuck is why it cannot finish.
-	Stuck string
+	Stuck diag.Message
 	// NeedKubernetes requests an observation of the Kubernetes API.
 	NeedKubernetes bool
 }
@@ -93,14 +95,14 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	}
 	if view.Problem != "" {
 		if since >= limit {
-			return Progress{Stuck: fmt.Sprintf("could not drain %s within %s, because the Kubernetes API is unavailable: %s; "+
-				"repair it, or raise spec.rollout.drain.timeout", machine, limit, view.Problem)}
+			return Progress{Stuck: diag.Newf("could not drain %s within %s, because the Kubernetes API is unavailable: %s", machine, limit, view.Problem).
+				With(remedy.Do("repair it"), remedy.Edit("raise spec.rollout.drain.timeout"))}
 		}
-		return Progress{Wait: fmt.Sprintf("waiting to drain %s: the Kubernetes API is unavailable: %s", machine, view.Problem)}
+		return Progress{Wait: diag.Newf("waiting to drain %s: the Kubernetes API is unavailable: %s", machine, view.Problem)}
 	}
 	node, known := view.Nodes[machine]
 	if doubt := view.Doubts[machine]; !known && doubt != "" {
-		return Progress{Stuck: fmt.Sprintf("cannot drain %s: %s", machine, doubt)}
+		return Progress{Stuck: diag.Newf("cannot drain %s: %s", machine, doubt)}
 	}
 	if !known {
 		e.Undrained = machine + " has no Node in Kubernetes, so there is nothing to drain"
@@ -124,12 +126,13 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 		return Progress{Act: &core.Action{Kind: core.ActCordon, Machine: machine, Node: node.Name, NodeUID: node.UID, Owner: owner,
 			Why: fmt.Sprintf("cordoning %s", machine)}}
 	case drain.CordonTimedOut:
-		return Progress{Stuck: fmt.Sprintf("could not cordon %s within %s; check the Node, or raise spec.rollout.drain.timeout", machine, limit)}
+		return Progress{Stuck: diag.Newf("could not cordon %s within %s", machine, limit).
+			With(remedy.Do("check the Node"), remedy.Edit("raise spec.rollout.drain.timeout"))}
 	case drain.EvictTimedOut:
 		if last == nil {
-			return Progress{Stuck: fmt.Sprintf("could not drain %s within %s: no round of evictions finished", machine, limit)}
+			return Progress{Stuck: diag.Newf("could not drain %s within %s: no round of evictions finished", machine, limit)}
 		}
-		return Progress{Stuck: fmt.Sprintf("could not drain %s in %s (the limit is %s): %s",
+		return Progress{Stuck: diag.Newf("could not drain %s in %s (the limit is %s): %s",
 			machine, core.FormatDuration(since.Round(time.Second)), core.FormatDuration(limit), drain.Remaining(last))}
 	}
 	return Progress{Act: &core.Action{Kind: core.ActEvict, Machine: machine, Node: e.Node, NodeUID: e.NodeUID, Owner: e.Owner, Drain: core.DrainKey(machine, e),
@@ -145,7 +148,7 @@ func Uncordon(in *core.Input, machine string, e *statefile.Evacuation) Progress 
 		return Progress{NeedKubernetes: true}
 	}
 	if in.Kubernetes.Problem != "" {
-		return Progress{Wait: fmt.Sprintf("waiting to uncordon %s: the Kubernetes API is unavailable: %s", machine, in.Kubernetes.Problem)}
+		return Progress{Wait: diag.Newf("waiting to uncordon %s: the Kubernetes API is unavailable: %s", machine, in.Kubernetes.Problem)}
 	}
 	node, name, known := core.CordonedNode(in.Kubernetes, machine, e)
 	if !known || !drain.MayUncordon(node, e.Owner) {

@@ -1,9 +1,9 @@
 package steps
 
 import (
-	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -23,7 +23,7 @@ func ResolveWithEvidence(d *Decision, intent statefile.Intent, resolve Resolver)
 	repeated := core.Repeats(d.Next, intent.Machine, kind, intent.BootID)
 	if arrives, untouched := leftNoTrace(d.In, intent); untouched && intent.Outcome == "" && memory != nil && !repeated {
 		if !Elapsed(d.In, d.Next, intent, arrives) {
-			return Waiting(fmt.Sprintf("%s shows no sign of the %s call, whose result was lost; it is sent again unless it starts within %s",
+			return Waiting(diag.Newf("%s shows no sign of the %s call, whose result was lost; it is sent again unless it starts within %s",
 				intent.Machine, kind, core.FormatDuration(arrives)))
 		}
 		return resolve(d, NeverStarted(d, intent))

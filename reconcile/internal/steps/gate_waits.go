@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/statefile"
@@ -97,11 +99,13 @@ func GateVerdict(s *statefile.State) (v core.Verdict) {
 	for _, w := range s.GateWaits {
 		switch g, op := worstGate(w.Gates), core.AcceptedOperation(s, w.Owner); {
 		case g.Blocked && op != nil:
-			return core.Verdictf("GateBlocked", "operation %s is paused: %s", op.Name, cmp.Or(op.FailureReason, g.Message))
+			return core.Verdictf("GateBlocked", "operation %s is paused: %s", op.Name, cmp.Or(op.Failure(), diag.New(g.Message)))
 		case g.Blocked:
-			return core.Verdictf("GateBlocked", "the %s waits at %s: %s; fix the cause, or change spec.rollout", w.Owner, w.Machine, g.Message)
+			return core.Verdictf("GateBlocked", "the %s waits at %s: %s", w.Owner, w.Machine, g.Message).
+				With(remedy.Do("fix the cause"), remedy.Edit("change spec.rollout"))
 		case g.Error:
-			v = core.Verdictf("GateError", "%s waits: %s; correct spec.rollout, and test it with 'ichor plan --live'", w.Machine, g.Message)
+			v = core.Verdictf("GateError", "%s waits: %s", w.Machine, g.Message).
+				With(remedy.Edit("correct spec.rollout"), remedy.Run("ichor plan --live").When("to test a correction"))
 		}
 	}
 	return v

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
@@ -53,15 +55,16 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	for _, other := range d.Next.GateWaits {
 		goesFirst := other.Evicting || other.Owner == owner && slices.Contains(d.awaited, other)
 		if !repair && other.Machine != machine && goesFirst {
-			return Progress{Wait: other.Machine + " passes the health gates first"}
+			return Progress{Wait: diag.New(other.Machine + " passes the health gates first")}
 		}
 	}
 	w := gateWait{d, d.continueWait(machine, owner)}
 	if d.In.RequestKubernetes(); !d.gatesObserved() || d.In.Kubernetes == nil {
-		return Progress{Wait: "checking the health gates"}
+		return Progress{Wait: diag.New("checking the health gates")}
 	}
 	if osds := d.In.Gates.View.FixedOSDsOn(w.node()); r.Purpose == ForRemoval && len(osds) > 0 {
-		return Progress{Stuck: fmt.Sprintf("%s still has Ceph OSDs (%s); remove them with Rook, then resume this operation", machine, strings.Join(osds, ", "))}
+		return Progress{Stuck: diag.Newf("%s still has Ceph OSDs (%s)", machine, strings.Join(osds, ", ")).
+			With(remedy.Do("remove them with Rook").Then(remedy.Resume))}
 	}
 	var statuses []statefile.GateStatus
 	drains := r.Purpose != ForComponent && !repair
@@ -84,11 +87,12 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	case worst.Blocked && repair:
 		return Progress{}
 	case worst.Blocked && r.Operation != "":
-		return Progress{Stuck: worst.Message + "; fix the cause and resume this operation, or cancel it and sign another with --skip-gates"}
+		return Progress{Stuck: diag.New(worst.Message).
+			With(remedy.Do("fix the cause").Then(remedy.Resume), remedy.Cancel.Then(remedy.Do("sign another with --skip-gates")))}
 	case worst.Message == "" && d.In.Kubernetes.Problem != "":
-		return Progress{Wait: d.In.Kubernetes.Problem} // The machine's Node is not known.
+		return Progress{Wait: diag.New(d.In.Kubernetes.Problem)} // The machine's Node is not known.
 	default:
-		return Progress{Wait: worst.Message}
+		return Progress{Wait: diag.New(worst.Message)}
 	}
 }
 

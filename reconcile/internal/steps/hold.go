@@ -2,12 +2,13 @@ package steps
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sort"
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -23,7 +24,7 @@ type claimant struct {
 // Hold returns the control planes beyond the limit of count+1, with a message for each. Two pull
 // requests may each be valid and together exceed it. Slots go to etcd members, in Git or not, then
 // by approval time and name. A hold is not stored, so it ends with its cause.
-func Hold(in *core.Input, etcd core.EtcdView) map[string]string {
+func Hold(in *core.Input, etcd core.EtcdView) map[string]diag.Message {
 	places := in.Cluster.Object.Spec.ControlPlane.Count + 1
 	var claims []claimant
 	for _, m := range in.Cluster.Machines {
@@ -52,15 +53,15 @@ func Hold(in *core.Input, etcd core.EtcdView) map[string]string {
 	if len(claims) <= places {
 		return nil
 	}
-	held := map[string]string{}
+	held := map[string]diag.Message{}
 	var first []string
 	for _, c := range claims[:places] {
 		first = append(first, c.name)
 	}
 	for _, c := range claims[places:] {
-		held[c.name] = fmt.Sprintf("%s is held: count is %d, so at most %d control planes can be approved, and %s take precedence; "+
-			"raise spec.controlPlane.count in %s, or remove one first", c.name, places-1, places, strings.Join(first, ", "),
-			FileOr(in.Cluster.Object))
+		held[c.name] = diag.Newf("%s is held: count is %d, so at most %d control planes can be approved, and %s take precedence",
+			c.name, places-1, places, strings.Join(first, ", ")).
+			With(remedy.Edit("raise spec.controlPlane.count in %s, or remove one first", FileOr(in.Cluster.Object)))
 	}
 	return held
 }
@@ -123,7 +124,7 @@ func ApprovedAt(in *core.Input, m *schema.TalosMachine) time.Time {
 
 // WantedControlPlanes returns the sorted approved control planes, except those that are held,
 // removed or being removed.
-func WantedControlPlanes(in *core.Input, held map[string]string) []string {
+func WantedControlPlanes(in *core.Input, held map[string]diag.Message) []string {
 	var names []string
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
@@ -78,24 +80,24 @@ func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	left := in.IntentAge(intent)
 	switch {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
-		return Done("it has a new boot ID")
+		return Done(diag.New("it has a new boot ID"))
 	case left >= in.Timing.Return:
-		return Outcome{Result: ResolveTimedOut, Message: fmt.Sprintf("it did not reboot within %s; the request is not repeated", in.Timing.Return),
-			Failure: fmt.Sprintf("%s did not reboot within %s (%s%s); the request is not repeated, because it may still take effect; "+
-				"check its console; this operation completes once it is back, or cancel it and sign a new one",
-				intent.Machine, in.Timing.Return, DescribeBoot(in, intent), ResponseNote(in, intent))}
+		return Outcome{Result: ResolveTimedOut, Message: diag.Newf("it did not reboot within %s; the request is not repeated", in.Timing.Return),
+			Failure: diag.Newf("%s did not reboot within %s (%s%s); the request is not repeated, because it may still take effect; "+
+				"this operation completes once it is back",
+				intent.Machine, in.Timing.Return, DescribeBoot(in, intent), ResponseNote(in, intent)).
+				With(remedy.Do("check its console"), remedy.Cancel.Then(remedy.Do("sign a new one")))}
 	}
-	return Waiting(fmt.Sprintf("waiting for the reboot of %s, requested at %s: %s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent)) +
-		WaitNote(in, intent.Machine, intent.At))
+	return Waiting(diag.Newf("waiting for the reboot of %s, requested at %s: %s%s", intent.Machine, intent.At.Format("15:04:05Z"), DescribeBoot(in, intent), WaitNote(in, intent.Machine, intent.At)))
 }
 
 // WaitNote returns a message suffix for the wait for a machine's return, once it has been
 // unreachable for longer than most reboots take.
-func WaitNote(in *core.Input, name string, since time.Time) string {
+func WaitNote(in *core.Input, name string, since time.Time) diag.Message {
 	if _, responds := in.Observed(name); responds || in.Now.Sub(since) < in.Timing.Patience {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("; the wait ends at %s; %s", since.Add(in.Timing.Return).Format("15:04:05Z"), core.RemoveGoneHint(name))
+	return diag.Newf("; the wait ends at %s", since.Add(in.Timing.Return).Format("15:04:05Z")).With(core.RemoveGone(name))
 }
 
 // DescribeBoot describes a machine that was asked to go down.

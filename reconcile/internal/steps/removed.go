@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/schema"
@@ -13,13 +14,13 @@ import (
 func (d *Decision) removedVerdict(name string) core.Verdict {
 	switch seen, _ := d.In.Observed(name); {
 	case seen.Mode == talos.ModeConfigured:
-		return core.Verdictf("RemovedAndBack", "%s was removed but is running again with its old config and keys; "+
-			"it is kept out of etcd, but its kubelet recreates its Node; wipe it with '%s', then delete its YAML from Git",
-			name, reclaim.Command(d.In.Cluster.Name(), name))
+		return core.Verdictf("RemovedAndBack", "%s was removed but is running again with its old config and keys; it is kept out of etcd, but its kubelet recreates its Node",
+			name).With(reclaim.Remedy(name).As("wipe it").Then(remedy.Edit("delete its YAML from Git")))
 	case seen.Mode == talos.ModeMaintenance || wasReset(d.Next, name):
-		return core.Verdictf("Removed", "%s was removed; delete its YAML from Git%s", name, d.reuseHint(name))
+		return core.Verdictf("Removed", "%s was removed", name).With(remedy.Edit("delete its YAML from Git%s", d.reuseHint(name)))
 	}
-	return core.Verdictf("Removed", "%s was removed; keep its YAML until its disk is wiped or destroyed, so that Ichor notices if it runs again", name)
+	return core.Verdictf("Removed", "%s was removed", name).
+		With(remedy.Do("keep its YAML until its disk is wiped or destroyed, so that Ichor notices if it runs again"))
 }
 
 // reuseHint returns a message suffix if an approval can start a new machine.

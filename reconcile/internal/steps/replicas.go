@@ -3,6 +3,7 @@ package steps
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
@@ -75,7 +76,7 @@ func syncEviction(d *Decision, e statefile.ReplicaEviction, r *Result) (finished
 	if needed {
 		patch, why = node.Patch(false, true), "moving Longhorn's replicas off "
 	}
-	if patch != nil && r.Action == nil && d.Queued(activity.Upkeep) == "" {
+	if patch != nil && r.Action == nil && d.Queued(activity.Upkeep) == diag.None {
 		r.Action = &core.Action{Kind: core.ActPatchStorage, Machine: e.Machine, Node: e.Node, Patch: patch, Why: why + e.Machine}
 	}
 	return patch == nil && !needed

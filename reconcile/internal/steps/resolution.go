@@ -2,9 +2,10 @@ package steps
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -34,35 +35,41 @@ func Elapsed(in *core.Input, next *statefile.State, intent statefile.Intent, qui
 	return in.ElapsedAtLeast(core.CallMoment(intent), intent.At) >= quiet
 }
 
-// LostEtcdRemedy returns advice for an overdue intent that only an unavailable etcd can resolve.
+// LostEtcdRemedies are for an overdue intent that only an unavailable etcd can resolve.
 // Such an intent also blocks operations.
-func LostEtcdRemedy(in *core.Input, intent statefile.Intent) string {
+func LostEtcdRemedies(in *core.Input, intent statefile.Intent) []remedy.Remedy {
 	if in.IntentAge(intent) < in.Timing.Return {
-		return ""
+		return nil
 	}
-	return "; if etcd does not recover, repair it manually, or restore a snapshot with 'ichor restore --recover-cluster' (docs/guides/disaster.md), " +
-		"which discards this call"
+	return []remedy.Remedy{
+		remedy.Do("repair it manually").When("if etcd does not recover"),
+		remedy.Run("ichor restore --recover-cluster").As("discard this call, and restore a snapshot"),
+	}
 }
 
 // Outcome is what a resolver has found out about a pending intent.
 type Outcome struct {
 	Result  Resolution
-	Message string
+	Message diag.Message
 	// Failure pauses an operation, or stops the agent's own work.
-	Failure string
+	Failure diag.Message
 }
 
 // Waiting, Done, Ineffective and TimedOut return an outcome for each Resolution.
-func Waiting(message string) Outcome     { return Outcome{Result: ResolveWait, Message: message} }
-func Done(message string) Outcome        { return Outcome{Result: ResolveDone, Message: message} }
-func Ineffective(message string) Outcome { return Outcome{Result: ResolveNoEffect, Message: message} }
-func TimedOut(message string) Outcome    { return Outcome{Result: ResolveTimedOut, Message: message} }
+func Waiting(message diag.Message) Outcome { return Outcome{Result: ResolveWait, Message: message} }
+func Done(message diag.Message) Outcome    { return Outcome{Result: ResolveDone, Message: message} }
+func Ineffective(message string) Outcome {
+	return Outcome{Result: ResolveNoEffect, Message: diag.New(message)}
+}
+func TimedOut(message string) Outcome {
+	return Outcome{Result: ResolveTimedOut, Message: diag.New(message)}
+}
 
 // RefusedByMachine returns the outcome of a call that was rejected or never sent.
 func RefusedByMachine(intent statefile.Intent) Outcome {
 	if intent.Withdrawn() {
 		return Ineffective(intent.Message)
 	}
-	return Outcome{Result: ResolveNoEffect, Message: "the machine refused it: " + intent.Message,
-		Failure: fmt.Sprintf("%s refused the %s call: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, "no reason given"))}
+	return Outcome{Result: ResolveNoEffect, Message: diag.New("the machine refused it: " + intent.Message),
+		Failure: diag.Newf("%s refused the %s call: %s", intent.Machine, intent.Action, cmp.Or(intent.Message, "no reason given"))}
 }

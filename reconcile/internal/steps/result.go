@@ -2,9 +2,10 @@ package steps
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 )
@@ -46,20 +47,26 @@ func (d *Decision) PlanCalls(r Result) {
 	}
 }
 
-// Queued returns why the agent's own work must not plan a call in this decision, or "". The empty
+// Queued returns why the agent's own work must not plan a call in this decision, or diag.None. The empty
 // Work is an operation that has passed the activity table.
-func (d *Decision) Queued(w activity.Work) string {
+func (d *Decision) Queued(w activity.Work) diag.Message {
 	switch l := d.Next.Lock; {
 	case w != "" && l != nil && w.NeedsLock() && !w.HasLock(d.Next):
-		return fmt.Sprintf("the cluster lock is held by %s (%s)", l.Holder, l.Reason)
+		return diag.Newf("the cluster lock is held by %s (%s)", l.Holder, l.Reason)
 	case len(d.Plan.Actions) > 0:
-		return "other work goes first"
+		return diag.New("other work goes first")
 	case w == "", w.HasLock(d.Next): // The holder must be able to finish.
-		return ""
+		return diag.None
 	case d.In.OnlyOperations && slices.Contains([]activity.Work{activity.FirstConfig, activity.Join, activity.Upgrade, activity.Rollout, activity.KubeProxy}, w):
-		return core.NextRunContinues
+		return diag.New(core.NextRunContinues)
 	case d.In.Unlisted.EndsRun() && !slices.Contains([]activity.Work{activity.Upgrade, activity.Rollout, activity.Upkeep}, w):
-		return core.NextRunContinues // Upgrades and rollouts finish their machines, and admit no others.
+		return diag.New(core.NextRunContinues) // Upgrades and rollouts finish their machines, and admit no others.
 	}
 	return cmp.Or(activity.Check(d.Next, activity.Holds, w, nil).Why, activity.Check(d.Next, activity.Queues, w, nil).Why)
+}
+
+// With adds remedies to the message.
+func (r Result) With(remedies ...remedy.Remedy) Result {
+	r.Message = r.Message.With(remedies...)
+	return r
 }

@@ -2,8 +2,8 @@ package steps
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -23,23 +23,23 @@ func ActiveBackup(c core.Cluster) *schema.TalosEtcdBackup {
 // is stuck for a while and then requests another.
 func AwaitSnapshot(d *Decision, backup, key string) Progress {
 	memory := cmp.Or(d.In.State.Backups[backup], &statefile.BackupState{})
-	failed := func(why string) Progress { return Progress{Stuck: cmp.Or(why, "it has not started")} }
+	failed := func(why diag.Message) Progress { return Progress{Stuck: cmp.Or(why, diag.New("it has not started"))} }
 	if hold := BackupHold(d.In.Cluster, d.Next, *d.In); hold.Reason != "" {
-		return failed(hold.Message)
+		return failed(diag.New(hold.Message))
 	}
 	switch snapshotPhaseOf(d.In, memory.Request, key) {
 	case snapshotOverdue:
-		return failed(memory.Ready.Message)
+		return failed(memory.Ready.Diagnose())
 	case snapshotStored:
 		return Progress{}
 	case snapshotFailed:
-		return failed(memory.Request.Outcome)
+		return failed(diag.New(memory.Request.Outcome))
 	case snapshotDue:
 		if len(d.Plan.Backups) == 0 {
 			d.Plan.Backups = []core.BackupOrder{{Backup: backup, Digest: key, At: d.In.Timestamp()}}
 		}
 	}
-	return Progress{Wait: fmt.Sprintf("taking a snapshot (backup %s)", backup)}
+	return Progress{Wait: diag.Newf("taking a snapshot (backup %s)", backup)}
 }
 
 // snapshotPhase is the phase of a snapshot that some work needs.

@@ -1,11 +1,12 @@
 package steps
 
 import (
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -44,14 +45,14 @@ func (d *Decision) Workers() *WorkerCount {
 
 // TooManyWorkersDown checks the other workers against maxUnavailableWorkers. Before a drain,
 // cordoned workers count as unavailable.
-func TooManyWorkersDown(d *Decision, name string, drain bool) string {
+func TooManyWorkersDown(d *Decision, name string, drain bool) diag.Message {
 	in, next := d.In, d.Next
 	repair := core.NeedsRepair(in, next, name)
 	if repair && (!drain || !acceptsPods(in, name)) {
-		return ""
+		return diag.None
 	}
 	if drain && drained(next, name) {
-		return ""
+		return diag.None
 	}
 	total, down, others := d.Workers().Total, in.Aside().Down, d.Workers().Down
 	if drain {
@@ -62,10 +63,10 @@ func TooManyWorkersDown(d *Decision, name string, drain bool) string {
 	down += len(others)
 	limit, err := in.Cluster.Object.Spec.Rollout.MaxUnavailableWorkers.Of(total)
 	if err != nil {
-		return "spec.rollout.maxUnavailableWorkers: " + err.Error()
+		return diag.New("spec.rollout.maxUnavailableWorkers: " + err.Error())
 	}
 	if down < limit {
-		return ""
+		return diag.None
 	}
 	first := ""
 	for _, other := range others {
@@ -73,16 +74,20 @@ func TooManyWorkersDown(d *Decision, name string, drain bool) string {
 			first = other
 		}
 	}
-	state, remedy := "not Ready", fmt.Sprintf("repair it, reboot it with 'ichor node reboot %s'", first)
+	state := "not Ready"
+	remedies := []remedy.Remedy{remedy.Do("repair it"), core.Reboot(first).As("reboot it")}
 	if seen, responds := in.Observed(first); !responds && core.Trying(next, first) {
-		state, remedy = "unreachable", core.TryingHint
+		state = "unreachable"
+		remedies = []remedy.Remedy{core.AwaitTry}
 	} else if !responds {
-		state, remedy = "unreachable", "start it; "+core.RemoveGoneHint(first)
+		state = "unreachable"
+		remedies = []remedy.Remedy{remedy.Do("start it"), core.RemoveGone(first)}
 	} else if core.RunsReady(seen) {
-		state, remedy = "cordoned", fmt.Sprintf("run 'kubectl uncordon %s'", in.Hostname(first))
+		state = "cordoned"
+		remedies = []remedy.Remedy{remedy.Run("kubectl uncordon %s", in.Hostname(first))}
 	}
-	return fmt.Sprintf("%s is %s (%d of %d workers unavailable, maxUnavailableWorkers is %d); %s, or raise spec.rollout.maxUnavailableWorkers",
-		first, state, down, total, limit, remedy)
+	return diag.Newf("%s is %s (%d of %d workers unavailable, maxUnavailableWorkers is %d)", first, state, down, total, limit).
+		With(remedies...).With(remedy.Edit("raise spec.rollout.maxUnavailableWorkers"))
 }
 
 // acceptsPods reports whether a machine runs and accepts pods, whatever else fails on it.

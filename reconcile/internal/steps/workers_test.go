@@ -28,12 +28,12 @@ func TestRemedies_OmitRemovalDuringTry(t *testing.T) {
 			silent.Metadata.Name, silent.Spec.Role, silent.Spec.Approved = "a", schema.RoleWorker, true
 			in := &core.Input{State: &c.state, Cluster: core.Cluster{Object: &schema.TalosCluster{}, Machines: []*schema.TalosMachine{silent}}}
 			etcd := core.EtcdView{Members: []talos.EtcdMember{{ID: 1}}, Machine: map[uint64]string{1: "a"}}
-			for _, remedy := range []string{TooManyWorkersDown(&Decision{In: in, Next: in.State}, "b", false), core.DeadMemberHint(in, etcd)} {
+			for _, remedy := range []string{TooManyWorkersDown(&Decision{In: in, Next: in.State}, "b", false).String(), core.DeadMemberHint(in, etcd).String()} {
 				if c.removal {
 					require.Contains(t, remedy, "remove a --gone")
 				} else {
 					require.NotContains(t, remedy, "remove")
-					require.Contains(t, remedy, "it is trying a new config")
+					require.Contains(t, remedy, "the config that it is trying")
 				}
 			}
 		})

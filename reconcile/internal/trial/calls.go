@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/regression"
@@ -70,7 +71,7 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 	case unreadable: // Admission has made an exception.
 		for _, name := range machines {
 			if t.Machines[name] == nil && !failing(name) && !d.Etcd.ReadOnly() {
-				core.RaiseCondition(d.In, d.Next.Machines[name], core.WorkloadsUnchecked, "its workloads were not read before its last change: "+readProblem(d))
+				core.RaiseCondition(d.In, d.Next.Machines[name], core.WorkloadsUnchecked, diag.New("its workloads were not read before its last change: "+readProblem(d)))
 			}
 		}
 		return scene, false

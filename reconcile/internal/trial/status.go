@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -36,7 +38,9 @@ func report(d *steps.Decision) {
 		if had := core.FindCondition(memory, core.WorkloadsRegressed); had != nil {
 			since = had.Since
 		}
-		core.SetCondition(memory, statefile.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Message: v.Message, Since: since})
+		condition := statefile.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Since: since}
+		condition.SetMessage(v.Message)
+		core.SetCondition(memory, condition)
 	}
 }
 
@@ -58,7 +62,8 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 		return core.Verdictf(reasonReverted, "%s; %s", Describe(findings), revertedRemedy(d, name, findings))
 	}
 	if !awaitsAnyCorrection(t, name) && comparedPhase(findings) == statefile.MachineChecking {
-		return core.Verdictf(reasonChangePending, "%s; wait up to %s for the latest change to repair that", Describe(findings), core.FormatDuration(settings(d).Limit()))
+		return core.Verdictf(reasonChangePending, "%s", Describe(findings)).
+			With(remedy.Do("wait up to %s for the latest change to repair that", core.FormatDuration(settings(d).Limit())))
 	}
 	return core.Verdictf(reasonChangePending, "%s; the next change goes to the affected machines first", Describe(findings))
 }
@@ -95,27 +100,28 @@ func Describe(findings []statefile.Finding) string {
 	return strings.Join(texts, "; ")
 }
 
-func ignoreHint(findings []statefile.Finding) string {
+func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {
 	if len(worseIn(findings)) == 1 {
-		return fmt.Sprintf("add %s to spec.rollout.workloads.ignore", findings[0].Name)
+		return remedy.Edit("add %s to spec.rollout.workloads.ignore", findings[0].Name)
 	}
-	return "add their names to spec.rollout.workloads.ignore"
+	return remedy.Edit("add their names to spec.rollout.workloads.ignore")
 }
 
-func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) string {
+func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
 	if _, responds := d.In.Observed(name); !responds {
-		return name + " is unreachable, and holds the other machines until you start it, pause it or revert the commit"
+		return diag.New(name+" is unreachable, and holds the other machines").
+			With(remedy.Do("start it"), remedy.Edit("pause it"), remedy.Revert)
 	}
-	return fmt.Sprintf("no other machine is changed until that recovers, or until you revert or correct the commit, %s, "+
-		"or accept it with 'ichor node reboot %s --skip-gates --cluster %s'", ignoreHint(findings), name, d.In.Cluster.Name())
+	return diag.New("no other machine is changed until that recovers").
+		With(remedy.Revert, remedy.Correct, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
 }
 
-func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) string {
-	repair := "repair that"
+func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+	repair := remedy.Do("repair that")
 	if seen := d.In.Seen[name]; older(seen.Config.Installer.Version, seen.TalosVersion) {
-		repair = fmt.Sprintf("run 'ichor node upgrade %s --allow-downgrade --cluster %s'", name, d.In.Cluster.Name())
+		repair = remedy.Run("ichor node upgrade %s --allow-downgrade", name)
 	}
-	return fmt.Sprintf("the change is reverted, and holds no other machine; %s, or %s", repair, ignoreHint(findings))
+	return diag.New("the change is reverted, and holds no other machine").With(repair, ignoreRemedy(findings))
 }
 
 // MachineVerdict returns the status of a machine that is otherwise Ready, or the zero Verdict.
@@ -160,8 +166,8 @@ func UnreadVerdict(d *steps.Decision) core.Verdict {
 	if d.Etcd.ReadOnly() || Age(d, t.Unread.Since) < settings(d).Limit() {
 		return core.Verdict{} // An alarm has its own status.
 	}
-	return core.Verdictf(core.WorkloadsUnchecked, "cannot read the workloads, so the change waits: %s; "+
-		"let Ichor reach the Kubernetes API, or set spec.rollout.workloads.enabled to false", t.Unread.Problem)
+	return core.Verdictf(core.WorkloadsUnchecked, "cannot read the workloads, so the change waits: %s", t.Unread.Problem).
+		With(remedy.Do("let Ichor reach the Kubernetes API"), remedy.Edit("set spec.rollout.workloads.enabled to false"))
 }
 
 // SettlingVerdict keeps a cluster whose machines are all Ready from being Ready before the last comparison.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/regression"
@@ -219,6 +220,11 @@ func StrandingVerdict(d *steps.Decision) core.Verdict {
 	if t.Stranding.Phase != statefile.StrandingNoNode || Age(d, t.Stranding.Since) < settings(d).Limit() {
 		return core.Verdict{}
 	}
-	return core.Verdictf("WouldStrandWorkloads", "%s; correct the commit so that a Node which accepts the pods now keeps doing so, "+
-		"change their selector or tolerations, or add the workload's name to spec.rollout.workloads.ignore", t.Stranding.Message)
+	return core.Verdictf("WouldStrandWorkloads", "%s", t.Stranding.Message).
+		With(
+			remedy.Revert,
+			remedy.Edit("correct it so that a Node which accepts the pods now keeps doing so"),
+			remedy.Do("change their selector or tolerations"),
+			remedy.Edit("add the workload's name to spec.rollout.workloads.ignore"),
+		)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/regression"
@@ -23,7 +24,7 @@ func reportSyncHealth(d *steps.Decision) {
 	}
 	for name, memory := range d.Next.Machines {
 		if cause != "" && slices.Contains(core.ControlPlaneNames(d.In), name) {
-			core.RaiseCondition(d.In, memory, conditionPodsFailing, cause)
+			core.RaiseCondition(d.In, memory, conditionPodsFailing, diag.New(cause))
 		} else {
 			core.DropCondition(memory, conditionPodsFailing)
 		}

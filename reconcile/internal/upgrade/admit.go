@@ -2,8 +2,8 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -16,7 +16,7 @@ func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed
 	name := m.Metadata.Name
 	r := admit.Request{Step: step, Machine: name, Signed: signed}
 	if seen, _ := d.In.Observed(name); !compared(seen) || seen.BootID == "" {
-		r.Obstacle = fmt.Sprintf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting"))
+		r.Obstacle = diag.Newf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting"))
 	} else {
 		r.Obstacle = unsettledForInstall(d, m, signed != nil)
 	}

@@ -1,11 +1,12 @@
 package upgrade
 
 import (
-	"fmt"
 	"regexp"
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -24,9 +25,6 @@ import (
 // 1.14. The one-call upgrade reports only an exit code, which proves nothing.
 var earlyFailure = regexp.MustCompile(`^the installer exited with code \d+: (Error: )?(error loading machine configuration|machine configuration is invalid|` +
 	`pre-flight checks failed|failed to (detect bootloader|get bootloader partitions|get blockdevice data|perform disk operations)):`)
-
-const bootEntryRemedy = "check which entry its boot menu selects; if that is not the running system, run 'talosctl -n %s rollback'; " +
-	"to install again, then run 'ichor node upgrade %s --boot-entry-checked'"
 
 // runsEntry reports whether the machine is known to run the entry.
 func runsEntry(seen core.Seen, entry *statefile.BootEntry) bool {
@@ -75,25 +73,29 @@ func bootEntryObjection(d *steps.Decision, name string, seen core.Seen) core.Ver
 	if !defaultUnknown(d.Next.Machines[name], seen) {
 		return core.Verdict{}
 	}
-	return core.Verdictf("UpgradeRefused", "the running Talos %s may not be the default boot entry of %s, and an install would then overwrite it; %s",
-		seen.TalosVersion, name, bootEntryHint(d.In, name))
+	return core.Verdictf("UpgradeRefused", "the running Talos %s may not be the default boot entry of %s, and an install would then overwrite it",
+		seen.TalosVersion, name).With(bootEntryRemedies(d.In, name)...)
 }
 
-func bootEntryHint(in *core.Input, name string) string {
-	return fmt.Sprintf(bootEntryRemedy, core.Host(in.Endpoint(name)), name)
+func bootEntryRemedies(in *core.Input, name string) []remedy.Remedy {
+	return []remedy.Remedy{
+		remedy.Do("check which entry its boot menu selects").When("even if you revert the commit"),
+		remedy.Run("talosctl -n %s rollback", core.Host(in.Endpoint(name))).When("if that is not the running system"),
+		remedy.Run("ichor node upgrade %s --boot-entry-checked", name).When("to install again after that check"),
+	}
 }
 
 // ConditionBootEntryUnknown marks a machine whose running system may not be its default boot entry.
 const ConditionBootEntryUnknown = "BootEntryUnknown"
 
-// BootEntryCondition returns the message of a machine's BootEntryUnknown condition, or "".
-func BootEntryCondition(in *core.Input, name string, memory *statefile.MachineState, seen core.Seen) string {
+// BootEntryCondition returns the message of a machine's BootEntryUnknown condition, or diag.None.
+func BootEntryCondition(in *core.Input, name string, memory *statefile.MachineState, seen core.Seen) diag.Message {
 	if !defaultUnknown(memory, seen) {
-		return ""
+		return diag.None
 	}
-	cause := "the machine returned to its previous system, and its next reboot may start the other one; "
+	cause := "the machine returned to its previous system, and its next reboot may start the other one"
 	if memory.DefaultEntry.Incomplete {
-		cause = "an install failed, and the machine's next reboot may start the half-installed system; "
+		cause = "an install failed, and the machine's next reboot may start the half-installed system"
 	}
-	return cause + bootEntryHint(in, name)
+	return diag.New(cause).With(bootEntryRemedies(in, name)...)
 }

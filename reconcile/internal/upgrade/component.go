@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/canary"
@@ -99,13 +101,14 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	switch {
 	case phase == stepFailed:
 	case stepIsLate(d, c) && !d.In.Stabilizing(c.Machine):
-		c.Stopped = fmt.Sprintf("%s did not finish within %s: %s; repair the machine, or revert the commit", describeStep(c), d.In.Timing.ComeBack, missing)
+		c.SetStopped(diag.Newf("%s did not finish within %s: %s", describeStep(c), d.In.Timing.ComeBack, missing).
+			With(remedy.Do("repair the machine"), remedy.Revert))
 	case needsConfig:
-		return waiting(fmt.Sprintf("%s first gets the config in Git, which may repair it (%s)", c.Machine, missing))
+		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", c.Machine, missing))
 	default:
 		return working("%s (%s)", describeStep(c), missing)
 	}
-	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Stopped}}
+	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Diagnose()}}
 }
 
 func setImages(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) steps.Result {

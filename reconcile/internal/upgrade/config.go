@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
@@ -87,13 +89,13 @@ func stageCall(d *steps.Decision, m *schema.TalosMachine) *core.Action {
 	return call
 }
 
-// configToStage returns the digest of the config that must boot with a machine's install, or "". If
+// configToStage returns the digest of the config that must boot with a machine's install, or diag.None. If
 // the config stands in the way of the upgrade, it returns why instead.
-func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (digest, objection string) {
+func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (digest string, objection diag.Message) {
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
 	if timingOf(d, name) != withUpgrade {
-		return "", ""
+		return "", diag.None
 	}
 	own := core.FlightOf(d.Next, name)
 	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != "" && own.Rollout.Digest == seen.Config.Wanted
@@ -101,15 +103,15 @@ func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (dige
 	objection = admit.Send(d, *stageCall(d, m)).Message
 	switch {
 	case seen.Config.Unsafe != "":
-		objection = fmt.Sprintf("the config in Git is unsafe for %s: %s; revert or correct the commit", name, seen.Config.Unsafe)
+		objection = diag.Newf("the config in Git is unsafe for %s: %s", name, diag.Load(seen.Config.Unsafe, seen.Config.Diagnosis)).With(remedy.Revert, remedy.Correct)
 	case failedHere && (!signed || !paired): // It may have failed only for lack of its image, which an operator can judge.
-		objection = fmt.Sprintf("a config change has failed on %s; revert or correct the commit", name)
+		objection = diag.Newf("a config change has failed on %s", name).With(remedy.Revert, remedy.Correct)
 	}
 	switch {
-	case objection == "":
-		return seen.Config.Wanted, ""
+	case objection == diag.None:
+		return seen.Config.Wanted, diag.None
 	case signed && !paired:
-		return "", ""
+		return "", diag.None
 	}
 	return "", objection
 }
@@ -132,8 +134,8 @@ func flagObjection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) co
 	if staged, _ := configToStage(d, m, true); staged != "" {
 		return core.Verdict{} // Validation has checked that one.
 	}
-	return core.Verdictf("UpgradeRefused", "the config that %s runs has %s, which Talos %s refuses; remove that in a commit that keeps Talos %s",
-		m.Metadata.Name, plural.List(refused, 3), to, seen.TalosVersion)
+	return core.Verdictf("UpgradeRefused", "the config that %s runs has %s, which Talos %s refuses", m.Metadata.Name, plural.List(refused, 3), to).
+		With(remedy.Edit("remove that in a commit that keeps Talos %s", seen.TalosVersion))
 }
 
 // liveChangeFirst returns why the upgrade of the queue's first role waits for the config rollout, or "".
@@ -161,12 +163,12 @@ func liveChangeFirst(d *steps.Decision, queue []*schema.TalosMachine) string {
 }
 
 // unsettledForInstall is unsettled, but accepts a config that Ichor has staged and the install may boot or replace.
-func unsettledForInstall(d *steps.Decision, m *schema.TalosMachine, signed bool) string {
+func unsettledForInstall(d *steps.Decision, m *schema.TalosMachine, signed bool) diag.Message {
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
 	if memory := d.Next.Machines[name]; memory.StagedDigest != "" && memory.StagedDigest == seen.Config.Persistent {
 		if digest, _ := configToStage(d, m, signed); digest != "" || StagedForInstall(d, name) {
-			return ""
+			return diag.None
 		}
 	}
 	return unsettled(name, seen)

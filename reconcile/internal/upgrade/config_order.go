@@ -1,10 +1,11 @@
 package upgrade
 
 import (
-	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
@@ -17,26 +18,26 @@ import (
 // The upgrade and the config rollout take turns in each decision. This file keeps the rollout from
 // overtaking an upgrade that only waits, which would run a combination that the plan did not show.
 
-// HoldsConfig returns why the config rollout must leave a machine's change to the upgrade, or "".
-func HoldsConfig(d *steps.Decision, name string) string {
+// HoldsConfig returns why the config rollout must leave a machine's change to the upgrade, or diag.None.
+func HoldsConfig(d *steps.Decision, name string) diag.Message {
 	seen, _ := d.In.Observed(name)
 	if d.Next.Upgrade == nil && !isAhead(seen) && !hasComponent(seen, ahead) {
-		return ""
+		return diag.None
 	}
-	if why := needsItsImage(d, name, seen); why != "" {
+	if why := needsItsImage(d, name, seen); why != diag.None {
 		return why
 	}
 	if core.RollingBack(d.Next) || d.Etcd.ReadOnly() || core.NeedsRepair(d.In, d.Next, name) {
-		return "" // The config may be a repair.
+		return diag.None // The config may be a repair.
 	}
 	if stopped := stoppedWithConfig(d.Next, name); stopped != "" {
-		return fmt.Sprintf("the upgrade has stopped at %s, which booted with the change", stopped)
+		return diag.Newf("the upgrade has stopped at %s, which booted with the change", stopped)
 	}
 	if d.Results[activity.Upgrade].NeedsConfig {
-		return ""
+		return diag.None
 	}
 	if request := d.Next.Machines[name].Upgrade; request != nil && NeedsInstall(seen, request) {
-		if why := followsTalos(d, name, seen); why != "" || timingOf(d, name) != afterUpgrade {
+		if why := followsTalos(d, name, seen); why != diag.None || timingOf(d, name) != afterUpgrade {
 			return why
 		}
 	}
@@ -44,24 +45,30 @@ func HoldsConfig(d *steps.Decision, name string) string {
 }
 
 // needsItsImage holds a config that must not run on the current image, even as a repair.
-func needsItsImage(d *steps.Decision, name string, seen core.Seen) string {
+func needsItsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	if StagedForInstall(d, name) {
-		return "it takes effect when the machine boots its new image"
+		return diag.New("it takes effect when the machine boots its new image")
 	}
 	if !NeedsImageFirst(d, name) {
-		return ""
+		return diag.None
 	}
 	if seen.Config.Installer.LosesExtensions(seen.Installation) {
-		return fmt.Sprintf("it is meant for an image without the machine's extensions; to drop them, declare a schematic file with only 'customization: {}' and, if the machine is not Ready, run 'ichor node upgrade %s'", name)
+		return diag.New("it is meant for an image without the machine's extensions").With(
+			remedy.Edit("declare a schematic file with only 'customization: {}'").When("to drop them"),
+			remedy.Run("ichor node upgrade %s", name).When("if the machine is not Ready after that"),
+		)
 	}
 	if !seen.Config.NeedsReboot {
-		return "" // Try mode would undo it.
+		return diag.None // Try mode would undo it.
 	}
-	command := "ichor node upgrade " + name
+	command := remedy.Run("ichor node upgrade %s", name)
 	if isAhead(seen) {
-		command += " --allow-downgrade"
+		command = command.Flag("--allow-downgrade")
 	}
-	return fmt.Sprintf("it boots only with the image in Git; to install both now, run '%s', or to apply the config alone, declare the image that the machine runs", command)
+	return diag.New("it boots only with the image in Git").With(
+		command.When("to install both now"),
+		remedy.Edit("declare the image that the machine runs").When("to apply the config alone"),
+	)
 }
 
 // stoppedWithConfig returns another machine whose upgrade has stopped after it booted an untested config, or "".
@@ -79,35 +86,37 @@ func stoppedWithConfig(s *statefile.State, name string) string {
 }
 
 // followsTalos holds the config of a machine that awaits an install.
-func followsTalos(d *steps.Decision, name string, seen core.Seen) string {
+func followsTalos(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	if seen.Config.NeedsReboot && defaultUnknown(d.Next.Machines[name], seen) {
-		return "its reboot may start a half-installed system, so " + bootEntryHint(d.In, name)
+		return diag.New("its reboot may start a half-installed system").With(bootEntryRemedies(d.In, name)...)
 	}
 	unstaged := seen.Config.NeedsReboot && seen.Config.Persistent != seen.Config.Wanted
-	postponed := d.Upgrade.None() && admit.Postponement(d, admit.Talos) != ""
+	postponed := d.Upgrade.None() && admit.Postponement(d, admit.Talos) != diag.None
 	if unstaged && postponed || NeedsImageFirst(d, name) {
-		return fmt.Sprintf("it is staged with its upgrade, which 'ichor node upgrade %s' starts now", name)
+		return diag.New("it is staged with its upgrade").With(remedy.Run("ichor node upgrade %s", name).When("to start that now"))
 	}
 	if timingOf(d, name) == withUpgrade && underWay(d) && !mayRepairWorkloads(d, name) {
-		return "it boots with the machine's upgrade; to apply it alone, declare the version that the machine runs"
+		return diag.New("it boots with the machine's upgrade").
+			With(remedy.Edit("declare the version that the machine runs").When("to apply it alone"))
 	}
-	return ""
+	return diag.None
 }
 
 // followsKubernetes holds the config of a machine whose Kubernetes upgrade has only been interrupted. During
 // a long wait, a config goes ahead unless it may have flags for the next version.
-func followsKubernetes(d *steps.Decision, name string, seen core.Seen) string {
+func followsKubernetes(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	u := d.Next.Upgrade
 	if u == nil || !u.Kubernetes || u.Order == statefile.ConfigFirst {
-		return ""
+		return diag.None
 	}
 	if !hasComponent(seen, behind) || !underWay(d) || mayRepairWorkloads(d, name) {
-		return ""
+		return diag.None
 	}
 	if awaitsKubernetes(seen) || interrupted(d) {
-		return "it follows the Kubernetes upgrade; to apply it first, declare the version that the machine runs"
+		return diag.New("it follows the Kubernetes upgrade").
+			With(remedy.Edit("declare the version that the machine runs").When("to apply it first"))
 	}
-	return ""
+	return diag.None
 }
 
 func mayRepairWorkloads(d *steps.Decision, name string) bool {

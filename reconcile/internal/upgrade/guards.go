@@ -2,13 +2,14 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -26,22 +27,24 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 	loss := LossObjection(d.In, m, seen)
 	switch kubernetes := unsupportedKubernetes(target.Version, seen.Config.Images); {
 	case !talosrelease.AtLeast(from, talosrelease.Oldest) || !talosrelease.AtLeast(target.Version, talosrelease.Oldest):
-		return core.Verdictf("UpgradeRefused", "%s runs Talos %s, and Ichor changes only versions from %s on; use 'talosctl upgrade'", name, from, talosrelease.Oldest)
+		return core.Verdictf("UpgradeRefused", "%s runs Talos %s, and Ichor changes only versions from %s on", name, from, talosrelease.Oldest).
+			With(remedy.Do("upgrade it with talosctl"))
 	case distance > 1 || distance < -1:
-		return core.Verdictf("VersionGap", "%s runs Talos %s and Git declares %s; set %s to a v1.%d release first",
-			name, from, target.Version, versionField(d, m, from), minor(from)+cmp.Compare(distance, 0))
+		return core.Verdictf("VersionGap", "%s runs Talos %s and Git declares %s", name, from, target.Version).
+			With(remedy.Edit("set %s to a v1.%d release first", versionField(d, m, from), minor(from)+cmp.Compare(distance, 0)))
 	case entersUntested(seen) && steps.ActiveBackup(d.In.Cluster) == nil:
-		return core.Verdictf("UpgradeRefused", "this Ichor was not tested with Talos %s, so it takes a snapshot before it upgrades %s; add a TalosEtcdBackup, or resume one",
-			target.Version, name)
+		return core.Verdictf("UpgradeRefused", "this Ichor was not tested with Talos %s, so it takes a snapshot before it upgrades %s", target.Version, name).
+			With(remedy.Edit("add a TalosEtcdBackup, or resume one"))
 	case kubernetes != "":
-		return core.Verdictf("VersionGap", "%s runs Kubernetes %s, which Talos %s does not support; first move to a Kubernetes version that both Talos versions support",
-			name, kubernetes, target.Version)
+		return core.Verdictf("VersionGap", "%s runs Kubernetes %s, which Talos %s does not support", name, kubernetes, target.Version).
+			With(remedy.Edit("first move to a Kubernetes version that both Talos versions support"))
 	case distance < 0 && !talosrelease.AtLeast(target.Version, talos.OldestRelease(seen.Active)):
-		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s; remove them first", name, talos.OldestRelease(seen.Active))
+		return core.Verdictf("UpgradeRefused", "the config of %s has documents that need Talos %s", name, talos.OldestRelease(seen.Active)).
+			With(remedy.Do("remove them first"))
 	case !loss.None():
 		return loss
 	case core.IsControlPlane(m):
-		if why := EtcdObjection(d.In, name, etcdOf(seen, from), etcdOf(seen, target.Version)); why != "" {
+		if why := EtcdObjection(d.In, name, etcdOf(seen, from), etcdOf(seen, target.Version)); why != diag.None {
 			return core.Verdict{Reason: "UpgradeRefused", Message: why}
 		}
 	}
@@ -80,31 +83,33 @@ func etcdOf(seen core.Seen, version string) string {
 	return cmp.Or(semver.MajorMinor(talos.EtcdReleaseOf(seen.Config.Images.Etcd)), talosrelease.Etcd(version))
 }
 
-// EtcdObjection returns why a member must not move between two etcd releases, or "".
-func EtcdObjection(in *core.Input, name, from, to string) string {
+// EtcdObjection returns why a member must not move between two etcd releases, or diag.None.
+func EtcdObjection(in *core.Input, name, from, to string) diag.Message {
 	switch storage := storageVersion(in); {
 	case from == to:
-		return ""
+		return diag.None
 	case minor(to) > minor(from)+1:
-		return fmt.Sprintf("etcd on %s cannot skip a release between %s and %s", name, from, to)
+		return diag.Newf("etcd on %s cannot skip a release between %s and %s", name, from, to)
 	case minor(to) < minor(from) && storage == "":
-		return fmt.Sprintf("no member reports the storage version, so etcd %s may be unable to read the data of %s", to, name)
+		return diag.Newf("no member reports the storage version, so etcd %s may be unable to read the data of %s", to, name)
 	case minor(to) < minor(storage):
-		return fmt.Sprintf("etcd %s cannot read storage version %s; reinstall the old version and recover the snapshot from before the upgrade", to, storage)
+		return diag.Newf("etcd %s cannot read storage version %s; reinstall the old version and recover the snapshot from before the upgrade", to, storage)
 	case to != "v3.7":
-		return ""
+		return diag.None
 	}
 	for _, member := range core.ControlPlaneNames(in) {
 		seen, _ := in.Observed(member)
 		if version := seen.Etcd.Version; version != "" && semver.Compare(version, etcd37Needs) < 0 {
-			return fmt.Sprintf("etcd 3.7 needs every member at %s or later, and %s runs %s; upgrade to the latest Talos 1.13 first", etcd37Needs, member, version)
+			return diag.Newf("etcd 3.7 needs every member at %s or later, and %s runs %s", etcd37Needs, member, version).
+				With(remedy.Edit("upgrade to the latest Talos 1.13 first"))
 		}
 	}
 	seen, _ := in.Observed(name)
 	if flag := experimentalFlag(seen); flag != "" {
-		return fmt.Sprintf("etcd 3.7 does not accept --%s; remove it from cluster.etcd.extraArgs of %s first", flag, name)
+		return diag.Newf("etcd 3.7 does not accept --%s", flag).
+			With(remedy.Edit("remove it from cluster.etcd.extraArgs of %s first", name))
 	}
-	return ""
+	return diag.None
 }
 
 // storageVersion returns the newest storage version that a member reports, or "".

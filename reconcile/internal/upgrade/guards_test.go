@@ -57,7 +57,7 @@ func TestKubernetesObjection(t *testing.T) {
 		"newer than the API server": {"cp-1", talos.Kubelet, "kubelet:v1.36.0"},
 		"upgrade Talos first":       {"cp-1", talos.Kubelet, "kubelet:v1.38.0"},
 	} {
-		require.Regexp(t, want, kubernetesObjection(d, []change{step}).Message)
+		require.Regexp(t, want, kubernetesObjection(d, []change{step}).Message.String())
 	}
 }
 
@@ -77,7 +77,7 @@ func TestCheckJoin(t *testing.T) {
 		d, m := decisionWith(c.target)
 		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}
 		seen.Config.Installer.Version, seen.Config.NeedsTalos = c.target, c.needs
-		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message, "%+v", c)
+		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message.String(), "%+v", c)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestCheckJoin_BootedTalosValidatesKubernetes(t *testing.T) {
 		seen := core.Seen{Observation: talos.Observation{TalosVersion: c.booted, Preinstalled: c.diskImage}}
 		seen.Config.Installer.Version, seen.Config.NeedsTalos = "v1.14.1", talosrelease.Oldest
 		seen.Config.Targets.Kubelet = "kubelet:v1.36.2"
-		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message, "%+v", c)
+		require.Regexp(t, c.want, CheckJoin(d, m, seen).Message.String(), "%+v", c)
 	}
 }
 

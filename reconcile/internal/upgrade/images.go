@@ -3,6 +3,7 @@ package upgrade
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -80,13 +81,13 @@ func etcdChange(in *core.Input, next *statefile.State, name string) (from, to st
 	return from, etcdOf(seen, seen.TalosVersion)
 }
 
-// EtcdImageObjection returns why a config change must not move a machine's etcd now, or "".
-func EtcdImageObjection(in *core.Input, next *statefile.State, name string) string {
+// EtcdImageObjection returns why a config change must not move a machine's etcd now, or diag.None.
+func EtcdImageObjection(in *core.Input, next *statefile.State, name string) diag.Message {
 	from, to := etcdChange(in, next, name)
 	why := EtcdObjection(in, name, from, to)
 	needsSnapshot := minor(to) > minor(from) && steps.ActiveBackup(in.Cluster) != nil
-	if why == "" && needsSnapshot && !hasEtcdImageSnapshot(next.Upgrade) {
-		return "a snapshot must precede the move to etcd " + to
+	if why == diag.None && needsSnapshot && !hasEtcdImageSnapshot(next.Upgrade) {
+		return diag.New("a snapshot must precede the move to etcd " + to)
 	}
 	return why
 }
@@ -95,7 +96,7 @@ func EtcdImageObjection(in *core.Input, next *statefile.State, name string) stri
 func etcdImageRises(d *steps.Decision) bool {
 	return slices.ContainsFunc(d.Wanted, func(name string) bool {
 		from, to := etcdChange(d.In, d.Next, name)
-		return minor(to) > minor(from) && d.Eligible(name) && EtcdObjection(d.In, name, from, to) == ""
+		return minor(to) > minor(from) && d.Eligible(name) && EtcdObjection(d.In, name, from, to) == diag.None
 	})
 }
 

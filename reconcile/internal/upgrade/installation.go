@@ -2,10 +2,11 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -37,7 +38,7 @@ func LossObjection(in *core.Input, m *schema.TalosMachine, seen core.Seen) core.
 	if len(losses) == 0 {
 		return core.Verdict{}
 	}
-	message := losses[0].Message(m.Metadata.Name)
+	message := losses[0].Diagnose(m.Metadata.Name)
 	switch losses[0].Of {
 	case installation.Platform:
 		return core.Verdict{Reason: "WouldChangePlatform", Message: message}
@@ -74,7 +75,7 @@ func trackIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 		return
 	}
 	installing := core.FlightOf(d.Next, name).Node != nil || memory.InstalledOn != ""
-	if !installing && deviation(d, name) == "" {
+	if !installing && deviation(d, name) == diag.None {
 		memory.BeforeUpgrade = statefile.BootIdentity{}
 	}
 }
@@ -83,20 +84,22 @@ func declaresHostname(m *schema.TalosMachine, seen core.Seen) bool {
 	return m.Spec.Hostname != "" || talos.NodeName(seen.Active) != ""
 }
 
-// deviation says how an upgrade has changed a machine's platform or hostname unasked, or returns "".
-func deviation(d *steps.Decision, name string) string {
+// deviation says how an upgrade has changed a machine's platform or hostname unasked, or returns diag.None.
+func deviation(d *steps.Decision, name string) diag.Message {
 	seen, _ := d.In.Observed(name)
 	before := d.Next.Machines[name].BeforeUpgrade
 	if platform := seen.Installation.Platform; before.Platform != "" && platform != before.Platform {
 		if installation.Platform.AllowedBy(d.In.Cluster.Object) {
-			return "" // That includes the hostname of the new platform.
+			return diag.None // That includes the hostname of the new platform.
 		}
-		return fmt.Sprintf("%s came back on the platform %s instead of %s; to accept that, annotate the cluster with %s; "+
-			"to go back, declare an installer for %[3]s, and run 'ichor node upgrade %[1]s'", name, platform, before.Platform, installation.Platform.Annotation())
+		return diag.Newf("%s came back on the platform %s instead of %s", name, platform, before.Platform).With(
+			remedy.Edit("annotate the cluster with %s", installation.Platform.Annotation()).When("to accept that"),
+			remedy.Edit("declare an installer for %s", before.Platform).Then(remedy.Run("ichor node upgrade %s", name)).When("to go back"),
+		)
 	}
 	if before.Hostname != "" && seen.Hostname != before.Hostname && !declaresHostname(d.In.Cluster.Machine(name), seen) {
-		return fmt.Sprintf("%s came back with the hostname %s instead of %s, and so as another Node; set spec.hostname of every machine to the name that it should keep",
-			name, seen.Hostname, before.Hostname)
+		return diag.Newf("%s came back with the hostname %s instead of %s, and so as another Node", name, seen.Hostname, before.Hostname).
+			With(remedy.Edit("set spec.hostname of every machine to the name that it should keep"))
 	}
-	return ""
+	return diag.None
 }

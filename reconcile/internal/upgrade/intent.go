@@ -2,8 +2,9 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -65,7 +66,7 @@ func Resolve(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	resolver := Resolvers[core.ActionKind(intent.Action)]
 	switch f := core.FlightOf(d.Next, intent.Machine); {
 	case resolver == nil:
-		return steps.Waiting("another version of Ichor must finish it")
+		return steps.Waiting(diag.New("another version of Ichor must finish it"))
 	case f.Node == nil && f.Component == nil || d.Next.Machines[intent.Machine] == nil:
 		return steps.TimedOut("its upgrade has ended")
 	case intent.Outcome == statefile.OutcomeRefused:
@@ -82,8 +83,8 @@ func ReportIntent(d *steps.Decision, intent statefile.Intent, progress core.Verd
 	r := working("waiting for the %s call to %s", intent.Action, intent.Machine)
 	if n := core.FlightOf(d.Next, intent.Machine).Node; n != nil && n.Phase == core.UpgradeReboot {
 		r = working("rebooting %s", intent.Machine)
-		if note := steps.WaitNote(d.In, intent.Machine, intent.At); note != "" {
-			r.Message += ": it is unreachable" + note
+		if note := steps.WaitNote(d.In, intent.Machine, intent.At); note != diag.None {
+			r.Message = diag.Newf("%s: it is unreachable%s", r.Message, note)
 		}
 	}
 	Report(d, intent.Machine, r)
@@ -93,7 +94,7 @@ func ReportIntent(d *steps.Decision, intent statefile.Intent, progress core.Verd
 // resolveRefusal returns to the phase before a call that provably did not begin.
 func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	outcome := steps.RefusedByMachine(intent)
-	refused := outcome.Failure != "" // Otherwise the agent withdrew it.
+	refused := outcome.Failure != diag.None // Otherwise the agent withdrew it.
 	if refused && d.In.IntentAge(intent) < 4*d.In.Timing.Retry {
 		return steps.Waiting(outcome.Failure)
 	}
@@ -102,7 +103,7 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 			c.Failures++
 			if c.Failures >= maxFailures {
 				c.Since = d.In.Timestamp()
-				c.Stopped = outcome.Failure + "; revert or correct the commit"
+				c.SetStopped(outcome.Failure.With(remedy.Revert, remedy.Correct))
 			}
 		}
 		return outcome
@@ -136,11 +137,11 @@ func resolveRefusal(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 func resolveForfeit(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	switch seen, _ := d.In.Observed(intent.Machine); {
 	case seen.Etcd.Leader != 0 && !seen.Leads():
-		return steps.Done("another member leads")
+		return steps.Done(diag.New("another member leads"))
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		return steps.TimedOut("no other member leads; etcd elects one at the reboot")
 	}
-	return steps.Waiting("moving etcd leadership away from " + intent.Machine)
+	return steps.Waiting(diag.New("moving etcd leadership away from " + intent.Machine))
 }
 
 func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
@@ -148,7 +149,7 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	if intent.Outcome == "" || intent.Outcome == statefile.OutcomeUnknown {
 		var wait string
 		if intent, wait = n.readLostInstall(intent); wait != "" {
-			return steps.Waiting(wait)
+			return steps.Waiting(diag.New(wait))
 		}
 	}
 	switch intent.Outcome {
@@ -157,7 +158,7 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	case statefile.OutcomeOK:
 		n.Confirmed = true
 		n.setPhase(core.UpgradeInstalled)
-		return steps.Done("the installer exited with code 0")
+		return steps.Done(diag.New("the installer exited with code 0"))
 	case statefile.OutcomeFailed:
 		return n.installFailed(intent)
 	}
@@ -169,7 +170,7 @@ func (n node) installFailed(intent statefile.Intent) steps.Outcome {
 	memory := n.Next.Machines[n.Machine]
 	v := core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message)
 	if n.Config != "" && intent.Action == string(core.ActLegacyUpgrade) {
-		v.Message += "; the machine has rebooted with the new config all the same"
+		v.Message = diag.Newf("%s; the machine has rebooted with the new config all the same", v.Message)
 	}
 	if earlyFailure.MatchString(intent.Message) {
 		memory.DefaultEntry = nil
@@ -177,10 +178,10 @@ func (n node) installFailed(intent statefile.Intent) steps.Outcome {
 	} else {
 		memory.DefaultEntry = entryOf(n.NodeUpgrade)
 		memory.DefaultEntry.Incomplete = true
-		v.Message += "; it may have changed the default boot entry, so even if you revert the commit, " + bootEntryHint(n.In, n.Machine)
+		v.Message = diag.Newf("%s%s", v.Message, diag.New("; it may have changed the default boot entry").With(bootEntryRemedies(n.In, n.Machine)...))
 		n.stop(v)
 	}
-	return steps.Done(intent.Message)
+	return steps.Done(diag.New(intent.Message))
 }
 
 // resolveLegacyUpgrade waits for the reboot, which follows even a failed install.
@@ -196,12 +197,12 @@ func resolveLegacyUpgrade(d *steps.Decision, intent statefile.Intent) steps.Outc
 
 func resolveReboot(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	if seen, _ := d.In.Observed(intent.Machine); seen.Mode == talos.ModeMaintenance {
-		return steps.Done("it is in maintenance mode")
+		return steps.Done(diag.New("it is in maintenance mode"))
 	}
 	if outcome := steps.ResolveReboot(d.In, intent); outcome.Result != steps.ResolveWait {
 		return outcome
 	}
-	return steps.Waiting("rebooting " + intent.Machine)
+	return steps.Waiting(diag.New("rebooting " + intent.Machine))
 }
 
 func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
@@ -210,7 +211,7 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		component = talos.Component(cmp.Or(intent.Facts[factComponent], c.Component))
 	}
 	switch seen, _ := d.In.Observed(intent.Machine); {
-	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && unsettled(intent.Machine, seen) == "":
+	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && unsettled(intent.Machine, seen) == diag.None:
 		memory := d.Next.Machines[intent.Machine]
 		memory.ConfigDigest = seen.Config.Active
 		memory.PersistentDigest = seen.Config.Active
@@ -219,19 +220,21 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		}
 		if c != nil && c.Failures > 0 {
 			c.Failures = 0
-			c.Stopped = ""
+			c.SetStopped(diag.None)
 			c.Since = d.In.Timestamp()
 		}
-		return steps.Done("its config has the image")
+		return steps.Done(diag.New("its config has the image"))
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		if c != nil && intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
 			c.Failures++
 			if c.Failures >= maxFailures {
-				c.Since, c.Stopped = d.In.Timestamp(), fmt.Sprintf("%s did not accept the %s image in %d attempts (%s); Ichor retries every %s; repair the machine, or revert the commit",
-					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), core.FormatDuration(d.In.Timing.ComeBack))
+				c.Since = d.In.Timestamp()
+				c.SetStopped(diag.Newf("%s did not accept the %s image in %d attempts (%s); Ichor retries every %s",
+					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), core.FormatDuration(d.In.Timing.ComeBack)).
+					With(remedy.Do("repair the machine"), remedy.Revert))
 			}
 		}
 		return steps.TimedOut("its config does not show the image")
 	}
-	return steps.Waiting(fmt.Sprintf("setting the %s image on %s", component, intent.Machine))
+	return steps.Waiting(diag.Newf("setting the %s image on %s", component, intent.Machine))
 }

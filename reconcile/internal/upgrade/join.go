@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -60,7 +61,8 @@ func CheckJoin(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 		}
 	}
 	wrong := func(format string, args ...any) core.Verdict {
-		return core.Verdictf("WrongVersion", "%s booted Talos %s, %s; boot it from a Talos %s image", name, booted, fmt.Sprintf(format, args...), target)
+		return core.Verdictf("WrongVersion", "%s booted Talos %s, %s", name, booted, fmt.Sprintf(format, args...)).
+			With(remedy.Do("boot it from a Talos %s image", target))
 	}
 	switch unsupported := unsupportedKubernetes(booted, seen.Config.Targets); {
 	case booted == "" || target == "" || minor(booted) == minor(target):
@@ -85,10 +87,10 @@ func TooOldForConfig(seen core.Seen) bool {
 	return seen.TalosVersion != "" && needs != talosrelease.Oldest && !talosrelease.AtLeast(seen.TalosVersion, needs)
 }
 
-// FirstConfigRemedy returns what to do about a refused first config. The booted version validates it.
-func FirstConfigRemedy(seen core.Seen) string {
+// FirstConfigRemedies are for a refused first config. The booted version validates it.
+func FirstConfigRemedies(seen core.Seen) []remedy.Remedy {
 	if target := seen.Config.Installer.Version; minor(seen.TalosVersion) != 0 && minor(seen.TalosVersion) < minor(target) {
-		return fmt.Sprintf("it booted Talos %s, so boot it from a Talos %s image, or correct the config in Git", seen.TalosVersion, target)
+		return []remedy.Remedy{remedy.Do("boot it from a Talos %s image instead of %s", target, seen.TalosVersion), remedy.Edit("correct the config in Git")}
 	}
-	return "correct it in Git"
+	return []remedy.Remedy{remedy.Edit("correct it in Git")}
 }

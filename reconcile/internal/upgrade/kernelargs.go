@@ -1,6 +1,8 @@
 package upgrade
 
 import (
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/talos"
 )
@@ -12,12 +14,14 @@ func lacksKernelArgs(seen core.Seen) bool {
 
 // KernelArgsConditions returns the message for extraKernelArgs that the running kernel lacks:
 // pending if an upgrade applies them, and ignored if nothing does.
-func KernelArgsConditions(seen core.Seen) (pending, ignored string) {
+func KernelArgsConditions(seen core.Seen) (pending, ignored diag.Message) {
 	switch {
 	case lacksKernelArgs(seen):
-		return "the kernel lacks some of machine.install.extraKernelArgs; they take effect at the next upgrade ('ichor node upgrade MACHINE')", ""
+		return diag.New("the kernel lacks some of machine.install.extraKernelArgs; they take effect at the next upgrade").
+			With(remedy.Run("ichor node upgrade MACHINE")), diag.None
 	case seen.Installation.SDBoot == talos.Yes && len(seen.ExtraKernelArgs()) > 0 && seen.HasKernelArgs() != talos.Yes:
-		return "", "machine.install.extraKernelArgs has no effect with systemd-boot; remove it, and set customization.extraKernelArgs in spec.install.schematic or in your own image"
+		return diag.None, diag.New("machine.install.extraKernelArgs has no effect with systemd-boot").
+			With(remedy.Edit("remove it, and set customization.extraKernelArgs in spec.install.schematic or in your own image"))
 	}
-	return "", ""
+	return diag.None, diag.None
 }

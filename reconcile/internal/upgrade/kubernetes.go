@@ -3,6 +3,8 @@ package upgrade
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -27,11 +29,14 @@ func kubernetesObjection(d *steps.Decision, queue []change) core.Verdict {
 		from, to := talos.ReleaseOf(seen.Config.Images.Of(c.component)), talos.ReleaseOf(c.image)
 		switch {
 		case c.component != talos.Kubelet && c.component != talos.Proxy && minor(to) > minor(from)+1:
-			return core.Verdictf("VersionGap", "%s on %s is at %s and Git declares %s; set kubernetesVersion to a v1.%d release first", c.component, c.machine, from, to, minor(from)+1)
+			return core.Verdictf("VersionGap", "%s on %s is at %s and Git declares %s", c.component, c.machine, from, to).
+				With(remedy.Edit("set kubernetesVersion to a v1.%d release first", minor(from)+1))
 		case seen.TalosVersion != "" && !talosrelease.AtLeast(seen.TalosVersion, talosrelease.Oldest):
-			return core.Verdictf("UpgradeRefused", "%s runs Talos %s, and Ichor upgrades only from %s on; use 'talosctl upgrade-k8s'", c.machine, seen.TalosVersion, talosrelease.Oldest)
+			return core.Verdictf("UpgradeRefused", "%s runs Talos %s, and Ichor upgrades only from %s on", c.machine, seen.TalosVersion, talosrelease.Oldest).
+				With(remedy.Run("talosctl upgrade-k8s"))
 		case seen.TalosVersion != "" && talosrelease.CheckKubernetes(seen.TalosVersion, to) != nil:
-			return core.Verdictf("VersionGap", "%s runs Talos %s, which does not support Kubernetes %s; upgrade Talos first", c.machine, seen.TalosVersion, to)
+			return core.Verdictf("VersionGap", "%s runs Talos %s, which does not support Kubernetes %s", c.machine, seen.TalosVersion, to).
+				With(remedy.Edit("upgrade Talos first"))
 		}
 	}
 	return skewObjection(d, queue[0])
@@ -49,7 +54,7 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 	if v := kubernetesObjection(d, queue); !v.None() {
 		return steps.Result{Verdict: v}
 	}
-	if admit.Postponement(d, admit.Kubernetes) != "" {
+	if admit.Postponement(d, admit.Kubernetes) != diag.None {
 		admit.NoteWait(d, admit.Request{Step: admit.Kubernetes, Machine: queue[0].machine})
 		return steps.Result{}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -46,7 +47,7 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	if len(d.Wanted) == 0 || mixedVersions(d) || d.Next.Upgrade != nil && d.Next.Revision.Refused != nil {
 		return steps.Result{}
 	}
-	request := admit.Request{Step: admit.Manifests, Obstacle: manifestsUnsettled(d, checkOnly || policy == schema.ManifestsAll)}
+	request := admit.Request{Step: admit.Manifests, Obstacle: diag.New(manifestsUnsettled(d, checkOnly || policy == schema.ManifestsAll))}
 	if checkOnly {
 		request.Step = admit.ManifestCheck
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
@@ -84,10 +85,10 @@ func (n node) overdue(limit time.Duration) bool {
 	return n.after(limit) && !n.In.Stabilizing(n.Machine)
 }
 
-// queued returns why the upgrade must not plan a call, or "". An operation already has its turn.
-func (n node) queued() string {
+// queued returns why the upgrade must not plan a call, or diag.None. An operation already has its turn.
+func (n node) queued() diag.Message {
 	if n.signed != nil {
-		return ""
+		return diag.None
 	}
 	return n.Queued(activity.Upgrade)
 }
@@ -104,7 +105,7 @@ func (n node) disrupt(from steps.Stage) steps.Step {
 	x := steps.Disruption{
 		Machine: n.Machine, Owner: cordonOwner, Record: &n.Evacuation, Boot: n.BootID, Drain: steps.DrainIfPossible(m, n.seen()),
 		Gates: steps.GateRequest{Operation: n.Operation, Skip: n.signed != nil && n.signed.SkipGates, SkipDrain: n.signed != nil && n.signed.SkipDrain},
-		Check: func() (string, string) { return askTalos(n.Decision, admit.Install, m, n.signed).Split() }, Queued: n.queued(),
+		Check: func() (diag.Message, diag.Message) { return askTalos(n.Decision, admit.Install, m, n.signed).Split() }, Queued: n.queued(),
 		Admit: admit.WhileDrained(n.Decision, admit.Request{Step: admit.DrainedForTalos, Machine: n.Machine, Signed: n.signed, Exceptions: n.exceptions()}),
 	}
 	if n.signed != nil && n.signed.SkipDrain {
@@ -156,12 +157,12 @@ func (n node) prepare() steps.Result {
 		return n.end() // The cause may need the lock.
 	case checking && !n.overdue(n.In.Cluster.Object.Spec.Rollout.Drain.Limit()):
 		return working("waiting: %s", why)
-	case checking, step.Stuck != "":
+	case checking, step.Stuck != diag.None:
 		n.Phase = core.UpgradeDrain
 		return n.stopDrain(why)
 	case step.Stage != steps.StageCall:
 		if k := n.In.Kubernetes; step.Act != nil && k != nil && k.LastDrain(step.Act.Drain) != nil {
-			step.Wait = k.LastDrain(step.Act.Drain).Sentence()
+			step.Wait = diag.New(k.LastDrain(step.Act.Drain).Sentence())
 		}
 		return stepResult(step, "draining "+n.Machine)
 	case n.Phase != core.UpgradeInstall:
@@ -173,7 +174,7 @@ func (n node) prepare() steps.Result {
 // prepareReboot returns the zero Result once an installed machine may reboot. One that must wait
 // for long is uncordoned meanwhile, and drained again.
 func (n node) prepareReboot() steps.Result {
-	if why := n.secondDrainWaits(); why != "" {
+	if why := n.secondDrainWaits(); why != diag.None {
 		r := working("waiting to reboot %s %s", n.Machine, why)
 		r.Active = false
 		return r
@@ -190,43 +191,44 @@ func (n node) prepareReboot() steps.Result {
 			n.releaseCordon()
 		}
 		return r
-	case step.Stuck != "":
+	case step.Stuck != diag.None:
 		return n.stopDrain(why)
 	}
 	return stepResult(step, "draining "+n.Machine)
 }
 
-// secondDrainWaits returns until when an installed machine that was uncordoned is left alone, or "".
+// secondDrainWaits returns until when an installed machine that was uncordoned is left alone, or diag.None.
 // Such machines go one at a time, because the limits of their wave were checked long ago.
-func (n node) secondDrainWaits() string {
+func (n node) secondDrainWaits() diag.Message {
 	if n.signed == nil && slices.Contains(n.SkipsDrain, n.Machine) {
-		return "after the operation that skips its drain"
+		return diag.New("after the operation that skips its drain")
 	}
 	if n.Evacuation != nil || n.signed != nil {
-		return ""
+		return diag.None
 	}
-	if preposition, what := n.In.CalendarWait(n.Next); what != "" {
-		return preposition + " " + what
+	if preposition, what := n.In.CalendarWait(n.Next); what != diag.None {
+		return diag.Newf("%s %s", preposition, what)
 	}
 	for _, mate := range core.Upgrades(n.Next) {
 		if mate.Node != nil && mate.Node.Stopped == "" && mate.Node.Evacuation != nil {
-			return "after " + mate.Node.Machine
+			return diag.New("after " + mate.Node.Machine)
 		}
 	}
-	return ""
+	return diag.None
 }
 
-func (n node) stopDrain(why string) steps.Result {
+func (n node) stopDrain(why diag.Message) steps.Result {
 	n.Failures++
 	n.DrainSettings = steps.DrainSettings(n.In)
-	return n.stop(core.Verdictf(reasonDrainFailed, "%s (attempt %d of %d); %s", why, n.Failures, maxFailures, steps.FailedDrainHint(n.In, schema.ActionUpgrade, n.Machine)))
+	return n.stop(core.Verdictf(reasonDrainFailed, "%s (attempt %d of %d)", why, n.Failures, maxFailures).
+		With(steps.FailedDrainRemedies(n.In, core.Upgrade(n.Machine), n.Machine)...))
 }
 
 func stepResult(step steps.Step, doing string) steps.Result {
 	r := working("%s", doing)
 	r.Action = step.Act
-	if step.Wait != "" {
-		r.Message += " (" + step.Wait + ")"
+	if step.Wait != diag.None {
+		r.Message = diag.Newf("%s (%s)", r.Message, step.Wait)
 	}
 	return r
 }
@@ -238,7 +240,7 @@ func (n node) finish() steps.Result {
 		if step := n.disrupt(steps.StageUncordon); !step.Done() {
 			return stepResult(step, "uncordoning "+n.Machine)
 		}
-		if image := seen.Config.Images.Installer; image != "" && image != n.Image && !n.retargeted() && unsettled(n.Machine, seen) == "" {
+		if image := seen.Config.Images.Installer; image != "" && image != n.Image && !n.retargeted() && unsettled(n.Machine, seen) == diag.None {
 			return sending(n.queued(), withConfig(n.call(core.ActSetImage, "updating install.image on %s", n.Machine), seen))
 		}
 	}

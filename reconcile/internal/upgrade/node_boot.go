@@ -2,8 +2,9 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -61,7 +62,7 @@ func (n node) reboot() steps.Result {
 		if !expired || !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
 			r := working("waiting for the installer on %s, whose result was lost", n.Machine)
 			if _, responds := n.In.Observed(n.Machine); !responds && n.after(n.In.Timing.Patience) {
-				r.Message += "; it is unreachable; " + core.RemoveGoneHint(n.Machine)
+				r.Message = diag.Newf("%s%s", r.Message, diag.New("; it is unreachable").With(core.RemoveGone(n.Machine)))
 			}
 			r.Active = !expired || !n.after(core.InstallTimeout(n.In.Timing)+n.In.Timing.ComeBack)
 			return r
@@ -149,21 +150,21 @@ func (n node) verify() steps.Result {
 	returned := step.Stage > steps.StageReturn
 	switch n.bootResult() {
 	case inMaintenance:
-		return n.stop(core.Verdictf(reasonNeedsApproval, "%s came back from its upgrade in maintenance mode; check its console and boot media, then %s", n.Machine,
-			steps.ReapproveRemedy(n.In.Cluster.Name(), n.Machine)))
+		return n.stop(core.Verdictf(reasonNeedsApproval, "%s came back from its upgrade in maintenance mode", n.Machine).
+			With(remedy.Do("check its console and boot media").Then(steps.Approve(n.Machine))))
 	case newImage:
 		if returned {
 			return n.acceptBoot()
 		}
 	case previousImage:
 		if core.Booting(n.In, n.Next, n.Machine) { // A stopped upgrade no longer explains its downtime.
-			return waiting(n.Machine + " is booting its previous installation")
+			return waiting(diag.New(n.Machine + " is booting its previous installation"))
 		}
 		return n.stopRolledBack()
 	case notInstalled:
 		if n.Installs >= maxInstalls {
-			return n.stopForRetry(core.Verdictf("UpgradeStopped", "the results of %d installs on %s were lost, and it cannot report which custom image it runs; "+
-				"make sure that the agent runs on another machine", n.Installs, n.Machine))
+			return n.stopForRetry(core.Verdictf("UpgradeStopped", "the results of %d installs on %s were lost, and it cannot report which custom image it runs",
+				n.Installs, n.Machine).With(remedy.Do("make sure that the agent runs on another machine")))
 		}
 		repairs := n.signed != nil && core.NeedsRepair(n.In, n.Next, n.Machine)
 		if returned || repairs {
@@ -177,9 +178,9 @@ func (n node) verify() steps.Result {
 func (n node) acceptBoot() steps.Result {
 	why := deviation(n.Decision, n.Machine)
 	switch why {
-	case "":
+	case diag.None:
 		return n.resumeAt(core.UpgradeUncordon)
-	case n.Stopped:
+	case n.Diagnose():
 		return n.failure()
 	}
 	return n.stop(core.Verdict{Reason: "UpgradeStopped", Message: why})
@@ -191,14 +192,16 @@ func (n node) awaitHealth(step steps.Step) steps.Result {
 	switch {
 	case n.configFailed():
 		n.rollBackConfig()
-		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready with its new image and config (%s), so %s; if it stays unhealthy, %s",
-			n.Machine, step.Wait, n.rollbackNote(), goBack(n.Machine)))
+		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready with its new image and config (%s), so %s", n.Machine, step.Wait, n.rollbackNote()).
+			With(goBack(n.Machine).When("if it stays unhealthy")))
 	case late && n.arrived():
-		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s); %s%s", n.Machine, n.In.Timing.Return, step.Wait, goBack(n.Machine), n.configNote()))
+		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s)%s", n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).
+			With(goBack(n.Machine), core.Inspect(n.In, n.Machine).When("to find out why it fails")))
 	case late:
-		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s); check its console%s", n.Machine, n.In.Timing.Return, step.Wait, n.configNote()))
+		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s)%s",
+			n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).With(remedy.Do("check its console")))
 	case n.signed == nil && n.bootNeedsConfig():
-		return waiting(fmt.Sprintf("%s first gets the config in Git, which may repair it (%s)", n.Machine, step.Wait))
+		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", n.Machine, step.Wait))
 	}
-	return stepResult(steps.Step{Progress: steps.Progress{Wait: step.Wait + steps.WaitNote(n.In, n.Machine, n.Since)}}, "waiting for "+n.Machine)
+	return stepResult(steps.Step{Progress: steps.Progress{Wait: diag.Newf("%s%s", step.Wait, steps.WaitNote(n.In, n.Machine, n.Since))}}, "waiting for "+n.Machine)
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -88,7 +90,7 @@ func (n node) watchEarlyBoot() steps.Result {
 // configOutdated reports whether the install would now boot another config than when its upgrade started.
 func (n node) configOutdated() bool {
 	digest, objection := configToStage(n.Decision, n.In.Cluster.Machine(n.Machine), n.signed != nil)
-	return digest != n.Config || objection != ""
+	return digest != n.Config || objection != diag.None
 }
 
 func resolveStage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
@@ -98,21 +100,21 @@ func resolveStage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		memory := d.Next.Machines[n.Machine]
 		memory.ConfigDigest = view.Active
 		memory.PersistentDigest = intent.Digest
-		return steps.Done("the config is staged for the next boot")
+		return steps.Done(diag.New("the config is staged for the next boot"))
 	case steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Call):
 		if intent.Outcome != "" { // Without one, the agent died and the machine is not at fault.
 			n.stageFailed(cmp.Or(intent.Message, "no response"))
 		}
 		return steps.TimedOut("the machine does not show the config")
 	}
-	return steps.Waiting("staging the new config on " + n.Machine)
+	return steps.Waiting(diag.New("staging the new config on " + n.Machine))
 }
 
 func (n node) stageFailed(why string) {
 	n.Failures++
 	if n.Failures >= maxFailures && n.Phase != core.UpgradeInstalled {
-		n.stop(core.Verdictf(reasonInstallFailed, "%s did not store the config for its new image (%s), so nothing was installed; "+
-			"correct the config, or commit the image without it first", n.Machine, why))
+		n.stop(core.Verdictf(reasonInstallFailed, "%s did not store the config for its new image (%s), so nothing was installed", n.Machine, why).
+			With(remedy.Edit("correct the config, or commit the image without it first")))
 	}
 }
 
@@ -142,17 +144,19 @@ func (n node) rollBackConfig() {
 	})
 }
 
-func (n node) rollbackNote() string {
+func (n node) rollbackNote() diag.Message {
 	if n.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
-		return fmt.Sprintf("Ichor stages the previous config; unless the machine has booted that, run 'ichor node reboot %s'", n.Machine)
+		return diag.New("Ichor stages the previous config").
+			With(remedy.Run("ichor node reboot %s", n.Machine).When("unless the machine has booted that"))
 	}
-	return "Ichor rolls the config back"
+	return diag.New("Ichor rolls the config back")
 }
 
 // configNote returns a message suffix for a machine that fails after it booted a new config too.
-func (n node) configNote() string {
+func (n node) configNote() diag.Message {
 	if n.Config == "" {
-		return ""
+		return diag.None
 	}
-	return "; it also booted a new config, so a commit that corrects the config may be enough, and the previous image in its boot menu keeps that config"
+	return diag.New("; it also booted a new config, and the previous image in its boot menu keeps that config").
+		With(remedy.Edit("correct the config, which may be enough"))
 }

@@ -2,8 +2,9 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -12,30 +13,30 @@ import (
 // stop ends the rollout at this machine.
 func (n node) stop(v core.Verdict) steps.Result {
 	n.Reason = v.Reason
-	n.Stopped = v.Message
+	n.SetStopped(v.Message)
 	n.Since = n.In.Timestamp()
 	return steps.Result{Verdict: v}
 }
 
 func (n node) stopForRetry(v core.Verdict) steps.Result {
-	v.Message += fmt.Sprintf("; revert or correct the commit, or retry with 'ichor node upgrade %s'", n.Machine)
-	return n.stop(v)
+	return n.stop(v.With(remedy.Revert, remedy.Correct, core.Upgrade(n.Machine).As("retry")))
 }
 
 func (n node) stopRolledBack() steps.Result {
 	memory := n.Next.Machines[n.Machine]
 	memory.DefaultEntry = cmp.Or(memory.DefaultEntry, entryOf(n.NodeUpgrade))
-	cause := "detach any boot media"
+	doubt := ""
 	if !n.Confirmed {
-		cause = "no result of the install was seen, so it may never have started; otherwise " + cause
+		doubt = "; no result of the install was seen, so it may never have started"
 	}
-	return n.stop(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s; %s; "+
-		"even if you revert the commit, %s", n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), cause, bootEntryHint(n.In, n.Machine)))
+	return n.stop(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s%s",
+		n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), doubt).With(remedy.Do("detach any boot media")).
+		With(bootEntryRemedies(n.In, n.Machine)...))
 }
 
 // goBack is the remedy for a machine that runs a broken installation.
-func goBack(machine string) string {
-	return fmt.Sprintf("repair it, or revert the commit and run 'ichor node upgrade %s --allow-downgrade'", machine)
+func goBack(machine string) remedy.Remedy {
+	return remedy.Revert.Then(remedy.Run("ichor node upgrade %s --allow-downgrade", machine))
 }
 
 // giveUp ends a stopped upgrade whose target has changed. The machine may run the failed image.
@@ -101,12 +102,12 @@ func (n node) stayStopped() steps.Result {
 
 func (n node) resumeAt(step string) steps.Result {
 	n.Reason = ""
-	n.Stopped = ""
+	n.SetStopped(diag.None)
 	return n.enter(step)
 }
 
 func (n node) failure() steps.Result {
-	return steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Stopped}}
+	return steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Diagnose()}}
 }
 
 func (n node) healthy() bool { return core.Unhealthy(n.In, n.Next, n.Machine) == "" }

@@ -1,8 +1,7 @@
 package upgrade
 
 import (
-	"fmt"
-
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 )
@@ -14,7 +13,7 @@ func failUnlessChanging(d *steps.Decision, failure core.Verdict) steps.Result {
 		name := m.Metadata.Name
 		seen, _ := d.In.Observed(name)
 		if c := seen.Config; d.Eligible(name) && c.Active != "" && c.Wanted != "" && c.Active != c.Wanted {
-			r := waiting(fmt.Sprintf("%s does not have the config in Git yet; until then, %s", name, failure.Message))
+			r := waiting(diag.Newf("%s does not have the config in Git yet; until then, %s", name, failure.Message))
 			r.NeedsConfig = true
 			return r
 		}

@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
@@ -20,9 +23,9 @@ const pullAhead = 8
 // only if that takes long.
 func awaitGates(d *steps.Decision, name string, request steps.GateRequest) steps.Result {
 	switch p := steps.AwaitGates(d, name, cordonOwner, request); {
-	case p.Stuck != "":
+	case p.Stuck != diag.None:
 		return steps.Result{Verdict: core.Verdict{Reason: "GateBlocked", Message: p.Stuck}}
-	case p.Wait != "":
+	case p.Wait != diag.None:
 		r := waiting(p.Wait)
 		r.AtGates = true
 		r.Active = !steps.GatesDelayed(d)
@@ -34,22 +37,23 @@ func awaitGates(d *steps.Decision, name string, request steps.GateRequest) steps
 // awaitHandover returns the zero Result once the controller manager of a machine may change.
 func awaitHandover(d *steps.Decision, name string, pending func(other string) bool) steps.Result {
 	switch p := handover.Await(d, name, pending); {
-	case p.Stuck != "":
+	case p.Stuck != diag.None:
 		return steps.Result{Verdict: core.Verdict{Reason: handover.ReasonUnproved, Message: p.Stuck}}
 	case p.Act != nil:
 		return sending(d.Queued(activity.Upgrade), p.Act)
-	case p.Wait != "":
+	case p.Wait != diag.None:
 		return working("waiting: %s", p.Wait)
 	}
 	return steps.Result{}
 }
 
 // unsettled returns a message if the machine would boot with a config other than its active one.
-func unsettled(name string, seen core.Seen) string {
+func unsettled(name string, seen core.Seen) diag.Message {
 	if steps.HasStaged(seen) {
-		return fmt.Sprintf("a config is staged or being tried on %s; if it is staged, run 'ichor node reboot %s' first", name, name)
+		return diag.Newf("a config is staged or being tried on %s", name).
+			With(remedy.Run("ichor node reboot %s", name).When("if it is staged"))
 	}
-	return ""
+	return diag.None
 }
 
 // action returns a call to the observed boot of a machine.
@@ -131,7 +135,8 @@ func awaitPull(d *steps.Decision, job *core.Action) (string, steps.Result) {
 	case result.Done:
 		return result.Output, steps.Result{}
 	case result.Failure != "":
-		return "", steps.Resultf("ImagePullFailed", "%s cannot pull %s: %s; check the version and the registry", job.Machine, job.Image, result.Failure)
+		return "", steps.Resultf("ImagePullFailed", "%s cannot pull %s: %s", job.Machine, job.Image, withoutImage(result.Failure, job.Image)).
+			With(remedy.Revert.When("if the version is wrong"), remedy.Do("check the registry"))
 	}
 	return "", working("pulling %s on %s", job.Image, job.Machine)
 }
@@ -145,15 +150,21 @@ func snapshot(d *steps.Decision, occasion string) steps.Result {
 		return steps.Result{}
 	}
 	switch p := steps.AwaitSnapshot(d, b.Metadata.Name, key); {
-	case p.Stuck != "":
-		remedy := "repair the backup, or suspend it"
+	case p.Stuck != diag.None:
+		repair := remedy.Do("repair the backup, or suspend it")
 		if slices.ContainsFunc(slices.Collect(maps.Values(d.In.Seen)), entersUntested) {
-			remedy = "repair the backup"
+			repair = remedy.Do("repair the backup")
 		}
-		return steps.Result{Verdict: core.Verdictf("SnapshotFailed", "backup %s cannot take the snapshot before the upgrade: %s; %s", b.Metadata.Name, p.Stuck, remedy)}
-	case p.Wait != "":
+		return steps.Result{Verdict: core.Verdictf("SnapshotFailed", "backup %s cannot take the snapshot before the upgrade: %s", b.Metadata.Name, p.Stuck).
+			With(repair)}
+	case p.Wait != diag.None:
 		return working("%s", p.Wait)
 	}
 	u.Snapshot = key
 	return steps.Result{}
+}
+
+// withoutImage shortens an error of containerd, which repeats the image at each level.
+func withoutImage(failure, image string) string {
+	return strings.NewReplacer(` "`+image+`"`, "", ": "+image, "", " "+image, "").Replace(failure)
 }

@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -27,11 +29,11 @@ func trackPromotion(d *steps.Decision) {
 	}
 	for _, m := range talosQueue(d) {
 		seen, _ := d.In.Observed(m.Metadata.Name)
-		if p.KubernetesWait != "" && compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != "" {
+		if p.KubernetesWait != diag.None && compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != "" {
 			p.TalosWait = p.KubernetesWait
 			p.KubernetesFirst = true
 		}
-		if p.TalosWait == "" {
+		if p.TalosWait == diag.None {
 			p.TalosWait = talosSoakWait(d, m.Metadata.Name)
 		}
 	}
@@ -48,16 +50,16 @@ func kubernetesTarget(d *steps.Decision) string {
 }
 
 // talosSoakWait is soakWait for one machine. Only a newer version waits, not a schematic or a downgrade.
-func talosSoakWait(d *steps.Decision, name string) string {
+func talosSoakWait(d *steps.Decision, name string) diag.Message {
 	if seen, _ := d.In.Observed(name); compared(seen) && semver.Compare(seen.Config.Installer.Version, seen.TalosVersion) > 0 {
 		return soakWait(d, stageTalos, seen.Config.Installer.Version, name)
 	}
-	return ""
+	return diag.None
 }
 
-// soakWait returns why a version must wait, and the override for a machine, or "". A version that
+// soakWait returns why a version must wait, and the override for a machine, or diag.None. A version that
 // all control planes run never waits, so the other machines can always catch up.
-func soakWait(d *steps.Decision, stage, version, machine string) string {
+func soakWait(d *steps.Decision, stage, version, machine string) diag.Message {
 	upstream, after := d.In.Promotion().Upstream, d.In.Cluster.Object.Spec.Rollout.After
 	older := func(name string) bool {
 		runs := d.Next.Machines[name].TalosVersion
@@ -67,14 +69,15 @@ func soakWait(d *steps.Decision, stage, version, machine string) string {
 		return runs != "" && semver.Compare(runs, version) < 0
 	}
 	if upstream == nil || !slices.ContainsFunc(d.Wanted, older) || skipped(d.Next.Upgrade, stage, version) {
-		return ""
+		return diag.None
 	}
 	why := cmp.Or(declaresLower(upstream.Object, d.In.Cluster.Object, stage), upstream.Problem, unproven(d.In, upstream.Soaks, stage, version))
 	if why == "" {
-		return ""
+		return diag.None
 	}
-	return fmt.Sprintf("%s %s waits until %s has run it for %s (%s); to skip the wait, run 'ichor node upgrade %s --skip-gates'",
-		stage, version, after.Cluster, core.FormatDuration(time.Duration(after.Soak)), why, machine)
+	return diag.Newf("%s %s waits until %s has run it for %s (%s)",
+		stage, version, after.Cluster, core.FormatDuration(time.Duration(after.Soak)), why).
+		With(remedy.Run("ichor node upgrade %s --skip-gates", machine).When("to skip the wait"))
 }
 
 // declared returns the version of a stage in a cluster's document.

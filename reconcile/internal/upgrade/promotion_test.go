@@ -51,7 +51,7 @@ func TestSoakWait(t *testing.T) {
 					Machines: map[string]*statefile.MachineState{"a": {TalosVersion: c.controlPlanes[0]}, "b": {TalosVersion: c.controlPlanes[1]}}}}
 			d.In.Promotion().Upstream = &core.Upstream{Soaks: &statefile.Soaks{ObservedAt: now.Add(-c.age), Healthy: !c.unhealthy,
 				Talos: statefile.Soak{Version: c.staging, Mixed: c.mixed, Millis: map[string]int64{"v1.13.10": c.soaked.Milliseconds()}}}}
-			got := soakWait(d, stageTalos, "v1.13.10", "a")
+			got := soakWait(d, stageTalos, "v1.13.10", "a").String()
 			require.Equal(t, c.want == "", got == "", got)
 			require.Contains(t, got, c.want)
 		})
@@ -68,11 +68,11 @@ func TestSoakWait_GitAndFailuresComeFirst(t *testing.T) {
 	d.In.Promotion().Upstream = upstream
 
 	staging.Spec.TalosVersion = "v1.13.9"
-	require.Contains(t, soakWait(d, stageTalos, "v1.13.10", "a"), "it declares only v1.13.9")
+	require.Contains(t, soakWait(d, stageTalos, "v1.13.10", "a").String(), "it declares only v1.13.9")
 	staging.Spec.TalosVersion = "v1.13.10"
-	require.Empty(t, soakWait(d, stageTalos, "v1.13.10", "a"))
+	require.Empty(t, soakWait(d, stageTalos, "v1.13.10", "a").String())
 	upstream.Problem = "its commit has failed"
-	require.Contains(t, soakWait(d, stageTalos, "v1.13.10", "a"), upstream.Problem)
+	require.Contains(t, soakWait(d, stageTalos, "v1.13.10", "a").String(), upstream.Problem)
 }
 
 func TestCredit(t *testing.T) {

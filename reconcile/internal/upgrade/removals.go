@@ -9,8 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/kuberelease"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -35,10 +37,10 @@ func checkRemovals(d *steps.Decision, next change) steps.Result {
 			names = append(names, name)
 		}
 	}
-	failed := func(why string) steps.Result {
+	failed := func(why diag.Message) steps.Result {
 		return failUnlessChanging(d, core.Verdictf("UpgradeCheckFailed", "cannot move to Kubernetes %s: %s", to, why))
 	}
-	if why := removedSettings(d.In, names, to); why != "" {
+	if why := removedSettings(d.In, names, to); why != diag.None {
 		return failed(why)
 	}
 	if next.component != talos.APIServer || acceptsUntested(d.In, to) {
@@ -50,7 +52,7 @@ func checkRemovals(d *steps.Decision, next change) steps.Result {
 	case result.Done:
 		return steps.Result{}
 	case result.Failure != "":
-		return failed(result.Failure)
+		return failed(diag.New(result.Failure))
 	}
 	return working("checking for APIs, flags and feature gates that %s removes", to)
 }
@@ -62,10 +64,11 @@ func acceptsUntested(in *core.Input, version string) bool {
 }
 
 // removedSettings returns why the active configs of the machines do not work with a Kubernetes
-// version, or "". Validation checks only Git, which may be ahead of the machines.
-func removedSettings(in *core.Input, names []string, to string) string {
+// version, or diag.None. Validation checks only Git, which may be ahead of the machines.
+func removedSettings(in *core.Input, names []string, to string) diag.Message {
 	if !kuberelease.Known(to) && !acceptsUntested(in, to) {
-		return "this Ichor does not know which flags and feature gates it removes; use a newer Ichor, or 'talosctl upgrade-k8s'"
+		return diag.New("this Ichor does not know which flags and feature gates it removes").
+			With(remedy.Do("use a newer Ichor"), remedy.Run("talosctl upgrade-k8s"))
 	}
 	machines := map[string][]string{}
 	for _, name := range names {
@@ -84,13 +87,13 @@ func removedSettings(in *core.Input, names []string, to string) string {
 		}
 	}
 	if len(machines) == 0 {
-		return ""
+		return diag.None
 	}
 	var parts []string
 	for _, setting := range slices.Sorted(maps.Keys(machines)) {
 		parts = append(parts, fmt.Sprintf("the %s (%s)", setting, plural.List(machines[setting], 3)))
 	}
-	return fmt.Sprintf("it removes %s; delete them from the patches", strings.Join(parts, ", "))
+	return diag.Newf("it removes %s", strings.Join(parts, ", ")).With(remedy.Edit("delete them from the patches"))
 }
 
 // clusterJob returns a job that reads one or more machines. Its result is valid only for the

@@ -2,8 +2,9 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -143,21 +144,22 @@ func restart(d *steps.Decision) *statefile.Upgrade {
 
 // Conditions returns the messages of a machine's UpgradePending and Ahead conditions. They do not
 // name the machine, so that the status can group them.
-func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer string) {
+func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer diag.Message) {
 	if isAhead(seen) || hasComponent(seen, ahead) {
-		newer = fmt.Sprintf("the machine runs a newer version than Git declares (%s); Ichor does not downgrade on its own, so raise the version in Git",
-			seen.Config.Upgrade)
+		newer = diag.Newf("the machine runs a newer version than Git declares (%s); Ichor does not downgrade on its own", seen.Config.Upgrade).
+			With(remedy.Edit("raise the version in Git"))
 		if isAhead(seen) {
-			newer += ", or run 'ichor node upgrade MACHINE --allow-downgrade'"
+			newer = newer.With(remedy.Run("ichor node upgrade MACHINE --allow-downgrade"))
 		}
 	}
 	if installed := installedMessage(d, name); installed != "" {
-		return installed, newer
+		return diag.New(installed), newer
 	}
 	install := NeedsInstall(seen, d.Next.Machines[name].Upgrade)
 	if !install && !hasComponent(seen, behind) && !holdsImage(d.Next.Machines[name]) {
-		if newer == "" && seen.Config.Upgrade != "" {
-			pending = fmt.Sprintf("an image differs from Git (%s), and Ichor cannot tell which is newer; change it with talosctl, or revert the commit", seen.Config.Upgrade)
+		if newer == diag.None && seen.Config.Upgrade != "" {
+			pending = diag.Newf("an image differs from Git (%s), and Ichor cannot tell which is newer", seen.Config.Upgrade).
+				With(remedy.Do("change it with talosctl"), remedy.Revert)
 		}
 		return pending, newer
 	}
@@ -165,12 +167,13 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 	if install {
 		step = admit.Talos
 	}
-	next := cmp.Or(admit.Postponement(d, step), "it is queued")
+	next := cmp.Or(admit.Postponement(d, step), diag.New("it is queued"))
 	switch f := core.FlightOf(d.Next, name); {
 	case f.Node != nil || f.Component != nil:
-		next = "it has started"
+		next = diag.New("it has started")
 	case NeedsRequest(d, name):
-		next = "no new commit requested it, so it starts with the next version change or with 'ichor node adopt MACHINE'"
+		next = diag.New("no new commit requested it, so it starts with the next version change").
+			With(remedy.Run("ichor node adopt MACHINE").When("to start it now"))
 	}
-	return fmt.Sprintf("an upgrade is needed (%s); %s", cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image), next), newer
+	return diag.Newf("an upgrade is needed (%s); %s", cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image), next), newer
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -13,41 +15,43 @@ import (
 )
 
 // CheckSigned returns why a signed upgrade cannot start.
-func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) (refuse, wait string) {
+func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) (refuse, wait diag.Message) {
 	v := askTalos(d, admit.SignedTalos, m, spec)
 	if v.Outcome == admit.Stop && v.Reason.OfWorkloads() {
-		v.Message += "; to upgrade another machine anyway, sign with --skip-gates"
+		v = v.With(remedy.Run("ichor node upgrade %s --skip-gates", m.Metadata.Name).When("to upgrade another machine anyway"))
 	}
 	if v.Outcome == admit.Stop || v.Reason == admit.UpgradeInFlight {
 		return v.Split()
 	}
-	if why := signedObjection(d, m, spec); why != "" {
-		return why, ""
+	if why := signedObjection(d, m, spec); why != diag.None {
+		return why, diag.None
 	}
 	return v.Split()
 }
 
-// signedObjection returns why an operation's image must not be installed on its machine, or "".
-func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) string {
+// signedObjection returns why an operation's image must not be installed on its machine, or diag.None.
+func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOperation) diag.Message {
 	name := m.Metadata.Name
 	seen, _ := d.In.Observed(name)
 	if spec.Image != seen.Config.Installer.Image {
-		return fmt.Sprintf("the operation names %s, and Git declares %s for %s; sign a new one, and if a patch sets the image, move it to spec.install.image",
-			spec.Image, seen.Config.Installer.Image, name)
+		return diag.Newf("the operation names %s, and Git declares %s for %s", spec.Image, seen.Config.Installer.Image, name).
+			With(remedy.Cancel.Then(remedy.Do("sign a new one, and if a patch sets the image, move it to spec.install.image")))
 	}
 	started := hasStarted(d.Next, name, spec)
 	own := node{Decision: d, NodeUpgrade: core.FlightOf(d.Next, name).Node}
 	if started && own.arrived() && !core.RunsReady(seen) {
-		return fmt.Sprintf("%s already runs %s, and installing it again would overwrite the last working version; %s", name, spec.Image, goBack(name))
+		return diag.Newf("%s already runs %s, and installing it again would overwrite the last working version", name, spec.Image).
+			With(remedy.Do("repair it"), goBack(name))
 	}
 	if isAhead(seen) && !spec.AllowDowngrade {
-		return fmt.Sprintf("%s runs the newer Talos %s; to downgrade it, sign with --allow-downgrade", name, seen.TalosVersion)
+		return diag.Newf("%s runs the newer Talos %s", name, seen.TalosVersion).
+			With(remedy.Run("ichor node upgrade %s --allow-downgrade", name).When("to downgrade it"))
 	}
 	if !started {
-		if _, why := configToStage(d, m, true); why != "" {
-			return "its new image boots with the config in Git, but " + why
+		if _, why := configToStage(d, m, true); why != diag.None {
+			return diag.Newf("its new image boots with the config in Git, but %s", why)
 		}
-		if why := talosSoakWait(d, name); why != "" && !spec.SkipGates {
+		if why := talosSoakWait(d, name); why != diag.None && !spec.SkipGates {
 			return why
 		}
 	}
@@ -69,7 +73,7 @@ func AdvanceSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Oper
 	n := node{Decision: d, NodeUpgrade: drivenBy(d.Next, op.Digest), signed: spec}
 	r := n.advance()
 	if r.None() && n.Phase != core.UpgradeUncordon {
-		return waiting(cmp.Or(cmp.Or(CheckSigned(d, m, spec)), "the upgrade was interrupted"))
+		return waiting(cmp.Or(cmp.Or(CheckSigned(d, m, spec)), diag.New("the upgrade was interrupted")))
 	}
 	return r
 }
@@ -97,7 +101,7 @@ func Arrived(d *steps.Decision, name string, op *statefile.OperationState, spec 
 	if !installed || op.Reinstall || spec.Image != seen.Config.Installer.Image {
 		return false
 	}
-	if deviation(d, name) != "" {
+	if deviation(d, name) != diag.None {
 		return false
 	}
 	return shows(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == ""
@@ -117,12 +121,12 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 		return steps.Result{}
 	}
 	enterStage(u, stageTalos, max(1, len(talosQueue(d))))
-	if why := cmp.Or(CheckSigned(d, m, spec)); why != "" {
+	if why := cmp.Or(CheckSigned(d, m, spec)); why != diag.None {
 		return waiting(why)
 	}
 	if n := core.FlightOf(d.Next, name).Node; n != nil && n.Stopped == "" {
 		if n.Image != spec.Image {
-			return waiting(fmt.Sprintf("%s is still being upgraded to %s", name, n.Image))
+			return waiting(diag.Newf("%s is still being upgraded to %s", name, n.Image))
 		}
 		n.Operation = op.Digest
 		return steps.Result{}

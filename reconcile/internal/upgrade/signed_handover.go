@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -23,11 +24,11 @@ func awaitSignedHandover(d *steps.Decision, name string, spec *schema.NodeOperat
 		return steps.Result{}
 	}
 	switch p := handover.AwaitSigned(d, name, pending); {
-	case p.Stuck != "":
+	case p.Stuck != diag.None:
 		return steps.Result{Verdict: core.Verdict{Reason: handover.ReasonUnproved, Message: p.Stuck}}
 	case p.Act != nil:
-		return sending("", p.Act)
-	case p.Wait != "":
+		return sending(diag.None, p.Act)
+	case p.Wait != diag.None:
 		return working("waiting: %s", p.Wait)
 	}
 	return steps.Result{}

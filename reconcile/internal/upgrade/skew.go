@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/talos"
@@ -48,14 +49,15 @@ func tooOldFor(d *steps.Decision, step change, name string, c talos.Component) b
 func skewObjection(d *steps.Decision, next change) core.Verdict {
 	to := talos.ReleaseOf(next.image)
 	if name := olderAPIServer(d, next.image, ""); name != "" && next.component != talos.APIServer {
-		return core.Verdictf("VersionGap", "%s %s would be newer than the API server on %s (%s); update the patch that sets its image",
-			next.component, to, name, releaseOn(d, name, talos.APIServer))
+		return core.Verdictf("VersionGap", "%s %s would be newer than the API server on %s (%s)",
+			next.component, to, name, releaseOn(d, name, talos.APIServer)).With(remedy.Edit("update the patch that sets its image"))
 	}
 	for _, m := range d.In.Cluster.Machines {
 		for _, c := range core.KubernetesComponents {
 			if name := m.Metadata.Name; tooOldFor(d, next, name, c) {
-				return core.Verdictf("VersionGap", "%s on %s is at %s, too old for Kubernetes %s; raise it to a v1.%d release first, "+
-					"with the patch that sets its image or with kubernetesVersion, or remove that machine", c, name, releaseOn(d, name, c), to, minor(to)-1)
+				return core.Verdictf("VersionGap", "%s on %s is at %s, too old for Kubernetes %s", c, name, releaseOn(d, name, c), to).
+					With(remedy.Edit("raise it to a v1.%d release first, with the patch that sets its image or with kubernetesVersion, or remove that machine",
+						minor(to)-1))
 			}
 		}
 	}
@@ -71,8 +73,8 @@ func outsideSkewObjection(d *steps.Decision, next change) core.Verdict {
 	for _, node := range core.NodesOutsideGit(d.In, d.In.ListedNodes()) {
 		running := minor(node.KubeletVersion)
 		if node.Ready == talos.Yes && running != 0 && minor(to) > running+maxLag[talos.Kubelet] {
-			return core.Verdictf("VersionGap", "the Node %s is not in Git, and its kubelet %s is too old for Kubernetes %s; upgrade or replace it first",
-				node.Name, node.KubeletVersion, to)
+			return core.Verdictf("VersionGap", "the Node %s is not in Git, and its kubelet %s is too old for Kubernetes %s", node.Name, node.KubeletVersion, to).
+				With(remedy.Do("upgrade or replace it first"))
 		}
 	}
 	return core.Verdict{}

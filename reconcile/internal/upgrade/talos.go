@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -36,7 +37,7 @@ func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefil
 		},
 		MayStart: func(m *schema.TalosMachine) bool {
 			_, objection := configToStage(d, m, false)
-			return imageOf(m) == imageOf(first) && objection == "" && askTalos(d, admit.Talos, m, nil).Admitted()
+			return imageOf(m) == imageOf(first) && objection == diag.None && askTalos(d, admit.Talos, m, nil).Admitted()
 		},
 		Drains: true, Running: running,
 	}
@@ -56,17 +57,17 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 			pulls = append(pulls, change{m.Metadata.Name, talos.Talos, seen.Config.Installer.Image})
 		}
 	}
-	if admit.Postponement(d, admit.Talos) != "" {
+	if admit.Postponement(d, admit.Talos) != diag.None {
 		admit.NoteWait(d, admit.Request{Step: admit.Talos, Machine: queue[0].Metadata.Name})
 		return steps.Result{}
 	}
 	m := queue[0]
 	if _, responds := d.In.Observed(m.Metadata.Name); !responds && !core.IsControlPlane(m) {
-		remedy := core.RemoveGoneHint(m.Metadata.Name)
+		next := core.RemoveGone(m.Metadata.Name)
 		if core.Trying(d.Next, m.Metadata.Name) {
-			remedy = core.TryingHint
+			next = core.AwaitTry
 		}
-		return waiting(fmt.Sprintf("%s is unreachable, and is upgraded when it returns; %s", m.Metadata.Name, remedy))
+		return waiting(diag.Newf("%s is unreachable, and is upgraded when it returns", m.Metadata.Name).With(next))
 	}
 	wave := waves.Next(d, talosWave(d, m, running), queue)
 	if len(wave) == 0 {
@@ -85,8 +86,8 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 	if v := askTalos(d, admit.Talos, m, nil); !v.Admitted() {
 		return waiting(v.Message)
 	}
-	if _, objection := configToStage(d, m, false); cmp.Or(objection, liveChangeFirst(d, queue)) != "" {
-		return waiting(cmp.Or(objection, liveChangeFirst(d, queue)))
+	if _, objection := configToStage(d, m, false); cmp.Or(objection, diag.New(liveChangeFirst(d, queue))) != diag.None {
+		return waiting(cmp.Or(objection, diag.New(liveChangeFirst(d, queue))))
 	}
 	if !pulled.None() {
 		return pulled

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -25,7 +27,7 @@ const reasonUpgrading = "Upgrading"
 // Failed reports whether the upgrade needs an operator's attention.
 func Failed(r steps.Result) bool { return !r.None() && r.Reason != reasonUpgrading }
 
-func waiting(why string) steps.Result {
+func waiting(why diag.Message) steps.Result {
 	return steps.Resultf(reasonUpgrading, "waiting: %s", why)
 }
 
@@ -34,8 +36,8 @@ func working(format string, args ...any) steps.Result {
 }
 
 // sending plans a call, unless the upgrade is queued.
-func sending(queued string, action *core.Action) steps.Result {
-	if queued != "" {
+func sending(queued diag.Message, action *core.Action) steps.Result {
+	if queued != diag.None {
 		return working("waiting: %s", queued)
 	}
 	r := working("%s", action.Why)
@@ -163,12 +165,12 @@ func Interrupt(d *steps.Decision, name, why string) {
 	_, responds := d.In.Observed(name)
 	switch n := (node{Decision: d, NodeUpgrade: f.Node}); {
 	case f.Node == nil:
-		f.Component.Stopped = cmp.Or(f.Component.Stopped, why+"; repair the machine, or revert the commit")
+		f.Component.SetStopped(cmp.Or(f.Component.Diagnose(), diag.New(why).With(remedy.Do("repair the machine"), remedy.Revert)))
 	case n.phase().stopped():
 	case n.phase() == preparing:
 		n.end()
 	case n.phase() == booting || !responds: // Otherwise its installer may still be running.
-		n.stopForRetry(core.Verdict{Reason: "UpgradeStopped", Message: why})
+		n.stopForRetry(core.Verdict{Reason: "UpgradeStopped", Message: diag.New(why)})
 	default:
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -30,7 +31,7 @@ func Move(in *core.Input, next *statefile.State, controlPlanes []string, name st
 	moves, vip := next.Machines[name].VIPMoves, HeldBy(seen)
 	if problems := core.Problems(seen); moves > 0 && len(problems) > 0 && !core.NeedsRepair(in, next, name) {
 		// A change is verified less strictly on a machine that was not ready before it.
-		return steps.Progress{Wait: fmt.Sprintf("%s is recovering from the kubelet restart that moves the virtual IP: %s", name, problems)}
+		return steps.Progress{Wait: diag.Newf("%s is recovering from the kubelet restart that moves the virtual IP: %s", name, problems)}
 	}
 	hasStatus := slices.ContainsFunc(seen.StaticPods, func(pod talos.StaticPod) bool {
 		return pod.Name == health.APIServer && !pod.Started.IsZero() && !pod.Mirrored
@@ -71,13 +72,13 @@ func ResolveMove(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	late := steps.Elapsed(d.In, d.Next, intent, d.In.Timing.Patience/2)
 	switch released := !slices.Contains(holders, intent.Machine); {
 	case released && len(holders) > 0:
-		return steps.Done(fmt.Sprintf("%s holds the virtual IP %s", holders[0], vip))
+		return steps.Done(diag.Newf("%s holds the virtual IP %s", holders[0], vip))
 	case late && len(holders) > 1:
 		return steps.TimedOut(fmt.Sprintf("%s has not released the virtual IP %s, so the endpoint may be interrupted", intent.Machine, vip))
 	case late:
 		return steps.TimedOut(fmt.Sprintf("no other machine has taken the virtual IP %s, so the endpoint may be interrupted", vip))
 	case len(holders) > 1:
-		return steps.Waiting(fmt.Sprintf("waiting for %s to release the virtual IP %s", intent.Machine, vip))
+		return steps.Waiting(diag.Newf("waiting for %s to release the virtual IP %s", intent.Machine, vip))
 	}
-	return steps.Waiting(fmt.Sprintf("waiting for another control plane to take the virtual IP %s", vip))
+	return steps.Waiting(diag.Newf("waiting for another control plane to take the virtual IP %s", vip))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -20,10 +21,10 @@ func TestResolveVIPMove(t *testing.T) {
 		late    bool
 		want    steps.Outcome
 	}{
-		"moved":          {[]string{"b"}, false, steps.Done("b holds the virtual IP 10.0.0.10")},
-		"moved late":     {[]string{"b"}, true, steps.Done("b holds the virtual IP 10.0.0.10")},
-		"not moved":      {[]string{"a"}, false, steps.Waiting("waiting for another control plane to take the virtual IP 10.0.0.10")},
-		"held by both":   {[]string{"a", "b"}, false, steps.Waiting("waiting for a to release the virtual IP 10.0.0.10")},
+		"moved":          {[]string{"b"}, false, steps.Done(diag.New("b holds the virtual IP 10.0.0.10"))},
+		"moved late":     {[]string{"b"}, true, steps.Done(diag.New("b holds the virtual IP 10.0.0.10"))},
+		"not moved":      {[]string{"a"}, false, steps.Waiting(diag.New("waiting for another control plane to take the virtual IP 10.0.0.10"))},
+		"held by both":   {[]string{"a", "b"}, false, steps.Waiting(diag.New("waiting for a to release the virtual IP 10.0.0.10"))},
 		"never released": {[]string{"a", "b"}, true, steps.TimedOut("a has not released the virtual IP 10.0.0.10, so the endpoint may be interrupted")},
 		"never taken":    {nil, true, steps.TimedOut("no other machine has taken the virtual IP 10.0.0.10, so the endpoint may be interrupted")},
 	} {

@@ -3,6 +3,7 @@ package waves
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -26,7 +27,7 @@ func BacksOut(d *steps.Decision, wave []statefile.Flight, name string) bool {
 	}
 	// Each cordon takes away room that the others' pods may need, so only the first drain continues.
 	deadlocked := wave[0].Machine() != name && !slices.ContainsFunc(wave, func(f statefile.Flight) bool { return !heldByBudget(d.In, f) })
-	return deadlocked || steps.TooManyWorkersDown(d, name, true) != ""
+	return deadlocked || steps.TooManyWorkersDown(d, name, true) != diag.None
 }
 
 // heldByBudget reports whether a disruption budget blocked the flight's last round of evictions.

@@ -25,7 +25,9 @@ type Goal struct {
 // Verdict is the result of one check. Both Pending and Failure are empty once the goal is reached.
 type Verdict struct {
 	Pending, Failure string
-	Notes            []string
+	// Current names the cluster of Failure, if that is of its newest commit.
+	Current string
+	Notes   []string
 }
 
 var fullHash = regexp.MustCompile(`^[0-9a-f]{40}$`)
@@ -81,6 +83,9 @@ func (g *Goal) Check(status *reconcile.Status) (v Verdict) {
 		}
 		switch outcome.Result {
 		case statefile.ResultFailure:
+			if v.Failure == "" && commit == c.Sync.Attempted.Hash {
+				v.Current = c.Name
+			}
 			v.Failure = cmp.Or(v.Failure, fmt.Sprintf("commit %.12s failed on cluster %s: %s: %s", commit, c.Name, outcome.Reason, outcome.Message))
 		case statefile.ResultObserved:
 			v.Notes = append(v.Notes, fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message))

@@ -20,9 +20,11 @@ func (c Console) Follow(ctx context.Context, look runop.Look, cluster, name, dig
 	waiting, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	start := c.Clock.Now()
+	last := reconcile.ClusterStatus{Name: cluster}
 	watch := func(ctx context.Context) (*reconcile.ClusterStatus, error) {
 		status, err := look(ctx)
 		if err == nil {
+			last = *status
 			if gone := unattended(status, digest, c.Clock.Since(start)); gone != nil {
 				giveUp(gone)
 			}
@@ -47,7 +49,7 @@ func (c Console) Follow(ctx context.Context, look runop.Look, cluster, name, dig
 	case err != nil:
 		return failure.New(fmt.Errorf("stopped following %s; that does not cancel it", name), "to follow it again, run 'ichor operation get "+name+" --follow'")
 	}
-	return c.reportOperation(cluster, op)
+	return endOfOperation(last, *op, nil, "")
 }
 
 // following returns what a follower needs to show an operation. Its messages matter only while the

@@ -4,7 +4,6 @@ package foreground
 
 import (
 	"context"
-	"errors"
 	"io"
 	"strings"
 	"time"
@@ -118,6 +117,3 @@ type WaitError struct {
 
 func (e *WaitError) Error() string { return e.Err.Error() }
 func (e *WaitError) Unwrap() error { return e.Err }
-
-// ErrReported ends a command that has already printed its failure.
-var ErrReported = errors.New("the failure has been reported")

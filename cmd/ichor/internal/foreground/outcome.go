@@ -1,20 +1,17 @@
 package foreground
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"time"
 
+	"ichor.maesh.dev/cmd/ichor/internal/explain"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -44,54 +41,72 @@ func (r *Runner) outcome(ctx context.Context, run result) error {
 	if stopped := r.unlisted(report, agreed); stopped != nil && err == nil {
 		return stopped
 	}
-	if r.operations != nil && err == nil && !report.Clusters[0].Blocked {
-		if err := r.operationOutcome(report.Clusters[0].Status(r.Clock.Now())); err != nil || agreed.only != nil {
+	if err != nil {
+		return r.interrupted(ctx, report)
+	}
+	if r.operations != nil && !report.Clusters[0].Blocked {
+		if err := r.operationOutcome(run); err != nil || agreed.only != nil {
 			return err
 		}
 	}
-	var failed, waiting error
+	var failed, waiting []explain.Stop
 	next := "status"
 	for _, cluster := range report.Clusters {
-		if cluster.Blocked && err == nil {
-			failed = cmp.Or(failed, failure.Refuse(fmt.Errorf("%s: %s: %s", cluster.Name, cluster.Ready.Reason, cluster.Ready.Message),
-				cmp.Or(reason.Status.Of(cluster.Ready.Reason).RemedyFor(cluster.Name, ""), "run 'ichor apply' again")))
+		if cluster.Blocked {
+			failed = append(failed, explain.Blocked(cluster))
 		}
 		if cluster.Blocked || cluster.State == nil {
 			continue
 		}
 		c := cluster.Status(r.Clock.Now())
-		c.Seal, c.Freshness = "checked", nil
-		fmt.Fprintln(r.Out)
-		r.Host.PrintStatus(c)
+		stop := applyFailure(c, started)
+		wait := applyWait(c, cluster.State)
+		if stop != nil {
+			stop.Logs = cluster.Logs
+			failed = append(failed, *stop)
+		} else if wait != nil {
+			waiting = append(waiting, *wait)
+		}
+		if r.Verbose || stop == nil && wait == nil {
+			r.printStatus(c)
+		}
 		if b := cluster.State.Bootstrap; b != nil && !b.Done.Before(started) {
 			next = fmt.Sprintf("kubeconfig %s --out ~/%[1]s.kubeconfig", c.Name)
 		}
-		failed = cmp.Or(failed, applyFailure(c, started))
-		if c.Sync.Result == statefile.ResultPending {
-			waiting = cmp.Or(waiting, fmt.Errorf("%s waits (%s): %s", c.Name, c.Sync.WaitingFor, c.Sync.Message))
-		}
-		waiting = cmp.Or(waiting, unfinishedOperation(c))
-		if err != nil {
+	}
+	if len(failed) > 0 {
+		return failure.Refuse(&explain.Ending{Stops: append(waiting, failed...), LogPath: run.logPath}, "")
+	}
+	if len(waiting) > 0 {
+		return &WaitError{Err: &explain.Ending{Stops: waiting}}
+	}
+	if run.installed {
+		fmt.Fprintln(r.Err, "If you installed from an ISO, detach it: Talos halts if the firmware boots it again.")
+	}
+	fmt.Fprintf(r.Err, "Done in %s. Next: %s\n", r.Clock.Since(started).Truncate(time.Second), printable.Text(r.Host.NextCommand(next)))
+	return nil
+}
+
+func (r *Runner) printStatus(c reconcile.ClusterStatus) {
+	c.Seal = "checked"
+	c.Freshness = nil
+	fmt.Fprintln(r.Out)
+	r.Host.PrintStatus(c)
+}
+
+// interrupted ends a run after Ctrl-C or its timeout.
+func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error {
+	for _, cluster := range report.Clusters {
+		if !cluster.Blocked && cluster.State != nil {
+			r.printStatus(cluster.Status(r.Clock.Now()))
 			r.warnUnfinished(cluster.State)
 		}
 	}
-	if err != nil {
-		cause := "interrupted"
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			cause = fmt.Sprintf("--timeout %s passed", r.Timeout)
-		}
-		failed, waiting = nil, fmt.Errorf("%s before the work had an outcome", cause)
+	cause := "interrupted"
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		cause = fmt.Sprintf("--timeout %s passed", r.Timeout)
 	}
-	if failed == nil && waiting != nil {
-		return &WaitError{Err: waiting, Hint: "'ichor apply' or an agent continues from here"}
-	}
-	if failed == nil {
-		if run.installed {
-			fmt.Fprintln(r.Err, "If you installed from an ISO, detach it: Talos halts if the firmware boots it again.")
-		}
-		fmt.Fprintf(r.Err, "Done in %s. Next: %s\n", r.Clock.Since(started).Truncate(time.Second), printable.Text(r.Host.NextCommand(next)))
-	}
-	return failed
+	return &WaitError{Err: fmt.Errorf("%s before the work had an outcome", cause), Hint: "'ichor apply' or an agent continues from here"}
 }
 
 // unlistedError ends a run that needs more than its plan listed.
@@ -120,19 +135,35 @@ func (r *Runner) unlisted(report reconcile.Report, agreed agreement) *unlistedEr
 }
 
 // applyFailure returns the failure of the commit, of a backup, or of an operation, or nil.
-func applyFailure(c reconcile.ClusterStatus, started time.Time) error {
+func applyFailure(c reconcile.ClusterStatus, started time.Time) *explain.Stop {
 	if c.Sync.Result == statefile.ResultFailure {
-		return failure.Refuse(fmt.Errorf("commit %.12s failed on cluster %s: %s: %s", c.Sync.Attempted.Hash, c.Name, c.Sync.Reason, c.Sync.Message), "")
+		return new(explain.FailedCommit(c))
 	}
 	for _, p := range c.Problems {
 		if p.Kind == "backup" || p.Kind == "operation" {
-			return failure.Refuse(fmt.Errorf("%s: %s: %s", c.Name, p.Title, p.Cause), p.Remedy)
+			return new(explain.OfProblem(c, p))
 		}
 	}
 	for _, op := range c.Operations {
 		if ended, _ := time.Parse(time.RFC3339, op.FinishedAt); op.Phase == string(statefile.OperationRefused) && !ended.Before(started) {
-			return failure.Refuse(fmt.Errorf("%s: operation %s is refused: %s", c.Name, op.Name, op.Message), "")
+			return new(explain.Operation(c, op))
 		}
+	}
+	return nil
+}
+
+// applyWait returns the wait of the commit, of an operation or of an uncordon, or nil.
+func applyWait(c reconcile.ClusterStatus, s *statefile.State) *explain.Stop {
+	if c.Sync.Result == statefile.ResultPending {
+		return new(explain.PendingCommit(c))
+	}
+	for _, op := range c.Operations {
+		if op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning) {
+			return new(explain.Operation(c, op))
+		}
+	}
+	if len(s.Cordons) > 0 {
+		return new(explain.Unfinished(c, reconcile.Unfinished(s)))
 	}
 	return nil
 }
@@ -145,44 +176,31 @@ func (r *Runner) warnUnfinished(s *statefile.State) {
 }
 
 // operationOutcome ends a foreground run as following its operation would.
-func (r *Runner) operationOutcome(c reconcile.ClusterStatus) error {
+func (r *Runner) operationOutcome(run result) error {
+	cluster := run.report.Clusters[0]
+	c := cluster.Status(r.Clock.Now())
 	for n, signed := range r.operations {
 		op := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == signed.digest })
 		if op == nil {
 			return &WaitError{Err: fmt.Errorf("%s has not started: %s", signed.name, c.Message), Hint: "resolve that, and run 'ichor apply'"}
 		}
-		if op.Phase == string(statefile.OperationCancelled) { // The progress lines omit a message's advice.
-			return failure.Refuse(fmt.Errorf("%s was cancelled: %s", op.Name, op.Message), "")
-		}
-		if err := r.reportOperation(c.Name, op); err != nil || n == 0 && op.Kind != string(schema.OperationResume) {
+		if err := endOfOperation(c, *op, cluster.Logs, run.logPath); err != nil || n == 0 && op.Kind != string(schema.OperationResume) {
 			return err
 		}
 	}
 	return nil
 }
 
-// reportOperation returns nil if an operation has succeeded, and prints how to continue one that has not.
-func (c Console) reportOperation(cluster string, op *reconcile.OperationStatus) error {
+// endOfOperation returns nil if an operation has succeeded.
+func endOfOperation(c reconcile.ClusterStatus, op reconcile.OperationStatus, logs []reconcile.ComponentLog, logPath string) error {
+	stop := explain.Operation(c, op)
+	stop.Logs = logs
+	ending := &explain.Ending{Stops: []explain.Stop{stop}, LogPath: logPath}
 	switch statefile.OperationPhase(op.Phase) {
 	case statefile.OperationCompleted, statefile.OperationShutDown:
 		return nil
 	case statefile.OperationPending, statefile.OperationRunning:
-		return &WaitError{Err: fmt.Errorf("%s waits: %s", op.Name, op.Message), Hint: "resolve that, and run 'ichor apply'"}
-	case statefile.OperationPaused:
-		fmt.Fprintln(c.Err, "To resume or cancel it:")
-		for _, command := range runop.Next(cluster, *op) {
-			fmt.Fprintf(c.Err, "  %s\n", printable.Text(ForTyping(command)))
-		}
-	case statefile.OperationRefused:
-		if way := reason.Refusal.Of(op.FailureReason).Remedy; way != "" {
-			fmt.Fprintf(c.Err, "  → %s\n", way)
-		}
+		return &WaitError{Err: ending}
 	}
-	return ErrReported
+	return failure.Refuse(ending, "")
 }
-
-var digestFlag = regexp.MustCompile(` --digest \w+`)
-
-// ForTyping drops the digest, which the command finds in Git or the state. JSON keeps it, so that a
-// program can run the command with neither.
-func ForTyping(command string) string { return digestFlag.ReplaceAllString(command, "") }

@@ -24,10 +24,10 @@ func TestApply_FailsForBackupsAndOperations(t *testing.T) {
 	refusedAt := func(at string) reconcile.ClusterStatus {
 		return reconcile.ClusterStatus{Operations: []reconcile.OperationStatus{{Name: "op", Phase: "Refused", FinishedAt: at}}}
 	}
-	require.ErrorContains(t, applyFailure(refusedAt("2026-12-01T10:00:00Z"), started), "operation op is refused")
-	require.NoError(t, applyFailure(refusedAt("2026-12-01T09:00:00Z"), started), "an earlier run has reported it")
+	require.Contains(t, applyFailure(refusedAt("2026-12-01T10:00:00Z"), started).Headline, "operation op is refused")
+	require.Nil(t, applyFailure(refusedAt("2026-12-01T09:00:00Z"), started), "an earlier run has reported it")
 
 	backup := reconcile.ClusterStatus{Problems: []reconcile.Problem{{Kind: "backup", Title: "backup hourly is failing"}}}
-	require.ErrorContains(t, applyFailure(backup, started), "backup hourly is failing")
-	require.NoError(t, applyFailure(reconcile.ClusterStatus{Problems: []reconcile.Problem{{Kind: "machine"}}}, started))
+	require.Contains(t, applyFailure(backup, started).Headline, "backup hourly is failing")
+	require.Nil(t, applyFailure(reconcile.ClusterStatus{Problems: []reconcile.Problem{{Kind: "machine"}}}, started))
 }

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -23,6 +24,9 @@ type Status struct {
 // MaxDescription is below GitHub's limit of 140 characters, which leaves room for an ellipsis.
 const MaxDescription = 135
 
+// seeStatus replaces the remedies of a failure, which name machines and addresses.
+var seeStatus = remedy.Run("ichor status").When("for the cause and the remedy")
+
 // StatusOf returns the status that shows an outcome. It omits the message, because a status may be public.
 func (c *Client) StatusOf(o statefile.CommitOutcome) Status {
 	pick := func(github, gitlab, gitea string) string {
@@ -34,7 +38,7 @@ func (c *Client) StatusOf(o statefile.CommitOutcome) Status {
 	case statefile.ResultObserved: // Only GitLab has a neutral state that is final.
 		return Status{State: pick("success", "skipped", "success"), Description: "Observe mode: the commit is valid, and no machine was changed"}
 	case statefile.ResultFailure:
-		return Status{State: pick("failure", "failed", "failure"), Description: "Failed: " + o.Reason}
+		return Status{State: pick("failure", "failed", "failure"), Description: "Failed: " + o.Reason + "; " + remedy.Renderer{}.Text(seeStatus)}
 	case statefile.ResultSuperseded:
 		return Status{State: pick("error", "canceled", "warning"), Description: "Superseded by a later commit"}
 	}

@@ -78,6 +78,7 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 	}
 	runs := s.runsItself(p.route, choice.Request.Kind)
 	sources.PreferApplied = runs
+	sources.Runner = p.route.Runner()
 	proposal, err := submit.Prepare(ctx, sources, submit.Request{Request: choice.Request, Destination: p.route.Destination, Branch: s.config.Branch, ProposeLocalDataLoss: true, At: at})
 	if err != nil {
 		return err

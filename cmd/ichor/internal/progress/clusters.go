@@ -35,6 +35,8 @@ type cluster struct {
 	stopped    map[string]string
 	problems   map[string]bool
 	snapshots  map[string]string
+	// faultyAtFirst are the machines that had a problem when the work began.
+	faultyAtFirst []string
 }
 
 type change struct {
@@ -68,7 +70,10 @@ func (t *Tracker) Observe(c reconcile.ClusterStatus, now time.Time) (Frame, []Ev
 		events = slices.Concat(events, known.followMachines(c, now), known.followBackups(c, first))
 		known.frame.Label, known.frame.Done, known.frame.Total = countOf(c)
 	}
-	events = append(events, known.followProblems(c, first && t.Only == nil)...)
+	if first {
+		known.faultyAtFirst = faultyMachines(c)
+	}
+	events = append(events, known.followProblems(c, first && t.Only == nil || t.repairs(c, known))...)
 	if why := t.awaited(c); len(known.frame.Rows) == 0 && why != "" {
 		known.frame.Rows = []Row{{Subject: c.Name, Step: "waiting", Detail: why}}
 	}
@@ -220,6 +225,9 @@ func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, fir
 		}
 		k.stopped[op.Digest] = op.Phase
 		end := Event{runop.Sentence(op), Failed}
+		if phase == statefile.OperationPaused { // Its problem has the cause.
+			end.Text = runop.Sentence(reconcile.OperationStatus{Phase: op.Phase, Step: op.Step})
+		}
 		if len(only) != 1 {
 			end.Text = subject + ": " + end.Text
 		}
@@ -241,15 +249,31 @@ func (k *cluster) followBackups(c reconcile.ClusterStatus, first bool) (events [
 	return events
 }
 
-// followProblems reports each new fault once. If a final status follows, it has the older ones, and quiet is set at first.
+func faultyMachines(c reconcile.ClusterStatus) (names []string) {
+	for _, p := range c.Problems {
+		names = append(names, p.Machines...)
+	}
+	return names
+}
+
+// repairs reports whether a followed operation acts on a machine that was faulty before. Its faults change
+// as it reboots, and only the end of the operation says whether the repair has worked.
+func (t *Tracker) repairs(c reconcile.ClusterStatus, k *cluster) bool {
+	return slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool {
+		return slices.Contains(t.Only, op.Digest) && slices.Contains(k.faultyAtFirst, op.Target)
+	})
+}
+
+// followProblems reports each new fault once. quiet is set for those that the user knows, or that a final status shows.
 func (k *cluster) followProblems(c reconcile.ClusterStatus, quiet bool) (events []Event) {
 	open := map[string]bool{}
 	for _, p := range c.Problems {
 		text := fmt.Sprintf("%s (%s)", p.Title, p.Reason)
-		if p.Severity < reason.Fault || open[text] {
+		if p.Severity < reason.Fault || open[text] || p.Kind == "operation" {
 			continue
 		}
-		if open[text] = true; !quiet && !k.problems[text] {
+		open[text] = true
+		if !quiet && !k.problems[text] && p.FollowsFrom == "" {
 			events = append(events, Event{text, Failed})
 		}
 	}

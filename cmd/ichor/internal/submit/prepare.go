@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
@@ -47,6 +48,8 @@ type Sources struct {
 	// PreferApplied drafts the operation for the cluster's applied commit, unless it needs a later one.
 	// Prepare then replaces the Fleet and ReadAt of the workspace.
 	PreferApplied bool
+	// Runner decides the commands in the remedies of a blocked plan.
+	Runner remedy.Runner
 	// OpenKubernetes, if set, lets the plan name the disruption budgets that block its drain.
 	OpenKubernetes func(*talos.Bundle, []string) (reconcile.Kubernetes, error)
 }
@@ -198,6 +201,7 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 		return reconcile.OperationPlan{}, err
 	}
 	plan := runop.Plan(engine, p.Workspace.Fleet, p.state, draft, p.known, now)
+	plan.Render(remedy.Renderer{Cluster: draft.Target.Cluster.Name(), Runner: p.Runner})
 	plan.Lost = append(plan.Lost, p.disks.Lost...)
 	plan.Warnings, plan.Blockers = append(plan.Warnings, p.disks.Warnings...), append(plan.Blockers, p.disks.Blockers...)
 	if p.store != nil {

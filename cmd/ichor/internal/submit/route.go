@@ -1,5 +1,7 @@
 package submit
 
+import "ichor.maesh.dev/internal/remedy"
+
 // Route is how an operation reaches whatever manages a cluster.
 type Route struct {
 	Destination Destination
@@ -9,4 +11,15 @@ type Route struct {
 	NoAgent, Running bool
 	// Alone means that such runs use a state on this host, so that no other computer can continue them.
 	Alone bool
+}
+
+// Runner returns what applies the cluster's commits.
+func (r Route) Runner() remedy.Runner {
+	switch {
+	case r.NoAgent:
+		return remedy.NoAgent
+	case r.Local:
+		return remedy.LocalAgent
+	}
+	return remedy.Agent
 }

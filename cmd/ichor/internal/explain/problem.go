@@ -1,0 +1,88 @@
+// Package explain prints problems and their remedies at a terminal.
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/mitchellh/go-wordwrap"
+
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile"
+)
+
+// Printer writes indented lines without control characters.
+type Printer struct {
+	Out    io.Writer
+	Indent string
+	// Columns is where to wrap text, or zero. Commands are never wrapped, so that they can be pasted.
+	Columns int
+	// Amend, if set, adds what a command needs in order to work where the current one did.
+	Amend func(remedy.Step) remedy.Step
+}
+
+// mostTitles is how many related problems a line names.
+const mostTitles = 5
+
+// minColumns is the narrowest terminal for which wrapping helps.
+const minColumns = 40
+
+func (p Printer) text(format string, args ...any) {
+	text := printable.Text(fmt.Sprintf(format, args...))
+	continued := p.Indent + "  "
+	if p.Columns >= minColumns {
+		text = wordwrap.WrapString(text, uint(p.Columns-len(continued)))
+	}
+	fmt.Fprintln(p.Out, p.Indent+strings.ReplaceAll(text, "\n", "\n"+continued))
+}
+
+func (p Printer) verbatim(line string) { fmt.Fprintln(p.Out, p.Indent+"    "+printable.Text(line)) }
+
+// Cause prints why a problem exists, and names the problems that follow from it.
+func (p Printer) Cause(c *reconcile.ClusterStatus, problem reconcile.Problem) {
+	causes := []string{problem.Cause}
+	if refused := c.Revision.Refused; refused != nil && problem.Reason == "RevisionRefused" {
+		p.text("the cluster stays on %.12s", cmp.Or(c.Revision.Applied, "(none)"))
+		if len(refused.Findings) > 1 {
+			causes = refused.Findings
+		}
+	}
+	for _, cause := range causes {
+		p.text("cause: %s", cause)
+	}
+	if problem.ID != "" {
+		p.titles("also", c.Consequences(problem.ID))
+	}
+}
+
+func (p Printer) titles(label string, problems []reconcile.Problem) {
+	if len(problems) > 0 {
+		p.text("%s: %s", label, plural.Clauses(xslices.Map(problems, func(p reconcile.Problem) string { return p.Title }), mostTitles))
+	}
+}
+
+// Remedies prints alternatives, with each command on a line of its own.
+func (p Printer) Remedies(remedies []remedy.Remedy) {
+	label := "remedy: "
+	for _, r := range remedies {
+		if p.Amend != nil {
+			r.Steps = xslices.Map(r.Steps, p.Amend)
+		}
+		for _, part := range r.Parts() {
+			if len(part.Commands) > 0 {
+				part.Text += ":"
+			}
+			p.text("%s%s", label, part.Text)
+			for _, command := range part.Commands {
+				p.verbatim(command)
+			}
+			label = "  "
+		}
+		label = "or: "
+	}
+}

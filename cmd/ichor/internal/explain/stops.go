@@ -1,0 +1,93 @@
+package explain
+
+import (
+	"fmt"
+	"strings"
+
+	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// FailedCommit returns the stop of a cluster whose newest commit has failed.
+func FailedCommit(c reconcile.ClusterStatus) Stop {
+	stop := Stop{Cluster: c, Headline: fmt.Sprintf("commit %.12s failed on cluster %s: %s", c.Sync.Attempted.Hash, c.Name, c.Sync.Reason)}
+	stop.Problem = reconcile.Problem{Cause: c.Sync.Message}
+	if p := xslices.Find(c.Problems, func(p reconcile.Problem) bool { return p.Reason == c.Sync.Reason }); p != nil {
+		stop.Problem = *p
+	}
+	return stop
+}
+
+// PendingCommit returns the stop of a cluster whose newest commit waits.
+func PendingCommit(c reconcile.ClusterStatus) Stop {
+	stop := Stop{Cluster: c, Headline: fmt.Sprintf("%s waits (%s)", c.Name, c.Sync.WaitingFor)}
+	stop.Problem = reconcile.Problem{Cause: c.Sync.Message}
+	if c.WaitsOn != nil {
+		stop.Problem = *c.WaitsOn
+	}
+	stop.Problem.Remedies = thenApply(c, stop.Problem.Remedies)
+	return stop
+}
+
+// Blocked returns the stop of a run that could not reconcile a cluster.
+func Blocked(report reconcile.ClusterReport) Stop {
+	c := reconcile.ClusterStatus{Name: report.Name, Runner: remedy.NoAgent}
+	remedies := c.Renderer("").Complete(reason.Status.Of(report.Ready.Reason).Remedies)
+	return Stop{
+		Headline: report.Name + ": " + report.Ready.Reason,
+		Problem:  reconcile.Problem{Cause: report.Ready.Diagnose().Cause(), Remedies: thenApply(c, remedies)},
+	}
+}
+
+// Unfinished returns the stop of a run that could not undo all that it did to the machines.
+func Unfinished(c reconcile.ClusterStatus, left []string) Stop {
+	return OfProblem(c, reconcile.Problem{Title: "an uncordon is pending", Cause: strings.Join(left, "; "), Remedies: thenApply(c, nil)})
+}
+
+// OfProblem returns the stop for one of a cluster's problems.
+func OfProblem(c reconcile.ClusterStatus, p reconcile.Problem) Stop {
+	return Stop{Cluster: c, Headline: c.Name + ": " + p.Title, Problem: p}
+}
+
+// Operation returns the stop of an operation that has not succeeded.
+func Operation(c reconcile.ClusterStatus, op reconcile.OperationStatus) Stop {
+	for _, p := range c.Problems {
+		if p.Kind == "operation" && p.Subject.Name == op.Name {
+			return OfProblem(c, p)
+		}
+	}
+	message := op.Diagnose()
+	p := reconcile.Problem{Title: fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase)), Cause: message.Cause()}
+	switch statefile.OperationPhase(op.Phase) {
+	case statefile.OperationRefused:
+		p.Remedies = c.Renderer("").Complete(reason.Refusal.Of(op.FailureReason).Remedies)
+	case statefile.OperationPaused: // A status that has expired lists no problem for it.
+		p.Remedies = c.Renderer("").Complete(op.PauseRemedies())
+	case statefile.OperationCancelled:
+		p.Title = op.Name + " was cancelled"
+	case statefile.OperationPending, statefile.OperationRunning:
+		p.Title = op.Name + " waits"
+		p.Remedies = thenApply(c, c.Renderer("").Complete(message.Remedies()))
+	}
+	return OfProblem(c, p)
+}
+
+// thenApply continues the work after each remedy that does not, because without an agent nothing else would.
+func thenApply(c reconcile.ClusterStatus, remedies []remedy.Remedy) []remedy.Remedy {
+	if c.Runner != remedy.NoAgent {
+		return remedies
+	}
+	apply := remedy.Apply.Bind(remedy.Cluster, c.Name)
+	if len(remedies) == 0 {
+		return []remedy.Remedy{apply.When("to continue from here")}
+	}
+	return xslices.Map(remedies, func(r remedy.Remedy) remedy.Remedy {
+		if r.Steps[len(r.Steps)-1].Kind == remedy.KindAction {
+			return r.Then(apply)
+		}
+		return r
+	})
+}
