@@ -69,7 +69,9 @@ func locksOut(name string, record *statefile.DiskKeys, o talos.Observation, desi
 		why := diag.None
 		if !slices.ContainsFunc(kept, func(key diskkeys.Key) bool {
 			why = diag.New(cmp.Or(opened.Failures[key.Slot], opened.Failures[talos.UnknownSlot]))
-			if why == diag.None && (opened.Types != nil && !slices.Contains(opened.Types, key.Type) || id == stateVolume && !triedOnState(key, opened, record)) {
+			newType := opened.Types != nil && !slices.Contains(opened.Types, key.Type)
+			untried := id == stateVolume && !triedOnState(key, opened, record)
+			if why == diag.None && (newType || untried) {
 				why = diag.Newf("slot %d is proven only by another boot", key.Slot).
 					With(remedy.Run("ichor node reboot %s", name).When("to keep the commit"))
 			}

@@ -132,10 +132,12 @@ func (h applyHost) planUnchanged(ctx context.Context, f *planFlags) (*plan.Repor
 
 // submissions reads what a live plan needs to forecast a cluster's operations.
 func (f *planFlags) submissions(ctx context.Context, store statefile.Store, cluster string) (found plan.Submissions, err error) {
-	if found.Signers, err = f.signers.load(); err != nil {
+	found.Signers, err = f.signers.load()
+	if err != nil {
 		return found, err
 	}
-	if found.Inbox, _, err = statefile.ReadInbox(ctx, store, cluster); err != nil || f.run == nil {
+	found.Inbox, _, err = statefile.ReadInbox(ctx, store, cluster)
+	if err != nil || f.run == nil {
 		return found, err
 	}
 	found.Git = f.run.Operations

@@ -92,7 +92,9 @@ func Check(s *statefile.State, effect Effect, w Work, self *statefile.OperationS
 		if r.effect != effect || r.admits(w) || r.onlyPending && self != nil && self.Phase != statefile.OperationPending {
 			continue
 		}
-		if c := r.find(s); c.Why != diag.None && (self == nil || c.Operation != self) && c.holder != w.Holder() {
+		c := r.find(s)
+		isOwn := self != nil && c.Operation == self || c.holder == w.Holder()
+		if c.Why != diag.None && !isOwn {
 			c.Activity = r.activity
 			return c
 		}
@@ -227,7 +229,8 @@ func upgrading(s *statefile.State) Conflict {
 // rolloutLeft is a change that will not have finished when an operation gets its turn.
 func rolloutLeft(s *statefile.State) Conflict {
 	left := core.Rollouts(s) // These include a machine between two steps of its rollback.
-	if s.Rotation != nil || len(left) == 0 || changingMachine(s).Why != diag.None && !core.IsOperationLock(s.Lock) {
+	finishesFirst := changingMachine(s).Why != diag.None && !core.IsOperationLock(s.Lock)
+	if s.Rotation != nil || len(left) == 0 || finishesFirst {
 		return Conflict{}
 	}
 	return conflict(nil, "a config change on %s has not finished", left[0].Machine()).With(remedy.Revert, remedy.Correct)

@@ -30,7 +30,9 @@ func defragment(d *steps.Decision) (r steps.Result) {
 	if err != nil {
 		return r // Decoding refuses such a schedule.
 	}
-	if due := schedule.Next(run.After); due.IsZero() || due.After(d.In.Now) || d.Queued(activity.Defragment) != diag.None || !stillReady(d) {
+	next := schedule.Next(run.After)
+	due := !next.IsZero() && !next.After(d.In.Now)
+	if !due || d.Queued(activity.Defragment) != diag.None || !stillReady(d) {
 		return r
 	}
 	dropDefragmentFailures(d.Next)

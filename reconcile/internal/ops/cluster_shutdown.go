@@ -200,7 +200,10 @@ func (c clusterShutdown) snapshot() move {
 	sub := c.Situation
 	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: schema.NameRef{Name: b.Metadata.Name}}
 	m := nextBackup(sub)
-	if memory := c.In.State.Backups[b.Metadata.Name]; m.Wait != diag.None && waited && c.Since() >= c.In.Timing.ComeBack && (memory == nil || memory.Attempt == nil) {
+	memory := c.In.State.Backups[b.Metadata.Name]
+	started := memory != nil && memory.Attempt != nil
+	overdue := waited && c.Since() >= c.In.Timing.ComeBack
+	if m.Wait != diag.None && overdue && !started {
 		m.Pause, m.Wait = m.Wait, diag.None
 	}
 	if m.Pause != diag.None {

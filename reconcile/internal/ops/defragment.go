@@ -46,7 +46,8 @@ func (s Situation) member() (m *schema.TalosMachine, seen core.Seen, refuse diag
 // The leader of several members also requires allowLeader, unless etcd refuses writes anyway.
 func refuseDefragment(s Situation) (refuse, wait diag.Message) {
 	m, seen, refuse := s.member()
-	if refuse == diag.None && seen.Leads() && len(s.Etcd.Members) > 1 && !s.Spec.Node.AllowLeader && !s.Etcd.ReadOnly() {
+	pausesWrites := seen.Leads() && len(s.Etcd.Members) > 1 && !s.Etcd.ReadOnly()
+	if refuse == diag.None && pausesWrites && !s.Spec.Node.AllowLeader {
 		return diag.Newf("%s is the etcd leader, so defragmenting it would pause writes", m.Metadata.Name).
 			With(remedy.Cancel.Then(remedy.Run("ichor etcd defrag %s --allow-leader", m.Metadata.Name))), diag.None
 	}

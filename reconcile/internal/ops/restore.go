@@ -416,7 +416,9 @@ func (s Situation) snapshotOfNow() move {
 		m.Pause = diag.Newf("%scannot take the pre-restore snapshot: %s", NothingChanged, m.Pause)
 	}
 	backup := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
-	if held := backup != nil && backup.Ready.Reason == "RestoreInProgress"; held && m.Done == diag.None && s.Op.Step == StepPreparing && s.Since() >= s.In.Timing.Patience {
+	held := backup != nil && backup.Ready.Reason == "RestoreInProgress"
+	overdue := s.Op.Step == StepPreparing && s.Since() >= s.In.Timing.Patience
+	if held && overdue && m.Done == diag.None {
 		m.Pause = unchanged(diag.Newf("backup %s cannot store a snapshot, because its destination has the marker of another restore",
 			s.Spec.EtcdRestore.BackupRef.Name).With(
 			remedy.Do("check who can write to the bucket").When("if no operation of the cluster created it"),

@@ -69,7 +69,9 @@ func agreeOnAll(plans []clusterPlan) agreement {
 // confirmApply asks for a yes, or for the name of each cluster or machine that loses data.
 func (r *Runner) confirmApply(ctx context.Context, target applyTarget, plans []clusterPlan) error {
 	manages := slices.ContainsFunc(target.clusters, func(c *schema.TalosCluster) bool { return !c.Spec.Observes() })
-	if r.Yes || !manages && !slices.ContainsFunc(plans, func(p clusterPlan) bool { return p.base.drops && !r.AllowRewind }) {
+	dropsCommit := slices.ContainsFunc(plans, func(p clusterPlan) bool { return p.base.drops && !r.AllowRewind })
+	needsConsent := manages || dropsCommit
+	if r.Yes || !needsConsent {
 		return nil
 	}
 	if !r.Interactive {

@@ -85,11 +85,15 @@ func unattended(c *reconcile.ClusterStatus, digest string, waited time.Duration)
 	}) {
 		return nil
 	}
-	if c.Freshness == nil && c.ID == "" && waited >= agentGrace || c.Freshness != nil && c.Freshness.Agentless && !c.Freshness.Shared {
+	hasNoState := c.Freshness == nil && c.ID == ""
+	if hasNoState && waited >= agentGrace || runsOnlyHere(c.Freshness) {
 		return &WaitError{Err: fmt.Errorf("%w, so the operation waits", ErrAgentGone), Hint: "run 'ichor apply'"}
 	}
 	return AgentGone(c, waited)
 }
+
+// runsOnlyHere reports whether only a command on this computer can continue the work. f may be nil.
+func runsOnlyHere(f *reconcile.Freshness) bool { return f != nil && f.Agentless && !f.Shared }
 
 const (
 	// An agent counts as gone after this long without a heartbeat. One inside the cluster may be
@@ -107,7 +111,8 @@ var ErrAgentGone = errors.New("no agent is running")
 // AgentGone returns an [ErrAgentGone] if a command that has waited so long should stop waiting for an agent.
 func AgentGone(c *reconcile.ClusterStatus, waited time.Duration) error {
 	f := c.Freshness
-	if f == nil || f.Running || f.ConfirmedAt == "" || c.Reason == "NoCluster" {
+	hasStopped := f != nil && !f.Running && f.ConfirmedAt != ""
+	if !hasStopped || c.Reason == "NoCluster" {
 		return nil
 	}
 	grace := agentGrace
@@ -121,7 +126,8 @@ func AgentGone(c *reconcile.ClusterStatus, waited time.Duration) error {
 	case f.Once:
 		grace = onceGrace
 	}
-	if f.Agentless && !f.Shared || waited < startGrace || time.Duration(f.AgeSeconds)*time.Second < grace {
+	mayReturn := waited < startGrace || time.Duration(f.AgeSeconds)*time.Second < grace
+	if runsOnlyHere(f) || mayReturn {
 		return nil
 	}
 	return &WaitError{Err: fmt.Errorf("%w for %s; the last one was seen at %s", ErrAgentGone, c.Name, f.ConfirmedAt),

@@ -129,7 +129,9 @@ func beyondOperations(target applyTarget, p clusterPlan, digests []string) strin
 		}
 	}
 	reboots := slices.ContainsFunc(p.Disruptions, func(d contract.Disruption) bool { return d.Operation == "" })
-	switch changes := len(p.Steps) > 0 || len(p.Backups) > 0 && p.base.commit != "" || p.TakesControl; {
+	changesBackups := len(p.Backups) > 0 && p.base.commit != ""
+	changes := len(p.Steps) > 0 || changesBackups || p.TakesControl
+	switch {
 	case len(p.Terms.InProgress) > 0:
 		return "a run would also continue the change of " + plural.List(p.Terms.InProgress, 3)
 	case adopts(p) && reboots:

@@ -39,7 +39,8 @@ func (t applyTarget) names() []string {
 
 // target selects the clusters at HEAD. It refuses changes that the user would expect to be applied.
 func (r *Runner) target(ctx context.Context, args []string) (t applyTarget, err error) {
-	if t.checkout, err = gitsource.OpenCheckout(r.Dir); err != nil {
+	t.checkout, err = gitsource.OpenCheckout(r.Dir)
+	if err != nil {
 		return t, failure.New(err, "run 'git init' and commit the fleet, or set --fleet to its checkout")
 	}
 	switch files, err := (worktree.Tree{Dir: t.checkout.Dir}).Uncommitted(ctx); {
@@ -51,7 +52,8 @@ func (r *Runner) target(ctx context.Context, args []string) (t applyTarget, err 
 	if t.checkout.Shallow() {
 		return t, errShallow
 	}
-	if t.head, err = t.checkout.Revision("HEAD"); err != nil {
+	t.head, err = t.checkout.Revision("HEAD")
+	if err != nil {
 		return t, failure.New(err, "create a cluster with 'ichor init' or 'ichor import', and commit it")
 	}
 	fleet, problems := access.LoadFleet(t.head.Tree, r.Paths)
