@@ -32,7 +32,7 @@ var hostile = map[string]string{
 	"byte-order-mark":       `contains a byte order mark`,
 	"tab":                   `line 12, column 12: an operation file allows only printable ASCII and line feeds, but contains a tab`,
 	"escape-character":      `line 13`,
-	"nul":                   `line 13`,
+	"nul-byte":              `line 13`,
 	"cyrillic-letter":       `a non-ASCII character (byte 0xd0)`,
 	"line-separator":        `unsupported line break`,
 	"latin-1":               `the file is not UTF-8 text`,
