@@ -54,7 +54,9 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 DISTFLAGS ?= -trimpath
 MAINTAINER ?= Ichor maintainers
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
-STAMP = -ldflags "-s -w -X main.version=$(VERSION)"
+# The workflows that `ichor init` writes download RELEASE_URL/VERSION/ARCHIVE.
+RELEASE_URL ?=
+STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_URL)"
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist
@@ -69,6 +71,9 @@ install: ## install ichor into Go's bin directory, PREFIX/bin or BINDIR
 dist: ## archives, Debian packages, an OCI image and checksums in dist/, for PLATFORMS
 	for platform in $(PLATFORMS); do \
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} go build $(DISTFLAGS) $(STAMP) -o bin/$$platform/ichor ./cmd/ichor || exit 1; \
+	done
+	for platform in $(filter linux/%,$(PLATFORMS)); do \
+	  GOOS=linux GOARCH=$${platform#*/} go build $(DISTFLAGS) $(STAMP) -o bin/$$platform/talossim ./cmd/talossim || exit 1; \
 	done
 	go build -C deploy/packager -o ../../bin/packager .
 	rm -rf dist

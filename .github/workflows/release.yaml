@@ -9,6 +9,7 @@ defaults:
     shell: bash
 env:
   VERSION: ${{ github.ref_name }}
+  RELEASE_URL: ${{ github.server_url }}/${{ github.repository }}/releases/download
 jobs:
   test:
     uses: ./.github/workflows/ci.yaml
@@ -42,6 +43,9 @@ jobs:
     permissions:
       contents: write
       packages: write
+      # These two sign and store the provenance.
+      id-token: write
+      attestations: write
     steps:
     - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
       with:
@@ -54,6 +58,16 @@ jobs:
       with:
         name: dist
         path: dist
+    - name: Package the chart
+      run: |
+        sed -i "s|repository: \"\"|repository: ghcr.io/${GITHUB_REPOSITORY,,}|" deploy/helm/ichor/values.yaml
+        helm package deploy/helm/ichor --version "${VERSION#v}" --app-version "$VERSION" --destination dist
+        (cd dist && sha256sum ichor-*.tgz >> SHA256SUMS && sha256sum --check SHA256SUMS)
+    - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+      # Most of GitHub's plans store attestations only for public repositories.
+      if: ${{ !github.event.repository.private }}
+      with:
+        subject-checksums: dist/SHA256SUMS
     - name: Publish
       env:
         GH_TOKEN: ${{ github.token }}
@@ -61,12 +75,10 @@ jobs:
         repository="ghcr.io/${GITHUB_REPOSITORY,,}"
         docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
         image=$(make --silent push IMAGE="$repository")
-
-        sed -i "s|repository: \"\"|repository: $repository|" deploy/helm/ichor/values.yaml
-        helm package deploy/helm/ichor --version "${VERSION#v}" --app-version "$VERSION" --destination dist
-        (cd dist && sha256sum ichor-*.tgz >> SHA256SUMS && sha256sum --check SHA256SUMS)
+        helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+        helm push dist/ichor-*.tgz "oci://$repository/charts"
 
         prerelease=false
         if [[ $VERSION == *-* ]]; then prerelease=true; fi
-        gh release create "$VERSION" dist/ichor* dist/SHA256SUMS --verify-tag --prerelease="$prerelease" \
-          --generate-notes --notes "Image: \`$image\`"
+        gh release create "$VERSION" dist/ichor* dist/talossim* dist/SHA256SUMS --verify-tag --prerelease="$prerelease" \
+          --generate-notes --notes "Image: \`$image\`. Chart: \`oci://$repository/charts/ichor\`."

@@ -192,6 +192,18 @@ func (f *initFlags) workflows() ([]scaffold.CI, error) {
 	return systems, nil
 }
 
+// workflowOrigin returns where a new workflow gets ichor: from the flags, or else from this release.
+func (f *initFlags) workflowOrigin() (scaffold.Origin, error) {
+	if f.ciOrigin != (scaffold.Origin{}) || releaseURL == "" {
+		return f.ciOrigin, nil
+	}
+	release := scaffold.Release{URL: releaseURL, Version: version}
+	if err := release.Validate(); err != nil {
+		return scaffold.Origin{}, fmt.Errorf("this build cannot write a workflow without --ci-image or --ci-source: %w", err)
+	}
+	return scaffold.Origin{Release: release}, nil
+}
+
 // initMachine is a machine as the command line and the machine itself describe it.
 type initMachine struct {
 	name, endpoint, uuid, image string

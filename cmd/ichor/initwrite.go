@@ -142,7 +142,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 			return nil, err
 		default:
 			written = append(written, name)
-			if file.workflow && f.ciOrigin == (scaffold.Origin{}) {
+			if file.needsVariable {
 				fmt.Fprintf(a.err, "%s needs the CI variable ICHOR_CI_IMAGE (NAME@sha256:DIGEST) or ICHOR_CI_SOURCE (URL#COMMIT)\n", file.name)
 			}
 		}
@@ -182,9 +182,10 @@ func checkFleet(dir string, patched bool) error {
 }
 
 type initFile struct {
-	name     string
-	data     []byte
-	workflow bool
+	name string
+	data []byte
+	// needsVariable is set for a workflow that does not know where to get ichor.
+	needsVariable bool
 }
 
 // commonFiles are those that a repository has once.
@@ -203,11 +204,15 @@ func commonFiles(f *initFlags, keys *initKeys, fleet string) ([]initFile, error)
 	}
 	files := []initFile{{name: "README.md", data: readme}, {name: ".gitattributes", data: []byte(scaffold.GitAttributes)}}
 	for _, system := range systems {
-		workflow, err := system.Workflow(f.ciOrigin, fleet)
+		origin, err := f.workflowOrigin()
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, initFile{name: system.FileFrom(fleet), data: workflow, workflow: true})
+		workflow, err := system.Workflow(origin, fleet)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, initFile{name: system.FileFrom(fleet), data: workflow, needsVariable: origin == scaffold.Origin{}})
 	}
 	return files, nil
 }

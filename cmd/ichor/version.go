@@ -14,6 +14,9 @@ import (
 // version is set by the build (make build); a plain go install takes it from the module.
 var version = ""
 
+// releaseURL is where releases are downloaded from. The release workflow sets it (make dist RELEASE_URL=...).
+var releaseURL = ""
+
 // versionInfo is what `ichor version -o json` prints.
 type versionInfo struct {
 	Version   string `json:"version"`

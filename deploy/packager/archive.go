@@ -19,8 +19,8 @@ type entry struct {
 	data  []byte
 }
 
-func (r *release) archive(system, arch string) error {
-	binary, err := os.ReadFile(r.binary(system, arch))
+func (r *release) archive(program, system, arch string) error {
+	binary, err := os.ReadFile(r.binary(program, system, arch))
 	if err != nil {
 		return err
 	}
@@ -28,11 +28,11 @@ func (r *release) archive(system, arch string) error {
 	if err != nil {
 		return err
 	}
-	name, extension, write := "ichor", ".tar.gz", r.writeTarGzip
+	name, extension, write := program, ".tar.gz", r.writeTarGzip
 	if system == "windows" {
-		name, extension, write = "ichor.exe", ".zip", r.writeZip
+		name, extension, write = program+".exe", ".zip", r.writeZip
 	}
-	return r.artifact(system+"_"+arch+extension, func(w io.Writer) error {
+	return r.artifact(program, system+"_"+arch+extension, func(w io.Writer) error {
 		return write(w, []entry{
 			{name: name, mode: 0o755, data: binary},
 			{name: "LICENSE", mode: 0o644, data: license},

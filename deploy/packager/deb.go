@@ -11,14 +11,14 @@ import (
 
 func (r *release) deb(arch string) error {
 	variables := map[string]string{
-		"ARCH": arch, "VERSION": debianVersion(r.version), "MAINTAINER": r.maintainer, "BINARY": r.binary("linux", arch),
+		"ARCH": arch, "VERSION": debianVersion(r.version), "MAINTAINER": r.maintainer, "BINARY": r.binary("ichor", "linux", arch),
 	}
 	config, err := nfpm.ParseFileWithEnvMapping("deploy/deb/nfpm.yaml", func(name string) string { return variables[name] })
 	if err != nil {
 		return err
 	}
 	config.MTime = r.time
-	return r.artifact("linux_"+arch+".deb", func(w io.Writer) error { return deb.Default.Package(&config.Info, w) })
+	return r.artifact("ichor", "linux_"+arch+".deb", func(w io.Writer) error { return deb.Default.Package(&config.Info, w) })
 }
 
 var described = regexp.MustCompile(`^v?(\d+\.\d+\.\d+)(-.+?)??(-\d+-g[0-9a-f]+)?(-dirty)?$`)

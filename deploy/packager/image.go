@@ -49,11 +49,11 @@ func (r *release) image(archs []string) error {
 	if err != nil {
 		return err
 	}
-	return r.artifact("image.tar", func(w io.Writer) error { return r.writeTar(w, entries) })
+	return r.artifact("ichor", "image.tar", func(w io.Writer) error { return r.writeTar(w, entries) })
 }
 
 func (r *release) platformImage(arch string) (v1.Image, error) {
-	binary, err := os.ReadFile(r.binary("linux", arch))
+	binary, err := os.ReadFile(r.binary("ichor", "linux", arch))
 	if err != nil {
 		return nil, err
 	}

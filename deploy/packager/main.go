@@ -29,7 +29,7 @@ func main() {
 	var r release
 	flag.StringVar(&r.version, "version", "", "release version")
 	flag.StringVar(&r.maintainer, "maintainer", "", "maintainer of the Debian package")
-	flag.StringVar(&r.binaries, "binaries", "", "directory that contains OS/ARCH/ichor")
+	flag.StringVar(&r.binaries, "binaries", "", "directory that contains OS/ARCH/ichor and linux/ARCH/talossim")
 	flag.StringVar(&r.out, "out", "", "output directory; must not exist")
 	epoch := flag.Int64("time", 0, "timestamp of all files, in Unix seconds")
 	flag.Parse()
@@ -58,11 +58,14 @@ func (r *release) build(platforms []string) error {
 		if !ok {
 			return fmt.Errorf("invalid platform %q: want OS/ARCH", platform)
 		}
-		if err := r.archive(system, arch); err != nil {
+		if err := r.archive("ichor", system, arch); err != nil {
 			return err
 		}
 		if system == "linux" {
 			linux = append(linux, arch)
+			if err := r.archive("talossim", system, arch); err != nil {
+				return err
+			}
 			if err := r.deb(arch); err != nil {
 				return err
 			}
@@ -76,13 +79,13 @@ func (r *release) build(platforms []string) error {
 	return os.WriteFile(filepath.Join(r.out, "SHA256SUMS"), []byte(r.checksums.String()), 0o644)
 }
 
-func (r *release) binary(system, arch string) string {
-	return filepath.Join(r.binaries, system, arch, "ichor")
+func (r *release) binary(program, system, arch string) string {
+	return filepath.Join(r.binaries, system, arch, program)
 }
 
-// artifact writes ichor_VERSION_suffix and records its checksum.
-func (r *release) artifact(suffix string, write func(io.Writer) error) error {
-	name := "ichor_" + r.version + "_" + suffix
+// artifact writes PROGRAM_VERSION_suffix and records its checksum.
+func (r *release) artifact(program, suffix string, write func(io.Writer) error) error {
+	name := program + "_" + r.version + "_" + suffix
 	out, err := os.Create(filepath.Join(r.out, name))
 	if err != nil {
 		return err

@@ -24,6 +24,7 @@ func buildStandIns(t *testing.T) string {
 	for _, platform := range platforms {
 		require.NoError(t, os.MkdirAll(filepath.Join(r.binaries, platform), 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(r.binaries, platform, "ichor"), []byte(platform), 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(r.binaries, platform, "talossim"), []byte("simulator "+platform), 0o600))
 	}
 	require.NoError(t, r.build(platforms))
 	return r.out
@@ -45,7 +46,7 @@ func TestArtifacts(t *testing.T) {
 	t.Chdir(out)
 
 	t.Run("checksums", func(t *testing.T) {
-		require.Equal(t, 7, strings.Count(run(t, "sha256sum", "--check", "SHA256SUMS"), ": OK"))
+		require.Equal(t, 9, strings.Count(run(t, "sha256sum", "--check", "SHA256SUMS"), ": OK"))
 	})
 	t.Run("reproducible", func(t *testing.T) {
 		run(t, "diff", "SHA256SUMS", filepath.Join(again, "SHA256SUMS"))
@@ -54,6 +55,9 @@ func TestArtifacts(t *testing.T) {
 		const file = "ichor_v1.2.3_darwin_arm64.tar.gz"
 		require.Equal(t, "darwin/arm64", run(t, "tar", "-xOf", file, "ichor"))
 		require.Regexp(t, `-rwxr-xr-x .* ichor\n.* LICENSE\n`, run(t, "tar", "-tvf", file))
+	})
+	t.Run("simulator", func(t *testing.T) {
+		require.Equal(t, "simulator linux/arm64", run(t, "tar", "-xOf", "talossim_v1.2.3_linux_arm64.tar.gz", "talossim"))
 	})
 	t.Run("zip", func(t *testing.T) {
 		archive, err := zip.OpenReader("ichor_v1.2.3_windows_amd64.zip")

@@ -7,6 +7,7 @@ var installCommands = map[string]string{
 	"age":        "apt install age",
 	"bash":       "apt install bash",
 	"chromium":   "apt install chromium",
+	"curl":       "apt install curl",
 	"gitea":      conda + "gitea=1.25",
 	"gpg":        "apt install gnupg",
 	"gpgconf":    "apt install gnupg",

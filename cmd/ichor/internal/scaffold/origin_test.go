@@ -36,3 +36,14 @@ func TestOriginValidate(t *testing.T) {
 		require.ErrorContains(t, origin.Validate(), want, origin)
 	}
 }
+
+func TestRelease_Validate(t *testing.T) {
+	const valid = "https://git.example.com/team/ichor/releases/download"
+	require.NoError(t, scaffold.Release{URL: valid, Version: "v1.2.3-rc.1"}.Validate())
+	require.Error(t, scaffold.Release{URL: valid, Version: "v1;id"}.Validate())
+	for _, url := range []string{"http://example.com", "https://secret@example.com", valid + "?token=secret", valid + "/$(id)", valid + `/"`, valid + "\n"} {
+		err := scaffold.Release{URL: url, Version: "v1.2.3"}.Validate()
+		require.Error(t, err, url)
+		require.NotContains(t, err.Error(), "secret")
+	}
+}

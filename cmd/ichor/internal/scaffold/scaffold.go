@@ -109,14 +109,15 @@ func AtRoot(fleet, name string) string {
 // Workflow returns the workflow that installs ichor from origin, and runs validate and plan.
 // fleet is the fleet's path from the top of the repository.
 func (c CI) Workflow(origin Origin, fleet string) ([]byte, error) {
-	install, err := renderBetween("[[", "]]", "install.sh.tmpl", map[string]string{"Image": pinnedImage, "Source": pinnedSource})
+	install, err := renderBetween("[[", "]]", "install.sh.tmpl", map[string]any{"Image": pinnedImage, "Source": pinnedSource, "Release": origin.Release})
 	if err != nil {
 		return nil, err
 	}
 	// GitHub's own syntax uses braces.
 	return renderBetween("[[", "]]", string(c)+".yaml.tmpl", map[string]any{
-		"Path":  pathArgument(fleet),
-		"Image": origin.Image, "Source": origin.Source, "Install": strings.Split(strings.TrimSpace(string(install)), "\n"),
+		"Path":    pathArgument(fleet),
+		"Release": origin.Release,
+		"Image":   origin.Image, "Source": origin.Source, "Install": strings.Split(strings.TrimSpace(string(install)), "\n"),
 	})
 }
 

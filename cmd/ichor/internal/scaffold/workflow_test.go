@@ -111,6 +111,7 @@ func TestGitHubWorkflowOrigins(t *testing.T) {
 	for origin, want := range map[scaffold.Origin]string{
 		{}:                                 "ICHOR_CI_SOURCE: ${{ vars.ICHOR_CI_SOURCE }}",
 		{Source: "file:///ichor" + commit}: `ICHOR_CI_SOURCE: "file:///ichor` + commit,
+		{Release: scaffold.Release{URL: "https://example.com/download", Version: "v1.2.3"}}: `"https://example.com/download/$version/$file"`,
 	} {
 		text, err := scaffold.GitHub.Workflow(origin, ".")
 		require.NoError(t, err)
