@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 
@@ -62,6 +63,7 @@ func (a *app) writeFleet(ctx context.Context, f *initFlags, dir string, keys *in
 	defer func() { _ = os.RemoveAll(staging) }()
 	staged := filepath.Join(staging, "clusters", f.cluster)
 	for name, data := range files {
+		data = scaffold.WithSchemaComment(path.Join("clusters", f.cluster, name), data)
 		if err := writeNew(filepath.Join(staged, filepath.FromSlash(name)), data, 0o644); err != nil {
 			return nil, notWritten(err)
 		}
@@ -123,7 +125,11 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 	case !tracks:
 		fmt.Fprintf(a.err, "merge this into %s, so that Renovate upgrades the clusters:\n%s", existing, scaffold.Renovate)
 	}
-	for _, file := range common {
+	schemas, err := missingSchemas(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range slices.Concat(common, schemas) {
 		name := filepath.Join(dir, filepath.FromSlash(file.name))
 		if !filepath.IsLocal(file.name) {
 			name = filepath.Join(resolved(dir), filepath.FromSlash(file.name))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 )
@@ -17,11 +18,12 @@ func (a *app) schemaCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "schema [KIND]",
 		Short: "Print JSON Schemas for editors",
-		Long: `Prints the JSON Schema (draft 2020-12) for one kind, or for all kinds. To use it, start a YAML file
-with:
+		Long: `Prints the JSON Schema (draft 2020-12) for one kind, or for all kinds. 'ichor init' and 'ichor import'
+write the schemas to .ichor/schemas; refresh them with --dir after you upgrade Ichor. A YAML file
+selects its schema with a relative path:
 
-  # yaml-language-server: $schema=schemas/TalosCluster.json`,
-		Example:           "  ichor schema TalosMachine\n  ichor schema --dir schemas",
+  # yaml-language-server: $schema=../../.ichor/schemas/TalosCluster.json`,
+		Example:           "  ichor schema TalosMachine\n  ichor schema --dir .ichor/schemas",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgs:         schema.Kinds(),
 		ValidArgsFunction: cobra.FixedCompletions(schema.Kinds(), cobra.ShellCompDirectiveNoFileComp),
@@ -69,6 +71,23 @@ func writeSchemas(dir string, kinds []string) error {
 		}
 	}
 	return nil
+}
+
+// missingSchemas returns the schemas that the generated documents name, unless the fleet has them.
+func missingSchemas(fleet string) ([]initFile, error) {
+	var files []initFile
+	for _, kind := range []string{schema.KindCluster, schema.KindMachine, schema.KindBackup} {
+		name := scaffold.SchemaDir + "/" + kind + ".json"
+		if _, err := os.Lstat(filepath.Join(fleet, name)); err == nil {
+			continue
+		}
+		text, err := kindSchema(kind)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, initFile{name: name, data: append(text, '\n')})
+	}
+	return files, nil
 }
 
 // combinedSchema gives one schema that asks of each document what its kind asks.
