@@ -1,0 +1,40 @@
+# Runs what CI only samples: random histories with new seeds, and every crash point.
+name: nightly
+on:
+  schedule:
+  - cron: "23 1 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+defaults:
+  run:
+    shell: bash
+jobs:
+  soak:
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    steps:
+    - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+      with:
+        persist-credentials: false
+    - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+      with:
+        go-version: "1.26"
+        check-latest: true
+        cache: false
+    # Each run has its own range of seeds, which a re-run repeats.
+    - run: make soak SEEDS=500 FIRST=$((10000000 + GITHUB_RUN_NUMBER * 500))
+
+  crash:
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    steps:
+    - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+      with:
+        persist-credentials: false
+    - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+      with:
+        go-version: "1.26"
+        check-latest: true
+        cache: false
+    - run: make crash
