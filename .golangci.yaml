@@ -1,4 +1,5 @@
-# 'make lint' runs vet and staticcheck on everything. These linters check only new product code.
+# 'make lint' runs vet and staticcheck on everything. These linters check only new code.
+# 'make lint-new' runs them again for tests, which count as new from a later commit.
 version: "2"
 run:
   tests: false

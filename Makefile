@@ -14,10 +14,13 @@ FUZZTIME ?= 30s
 # The Kubernetes whose own servers the tests of the Kubernetes side run. test/kube/servers/go.mod names it too.
 KUBERNETES := v1.36.3
 
-# The linters analyze every dependency once. Fewer collections save CPU, and the limit bounds their memory.
-FEW_COLLECTIONS := GOGC=400 GOMEMLIMIT=3GiB
-# Tests allocate heavily and keep little, so fewer collections save CPU.
-GOTEST := GOGC=400 $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
+# The compiler, the linters and the tests allocate heavily and keep little, so fewer collections save CPU.
+export GOGC := 400
+# These targets measure the product, so they keep Go's default.
+bench test-dist test-talos: GOGC := 100
+# The linters analyze every dependency.
+BOUNDED := GOMEMLIMIT=3GiB
+GOTEST := $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
 # These flags of gotestsum keep the log in bin/TARGET.json, and name the tests that lacked a program.
 REPORT = --jsonfile bin/$@.json --post-run-command "go run ./internal/dev/skipped bin/$@.json"
 # lint runs vet, and tests need no debug information.
@@ -35,18 +38,23 @@ LONG := AgentKilled|Histories|^TestLong_
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # These packages have tests that need Kubernetes's own servers, which take minutes to build.
 KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
-# These packages play whole scenarios, or build each release. The slowest start first.
-SCENARIOS := ./test/e2e ./cmd/ichor ./reconcile ./internal/testing/soak ./test/compat ./talos ./recovery
-# One scenario for each rule of docs/guarantees.md that no package's own tests cover.
-GUARANTEES := ^Test(Canary_ManualReboots|Trial_Autoscaler|Trial_LateFaultOnTheLastMachine|Cordon_DrainsBackOut|Failure_SurvivesObserveMode|Contract_RefusesUnlistedLiveChanges|Notices_FaultAfterASuccessfulCommit)$$
+# These packages play whole scenarios in real time. The slowest start first.
+SCENARIOS := ./test/e2e ./cmd/ichor ./talos
+# These packages only compute, so their tests pass however little CPU they get.
+MODEL := ./internal/testing/soak ./test/compat
+# The scenarios of each rule in docs/guarantees.md, on the model.
+GUARANTEES := ^Test(Canary|Trial|Handover|Cordon|Drain|Failure|Contract|Notices|LivePlan)_
+# One agent, from a push to a restore.
+LIFECYCLE := ^TestBackupDirectory_RestoreRecoverAndMoveToS3$$
+# This lists the first argument's packages in order, without those of the second.
+without = $$(go list $(1) | grep -vxF "$$(go list $(2))")
 # These packages are the simulator and the other development tools. Most link all of the product for a few tests.
 TOOLS := ./internal/testing/... ./cmd/talossim ./internal/dev/bench ./internal/dev/demo ./test/acceptance
-# The soak only computes, so it comes last, where it does not starve the tests that run in real time.
-SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim ./internal/testing/talossim/conformance ./reconcile ./internal/testing/soak
-# Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
+SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim ./internal/testing/talossim/conformance ./reconcile
 WITH_KUBE = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers
-INTEGRATION = ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs \
-  $(GOTEST) $(REPORT) -- $(TESTFLAGS) -p 2 -parallel 3 -timeout 30m
+WITH_PROGRAMS = ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs
+# Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
+INTEGRATION = $(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- $(TESTFLAGS) -p 2 -parallel 3 -timeout 30m
 
 BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(shell go env GOPATH | cut -d '$(if $(filter Windows_NT,$(OS)),;,:)' -f 1)/bin))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
@@ -60,7 +68,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist
-.PHONY: build test test-unit test-unit-tagged test-long test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
+.PHONY: build test test-unit test-unit-tagged test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -91,25 +99,31 @@ test-dist: dist bin/crane ## run the binaries from the archive, the image and a 
 	go test $(TESTFLAGS) -v -timeout 40m -run '^TestDist' ./test/e2e -dist $(VERSION)
 
 test-unit: ## tests without servers or network; unchanged packages come from Go's test cache
-	GOGC=400 go test -short -tags unit -skip '$(LONG)' $(BUILDFLAGS) $(UNIT)
+	go test -short -tags unit -skip '$(LONG)' $(BUILDFLAGS) $(UNIT)
 
 test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
 	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
-test: test-programs ## the tests of all packages but SCENARIOS and TOOLS, the unit tests of the command and of talos, GUARANTEES, and lint
-	$(INTEGRATION) -skip '$(LONG)' $$(go list ./... | grep -vxF "$$(go list $(SCENARIOS) $(TOOLS) ./test/kube/...)")
-	GOGC=400 go test -short -skip '$(LONG)' $(TESTFLAGS) ./cmd/ichor ./talos
-	GOGC=400 go test -run '$(GUARANTEES)' $(TESTFLAGS) ./internal/testing/soak
-	$(MAKE) --no-print-directory lint
+test: test-programs ## each package's tests, with the reconciler's scenarios and the restore's decisions, GUARANTEES and LIFECYCLE
+	$(INTEGRATION) -skip '$(LONG)' $(call without,./reconcile ./...,$(SCENARIOS) $(MODEL) $(TOOLS) ./test/kube/...)
+	go test -short -skip '$(LONG)' $(TESTFLAGS) ./cmd/ichor ./talos
+	$(WITH_PROGRAMS) go test -run '$(GUARANTEES)|$(LIFECYCLE)' -skip '$(LONG)' $(TESTFLAGS) -timeout 30m ./test/e2e ./internal/testing/soak
 
 test-programs:
 	go build -ldflags=-s -o bin/test-programs/ ./cmd/...
 
-test-scenarios: test-programs ## every feature end to end, compatibility with each release, and the tests of TOOLS
-	$(INTEGRATION) -skip '$(LONG)' $(SCENARIOS) $(TOOLS)
+test-scenarios: test-programs ## every other feature end to end, and the tests of TOOLS
+	$(INTEGRATION) -skip '$(LONG)|$(LIFECYCLE)' $(call without,$(SCENARIOS) $(TOOLS),$(MODEL))
 
-test-long: test-programs cross test-scenarios test-kube ## seeded histories, crash samples, and all of cross, test-scenarios and test-kube
-	$(WITH_KUBE) $(INTEGRATION) -run '$(LONG)' $(SLOWEST_LONG) $(LONG_PACKAGES)
+# A pattern cannot say "GUARANTEES, unless LONG", so the long tests get their own run.
+test-model: ## the other scenarios on the model, its seeded histories and crash samples, and compatibility with each release
+	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 80m -skip '$(LONG)|$(GUARANTEES)' $(MODEL)
+	$(GOTEST) --jsonfile bin/$@-long.json -- $(TESTFLAGS) -timeout 80m -run '$(LONG)' $(MODEL)
+
+test-long: cross test-scenarios test-model test-kube test-slow ## every test that make test omits
+
+test-slow: test-programs kube-servers ## the LONG tests outside MODEL
+	$(WITH_KUBE) $(INTEGRATION) -run '$(LONG)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL))
 
 # The soak's scenarios take an hour under the race detector, so its histories, foreground runs and waves stand in for them.
 test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)
@@ -153,11 +167,12 @@ restore-matrix: kube-servers ## every scenario of a restore on simulated machine
 
 lint: ## formatting, vet, staticcheck
 	@test -z "$$(gofmt -l .)" || { echo "not formatted:"; gofmt -l .; exit 1; }
-	$(FEW_COLLECTIONS) go vet ./...
-	$(FEW_COLLECTIONS) go run $(STATICCHECK) ./...
+	$(BOUNDED) go vet ./...
+	$(BOUNDED) go run $(STATICCHECK) ./...
 
 lint-new: $(filter bin/%,$(GOLANGCI_LINT)) ## golangci-lint on new code, installed with micromamba (or GOLANGCI_LINT=golangci-lint)
-	$(GOLANGCI_LINT) run ./...
+	$(BOUNDED) $(GOLANGCI_LINT) run ./...
+	$(BOUNDED) $(GOLANGCI_LINT) run --tests --new-from-rev b8146345 ./...
 
 bin/.golangci-lint-%/bin/golangci-lint:
 	micromamba create -y -q -p $(CURDIR)/bin/.golangci-lint-$* -c conda-forge golangci-lint=$*
@@ -177,7 +192,7 @@ demo: build ## a cluster comes up from a Git repository (STATE=s3 keeps the stat
 
 crash: ## kill the agent at every point of every procedure, on the model (SIMULATE=1: on the simulator, without restores)
 	@mkdir -p bin; rm -f bin/crash.jsonl
-	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/crash.jsonl GOGC=400 go test $(TESTFLAGS) -p 1 -parallel 3 -timeout 180m \
+	ICHOR_CRASH_FULL=1 ICHOR_CRASH_MATRIX=$(CURDIR)/bin/crash.jsonl go test $(TESTFLAGS) -p 1 -parallel 3 -timeout 180m \
 	  -run Killed $(if $(SIMULATE),-skip OfARestore ./reconcile -simulate,./recovery ./reconcile ./internal/testing/soak) || failed=1; \
 	go run ./internal/testing/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
 
@@ -190,7 +205,7 @@ SEEDS ?= 100
 FIRST ?= 1
 
 soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [BUSY=1] [APPLY=1] [OBSERVE=1] [ONLY=events])
-	GOGC=400 go test ./internal/testing/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
+	go test ./internal/testing/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
 	  $(if $(RESTORES),-soak.restores) $(if $(FROZEN),-soak.frozen) $(if $(HOSTED),-soak.hosted) $(if $(SLOW),-soak.slow) \
 	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(BUSY),-soak.busy) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(ONLY),-soak.only $(ONLY))
 

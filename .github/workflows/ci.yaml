@@ -67,24 +67,6 @@ jobs:
         cache: false
     - run: make test-race
 
-  lint:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-    - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
-      with:
-        fetch-depth: 0 # golangci-lint compares with an older commit.
-        persist-credentials: false
-    - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
-      with:
-        go-version: "1.26"
-        check-latest: true
-        cache: false
-    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-      with:
-        init-shell: none
-    - run: make lint-new
-
   vulnerabilities:
     runs-on: ubuntu-latest
     timeout-minutes: 30

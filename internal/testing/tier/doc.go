@@ -24,9 +24,9 @@
 // `make test-long` passes the pattern to -run, and links only the packages that declare such a
 // test. The other targets pass it to -skip, so every feature needs an end-to-end test that is not long.
 //
-// `make test` leaves out the Makefile's SCENARIOS and TOOLS packages, apart from the unit tests of
-// cmd/ichor and talos. `make test-scenarios`, which is part of `make test-long`, runs all their tests
-// that are not long.
+// Of the Makefile's SCENARIOS, MODEL and TOOLS packages, `make test` runs only GUARANTEES, LIFECYCLE
+// and the unit tests of cmd/ichor and talos. `make test-long` runs the rest. A test in MODEL must not
+// depend on real time, because CI runs it at the lowest priority.
 //
 // `make test` does not build Kubernetes's servers, so it skips the tests that need them. `make test-long`
 // runs those in the Makefile's KUBE packages. Elsewhere, such a test must be long.
