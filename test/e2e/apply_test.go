@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -71,7 +72,7 @@ func (w *world) mutatingCalls() (count int) {
 func readmeCommands(t *testing.T, heading string) string {
 	text, err := os.ReadFile("../../README.md")
 	require.NoError(t, err)
-	_, section, found := strings.Cut(string(text), "## "+heading+"\n")
+	_, section, found := strings.Cut(string(text), "# "+heading+"\n")
 	require.True(t, found, heading)
 	commands := regexp.MustCompile(`(?m)(^    .*\n)+`).FindString(section)
 	if heading != "Daily use" {
@@ -92,7 +93,7 @@ func TestReadme_CreateCluster(t *testing.T) {
 	create, daily := readmeCommands(t, "Create a cluster"), readmeCommands(t, "Daily use")
 	readme, err := os.ReadFile("../../README.md")
 	require.NoError(t, err)
-	require.Equal(t, strings.Count(string(readme), "\n    ichor "), strings.Count(create+daily+readmeCommands(t, "Observe an existing cluster"), "    ichor "),
+	require.Equal(t, strings.Count(string(readme), "\n    ichor "), strings.Count(create+daily+readmeCommands(t, "Ichor")+readmeCommands(t, "Observe an existing cluster"), "    ichor "),
 		"the README has commands that no test runs")
 
 	out := l.typed(0, strings.ReplaceAll(create, "10.0.0.", "127.0.164.1"), "y", "y", "y", "y")
@@ -160,6 +161,33 @@ func TestReadme_ObserveThenTakeControl(t *testing.T) {
 	require.Equal(t, 3, code, first.log.String())
 	l.startProcess("agent", []string{"agent", "--listen", "none", "--log-format", "json"}, l.env).awaitSaying(0, `"held":true`)
 	require.Regexp(t, `(?s)only follows it.*sync: success`, l.run(0, "cd fleet; ichor apply"))
+
+	// The README's first commands use that agent.
+	l.run(0, "git init -q --bare origin.git; cd fleet; git remote add origin ../origin.git; git push -qu origin main")
+	boots := l.farm.Node("w-1").Boots()
+	l.typed(0, "cd fleet\n"+strings.Replace(readmeCommands(t, "Ichor"), "ichor agent", "", 1), "y")
+	require.Regexp(t, `operations/\S+reboot-w-1.yaml.sig`, l.run(0, "cd fleet; git show --stat HEAD"))
+	await(t, "the reboot", func(context.Context) error {
+		if l.farm.Node("w-1").Boots() == boots {
+			return errors.New("w-1 has not rebooted")
+		}
+		return nil
+	})
+}
+
+// TestReadme_UpgradeIsValid commits the old side of the README's diff, and validates the new one.
+func TestReadme_UpgradeIsValid(t *testing.T) {
+	t.Parallel()
+	l := newLaptop(newWorld(t, "127.0.165.101", 1, 0))
+	readme, err := os.ReadFile("../../README.md")
+	require.NoError(t, err)
+	diff := regexp.MustCompile("(?s)```diff\n(.*?)```").FindSubmatch(readme)
+	require.NotNil(t, diff)
+	l.writeFile("upgrade.diff", string(diff[1]))
+	out := l.run(0, `ichor init fleet --cluster prod --endpoint https://10.0.0.10:6443 --age-identity-out prod.key --commit; cd fleet
+sed '/^+/d; s/^.//' ../upgrade.diff > clusters/prod/cluster.yaml; git commit -qam Before
+sed '/^-/d; s/^.//' ../upgrade.diff > clusters/prod/cluster.yaml; ichor validate --base main`)
+	require.Contains(t, out, "0 errors")
 }
 
 func TestLong_ApplyPrintsLittle(t *testing.T) {

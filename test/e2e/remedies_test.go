@@ -46,6 +46,7 @@ func TestLong_FailureEndsWithOneBlock(t *testing.T) {
 	l := newLab(t, "127.0.195").brief()
 	block := endingOf(t, l.run(1, `cd fleet; echo '  patches: {controlPlane: [{inline: {cluster: {apiServer: {extraArgs: {event-tttl: 4h}}}}}]}' >> clusters/prod/cluster.yaml
 git add -A; git commit -qm 'Add a flag'; ichor apply --yes`))
+	l.shown("README.md#A bad config is rolled back", block)
 	require.Regexp(t, `(?s)log of kube-apiserver on cp-1:.*\| [^\n]*--event-tttl`, block)
 	require.Contains(t, l.run(0, "cat "+regexp.MustCompile(`full log: (.*)`).FindStringSubmatch(block)[1]), "--event-tttl")
 	l.paste(firstRemedyIn(block))
@@ -55,6 +56,7 @@ git add -A; git commit -qm 'Add a flag'; ichor apply --yes`))
 	l.farm.SetImage(":v1.13.7", simulated.Image{Fault: simulated.NeverReady})
 	out := l.run(1, `cd fleet; sed -i 's/talosVersion: .*/talosVersion: v1.13.7/' clusters/prod/cluster.yaml; git commit -qam Upgrade; ichor apply --yes`)
 	block = endingOf(t, out)
+	l.shown("docs/upgrades.md#When an upgrade stops", block)
 	rows := 0
 	for line := range strings.Lines(block) {
 		if !strings.HasPrefix(strings.TrimSpace(line), "|") {
