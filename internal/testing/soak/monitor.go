@@ -448,6 +448,9 @@ func (o *monitor) undone(cluster string, op *statefile.OperationState, state *st
 func (o *monitor) success(what, cluster string, before, after *statefile.State) {
 	c := o.w.cluster(cluster)
 	for name, said := range after.Machines {
+		if said.Removed && said.Ready.Reason == "Unmanaged" {
+			o.breach("%s records the removal of %s, and says: %s", what, name, said.Ready.Message)
+		}
 		if was := before.Machines[name]; !said.Ready.Status || was != nil && was.Ready.Status {
 			continue
 		}

@@ -98,6 +98,9 @@ func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 
 // Unmanaged returns the verdict for a machine that is in the state but not in Git.
 func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
+	if memory.Removed { // The next pass drops the record.
+		return core.Verdictf("Removed", "%s was removed", name)
+	}
 	if first, uuid, aside := strings.Cut(name, steps.AsideMark); aside {
 		return core.Verdictf("Unmanaged", "machine %s, formerly named %s (%s), lost its name to another machine but was not removed from the cluster",
 			uuid, first, memory.Address).
