@@ -18,11 +18,11 @@ func (f *agentFlags) checkProxyClusters(ctx context.Context, store statefile.Sto
 	}
 	stored, err := statefile.Clusters(ctx, store)
 	if err != nil || nodeproxy.Check(ctx, stored) == nil {
-		return nil
+		return nil //nolint:nilerr // An outage must not keep the agent from starting.
 	}
 	head, err := source.Poll(ctx)
 	if err != nil {
-		return nil
+		return nil //nolint:nilerr // An outage must not keep the agent from starting.
 	}
 	fleet, _ := access.LoadFleet(head.Tree, f.git.Paths)
 	return access.CheckProxy(ctx, fleet, stored...)

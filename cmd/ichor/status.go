@@ -198,7 +198,7 @@ func checkClusterNames(ctx context.Context, store statefile.Store, names []strin
 	known, err := statefile.Clusters(ctx, store)
 	n := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) })
 	if err != nil || n < 0 {
-		return nil
+		return nil //nolint:nilerr // A failed listing does not prove that a name is missing.
 	}
 	return cannot(unknownClusterError{names[n], known}, "check the name and --state; a new cluster appears after 'ichor apply', or once an agent has read it")
 }

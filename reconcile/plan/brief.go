@@ -165,7 +165,7 @@ func (c *Cluster) briefSteps() (lines []string) {
 	}
 	roles := map[string]string{}
 	for _, m := range c.Machines {
-		roles[m.Name] = string(m.Role)
+		roles[m.Name] = m.Role
 	}
 	follows := func(first, p part) bool {
 		if p.steps != first.steps || p.machines == nil {

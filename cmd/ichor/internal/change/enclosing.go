@@ -37,10 +37,9 @@ func Enclosing(dir string) string {
 }
 
 func containsCluster(tree fs.FS, dir string) (found bool) {
-	// The loader reports unreadable entries.
 	_ = fs.WalkDir(tree, dir, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
-			return nil
+			return nil //nolint:nilerr // The loader reports unreadable entries.
 		}
 		if entry.IsDir() && entry.Name() == ".git" {
 			return fs.SkipDir

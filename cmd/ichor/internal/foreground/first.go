@@ -39,7 +39,7 @@ func (r *Runner) awaitedRemovals(ctx context.Context, cluster string, report *pl
 	}
 	status, err := r.Host.Status(ctx, cluster)
 	if err != nil {
-		return nil // The commit stays refused.
+		return nil //nolint:nilerr // The commit stays refused.
 	}
 	var removals []signedOperation
 	for _, op := range status.Operations {
@@ -79,7 +79,7 @@ func (r *Runner) continueRestores(ctx context.Context, clusters []string, usable
 func (r *Runner) interruptedRestore(ctx context.Context, cluster, usable string) *operationsFirstError {
 	status, err := r.Host.Status(ctx, cluster)
 	if err != nil || status.Revision.Applied == usable {
-		return nil
+		return nil //nolint:nilerr // The plan of HEAD reports a state that cannot be read.
 	}
 	if status.Freshness != nil && status.Freshness.Running {
 		return nil

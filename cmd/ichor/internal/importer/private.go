@@ -58,7 +58,7 @@ func askGit(ctx context.Context, name string) (string, error) {
 	}
 	fields := strings.Split(string(out), "\x00")
 	if err != nil || len(fields) < 3 {
-		return "", fmt.Errorf("cannot ask Git whether the file is ignored or encrypted (%v); check that 'git status' works in %s", err, dir)
+		return "", fmt.Errorf("cannot ask Git whether the file is ignored or encrypted (%v); check that 'git status' works in %s", err, dir) //nolint:errorlint // err may be nil.
 	}
 	if slices.Contains([]string{"unspecified", "unset", "set", "lfs"}, fields[2]) {
 		return "", nil

@@ -81,7 +81,7 @@ func (f *patchFile) execute(data any) ([]byte, error) {
 		return nil, fmt.Errorf("%s:%d: %w", f.Origin, limit.Line, limit)
 	}
 	if err != nil {
-		return nil, nil
+		return nil, nil //nolint:nilerr // Only an exceeded limit is an error.
 	}
 	return append([]byte{}, f.header+text...), nil
 }
