@@ -116,8 +116,8 @@ test-scenarios: test-programs ## every other feature end to end, and the tests o
 	$(INTEGRATION) -skip '$(LONG)|$(LIFECYCLE)' $(call without,$(SCENARIOS) $(TOOLS),$(MODEL))
 
 # A pattern cannot say "GUARANTEES, unless LONG", so the long tests get their own run.
-test-model: ## the other scenarios on the model, its seeded histories and crash samples, and compatibility with each release
-	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 80m -skip '$(LONG)|$(GUARANTEES)' $(MODEL)
+test-model: test-programs ## the other scenarios on the model, its seeded histories and crash samples, and compatibility with each release
+	$(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 80m -skip '$(LONG)|$(GUARANTEES)' $(MODEL)
 	$(GOTEST) --jsonfile bin/$@-long.json -- $(TESTFLAGS) -timeout 80m -run '$(LONG)' $(MODEL)
 
 test-long: cross test-scenarios test-model test-kube test-slow ## every test that make test omits

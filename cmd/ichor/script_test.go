@@ -26,6 +26,7 @@ func TestScripts(t *testing.T) {
 		Setup: func(env *testscript.Env) error {
 			env.Values[testKey{}] = env.T()
 			env.Setenv("ICHOR_VERBOSE", "true") // A script that tests the short forms unsets it.
+			env.Setenv("GOGC", "400")           // Short commands spend much of their CPU time on the first collections.
 			return nil
 		},
 	})

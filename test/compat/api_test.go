@@ -14,9 +14,9 @@ import (
 
 func TestAPI(t *testing.T) {
 	external := dependencies(t)
+	current := newSource(t, os.DirFS(root), external)
 	forEachRelease(t, func(t *testing.T, release string) {
 		released := newSource(t, releaseFiles(t, release), external)
-		current := newSource(t, os.DirFS(root), external)
 		require.NotEmpty(t, released.public())
 		for _, change := range incompatibleChanges(released, current) {
 			t.Error(change)

@@ -18,10 +18,10 @@ var record = flag.String("record", "", "build this Git revision and write its co
 
 func TestCommands(t *testing.T) {
 	t.Setenv("ICHOR_HELP_ALL", "true")
-	// Read the sources: the test cache cannot see what 'go build' reads.
-	newSource(t, os.DirFS(root), dependencies(t)).public()
 	bin := tier.BuiltPrograms()
 	if bin == "" {
+		// Read the sources: the test cache cannot see what 'go build' reads.
+		newSource(t, os.DirFS(root), dependencies(t)).public()
 		bin = buildPrograms(t, root)
 	}
 	current := describePrograms(t, bin)
