@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/forge"
 	"ichor.maesh.dev/cmd/ichor/internal/notify"
 	"ichor.maesh.dev/cmd/ichor/internal/reporter"
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/userfile"
 	"ichor.maesh.dev/reconcile"
@@ -73,7 +74,7 @@ func (f *reportFlags) add(flags *pflag.FlagSet) {
 // readHeartbeatURL returns errors that do not quote the file.
 func (f *reportFlags) readHeartbeatURL(scrubber *scrub.Scrubber) (string, error) {
 	const hint = "write the monitor's URL to a file, because it is a secret"
-	if strings.Contains(f.heartbeatFile, "://") {
+	if userconfig.HasURL(f.heartbeatFile) {
 		return "", usageError(errors.New("--heartbeat-url-file takes a file, not a URL"), hint)
 	}
 	text, err := readAtMost(f.heartbeatFile, maxTokenFile)
@@ -138,7 +139,7 @@ func (f *agentFlags) openForge(scrubber *scrub.Scrubber) (*forge.Client, error) 
 }
 
 func (f *reportFlags) readReceivers(scrubber *scrub.Scrubber) ([]*notify.Receiver, error) {
-	if strings.Contains(f.urlFile, "://") {
+	if userconfig.HasURL(f.urlFile) {
 		return nil, usageError(errors.New("--notify-url-file takes a file, not a URL"), "write the URL to a file, because it is a secret")
 	}
 	text, err := readAtMost(f.urlFile, maxTokenFile)

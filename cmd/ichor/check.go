@@ -29,7 +29,7 @@ import (
 
 // checkedFlags matches the flags that check shares with the agent.
 var checkedFlags = regexp.MustCompile(`^(repo|branch|path|git-(.*-file|bearer|username|ca)|ssh-.*|known-hosts|state.*|age-identity|` +
-	`.*-signers|single-agent|backup-(destination|root)|trust-maintenance-network|forge.*|notify-url-file)$`)
+	`.*-signers|single-agent|backup-(destination|root)|trust-maintenance-network|forge.*|(notify|heartbeat)-url-file)$`)
 
 type checkFlags struct {
 	agent                       agentFlags

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 )
 
-// checkReporting checks the forge and the receivers, if they are configured.
+// checkReporting checks the forge, the heartbeat file and the receivers, if they are configured.
 func (f *checkFlags) checkReporting(ctx context.Context, scrubber *scrub.Scrubber, emit func(preflight.Result)) {
 	report := func(check, success string, err error) {
 		result := preflight.Result{Check: check, Status: preflight.OK, Message: success}
@@ -28,6 +28,10 @@ func (f *checkFlags) checkReporting(ctx context.Context, scrubber *scrub.Scrubbe
 		report("forge", "", err)
 	} else if client != nil {
 		report("forge", "the token can read the repository; writing a status was not tested", limited(client.Check))
+	}
+	if f.agent.report.heartbeatFile != "" {
+		_, err := f.agent.report.readHeartbeatURL(scrubber)
+		report("monitor", "the heartbeat URL is valid; it was not requested", err)
 	}
 	if f.agent.report.urlFile == "" {
 		if f.notifyTest {

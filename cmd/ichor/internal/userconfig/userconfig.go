@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -72,11 +73,27 @@ func Load(getenv func(string) string) (*File, error) {
 	if _, err := os.Stat(f.Path); err != nil && (getenv("ICHOR_CONFIG") == "" || errors.Is(err, fs.ErrNotExist)) {
 		return f, f.parse(nil)
 	}
-	data, err := os.ReadFile(f.Path)
+	data, err := readLimited(f.Path)
 	if err != nil {
 		return nil, err
 	}
 	return f, f.parse(data)
+}
+
+// maxSize bounds the config file.
+const maxSize = 1 << 20
+
+func readLimited(name string) ([]byte, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, maxSize+1))
+	if len(data) > maxSize {
+		return nil, fmt.Errorf("%s is larger than %d MiB, the limit for a config file", name, maxSize>>20)
+	}
+	return data, err
 }
 
 func (f *File) parse(data []byte) error {
@@ -159,6 +176,19 @@ func (f *File) Differs(key, value string) bool {
 
 var urlCredentials = regexp.MustCompile(`(?i)^https?://[^/]*@`)
 
+// urlInPath matches a scheme, but not a Windows drive. Cleaning a path leaves one of its slashes.
+var urlInPath = regexp.MustCompile(`[a-zA-Z][a-zA-Z0-9+.-]+:[/\\]`)
+
+// HasURL reports whether the value of a *-url-file setting is a URL, which is a secret, instead of a
+// path. Earlier releases saved such a URL below the working directory.
+func HasURL(value string) bool {
+	if !urlInPath.MatchString(value) {
+		return false
+	}
+	_, err := os.Stat(value)
+	return err != nil
+}
+
 // Set replaces the values of a key, or removes it if there are none. It makes paths absolute.
 func (f *File) Set(key string, values ...string) error {
 	dir, err := os.Getwd()
@@ -169,6 +199,9 @@ func (f *File) Set(key string, values ...string) error {
 	for _, value := range values {
 		if value == "" {
 			return fmt.Errorf("%s needs a value", key)
+		}
+		if strings.HasSuffix(key, "-url-file") && HasURL(value) {
+			return fmt.Errorf("%s takes a file, not a URL; write the URL to a file, because it is a secret", key)
 		}
 		if urlCredentials.MatchString(value) {
 			return fmt.Errorf("the URL for %s contains credentials; put them in a token or password file", key)
