@@ -71,5 +71,11 @@ func load(path string, base func(*Repository) (*Base, error), options []schema.L
 		c.Close()
 		return nil, failure.New(fmt.Errorf("%s contains no .yaml or .yml files", path), "specify the path of a fleet repository")
 	}
+	hidden, err := repo.hiddenFiles(fleet)
+	if err != nil {
+		c.Close()
+		return nil, failure.New(err, "check the repository with 'git status'")
+	}
+	c.Proposal.Findings = append(c.Proposal.Findings, hidden...)
 	return c, nil
 }
