@@ -56,11 +56,13 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 		return err
 	}
 	if f.dryRun {
+		r.showAdoptedSettings(ctx)
 		return nil
 	}
 	if err := r.planOwnRun(ctx); err != nil {
 		return err
 	}
+	r.showAdoptedSettings(ctx)
 	if err := r.ask(ctx); err != nil {
 		return err
 	}

@@ -137,6 +137,10 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		m.Diff, m.Settings = c.diff(declared, seen)
 		m.RebootBecause = c.clean(view.Why)
 	}
+	if declared.Spec.Approved && seen.Mode != talos.ModeMaintenance {
+		same := view.Active != "" && view.Active == view.Wanted
+		m.uncompared = !same && m.Diff == ""
+	}
 	for _, condition := range memory.Conditions {
 		if m.Reason == "Ready" && m.Upgrade != "" && (condition.Type == "UpgradePending" || condition.Type == "Ahead") {
 			m.Reason, m.Message = condition.Reason, c.clean(condition.Message)

@@ -109,6 +109,9 @@ type Machine struct {
 	Never     string `json:"never"`
 	// Live is the observed state, or nil if the plan is not live.
 	Live *Live `json:"live"`
+
+	// uncompared is set if it is unknown how an approved machine's config differs from Git.
+	uncompared bool
 }
 
 // Live is the observed state of a machine.

@@ -30,6 +30,9 @@ type OperationPlan struct {
 	text     string
 }
 
+// Cluster returns the live plan of the operation's cluster.
+func (p *OperationPlan) Cluster() plan.Cluster { return p.cluster.Cluster }
+
 // AwaitTurn waits until no other run manages the operation's cluster, because a plan made during
 // one would soon be outdated. It returns [ErrAgentStarted] if an agent does.
 func (r *Runner) AwaitTurn(ctx context.Context, p *submit.Proposal) error {
