@@ -33,11 +33,11 @@ func (t *tender) noticeChanges(ctx context.Context, s *statefile.State) {
 	}
 	want, now := t.keeper.wanted(), t.now(s)
 	poll := now.Sub(t.watched.polled) >= pollEvery && t.seen.Problem.Reason == ""
-	if want.Hold.Reason != "" || t.seen.Looked.IsZero() || !poll && want.Fleet == t.watched.fleet {
+	if want.Hold.Reason != "" || t.seen.Looked.IsZero() {
 		return
 	}
-	if want.Fleet != t.watched.fleet && t.filesOutdated() {
-		t.seen.Looked = time.Time{}
+	t.noticeFileChanges(want, now)
+	if t.seen.Looked.IsZero() || !poll && want.Fleet == t.watched.fleet {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)

@@ -4,46 +4,125 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/clustercopy"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
-// wantedFiles returns the copy that the backup should hold, or nil if it holds none.
-func (t *tender) wantedFiles() (*clustercopy.Copy, error) {
-	spec := t.document().Spec
-	if !spec.IncludeFiles || spec.Suspend {
-		return nil, nil
+// History answers questions about a cluster's commits. It must be safe for concurrent use.
+type History interface {
+	// Descends reports whether tip descends from ancestor. It is false for an unknown ancestor.
+	Descends(ctx context.Context, tip, ancestor string) (bool, error)
+	// LastSuccess returns the newest commit that succeeded, or "".
+	LastSuccess() string
+	// Load returns the fleet of a commit, and the commit's time.
+	Load(commit string) (*schema.Fleet, time.Time, error)
+}
+
+// filesInput is what the copies depend on. They are collected again only when it changes.
+type filesInput struct {
+	fleet       *schema.Fleet
+	lastSuccess string
+	manages     bool
+}
+
+// copies are the files that a backup should hold.
+type copies struct {
+	applied *clustercopy.Copy
+	// successful is nil if no commit in this history is known to have succeeded. The stored copy then stays.
+	successful *clustercopy.Copy
+}
+
+func (c copies) digest() string {
+	if c.successful == nil {
+		return c.applied.Digest()
 	}
-	return clustercopy.Collect(t.keeper.wanted().Fleet, spec.ClusterRef.Name)
+	return c.applied.Digest() + c.successful.Digest()
 }
 
-// filesOutdated reports whether the cluster's files differ from the copy that was last verified.
-func (t *tender) filesOutdated() bool {
-	files, err := t.wantedFiles()
-	return err != nil || files != nil && files.Digest() != t.copied
+func (t *tender) filesInputOf(want Want) filesInput {
+	input := filesInput{fleet: want.Fleet, manages: want.Manages}
+	if history := t.keeper.options.History; history != nil {
+		input.lastSuccess = history.LastSuccess()
+	}
+	return input
 }
 
-// keepFiles opens the stored copy of the cluster's files, and replaces it unless it is current. It
-// runs with each listing and each drill.
+// collectFiles reads the copies from Git, and notes their input.
+func (t *tender) collectFiles(want Want) (copies, error) {
+	t.collected = t.filesInputOf(want)
+	cluster := t.document().Spec.ClusterRef.Name
+	applied, err := clustercopy.Collect(want.Fleet, cluster)
+	if err != nil {
+		return copies{}, err
+	}
+	applied.Origin = clustercopy.Origin{Commit: want.Commit, Committed: want.Committed.UTC()}
+	switch commit := t.collected.lastSuccess; commit {
+	case "":
+		return copies{applied: applied}, nil
+	case want.Commit:
+		return copies{applied, applied}, nil
+	default:
+		return copies{applied, collectAt(t.keeper.options.History, commit, cluster)}, nil
+	}
+}
+
+// collectAt returns nil if a force push has removed the commit, or its files cannot be copied.
+func collectAt(history History, commit, cluster string) *clustercopy.Copy {
+	fleet, committed, err := history.Load(commit)
+	if err != nil {
+		return nil
+	}
+	files, err := clustercopy.Collect(fleet, cluster)
+	if err != nil {
+		return nil
+	}
+	files.Origin = clustercopy.Origin{Commit: commit, Committed: committed.UTC()}
+	return files
+}
+
+// noticeFileChanges makes a listing due if the copies differ from those that were last verified.
+func (t *tender) noticeFileChanges(want Want, now time.Time) {
+	if !t.document().Spec.IncludeFiles {
+		return
+	}
+	if t.seen.FilesProblem != "" && now.Sub(t.seen.Looked) >= lookAfterFailed {
+		t.seen.Looked = time.Time{}
+	}
+	if t.filesInputOf(want) == t.collected {
+		return
+	}
+	if files, err := t.collectFiles(want); err != nil || files.digest() != t.copied {
+		t.seen.Looked = time.Time{}
+	}
+}
+
+// keepFiles opens the stored copies of the cluster's files, and replaces those that are not current.
+// It runs with each listing and each drill.
 func (t *tender) keepFiles(ctx context.Context, place *Place, c backup.Contents) {
 	t.copied, t.seen.FilesProblem = "", ""
-	files, err := t.wantedFiles()
-	if files != nil {
-		if err = t.syncFiles(ctx, place, c, files); err == nil {
-			t.copied = files.Digest()
-		}
+	if !t.document().Spec.IncludeFiles {
+		return
 	}
+	err := t.syncFiles(ctx, place, c)
 	if sealed.LacksIdentity(err) {
 		err = fmt.Errorf("%w; add the agent's key to recipients.txt", err)
 	}
-	if err != nil {
+	if err != nil && !t.document().Spec.Suspend {
 		t.seen.FilesProblem = t.verdict(&problem{err: err}).Message
 	}
 }
 
-func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents, files *clustercopy.Copy) error {
+func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents) error {
+	want := t.keeper.wanted()
+	files, err := t.collectFiles(want)
+	if err != nil {
+		return err
+	}
 	if t.keeper.options.Identities == nil {
 		return errors.New("no age identity is configured")
 	}
@@ -52,11 +131,52 @@ func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents,
 		return err
 	}
 	stored, err := place.Files(ctx, identities)
-	switch {
-	case err == nil && stored.Digest() == files.Digest():
-		return nil
-	case err != nil && len(c.Foreign) > 0:
+	if errors.Is(err, statefile.ErrUnavailable) {
+		return err
+	}
+	if err != nil && len(c.Foreign) > 0 {
 		return errors.New("the destination has another cluster's snapshots, and the copy there may be that cluster's")
 	}
-	return place.StoreFiles(ctx, files, identities)
+	record, err := t.recordFiles(ctx, place, c, want, files, stored)
+	if err != nil {
+		return err
+	}
+	// A suspended backup only records that its copies are outdated.
+	if !t.document().Spec.Suspend {
+		// The successful copy comes first, because the other one may be all that has its files.
+		if err := keepSuccessful(ctx, place, record, files.successful, identities); err != nil {
+			return err
+		}
+		if !upToDate(stored, files.applied) {
+			if err := place.StoreFiles(ctx, files.applied, identities); err != nil {
+				return err
+			}
+		}
+	}
+	t.copied = files.digest()
+	return nil
+}
+
+func keepSuccessful(ctx context.Context, place *Place, record clustercopy.Record, files *clustercopy.Copy, identities *sealed.Identities) error {
+	if files == nil || files.Digest() != record.Successful.Digest {
+		return nil
+	}
+	stored, _ := place.FilesAt(ctx, clustercopy.SuccessfulKey, identities) // One that does not open is replaced.
+	if upToDate(stored, files) {
+		return nil
+	}
+	err := place.StoreFilesAt(ctx, clustercopy.SuccessfulKey, files, identities)
+	if sealed.LacksIdentity(err) || errors.Is(err, clustercopy.ErrTooLarge) {
+		return nil // A past commit cannot be corrected, and must not block the copy of its correction.
+	}
+	return err
+}
+
+// upToDate reports whether a stored copy, which may be nil, needs no write.
+func upToDate(stored, wanted *clustercopy.Copy) bool {
+	if stored == nil {
+		return false
+	}
+	lacksCommit := stored.Commit == "" && wanted.Commit != ""
+	return !lacksCommit && stored.Digest() == wanted.Digest()
 }

@@ -44,6 +44,8 @@ type Options struct {
 	Limits *Limits
 	// Identities open the copy of the cluster's files. Only backups with includeFiles need them.
 	Identities func() (*sealed.Identities, error)
+	// History orders the copies of the cluster's files. If it is nil, no successful copy is kept.
+	History History
 	// Drill restores a snapshot and counts what it holds; nil is [drill.Run].
 	Drill func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (drill.Counts, error)
 	// DrillLimit bounds one drill; zero is three hours.
@@ -58,6 +60,11 @@ type Want struct {
 	Fleet   *schema.Fleet
 	Backups []*schema.TalosEtcdBackup
 	Owner   backup.Owner
+	// Commit and Committed are the hash and time of the commit that Fleet is from.
+	Commit    string
+	Committed time.Time
+	// Manages is set if a machine has just shown that this state manages it.
+	Manages bool
 	// Nodes are the control planes that may provide snapshots.
 	Nodes []backup.Node
 	// CAs are recorded with each snapshot.

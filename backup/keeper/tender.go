@@ -49,6 +49,8 @@ type tender struct {
 	finishAt time.Time
 	// copied is the digest of the cluster's files as last verified at the destination.
 	copied string
+	// collected is the input from which those files were last read.
+	collected filesInput
 	// prunable is set if the last listing had snapshots beyond the retention, and prunedFor is the
 	// retention that this process last pruned for. freed is set from a deletion until the next attempt.
 	prunable, freed bool

@@ -3,6 +3,7 @@ package clustercopy
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
@@ -18,17 +19,22 @@ import (
 )
 
 const (
-	// Key is the name of the copy in a backup destination.
+	// Key is the name of the applied commit's copy in a backup destination.
 	Key = "cluster-files.tar.gz.age"
+	// SuccessfulKey is the name of the last successful commit's copy.
+	SuccessfulKey = "cluster-files.successful.tar.gz.age"
 	// manifestName is the archive member that authenticates the others.
 	manifestName = ".ichor-copy.json"
 	// maxSize bounds the uncompressed archive.
 	maxSize = 64 << 20
 )
 
+// ErrTooLarge means that a cluster's files do not fit in a copy.
+var ErrTooLarge = errors.New("the files exceed the limit of 64 MiB, or 16 MiB once compressed and encrypted; move large manifests out of the cluster's files")
+
 type manifest struct {
 	Cluster string `json:"cluster"`
-	Digest  string `json:"digest"`
+	Version
 }
 
 // Encrypt returns the stored form of a copy from [Collect]. Anyone who knows the recipients can
@@ -38,14 +44,17 @@ func (c *Copy) Encrypt(sealer *statefile.Sealer) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	content, _ := json.Marshal(manifest{c.Cluster, c.Digest()}) // Strings always encode.
+	content, err := json.Marshal(manifest{c.Cluster, c.Version()})
+	if err != nil {
+		return nil, err
+	}
 	members := maps.Clone(c.Files)
 	if members[manifestName], err = statefile.EncodeRecord(sealer, Key, 1, statefile.NewNonce(), content); err != nil {
 		return nil, err
 	}
 	var out bytes.Buffer
 	compressed := gzip.NewWriter(&out)
-	archive := tar.NewWriter(compressed)
+	archive := tar.NewWriter(&limitedWriter{compressed, maxSize})
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if err := archive.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(members[name]))}); err != nil {
 			return nil, err
@@ -54,15 +63,33 @@ func (c *Copy) Encrypt(sealer *statefile.Sealer) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if err := errors.Join(archive.Close(), compressed.Close()); err != nil {
+	if err := cmp.Or(archive.Close(), compressed.Close()); err != nil {
 		return nil, err
 	}
-	return sealed.Seal(recipients, out.Bytes())
+	data, err := sealed.Seal(recipients, out.Bytes())
+	if len(data) > statefile.MaxObject {
+		return nil, ErrTooLarge
+	}
+	return data, err
+}
+
+// limitedWriter refuses an archive that [unpack] would refuse.
+type limitedWriter struct {
+	to   io.Writer
+	left int
+}
+
+func (w *limitedWriter) Write(data []byte) (int, error) {
+	w.left -= len(data)
+	if w.left <= 0 {
+		return 0, ErrTooLarge
+	}
+	return w.to.Write(data)
 }
 
 // Open decrypts a stored copy, and authenticates it with the sealer that sealerOf returns for it.
 func Open(data []byte, identities *sealed.Identities, sealerOf func(*Copy) (*statefile.Sealer, error)) (*Copy, error) {
-	plain, err := identities.Decrypt(Key, data)
+	plain, err := identities.Decrypt("the copy", data)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +107,7 @@ func Open(data []byte, identities *sealed.Identities, sealerOf func(*Copy) (*sta
 	if err := json.Unmarshal(record.Content, &m); err != nil {
 		return nil, fmt.Errorf("%s has an invalid manifest: %w", Key, err)
 	}
-	c := &Copy{Cluster: m.Cluster, Files: files}
+	c := &Copy{Cluster: m.Cluster, Origin: m.Origin, Files: files}
 	sealer, err := sealerOf(c)
 	if err != nil {
 		return nil, err

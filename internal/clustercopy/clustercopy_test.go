@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/rand"
 	"maps"
 	"slices"
 	"testing"
@@ -117,4 +118,26 @@ func FuzzUnpack(f *testing.F) {
 			require.NotContains(t, "/"+name+"/", "/../")
 		}
 	})
+}
+
+func TestEncrypt_StatesItsLimits(t *testing.T) {
+	recipient, _ := newKey(t)
+	sealer, err := statefile.NewSealer("id", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=", "")
+	require.NoError(t, err)
+	incompressible := make([]byte, 13<<20)
+	_, _ = rand.Read(incompressible)
+	for _, data := range [][]byte{incompressible, make([]byte, maxSize)} {
+		c := &Copy{recipients: "recipients.txt", Files: map[string][]byte{"recipients.txt": []byte(recipient), "large": data}}
+		_, err := c.Encrypt(sealer)
+		require.ErrorIs(t, err, ErrTooLarge)
+	}
+}
+
+func TestCompare_CopyOfEarlierRelease(t *testing.T) {
+	record := &Record{Applied: Version{Origin{Commit: "a"}, "recorded"}, Snapshot: "1"}
+	// After a downgrade, the copy and the snapshots are newer than the record.
+	for newest, want := range map[string]Freshness{"1": Outdated, "2": Unproved} {
+		got, text := Evidence{record, newest}.Compare(Version{Digest: "other"})
+		require.Equal(t, want, got, text)
+	}
 }

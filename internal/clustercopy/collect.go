@@ -17,6 +17,7 @@ import (
 // Copy is the part of a repository that one cluster needs.
 type Copy struct {
 	Cluster string
+	Origin
 	// Files are by their path in the repository.
 	Files map[string][]byte
 	// recipients names the file in Files that the copy is encrypted to.
@@ -107,4 +108,20 @@ func (c *Copy) Digest() string {
 		fmt.Fprintf(sum, "%d:%s%d:%s", len(name), name, len(c.Files[name]), c.Files[name])
 	}
 	return hex.EncodeToString(sum.Sum(nil))
+}
+
+// Recipients returns the keys in all of the copy's recipients files. Later secrets are encrypted to them.
+func (c *Copy) Recipients() []string {
+	var keys []string
+	for name, data := range c.Files {
+		if path.Base(name) != "recipients.txt" {
+			continue
+		}
+		recipients, _ := sealed.ParseRecipients(name, data) // Nothing is encrypted to an invalid file.
+		for _, recipient := range recipients {
+			keys = append(keys, recipient.Text)
+		}
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }

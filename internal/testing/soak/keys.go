@@ -20,11 +20,13 @@ import (
 // Keys is what takes long to make and is made once for many histories.
 type Keys struct {
 	Identities *sealed.Identities
-	Validator  reconcile.Validator
-	Signers    *operation.AllowedSigners
-	Clusters   []*ClusterKeys
-	alice      ssh.Signer
-	mallory    ssh.Signer
+	// Recipient is the public key of Identities.
+	Recipient string
+	Validator reconcile.Validator
+	Signers   *operation.AllowedSigners
+	Clusters  []*ClusterKeys
+	alice     ssh.Signer
+	mallory   ssh.Signer
 }
 
 // ClusterKeys are the secrets of one cluster.
@@ -46,7 +48,7 @@ func clusterNames() []string { return []string{"prod", "edge"} }
 // NewKeys makes the secrets of all clusters, and who may sign.
 func NewKeys() (*Keys, error) {
 	key := fleettest.NewKey()
-	k := &Keys{Identities: key.Identities}
+	k := &Keys{Identities: key.Identities, Recipient: key.Recipient().String()}
 	var err error
 	if k.Validator, err = validate.New(); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/clustercopy"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
@@ -184,7 +185,8 @@ func (o *monitor) stored(p *process, c *cluster, key string, before *statefile.O
 	if before == nil || string(before.Data) == string(data) {
 		return
 	}
-	if key != backup.MarkerKey && key != "etcd-index.json" && !probeName.MatchString(key) {
+	replaceable := []string{backup.MarkerKey, "etcd-index.json", clustercopy.Key, clustercopy.SuccessfulKey, clustercopy.RecordKey}
+	if !slices.Contains(replaceable, key) && !probeName.MatchString(key) {
 		o.breach("%s replaced %s in the bucket of %s", p.id, key, c.Name)
 	}
 }

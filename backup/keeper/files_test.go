@@ -1,0 +1,187 @@
+package keeper_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/clustercopy"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// copyFixture is a backup with includeFiles, its directory and its history. A commit's name starts
+// with those of its ancestors.
+type copyFixture struct {
+	*statefile.Directory
+	t                 *testing.T
+	host              *host
+	kept              *kept
+	key               fleettest.Key
+	root, spec        string
+	fleets            map[string]*schema.Fleet
+	succeeded         string
+	writes, failsFrom int
+}
+
+func newCopyFixture(t *testing.T) *copyFixture {
+	h, data := newHost(t)
+	f := &copyFixture{t: t, host: h, kept: h.keep(t, "prod", streaming{data}), key: fleettest.NewKey(), root: t.TempDir(), fleets: map[string]*schema.Fleet{}}
+	f.kept.want.Backups[0].Spec.IncludeFiles = true
+	var err error
+	f.Directory, err = statefile.OpenDirectory(f.root, "prod", true)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = f.Close() })
+	return f
+}
+
+func (f *copyFixture) Put(ctx context.Context, key string, data []byte, condition statefile.If) (string, error) {
+	if strings.HasPrefix(key, "cluster-files") {
+		f.writes++
+		if f.failsFrom > 0 && f.writes >= f.failsFrom {
+			return "", errors.New("the process has stopped")
+		}
+	}
+	return f.Directory.Put(ctx, key, data, condition)
+}
+
+func (f *copyFixture) destination() *backup.Destination {
+	return backup.NewDestination(f, "prod", f.kept.want.Owner)
+}
+
+func (f *copyFixture) Open(context.Context, *schema.Fleet, *schema.TalosEtcdBackup, backup.Owner) (*keeper.Place, error) {
+	return &keeper.Place{Destination: f.destination(), Key: "prod", Close: func() error { return nil }}, nil
+}
+
+func (f *copyFixture) Descends(_ context.Context, tip, ancestor string) (bool, error) {
+	return strings.HasPrefix(tip, ancestor), nil
+}
+
+func (f *copyFixture) LastSuccess() string { return f.succeeded }
+
+func (f *copyFixture) Load(commit string) (*schema.Fleet, time.Time, error) {
+	return f.fleets[commit], time.Time{}, nil
+}
+
+// apply runs a new process on a commit.
+func (f *copyFixture) apply(commit, content string) statefile.Condition {
+	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text), Mode: 0o644} }
+	fleet, problems := schema.Load(fstest.MapFS{"secrets.age": file(content), "recipients.txt": file(f.key.Recipient().String()),
+		"cluster.yaml": file(fleettest.Cluster("prod", "1f3a9c0d2b4e6f70", "10.0.0.10", 1) + f.spec)}, []string{"."})
+	require.Empty(f.t, problems)
+	f.fleets[commit] = fleet
+	f.kept.want.Fleet, f.kept.want.Commit = fleet, commit
+	keeper.New(keeper.Options{State: f.kept.state, Opener: f, History: f, Spool: f.host.spool, Limits: f.host.limits, Clock: f.host.clock,
+		Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(), Identities: func() (*sealed.Identities, error) { return f.key.Identities, nil },
+	}).Once(f.t.Context(), f.kept.want)
+	return f.kept.memory().Ready
+}
+
+func (f *copyFixture) requireCopy(key, commit string, want clustercopy.Freshness) {
+	f.t.Helper()
+	files, err := f.destination().FilesAt(f.t.Context(), key, f.key.Identities)
+	require.NoError(f.t, err)
+	require.Equal(f.t, commit, files.Commit)
+	evidence, err := f.destination().FilesEvidence(f.t.Context())
+	require.NoError(f.t, err)
+	got, text := evidence.Compare(files.Version())
+	require.Equal(f.t, want, got, text)
+}
+
+func TestCopy_OlderCheckoutCannotReplaceIt(t *testing.T) {
+	f := newCopyFixture(t)
+	f.apply("a", "first")
+	f.apply("ab", "second")
+	f.succeeded = "a"
+	for _, lost := range []string{"nothing", clustercopy.RecordKey, clustercopy.Key} {
+		require.NoError(t, os.RemoveAll(filepath.Join(f.root, "prod", lost)))
+		before := f.writes
+		require.Contains(t, f.apply("a", "first").Message, "not in this history", lost)
+		require.Equal(t, "FilesNotCopied", f.apply("ax", "a later commit of the old checkout").Reason, lost)
+		require.Equal(t, before, f.writes)
+		require.True(t, f.apply("ab", "second").Status)
+	}
+
+	require.True(t, f.apply("abc", "first").Status, "a revert")
+	before := f.writes
+	f.apply("abcd", "first")
+	require.Equal(t, before, f.writes, "a commit of other files costs no write")
+	f.requireCopy(clustercopy.Key, "abc", clustercopy.Current)
+
+	f.kept.want.Manages = true
+	require.True(t, f.apply("r", "first").Status, "a recovered repository")
+	f.kept.want.Manages = false
+	require.Equal(t, "FilesNotCopied", f.apply("abcde", "the replaced laptop").Reason)
+
+	f.kept.want.Manages = true
+	require.True(t, f.apply("s", "a force push").Status)
+	f.requireCopy(clustercopy.Key, "s", clustercopy.Current)
+}
+
+func TestCopy_ObserveModeOrdersHistoriesByTime(t *testing.T) {
+	f := newCopyFixture(t)
+	f.spec = "  mode: observe\n"
+	f.kept.want.Committed = fleettest.Approved(2)
+	f.apply("a", "first")
+	f.kept.want.Committed = fleettest.Approved(1)
+	require.Contains(t, f.apply("x", "other").Message, "apply a new commit")
+	f.kept.want.Committed = fleettest.Approved(3)
+	require.True(t, f.apply("xy", "other").Status)
+	f.requireCopy(clustercopy.Key, "xy", clustercopy.Current)
+}
+
+func TestCopy_CrashBetweenWrites(t *testing.T) {
+	for done, want := range []clustercopy.Freshness{clustercopy.Unproved, clustercopy.Outdated, clustercopy.Outdated} {
+		t.Run(fmt.Sprint(done), func(t *testing.T) {
+			f := newCopyFixture(t)
+			f.apply("a", "good")
+			f.succeeded = "a"
+			f.failsFrom = f.writes + done + 1
+			f.host.clock.Step(time.Hour)
+			require.Equal(t, "FilesNotCopied", f.apply("ab", "bad").Reason)
+			f.requireCopy(clustercopy.Key, "a", want)
+
+			f.failsFrom = 0
+			require.True(t, f.apply("ab", "bad").Status)
+			f.requireCopy(clustercopy.Key, "ab", clustercopy.Current)
+			f.requireCopy(clustercopy.SuccessfulKey, "a", clustercopy.Outdated)
+		})
+	}
+}
+
+func TestCopy_WithoutUpdatesIsNotCurrent(t *testing.T) {
+	f := newCopyFixture(t)
+	f.apply("a", "first")
+	spec := &f.kept.want.Backups[0].Spec
+	spec.IncludeFiles = false
+	f.host.clock.Step(time.Hour)
+	f.apply("ab", "second")
+	f.requireCopy(clustercopy.Key, "a", clustercopy.Unproved)
+
+	spec.IncludeFiles, spec.Suspend = true, true
+	f.apply("abc", "third")
+	f.requireCopy(clustercopy.Key, "a", clustercopy.Outdated)
+}
+
+func TestCopy_OfEarlierReleaseGetsItsCommit(t *testing.T) {
+	f := newCopyFixture(t)
+	f.apply("", "first")
+	require.NoError(t, f.Delete(t.Context(), clustercopy.RecordKey))
+	f.requireCopy(clustercopy.Key, "", clustercopy.Unproved)
+	require.True(t, f.apply("a", "first").Status)
+	f.requireCopy(clustercopy.Key, "a", clustercopy.Current)
+}

@@ -1,0 +1,56 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/clustercopy"
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+// awaitCopies waits until the copies have the given commits, and that of the applied one is proved current.
+func (s *scenario) awaitCopies(applied, successful string) {
+	s.t.Helper()
+	ctx, destination := s.t.Context(), s.cluster.c.destination(s.w)
+	require.True(s.t, s.until(5*time.Minute, func() bool {
+		files, err := destination.Files(ctx, s.keys.Identities)
+		if err != nil || files.Commit != applied {
+			return false
+		}
+		good, err := destination.FilesAt(ctx, clustercopy.SuccessfulKey, s.keys.Identities)
+		if err != nil || good.Commit != successful {
+			return false
+		}
+		evidence, err := destination.FilesEvidence(ctx)
+		require.NoError(s.t, err)
+		freshness, _ := evidence.Compare(files.Version())
+		return freshness == clustercopy.Current
+	}))
+}
+
+func TestBackup_KeepsFilesOfLastSuccessfulCommit(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		const document = "clusters/prod/backup.yaml"
+		s.fleet.bad[document] = s.fleet.files()[document] + "  includeFiles: true\n"
+		s.fleet.bad["recipients.txt"] = s.keys.Recipient
+		s.push("copy the files")
+		s.requireSuccess()
+		good := s.w.git.Tip()
+		s.awaitCopies(good, good)
+
+		s.cluster.spoiled = model.SettingRefused
+		s.push("a mistake")
+		outcome, _ := s.settled(s.w.git.Tip())
+		require.Equal(s.t, statefile.ResultFailure, outcome.Result)
+		s.awaitCopies(s.w.git.Tip(), good)
+
+		s.cluster.spoiled = ""
+		s.pushLive()
+		s.settled(s.w.git.Tip())
+		s.awaitCopies(s.w.git.Tip(), s.w.git.Tip())
+	}, withBackups)
+}

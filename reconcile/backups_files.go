@@ -1,0 +1,49 @@
+package reconcile
+
+import (
+	"context"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// commitHistory implements keeper.History for a worker's cluster.
+type commitHistory struct{ w *worker }
+
+func (h commitHistory) Descends(ctx context.Context, tip, ancestor string) (bool, error) {
+	return h.w.agent.source.Descends(ctx, tip, ancestor)
+}
+
+func (h commitHistory) LastSuccess() string {
+	h.w.mu.Lock()
+	defer h.w.mu.Unlock()
+	if h.w.lastSuccess == nil {
+		return ""
+	}
+	return h.w.lastSuccess.Hash
+}
+
+func (h commitHistory) Load(commit string) (*schema.Fleet, time.Time, error) {
+	revision, err := h.w.agent.source.At(commit)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	return h.w.agent.history.Load(revision).Fleet, revision.Committed, nil
+}
+
+// managesAnyMachine reports whether a machine has shown in this pass that no other state has taken it over.
+func managesAnyMachine(in *core.Input, state *statefile.State) bool {
+	for name, seen := range in.Seen {
+		record := state.Machines[name]
+		if record == nil || !record.Managed {
+			continue
+		}
+		if seen.Config.Owner != "" && steps.Marked(in, record, seen.Config.Owner) {
+			return true
+		}
+	}
+	return false
+}
