@@ -25,7 +25,7 @@ func (a *app) backupDrillCommand() *cobra.Command {
 		Use:   "drill [NAME]",
 		Short: "Test a snapshot by restoring it locally",
 		Long: `Downloads a snapshot (the newest by default), restores it into a temporary etcd data directory and
-counts its keys. It also opens the copy of the cluster's files, if there is one.
+counts its keys. It also fails if the copy of the cluster's files is damaged or outdated.
 The cluster is not changed. The result is recorded in the backup index; use
 --no-record with read-only credentials.
 
@@ -91,9 +91,9 @@ func (a *app) drillBackup(cmd *cobra.Command, f *backupDrillFlags, args []string
 		return f.source.Fail(cannot(fmt.Errorf("restore test of %s passed, but cannot record the result in the index: %w", snapshot.Name, unrecorded),
 			"use --no-record with read-only credentials"))
 	}
-	checked, err := f.source.CheckFiles(cmd.Context(), snapshot.Destination)
-	if checked {
-		fmt.Fprintln(a.err, "The copy of the cluster's files opens too.")
+	files, err := f.source.CheckFiles(cmd.Context(), snapshot.Destination)
+	if files != "" {
+		fmt.Fprintln(a.err, a.clean(files))
 	}
 	return err
 }

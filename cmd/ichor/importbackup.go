@@ -1,31 +1,35 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/internal/clustercopy"
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/statefile"
 )
 
 func (a *app) importBackupCommand() *cobra.Command {
 	var options snapshots.Options
 	var out string
+	var lastSuccessful bool
 	f := &initFlags{}
 	cmd := &cobra.Command{
 		Use:   "backup --from DESTINATION --age-identity FILE --out DIR",
 		Short: "Recover a cluster's files from its backup",
 		Long: `Writes the cluster's files and secrets bundle that a backup with includeFiles keeps beside its
 snapshots. It needs only the age identity, and contacts no machine. The copy has no Git history.
+It recovers every cluster that the identities open, and prints each copy's commit and recipients.
 
 If the cluster is running, take it over with 'ichor cluster adopt'. If it is lost, run
 'ichor restore --recover-cluster' first.`,
@@ -35,78 +39,142 @@ If the cluster is running, take it over with 'ichor cluster adopt'. If it is los
 			if options.From == "" || out == "" || len(options.IdentityFiles) == 0 {
 				return usageError(errors.New("--from, --age-identity and --out are required"), "see 'ichor import backup --help'")
 			}
-			return a.importBackup(cmd.Context(), f, options, out)
+			name := clustercopy.Key
+			if lastSuccessful {
+				name = clustercopy.SuccessfulKey
+			}
+			return a.importBackup(cmd.Context(), f, options, name, out)
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&options.From, "from", "", "directory or s3://BUCKET/PREFIX of the backups")
 	flags.StringSliceVar(&options.IdentityFiles, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
-	flags.StringVar(&options.Cluster, "cluster", "", "name of the cluster, if there are several")
-	flags.StringVar(&out, "out", "", "new directory for the fleet")
+	flags.StringVar(&options.Cluster, "cluster", "", "recover only this cluster")
+	flags.StringVar(&out, "out", "", "new directory for the fleet, or a checkout to add the clusters to")
+	flags.BoolVar(&lastSuccessful, "last-successful", false, "recover the last commit that succeeded, instead of the last one applied")
 	addSourceBucket(flags, &options)
 	f.setup.add(cmd)
 	return cmd
 }
 
-func (a *app) importBackup(ctx context.Context, f *initFlags, options snapshots.Options, out string) error {
+func (a *app) importBackup(ctx context.Context, f *initFlags, options snapshots.Options, name, out string) error {
 	dir, err := filepath.Abs(out)
 	if err != nil {
 		return err
 	}
-	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
-		return cannot(fmt.Errorf("%s is not empty", out), "choose another --out")
+	entries, _ := os.ReadDir(dir)
+	if _, err := os.Stat(filepath.Join(dir, ".git")); err != nil && len(entries) > 0 {
+		return cannot(fmt.Errorf("%s is not empty, and is not the root of a checkout", out), "choose another --out, or run 'git init' there")
 	}
-	found, err := snapshots.FindFiles(ctx, options)
+	options.Notice = func(text string) { fmt.Fprintln(a.err, "warning:", a.clean(text)) }
+	copies, err := snapshots.FindFiles(ctx, options, name)
 	if err != nil {
 		return err
 	}
-	identity, err := filepath.Abs(options.IdentityFiles[0])
-	if err != nil {
-		return err
-	}
-	f.cluster, f.backup.url = found.Cluster, found.BackupRoot
-	keys := &initKeys{}
-	if !a.isDefault("age-identity") {
-		keys.out = identity
-	}
-	if err := a.prepareSetup(ctx, f, dir, keys); err != nil {
-		return err
-	}
-	undo := &undoing{}
-	var written []string
-	for _, name := range slices.Sorted(maps.Keys(found.Files)) {
-		file := filepath.Join(dir, filepath.FromSlash(name))
-		if err := cmp.Or(undo.makeFolder(filepath.Dir(file)), undo.write(file, found.Files[name], 0o644)); err != nil {
-			undo.run()
-			return notWritten(err)
+	var identities []string
+	for _, file := range options.IdentityFiles {
+		full, err := filepath.Abs(file)
+		if err != nil {
+			return err
 		}
-		written = append(written, file)
+		identities = append(identities, full)
 	}
-	fmt.Fprintf(a.out, "Recovered %s of cluster %s (ID %s) into %s.\n", plural.Count(len(written), "file"), a.clean(found.Cluster), found.ID, a.clean(out))
-	if err := a.finishSetup(ctx, f, written); err != nil {
+	// This finds errors in the settings before anything is written.
+	if _, err := a.prepareRecovery(ctx, *f, dir, copies[0], identities); err != nil {
 		return err
 	}
-	a.importBackupNext(f, found, out, identity)
+	written, err := writeCopies(dir, copies)
+	if err != nil {
+		return err
+	}
+	for _, found := range copies {
+		a.printRecovered(found, out)
+	}
+	fmt.Fprintln(a.out, "Not proved: that nobody replaced or rolled back the whole backup. Continue only if you expect each date and recipient.")
+	var next []string
+	for _, found := range copies {
+		own, err := a.prepareRecovery(ctx, *f, dir, found, identities)
+		if err != nil {
+			return err
+		}
+		own.setup.commit = f.setup.commit && len(written[found.Cluster]) > 0
+		if err := a.finishSetup(ctx, own, written[found.Cluster]); err != nil {
+			return err
+		}
+		if own.backup.url == "" && found.Directory != "" {
+			options.Notice(fmt.Sprintf("the backups must be in a directory named %s; move theirs, or set backup-root to its parent", found.Directory))
+		}
+		next = append(next, takeOverCommands(found, own.setup.state.url)...)
+	}
+	a.importBackupNext(f, out, identities, next)
 	return nil
 }
 
-func (a *app) importBackupNext(f *initFlags, found *snapshots.Files, out, identity string) {
-	if found.BackupRoot == "" && found.Directory != "" {
-		fmt.Fprintf(a.err, "warning: the backups must be in a directory named %s; rename theirs, and set backup-root to its parent\n", a.clean(found.Directory))
+// prepareRecovery returns the setup of one cluster. It adds to the settings that other clusters have saved.
+func (a *app) prepareRecovery(ctx context.Context, f initFlags, dir string, found *snapshots.Files, identities []string) (*initFlags, error) {
+	saved, err := userconfig.Load(a.getenv)
+	if err != nil {
+		return nil, err
 	}
-	lines := []string{"", "Next, in " + out + ":"}
-	if !f.setup.commit {
-		lines = append(lines, "  git init --initial-branch=main && git add . && git commit -m 'Recover cluster "+found.Cluster+"'")
+	f.cluster = found.Cluster
+	if !saved.Differs("backup-root", found.BackupRoot) {
+		f.backup.url = found.BackupRoot
+	}
+	if err := a.prepareSetup(ctx, &f, dir, &initKeys{}); err != nil {
+		return nil, err
 	}
 	if !f.setup.save {
-		lines = append(lines, "  ichor config set age-identity "+quoted(identity), "  # also set state, backup-root, key and allowed-signers")
+		return &f, nil
 	}
-	takeOver := "  ichor cluster adopt " + found.Cluster + " --follow"
-	if where, _ := statefile.ParseStoreURL(f.setup.state.url); where.Bucket != "" || found.Observes {
-		takeOver = "  ichor apply " + found.Cluster + " --allow-rewind" // The state may have survived, and name a lost commit.
+	all := saved.Get("age-identity")
+	for _, file := range identities {
+		if !slices.Contains(all, file) {
+			all = append(all, file)
+		}
 	}
-	lines = append(lines, "  ichor restore --recover-cluster --cluster "+found.Cluster+"    # only if the cluster is lost", takeOver)
-	for _, line := range lines {
-		fmt.Fprintln(a.err, a.clean(line))
+	return &f, f.setup.config.Set("age-identity", all...)
+}
+
+func (a *app) printRecovered(found *snapshots.Files, out string) {
+	fmt.Fprintf(a.out, "Recovered %s of cluster %s (ID %s) into %s.\n", plural.Count(len(found.Files), "file"), a.clean(found.Cluster), found.ID, a.clean(out))
+	fmt.Fprintf(a.out, "  from: %s\n", a.clean(found.Describe()))
+	for _, recipient := range found.Recipients() {
+		fmt.Fprintf(a.out, "  recipient: %s\n", a.clean(recipient))
+	}
+	version := found.Version()
+	freshness, text := found.Evidence.Compare(version)
+	if freshness == clustercopy.Current {
+		fmt.Fprintf(a.out, "  The copy %s.\n", a.clean(text))
+	} else {
+		fmt.Fprintf(a.err, "warning: the copy %s; an adoption removes the settings that it lacks\n", a.clean(text))
+	}
+	record := found.Evidence.Record
+	if record == nil || record.Successful.Digest == "" {
+		return
+	}
+	if version.Digest == record.Applied.Digest && version.Digest != record.Successful.Digest {
+		fmt.Fprintf(a.err, "warning: this commit is not known to have succeeded; for %s, import with --last-successful into an empty directory\n", a.clean(record.Successful.Describe()))
+	}
+}
+
+func takeOverCommands(found *snapshots.Files, state string) []string {
+	takeOver := "ichor cluster adopt " + found.Cluster + " --follow"
+	if where, _ := statefile.ParseStoreURL(state); where.Bucket != "" || found.Observes {
+		takeOver = "ichor apply " + found.Cluster + " --allow-rewind" // The state may have survived, and name a lost commit.
+	}
+	return []string{"ichor restore --recover-cluster --cluster " + found.Cluster + "    # only if the cluster is lost", takeOver}
+}
+
+func (a *app) importBackupNext(f *initFlags, out string, identities, takeOver []string) {
+	var lines []string
+	if !f.setup.commit {
+		lines = append(lines, "git init --initial-branch=main && git add . && git commit -m 'Recover from the backup'")
+	}
+	if !f.setup.save {
+		lines = append(lines, "ichor config set age-identity "+strings.Join(xslices.Map(identities, quoted), " "), "# also set state, backup-root, key and allowed-signers")
+	}
+	fmt.Fprintf(a.err, "\nNext, in %s:\n", a.clean(out))
+	for _, line := range append(lines, takeOver...) {
+		fmt.Fprintln(a.err, " ", a.clean(line))
 	}
 }

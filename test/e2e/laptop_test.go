@@ -174,8 +174,18 @@ ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519`)
 		l.env = append(l.env, "XDG_STATE_HOME="+l.path(state)) // Another host has another state, whatever its path.
 	}
 	const fromBackup = "ichor import backup --from nas --age-identity prod.agekey --out fleet --save-config --commit; cd fleet\n"
-	l.run(0, "cd fleet; "+addSysctl+"; ichor apply --yes")
+	const stored = "nas/prod/cluster-files.tar.gz.age"
+	l.run(0, "mkdir earlier; cp "+stored+" earlier; cd fleet; "+addSysctl+"; ichor apply --yes")
+	require.Contains(t, l.run(0, "cd fleet; ichor backup drill"), "is current as of snapshot")
+	require.Contains(t, l.run(1, "cp earlier/* "+stored+"; cd fleet; ichor backup drill"), "is outdated")
 	l.run(1, "grep -rl 'swappiness\\|TalosCluster' nas")
+
+	// An adoption with outdated files lists what it would remove, whoever runs it.
+	replace("outdated")
+	require.Contains(t, l.run(0, strings.Replace(fromBackup, "nas", "earlier", 1)), "may be outdated")
+	const removal = `Settings that change:\n.*cp-1, w-1: .*vm.swappiness.*unset`
+	require.Regexp(t, removal, l.run(2, "cd fleet; ichor cluster adopt prod --follow"))
+	require.Regexp(t, removal, l.run(2, "cd fleet; ichor cluster adopt prod --follow=false"))
 
 	replace("second")
 	l.shown("docs/guides/new-laptop.md", l.brief().run(0, fromBackup+"ichor cluster adopt prod --yes --follow"))

@@ -2,17 +2,14 @@ package snapshots
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
-	"testing/fstest"
 
-	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/clustercopy"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/scrub"
@@ -29,17 +26,22 @@ type Files struct {
 	// Directory is the destination.directory of the cluster's backup, if the copy was in a directory.
 	// BackupRoot is empty unless the copy's path ends with it.
 	Directory, BackupRoot string
+	Evidence              clustercopy.Evidence
+
+	key    string
+	fleet  *schema.Fleet
+	sealer *statefile.Sealer
 }
 
-// FindFiles opens the copy of a cluster's files in or below options.From. It needs no checkout.
-func FindFiles(ctx context.Context, options Options) (*Files, error) {
+// FindFiles opens the copies with the given file name in or below options.From. It needs no checkout.
+func FindFiles(ctx context.Context, options Options, name string) ([]*Files, error) {
 	s := &Source{Options: options, Scrubber: scrub.New(os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN"))}
-	found, err := s.findFiles(ctx)
+	found, err := s.findFiles(ctx, name)
 	s.Scrubber.Add(s.Identities.Values()...)
 	return found, s.Scrub(err)
 }
 
-func (s *Source) findFiles(ctx context.Context) (_ *Files, err error) {
+func (s *Source) findFiles(ctx context.Context, name string) (_ []*Files, err error) {
 	if s.Identities, err = sealed.LoadIdentities(s.IdentityFiles...); err != nil {
 		return nil, fmt.Errorf("--age-identity: %w", err)
 	}
@@ -57,104 +59,99 @@ func (s *Source) findFiles(ctx context.Context) (_ *Files, err error) {
 		return nil, err
 	}
 	defer store.Close()
-	keys, err := copiesIn(ctx, store, s.Cluster)
+	keys, err := copiesIn(ctx, store, s.Cluster, name)
 	if err != nil {
 		return nil, err
 	}
-	var found []*Files
-	var names []string
-	failed := failure.New(fmt.Errorf("%s has no %s", s.From, clustercopy.Key), "check --from; only a backup with 'includeFiles: true' keeps that file")
-	for _, key := range keys {
-		files, err := s.openFiles(ctx, store, key, top)
-		if err != nil {
-			failed = failure.New(err, "use the identity of one of the cluster's recipients")
-		} else if names = append(names, files.Cluster); s.Cluster == "" || s.Cluster == files.Cluster {
-			found = append(found, files)
+	if len(keys) == 0 {
+		return nil, failure.New(fmt.Errorf("%s has no %s", s.From, name), "check --from; only a backup with 'includeFiles: true' keeps that file")
+	}
+	found, err := s.openAll(ctx, store, keys)
+	if err != nil {
+		return nil, err
+	}
+	if s.directory != "" {
+		for _, files := range found {
+			files.locate(filepath.Join(top, filepath.FromSlash(path.Dir(files.key))))
 		}
 	}
-	switch {
-	case len(found) == 1:
-		return found[0], nil
-	case len(names) == 0:
-		return nil, failed
+	return s.selectFiles(found)
+}
+
+// openAll skips only the copies that are for other identities. A damaged one is an error, because
+// an older copy in another directory would otherwise take its place.
+func (s *Source) openAll(ctx context.Context, store statefile.Store, keys []string) ([]*Files, error) {
+	var found []*Files
+	var skipped []string
+	for _, key := range keys {
+		files, err := s.openFiles(ctx, store, key)
+		if err == nil {
+			found = append(found, files)
+			continue
+		}
+		skipped = append(skipped, key)
+		if len(skipped) == len(keys) {
+			return nil, err
+		}
+		if !sealed.LacksIdentity(err) {
+			s.Noticef("%s has %d copies; to recover only one, set --from to its directory", s.From, len(keys))
+			return nil, err
+		}
 	}
-	return nil, failure.New(fmt.Errorf("%s has the files of %s", s.From, strings.Join(names, ", ")), "select one with --cluster, or with a longer --from")
+	for _, key := range skipped {
+		s.Noticef("skipping %s, which is encrypted to other identities", key)
+	}
+	return found, nil
+}
+
+// selectFiles returns one copy for each selected cluster.
+func (s *Source) selectFiles(found []*Files) ([]*Files, error) {
+	var selected []*Files
+	byCluster := map[string]*Files{}
+	for _, files := range found {
+		other := byCluster[files.Cluster]
+		byCluster[files.Cluster] = files
+		if s.Cluster != "" && s.Cluster != files.Cluster {
+			continue
+		}
+		if other != nil {
+			return nil, failure.New(fmt.Errorf("cluster %s has several copies: %s from %s, and %s from %s", files.Cluster, other.key, other.Describe(), files.key, files.Describe()),
+				"set --from to the directory of one")
+		}
+		selected = append(selected, files)
+	}
+	if len(selected) == 0 {
+		return nil, failure.New(fmt.Errorf("%s has the files of %s", s.From, strings.Join(slices.Sorted(maps.Keys(byCluster)), ", ")), "select one with --cluster")
+	}
+	return selected, nil
 }
 
 // copiesIn returns the keys of the copies. It lists the store only if they are not in the usual places.
-func copiesIn(ctx context.Context, store statefile.Store, cluster string) (keys []string, err error) {
-	for _, key := range []string{path.Join(cluster, clustercopy.Key), clustercopy.Key} {
+func copiesIn(ctx context.Context, store statefile.Store, cluster, name string) (keys []string, err error) {
+	for _, key := range []string{path.Join(cluster, name), name} {
 		if _, err := store.Get(ctx, key, ""); err == nil {
 			return []string{key}, nil
 		}
 	}
+	// A directory that has lost the wanted copy is included, so that its cluster is not left out silently.
 	err = store.List(ctx, "", "", func(o statefile.ObjectInfo) error {
-		if path.Base(o.Key) == clustercopy.Key {
-			keys = append(keys, o.Key)
+		if base := path.Base(o.Key); base == clustercopy.Key || base == clustercopy.SuccessfulKey {
+			keys = append(keys, path.Join(path.Dir(o.Key), name))
 		}
 		return nil
 	})
-	return keys, err
-}
-
-// openFiles authenticates a copy with the secrets bundle that it contains.
-func (s *Source) openFiles(ctx context.Context, store statefile.Store, key, top string) (*Files, error) {
-	object, err := store.Get(ctx, key, "")
-	if err != nil {
-		return nil, err
-	}
-	found := &Files{}
-	found.Copy, err = clustercopy.Open(object.Data, s.Identities, func(c *clustercopy.Copy) (*statefile.Sealer, error) {
-		tree := fstest.MapFS{}
-		for name, data := range c.Files {
-			tree[name] = &fstest.MapFile{Data: data, Mode: 0o644}
-		}
-		fleet, _ := schema.Load(tree, []string{"."})
-		cluster := fleet.Cluster(c.Cluster)
-		if cluster == nil {
-			return nil, fmt.Errorf("%s has no valid TalosCluster %.100q", key, c.Cluster)
-		}
-		bundle, err := bundles.Open(fleet, cluster, s.Identities)
-		if err != nil {
-			return nil, err
-		}
-		found.ID, found.Observes = cluster.Spec.ID, cluster.Spec.Observes()
-		if s.directory != "" {
-			found.locate(fleet, c.Cluster, filepath.Join(top, filepath.FromSlash(path.Dir(key))))
-		}
-		return access.Sealer(bundle)
-	})
-	return found, err
+	slices.Sort(keys)
+	return slices.Compact(keys), err
 }
 
 // locate derives the backup root from the directory in which the copy was found.
-func (f *Files) locate(fleet *schema.Fleet, cluster, dir string) {
-	for _, b := range fleet.Backups {
-		if name := b.Spec.Destination.Directory; name != "" && b.Spec.ClusterRef.Name == cluster && f.BackupRoot == "" {
+func (f *Files) locate(dir string) {
+	for _, b := range f.fleet.Backups {
+		if name := b.Spec.Destination.Directory; name != "" && b.Spec.ClusterRef.Name == f.Cluster && f.BackupRoot == "" {
 			f.Directory = name
 			if root, found := strings.CutSuffix(dir, string(filepath.Separator)+filepath.FromSlash(name)); found {
 				f.BackupRoot = filepath.Clean(root + string(filepath.Separator))
 			}
 		}
 	}
-}
-
-// CheckFiles opens the copy of the cluster's files, if the selected backup keeps one.
-func (s *Source) CheckFiles(ctx context.Context, destination *backup.Opened) (checked bool, err error) {
-	if s.Fleet == nil || s.From != "" || s.File != "" {
-		return false, nil
-	}
-	cluster, _ := s.FindCluster() // Load has found it.
-	for _, b := range s.Fleet.Backups {
-		if b.Metadata.Name != s.Backup || b.Spec.ClusterRef.Name != cluster.Metadata.Name || !b.Spec.IncludeFiles {
-			continue
-		}
-		if _, err = destination.Files(ctx, s.Identities); errors.Is(err, statefile.ErrUnavailable) {
-			return false, s.Scrub(err)
-		} else if err != nil {
-			return false, s.Scrub(failure.Refuse(fmt.Errorf("cannot open the copy of the cluster's files: %w", err), "run 'ichor apply' to write it again; an agent does so within an hour"))
-		}
-		return true, nil
-	}
-	return false, nil
 }

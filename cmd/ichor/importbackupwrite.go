@@ -1,0 +1,75 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+	"ichor.maesh.dev/internal/clustercopy"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/schema"
+)
+
+// writeCopies adds the copies to a directory, and returns the new files by cluster. It replaces no
+// file, and leaves nothing behind if any cluster would end up with other files than its own.
+func writeCopies(dir string, copies []*snapshots.Files) (written map[string][]string, err error) {
+	undo := &undoing{}
+	defer func() {
+		if err != nil {
+			undo.run()
+		}
+	}()
+	var expected []*clustercopy.Copy
+	existing, _ := schema.Load(os.DirFS(dir), []string{"."}) // The directory may not exist yet.
+	for _, cluster := range existing.Clusters {
+		if own, err := clustercopy.Collect(existing, cluster.Metadata.Name); err == nil {
+			expected = append(expected, own)
+		}
+	}
+	written = map[string][]string{}
+	for _, found := range copies {
+		expected = append(expected, found.Copy)
+		for _, name := range slices.Sorted(maps.Keys(found.Files)) {
+			file := filepath.Join(dir, filepath.FromSlash(name))
+			if _, err := os.Lstat(file); err == nil {
+				continue
+			}
+			if err := cmp.Or(undo.makeFolder(filepath.Dir(file)), undo.write(file, found.Files[name], 0o644)); err != nil {
+				return nil, notWritten(err)
+			}
+			written[found.Cluster] = append(written[found.Cluster], file)
+		}
+	}
+	if len(expected) == 1 && len(written[copies[0].Cluster]) == len(copies[0].Files) {
+		return written, nil // Nothing was merged, so not even a file that this release refuses stops the recovery.
+	}
+	merged, _ := schema.Load(os.DirFS(dir), []string{"."})
+	for _, want := range expected {
+		if err := checkSameFiles(merged, want); err != nil {
+			return nil, answerNo(fmt.Errorf("cannot merge the files of cluster %s with the others: %w; nothing was written", want.Cluster, err),
+				"recover each cluster with --cluster and a new --out, and merge the directories by hand")
+		}
+	}
+	return written, nil
+}
+
+func checkSameFiles(fleet *schema.Fleet, want *clustercopy.Copy) error {
+	got, err := clustercopy.Collect(fleet, want.Cluster)
+	if err != nil {
+		return err
+	}
+	differing := maps.Clone(got.Files)
+	maps.Copy(differing, want.Files)
+	maps.DeleteFunc(differing, func(name string, _ []byte) bool {
+		return name == ".gitattributes" || bytes.Equal(got.Files[name], want.Files[name])
+	})
+	if len(differing) > 0 {
+		return fmt.Errorf("they differ in %s", plural.List(slices.Sorted(maps.Keys(differing)), 10))
+	}
+	return nil
+}
