@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"crypto/rand"
 	"maps"
+	"os"
 	"slices"
 	"testing"
 	"testing/fstest"
@@ -140,4 +141,21 @@ func TestCompare_CopyOfEarlierRelease(t *testing.T) {
 		got, text := Evidence{record, newest}.Compare(Version{Digest: "other"})
 		require.Equal(t, want, got, text)
 	}
+}
+
+// The archive is the decrypted form of a copy that b8146345 wrote.
+func TestOpen_CopyOfEarlierRelease(t *testing.T) {
+	archive, err := os.ReadFile("testdata/b8146345.tar.gz")
+	require.NoError(t, err)
+	recipient, identities := newKey(t)
+	recipients, err := sealed.ParseRecipients("recipients.txt", []byte(recipient))
+	require.NoError(t, err)
+	data, err := sealed.Seal(recipients, archive)
+	require.NoError(t, err)
+	c, err := Open(data, identities, func(*Copy) (*statefile.Sealer, error) {
+		return statefile.NewSealer("id", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=", "")
+	})
+	require.NoError(t, err)
+	require.Len(t, c.Files, 3)
+	require.Equal(t, "an unrecorded commit", c.Describe())
 }

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -31,17 +32,46 @@ func (s *scenario) awaitCopies(applied, successful string) {
 	}))
 }
 
+// includeFiles commits that setting, and returns the commit once it is copied.
+func (s *scenario) includeFiles() string {
+	const document = "clusters/prod/backup.yaml"
+	s.fleet.bad[document] = s.fleet.files()[document] + "  includeFiles: true\n"
+	s.fleet.bad["recipients.txt"] = s.keys.Recipient
+	s.push("copy the files")
+	s.requireSuccess()
+	commit := s.w.git.Tip()
+	s.awaitCopies(commit, commit)
+	return commit
+}
+
+func TestBackup_ReplacesAnotherHistoryOnlyWhileItManages(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		commit := s.includeFiles()
+		s.power(false, "cp-1")
+		s.sleep(2 * time.Minute)
+		other := clustercopy.Version{Origin: clustercopy.Origin{Commit: strings.Repeat("f", 40)}, Digest: "other"}
+		require.NoError(s.t, s.cluster.c.destination(s.w).SwapFilesRecord(s.t.Context(), func(*clustercopy.Record) (clustercopy.Record, error) {
+			return clustercopy.Record{Applied: other}, nil
+		}))
+		s.pushLive()
+		s.await("the refusal", func(state *statefile.State) bool {
+			return strings.Contains(state.Backups[backupName].Ready.Message, "not in this history")
+		})
+		files, err := s.cluster.c.destination(s.w).Files(s.t.Context(), s.keys.Identities)
+		require.NoError(s.t, err)
+		require.Equal(s.t, commit, files.Commit)
+
+		s.power(true, "cp-1")
+		s.settled(s.w.git.Tip())
+		s.awaitCopies(s.w.git.Tip(), s.w.git.Tip())
+	}, withBackups)
+}
+
 func TestBackup_KeepsFilesOfLastSuccessfulCommit(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		const document = "clusters/prod/backup.yaml"
-		s.fleet.bad[document] = s.fleet.files()[document] + "  includeFiles: true\n"
-		s.fleet.bad["recipients.txt"] = s.keys.Recipient
-		s.push("copy the files")
-		s.requireSuccess()
-		good := s.w.git.Tip()
-		s.awaitCopies(good, good)
-
+		good := s.includeFiles()
 		s.cluster.spoiled = model.SettingRefused
 		s.push("a mistake")
 		outcome, _ := s.settled(s.w.git.Tip())
