@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-git/go-git/v5/plumbing"
+
+	"ichor.maesh.dev/internal/boundedfile"
 )
 
 // gitRepository reads a checkout with the user's git.
@@ -71,7 +73,7 @@ func (r gitRepository) shallowCommits() (commits []plumbing.Hash) {
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(r.git.dir, name)
 	}
-	data, _ := os.ReadFile(name) // A full clone has no such file.
+	data, _ := boundedfile.Read(name) // A full clone has no such file.
 	for hash := range strings.FieldsSeq(string(data)) {
 		commits = append(commits, plumbing.NewHash(hash))
 	}

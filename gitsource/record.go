@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/wholefile"
 )
 
@@ -26,7 +26,7 @@ type record struct {
 }
 
 func readRecord(path string) (record, error) {
-	data, err := os.ReadFile(path)
+	data, err := boundedfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{SchemaVersion: recordVersion}, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/wholefile"
@@ -58,7 +59,7 @@ func openHighWater(cacheDir, location, cluster string) (*highWater, error) {
 }
 
 func (w *highWater) load() (highWaterFile, error) {
-	data, err := os.ReadFile(w.file)
+	data, err := boundedfile.Read(w.file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return highWaterFile{}, nil
 	}

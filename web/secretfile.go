@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/userfile"
 )
@@ -113,7 +114,7 @@ func (k *keyPair) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return k.pair, nil
 	}
 	k.read = now
-	pair, err := tls.LoadX509KeyPair(k.cert, k.key)
+	pair, err := loadKeyPair(k.cert, k.key)
 	if err != nil && k.pair == nil {
 		return nil, fmt.Errorf("--tls-cert and --tls-key: %w", err)
 	}
@@ -124,4 +125,16 @@ func (k *keyPair) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		k.log.Warn("cannot reload the TLS certificate; keeping the previous one", "certificate", k.cert, "key", k.key, "problem", problem)
 	}
 	return k.pair, nil
+}
+
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := boundedfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := boundedfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -182,7 +182,7 @@ func (c Config) tls() (*tls.Config, error) {
 	if c.ClientCAFile == "" {
 		return config, nil
 	}
-	text, err := os.ReadFile(c.ClientCAFile)
+	text, err := boundedfile.Read(c.ClientCAFile)
 	if err != nil {
 		return nil, fmt.Errorf("--client-ca: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/fileurl"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/statefile"
@@ -51,7 +52,7 @@ func (a *app) pinBranch(ctx context.Context, f *agentFlags, store statefile.Stor
 		return nil
 	}
 	file := filepath.Join(f.git.Cache, "branch")
-	pinned, _ := os.ReadFile(file) // Without one, the branch is chosen now.
+	pinned, _ := boundedfile.Read(file) // Without one, the branch is chosen now.
 	if branch, dir, _ := strings.Cut(string(pinned), "\n"); f.git.Branch == "" && dir == checkout.Dir {
 		f.git.Branch = branch
 	}

@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/wholefile"
@@ -189,7 +190,7 @@ func (a *app) confirmApproval(ctx context.Context, f *approveFlags, candidates [
 // applyEdits writes the edits, unless a file changed while the user was being asked.
 func applyEdits(dir string, edits []approval.Edit) (files []string, err error) {
 	for _, edit := range edits {
-		if data, err := os.ReadFile(filepath.Join(dir, edit.File)); err != nil || !bytes.Equal(data, edit.Before) {
+		if data, err := boundedfile.Read(filepath.Join(dir, edit.File)); err != nil || !bytes.Equal(data, edit.Before) {
 			return nil, cannot(fmt.Errorf("%s has changed; nothing was approved", edit.File), "run the command again")
 		}
 	}

@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/statefile"
 )
@@ -85,7 +85,7 @@ func (a *app) backupCredentials(file, caFile string) (data []byte, err error) {
 	keys := &statefile.S3Credentials{AccessKeyID: a.getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: a.getenv("AWS_SECRET_ACCESS_KEY")}
 	switch {
 	case file != "":
-		if data, err = os.ReadFile(file); err == nil {
+		if data, err = boundedfile.Read(file); err == nil {
 			keys, err = statefile.ParseS3Credentials(data)
 		}
 		if err != nil {
@@ -100,7 +100,7 @@ func (a *app) backupCredentials(file, caFile string) (data []byte, err error) {
 		return nil, usageError(errors.New("the S3 keys are temporary, so backups would stop when they expire"), "pass permanent keys with --backup-credentials FILE")
 	}
 	if len(keys.CA) == 0 && caFile != "" {
-		if keys.CA, err = os.ReadFile(caFile); err != nil {
+		if keys.CA, err = boundedfile.Read(caFile); err != nil {
 			return nil, fmt.Errorf("--state-ca: %w", err)
 		}
 	}

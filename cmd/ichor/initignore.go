@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -64,7 +65,7 @@ func foreignPatterns(tree fs.FS, problems []schema.Problem) []string {
 			return fs.SkipDir
 		case entry.Type().IsRegular() && slices.Contains([]string{".yaml", ".yml"}, path.Ext(name)):
 			// A document that does not parse must stay visible too.
-			if text, _ := fs.ReadFile(tree, name); bytes.Contains(text, []byte(schema.APIVersion)) {
+			if text, _ := boundedfile.ReadFS(tree, name); bytes.Contains(text, []byte(schema.APIVersion)) {
 				use(name)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 
@@ -141,7 +142,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 		switch {
 		case errors.Is(err, fs.ErrExist):
 			fmt.Fprintf(a.err, "%s already exists; left unchanged\n", a.clean(name))
-			if existing, _ := os.ReadFile(name); file.name == ".gitattributes" && !bytes.Contains(existing, file.data) {
+			if existing, _ := boundedfile.Read(name); file.name == ".gitattributes" && !bytes.Contains(existing, file.data) {
 				fmt.Fprintf(a.err, "add these lines to it, so that Git does not change signed files:\n%s", file.data)
 			}
 		case err != nil:

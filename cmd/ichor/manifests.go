@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/initialmanifest"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/wholefile"
@@ -168,7 +169,7 @@ func (a *app) readManifests(source string) ([]initialmanifest.Object, error) {
 
 // listManifests returns the cluster's file with the missing entries added.
 func listManifests(clusterFile string, cluster *schema.TalosCluster, files []*manifestFile) ([]byte, error) {
-	text, err := os.ReadFile(clusterFile)
+	text, err := boundedfile.Read(clusterFile)
 	if err != nil {
 		return nil, cannot(err, "")
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
@@ -105,7 +106,7 @@ func readSource(tree fs.FS, file string) []byte {
 	if info, err := fs.Lstat(tree, file); err != nil || !info.Mode().IsRegular() || info.Size() > schema.MaxFileSize {
 		return nil
 	}
-	data, err := fs.ReadFile(tree, file)
+	data, err := boundedfile.ReadFS(tree, file)
 	if err != nil {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/wholefile"
@@ -215,7 +216,7 @@ func (f *secretsFlags) write(data []byte) (int, error) {
 	if list == "" {
 		list = nearestRecipients(filepath.Dir(f.out))
 	}
-	text, err := os.ReadFile(list)
+	text, err := boundedfile.Read(list)
 	if err != nil {
 		return 0, cannot(fmt.Errorf("cannot read the recipients for %s: %w", f.out, err), "add one age public key per line to "+list+", or set --recipients")
 	}

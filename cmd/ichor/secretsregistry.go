@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
@@ -95,7 +96,7 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 		return err
 	}
 	if !listed {
-		text, err := os.ReadFile(source)
+		text, err := boundedfile.Read(source)
 		if err == nil {
 			text, err = yamledit.Append(text, cluster.Source.Line, []string{"spec", "patches", "all"}, "file: "+file)
 		}

@@ -3,11 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/pflag"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/signedcommit"
 	"ichor.maesh.dev/operation"
@@ -36,7 +36,7 @@ func (f *signerFlags) load() (*operation.AllowedSigners, error) {
 		}
 		return nil, nil
 	}
-	data, err := os.ReadFile(f.allowed)
+	data, err := boundedfile.Read(f.allowed)
 	if err != nil {
 		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "see docs/operations/signing.md for the file format")
 	}
@@ -51,7 +51,7 @@ func (f *signerFlags) load() (*operation.AllowedSigners, error) {
 	if f.revoked == "" {
 		return signers, nil
 	}
-	if data, err = os.ReadFile(f.revoked); err != nil {
+	if data, err = boundedfile.Read(f.revoked); err != nil {
 		return nil, cannot(fmt.Errorf("--revoked-signers: %w", err), "use a file with one public key per line; it "+
 			"may be empty")
 	}
@@ -90,7 +90,7 @@ func (f *commitFlags) load() (*signedcommit.Keyring, error) {
 	if f.keyring == "" {
 		return nil, nil
 	}
-	data, err := os.ReadFile(f.keyring)
+	data, err := boundedfile.Read(f.keyring)
 	if err != nil {
 		return nil, cannot(fmt.Errorf("--git-keyring: %w", err), "use a file written by 'gpg --armor --export'")
 	}

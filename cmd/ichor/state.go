@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os/user"
 	"path/filepath"
 	"strings"
@@ -136,9 +137,12 @@ func (a *app) confirmName(ctx context.Context, name, given, what string) error {
 	return cannot(fmt.Errorf("%q does not match the cluster name %s; nothing was changed", given, name), "")
 }
 
+// maxPromptAnswer limits the bytes that a prompt reads.
+const maxPromptAnswer = 64 << 10
+
 // readLine waits for a line, or for Ctrl-C.
 func (a *app) readLine(ctx context.Context) (string, error) {
-	line, err := interruptibly(ctx, func() (string, error) { return bufio.NewReader(a.in).ReadString('\n') })
+	line, err := interruptibly(ctx, func() (string, error) { return bufio.NewReader(io.LimitReader(a.in, maxPromptAnswer)).ReadString('\n') })
 	if err != nil && line == "" {
 		return "", err
 	}

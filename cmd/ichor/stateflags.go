@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/statefile"
@@ -84,7 +85,7 @@ func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent b
 	config := statefile.S3Config{Endpoint: f.endpoint, Region: f.region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: f.addressing,
 		Requests: f.requests, Use: statefile.BucketOfState}
 	if f.ca != "" {
-		if config.CA, err = os.ReadFile(f.ca); err != nil {
+		if config.CA, err = boundedfile.Read(f.ca); err != nil {
 			return nil, cannot(fmt.Errorf("--state-ca: %w", err), "")
 		}
 	}

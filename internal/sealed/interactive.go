@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"filippo.io/age/plugin"
 	"golang.org/x/crypto/ssh"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/printable"
 )
 
@@ -80,7 +80,7 @@ func (t *Terminal) passphrase(file string) ([]byte, error) {
 // sshIdentity returns an identity that asks for the passphrase when a file needs the key.
 func (t *Terminal) sshIdentity(name string, data []byte, public ssh.PublicKey) ([]age.Identity, error) {
 	if public == nil { // Older key formats encrypt the public key too.
-		text, err := os.ReadFile(name + ".pub")
+		text, err := boundedfile.Read(name + ".pub")
 		if err == nil {
 			public, _, _, _, err = ssh.ParseAuthorizedKey(text)
 		}

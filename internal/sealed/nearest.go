@@ -4,13 +4,15 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+
+	"ichor.maesh.dev/internal/boundedfile"
 )
 
 // NearestRecipients reads the recipients.txt in or above a file's directory, and returns its name.
 func NearestRecipients(tree fs.FS, name string) (string, []byte, error) {
 	for folder := path.Dir(name); ; folder = path.Dir(folder) {
 		list := path.Join(folder, "recipients.txt")
-		text, err := fs.ReadFile(tree, list)
+		text, err := boundedfile.ReadFS(tree, list)
 		if err == nil || !errors.Is(err, fs.ErrNotExist) {
 			return list, text, err
 		}

@@ -1,9 +1,9 @@
 package ops
 
 import (
-	"io/fs"
 	"path"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -34,7 +34,7 @@ func FilesInGit(fleet *schema.Fleet, problems []schema.Problem, cluster, id stri
 	}
 	for _, p := range problems {
 		if p.Kind == schema.KindOperation && !seen[p.File] && mine(p.Cluster) { // a file may have thousands of problems
-			if data, err := fs.ReadFile(fleet.Tree, p.File); err == nil {
+			if data, err := boundedfile.ReadFS(fleet.Tree, p.File); err == nil {
 				add(p.File, data[:min(len(data), largestOperation)], operation.Digest(data), schema.OperationSpec{})
 			}
 		}

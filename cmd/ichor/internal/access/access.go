@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
-	"os"
 	"slices"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -85,7 +85,7 @@ func RedactAllPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *sc
 
 // ReadS3Keys reads a credentials file, which may be encrypted.
 func ReadS3Keys(file string, identities *sealed.Identities) (*statefile.S3Credentials, error) {
-	data, err := os.ReadFile(file)
+	data, err := boundedfile.Read(file)
 	if err != nil {
 		return nil, err
 	}

@@ -6,11 +6,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/installation"
@@ -185,7 +185,7 @@ func Plan(fleet *schema.Fleet, rules *validate.Engine, candidates []Candidate, d
 		m.Spec.Fingerprint, m.Spec.Approved, m.Spec.ApprovalDecision = c.Fingerprint, true, &decision
 		next.Machines[slices.Index(fleet.Machines, c.Machine)] = &m
 		if index(m.Source.File) < 0 {
-			data, err := fs.ReadFile(fleet.Tree, m.Source.File)
+			data, err := boundedfile.ReadFS(fleet.Tree, m.Source.File)
 			if err != nil {
 				return nil, err
 			}

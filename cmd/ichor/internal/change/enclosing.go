@@ -7,6 +7,7 @@ import (
 	"regexp"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/boundedfile"
 )
 
 // clusterKind also finds a TalosCluster that does not decode, whose errors must be reported.
@@ -48,7 +49,7 @@ func containsCluster(tree fs.FS, dir string) (found bool) {
 		if !isYAML || !entry.Type().IsRegular() {
 			return nil
 		}
-		if data, _ := fs.ReadFile(tree, name); clusterKind.Match(data) {
+		if data, _ := boundedfile.ReadFS(tree, name); clusterKind.Match(data) {
 			found = true
 			return fs.SkipAll
 		}

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -212,7 +213,7 @@ func (c *Cluster) Recipients(checkout fs.FS) ([]sealed.Recipient, error) {
 	bundle, _, err := c.fleet.ReadRef(c.object.Source.File, c.object.Spec.Secrets)
 	for dir := path.Dir(bundle); err == nil; dir = path.Dir(dir) {
 		name := path.Join(dir, "recipients.txt")
-		if data, failed := fs.ReadFile(checkout, name); failed == nil {
+		if data, failed := boundedfile.ReadFS(checkout, name); failed == nil {
 			return sealed.ParseRecipients(name, data)
 		} else if !errors.Is(failed, fs.ErrNotExist) || dir == "." {
 			err = failed

@@ -9,10 +9,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/userfile"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
@@ -50,7 +50,7 @@ func LookAtAgent(agent, tokenFile, cluster string) runop.Look {
 			return nil, fmt.Errorf("--agent must be a URL such as http://127.0.0.1:4246")
 		}
 		if tokenFile != "" {
-			text, err := os.ReadFile(tokenFile)
+			text, err := boundedfile.Read(tokenFile)
 			if err != nil {
 				return nil, fmt.Errorf("--agent-token-file: %w", err)
 			}

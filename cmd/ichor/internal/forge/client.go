@@ -12,11 +12,11 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
 )
@@ -44,7 +44,7 @@ func New(config Config, token func() (string, error), scrubber *scrub.Scrubber) 
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
 	if config.CAFile != "" {
-		pem, err := os.ReadFile(config.CAFile)
+		pem, err := boundedfile.Read(config.CAFile)
 		if err != nil {
 			return nil, err
 		}

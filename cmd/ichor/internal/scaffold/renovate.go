@@ -4,6 +4,8 @@ import (
 	"bytes"
 	_ "embed"
 	"io/fs"
+
+	"ichor.maesh.dev/internal/boundedfile"
 )
 
 // Renovate is a Renovate configuration that tracks the versions of every cluster.
@@ -19,7 +21,7 @@ func FindRenovate(repository fs.FS) (name string, tracks bool) {
 		names = append(names, base+".json", base+".jsonc", base+".json5")
 	}
 	for _, name := range names {
-		text, err := fs.ReadFile(repository, name)
+		text, err := boundedfile.ReadFS(repository, name)
 		if err == nil && (name != "package.json" || bytes.Contains(text, []byte(`"renovate": {`))) {
 			return name, bytes.Contains(text, []byte("versions of Ichor clusters"))
 		}

@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/scrub"
@@ -115,7 +116,7 @@ func (s *Source) loadOwner() error {
 // readBundle returns the bundle's file name, its content and, if known, the expected spec.id.
 func (s *Source) readBundle() (name string, data []byte, id string, err error) {
 	if s.BundleFile != "" {
-		data, err := os.ReadFile(s.BundleFile)
+		data, err := boundedfile.Read(s.BundleFile)
 		if err != nil {
 			return "", nil, "", failure.New(fmt.Errorf("--bundle: %w", err), "")
 		}
@@ -202,7 +203,7 @@ func (s *Source) bucketOfURL() error {
 	}
 	s.config = statefile.S3Config{Endpoint: s.Endpoint, Region: s.Region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: s.Addressing}
 	if s.CA != "" {
-		if s.config.CA, err = os.ReadFile(s.CA); err != nil {
+		if s.config.CA, err = boundedfile.Read(s.CA); err != nil {
 			return failure.New(fmt.Errorf("--s3-ca: %w", err), "")
 		}
 	}

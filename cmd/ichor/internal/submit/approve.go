@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"golang.org/x/crypto/ssh"
@@ -14,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
@@ -78,7 +78,7 @@ func (a *Approval) Push(ctx context.Context, key ssh.Signer) (Receipt, error) {
 // Commit makes the edit in the checkout and commits it. The workspace must have been opened with Local.
 func (a *Approval) Commit(ctx context.Context) error {
 	file := filepath.Join(a.workspace.Dir(), filepath.FromSlash(a.Edit.File))
-	if current, err := os.ReadFile(file); err != nil || !bytes.Equal(current, a.Edit.Before) {
+	if current, err := boundedfile.Read(file); err != nil || !bytes.Equal(current, a.Edit.Before) {
 		return failure.Refuse(fmt.Errorf("%s has uncommitted changes; nothing was committed", a.Edit.File), "commit or stash them")
 	}
 	if err := wholefile.Save(file, a.Edit.After, 0o644, true); err != nil {
