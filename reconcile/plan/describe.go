@@ -129,6 +129,7 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		switch {
 		case view.Problem != "":
 			m.Outcome, m.Message = OutcomeUnknown, c.clean(view.Problem)
+			m.Settings = strings.Join(c.schematicChanges(seen), "\n")
 		case view.Active == "":
 			m.Outcome, m.Message = OutcomeUnknown, fmt.Sprintf("cannot render the base config of %s, so its changes are unknown", name)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/installs"
+	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -13,6 +14,8 @@ import (
 
 // schematicChanges describes what a machine's new image adds and removes. It is empty unless the
 // contents of the new schematic are known.
+//
+// Extensions are not redacted: a schematic is never encrypted, but their names recur in their encrypted configs.
 func (c *clusterPlan) schematicChanges(seen reconcile.Seen) (lines []string) {
 	after, known := c.schematic(seen.Config.Installer.Schematic)
 	if !known || seen.Config.Installer.SameSchematic(seen.Installation) != talos.No {
@@ -20,12 +23,12 @@ func (c *clusterPlan) schematicChanges(seen reconcile.Seen) (lines []string) {
 	}
 	before, known := c.schematic(seen.Installation.Schematic)
 	if !known && seen.Installation.Schematic != "" {
-		return []string{"image: replaces a schematic that has no file here; its extensions are now [" + strings.Join(after.Extensions, ", ") +
-			"], and its kernel arguments [" + strings.Join(after.KernelArgs, ", ") + "]"}
+		return []string{"image: replaces a schematic that has no file here; its extensions are now [" + printable.Text(strings.Join(after.Extensions, ", ")) +
+			"], and its kernel arguments [" + c.clean(strings.Join(after.KernelArgs, ", ")) + "]"}
 	}
 	lines = []string{
-		itemChanges("extensions", without(after.Extensions, before.Extensions), without(before.Extensions, after.Extensions)),
-		itemChanges("kernel arguments", without(after.KernelArgs, before.KernelArgs), without(before.KernelArgs, after.KernelArgs)),
+		printable.Text(itemChanges("extensions", without(after.Extensions, before.Extensions), without(before.Extensions, after.Extensions))),
+		c.clean(itemChanges("kernel arguments", without(after.KernelArgs, before.KernelArgs), without(before.KernelArgs, after.KernelArgs))),
 	}
 	if lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" }); known && before.Rest != after.Rest {
 		return append(lines, "image: other settings of the schematic change")

@@ -36,14 +36,14 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 	}
 	c.unchecked.addConfig(from, to, diff)
 	whole, _ := talos.DiffSince(nil, wanted, before) // Without it, more names are hidden.
-	lines := append(bootChanges(seen), c.schematicChanges(seen)...)
+	lines := append(xslices.Map(bootChanges(seen), c.clean), c.schematicChanges(seen)...)
 	explained := len(lines) > 0
 	for _, change := range meaning.AsWritten(seen.Active, wanted.Config) {
 		if !explained || change.Setting != "machine.install.image" && change.Setting != "UnattendedInstallConfig.installer.image" {
-			lines = append(lines, describeSetting(change, diff, whole))
+			lines = append(lines, c.clean(describeSetting(change, diff, whole)))
 		}
 	}
-	return strings.Join(xslices.Map(lines, c.clean), "\n")
+	return strings.Join(lines, "\n")
 }
 
 // describeSetting shows only what the redacted texts show: values from the changed lines of diff,

@@ -62,13 +62,18 @@ func Classify(active, desired config.Provider, talosVersion string) (Change, err
 }
 
 func (f field) covers(c meaning.Change) bool {
+	if strings.HasPrefix(c.Setting, installExtensions) {
+		return false // It is a field of its own.
+	}
 	return slices.ContainsFunc(f.settings, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
 }
 
 func (f field) changed(active, desired config.Provider) bool {
 	before, after := f.items(active), f.items(desired)
-	if !f.addIsLive {
-		return !maps.Equal(before, after)
+	for name := range after {
+		if _, had := before[name]; !had && !f.addIsLive {
+			return true
+		}
 	}
 	for name, value := range before {
 		if now, kept := after[name]; kept && now != value || !kept && !f.removeIsLive {

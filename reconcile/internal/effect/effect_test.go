@@ -62,6 +62,8 @@ func TestClassify(t *testing.T) {
 		{module, "", AtReboot, "machine.kernel.modules"},
 		{encrypted("old"), encrypted("new"), AtReboot, "volumes.encryption"},
 		{"", "machine: {install: {image: 'example.com/other:v1.13.6'}}", AtUpgrade, InstallImage},
+		{"", "machine: {install: {extensions: [{image: a}]}}", Never, "machine.install.extensions"},
+		{"machine: {install: {extensions: [{image: a}]}}", "", Live, ""},
 		{"", "machine: {install: {extraKernelArgs: [quiet]}}", AtUpgrade, "machine.install"},
 		{"", "machine: {install: {disk: /dev/sdb}}", Never, "machine.install.disk"},
 		{"", ephemeral + "provisioning: {maxSize: 10GiB}", Never, "volumes.provisioning"},

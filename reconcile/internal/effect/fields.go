@@ -22,13 +22,17 @@ import (
 // InstallImage is the installer's repository. Its tag is compared with the running version instead.
 const InstallImage = "machine.install.image"
 
+// installExtensions is a field that Talos accepts and ignores.
+const installExtensions = "machine.install.extensions"
+
 var (
 	byUpgrade   = diag.New("takes effect at the next upgrade").With(remedy.Run("ichor node upgrade MACHINE"))
 	byReinstall = diag.New("does not affect what is already on disk").With(remedy.Do("wipe the volume or reinstall the machine"))
 	byErasing   = diag.New("does not move Talos").With(
 		remedy.Run("ichor node remove MACHINE --erase-system-disk --then reboot").Then(remedy.Run("ichor approve MACHINE --push")))
-	bySync = diag.New("does not reach existing Kubernetes objects (a sync updates only what spec.rollout.manifests selects, and deletes nothing)").
-		With(remedy.Do("use kubectl"))
+	bySchematic = diag.New("installs nothing").With(remedy.Edit("remove it, and list the extensions in the file of spec.install.schematic"))
+	bySync      = diag.New("does not reach existing Kubernetes objects (a sync updates only what spec.rollout.manifests selects, and deletes nothing)").
+			With(remedy.Do("use kubectl"))
 )
 
 // values are the named items of a field.
@@ -44,7 +48,7 @@ type field struct {
 	liveFrom string
 	// controlPlane is set if workers ignore the field.
 	controlPlane bool
-	// addIsLive is set if Talos acts on a new item, and removeIsLive if also on a removed one.
+	// addIsLive is set if Talos acts on a new item, and removeIsLive if it does on a removed one.
 	addIsLive, removeIsLive bool
 	read                    func(config.Provider) values
 	// settings is set if read depends on the form of the config. The field then changes only if a
@@ -66,6 +70,7 @@ var fields = []field{
 
 	{name: "machine.install.disk", when: Never, remedy: byErasing, read: installDisk,
 		settings: []string{"UnattendedInstallConfig.provisioning.diskSelector"}},
+	{name: installExtensions, when: Never, remedy: bySchematic, removeIsLive: true, read: extensions},
 	{name: "volumes.provisioning", when: Never, remedy: byReinstall, addIsLive: true, removeIsLive: true, read: provisioning},
 
 	// Talos creates the missing objects of a manifest, and never updates or deletes any.
@@ -152,6 +157,14 @@ func installOptions(c config.Provider) values {
 	options := install(c)
 	options.InstallImage, options.InstallDisk, options.InstallDiskSelector, options.InstallWipe = "", "", nil, nil
 	return values{"": options}
+}
+
+func extensions(c config.Provider) values {
+	found := values{}
+	for _, extension := range install(c).InstallExtensions {
+		found[extension.ExtensionImage] = true
+	}
+	return found
 }
 
 func installDisk(c config.Provider) values {
