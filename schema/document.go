@@ -2,10 +2,12 @@ package schema
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/userfile"
 )
 
@@ -115,12 +117,23 @@ func (id identity) wrongKind(doc document) (string, Position) {
 		return fmt.Sprintf("apiVersion is missing; add apiVersion: %s", APIVersion), doc.at
 	case id.isOurs():
 		return fmt.Sprintf("apiVersion is %s; it must be %s", shown(id.apiVersion), APIVersion), id.apiVersionAt
+	case id.kind == "" && isSchematic(target(doc.root)):
+		return "the file is an Image Factory schematic that nothing uses; " + schematic.Declare + ", or exclude it in " + IgnoreFile, doc.at
 	case id.apiVersion == "" && id.kind == "":
 		return "the document has neither apiVersion nor kind, so it is not one of Ichor's kinds; " + foreignHint, doc.at
 	default:
 		return fmt.Sprintf("apiVersion %s, kind %s is not one of Ichor's kinds; %s", shown(id.apiVersion), shown(id.kind),
 			foreignHint), doc.at
 	}
+}
+
+func isSchematic(mapping *yaml.Node) bool {
+	for pair := range slices.Chunk(mapping.Content, 2) {
+		if schematic.IsSection(pair[0].Value) {
+			return true
+		}
+	}
+	return false
 }
 
 const foreignHint = "if it is a Talos patch, add its file to a list of patches; otherwise exclude it in " + IgnoreFile

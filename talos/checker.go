@@ -80,17 +80,13 @@ func (c *Checker) Inspect(machine *schema.TalosMachine) (Inspection, error) {
 		if hostname == standInHostname {
 			hostname = machine.Spec.Hostname
 		}
-		if hostnameProblem(machine, hostname) == nil && c.ownProblem(machine) == nil {
+		if keepsHostname(machine.Spec.Hostname, hostname) && c.ownProblem(machine) == nil {
 			return common.inspection, nil
 		}
 	}
 	alike.Own = ownOf(machine)
 	own := c.rendering(c.own, alike.key(machine), machine, machine)
-	err := own.err
-	if err == nil {
-		err = hostnameProblem(machine, own.hostname)
-	}
-	return own.inspection, c.failed(machine, own.machine, err)
+	return own.inspection, c.failed(machine, own.machine, own.err)
 }
 
 // rendering renders a machine's config unless that was done for a machine like it.
@@ -119,6 +115,9 @@ func (c *Checker) rendering(known map[string]*checked, key string, machine, stan
 			return
 		}
 		found.hostname = rendered.hostname
+		if machine == standsFor { // Inspect compares a stand-in's result with each machine's hostname.
+			found.err = r.hostnameProblem(rendered.hostname)
+		}
 	})
 	return found
 }

@@ -48,7 +48,7 @@ func (r *renderer) inspect(provider config.Provider) Inspection {
 	}
 	files, _ := provider.Machine().Files() // never fails
 	for _, file := range files {
-		if why := fileEntryProblem(file); why != "" {
+		if why := fileEntryProblem(file); why != "" && len(found.Files) < maxLint {
 			found.Files = append(found.Files, r.blameEntry("files", file.Path(), why))
 		}
 	}
@@ -89,10 +89,12 @@ func (r *renderer) restrictedEntries(node coreconfig.K8sNodeConfig) []*RenderErr
 	const why = "cannot be set by a worker, and Kubernetes (NodeRestriction) rejects its other labels and annotations with it; move it to spec.%s of the TalosMachine"
 	var found []*RenderError
 	for _, key := range slices.Sorted(maps.Keys(node.Taints())) {
-		found = append(found, r.blameEntry("nodeTaints", key, fmt.Sprintf(why, "taints")))
+		if len(found) < maxLint {
+			found = append(found, r.blameEntry("nodeTaints", key, fmt.Sprintf(why, "taints")))
+		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(node.Labels())) {
-		if !noderestriction.AllowsLabel(key) {
+		if !noderestriction.AllowsLabel(key) && len(found) < maxLint {
 			found = append(found, r.blameEntry("nodeLabels", key, fmt.Sprintf(why, "labels")))
 		}
 	}

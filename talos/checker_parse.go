@@ -1,52 +1,87 @@
 package talos
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
 
-	"github.com/pelletier/go-toml/v2"
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"k8s.io/apimachinery/pkg/runtime"
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 
-	"ichor.maesh.dev/internal/machinefiles"
+	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 
 // Talos's validator passes these settings on unread, and its controllers fail on them later. The
 // parsers' own messages are not shown, because they can quote a secret.
 
-// unparsable reports the settings of containerd and the kubelet that Talos cannot read.
-func (r *renderer) unparsable(provider config.Provider) (found []*RenderError) {
-	for _, part := range provider.CRICustomizationConfigs() {
-		var parsed map[string]any
-		err := toml.Unmarshal([]byte(part.Content()), &parsed)
-		if err == nil {
-			continue
-		}
-		where, path := "a table or key is defined twice", ""
-		if failure, has := errors.AsType[*toml.DecodeError](err); has {
-			line, column := failure.Position()
-			where = fmt.Sprintf("see line %d, column %d of the content", line, column)
-		}
-		if part.Name() == coreconfig.LegacyCRICustomizationConfigName {
-			path = machinefiles.Containerd
-		}
-		found = append(found, &RenderError{Position: r.entryPosition(path, "CRICustomizationConfig/"+part.Name()),
-			Message: fmt.Sprintf("containerd's settings are not valid TOML (%s); correct them, and put strings in quotes", where)})
+// maxKubeletSettings is several times the number that the kubelet has, so no working config exceeds it.
+const maxKubeletSettings = 1_000
+
+// limitKubeletSettings runs before Talos's decoder, which compares every pair of keys.
+func (r *renderer) limitKubeletSettings(patches []*loadedPatch) error {
+	if r.options.LargePatches {
+		return nil
 	}
-	if kubelet := provider.K8sKubeletConfig(); kubelet != nil {
-		settings := kubelet.ExtraConfig()
-		for _, name := range slices.Sorted(maps.Keys(settings)) {
-			if why := kubeletProblem(r.hidden.words(name), name, settings[name]); why != "" && len(found) < maxLint {
-				found = append(found, &RenderError{Position: r.mention(name), Message: "the kubelet does not start, because " + why})
+	names := map[string]bool{}
+	for _, patch := range patches {
+		for _, document := range patch.nodes {
+			path := []string{"machine", "kubelet", "extraConfig"}
+			if kindOf(content(document)) == "KubeletConfig" {
+				path = []string{"config"}
+			}
+			key, settings := locate(content(document), path)
+			if key == nil {
+				continue
+			}
+			for pair := range slices.Chunk(settings.Content, 2) {
+				names[pair[0].Value] = true
+			}
+			if len(names) > maxKubeletSettings {
+				return patch.problem(spotOf(key), fmt.Errorf(
+					"the patches have more than %d kubelet settings; keep only those of the KubeletConfiguration reference", maxKubeletSettings))
 			}
 		}
+	}
+	return nil
+}
+
+// kubeletProblems reports the settings of the kubelet that Talos cannot read.
+func (r *renderer) kubeletProblems(provider config.Provider) (found []*RenderError) {
+	kubelet := provider.K8sKubeletConfig()
+	if kubelet == nil {
+		return nil
+	}
+	settings := kubelet.ExtraConfig()
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if len(found) == maxLint {
+			break // Each suggestion for a name is expensive.
+		}
+		if why := kubeletProblem(r.hidden.words(name), name, settings[name]); why != "" {
+			found = append(found, &RenderError{Position: r.mention(name), Message: "the kubelet does not start, because " + why})
+		}
+	}
+	return found
+}
+
+// dashedFlags reports the keys of extraArgs that are written as on a command line.
+func (r *renderer) dashedFlags(flags []talosrelease.Flag) (found []*RenderError) {
+	for _, flag := range flags {
+		if !strings.HasPrefix(flag.Name, "-") || len(found) == maxLint {
+			continue
+		}
+		// A value in the key could be a secret.
+		name, _, hasValue := strings.Cut(strings.ReplaceAll(flag.Name, " ", "="), "=")
+		name = r.hidden.words(name)
+		edit := fmt.Sprintf("write %.80q", strings.TrimLeft(name, "-"))
+		if hasValue {
+			edit += ", with the value after the colon"
+		}
+		found = append(found, &RenderError{Position: r.mention(flag.Name),
+			Message: fmt.Sprintf("%s does not start with %.80q in extraArgs, because Talos adds the dashes; %s", flag.Component, name, edit)})
 	}
 	return found
 }

@@ -40,6 +40,8 @@ type Settings struct {
 	Reserved, TooNew []*RenderError
 	// Unparsable are the settings of containerd and the kubelet that Talos cannot read.
 	Unparsable []*RenderError
+	// Refused are the repeated entries and malformed flags with which a component does not start.
+	Refused []*RenderError
 	// IdleDeletions are the deletions in patches that have no effect.
 	IdleDeletions []*RenderError
 	// NeedsTalos is the oldest release that can store the config.
@@ -72,7 +74,9 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	s.Removed, s.Unchecked = r.removals(rendered)
 	s.flags, s.NeedsTalos = talosrelease.Flags(provider), OldestRelease(provider)
 	s.Reserved, s.TooNew = r.reserved(s.flags, s.TalosVersion), r.tooNew(provider, s.TalosVersion)
-	s.Unparsable, s.IdleDeletions = r.unparsable(provider), r.idleDeletions(provider)
+	s.Unparsable = append(r.containerdProblems(provider), r.kubeletProblems(provider)...)
+	s.Refused = append(r.repeatedEntries(provider), r.dashedFlags(s.flags)...)
+	s.IdleDeletions = r.idleDeletions(provider)
 	for _, service := range provider.ExtensionServiceConfigs() {
 		s.ExtensionServices = append(s.ExtensionServices, service.Name())
 	}
@@ -106,7 +110,7 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 		}
 	}
 	for _, warning := range rendered.Warnings {
-		if warning = r.explainFiles(provider, warning); warning != "" {
+		if warning = r.explainFiles(provider, r.explainExtensions(warning)); warning != "" {
 			s.Warnings = append(s.Warnings, &RenderError{Position: r.warningPosition(warning), Message: warning})
 		}
 	}

@@ -9,16 +9,17 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/internal/yamllimit"
 	"ichor.maesh.dev/schema"
 )
@@ -95,6 +96,9 @@ func (r *renderer) patches() ([]*loadedPatch, error) {
 			}
 		}
 		all = append(all, loaded)
+	}
+	if err := r.limitKubeletSettings(all); err != nil {
+		return nil, err
 	}
 	r.large = total.Values > yamllimit.MaxPatchValues/10
 	if r.shared != nil && r.options.OmitEncrypted {
@@ -256,6 +260,10 @@ func (r *renderer) decode(provider config.Provider, patch *loadedPatch) (config.
 		if escaped := patch.find(func(keys []string, _ string) bool { return slices.Contains(keys, "$$patch") }); escaped != nil {
 			return nil, patch.problem(spotOf(escaped), errors.New(doubledDollar))
 		}
+		if key := patch.schematicKey(); key != nil {
+			return nil, patch.problem(spotOf(key), errors.New("this is an Image Factory schematic, not a patch; "+
+				"remove it from the patches, keep it in a file of its own, and "+schematic.Declare))
+		}
 		where, said := loaderProblem(patch, err)
 		return nil, patch.problem(where, patch.words(fmt.Errorf("the patch is not a valid Talos config: %s", said),
 			"the patch is not a valid Talos config: it has an unknown field or a value of the wrong type"))
@@ -273,8 +281,7 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 	}
 	patched, err := configpatcher.StrategicMerge(provider, configpatcher.NewStrategicMergePatch(loaded))
 	if err != nil {
-		where, said := mergeProblem(patch, err)
-		return nil, cmp.Or(r.oldDeletion(patch, err), patch.problem(where, patch.words(errors.New(said), "cannot apply the patch")))
+		return nil, cmp.Or(r.oldDeletion(patch, err), r.mergeProblem(patch, err))
 	}
 	if patch.sealed {
 		for _, document := range patch.nodes {
@@ -287,12 +294,17 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 var deletedPath = regexp.MustCompile(`failed to delete path '([^']*)'`)
 
 // mergeProblem says in plain words, and where, why a patch can't be laid over the config.
-func mergeProblem(patch *loadedPatch, err error) (spot, string) {
-	if match := deletedPath.FindStringSubmatch(err.Error()); match != nil && errors.Is(err, configloader.ErrLookupFailed) {
-		return patch.fieldSpot(match[1]), fmt.Sprintf("the patch deletes %s, which is not in the config; remove the "+
-			"'$patch: delete'", match[1])
+func (r *renderer) mergeProblem(patch *loadedPatch, err error) error {
+	const failed = "cannot apply the patch"
+	match := deletedPath.FindStringSubmatch(err.Error())
+	if match == nil || !errors.Is(err, configloader.ErrLookupFailed) {
+		return patch.problem(patch.spotOfValue(err.Error()), patch.words(fmt.Errorf("%s: %s", failed, oneSentence(err)), failed))
 	}
-	return patch.spotOfValue(err.Error()), fmt.Sprintf("cannot apply the patch: %s", oneSentence(err))
+	where := patch.fieldSpot(match[1])
+	if misplaced := r.misplacedDeletion(patch, where, match[1]); misplaced != nil {
+		return misplaced
+	}
+	return patch.problem(where, patch.words(fmt.Errorf("the patch deletes %s, which is not in the config; remove the '$patch: delete'", match[1]), failed))
 }
 
 // nothingToDelete refuses to delete in a document that the config doesn't have: the machinery would add the deletion itself
@@ -312,11 +324,24 @@ func (r *renderer) nothingToDelete(provider, loaded config.Provider, patch *load
 		if id == v1alpha1.Version || have[id] {
 			continue
 		}
+		if misplaced := r.misplacedDeletion(patch, patch.documentSpot(id), ""); misplaced != nil {
+			return misplaced
+		}
 		return patch.problem(patch.documentSpot(id), fmt.Errorf("the patch deletes from %s, but the config has no "+
-			"such document (contract %s does not generate it); remove the '$patch: delete'",
-			id, r.cluster.Spec.ContractVersion()))
+			"such document (%s); remove the '$patch: delete'", id, r.whyAbsent(id)))
 	}
 	return nil
+}
+
+// whyAbsent explains why the config lacks a document.
+func (r *renderer) whyAbsent(id string) string {
+	if id == "KubeFlannelCNIConfig" && r.cluster.Spec.Network.CNI == "none" {
+		return "spec.network.cni: none already removes it"
+	}
+	if base, err := r.generate(); err == nil && slices.Contains(xslices.Map(base.Documents(), documentID), id) {
+		return "an earlier patch deletes it"
+	}
+	return fmt.Sprintf("contract %s does not generate it for this role", r.cluster.Spec.ContractVersion())
 }
 
 // documentSpot gives the place of the document with that ID.

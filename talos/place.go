@@ -167,6 +167,14 @@ func (p *loadedPatch) position(where spot) schema.Position {
 	return schema.Position{File: p.name, Line: where.line, Column: where.column}
 }
 
+// exactPosition is like position, but parses the file of an inline patch to find the line.
+func (p *loadedPatch) exactPosition(where spot) schema.Position {
+	if p.inline != nil {
+		return p.inline.position(p.nodes, where)
+	}
+	return p.position(where)
+}
+
 // fieldSpot gives the place of a field by its path, or of the nearest field around it that the patch has.
 func (p *loadedPatch) fieldSpot(field string) spot {
 	steps := strings.Split(strings.Trim(field, "'."), ".")

@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -156,7 +157,7 @@ func (r *renderer) render() (*Rendered, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := hostnameProblem(r.machine, rendered.hostname); err != nil {
+	if err := r.hostnameProblem(rendered.hostname); err != nil {
 		return nil, err
 	}
 	if rendered.Digest, err = Digest(rendered.Config); err != nil {
@@ -223,7 +224,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	warnings, err := r.validate(loaded, mode)
 	if err != nil {
 		if moved := r.oldStyle(patches, r.conflicts(loaded)); moved != nil {
-			return nil, moved
+			return nil, cmp.Or(r.legacyHostnameProblem(loaded), moved)
 		}
 		return nil, r.blame(err, base, patches, mode)
 	}
@@ -239,15 +240,6 @@ func hostnameOf(provider config.Provider) string {
 		return declared.Hostname()
 	}
 	return ""
-}
-
-// hostnameProblem refuses two hostnames for one machine: state, etcd and Kubernetes would disagree about its name.
-func hostnameProblem(m *schema.TalosMachine, patched string) error {
-	declared := m.Spec.Hostname
-	if declared == "" || patched == declared {
-		return nil
-	}
-	return at(m.Source, "spec.hostname", fmt.Errorf("the hostname is %q, but a patch sets a different one; remove one of them", declared))
 }
 
 // generate makes the config before patches.

@@ -43,6 +43,9 @@ func (r *renderer) reconsider(failed error) error {
 	if len(conflicts) > 0 {
 		return doubtful{r.blame(errors.New(strings.Join(conflicts, "\n")), base, patches, mode), sealed.ErrMayDelete}
 	}
+	if misplaced := misplacedSetting(strings.Join(problems, "\n"), patches); misplaced != nil {
+		return doubtful{misplaced, sealed.ErrMayOverride}
+	}
 	problems = slices.DeleteFunc(problems, func(problem string) bool {
 		return !slices.ContainsFunc(patches, func(patch *loadedPatch) bool { return patch.isQuotedIn(problem) })
 	})

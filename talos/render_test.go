@@ -210,7 +210,7 @@ func TestARefusedPatchIsNamedByFileAndLine(t *testing.T) {
 		"deleting in a missing document":   {"apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\n$patch: delete\n", 1, "the patch deletes from KmsgLogConfig/a, but the config has no such document"},
 		"a value that Talos refuses":       {"machine:\n  env: {A: b}\n  kubelet:\n    nodeIP:\n      validSubnets: [300.0.0.0/8]\n", 5, `not valid: v1alpha1.Config: kubelet nodeIP subnet is not valid: "300.0.0.0/8"`},
 		"a document that Talos refuses":    {"machine: {}\n---\napiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\nurl: foo\n", 3, "KmsgLogConfig/a: url scheme must be"},
-		"what the contract has elsewhere":  {"machine:\n  network:\n    hostname: x\n", 1, "static hostname is already set in v1alpha1 config; a patch sets the hostname in a different field than the generated config; remove it, and set spec.hostname"},
+		"what the contract has elsewhere":  {"machine:\n  network:\n    hostname: x\n", 3, "remove machine.network.hostname, and set spec.hostname"},
 		"a JSON patch of a token":          {"- op: replace\n  path: /machine/token\n  value: canary\n", 1, "JSON patches (RFC 6902) are not supported, and machine.token comes from the secrets bundle"},
 		"an unknown way to patch":          {"cluster:\n  proxy:\n    $patch: remove\n", 3, "unknown field cluster.proxy.$patch"},
 		"a second document, not the first": {"machine: {}\n---\n- op: remove\n  path: /machine/env\n", 3, "JSON patches"},
@@ -295,14 +295,14 @@ func TestAPatchThatSaysNothingChangesNothing(t *testing.T) {
 	}
 }
 
-func TestAPatchOfEtcdForAllIsRefusedForWorkersInTalosWords(t *testing.T) {
+func TestRender_RefusesEtcdSettingsOnWorkers(t *testing.T) {
 	cluster, worker := testCluster(), testMachine("w-1")
 	worker.Spec.Role = schema.RoleWorker
 	cluster.Spec.Patches.All = inline(map[string]any{"cluster": map[string]any{"etcd": map[string]any{"extraArgs": map[string]any{"quota-backend-bytes": "4294967296"}}}})
 	_, err := Render(cluster, testMachine("cp-1"), testBundle(), RenderOptions{})
 	require.NoError(t, err)
 	_, err = Render(cluster, worker, testBundle(), RenderOptions{})
-	require.ErrorContains(t, err, "etcd config is only allowed on control plane machines")
+	require.ErrorContains(t, err, "cluster.etcd is only for control planes")
 	require.NotContains(t, err.Error(), "secrets bundle", "it sets nothing that is the bundle's")
 	cluster.Spec.Patches.All = inline(map[string]any{"cluster": map[string]any{"etcd": map[string]any{"ca": map[string]any{"crt": "eA=="}}}})
 	_, err = Render(cluster, worker, testBundle(), RenderOptions{})
@@ -312,10 +312,10 @@ func TestAPatchOfEtcdForAllIsRefusedForWorkersInTalosWords(t *testing.T) {
 func TestADocumentThatOneContractHasAndAnotherHasNotIsPatchedWhereItIs(t *testing.T) {
 	for name, test := range map[string]struct{ contract, text, want string }{
 		"deleted where it is":         {"v1.13", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", ""},
-		"deleted where it isn't":      {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", "the patch deletes from HostnameConfig, but the config has no such document (contract v1.11 does not generate it)"},
+		"deleted where it isn't":      {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", "the patch deletes from HostnameConfig, but the config has no such document (contract v1.11 does not generate it for this role)"},
 		"the old field, old contract": {"v1.11", "machine:\n  network:\n    hostname: x\n", ""},
 		"the old field, new contract": {"v1.13", "machine:\n  network:\n    hostname: x\n", "static hostname is already set"},
-		"the new document, old one":   {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: x\n", "stable hostname is already set"},
+		"the new document, old one":   {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: x\n", "remove HostnameConfig, and set spec.hostname"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster, machine := testCluster(), testMachine("cp-1")
@@ -327,7 +327,7 @@ func TestADocumentThatOneContractHasAndAnotherHasNotIsPatchedWhereItIs(t *testin
 				return
 			}
 			require.ErrorContains(t, err, test.want)
-			require.ErrorContains(t, err, "p.yaml:1:1: ")
+			require.Regexp(t, `^p.yaml:\d:\d: `, err.Error())
 		})
 	}
 }
@@ -372,7 +372,7 @@ func TestAConfigThatTalosWouldRefuseIsRefused(t *testing.T) {
 		"a second hostname": {func(_ *schema.TalosCluster, m *schema.TalosMachine) {
 			m.Spec.Hostname = "cp-1"
 			m.Spec.Patches = inline(map[string]any{"apiVersion": "v1alpha1", "kind": "HostnameConfig", "hostname": "other"})
-		}, "a patch sets a different one"},
+		}, "the patch overrides spec.hostname"},
 		"an unnamed patch": {func(_ *schema.TalosCluster, m *schema.TalosMachine) { m.Spec.Patches = []schema.Patch{{}} }, "needs a file or an inline"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -63,20 +63,15 @@ func (r *renderer) checkKinds(loaded config.Provider, patch *loadedPatch) error 
 // blame finds the patch that makes the config invalid: the first with which what the validator says comes up.
 func (r *renderer) blame(invalid error, base config.Provider, patches []*loadedPatch, mode validation.RuntimeMode) error {
 	said := sentences(invalid)
-	message := fmt.Errorf("the rendered config is not valid: %s", strings.Join(r.redact(said, base, mode), "; "))
-	if slices.ContainsFunc(said, func(s string) bool { return strings.Contains(s, "hostname is already set") }) {
-		message = fmt.Errorf("%w; a patch sets the hostname in a different field than the generated config; remove "+
-			"it, and set spec.hostname of the TalosMachine", message)
+	if advice := advise(said, patches); advice != nil {
+		return advice
 	}
+	message := fmt.Errorf("the rendered config is not valid: %s", strings.Join(r.redact(said, base, mode), "; "))
 	if len(said) == 0 {
 		return message
 	}
 	for n := range len(patches) + 1 {
-		patched, err := r.lay(base, patches[:n])
-		if err != nil {
-			return message
-		}
-		if _, err := r.validate(patched, mode); err == nil || !slices.Contains(sentences(err), said[0]) {
+		if _, problems, _ := r.review(base, patches[:n], mode); !slices.Contains(problems, said[0]) {
 			continue
 		}
 		if n == 0 {

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/yamlnode"
 )
 
@@ -63,6 +64,22 @@ func loaderProblem(patch *loadedPatch, err error) (spot, string) {
 		}
 	}
 	return where, strings.TrimPrefix(documentHead.ReplaceAllString(text, ""), "decode error: ")
+}
+
+// schematicKey returns the key that shows a document of the patch to be a schematic, or nil.
+func (p *loadedPatch) schematicKey() *yaml.Node {
+	for _, document := range p.nodes {
+		root := content(document)
+		if root == nil || kindOf(root) != "" {
+			continue
+		}
+		for pair := range slices.Chunk(root.Content, 2) {
+			if schematic.IsSection(pair[0].Value) {
+				return pair[0]
+			}
+		}
+	}
+	return nil
 }
 
 // typeProblems says which values have the wrong type: the first without its line, which the place tells.

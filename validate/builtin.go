@@ -83,11 +83,12 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleReservedFlag, "# No extraArgs has a flag that the machine's Talos version sets itself.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# It covers etcd, the kubelet, kube-proxy and the control plane's pods. Talos stores such a config, but does not start the component.\n"},
 	{ruleComponentSettings, "# containerd's settings are valid TOML, and the kubelet's have known names and types.\n" +
+		"# No key of extraArgs starts with a dash. After all patches, no PodSecurity exemption, authorizer, scheduler profile or extra volume is repeated.\n" +
 		"# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# It knows the kubelet settings of Kubernetes 1.37, so it accepts one that an older version lacks. It does not check containerd's names.\n"},
 	{ruleExtensionConfig, "# Each official extension that waits for an ExtensionServiceConfig has one.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# It reads the file in install.schematic, so it cannot check a schematic that is only an ID in install.image.\n"},
-	{ruleInstaller, "# The installer names a known platform, and the cluster's schematic reaches a machine.\n" +
+	{ruleInstaller, "# The installer names a known platform, and each schematic reaches a machine.\n" +
 		"# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# With a base, it also reports a lost platform, board overlay, schematic or Secure Boot, kernel arguments that GRUB would ignore,\n" +
 		"# and machines whose image overrides a changed schematic. The agent decides by what each machine runs.\n"},
@@ -112,6 +113,8 @@ var rulesInWords = []struct{ name, text string }{
 		"# The agent accepts the commit, and reports the problem in the backup's status.\n"},
 	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n# This " +
 		"is not a CEL rule: it compiles spec.rollout.gates.\n"},
+	{ruleWorkloadIgnore, "# Each entry of spec.rollout.workloads.ignore has a form that can match: one name or pattern, without a kind or a final slash.\n" +
+		"# Whether the workload exists is not checked.\n"},
 	{ruleInitialManifests, "# Each file in spec.initialManifests holds Kubernetes objects, none twice, and no secret in plaintext.\n" +
 		"# This is not a CEL rule: it reads the files, and decrypts them with --age-identity.\n"},
 	{RuleBothSides, "# The branch and its base must not make conflicting changes to the same object.\n# This is not " +

@@ -93,6 +93,9 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	if !slices.Contains(o.skip, RuleGate) {
 		findings = append(findings, checkGates(proposed)...)
 	}
+	if !slices.Contains(o.skip, ruleWorkloadIgnore) {
+		findings = append(findings, checkIgnoredWorkloads(proposed)...)
+	}
 	if !slices.Contains(o.skip, ruleFileFormat) {
 		findings = append(findings, tolerate(old, proposed, CheckDocuments)...)
 	}

@@ -34,6 +34,19 @@ func (r renderedMachine) checkInstallerName() {
 	}
 }
 
+// checkOwnSchematic reports a machine's own schematic that a patch overrides.
+func (r renderedMachine) checkOwnSchematic() {
+	own := r.machine.Spec.Install
+	if own == nil || own.Schematic == nil || own.Schematic.ID == "" {
+		return
+	}
+	if at, patched := r.Patched[r.Images.Installer]; patched && own.Schematic.ID != r.Installer.Schematic {
+		r.groups.add(r.machine, ruleInstaller, Warning, at, "the machine's "+overriddenByPatch)
+	}
+}
+
+const overriddenByPatch = "schematic has no effect, because the patch sets another installer; to use spec.install.schematic, remove the image from the patch"
+
 // checkSchematicsUsed reports a cluster's schematic that every machine overrides. Each machine's cluster must have one.
 func checkSchematicsUsed(machines []renderedMachine) {
 	used := map[*schema.TalosCluster]bool{}
@@ -50,6 +63,10 @@ func checkSchematicsUsed(machines []renderedMachine) {
 }
 
 func (r renderedMachine) reportOverride() {
+	if at, patched := r.Patched[r.Images.Installer]; patched {
+		r.groups.add(r.machine, ruleInstaller, Warning, at, "the cluster's "+overriddenByPatch)
+		return
+	}
 	r.groups.add(r.machine, ruleInstaller, Warning, place(&r.cluster.Source, "spec.install.schematic"),
 		"the cluster's schematic has no effect, because the machine or a patch names another; to use it, remove that schematic, or the ID from that image")
 }

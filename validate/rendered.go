@@ -42,6 +42,7 @@ func (r renderedMachine) check() {
 	r.add(ruleRemoval, Warning, r.Unchecked)
 	r.add(ruleReservedFlag, Error, r.Reserved)
 	r.add(ruleDocumentVersion, Error, r.TooNew)
+	r.add(ruleComponentSettings, Error, r.Refused)
 	r.add(ruleIdleDeletion, Warning, r.IdleDeletions)
 	if len(r.Unparsable) > 0 && talosrelease.IsUntested(r.TalosVersion) { // Its kubelet may have newer settings.
 		r.add(ruleComponentSettings, Warning, r.Unparsable)
@@ -53,6 +54,7 @@ func (r renderedMachine) check() {
 	if len(r.Patched) > 0 {
 		r.checkNetworks()
 		r.checkVersions()
+		r.checkOwnSchematic()
 	}
 }
 
