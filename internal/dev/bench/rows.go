@@ -48,6 +48,7 @@ var waveTimes = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmar
 
 var (
 	checkTimes    = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmark)CheckTimes$", "1x"}}
+	manySettings  = []job{{"ichor.maesh.dev/validate", "^BenchmarkManySettings$", "10x"}}
 	workloadReads = []job{{"ichor.maesh.dev/kube", "^BenchmarkWorkloads$", "20x"}}
 )
 
@@ -70,6 +71,15 @@ var rows = []row{
 	{title: "Validate 10,000 machines with distinct values", jobs: once(here, "ValidateValues"),
 		time: figure{"ValidateValues/10000_machines", wall}, memory: anonymous,
 		peer: figure{"ValidateValues/1000_machines", wall}, peerTitle: "1,000 machines", target: 12},
+	{title: "Validate 2,000 containerd settings", jobs: manySettings,
+		time: figure{"ManySettings/toml_2000", cpu},
+		peer: figure{"ManySettings/toml_200", cpu}, peerTitle: "200 settings", target: 12},
+	{title: "Refuse 100,000 containerd settings", jobs: manySettings,
+		time: figure{"ManySettings/toml_100000", cpu},
+		peer: figure{"ManySettings/toml_10000", cpu}, peerTitle: "10,000 settings", target: 12},
+	{title: "Validate 1,000 unknown kubelet settings", jobs: manySettings,
+		time: figure{"ManySettings/kubelet_1000", cpu},
+		peer: figure{"ManySettings/kubelet_100", cpu}, peerTitle: "100 settings", target: 12},
 	{title: "Give kubectl a cached certificate", jobs: once(here, "ExecCredential"),
 		time: figure{"ExecCredential/cached", wall}, peer: figure{"ExecCredential/version", wall}, peerTitle: "`ichor version`"},
 	{title: "Import 10 machines", jobs: once(here, "ImportCommand"),
