@@ -95,10 +95,8 @@ func causeOf(danger transition.Danger, old, proposed *schema.TalosCluster) schem
 // contractChange names the sections of the config that differ under another contract.
 func contractChange(cluster *schema.TalosCluster, before, after meaning.Settings) []transition.Danger {
 	var names []string
-	for _, change := range before.Changes(after) {
-		if !change.Inherent() {
-			names = append(names, strings.FieldsFunc(change.Setting, func(r rune) bool { return r == '.' || r == '/' })[0])
-		}
+	for _, change := range before.Differences(after) {
+		names = append(names, strings.FieldsFunc(change.Setting, func(r rune) bool { return r == '.' || r == '/' })[0])
 	}
 	if len(names) == 0 {
 		return nil

@@ -81,15 +81,12 @@ func (a *app) printMigration(plan *migrate.Plan, dryRun bool) {
 		fmt.Fprintln(a.out, map[bool]string{true: created, false: edited}[file.Old == nil], a.clean(file.Name))
 	}
 	if plan.Repaired {
-		fmt.Fprintln(a.out, "\nEvery config is valid after the conversion. The defaults of contract "+plan.From+" stay on.\n"+
+		fmt.Fprintln(a.out, "\nEvery patch keeps its meaning. The defaults of contract "+plan.From+" stay on.\n"+
 			"If you have just raised spec.contract by hand, set it back, restore these files, and use --contract.")
 	} else {
 		fmt.Fprintln(a.out, "\nEvery config keeps its meaning"+map[bool]string{true: ", except that:", false: "."}[len(plan.Differences) > 0])
 	}
 	a.printNotes(plan.Differences)
-	if len(plan.Uncompared) > 0 {
-		fmt.Fprintf(a.out, "\nThe patches of %s mix both forms, so nothing shows that they keep their meaning. Review them.\n", plural.List(plan.Uncompared, 3))
-	}
 	if len(plan.Kept) > 0 {
 		fmt.Fprintln(a.out, "\nThese sections keep the old form, which Talos still accepts:")
 		a.printNotes(plan.Kept)

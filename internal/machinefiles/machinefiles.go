@@ -29,19 +29,23 @@ func Replacement(path, op string) (kind, name string) {
 	return runtime.EtcFileConfigKind, name
 }
 
-// Effect lists what a config writes, whichever form it uses. It includes secrets.
-func Effect(c config.Provider) (written []string) {
-	written = entriesExcept(c, Containerd+" ")
-	for _, document := range c.Documents() {
-		if file, is := document.(*runtime.EtcFileConfigV1Alpha1); is {
-			written = append(written, fmt.Sprintf("/etc/%s overwrite %o %q", file.Name(), file.Mode(), file.Content()))
+// MergeAdvice is the remedy for a path that [Repeated] returns.
+const MergeAdvice = "merge their contents into one entry, and remove the others"
+
+// Repeated returns the sorted paths for which an entry has no effect. Talos reads only one entry for
+// containerd. For other paths, an entry replaces the earlier ones unless it appends.
+func Repeated(c config.Provider) (paths []string) {
+	files, _ := c.Machine().Files() // It never fails.
+	seen := map[string]bool{}
+	for _, file := range files {
+		appends := file.Op() == "append" && file.Path() != Containerd
+		if seen[file.Path()] && !appends {
+			paths = append(paths, file.Path())
 		}
+		seen[file.Path()] = true
 	}
-	slices.SortStableFunc(written, func(a, b string) int { return strings.Compare(strings.Fields(a)[0], strings.Fields(b)[0]) })
-	for _, part := range c.CRICustomizationConfigs() {
-		written = append(written, "containerd "+part.Content())
-	}
-	return written
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 // WithoutLive removes from the fields that need a reboot those that a Talos version applies live: from

@@ -54,6 +54,9 @@ func changesPodNetwork(before, after meaning.Settings) []string {
 }
 
 func changesNodeMask(before, after meaning.Settings) (found []string) {
+	if after.IsWorker() { // Only kube-controller-manager uses the mask.
+		return nil
+	}
 	for _, family := range []struct{ name, flag, standard string }{{"IPv4", "-ipv4", "24"}, {"IPv6", "-ipv6", "64"}} {
 		names := []string{controllerArgs + "node-cidr-mask-size" + family.flag, "KubeNetworkConfig.nodeCIDRMaskSize" + family.name}
 		if single := after.List(podSubnets); len(single) == 1 && strings.Contains(single[0], ":") == (family.name == "IPv6") {

@@ -20,12 +20,27 @@ import (
 // patch is the documents of one patch while they are converted.
 type patch struct {
 	documents []*yaml.Node
-	// controlPlane has the new documents that must not reach workers, if split is set.
+	// controlPlane has the new documents that must not reach workers, if split is set. They are applied last.
 	controlPlane []*yaml.Node
 	split        bool
 	changed      bool
 	// last is the root of the document that was written last.
 	last *yaml.Node
+	// earlier is updated with what this patch does.
+	earlier *earlier
+	// containerd names the document for containerd's entry of machine.files, unless keepFiles is set.
+	containerd string
+	keepFiles  bool
+}
+
+// earlier is what a conversion must know of the patches before it. A copy is independent.
+type earlier struct {
+	scheduling scheduling
+	files      []movedFile
+	// deleted tells for each document that a patch names whether the last one deleted it.
+	deleted map[string]bool
+	// movedResolver is set once a DNS setting has moved out of machine.network.
+	movedResolver bool
 }
 
 // fieldError is a value that cannot be converted.
@@ -43,6 +58,8 @@ func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) err
 	if !talosrelease.AtLeast(spec.ContractVersion(), "v1.12") {
 		p.fixHostnames()
 	}
+	p.earlier.scheduling.followDocuments(p.documents)
+	defer func() { p.earlier.followDocuments(slices.Concat(p.documents, p.controlPlane)) }()
 	n := slices.IndexFunc(p.documents, func(d *yaml.Node) bool { return yamlnode.Child(d.Content[0], "kind") == nil })
 	if n < 0 || len(p.documents[n].Content[0].Content) == 0 {
 		return nil
@@ -51,13 +68,17 @@ func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) err
 	// A comment above the first key is usually about the whole patch.
 	first, title := root.Content[0], root.Content[0].HeadComment
 	first.HeadComment = ""
-	p.spellOutDeletions(spec, root, skip)
+	old, tainted := flatten(root), !p.earlier.scheduling.allowed()
+	p.spellOutDeletions(root, skip)
 	for _, m := range moves.Table {
 		path, key, value := m.In(root)
 		if key == nil || skip(m) {
 			continue
 		}
 		p.changed, p.last = true, nil
+		if m.Kind() == "ResolverConfig" && path[1] == "network" {
+			p.earlier.movedResolver = true
+		}
 		remove(yamlnode.Child(root, path[:len(path)-1]...), key)
 		// A section that is empty or deleted has nothing to move.
 		whole, field := strings.Join(path, ".") != m.From, strings.Join(path, ".")
@@ -66,7 +87,14 @@ func (p *patch) convert(spec schema.ClusterSpec, skip func(moves.Move) bool) err
 		}
 		p.prune(root, path[:len(path)-1])
 	}
-	p.moveFiles(root)
+	p.extendDeletions(spec, old, skip)
+	if p.changed {
+		p.dropRepeatedDeletions()
+		p.keepRole(old, tainted)
+	}
+	if !p.keepFiles {
+		p.moveFiles(root)
+	}
 	if len(root.Content) == 0 {
 		p.documents = slices.DeleteFunc(p.documents, func(d *yaml.Node) bool { return d == main })
 	}
@@ -97,7 +125,9 @@ func (p *patch) move(spec schema.ClusterSpec, m moves.Move, key, value *yaml.Nod
 	switch how := m.How; {
 	case how == moves.Copy, deleted && slices.Contains([]moves.How{moves.Negate, moves.Addresses, moves.Hostname, moves.Flags}, how):
 		p.put(m.To, key, value)
-	case how == moves.Drop, how == moves.DropIfTrue, deleted && (how == moves.Scheduling || how == moves.Documents):
+	case how == moves.Drop, how == moves.DropIfTrue, deleted && how == moves.Documents:
+	case how == moves.Scheduling:
+		return p.earlier.scheduling.set(m, value)
 	case how == moves.False:
 		p.put(m.To, key, scalar("false"))
 	case how == moves.Flags:
@@ -123,14 +153,14 @@ func (p *patch) move(spec schema.ClusterSpec, m moves.Move, key, value *yaml.Nod
 			p.delete(m.To, key)
 		}
 	case isBool || deleted:
-		return p.moveSwitch(spec, m, key, on)
+		return p.moveSwitch(m, key, on)
 	default:
 		return false
 	}
 	return true
 }
 
-func (p *patch) moveSwitch(spec schema.ClusterSpec, m moves.Move, key *yaml.Node, on bool) bool {
+func (p *patch) moveSwitch(m moves.Move, key *yaml.Node, on bool) bool {
 	switch m.How {
 	case moves.Negate:
 		p.put(m.To, key, scalar(strconv.FormatBool(!on)))
@@ -139,11 +169,6 @@ func (p *patch) moveSwitch(spec schema.ClusterSpec, m moves.Move, key *yaml.Node
 			p.delete(m.To, key)
 		} else if root := p.root(m.To, false); yamlnode.Child(root, "port") == nil {
 			set(root, scalar("port"), scalar(strconv.Itoa(constants.DefaultKubePrismPort)))
-		}
-	case moves.Scheduling:
-		taint := map[bool]*yaml.Node{true: deletion(), false: scalar(constants.TaintEffectNoSchedule)}[on]
-		if key.Value = constants.LabelNodeRoleControlPlane; on != spec.ControlPlanesSchedulable() {
-			set(ensure(p.root(m.Kind(), true), "taints"), key, taint)
 		}
 	default:
 		return false
@@ -212,11 +237,15 @@ func (p *patch) delete(id string, key *yaml.Node) {
 
 // root returns the document with a kind and an optional /name. It adds one if there is none.
 func (p *patch) root(id string, controlPlane bool) *yaml.Node {
-	kind, name, _ := strings.Cut(id, "/")
-	documents := &p.documents
+	kind, _, _ := strings.Cut(id, "/")
 	if p.split && (controlPlane || controlPlaneOnly(kind)) {
-		documents = &p.controlPlane
+		return p.rootIn(&p.controlPlane, id)
 	}
+	return p.rootIn(&p.documents, id)
+}
+
+func (p *patch) rootIn(documents *[]*yaml.Node, id string) *yaml.Node {
+	kind, name, _ := strings.Cut(id, "/")
 	n := slices.IndexFunc(*documents, func(d *yaml.Node) bool {
 		return yamlnode.Text(d.Content[0], "kind") == kind && yamlnode.Text(d.Content[0], "name") == name
 	})

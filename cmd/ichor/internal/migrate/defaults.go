@@ -10,11 +10,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/talosrelease"
-	"ichor.maesh.dev/internal/yamlnode"
-	"ichor.maesh.dev/schema"
-
 	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/schema"
 )
 
 // newDefaults are what contracts have turned on, each with the patch document that turns it off.
@@ -57,7 +55,7 @@ func defaultsPatch(spec schema.ClusterSpec, masks map[string]string) (*patch, er
 			return nil, err
 		}
 		from := parsed.Content[0]
-		root := p.root(strings.TrimSuffix(yamlnode.Text(from, "kind")+"/"+yamlnode.Text(from, "name"), "/"), row.controlPlane)
+		root := p.root(documentID(&parsed), row.controlPlane)
 		for pair := range slices.Chunk(from.Content, 2) {
 			set(root, pair[0], pair[1])
 		}
@@ -80,7 +78,7 @@ func nodeMasks(configs map[string]config.Provider) map[string]string {
 	for _, machine := range slices.Sorted(maps.Keys(configs)) {
 		settings := meaning.Of(configs[machine])
 		for _, family := range []string{"IPv4", "IPv6"} {
-			size := settings.Get("KubeControllerManagerConfig.extraArgs.node-cidr-mask-size-" + strings.ToLower(family))
+			size := settings.NodeMaskFlag(family)
 			if _, err := strconv.Atoi(size); err == nil {
 				masks["KubeNetworkConfig.nodeCIDRMaskSize"+family] = size
 			}

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/yamlnode"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 const onControlPlanes = `machine.role == "controlplane"`
@@ -43,6 +44,8 @@ type list struct {
 	node *yaml.Node
 	// workers is set if a worker can get these patches.
 	workers bool
+	// scope is the list's field in the cluster's spec.patches, or "" for a machine's list.
+	scope string
 }
 
 // editor computes the new content of a cluster's files.
@@ -51,14 +54,23 @@ type editor struct {
 	fleet      *schema.Fleet
 	cluster    *schema.TalosCluster
 	identities *sealed.Identities
+	bundle     *talos.Bundle
 	sources    map[string]*source
 	lists      []list
 	// converted has the patch files by name.
 	converted map[string]*patch
 	// before has the configs that are valid at the current contract, by machine.
 	before map[string]config.Provider
+	// invalid is the error of the first other machine.
+	invalid error
 	// onlyFiles is set if the cluster is valid at the new contract, so that only machine.files is converted.
 	onlyFiles bool
+	// deleted has the kinds of the documents that a patch deletes.
+	deleted map[string]bool
+	// forWorkers has the files that any list gives to workers. They are split by role.
+	forWorkers map[*source]bool
+	// containerd is the result of containerdName.
+	containerd string
 }
 
 func (e *editor) read(from, ref string) (*source, error) {
@@ -71,10 +83,18 @@ func (e *editor) read(from, ref string) (*source, error) {
 		return nil, err
 	}
 	if s.documents, err = parse(s.text); err != nil {
-		return nil, fmt.Errorf("%s is not valid YAML; 'ichor validate' shows the position", name)
+		return nil, e.syntaxError(name)
 	}
 	s.comments, e.sources[name] = comments(s.documents...), s
 	return s, nil
+}
+
+// syntaxError prefers the error of the rendering, which has the position.
+func (e *editor) syntaxError(name string) error {
+	if failed, ok := errors.AsType[*talos.RenderError](e.invalid); ok && failed.File == name {
+		return failed
+	}
+	return fmt.Errorf("%s is not valid YAML; 'ichor validate' shows the position", name)
 }
 
 // spec returns an object's file and the node of its spec.
@@ -97,14 +117,14 @@ func (e *editor) edit() error {
 		return err
 	}
 	for _, role := range []string{"all", "controlPlane", "worker"} {
-		e.lists = append(e.lists, list{file, yamlnode.Child(spec, "patches", role), role != "controlPlane"})
+		e.lists = append(e.lists, list{file, yamlnode.Child(spec, "patches", role), role != "controlPlane", role})
 	}
 	for _, m := range e.fleet.MachinesOf(e.cluster.Metadata.Name) {
 		file, spec, err := e.spec(m.Source)
 		if err != nil {
 			return err
 		}
-		e.lists = append(e.lists, list{file, yamlnode.Child(spec, "patches"), m.Spec.Role == schema.RoleWorker})
+		e.lists = append(e.lists, list{file, yamlnode.Child(spec, "patches"), m.Spec.Role == schema.RoleWorker, ""})
 	}
 	e.lists = slices.DeleteFunc(e.lists, func(l list) bool { return l.node == nil })
 	if err := e.convertLists(); err != nil {
@@ -142,49 +162,6 @@ func (e *editor) raiseContract(file *source, spec *yaml.Node) error {
 	return e.save(&source{name: e.Defaults}, defaults.documents, defaults.controlPlane)
 }
 
-func (e *editor) convertLists() error {
-	// A file is split if any list gives it to workers.
-	workers, deleted := map[*source]bool{}, map[string]bool{}
-	for _, l := range e.lists {
-		for _, item := range l.node.Content {
-			file, documents, err := e.patchOf(l, item)
-			if err != nil {
-				return err
-			}
-			workers[file] = workers[file] || l.workers
-			for _, d := range documents {
-				if yamlnode.Child(d.Content[0], "$patch") != nil {
-					deleted[yamlnode.Text(d.Content[0], "kind")] = true
-				}
-			}
-		}
-	}
-	// At the new contract, deleting a document is a valid way to use its old section.
-	skip := func(m moves.Move) bool {
-		return e.onlyFiles || e.From == moves.Contract && slices.ContainsFunc(moves.Sections, func(s moves.Section) bool {
-			return deleted[s.Kinds[0]] && deleted[m.Kind()] && strings.HasPrefix(m.From, s.Path+".")
-		})
-	}
-	for _, l := range e.lists {
-		var items []*yaml.Node
-		for _, item := range l.node.Content {
-			file, documents, _ := e.patchOf(l, item) // The first loop has read it.
-			p := e.converted[file.name]
-			if p == nil {
-				p = &patch{documents: documents, split: l.workers || file != l.file && workers[file]}
-				if err := e.convert(p, file, file != l.file, skip); err != nil {
-					return err
-				}
-			}
-			replaced := p.items(item, l.workers)
-			l.file.edited = l.file.edited || len(replaced) != 1 || replaced[0] != item
-			items = append(items, replaced...)
-		}
-		l.node.Content = items
-	}
-	return nil
-}
-
 // patchOf returns the documents of a list's item, and the file that they are in.
 func (e *editor) patchOf(l list, item *yaml.Node) (*source, []*yaml.Node, error) {
 	if inline := yamlnode.Child(item, "inline"); inline != nil {
@@ -197,8 +174,8 @@ func (e *editor) patchOf(l list, item *yaml.Node) (*source, []*yaml.Node, error)
 	return file, file.documents, nil
 }
 
-func (e *editor) convert(p *patch, file *source, wholeFile bool, skip func(moves.Move) bool) error {
-	if failed, ok := errors.AsType[*fieldError](p.convert(e.cluster.Spec, skip)); ok {
+func (e *editor) convert(p *patch, file *source, wholeFile bool) error {
+	if failed, ok := errors.AsType[*fieldError](p.convert(e.cluster.Spec, e.skip)); ok {
 		return failure.Refuse(fmt.Errorf("%s:%d:%d: %w", file.name, failed.at.Line, failed.at.Column, failed),
 			"write the value in the patch, and select the patch with 'when'")
 	}
@@ -248,10 +225,8 @@ func (p *patch) items(item *yaml.Node, workers bool) (items []*yaml.Node) {
 			}
 		}
 		*yamlnode.Child(made, field) = *value
-		if when := yamlnode.Text(item, "when"); controlPlane && workers && when != "" {
-			set(made, scalar("when"), quoted(onControlPlanes+" && ("+strings.TrimSpace(when)+")"))
-		} else if controlPlane && workers {
-			set(made, scalar("when"), quoted(onControlPlanes))
+		if controlPlane && workers {
+			set(made, scalar("when"), quoted(onlyControlPlanes(yamlnode.Text(item, "when"))))
 		}
 		items = append(items, made)
 	}
@@ -269,6 +244,14 @@ func (p *patch) items(item *yaml.Node, workers bool) (items []*yaml.Node) {
 		add("file", quoted(controlPlaneFile(file.Value)), true)
 	}
 	return items
+}
+
+// onlyControlPlanes narrows a condition, which may be empty.
+func onlyControlPlanes(when string) string {
+	if when == "" || when == onControlPlanes {
+		return onControlPlanes
+	}
+	return onControlPlanes + " && (" + strings.TrimSpace(when) + ")"
 }
 
 // controlPlaneFile names the file that gets a patch's control plane documents.

@@ -6,6 +6,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/fleettest"
@@ -71,4 +72,9 @@ func (f files) plain(t *testing.T, name string) string {
 	text, _, err := key.Identities.Open(name, []byte(f[name]))
 	require.NoError(t, err)
 	return string(text)
+}
+
+func renderAll(fleet *schema.Fleet) (map[string]config.Provider, error) {
+	e := &editor{cluster: fleet.Cluster("prod"), identities: key.Identities, bundle: bundle}
+	return e.renderAll(fleet)
 }

@@ -15,7 +15,7 @@ import (
 
 func (f files) settings(t *testing.T, machine string) meaning.Settings {
 	fleet := f.load(t)
-	configs, err := renderAll(fleet, fleet.Cluster("prod"), key.Identities)
+	configs, err := renderAll(fleet)
 	require.NoError(t, err)
 	return meaning.Of(configs[machine])
 }
@@ -42,9 +42,8 @@ func TestPrepare_ConvertsWhatImportWrites(t *testing.T) {
 				spec = forControlPlanes
 			}
 			f := newFleet(c.contract, spec).with("p.yaml", c.patch).replace("cp-1.yaml", "hostname: cp-1", "").replace("w-1.yaml", "hostname: w-1", "")
-			plan, err := f.migrate(t)
+			_, err := f.migrate(t)
 			require.NoError(t, err)
-			require.Empty(t, plan.Uncompared)
 			require.Equal(t, c.want, f.settings(t, "cp-1").Get(c.setting))
 		})
 	}
@@ -63,7 +62,7 @@ func TestPrepare_KeepsTheInstallerBesideAPatchedDisk(t *testing.T) {
 func TestLong_Prepare_ConvertsTheDeletionOfEachDefault(t *testing.T) {
 	for _, contract := range []string{"v1.11", "v1.13"} {
 		fleet := newFleet(contract, "").load(t)
-		configs, err := renderAll(fleet, fleet.Cluster("prod"), key.Identities)
+		configs, err := renderAll(fleet)
 		require.NoError(t, err)
 		text, err := configs["cp-1"].Bytes()
 		require.NoError(t, err)
@@ -71,14 +70,14 @@ func TestLong_Prepare_ConvertsTheDeletionOfEachDefault(t *testing.T) {
 		require.NoError(t, yaml.Unmarshal(text, &generated))
 		converted := 0
 		eachField(generated.Content[0], nil, func(path []string) {
-			// Import deletes labels one by one, and no cluster runs without a network.
-			if slices.Contains([]string{"machine.nodeLabels", "cluster.network"}, strings.Join(path, ".")) {
+			// No cluster runs without a network.
+			if strings.Join(path, ".") == "cluster.network" {
 				return
 			}
 			patch := "{" + strings.Join(path, ": {") + ": {$patch: delete}" + strings.Repeat("}", len(path))
 			f := newFleet(contract, forControlPlanes).with("p.yaml", patch)
 			fleet := f.load(t)
-			configs, invalid := renderAll(fleet, fleet.Cluster("prod"), key.Identities)
+			configs, invalid := renderAll(fleet)
 			if invalid != nil {
 				return
 			}
@@ -101,10 +100,4 @@ func eachField(node *yaml.Node, path []string, visit func(path []string)) {
 		visit(field)
 		eachField(node.Content[n+1], field, visit)
 	}
-}
-
-func TestPrepare_RefusesAnotherMeaningAtTheNewContract(t *testing.T) {
-	f := newFleet("v1.14", forControlPlanes).with("p.yaml", "{machine: {nodeLabels: {$patch: delete}}, cluster: {apiServer: {extraArgs: {event-ttl: 1h}}}}")
-	_, err := f.migrate(t)
-	require.ErrorContains(t, err, "would change KubeNodeConfig.labels.node-role.kubernetes.io/control-plane")
 }

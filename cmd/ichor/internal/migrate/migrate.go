@@ -12,12 +12,14 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/moves"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 // Plan is a verified migration that is not yet written.
@@ -32,8 +34,6 @@ type Plan struct {
 	Differences []Note
 	// Repaired is set if the patches were invalid at the cluster's contract.
 	Repaired bool
-	// Uncompared are the machines whose patches had no valid meaning to compare with.
-	Uncompared []string
 	// Kept are the sections that stay in the old form.
 	Kept []Note
 }
@@ -59,26 +59,44 @@ func Prepare(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *seal
 	if err := checkVersions(fleet, cluster); err != nil {
 		return nil, err
 	}
-	e := &editor{Plan: &Plan{From: cluster.Spec.ContractVersion()}, fleet: fleet, cluster: cluster, identities: identities,
-		sources: map[string]*source{}, converted: map[string]*patch{}}
-	before, err := renderAll(fleet, cluster, identities)
-	e.before, e.Repaired, e.onlyFiles = before, err != nil, err == nil && e.From == moves.Contract
-	switch {
-	case before == nil:
-		return nil, err
-	case err != nil && e.From != moves.Contract:
-		return nil, failure.Refuse(err, "fix this at the current contract first")
-	}
-	if err := e.edit(); err != nil {
+	bundle, err := bundles.Open(fleet, cluster, identities)
+	if err != nil {
 		return nil, err
 	}
-	if len(e.Files) == 0 && e.onlyFiles {
-		return e.Plan, nil
-	} else if len(e.Files) == 0 {
-		return nil, failure.Refuse(err, "no conversion fixes this; edit the patch")
+	e := &editor{fleet: fleet, cluster: cluster, identities: identities, bundle: bundle}
+	if err := e.prepare(); err != nil {
+		return nil, err
+	}
+	if len(e.Files) == 0 && e.invalid != nil {
+		return nil, failure.Refuse(e.invalid, "no conversion fixes this; edit the patch")
+	}
+	return e.Plan, nil
+}
+
+// PrepareNew plans the conversion of the unencrypted patches of a new cluster that has
+// [moves.Contract]. If there is nothing to convert, it does not report an invalid config.
+func PrepareNew(fleet *schema.Fleet, cluster *schema.TalosCluster, bundle *talos.Bundle) (*Plan, error) {
+	e := &editor{fleet: fleet, cluster: cluster, bundle: bundle}
+	if err := e.prepare(); err != nil {
+		return nil, err
+	}
+	return e.Plan, nil
+}
+
+func (e *editor) prepare() error {
+	e.sources = map[string]*source{}
+	e.converted = map[string]*patch{}
+	e.before, e.invalid = e.renderAll(e.fleet)
+	e.Plan = &Plan{From: e.cluster.Spec.ContractVersion(), Repaired: e.invalid != nil}
+	e.onlyFiles = !e.Repaired && e.From == moves.Contract
+	if e.Repaired && e.From != moves.Contract {
+		return failure.Refuse(e.invalid, "fix this at the current contract first")
+	}
+	if err := e.edit(); err != nil || len(e.Files) == 0 {
+		return err
 	}
 	slices.SortFunc(e.Files, func(a, b File) int { return cmp.Compare(a.Name, b.Name) })
-	return e.Plan, e.verify()
+	return e.verify()
 }
 
 func checkVersions(fleet *schema.Fleet, cluster *schema.TalosCluster) error {

@@ -63,6 +63,8 @@ func mapping(content ...*yaml.Node) *yaml.Node {
 
 func deletion() *yaml.Node { return mapping(scalar("$patch"), scalar("delete")) }
 
+func isDeletion(node *yaml.Node) bool { return yamlnode.Child(node, "$patch") != nil }
+
 func document(root *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{root}}
 }

@@ -124,6 +124,9 @@ func declare(random *rand.Rand, chosen []sample) files {
 		if strings.Contains(s.value, "$patch") && strings.HasPrefix(s.field, "cluster.apiServer") {
 			scope = "controlPlane" // Workers have nothing to delete.
 		}
+		if strings.HasPrefix(s.field, "machine.nodeTaints") {
+			scope = "controlPlane" // Workers may not taint their Nodes.
+		}
 		value, item := s.value, "    - expand: true\n      "
 		if s.want == "" && s.keptSection() == "" && random.IntN(3) == 0 {
 			values += fmt.Sprintf("    v%d: %s\n", n, value)
@@ -177,7 +180,7 @@ func findAgain(t *testing.T, random *rand.Rand, chosen []sample) error {
 		return err
 	}
 	after, fleet := all(), f.load(t)
-	configs, err := renderAll(fleet, fleet.Clusters[0], key.Identities)
+	configs, err := renderAll(fleet)
 	require.NoError(t, err)
 	text, err := configs["cp-1"].Bytes()
 	require.NoError(t, err)

@@ -11,34 +11,34 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
-	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/machinefiles"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/moves"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
 )
 
 const byHand = "nothing was changed; remove that setting, migrate, and add it back in the new form before you commit"
 
-// renderAll returns the valid configs of a cluster by machine, and the first error. Without the
-// secrets bundle, it returns nil.
-func renderAll(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (map[string]config.Provider, error) {
-	bundle, first := bundles.Open(fleet, cluster, identities)
-	if first != nil {
-		return nil, first
-	}
-	configs := map[string]config.Provider{}
-	for _, m := range fleet.MachinesOf(cluster.Metadata.Name) {
-		rendered, err := talos.Render(cluster, m, bundle, talos.RenderOptions{Read: fleet.ReadRef, Identities: identities})
-		if first = cmp.Or(first, err); err == nil {
-			configs[m.Metadata.Name] = rendered.Config
+func (e *editor) renderOptions(fleet *schema.Fleet) talos.RenderOptions {
+	return talos.RenderOptions{Read: fleet.ReadRef, Identities: e.identities}
+}
+
+// renderAll returns the cluster's valid configs in a fleet by machine, and the first error.
+func (e *editor) renderAll(fleet *schema.Fleet) (configs map[string]config.Provider, first error) {
+	name := e.cluster.Metadata.Name
+	configs = map[string]config.Provider{}
+	for _, m := range fleet.MachinesOf(name) {
+		rendered, err := talos.Render(fleet.Cluster(name), m, e.bundle, e.renderOptions(fleet))
+		if err != nil {
+			first = cmp.Or(first, err)
+			continue
 		}
+		configs[m.Metadata.Name] = rendered.Config
 	}
 	return configs, first
 }
@@ -63,49 +63,33 @@ func (e *editor) migrated() (*schema.Fleet, error) {
 	return fleet, nil
 }
 
-// verify refuses the plan unless all configs are valid, and keep their meaning.
+// verify refuses the plan unless all configs are valid, keep their meaning, and get no new finding.
 func (e *editor) verify() error {
 	fleet, err := e.migrated()
 	if err != nil {
 		return err
 	}
 	name := e.cluster.Metadata.Name
-	after, err := renderAll(fleet, fleet.Cluster(name), e.identities)
+	after, err := e.renderAll(fleet)
 	if err != nil {
 		return failure.Refuse(fmt.Errorf("after the conversion: %w", err), byHand)
 	}
 	var refused []Note
-	masks := nodeMasks(e.before)
 	for _, m := range fleet.MachinesOf(name) {
 		machine := m.Metadata.Name
 		if err := e.noteKept(machine, after[machine]); err != nil {
 			return err
 		}
-		before, is := e.before[machine], after[machine]
-		if before == nil {
-			changes, compared := e.comparePreviousContract(machine, is)
-			if !compared {
-				e.Uncompared = append(e.Uncompared, machine)
-			}
-			for _, change := range changes {
-				note(&refused, change.Setting, machine)
-			}
-			continue
+		differences, err := e.compare(fleet, m, after[machine])
+		if err != nil {
+			return err
 		}
-		for _, change := range differences(before, is) {
-			if text, ok := explain(change, is); !ok && (change.After == "" || masks[change.Setting] != change.After) {
-				note(&refused, change.Setting, machine)
-			} else if text != "" {
-				note(&e.Differences, text, machine)
-			}
-		}
-		_, fields, _ := talos.NeedsReboot(before, is)
-		if fields = machinefiles.WithoutLive(fields, moves.Contract, before, is); len(fields) > 0 {
-			note(&e.Differences, "the machine reboots for "+plural.Join(fields, "and"), machine)
+		for _, change := range differences {
+			note(&refused, change.Setting, machine)
 		}
 	}
 	if len(refused) == 0 {
-		return nil
+		return e.checkFindings(fleet)
 	}
 	var settings []string
 	for _, n := range refused {
@@ -116,55 +100,92 @@ func (e *editor) verify() error {
 	return failure.Refuse(fmt.Errorf("the conversion would change %s", text), byHand)
 }
 
-// differences compares two configs, and ignores the form in which they write the same files.
-func differences(before, after config.Provider) []meaning.Change {
-	sameFiles := slices.Equal(machinefiles.Effect(before), machinefiles.Effect(after))
-	return slices.DeleteFunc(meaning.Compare(before, after), func(c meaning.Change) bool {
-		return sameFiles && slices.ContainsFunc([]string{"machine.files", "CRICustomizationConfig/", "EtcFileConfig/"}, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
-	})
+// compare returns the settings that the migration changes on a machine of the migrated fleet, and
+// notes the effects that no patch can avoid.
+func (e *editor) compare(migrated *schema.Fleet, m *schema.TalosMachine, after config.Provider) ([]meaning.Change, error) {
+	machine := m.Metadata.Name
+	before := e.before[machine]
+	if before == nil {
+		return e.compareByReplay(migrated, m)
+	}
+	was, is := meaning.Of(before), meaning.Of(after)
+	for _, change := range was.Changes(is) {
+		if effect, _ := change.InherentEffect(); effect != "" {
+			note(&e.Differences, effect, machine)
+		}
+	}
+	_, fields, _ := talos.NeedsReboot(before, after)
+	if fields = machinefiles.WithoutLive(fields, moves.Contract, before, after); len(fields) > 0 {
+		note(&e.Differences, "the machine reboots for "+plural.Join(fields, "and"), machine)
+	}
+	return was.Differences(is), e.checkRepeats(machine, before)
 }
 
-// comparePreviousContract is for a machine whose old-form patches are invalid at the cluster's contract.
-// It returns how after differs from what they mean at the last contract that generates that form, apart
-// from the settings that the contracts themselves change.
-func (e *editor) comparePreviousContract(machine string, after config.Provider) (changes []meaning.Change, compared bool) {
-	bundle, err := bundles.Open(e.fleet, e.cluster, e.identities)
-	members := e.fleet.MachinesOf(e.cluster.Metadata.Name)
-	render := func(contract string, patched bool) config.Provider {
-		cluster, m := *e.cluster, *members[slices.IndexFunc(members, func(m *schema.TalosMachine) bool { return m.Metadata.Name == machine })]
-		if cluster.Spec.Contract = contract; !patched {
-			cluster.Spec.Patches, m.Spec.Patches = schema.ClusterSpec{}.Patches, nil
-			cluster.Spec.Install.Disk = cmp.Or(cluster.Spec.Install.Disk, "/dev/sda") // A patch may have had the only one.
+// compareByReplay is for a machine that had no valid config.
+func (e *editor) compareByReplay(migrated *schema.Fleet, m *schema.TalosMachine) ([]meaning.Change, error) {
+	cluster, machine := e.cluster.Metadata.Name, m.Metadata.Name
+	n := slices.IndexFunc(e.fleet.Machines, func(old *schema.TalosMachine) bool {
+		return old.Metadata.Name == machine && old.Spec.ClusterRef.Name == cluster
+	})
+	before, beforeErr := talos.LayersOf(e.cluster, e.fleet.Machines[n], e.bundle, e.renderOptions(e.fleet))
+	after, afterErr := talos.LayersOf(migrated.Cluster(cluster), m, e.bundle, e.renderOptions(migrated))
+	if err := cmp.Or(beforeErr, afterErr); err != nil {
+		return nil, failure.Refuse(err, "nothing was changed; correct the patch")
+	}
+	r := &replay{layers: before, spec: e.cluster.Spec, skip: e.skip}
+	if r.run(after) != nil {
+		// The cause can quote a secret, but the error of the rendering does not.
+		return nil, failure.Refuse(fmt.Errorf("cannot verify the conversion for %s: %w", machine, e.invalid), byHand)
+	}
+	return r.differences, e.checkRepeats(machine, r.config)
+}
+
+// checkRepeats refuses several entries of machine.files that would become one document.
+func (e *editor) checkRepeats(machine string, before config.Provider) error {
+	for _, path := range machinefiles.Repeated(before) {
+		if kind, _ := machinefiles.Replacement(path, "overwrite"); kind != "" {
+			shown := scrub.New(e.identities.Values()...).Text(path)
+			return failure.Refuse(fmt.Errorf("machine.files of %s repeats %q, and only one entry takes effect", machine, shown),
+				"nothing was changed; "+machinefiles.MergeAdvice)
 		}
-		if rendered, failed := talos.Render(&cluster, &m, bundle, talos.RenderOptions{Read: e.fleet.ReadRef, Identities: e.identities}); failed == nil {
-			return rendered.Config
-		}
+	}
+	return nil
+}
+
+// checkFindings refuses a migration that 'ichor validate --base' would object to. Patches that were
+// invalid have no findings to compare with.
+func (e *editor) checkFindings(migrated *schema.Fleet) error {
+	if e.Repaired {
 		return nil
 	}
+	after, err := e.findings(migrated)
+	if err != nil || len(after) == 0 {
+		return err
+	}
+	before, err := e.findings(e.fleet)
 	if err != nil {
-		return nil, false
+		return err
 	}
-	previous := talosrelease.Offset(moves.Contract, -1)
-	meant, oldDefaults, newDefaults := render(previous, true), render(previous, false), render(moves.Contract, false)
-	if meant == nil || oldDefaults == nil || newDefaults == nil {
-		return nil, false
+	for _, f := range after {
+		// A message can name a field, which the conversion renames.
+		known := slices.ContainsFunc(before, func(old validate.Finding) bool { return old.Rule == f.Rule && old.Severity == f.Severity })
+		switch {
+		case known:
+		case f.Rule == "talos-warning":
+			// Talos discourages some values only in the new form, such as kube-proxy's IPVS mode. A refusal would force a change.
+			machines, text, _ := strings.Cut(f.Message, ": ")
+			note(&e.Differences, "Talos starts to warn of an unchanged setting: "+text, machines)
+		default:
+			return failure.Refuse(fmt.Errorf("after the conversion: %s", f), "nothing was changed; correct that setting first")
+		}
 	}
-	defaults := meaning.Compare(oldDefaults, newDefaults)
-	return slices.DeleteFunc(differences(meant, after), func(c meaning.Change) bool {
-		_, explained := explain(c, after)
-		return explained || slices.ContainsFunc(defaults, func(d meaning.Change) bool { return d.Setting == c.Setting })
-	}), true
+	return nil
 }
 
-// explain describes a difference, if it is one that the migration accepts.
-func explain(change meaning.Change, after config.Provider) (string, bool) {
-	switch {
-	case change.Setting == "HostnameConfig.autoHostname":
-		return "", after.NetworkHostnameConfig().Hostname() != "" // A static hostname wins.
-	case change.Setting == "KubeClusterConfig.clusterName":
-		return "", change.Before == "" // Before contract v1.8, workers did not have it.
-	}
-	return change.InherentEffect()
+// findings validates the cluster's configs in a fleet against the current files.
+func (e *editor) findings(fleet *schema.Fleet) ([]validate.Finding, error) {
+	result, err := validate.RenderChange(e.fleet, fleet, e.identities, nil)
+	return slices.DeleteFunc(result.Findings, func(f validate.Finding) bool { return f.Cluster != e.cluster.Metadata.Name }), err
 }
 
 func (e *editor) noteKept(machine string, after config.Provider) error {

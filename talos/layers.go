@@ -1,0 +1,41 @@
+package talos
+
+import (
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/schema"
+)
+
+// Layers are the parts of a machine's config before they are merged and validated. They include secrets.
+type Layers struct {
+	// Generated is the config before any patch.
+	Generated config.Provider
+	// Patches are those that apply to the machine, in order, decrypted and expanded.
+	Patches [][]byte
+
+	renderer *renderer
+}
+
+// LayersOf returns what [Render] would merge. Errors are of type [*RenderError].
+func LayersOf(cluster *schema.TalosCluster, target *schema.TalosMachine, bundle *Bundle, options RenderOptions) (*Layers, error) {
+	r := &renderer{cluster: cluster, machine: target, bundle: bundle, options: options}
+	generated, err := r.generate()
+	if err != nil {
+		return nil, r.failure(err)
+	}
+	patches, err := r.patches()
+	if err != nil {
+		return nil, r.failure(err)
+	}
+	layers := &Layers{Generated: generated, renderer: r}
+	for _, patch := range patches {
+		layers.Patches = append(layers.Patches, patch.text)
+	}
+	return layers, nil
+}
+
+// KeepSections moves a document's settings into the v1alpha1 section that a merged config has beside
+// it, as [Render] does.
+func (l *Layers) KeepSections(merged config.Provider) (config.Provider, error) {
+	return l.renderer.keepSections(merged)
+}
