@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/internal/moves"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/xslices"
@@ -406,6 +407,9 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		if files[name], err = document.YAML(); err != nil {
 			return nil, cannot(err, "")
 		}
+	}
+	if len(f.shape.patches) > 0 && contract == moves.Contract {
+		return files, a.convertPatches(files, bundle)
 	}
 	return files, nil
 }

@@ -11,14 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
-
-	"ichor.maesh.dev/backup/keeper"
-
-	"ichor.maesh.dev/internal/xslices"
 )
 
 // addCluster is what init and import share: it writes the files that build returns, with the
@@ -174,7 +171,11 @@ func checkFleet(dir string, patched bool) error {
 		}
 		found := validate.FindSecrets(fleet.Tree, []string{"."}, fleet).Findings
 		findings = slices.Concat(findings, configs.Findings, found)
-		secrets = xslices.Map(found, func(f validate.Finding) string { return f.File })
+		for _, finding := range findings {
+			if finding.Rule == validate.RuleSecret {
+				secrets = append(secrets, finding.File)
+			}
+		}
 	}
 	for _, finding := range findings {
 		if finding.Severity == validate.Error && slices.Contains(secrets, finding.File) {

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"testing/fstest"
+
+	"ichor.maesh.dev/cmd/ichor/internal/migrate"
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// convertPatches converts the old-form patches among a new cluster's files, as 'ichor migrate' would.
+// It leaves other mistakes to checkFleet.
+func (a *app) convertPatches(files map[string][]byte, bundle *talos.Bundle) error {
+	tree := fstest.MapFS{}
+	for name, data := range files {
+		tree[name] = &fstest.MapFile{Data: data}
+	}
+	fleet, _ := schema.Load(tree, []string{"."})
+	if len(fleet.Broken) > 0 || len(fleet.Clusters) != 1 {
+		return nil
+	}
+	for n, role := range rolesWithoutMachine(fleet) {
+		name := "a-future-" + string(role)
+		data, err := scaffold.Machine{Name: name, Hostname: name, Cluster: fleet.Clusters[0].Metadata.Name, Role: role,
+			Endpoint: fmt.Sprintf("192.0.2.%d", n+1), UUID: fmt.Sprintf("00000000-0000-4000-8000-%012d", n+1)}.YAML()
+		if err != nil {
+			return cannot(err, "")
+		}
+		tree[name+".yaml"] = &fstest.MapFile{Data: data}
+	}
+	fleet, _ = schema.Load(tree, []string{"."})
+	plan, err := migrate.PrepareNew(fleet, fleet.Clusters[0], bundle)
+	if err != nil {
+		return usageError(fmt.Errorf("cannot convert the old-form patches: %s", err.Error()),
+			"nothing was written; correct the patch, or write that setting in the new form (docs/migrate.md)")
+	}
+	for _, file := range plan.Files {
+		files[file.Name] = file.Data
+		if file.Old != nil && file.Name != fleet.Clusters[0].Source.File {
+			fmt.Fprintf(a.err, "converting the copy %s to the form of contract %s\n", a.clean(file.Name), plan.From)
+		}
+	}
+	return nil
+}
+
+// rolesWithoutMachine returns the roles that need a placeholder machine, so that every patch is verified.
+func rolesWithoutMachine(fleet *schema.Fleet) []schema.Role {
+	roles := []schema.Role{schema.RoleControlPlane}
+	if len(fleet.Clusters[0].Spec.Patches.Worker) > 0 {
+		roles = append(roles, schema.RoleWorker)
+	}
+	return slices.DeleteFunc(roles, func(role schema.Role) bool {
+		return slices.ContainsFunc(fleet.Machines, func(m *schema.TalosMachine) bool { return m.Spec.Role == role })
+	})
+}
