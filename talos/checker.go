@@ -39,6 +39,8 @@ type Checker struct {
 	parsed map[string]*loadedPatch
 	// linted caches the Lint of each patch.
 	linted sync.Map
+	// secrets caches the plainSecrets of each patch text.
+	secrets sync.Map
 }
 
 // checked is what came of one rendering.

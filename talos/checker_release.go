@@ -61,7 +61,7 @@ func (r *renderer) tooNew(provider config.Provider, version string) (found []*Re
 }
 
 // explainFiles replaces Talos's warning about machine.files, which names no replacement. It returns
-// "" if no entry has one.
+// "" if no entry has one, or if repeated entries must be merged first.
 func (r *renderer) explainFiles(provider config.Provider, warning string) string {
 	if !strings.HasPrefix(warning, ".machine.files is deprecated") {
 		return warning
@@ -73,7 +73,7 @@ func (r *renderer) explainFiles(provider config.Provider, warning string) string
 			kinds = append(kinds, kind)
 		}
 	}
-	if kinds == nil {
+	if kinds == nil || len(machinefiles.Repeated(provider)) > 0 {
 		return ""
 	}
 	return fmt.Sprintf(".machine.files is deprecated; use %s instead, which 'ichor migrate %s --contract %s' writes",

@@ -33,6 +33,8 @@ type Settings struct {
 	Patched map[string]schema.Position
 	// Warnings are from Talos's validator.
 	Warnings []*RenderError
+	// RepeatedFiles are the paths for which an entry of machine.files has no effect.
+	RepeatedFiles []*RenderError
 	// Removed are the flags, feature gates and admission plugins that Kubernetes no longer accepts.
 	// Unchecked are the components for whose version those are not known.
 	Removed, Unchecked []*RenderError
@@ -67,6 +69,7 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	provider := rendered.Config
 	s := &Settings{TalosVersion: rendered.Installer.Version, Images: rendered.Desired, Patched: map[string]schema.Position{}, hidden: r.hidden}
 	s.Installer = rendered.Installer
+	s.RepeatedFiles = r.repeatedFiles(provider)
 	s.Tokens = TokenIssuerOf(provider)
 	if r.options.KeepMeaning {
 		s.Meaning = meaning.Of(provider)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/textdiff"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/cleartext"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/yamllimit"
 )
@@ -23,7 +23,7 @@ import (
 // if they are equal. It redacts:
 //   - everything that the Talos machinery redacts;
 //   - every value from an encrypted patch, in both configs;
-//   - private keys, passwords in URLs, and what follows token=, secret= or password=;
+//   - private keys, passwords in URLs, secret variables, and what follows token=, secret= or password=;
 //   - parts of the active config that often hold secrets (file contents, environment, inline
 //     manifests, headers, typed documents), unless the desired config has the same value in
 //     plaintext.
@@ -166,7 +166,7 @@ func isIdentity(key string) bool { return key == "apiVersion" || key == "kind" |
 func (m *masker) scalar(node, shadow *yaml.Node, path string, isActive bool) {
 	place := join(path, node.Value)
 	switch {
-	case shadow.Value != node.Value, shadow.Value == redactedMark, shadow.Value == redactedMark64:
+	case shadow.Value != node.Value, isRedacted(shadow.Value):
 		m.hide(node)
 	case m.hidden.covers(path, node.Value), holdsKey(node.Value):
 		m.hide(node)
@@ -177,14 +177,24 @@ func (m *masker) scalar(node, shadow *yaml.Node, path string, isActive bool) {
 		if !isActive {
 			m.clear[place] = true
 		}
-		node.Value = m.withoutCredentials(node.Value)
+		m.hideCredentials(node, path)
 	}
+}
+
+// hideCredentials hides the secret part of a value, such as a URL's password or a variable's text.
+func (m *masker) hideCredentials(node *yaml.Node, path string) {
+	keys := strings.Split(strings.TrimSuffix(path, pathSeparator+anyItem), pathSeparator)[1:]
+	if name, secret := secretVariable(keys, node.Value); name != "" && !cleartext.Userinfo.MatchString(secret) {
+		node.SetString(strings.TrimSuffix(node.Value, secret) + m.placeholder(secret))
+		return
+	}
+	node.Value = m.withoutCredentials(node.Value)
 }
 
 // withoutCredentials hides the parts of a value that redactLine hides in logs.
 func (m *masker) withoutCredentials(value string) string {
-	value = userinfo.ReplaceAllString(value, "${1}(hidden)@")
-	return credentialParameter.ReplaceAllStringFunc(value, func(parameter string) string {
+	value = cleartext.Userinfo.ReplaceAllString(value, "${1}(hidden)@")
+	return cleartext.CredentialParameter.ReplaceAllStringFunc(value, func(parameter string) string {
 		name, secret, _ := strings.Cut(parameter, "=")
 		return name + "=" + m.placeholder(secret)
 	})
@@ -210,9 +220,6 @@ func (m *masker) placeholder(secret string) string {
 	return fmt.Sprintf("(hidden %d)", number)
 }
 
-// userinfo finds user name and password of a URL.
-var userinfo = regexp.MustCompile(`([a-zA-Z][a-zA-Z0-9+.-]*://)[^/\s"'@]+@`)
-
 // holdsKey says whether a value holds a private key or an age identity, as it is or in base64.
 func holdsKey(value string) bool {
 	if isKey(value) {
@@ -233,6 +240,7 @@ func isKey(value string) bool {
 var secretPlaces = [][]string{
 	{"", "machine", "files", anyItem, "content"},
 	{"", "machine", "env"},
+	{"", "machine", "logging", "destinations", anyItem, "extraTags"},
 	{"", "machine", "pods"},
 	{"", "machine", "kubelet", "credentialProviderConfig"},
 	{"", "machine", "network"},

@@ -35,3 +35,16 @@ func TestDiff_HidesWhatLogsHide(t *testing.T) {
 		})
 	}
 }
+
+func TestDiff_HidesSecretVariablesAndRemovedLogTags(t *testing.T) {
+	base, err := configloader.NewFromBytes([]byte("version: v1alpha1\nmachine: {type: worker}\ncluster: {clusterName: prod}\n"))
+	require.NoError(t, err)
+	active := patchedBy(t, base, `machine: {logging: {destinations: [{endpoint: "tcp://a:1", format: json_lines, extraTags: {key: CANARY-1}}]}}`)
+	wanted := patchedBy(t, base, "machine: {env: {API_KEY: CANARY-2}}\n---\n"+
+		"{apiVersion: v1alpha1, kind: ExtensionServiceConfig, name: a, environment: [TS_AUTHKEY=CANARY-3, LEVEL=information]}")
+	diff, err := Diff(active, &Rendered{Config: wanted})
+	require.NoError(t, err)
+	require.NotContains(t, diff, "CANARY")
+	require.Contains(t, diff, "TS_AUTHKEY=(hidden")
+	require.Contains(t, diff, "LEVEL=information")
+}

@@ -11,7 +11,6 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/cleartext"
 	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/talosrelease"
@@ -23,7 +22,7 @@ import (
 type Lint struct {
 	// Variables are templates that another tool was meant to fill in.
 	Variables []*RenderError
-	// Secrets are credentials in the environment variables of an unencrypted patch.
+	// Secrets are the credentials in an unencrypted patch.
 	Secrets []*RenderError
 	// Kinds are documents that the machine's Talos version does not have.
 	Kinds []*RenderError
@@ -99,6 +98,7 @@ func (r *renderer) lint(ref patchRef) (found Lint) {
 	if mistake, ok := errors.AsType[*RenderError](patch.mistake); ok {
 		found.Misread = append(found.Misread, mistake)
 	}
+	secrets := r.secretsOf(patch)
 	report := func(list *[]*RenderError, node *yaml.Node, message string) {
 		if len(*list) < maxLint {
 			placed, _ := errors.AsType[*RenderError](patch.problem(spotOf(node), errors.New(message)))
@@ -121,9 +121,9 @@ func (r *renderer) lint(ref patchRef) (found Lint) {
 		eachScalar(root, nil, func(keys []string, value *yaml.Node) {
 			if why := templateProblem(kind, keys, value, patch.sealed); why != "" {
 				report(&found.Variables, value, why)
-			} else if name, text := environmentVariable(keys, value.Value); name != "" && !patch.sealed && cleartext.IsSecretVariable(name, text) {
-				report(&found.Secrets, value, fmt.Sprintf("the variable %.60q holds a secret in plain text; move it to a patch file "+
-					"encrypted with 'ichor secrets seal', and replace the secret if it was pushed", name))
+			} else if what := secrets[value.Value]; what != "" {
+				report(&found.Secrets, value, fmt.Sprintf("%s holds a secret in plain text; move it to a patch file "+
+					"encrypted with 'ichor secrets seal', and replace the secret if it was pushed", what))
 			}
 		})
 	}
@@ -143,17 +143,6 @@ func eachScalar(node *yaml.Node, keys []string, visit func(keys []string, value 
 			eachScalar(child, append(keys, node.Content[n-1].Value), visit)
 		}
 	}
-}
-
-// environmentVariable returns the variable that a value of a config sets, if any.
-func environmentVariable(keys []string, value string) (name, text string) {
-	switch last := len(keys) - 1; {
-	case slices.Equal(keys, []string{"environment"}):
-		name, text, _ = strings.Cut(value, "=")
-	case slices.Equal(keys[:last], []string{"machine", "env"}), slices.Equal(keys[:last], []string{"variables"}):
-		name, text = keys[last], value
-	}
-	return name, text
 }
 
 var (

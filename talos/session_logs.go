@@ -15,6 +15,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"ichor.maesh.dev/internal/cleartext"
 	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
 )
@@ -146,17 +147,14 @@ func (c criLines) join(record string) (line string, whole bool) {
 	return match[1] + " " + line, true
 }
 
-// credentialParameter matches credentials that Ichor was never told, such as a SideroLink token.
-var credentialParameter = regexp.MustCompile(`(?i)((?:token|secret|password)=)[^\s&"']+`)
-
 // redactLine keeps tabs, unlike Scrubber.Text.
 func redactLine(scrubber *scrub.Scrubber, text string) string {
 	text = scrubber.String(printable.Lines(scrubber.String(text)))
 	if strings.Contains(text, "://") {
-		text = userinfo.ReplaceAllString(text, "${1}"+scrub.Hidden+"@")
+		text = cleartext.Userinfo.ReplaceAllString(text, "${1}"+scrub.Hidden+"@")
 	}
 	if strings.Contains(text, "=") {
-		text = credentialParameter.ReplaceAllString(text, "${1}"+scrub.Hidden)
+		text = cleartext.CredentialParameter.ReplaceAllString(text, "${1}"+scrub.Hidden)
 	}
 	return text
 }

@@ -40,7 +40,7 @@ var rulesInWords = []struct{ name, text string }{
 		"credentials, an age\n# identity, a talosconfig or kubeconfig with a key, or any private key.\n# " +
 		"This is not a CEL rule: it searches every file under the path, whatever its name.\n" +
 		"# It reads the first 8 MiB, regardless of .ichorignore, but not archives, symlinks or untracked files that Git ignores. Rendering also\n" +
-		"# finds credentials in the environment variables and URLs of patches.\n"},
+		"# finds the secrets of patches that plans hide: the fields that Talos redacts, secret environment variables, and URLs with a password or token.\n"},
 	{RulePolicy, "# Policy rules must compile and have unique names.\n# This is not a CEL rule: it is checked when " +
 		"policies are loaded. See docs/kinds/policy.md.\n"},
 	{RuleOperationTimes, "# A new operation must not be expired, be created in the future, or exceed the maximum " +
@@ -50,7 +50,7 @@ var rulesInWords = []struct{ name, text string }{
 	{RuleMachineFiles, "# Each machine.files entry has a valid op, and creates files only where Talos allows it. " +
 		"Otherwise the boot fails.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# Files may be created under /var, directly in /etc/kubernetes/manifests, and at /etc/cri/conf.d/20-customization.part. Whether the\n" +
-		"# target of append or overwrite exists is not checked.\n"},
+		"# target of append or overwrite exists is not checked. A repeated path is a warning if one of its entries has no effect.\n"},
 	{RuleNodeRestriction, "# No patch gives a worker taints, or labels that the NodeRestriction admission plugin " +
 		"forbids.\n# This is not a CEL rule: it checks the rendered configs.\n"},
 	{RuleVolumeEncryption, "# The encryption provider of STATE and EPHEMERAL does not change on an approved " +

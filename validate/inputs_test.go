@@ -35,6 +35,7 @@ func TestRenderChange_OrdinaryInputs(t *testing.T) {
 	const (
 		document   = "apiVersion: v1alpha1\nkind: "
 		resolver   = document + "ResolverConfig\nnameservers: [{address: 10.0.0.1}]"
+		containerd = "{machine: {files: [{op: create, path: /etc/cri/conf.d/20-customization.part, content: a = 1}]}}"
 		east, west = "  hostname: n1.east.example.com\n", "  hostname: n1.west.example.com\n"
 	)
 	inline := func(patch string) input { return input{worker: "  patches: [{inline: " + patch + "}]\n"} }
@@ -93,6 +94,15 @@ func TestRenderChange_OrdinaryInputs(t *testing.T) {
 		"SOPS":                  {patch("machine: {env: {A: 'ENC[AES256_GCM,data:AA]'}}\nsops: {version: 3.9.0}"), "encrypted with SOPS.*sops decrypt.*ichor secrets seal"},
 		"extension's token":     {patch(document + "ExtensionServiceConfig\nname: a\nenvironment: [TUNNEL_TOKEN=canary7Qm2Xv9, TOKEN_FILE=/var/token, LEVEL=information]"), "secret-in-clear: .*TUNNEL_TOKEN"},
 		"proxy password":        {patch("machine: {env: {https_proxy: 'http://me:canary7Qm2@proxy', http_proxy: 'http://proxy'}}"), "secret-in-clear: .*https_proxy"},
+		"cloud token":           {input{patch: document + "HCloudVIPConfig\nname: 192.0.2.9\nlink: eth0\napiToken: canary7Qm2", cluster: controlPlanes}, "^patch.yaml:5:11: error: secret-in-clear: .*apiToken"},
+		"old-form cloud token":  {input{patch: "machine: {network: {interfaces: [{interface: eth0, dhcp: true, vip: {ip: 192.0.2.9, hcloud: {apiToken: canary7Qm2}}}]}}", cluster: controlPlanes}, "secret-in-clear: .*apiToken"},
+		"join token":            {patch(document + "SideroLinkConfig\napiUrl: https://link.example.com/?jointoken=canary7Qm2"), "secret-in-clear: .*a URL"},
+		"mirror password":       {patch(document + "RegistryMirrorConfig\nname: a.example.com\nendpoints: [{url: 'https://robot:canary7Qm2@b.example.com'}]"), "secret-in-clear: .*a URL"},
+		"manifest password":     {inline("{cluster: {extraManifests: ['https://robot:canary7Qm2@b.example.com/a.yaml']}}"), "^w-1.yaml.*secret-in-clear: .*a URL"},
+		"unique token":          {patch(document + "SideroLinkConfig\napiUrl: https://link.example.com/\nuniqueToken: canary7Qm2"), "secret-in-clear: .*uniqueToken"},
+		"no credentials":        {patch("cluster: {inlineManifests: [{name: a, contents: '# ssh://git@a:22/b --tls-secret=ca-1 https://u:${P}@a?token=$TOKEN'}]}"), ""},
+		"repeated file":         {input{patch: containerd, worker: "  patches: [{inline: " + containerd + "}]\n"}, "^w-1.yaml.*warning: machine-files: w-1: .*patch.yaml.*w-1.yaml.*merge their contents"},
+		"appended file":         {patch("machine: {files: [{op: create, path: /var/a, content: a}, {op: append, path: /var/a, content: b}]}"), ""},
 		"Talos warning":         {patch("machine: {install: {extensions: [{image: 'example.com/a:1'}]}}"), "^patch.yaml:1:21: warning: talos-warning: .*deprecated"},
 		"no port":               {input{cluster: []string{"10.0.0.10:6443", "10.0.1.1"}}, "warning: endpoint-port: .*https://10.0.1.1:6443"},
 		"load balancer":         {input{cluster: []string{":6443", ""}}, ""},

@@ -38,6 +38,7 @@ type renderedMachine struct {
 
 func (r renderedMachine) check() {
 	r.add(ruleTalosWarning, Warning, r.Warnings)
+	r.add(RuleMachineFiles, Warning, r.RepeatedFiles)
 	r.add(ruleRemoval, Error, r.Removed)
 	r.add(ruleRemoval, Warning, r.Unchecked)
 	r.add(ruleReservedFlag, Error, r.Reserved)

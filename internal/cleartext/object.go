@@ -101,7 +101,7 @@ func inString(name, text string) string {
 		}
 	}
 	for line := range strings.Lines(text) {
-		if password := urlPassword.FindStringSubmatch(line); password != nil && isLiteral(password[1]) {
+		if password := urlPassword.FindStringSubmatch(line); password != nil && IsLiteral(password[1]) {
 			return "a URL with a password"
 		}
 		for _, match := range assignment.FindAllStringSubmatch(line, maxFound) {
@@ -113,13 +113,9 @@ func inString(name, text string) string {
 	return ""
 }
 
-func isLiteral(value string) bool {
-	return !template.MatchString(value) && !isPlaceholder(value) && !reference.MatchString(value) && !passwordName.MatchString(value)
-}
-
 // isCredential is stricter than [IsSecretVariable], because manifests often refer to Secrets by name.
 func isCredential(name, value string) bool {
 	name = strings.ReplaceAll(name[max(0, len(name)-32):], "-", "_")
-	return secretName.MatchString(name) && IsSecretVariable(name, value) && isLiteral(value) && !strings.ContainsAny(value, " \n") &&
+	return secretName.MatchString(name) && IsSecretVariable(name, value) && IsLiteral(value) && !strings.ContainsAny(value, " \n") &&
 		(passwordName.MatchString(name) || !objectName.MatchString(value))
 }

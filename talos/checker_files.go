@@ -1,0 +1,28 @@
+package talos
+
+import (
+	"fmt"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/internal/machinefiles"
+	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/yamlnode"
+)
+
+// repeatedFiles reports each path for which an entry of machine.files is lost, at its last entry.
+func (r *renderer) repeatedFiles(provider config.Provider) (found []*RenderError) {
+	paths := machinefiles.Repeated(provider)
+	for _, path := range paths[:min(len(paths), maxLint)] {
+		var patches []string
+		for _, patch := range r.applied {
+			if entry := patch.machineEntry("files", path); entry != nil && yamlnode.Child(entry, "$patch") == nil {
+				patches = append(patches, patch.name)
+			}
+		}
+		found = append(found, &RenderError{Position: r.entryPosition(path, ""), Message: fmt.Sprintf(
+			"machine.files repeats %.100q (in %s), and only one entry takes effect; %s",
+			r.hidden.words(path), plural.List(patches, 4), machinefiles.MergeAdvice)})
+	}
+	return found
+}

@@ -1,0 +1,107 @@
+package talos
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/cleartext"
+)
+
+// A value of a config is a secret if the machinery redacts it, if it is an environment variable with
+// a credential, or if it has a URL with one. Diffs hide all three, and Lint reports them in
+// unencrypted patches.
+
+// isRedacted reports whether the machinery replaced a value, or a part of it, with redactedMark.
+func isRedacted(value string) bool {
+	return value == redactedMark64 || strings.Contains(value, redactedMark)
+}
+
+// secretVariable returns the environment variable that a value sets, if it holds a credential.
+func secretVariable(keys []string, value string) (name, secret string) {
+	switch last := len(keys) - 1; {
+	case last < 0:
+	case slices.Equal(keys, []string{"environment"}):
+		name, secret, _ = strings.Cut(value, "=")
+	case slices.Equal(keys[:last], []string{"machine", "env"}), slices.Equal(keys[:last], []string{"variables"}):
+		name, secret = keys[last], value
+	}
+	if name == "" || !cleartext.IsSecretVariable(name, secret) {
+		return "", ""
+	}
+	return name, secret
+}
+
+// plainSecrets describes the secrets of an unencrypted patch, by their values.
+type plainSecrets map[string]string
+
+// secretsOf searches each text once, because many machines can have the same inline patch.
+func (r *renderer) secretsOf(patch *loadedPatch) plainSecrets {
+	if patch.sealed {
+		return nil
+	}
+	if known, ok := r.shared.secrets.Load(string(patch.text)); ok {
+		return known.(plainSecrets)
+	}
+	found := plainSecrets{}
+	found.addRedacted(patch.text)
+	if len(found) > 0 && len(cleartext.Search(patch.text)) > 0 {
+		clear(found) // The search of all files already asks to encrypt this one.
+	}
+	for _, document := range patch.nodes {
+		eachScalar(document, nil, func(keys []string, value *yaml.Node) {
+			if name, _ := secretVariable(keys, value.Value); name != "" {
+				found[value.Value] = fmt.Sprintf("the variable %.60q", name)
+			} else if cleartext.HasURLCredential(value.Value) {
+				found[value.Value] = "a URL"
+			}
+		})
+	}
+	r.shared.secrets.Store(string(patch.text), found)
+	return found
+}
+
+// addRedacted adds the values that the machinery redacts. Rendering reports a patch that the
+// machinery rejects or panics on.
+func (s plainSecrets) addRedacted(patch []byte) {
+	defer func() { _ = recover() }()
+	loaded, err := configloader.NewFromBytes(patch, configloader.WithAllowPatchDelete())
+	if err != nil {
+		return
+	}
+	for _, document := range loaded.Documents() {
+		if _, hasSecrets := document.(coreconfig.SecretDocument); !hasSecrets {
+			continue
+		}
+		redacted := document.Clone()
+		redacted.(coreconfig.SecretDocument).Redact(redactedMark)
+		if reflect.DeepEqual(document, redacted) {
+			continue
+		}
+		plain, plainErr := nodeOf(document)
+		shadow, shadowErr := nodeOf(redacted)
+		if plainErr == nil && shadowErr == nil {
+			s.addReplaced("", plain, shadow)
+		}
+	}
+}
+
+// addReplaced adds the values of a field that are redacted in its shadow.
+func (s plainSecrets) addReplaced(field string, plain, shadow *yaml.Node) {
+	// For a URL, only the credential in it can show that it is a placeholder.
+	if isRedacted(shadow.Value) && cleartext.IsLiteral(plain.Value) && !cleartext.CredentialParameter.MatchString(plain.Value) {
+		s[plain.Value] = fmt.Sprintf("the field %.60q", field)
+	}
+	for n := range min(len(plain.Content), len(shadow.Content)) {
+		if plain.Kind == yaml.MappingNode && n%2 == 0 {
+			field = plain.Content[n].Value
+			continue
+		}
+		s.addReplaced(field, plain.Content[n], shadow.Content[n])
+	}
+}
