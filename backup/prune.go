@@ -8,7 +8,7 @@ import (
 	"slices"
 	"syscall"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"ichor.maesh.dev/internal/diskspace"
+	"ichor.maesh.dev/internal/file/diskspace"
 )
 
 // spoolPrefix starts the name of everything in a spool folder.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // Config specifies the fleet repository and how to access it. The files that it names are read on

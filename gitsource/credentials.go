@@ -16,8 +16,8 @@ import (
 	"github.com/skeema/knownhosts"
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // maxCredential bounds a file with a token, key, known hosts or certificates, in bytes.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // userGitTimeout bounds one run of the user's git, which may fetch, or ask for a passphrase.

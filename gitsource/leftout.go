@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"ichor.maesh.dev/internal/ignore"
+	"ichor.maesh.dev/internal/file/ignore"
 )
 
 // LeftOut returns the names that Git ignores: untracked files that match an applicable .gitignore

@@ -19,7 +19,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp/capability"
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp/sideband"
 
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/wholefile"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/format/packfile"
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp"
 
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/wholefile"
 )
 
 // Poll returns the revision at the branch tip, fetching it if it changed. It returns the same

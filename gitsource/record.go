@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"strings"
 
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/wholefile"
 )
 
 // recordVersion is the only version of the record that this program writes and reads.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/signedcommit"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // pushAttempts is how often files are put on a branch's tip anew when others push to it meanwhile.

@@ -15,7 +15,7 @@ import (
 	"github.com/gofrs/flock"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // ErrNone means that no revision has been seen, or marked good, yet.

@@ -17,7 +17,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/transport"
 	githttp "github.com/go-git/go-git/v5/plumbing/transport/http"
 	"golang.org/x/crypto/ssh"
-	"ichor.maesh.dev/internal/fileurl"
+	"ichor.maesh.dev/internal/file/fileurl"
 )
 
 const (

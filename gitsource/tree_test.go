@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/filecache"
+	"ichor.maesh.dev/internal/file/filecache"
 	"ichor.maesh.dev/internal/testing/gittest"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 
-	"ichor.maesh.dev/internal/filecache"
+	"ichor.maesh.dev/internal/file/filecache"
 )
 
 // treeFS is a commit's files as a file system. Nothing is followed: a symlink is an entry of its own.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // options are the options of a line of allowed signers.

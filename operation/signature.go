@@ -11,7 +11,7 @@ import (
 	"github.com/hiddeco/sshsig"
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // maxSignersSize bounds the files of allowed and of revoked signers.

@@ -7,7 +7,7 @@ import (
 	"reflect"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/internal/announce"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/status"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/health"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/exitcause"

@@ -11,7 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/diskkeys"
+	"ichor.maesh.dev/internal/machineconfig/diskkeys"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"

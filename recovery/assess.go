@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
 

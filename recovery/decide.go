@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

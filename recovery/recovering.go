@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 // AdoptionOf returns the operation body for the approved ones among a cluster's machines.

@@ -8,9 +8,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // decoder reads one document's nodes into a kind. It goes on after a problem, so that all of them are shown at once.

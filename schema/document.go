@@ -7,8 +7,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/schematic"
-	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 )
 
 // document is one YAML document of a file, before it is known what it is.

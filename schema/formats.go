@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 // format is what a scalar field must look like. The field's "is" tag names it; decoding and the JSON Schema both read

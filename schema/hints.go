@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 // wanted says what a field that isn't there must be.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"ichor.maesh.dev/internal/filecache"
+	"ichor.maesh.dev/internal/file/filecache"
 )
 
 // Load decodes every document in the .yaml and .yml files under roots ("." for the entire

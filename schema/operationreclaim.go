@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/text/bytesize"
 )
 
 // ActionReclaim is the node action that erases old data from a machine's disks.

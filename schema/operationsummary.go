@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // Summary describes everything that the signer approves: "reboots w-1 (4c4c...) of prod".

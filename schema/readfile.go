@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/file/userfile"
 )
 
 // maxReaders is how many files are read at once at most, and readAhead how many may wait until those before them were

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/duration"
+	"ichor.maesh.dev/internal/text/duration"
 )
 
 // Duration is a time.Duration written as Go writes it ("10m", "4h"), or in days and weeks ("3d").

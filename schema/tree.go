@@ -9,7 +9,7 @@ import (
 	"path"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // ReadRef reads the file that ref names, relative to fromFile, and returns its path from the

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/ignore"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/file/ignore"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // IgnoreFile is the name of the file that lists paths to skip, in gitignore syntax. It may be in

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"ichor.maesh.dev/internal/fileurl"
+	"ichor.maesh.dev/internal/file/fileurl"
 )
 
 // LocationHash returns the value of a managed node's ichor.maesh.dev/state annotation: the first 16

@@ -12,7 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // storeError has a text that was cleaned of credentials and control characters, and the errors that callers act on.

@@ -14,7 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // S3Credentials holds the credentials for a bucket. Formatting it never prints their values.

@@ -14,7 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/noderestriction"
+	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/schema"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/kuberelease"
+	"ichor.maesh.dev/internal/machineconfig/kuberelease"
 	"ichor.maesh.dev/schema"
 )
 

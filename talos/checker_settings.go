@@ -7,8 +7,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 

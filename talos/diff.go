@@ -15,8 +15,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/cleartext"
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // Diff returns a unified diff between the canonical forms of the active and desired configs, or ""

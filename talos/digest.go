@@ -13,7 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
-	"ichor.maesh.dev/internal/stableyaml"
+	"ichor.maesh.dev/internal/yaml/stableyaml"
 )
 
 // Digest returns the hex SHA-256 of a config's canonical form, which is independent of comments,

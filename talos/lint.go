@@ -11,9 +11,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/internal/expand"
 )

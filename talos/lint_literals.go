@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 )
 

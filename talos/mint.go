@@ -20,7 +20,7 @@ import (
 	siderox509 "github.com/siderolabs/crypto/x509"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"ichor.maesh.dev/internal/schematic"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"ichor.maesh.dev/internal/kernelsettings"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 )
 
 // A setting that has failed is read in every observation for kernelRetry, as Talos retries it, and

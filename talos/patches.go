@@ -15,12 +15,12 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/userfile"
 	"ichor.maesh.dev/internal/xslices"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 )
 

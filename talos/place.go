@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/yamllimit"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 

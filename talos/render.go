@@ -17,7 +17,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
 
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 )
 

@@ -9,7 +9,7 @@ import (
 	runtimeconfig "github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
-	"ichor.maesh.dev/internal/installs"
+	"ichor.maesh.dev/internal/machineconfig/installs"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/schema"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/moves"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/moves"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 )
 
 // oldStyle returns an error for the first field that causes one of the conflicts, or nil.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/labels"
 
-	"ichor.maesh.dev/internal/noderestriction"
+	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/schema"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // Session is a single connection to one machine. It never reconnects: once the connection breaks,

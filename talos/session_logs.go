@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"ichor.maesh.dev/internal/cleartext"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // KernelLog is the name of the kernel's log, which also has the messages of Talos itself.

@@ -12,8 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 const logCanary = "canary-7f3a9c1e5b"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"maps"
 
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos/internal/expand"
 )

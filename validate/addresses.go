@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

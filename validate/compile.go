@@ -14,7 +14,7 @@ import (
 	"github.com/google/cel-go/common/types"
 
 	"ichor.maesh.dev/internal/celbound"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 )
 

@@ -9,12 +9,12 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/bundles"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 )
 
 // RuleConfig reports a machine whose Talos config cannot be rendered from its spec and patches.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/installs"
-	"ichor.maesh.dev/internal/schematic"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/installs"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 )
 
 const ruleExtensionConfig = "extension-config"

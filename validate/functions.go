@@ -11,7 +11,7 @@ import (
 	"github.com/google/cel-go/common/types/traits"
 	"github.com/robfig/cron/v3"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )

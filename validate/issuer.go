@@ -3,7 +3,7 @@ package validate
 import (
 	"fmt"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // WriteGitHub writes each finding as a workflow command, which GitHub, Gitea and Forgejo show at

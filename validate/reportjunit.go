@@ -7,7 +7,7 @@ import (
 	"io"
 	"path"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // The elements of JUnit's XML that test reports in CI are made of.

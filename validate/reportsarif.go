@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // The parts of SARIF 2.1.0 that a report is made of.

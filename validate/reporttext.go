@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/text/width"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // TextOptions configures [Report.WriteText].

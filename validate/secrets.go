@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/internal/cleartext"
-	"ichor.maesh.dev/internal/filecache"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/file/filecache"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/talosrelease"
-	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

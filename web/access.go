@@ -11,8 +11,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/web/internal/login"
 )

@@ -11,9 +11,9 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/userfile"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"

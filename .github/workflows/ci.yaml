@@ -51,7 +51,7 @@ jobs:
         go-version: "1.26"
         check-latest: true
         cache: false
-    - run: go test ./test/smoke ./internal/fileurl
+    - run: go test ./test/smoke ./internal/file/fileurl
 
   race:
     runs-on: ubuntu-latest

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -13,9 +13,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/fileurl"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/fileurl"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/statefile"
 )
 

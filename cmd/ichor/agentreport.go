@@ -17,8 +17,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/notify"
 	"ichor.maesh.dev/cmd/ichor/internal/reporter"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/userfile"
 	"ichor.maesh.dev/reconcile"
 )
 

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
-	"ichor.maesh.dev/internal/fileurl"
+	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"

@@ -17,10 +17,10 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/diskspace"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/diskspace"
+	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/text/bytesize"
 )
 
 // backupGetFlags are the command line of backup get.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/text/bytesize"
 )
 
 func (a *app) backupVerifyCommand() *cobra.Command {

@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/preflight"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/fileurl"
+	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/operation"

@@ -15,8 +15,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/addresses"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
-	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

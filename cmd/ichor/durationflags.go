@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/internal/duration"
+	"ichor.maesh.dev/internal/text/duration"
 )
 
 // durationFlag accepts the durations that the YAML files accept.

@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/importer/talhelper"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
 

@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/internal/clustercopy"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/statefile"
 )

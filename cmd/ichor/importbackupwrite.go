@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/clustercopy"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 )
 

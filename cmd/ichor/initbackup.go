@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/statefile"
 )

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

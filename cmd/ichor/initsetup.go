@@ -19,7 +19,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/fileurl"
+	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 )

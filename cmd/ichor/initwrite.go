@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

@@ -16,8 +16,8 @@ import (
 	clientauth "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"ichor.maesh.dev/internal/userfile"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/file/wholefile"
 )
 
 // execArguments returns the command line that kubectl runs for a certificate. Its paths are

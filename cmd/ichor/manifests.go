@@ -14,10 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/initialmanifest"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/migrate"
-	"ichor.maesh.dev/internal/moves"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/machineconfig/moves"
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 type migrateFlags struct {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
 

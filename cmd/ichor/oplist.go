@@ -14,7 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
-	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )

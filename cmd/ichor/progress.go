@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/term"
 
-	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/text/bytesize"
 )
 
 // How often progress is shown: a line that is written over on a terminal, a new line elsewhere.

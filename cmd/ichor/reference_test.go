@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/spelling"
+	"ichor.maesh.dev/internal/text/spelling"
 	"ichor.maesh.dev/schema"
 )
 

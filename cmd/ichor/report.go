@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

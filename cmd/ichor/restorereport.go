@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/disaster"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/recovery"
 )
 

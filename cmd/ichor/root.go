@@ -10,7 +10,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
-	"ichor.maesh.dev/internal/fileurl"
+	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/validate"
 )

@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
-	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )

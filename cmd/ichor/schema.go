@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/schema"
 )
 

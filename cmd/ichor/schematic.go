@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/factory"
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"

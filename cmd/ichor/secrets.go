@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -16,9 +16,9 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/talosrelease"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/spelling"
+	"ichor.maesh.dev/internal/text/spelling"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )

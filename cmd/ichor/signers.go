@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/signedcommit"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

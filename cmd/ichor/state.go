@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/statefile"

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/term"
 
 	"ichor.maesh.dev/cmd/ichor/internal/explain"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 )
 

@@ -8,11 +8,11 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"text/tabwriter"
 
-	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -16,10 +16,10 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/term"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // The rules of what is printed:

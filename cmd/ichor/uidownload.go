@@ -11,7 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operator"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"

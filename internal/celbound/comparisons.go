@@ -9,8 +9,8 @@ import (
 	"github.com/google/cel-go/common/ast"
 	"github.com/google/cel-go/common/operators"
 
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // Comparison is a test of a field for equality with a literal.

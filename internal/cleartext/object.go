@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // IsSecret reports whether a Kubernetes object is a Secret with data. It is false for one that a

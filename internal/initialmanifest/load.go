@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/cleartext"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 )
 

@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/userfile"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"ichor.maesh.dev/internal/installation/imagename"
-	"ichor.maesh.dev/internal/installs"
+	"ichor.maesh.dev/internal/machineconfig/installs"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

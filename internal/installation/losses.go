@@ -9,10 +9,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ichor.maesh.dev/internal/machinefiles"
+	"ichor.maesh.dev/internal/machineconfig/machinefiles"
 )
 
 // Differences defines "the same config" across forms and contracts: two configs are the same if it

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/spelling"
+	"ichor.maesh.dev/internal/text/spelling"
 	"ichor.maesh.dev/schema"
 )
 

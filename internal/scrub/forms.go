@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // minLine is the length of the shortest line of a secret of several lines that is looked for by itself.

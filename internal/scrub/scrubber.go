@@ -4,7 +4,7 @@ import (
 	"strings"
 	"sync"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // MinLength is the length in bytes of the shortest secret that is looked for.

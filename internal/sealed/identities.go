@@ -16,8 +16,8 @@ import (
 	"filippo.io/age/plugin"
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 // Limits of what is read: no sealed file of a fleet repository comes near them.

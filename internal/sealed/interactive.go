@@ -15,8 +15,8 @@ import (
 	"filippo.io/age/plugin"
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // Terminal unlocks keys that need a person: plugin identities and keys with a passphrase.

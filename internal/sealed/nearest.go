@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"path"
 
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 )
 
 // NearestRecipients reads the recipients.txt in or above a file's directory, and returns its name.

@@ -13,7 +13,7 @@ import (
 	"filippo.io/age/plugin"
 	"filippo.io/age/tag"
 
-	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/xslices"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/reconcile"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/spelling"
+	"ichor.maesh.dev/internal/text/spelling"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )

@@ -1,7 +1,7 @@
 package ui
 
 import (
-	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 )

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
-	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 //go:embed templates static

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/initialmanifest"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"

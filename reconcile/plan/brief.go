@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"

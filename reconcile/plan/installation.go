@@ -9,7 +9,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/installation"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/upgrade"

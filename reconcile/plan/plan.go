@@ -10,11 +10,11 @@ import (
 
 	"ichor.maesh.dev/internal/contract"
 	"ichor.maesh.dev/internal/installation"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/schematic"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"

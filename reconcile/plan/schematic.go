@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/installs"
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/installs"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/talos"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 
 	"ichor.maesh.dev/internal/xslices"
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 
 	"ichor.maesh.dev/validate"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/talos"

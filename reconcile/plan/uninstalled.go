@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/bytesize"
+	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/placement"
 	"ichor.maesh.dev/talos"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/bytesize"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"

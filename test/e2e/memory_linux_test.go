@@ -17,7 +17,7 @@ import (
 
 	"ichor.maesh.dev/internal/initialmanifest"
 	"ichor.maesh.dev/internal/testing/tier"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -19,7 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"

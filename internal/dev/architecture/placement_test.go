@@ -63,8 +63,8 @@ func TestUnshared(t *testing.T) {
 		"reconcile":                {"internal/scrub", "internal/drain"},
 		"reconcile/internal/steps": {"internal/drain"},
 		"internal/testing/model":   {"internal/drain"},
-		"internal/scrub":           {"internal/printable"},
-		"internal/printable":       nil,
+		"internal/scrub":           {"internal/text/printable"},
+		"internal/text/printable":  nil,
 		"internal/drain":           nil,
 		"internal/unused":          nil,
 	}))

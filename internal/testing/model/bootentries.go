@@ -4,7 +4,7 @@ import (
 	"path"
 	"strings"
 
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/talos"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos"
 )
 

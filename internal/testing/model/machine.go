@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

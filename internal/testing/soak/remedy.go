@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/spelling"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/internal/text/spelling"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"

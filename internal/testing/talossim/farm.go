@@ -20,7 +20,7 @@ import (
 	"github.com/google/uuid"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/talossim/kubeapi"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/notice"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )

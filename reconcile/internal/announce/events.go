@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/notice"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

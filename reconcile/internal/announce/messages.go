@@ -8,10 +8,10 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/notice"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/reuse"
-	"ichor.maesh.dev/internal/transition"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/noderestriction"
+	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"

@@ -6,7 +6,7 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 // KubernetesComponents are in the order that Kubernetes's version skew policy requires.

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/talos"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/health"
-	"ichor.maesh.dev/internal/kernelsettings"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

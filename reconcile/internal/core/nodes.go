@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"

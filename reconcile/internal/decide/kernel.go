@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"ichor.maesh.dev/internal/kernelsettings"
+	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/noderestriction"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"

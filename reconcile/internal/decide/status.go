@@ -10,10 +10,10 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"

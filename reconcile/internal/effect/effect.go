@@ -15,9 +15,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/machinefiles"
+	"ichor.maesh.dev/internal/machineconfig/machinefiles"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/talos"
 )
 

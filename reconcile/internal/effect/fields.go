@@ -15,7 +15,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/stableyaml"
+	"ichor.maesh.dev/internal/yaml/stableyaml"
 	"ichor.maesh.dev/talos"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 

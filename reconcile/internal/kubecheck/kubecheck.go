@@ -12,9 +12,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // Run returns an error that names each removed API that has objects. A nil api has none.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/kuberelease"
+	"ichor.maesh.dev/internal/machineconfig/kuberelease"
 )
 
 func TestRun_RemovedAPIs(t *testing.T) {

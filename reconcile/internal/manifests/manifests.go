@@ -4,7 +4,7 @@ package manifests
 import (
 	"strings"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

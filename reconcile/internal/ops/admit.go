@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"

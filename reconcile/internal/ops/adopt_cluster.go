@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"

@@ -3,8 +3,8 @@ package ops
 import (
 	"path"
 
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"

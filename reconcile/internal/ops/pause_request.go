@@ -6,7 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"

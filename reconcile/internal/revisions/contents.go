@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/filecache"
+	"ichor.maesh.dev/internal/file/filecache"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/plural"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/noderestriction"
+	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"

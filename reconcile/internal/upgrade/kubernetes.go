@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/talosrelease"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"

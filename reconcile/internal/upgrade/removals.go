@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/kuberelease"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/machineconfig/kuberelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"

@@ -13,8 +13,8 @@ import (
 	"github.com/google/cel-go/common/types/traits"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 const opening, closing = "${{", "}}"

@@ -16,7 +16,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"ichor.maesh.dev/internal/celbound"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // The limits of one patch for one machine. They are lower than a policy's, because a patch is

@@ -12,8 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // Inventory is the network of a machine.

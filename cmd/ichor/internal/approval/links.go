@@ -1,7 +1,7 @@
 package approval
 
 import (
-	"ichor.maesh.dev/internal/transition"
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

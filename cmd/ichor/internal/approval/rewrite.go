@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 

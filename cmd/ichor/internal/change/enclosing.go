@@ -7,7 +7,7 @@ import (
 	"regexp"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 )
 
 // clusterKind also finds a TalosCluster that does not decode, whose errors must be reported.

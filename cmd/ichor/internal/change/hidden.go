@@ -6,7 +6,7 @@ import (
 	"path"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"

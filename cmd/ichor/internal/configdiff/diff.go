@@ -11,7 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // Document identifies a config document. The zero value is the v1alpha1 document.

@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // Removals returns the patch that must be applied before [Values]. It may be empty.

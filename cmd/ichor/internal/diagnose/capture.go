@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
 

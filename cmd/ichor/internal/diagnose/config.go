@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/bytesize"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/health"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/talos"
 )

@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/installs"
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/installs"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
 )
 

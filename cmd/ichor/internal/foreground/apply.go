@@ -13,9 +13,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/runlog"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/internal/contract"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 )

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"

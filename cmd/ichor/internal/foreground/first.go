@@ -6,8 +6,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"

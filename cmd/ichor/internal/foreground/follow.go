@@ -9,7 +9,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/progress"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"

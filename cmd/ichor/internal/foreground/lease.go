@@ -8,9 +8,9 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/statefile"
 )
 

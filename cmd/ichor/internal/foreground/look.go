@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/userfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"

@@ -8,8 +8,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/explain"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

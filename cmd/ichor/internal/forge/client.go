@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/boundedfile"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 const (

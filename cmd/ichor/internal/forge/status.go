@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"strings"
 
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -18,9 +18,9 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/yamllimit"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/talos"
 )
 

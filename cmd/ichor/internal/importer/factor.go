@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
-	"ichor.maesh.dev/internal/noderestriction"
+	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/schema"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -11,8 +11,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/installation/imagename"
-	"ichor.maesh.dev/internal/schematic"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -7,8 +7,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
-	"ichor.maesh.dev/internal/yamllimit"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // declaredFields are the settings that fields of a TalosCluster or TalosMachine render. A patch that

@@ -8,7 +8,7 @@ import (
 	k8sconfig "github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
-	"ichor.maesh.dev/internal/noderestriction"
+	"ichor.maesh.dev/internal/machineconfig/noderestriction"
 	"ichor.maesh.dev/schema"
 )
 

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/talos"
 )
 

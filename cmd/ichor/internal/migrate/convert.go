@@ -11,9 +11,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/moves"
-	"ichor.maesh.dev/internal/talosrelease"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/machineconfig/moves"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 

@@ -15,9 +15,9 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/moves"
+	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

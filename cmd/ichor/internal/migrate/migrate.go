@@ -14,10 +14,10 @@ import (
 
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/moves"
+	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/machineconfig/moves"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/talosrelease"
-	"ichor.maesh.dev/internal/wholefile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

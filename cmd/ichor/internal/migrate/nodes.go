@@ -7,9 +7,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/moves"
-	"ichor.maesh.dev/internal/yamllimit"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/machineconfig/moves"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // parse returns the documents of a file, without anchors, because a moved value may leave its alias's document.

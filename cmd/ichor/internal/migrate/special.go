@@ -5,8 +5,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/moves"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/machineconfig/moves"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // These conversions do more than move one field.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/notice"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/xslices"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/nicholas-fedor/shoutrrr/pkg/router"
 	"github.com/nicholas-fedor/shoutrrr/pkg/types"
 
+	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/notice"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/userfile"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

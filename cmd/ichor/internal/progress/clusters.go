@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/internal/stepname"
+	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"

@@ -11,8 +11,8 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // Row is work in flight. Detail says what its step waits for.

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/wholefile"
 )
 
 // Apply replaces all files, and rolls back if one fails. It refuses if a file changed since [Prepare].

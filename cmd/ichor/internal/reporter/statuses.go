@@ -10,8 +10,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/forge"
-	"ichor.maesh.dev/internal/printable"
 	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -5,7 +5,7 @@ import (
 	_ "embed"
 	"io/fs"
 
-	"ichor.maesh.dev/internal/boundedfile"
+	"ichor.maesh.dev/internal/file/boundedfile"
 )
 
 // Renovate is a Renovate configuration that tracks the versions of every cluster.

@@ -12,7 +12,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 )
 

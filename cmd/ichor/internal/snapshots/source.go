@@ -13,9 +13,9 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/internal/boundedfile"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"

@@ -10,7 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/wholefile"
+	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
 )

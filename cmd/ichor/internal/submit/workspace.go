@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/plural"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 )
 

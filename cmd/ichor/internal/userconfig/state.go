@@ -3,7 +3,7 @@ package userconfig
 import (
 	"cmp"
 
-	"ichor.maesh.dev/internal/fileurl"
+	"ichor.maesh.dev/internal/file/fileurl"
 )
 
 // DefaultState returns the --state of a user who has set none, or "" if there is no home directory.

@@ -19,9 +19,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/userfile"
-	"ichor.maesh.dev/internal/wholefile"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // Home returns the user's home directory, or "" if it is unknown.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/testing/talossim/member"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 )

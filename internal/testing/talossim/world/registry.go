@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/schematic"
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 )
 
 // ImageFault is a way for an image to go wrong.

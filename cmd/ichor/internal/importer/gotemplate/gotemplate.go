@@ -15,7 +15,7 @@ import (
 
 	"github.com/Masterminds/sprig/v3"
 
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // The limits of one execution of a template. Steps and bytes make the outcome independent of the

@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	talosyaml "go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 var errVariableSize = fmt.Errorf("variables expand to more than %d MiB; make them smaller", yamllimit.MaxSize>>20)

@@ -16,9 +16,9 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
-	"ichor.maesh.dev/internal/schematic"
-	"ichor.maesh.dev/internal/talosrelease"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -11,8 +11,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
-	"ichor.maesh.dev/internal/yamllimit"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // converter rewrites a Go template as patches with expressions.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 func convertSample(text string) []importer.Part {

@@ -14,8 +14,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/importer/gotemplate"
-	"ichor.maesh.dev/internal/schematic"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // patchFile is a patch or a schematic.

@@ -28,7 +28,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 )

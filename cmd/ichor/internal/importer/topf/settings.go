@@ -15,8 +15,8 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/yamllimit"
-	"ichor.maesh.dev/internal/yamlnode"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamlnode"
 )
 
 // settings are the fields of topf.yaml that affect machine configs.

@@ -12,7 +12,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/cmd/ichor/internal/importer/gotemplate"
-	"ichor.maesh.dev/internal/schematic"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/talos"
 )
 

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/internal/plural"
-	"ichor.maesh.dev/internal/printable"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 
-	"ichor.maesh.dev/internal/talosrelease"
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 )
 
 // Rule is the name of the validation rule that reports a Danger.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/internal/talosrelease"
 )
 
 // EncryptionKeys is the name of the transition that locks Talos out of a volume.

@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/printable"
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // Read passes each document of a YAML file to visit, and counts it in usage.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"ichor.maesh.dev/internal/yamllimit"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // Error is a mistake and its position. The caller adds the file name.

@@ -6,7 +6,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/kernelsettings"
+	"ichor.maesh.dev/internal/machineconfig/kernelsettings"
 )
 
 func TestOf(t *testing.T) {
