@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/clustercopy"
 	"ichor.maesh.dev/internal/text/plural"
@@ -45,7 +46,16 @@ func writeCopies(dir string, copies []*snapshots.Files) (written map[string][]st
 			written[found.Cluster] = append(written[found.Cluster], file)
 		}
 	}
-	if len(expected) == 1 && len(written[copies[0].Cluster]) == len(copies[0].Files) {
+	first := copies[0].Cluster
+	alone := len(expected) == 1 && len(written[first]) == len(copies[0].Files)
+	for _, found := range copies {
+		schemas, err := writeNamedSchemas(undo, dir, found.Files)
+		if err != nil {
+			return nil, notWritten(err)
+		}
+		written[found.Cluster] = append(written[found.Cluster], schemas...)
+	}
+	if alone {
 		return written, nil // Nothing was merged, so not even a file that this release refuses stops the recovery.
 	}
 	merged, _ := schema.Load(os.DirFS(dir), []string{"."})
@@ -53,6 +63,28 @@ func writeCopies(dir string, copies []*snapshots.Files) (written map[string][]st
 		if err := checkSameFiles(merged, want); err != nil {
 			return nil, answerNo(fmt.Errorf("cannot merge the files of cluster %s with the others: %w; nothing was written", want.Cluster, err),
 				"recover each cluster with --cluster and a new --out, and merge the directories by hand")
+		}
+	}
+	return written, nil
+}
+
+// writeNamedSchemas writes the editor's schemas, which a copy omits, for the fleets that init laid out.
+func writeNamedSchemas(undo *undoing, dir string, files map[string][]byte) (written []string, _ error) {
+	for name, data := range files {
+		fleet, named := scaffold.FleetOf(name, data)
+		if !named {
+			continue
+		}
+		schemas, err := missingSchemas(filepath.Join(dir, fleet))
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range schemas {
+			file := filepath.Join(dir, fleet, s.name)
+			if err := cmp.Or(undo.makeFolder(filepath.Dir(file)), undo.write(file, s.data, 0o644)); err != nil {
+				return nil, err
+			}
+			written = append(written, file)
 		}
 	}
 	return written, nil

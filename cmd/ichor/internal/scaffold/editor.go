@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"fmt"
+	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -22,4 +23,17 @@ func WithSchemaComment(name string, data []byte) []byte {
 	}
 	comment := fmt.Appendf(nil, "# yaml-language-server: $schema=%s/%s.json\n", AtRoot(path.Dir(name), SchemaDir), kind[1])
 	return slices.Concat(comment, data)
+}
+
+var schemaComment = regexp.MustCompile(`\A# yaml-language-server: \$schema=((?:\.\./)*)` + regexp.QuoteMeta(SchemaDir))
+
+// FleetOf returns the directory whose schemas a file names in the comment of [WithSchemaComment].
+// Both paths are from the top of the repository, and a directory outside it does not count.
+func FleetOf(name string, data []byte) (fleet string, named bool) {
+	up := schemaComment.FindSubmatch(data)
+	if up == nil {
+		return "", false
+	}
+	fleet = path.Join(path.Dir(name), string(up[1]))
+	return fleet, fs.ValidPath(fleet)
 }
