@@ -49,7 +49,7 @@ func (r *renderer) secretsOf(patch *loadedPatch) plainSecrets {
 		return known.(plainSecrets)
 	}
 	found := plainSecrets{}
-	found.addRedacted(patch.text)
+	found.addRedacted(patch)
 	if len(found) > 0 && len(cleartext.Search(patch.text)) > 0 {
 		clear(found) // The search of all files already asks to encrypt this one.
 	}
@@ -66,15 +66,39 @@ func (r *renderer) secretsOf(patch *loadedPatch) plainSecrets {
 	return found
 }
 
+// secretDocuments returns at least those documents of a patch that the machinery can redact. It
+// decodes the parsed nodes, because the loader is several times slower.
+func secretDocuments(patch *loadedPatch) (documents []coreconfig.Document) {
+	for _, node := range patch.nodes {
+		t := documentType(content(node))
+		if t == nil {
+			continue
+		}
+		if t.Kind() == reflect.Pointer {
+			t = t.Elem()
+		}
+		document := reflect.New(t).Interface()
+		if _, hasSecrets := document.(coreconfig.SecretDocument); !hasSecrets {
+			continue
+		}
+		if node.Decode(document) == nil {
+			documents = append(documents, document.(coreconfig.Document))
+			continue
+		}
+		// Only the loader understands deletions.
+		if loaded, err := configloader.NewFromBytes(patch.text, configloader.WithAllowPatchDelete()); err == nil {
+			return loaded.Documents()
+		}
+		break
+	}
+	return documents
+}
+
 // addRedacted adds the values that the machinery redacts. Rendering reports a patch that the
 // machinery rejects or panics on.
-func (s plainSecrets) addRedacted(patch []byte) {
+func (s plainSecrets) addRedacted(patch *loadedPatch) {
 	defer func() { _ = recover() }()
-	loaded, err := configloader.NewFromBytes(patch, configloader.WithAllowPatchDelete())
-	if err != nil {
-		return
-	}
-	for _, document := range loaded.Documents() {
+	for _, document := range secretDocuments(patch) {
 		if _, hasSecrets := document.(coreconfig.SecretDocument); !hasSecrets {
 			continue
 		}

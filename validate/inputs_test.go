@@ -96,6 +96,8 @@ func TestRenderChange_OrdinaryInputs(t *testing.T) {
 		"proxy password":        {patch("machine: {env: {https_proxy: 'http://me:canary7Qm2@proxy', http_proxy: 'http://proxy'}}"), "secret-in-clear: .*https_proxy"},
 		"cloud token":           {input{patch: document + "HCloudVIPConfig\nname: 192.0.2.9\nlink: eth0\napiToken: canary7Qm2", cluster: controlPlanes}, "^patch.yaml:5:11: error: secret-in-clear: .*apiToken"},
 		"old-form cloud token":  {input{patch: "machine: {network: {interfaces: [{interface: eth0, dhcp: true, vip: {ip: 192.0.2.9, hcloud: {apiToken: canary7Qm2}}}]}}", cluster: controlPlanes}, "secret-in-clear: .*apiToken"},
+		"beside a deletion":     {input{patch: "machine: {certSANs: {$patch: delete}, network: {interfaces: [{interface: eth0, dhcp: true, vip: {ip: 192.0.2.9, hcloud: {apiToken: canary7Qm2}}}]}}", cluster: controlPlanes}, "secret-in-clear: .*apiToken"},
+		"after empty documents": {patch("---\n# A comment.\n---\n" + document + "SideroLinkConfig\napiUrl: https://a.example.com/\nuniqueToken: canary7Qm2\n---\n"), "secret-in-clear: .*uniqueToken"},
 		"join token":            {patch(document + "SideroLinkConfig\napiUrl: https://link.example.com/?jointoken=canary7Qm2"), "secret-in-clear: .*a URL"},
 		"mirror password":       {patch(document + "RegistryMirrorConfig\nname: a.example.com\nendpoints: [{url: 'https://robot:canary7Qm2@b.example.com'}]"), "secret-in-clear: .*a URL"},
 		"manifest password":     {inline("{cluster: {extraManifests: ['https://robot:canary7Qm2@b.example.com/a.yaml']}}"), "^w-1.yaml.*secret-in-clear: .*a URL"},
