@@ -144,7 +144,7 @@ func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents)
 	// A suspended backup only records that its copies are outdated.
 	if !t.document().Spec.Suspend {
 		// The successful copy comes first, because the other one may be all that has its files.
-		if err := keepSuccessful(ctx, place, record, files.successful, identities); err != nil {
+		if err := keepSuccessful(ctx, place, record, files, stored, identities); err != nil {
 			return err
 		}
 		if !upToDate(stored, files.applied) {
@@ -157,16 +157,27 @@ func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents)
 	return nil
 }
 
-func keepSuccessful(ctx context.Context, place *Place, record clustercopy.Record, files *clustercopy.Copy, identities *sealed.Identities) error {
-	if files == nil || files.Digest() != record.Successful.Digest {
+// keepSuccessful encrypts the successful copy to the applied commit's recipients, so that a removed
+// key loses access even if its removal never succeeds. storedApplied may be nil. It is written
+// second, so its recipients show whether that is done.
+func keepSuccessful(ctx context.Context, place *Place, record clustercopy.Record, files copies, storedApplied *clustercopy.Copy, identities *sealed.Identities) error {
+	stored, err := place.FilesAt(ctx, clustercopy.SuccessfulKey, identities) // One that does not open is replaced.
+	if errors.Is(err, statefile.ErrUnavailable) {
+		return err
+	}
+	wanted := stored
+	if files.successful != nil && files.successful.Digest() == record.Successful.Digest {
+		wanted = files.successful
+	}
+	if wanted == nil {
 		return nil
 	}
-	stored, _ := place.FilesAt(ctx, clustercopy.SuccessfulKey, identities) // One that does not open is replaced.
-	if upToDate(stored, files) {
+	sameRecipients := storedApplied != nil && storedApplied.HasRecipientsOf(files.applied)
+	if sameRecipients && upToDate(stored, wanted) {
 		return nil
 	}
-	err := place.StoreFilesAt(ctx, clustercopy.SuccessfulKey, files, identities)
-	if sealed.LacksIdentity(err) || errors.Is(err, clustercopy.ErrTooLarge) {
+	err = place.StoreFilesAt(ctx, clustercopy.SuccessfulKey, wanted.ForRecipientsOf(files.applied), identities)
+	if errors.Is(err, clustercopy.ErrTooLarge) {
 		return nil // A past commit cannot be corrected, and must not block the copy of its correction.
 	}
 	return err

@@ -35,6 +35,7 @@ type copyFixture struct {
 	root, spec        string
 	fleets            map[string]*schema.Fleet
 	succeeded         string
+	otherRecipients   string
 	writes, failsFrom int
 }
 
@@ -80,7 +81,7 @@ func (f *copyFixture) Load(commit string) (*schema.Fleet, time.Time, error) {
 // apply runs a new process on a commit.
 func (f *copyFixture) apply(commit, content string) statefile.Condition {
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text), Mode: 0o644} }
-	fleet, problems := schema.Load(fstest.MapFS{"secrets.age": file(content), "recipients.txt": file(f.key.Recipient().String()),
+	fleet, problems := schema.Load(fstest.MapFS{"secrets.age": file(content), "recipients.txt": file(f.key.Recipient().String() + f.otherRecipients),
 		"cluster.yaml": file(fleettest.Cluster("prod", "1f3a9c0d2b4e6f70", "10.0.0.10", 1) + f.spec)}, []string{"."})
 	require.Empty(f.t, problems)
 	f.fleets[commit] = fleet
@@ -184,4 +185,26 @@ func TestCopy_OfEarlierReleaseGetsItsCommit(t *testing.T) {
 	f.requireCopy(clustercopy.Key, "", clustercopy.Unproved)
 	require.True(t, f.apply("a", "first").Status)
 	f.requireCopy(clustercopy.Key, "a", clustercopy.Current)
+}
+
+func TestCopy_RemovedRecipientOpensNeither(t *testing.T) {
+	for name, succeeded := range map[string][2]string{"stored": {"a", "a"}, "not yet stored": {"", "a"}, "not in the history": {"a", ""}} {
+		t.Run(name, func(t *testing.T) {
+			f, removed := newCopyFixture(t), fleettest.NewKey()
+			f.otherRecipients = "\n" + removed.Recipient().String()
+			f.succeeded = succeeded[0]
+			f.apply("a", "first")
+			f.otherRecipients = ""
+			f.succeeded = succeeded[1]
+			require.True(t, f.apply("ab", "rekeyed, and not successful").Status)
+			for _, key := range []string{clustercopy.Key, clustercopy.SuccessfulKey} {
+				_, err := f.destination().FilesAt(t.Context(), key, removed.Identities)
+				require.True(t, sealed.LacksIdentity(err), key)
+			}
+			f.requireCopy(clustercopy.SuccessfulKey, "a", clustercopy.Outdated)
+			before := f.writes
+			f.apply("ab", "rekeyed, and not successful")
+			require.Equal(t, before, f.writes)
+		})
+	}
 }

@@ -40,7 +40,7 @@ type manifest struct {
 // Encrypt returns the stored form of a copy from [Collect]. Anyone who knows the recipients can
 // encrypt to them, so the cluster's sealer also authenticates the files.
 func (c *Copy) Encrypt(sealer *statefile.Sealer) ([]byte, error) {
-	recipients, err := sealed.ParseRecipients(c.recipients, c.Files[c.recipients])
+	recipients, err := sealed.ParseRecipients(c.recipients, c.recipientsText)
 	if err != nil {
 		return nil, err
 	}

@@ -128,7 +128,7 @@ func TestEncrypt_StatesItsLimits(t *testing.T) {
 	incompressible := make([]byte, 13<<20)
 	_, _ = rand.Read(incompressible)
 	for _, data := range [][]byte{incompressible, make([]byte, maxSize)} {
-		c := &Copy{recipients: "recipients.txt", Files: map[string][]byte{"recipients.txt": []byte(recipient), "large": data}}
+		c := &Copy{recipients: "recipients.txt", recipientsText: []byte(recipient), Files: map[string][]byte{"large": data}}
 		_, err := c.Encrypt(sealer)
 		require.ErrorIs(t, err, ErrTooLarge)
 	}

@@ -3,6 +3,7 @@
 package clustercopy
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -20,8 +21,9 @@ type Copy struct {
 	Origin
 	// Files are by their path in the repository.
 	Files map[string][]byte
-	// recipients names the file in Files that the copy is encrypted to.
-	recipients string
+	// recipients names the file that the copy is encrypted to, and recipientsText is its content.
+	recipients     string
+	recipientsText []byte
 }
 
 // Collect reads a cluster's documents, the files that they reference, and its recipients. It adds the
@@ -58,6 +60,7 @@ func Collect(fleet *schema.Fleet, cluster string) (*Copy, error) {
 		case err == nil:
 			if c.Files[list] = text; o == object {
 				c.recipients = list
+				c.recipientsText = text
 			}
 		}
 	}
@@ -108,6 +111,19 @@ func (c *Copy) Digest() string {
 		fmt.Fprintf(sum, "%d:%s%d:%s", len(name), name, len(c.Files[name]), c.Files[name])
 	}
 	return hex.EncodeToString(sum.Sum(nil))
+}
+
+// ForRecipientsOf returns the same files, to be encrypted like another copy from [Collect].
+func (c *Copy) ForRecipientsOf(other *Copy) *Copy {
+	same := *c
+	same.recipients = other.recipients
+	same.recipientsText = other.recipientsText
+	return &same
+}
+
+// HasRecipientsOf reports whether the copy's files name the same recipients as those of a copy from [Collect].
+func (c *Copy) HasRecipientsOf(other *Copy) bool {
+	return bytes.Equal(c.Files[other.recipients], other.recipientsText) && slices.Equal(c.Recipients(), other.Recipients())
 }
 
 // Recipients returns the keys in all of the copy's recipients files. Later secrets are encrypted to them.
