@@ -10,10 +10,10 @@ import (
 
 // AdoptedSettings lists every setting of a live plan that differs between the machines and Git,
 // apart from the annotation that names the state. It also names the machines that were not compared.
+// It omits the running values, which may come from an encrypted patch that these files lack.
 func (c *Cluster) AdoptedSettings() (lines []string) {
 	settings := func(m Machine) []string {
-		all := strings.FieldsFunc(m.Settings, func(r rune) bool { return r == '\n' })
-		return slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, talos.AnnotationState) })
+		return slices.DeleteFunc(slices.Clone(m.wantedSettings), func(line string) bool { return strings.Contains(line, talos.AnnotationState) })
 	}
 	for _, group := range c.shared(settings, func(line string) string { return line }) {
 		for _, setting := range group.parts {

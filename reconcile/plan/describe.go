@@ -135,7 +135,10 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		}
 	}
 	if seen.Mode == talos.ModeConfigured && view.Active != "" && view.Active != view.Wanted && view.Problem == "" && declared.Spec.Approved {
-		m.Diff, m.Settings = c.diff(declared, seen)
+		var settings settingLines
+		m.Diff, settings = c.diff(declared, seen)
+		m.Settings = strings.Join(settings.full, "\n")
+		m.wantedSettings = settings.wanted
 		m.RebootBecause = c.clean(view.Why)
 	}
 	if declared.Spec.Approved && seen.Mode != talos.ModeMaintenance {
@@ -171,10 +174,10 @@ func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigVie
 }
 
 // diff is how the config of a machine changes, with what came from a sealed patch of either side hidden.
-func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text, settings string) {
+func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text string, settings settingLines) {
 	wanted, err := c.after.compare.Desired(m, seen.Observation)
 	if err != nil {
-		return "", ""
+		return "", settingLines{}
 	}
 	var before *talos.Rendered
 	if c.hasBase {
@@ -185,7 +188,7 @@ func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text, s
 		}
 	}
 	if text, err = talos.DiffSince(seen.Active, wanted, before); err != nil {
-		return "", ""
+		return "", settingLines{}
 	}
 	text = c.cleanLines(text)
 	return text, c.settings(m.Spec.Host(), seen, wanted, before, text)

@@ -25,9 +25,14 @@ const (
 	maxValue    = 80
 )
 
+// settingLines describes changes with both values, and with only those that Git has.
+type settingLines struct{ full, wanted []string }
+
+var removedLine = regexp.MustCompile(`(?m)^-.*$`)
+
 // settings describes the changes of a machine's settings, and notes their dangers if
 // validation has no base to find them with. diff is the redacted diff of the same configs.
-func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before *talos.Rendered, diff string) string {
+func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before *talos.Rendered, diff string) settingLines {
 	from, to := meaning.Of(seen.Active), meaning.Of(wanted.Config)
 	for _, danger := range transition.Find(from, to) {
 		if !c.hasBase && !danger.Irreversible && danger.Harms(host, to) && !danger.AllowedBy(c.after.cluster.Object) {
@@ -38,12 +43,15 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 	whole, _ := talos.DiffSince(nil, wanted, before) // Without it, more names are hidden.
 	lines := append(xslices.Map(bootChanges(seen), c.clean), c.schematicChanges(seen)...)
 	explained := len(lines) > 0
+	wantedLines := slices.Clone(lines)
+	added, names := removedLine.ReplaceAllString(diff, ""), diff+whole
 	for _, change := range meaning.AsWritten(seen.Active, wanted.Config) {
 		if !explained || change.Setting != "machine.install.image" && change.Setting != "UnattendedInstallConfig.installer.image" {
 			lines = append(lines, c.clean(describeSetting(change, diff, whole)))
+			wantedLines = append(wantedLines, c.clean(describeSetting(change, added, names)))
 		}
 	}
-	return strings.Join(lines, "\n")
+	return settingLines{lines, wantedLines}
 }
 
 // describeSetting shows only what the redacted texts show: values from the changed lines of diff,
