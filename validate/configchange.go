@@ -83,7 +83,7 @@ func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *
 		return nil, nil
 	}
 	if old == nil {
-		return slices.DeleteFunc(after.Findings, func(f Finding) bool { return f.Rule != RuleConfig }), nil
+		return slices.DeleteFunc(after.Findings, Finding.Tolerated), nil
 	}
 	before, err := renderConfigs(onlyCluster(old, cluster), identities, depth{})
 	if err != nil {

@@ -315,6 +315,9 @@ func (c *configs) gather() Rendering {
 	checkNodeNames(rendered)
 	checkSchematicsUsed(withSchematic)
 	result.Findings = groups.findings()
+	for n, f := range result.Findings {
+		result.Findings[n].tolerated = f.Rule != RuleConfig // A machine may run any config that renders.
+	}
 	return result
 }
 

@@ -156,6 +156,9 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	if err := c.acceptUninstalled(ctx); err != nil {
 		return Cluster{}, err
 	}
+	if err := c.acceptRunning(ctx); err != nil {
+		return Cluster{}, err
+	}
 	c.refusals()
 	switch {
 	case len(c.out.Refused) > 0:

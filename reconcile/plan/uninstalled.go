@@ -28,29 +28,42 @@ func (c *clusterPlan) acceptUninstalled(ctx context.Context) error {
 	if !c.harmsNoMachine(ctx) {
 		return ctx.Err()
 	}
+	c.warnOnly(func(f validate.Finding) bool { return !refusesCommit(f) }, "no installed machine is affected now: ")
+	return nil
+}
+
+// warnOnly turns the cluster's accepted errors into warnings that start with prefix.
+func (c *clusterPlan) warnOnly(accepted func(validate.Finding) bool, prefix string) {
 	findings := slices.Clone(c.report.Findings)
 	for n, f := range findings {
-		if f.Cluster == c.name && f.Severity == validate.Error && !refusesCommit(f) {
+		if f.Cluster == c.name && f.Severity == validate.Error && accepted(f) {
 			findings[n].Severity = validate.Warning
-			findings[n].Message = "no installed machine is affected now: " + f.Message
+			findings[n].Message = prefix + f.Message
 		}
 	}
 	c.report.Findings = findings
 	c.stopped = reconcile.StoppedBy(findings)
-	return nil
 }
 
-// harmsNoMachine reports whether every approved machine is seen to be in maintenance mode, or safe with its new config.
-func (c *clusterPlan) harmsNoMachine(ctx context.Context) bool {
+// observeProposed observes the machines of the proposed fleet, without a state.
+func (c *clusterPlan) observeProposed(ctx context.Context) (side, map[string]talos.Observation, error) {
 	fleet := c.change.Proposed
 	bundle, err := reconcile.OpenBundle(fleet, fleet.Cluster(c.name), c.options.Identities)
 	if err != nil {
-		return false
+		return side{}, nil, err
 	}
 	proposed := c.side(fleet, "", bundle, unknownMark)
 	nodes := c.options.Look.Nodes(bundle)
 	defer func() { _ = nodes.Close() }()
-	observed := reconcile.Observe(ctx, nodes, reconcile.Targets(proposed.cluster, &statefile.State{}), reconcile.DefaultTiming())
+	return proposed, reconcile.Observe(ctx, nodes, reconcile.Targets(proposed.cluster, &statefile.State{}), reconcile.DefaultTiming()), nil
+}
+
+// harmsNoMachine reports whether every approved machine is seen to be in maintenance mode, or safe with its new config.
+func (c *clusterPlan) harmsNoMachine(ctx context.Context) bool {
+	proposed, observed, err := c.observeProposed(ctx)
+	if err != nil {
+		return false
+	}
 	for _, m := range proposed.cluster.Machines {
 		if m.Spec.Approved && !unharmed(proposed.compare, m, observed[m.Metadata.Name]) {
 			return false

@@ -1,0 +1,64 @@
+package plan
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
+)
+
+// acceptRunning turns errors into warnings if the cluster already runs with them. After the loss of
+// its state or history, only the machines can show that, and a newer rule must not stop the recovery.
+func (c *clusterPlan) acceptRunning(ctx context.Context) error {
+	stopping := c.stopped.Of(c.name)
+	if c.options.Look == nil || c.change.Base != nil || len(stopping) == 0 {
+		return nil
+	}
+	if slices.ContainsFunc(stopping, func(f validate.Finding) bool { return !f.Tolerated() }) {
+		return nil
+	}
+	running, changing := c.countRunning(ctx)
+	if running == 0 {
+		return ctx.Err()
+	}
+	mayHarm := slices.ContainsFunc(stopping, func(f validate.Finding) bool { return f.Rule != validate.RuleSecret })
+	if mayHarm && changing > 0 {
+		return nil
+	}
+	c.warnOnly(validate.Finding.Tolerated, "")
+	return ctx.Err()
+}
+
+// countRunning returns how many approved machines are seen with a config, and how many of those would get other settings.
+func (c *clusterPlan) countRunning(ctx context.Context) (running, changing int) {
+	proposed, observed, err := c.observeProposed(ctx)
+	if err != nil {
+		return 0, 0
+	}
+	for _, m := range proposed.cluster.Machines {
+		seen := observed[m.Metadata.Name]
+		if !m.Spec.Approved || seen.Active == nil {
+			continue
+		}
+		running++
+		if !keepsSettings(proposed.compare, m, seen) {
+			changing++
+		}
+	}
+	return running, changing
+}
+
+func keepsSettings(compare *reconcile.Comparer, m *schema.TalosMachine, seen talos.Observation) bool {
+	wanted, err := compare.Desired(m, seen)
+	if err != nil {
+		return false
+	}
+	return !slices.ContainsFunc(meaning.AsWritten(seen.Active, wanted.Config), func(change meaning.Change) bool {
+		return !strings.Contains(change.Setting, talos.AnnotationState)
+	})
+}

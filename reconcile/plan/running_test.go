@@ -1,0 +1,73 @@
+package plan_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
+)
+
+// runningNodes are observations by machine.
+type runningNodes map[string]talos.Observation
+
+func (n runningNodes) Observe(_ context.Context, target talos.Target) talos.Observation {
+	return n[target.Name]
+}
+func (runningNodes) DryRun(context.Context, talos.Target, string, []byte, bool) error { return nil }
+func (runningNodes) Close() error                                                     { return nil }
+
+// running returns machines that another state has configured from the repository.
+func (r *repository) running() runningNodes {
+	fleet, _ := r.fleet()
+	compare := reconcile.NewComparer(fleet, fleet.Cluster("prod"), r.bundle, r.identities, "lost")
+	nodes := runningNodes{}
+	for _, m := range fleet.Machines {
+		rendered, err := compare.Render(m, nil, true)
+		require.NoError(r.t, err)
+		nodes[m.Metadata.Name] = talos.Observation{Mode: talos.ModeConfigured, UUID: m.Spec.UUID, TalosVersion: "v1.13.6",
+			Active: rendered.Config, ActiveDigest: rendered.Digest}
+	}
+	return nodes
+}
+
+func (r *repository) plannedWithoutState(nodes runningNodes) *plan.Report {
+	fleet, _ := r.fleet()
+	configs, err := validate.RenderConfigs(fleet, r.identities)
+	require.NoError(r.t, err)
+	report, err := plan.Of(r.t.Context(), plan.Change{Proposed: fleet, Findings: configs.Findings}, plan.Options{Now: time.Now(), Identities: r.identities,
+		Look: &plan.Look{Nodes: func(*talos.Bundle) plan.Nodes { return nodes }}})
+	require.NoError(r.t, err)
+	return report
+}
+
+func TestPlan_NewStateAcceptsWhatAlreadyRuns(t *testing.T) {
+	base := newRepository(t)
+	for patch, harmful := range map[string]bool{
+		`registries: {mirrors: {example.com: {endpoints: ["https://robot:a8f7d6e5c4b3a291@example.com"]}}}`: false,
+		`kubelet: {extraArgs: {--v: "2"}}`: true,
+	} {
+		r := base.copy()
+		r.spec("  patches: {all: [{inline: {machine: {" + patch + "}}}]}\n")
+		report := r.plannedWithoutState(r.running())
+		require.False(t, report.Refused, patch)
+		require.NotEmpty(t, report.Findings, patch)
+		require.Equal(t, harmful, r.plannedWithoutState(base.running()).Refused, patch)
+		require.True(t, r.plannedWithoutState(nil).Refused, patch)
+	}
+}
+
+func TestAdoptedSettings_OmitRunningValues(t *testing.T) {
+	outdated := newRepository(t)
+	applied := outdated.copy()
+	applied.seal("clusters/prod/private.age", "machine: {nodeAnnotations: {lost: canary7Qm2, replaced: canary8Rn3}}")
+	applied.spec("  patches: {worker: [{file: private.age}]}\n")
+	outdated.spec("  patches: {worker: [{inline: {machine: {nodeAnnotations: {replaced: plain}}}}]}\n")
+	require.Equal(t, []string{"w-1, w-2: machine.nodeAnnotations.lost: unset", "w-1, w-2: machine.nodeAnnotations.replaced: plain"},
+		outdated.plannedWithoutState(applied.running()).Clusters[0].AdoptedSettings())
+}
