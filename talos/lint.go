@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"path"
 	"regexp"
 	"slices"
@@ -36,6 +37,8 @@ type Lint struct {
 
 // maxLint limits the mistakes of one kind that are reported for a patch.
 const maxLint = 20
+
+var fingerprintSeed = maphash.MakeSeed()
 
 // Lint checks each patch of a machine on its own, so it works even if another cannot be decrypted.
 func (c *Checker) Lint(machine *schema.TalosMachine) Lint {
@@ -102,6 +105,9 @@ func (r *renderer) lint(ref patchRef) (found Lint) {
 	report := func(list *[]*RenderError, node *yaml.Node, message string) {
 		if len(*list) < maxLint {
 			placed, _ := errors.AsType[*RenderError](patch.problem(spotOf(node), errors.New(message)))
+			if list == &found.Secrets && !ref.Expand { // An expanded value can differ for each new machine.
+				placed.Fingerprint = maphash.String(fingerprintSeed, node.Value)
+			}
 			*list = append(*list, placed)
 		}
 	}

@@ -89,6 +89,8 @@ type RenderError struct {
 	Machine string
 	Message string
 	Err     error
+	// Fingerprint tells the secrets of [Lint] apart. It is comparable only within a process.
+	Fingerprint uint64 `json:"-"`
 
 	// source and field are of the object's field that the error was found at, if at one.
 	source schema.Position

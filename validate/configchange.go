@@ -92,15 +92,23 @@ func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *
 	return slices.DeleteFunc(after.Findings, before.reports), nil
 }
 
+// causeKey identifies a finding about configs across revisions, wherever its patch has moved.
+type causeKey struct {
+	rule, cluster, cause string
+	fingerprint          uint64
+}
+
+func (f Finding) causeKey() causeKey { return causeKey{f.Rule, f.Cluster, f.cause, f.fingerprint} }
+
 // reports returns whether these configs have a finding with the same cause.
 func (c *configs) reports(f Finding) bool {
 	if c.causes == nil {
-		c.causes = map[[3]string]bool{}
+		c.causes = map[causeKey]bool{}
 		for _, known := range c.rendering().Findings {
-			c.causes[[3]string{known.Rule, known.Cluster, known.cause}] = true
+			c.causes[known.causeKey()] = true
 		}
 	}
-	return c.causes[[3]string{f.Rule, f.Cluster, f.cause}]
+	return c.causes[f.causeKey()]
 }
 
 // installationID identifies one installation of Talos: a machine is installed once per approval.

@@ -87,7 +87,7 @@ type configs struct {
 	tries      []renderTry
 	clusters   []*clusterConfigs
 	// causes caches what reports looks up.
-	causes map[[3]string]bool
+	causes map[causeKey]bool
 	// schematics caches the contents of schematic files by ID.
 	schematics map[string]schematic.Contents
 }
@@ -277,7 +277,9 @@ func (c *configs) gather() Rendering {
 		add(ruleUnquotedValue, try.lint.Retyped...)
 		add(ruleUnfilledVariable, try.lint.Variables...)
 		add(ruleDocumentVersion, try.lint.Kinds...)
-		add(RuleSecret, try.lint.Secrets...)
+		for _, secret := range try.lint.Secrets {
+			groups.addFinding(c.fleet.Machines[n], Finding{Rule: RuleSecret, Severity: Error, Position: secret.Position, cause: secret.Message, fingerprint: secret.Fingerprint})
+		}
 		add(ruleFileFormat, try.lint.Misread...)
 		for _, found := range try.lint.Impossible {
 			groups.add(c.fleet.Machines[n], ruleImpossible, Warning, found.Position, found.Message)
@@ -330,7 +332,13 @@ type findingGroups struct {
 }
 
 func (g *findingGroups) add(m *schema.TalosMachine, rule string, severity Severity, at schema.Position, cause string) {
-	f := Finding{Rule: rule, Severity: severity, Position: at, Kind: schema.KindMachine, Cluster: m.Spec.ClusterRef.Name, cause: cause, doubt: g.doubt}
+	g.addFinding(m, Finding{Rule: rule, Severity: severity, Position: at, cause: cause})
+}
+
+func (g *findingGroups) addFinding(m *schema.TalosMachine, f Finding) {
+	f.Kind = schema.KindMachine
+	f.Cluster = m.Spec.ClusterRef.Name
+	f.doubt = g.doubt
 	if g.machines == nil {
 		g.machines = map[Finding][]string{}
 	}

@@ -50,6 +50,8 @@ type Finding struct {
 	// cause is the message of a finding about configs without the machine names.
 	cause string
 	doubt doubt
+	// fingerprint distinguishes secrets that have the same cause.
+	fingerprint uint64
 	// tolerated is set if earlier releases accepted the mistake.
 	tolerated bool
 	// existing is set if the base has the same finding.

@@ -299,3 +299,13 @@ func TestPasted_IgnoredWorkloads(t *testing.T) {
 	_, found := check("monitoring/*, nvidia.com/gpu, w-1, 'example.com:5000', net/ipv4/conf/eth0.1/rp_filter, deploy/web, 'a/[b,c]'")
 	require.Empty(t, found)
 }
+
+func TestPasted_InheritedSecretExcusesNoOther(t *testing.T) {
+	const mirror = ofKind + "RegistryMirrorConfig\nname: example.com\nendpoints:\n"
+	const inherited = "- url: https://robot:a8f7d6e5c4b3a291@a.example.com\n"
+	const added = "- url: https://robot:19b2c3d4e5f6a7b8@b.example.com\n"
+	refusals, err := validate.NewConfigFindings(paste(t, "v1.14", mirror+inherited).fleet(), paste(t, "v1.14", mirror+added+inherited).fleet(), "prod", nil)
+	require.NoError(t, err)
+	require.Len(t, refusals, 1)
+	require.Regexp(t, `^patch.yaml:5:.*secret-in-clear: cp-1 and w-1: a URL`, refusals[0].String())
+}
