@@ -162,10 +162,10 @@ func TestReadme_ObserveThenTakeControl(t *testing.T) {
 	l.startProcess("agent", []string{"agent", "--listen", "none", "--log-format", "json"}, l.env).awaitSaying(0, `"held":true`)
 	require.Regexp(t, `(?s)only follows it.*sync: success`, l.run(0, "cd fleet; ichor apply"))
 
-	// The README's first commands use that agent.
+	// The README's first commands use that agent. The only worker cannot be drained.
 	l.run(0, "git init -q --bare origin.git; cd fleet; git remote add origin ../origin.git; git push -qu origin main")
 	boots := l.farm.Node("w-1").Boots()
-	l.typed(0, "cd fleet\n"+strings.Replace(readmeCommands(t, "Ichor"), "ichor agent", "", 1), "y")
+	l.typed(0, "cd fleet\n"+strings.NewReplacer("ichor agent", "", "w-1", "w-1 --skip-drain").Replace(readmeCommands(t, "Ichor")), "y")
 	require.Regexp(t, `operations/\S+reboot-w-1.yaml.sig`, l.run(0, "cd fleet; git show --stat HEAD"))
 	await(t, "the reboot", func(context.Context) error {
 		if l.farm.Node("w-1").Boots() == boots {
