@@ -34,9 +34,7 @@ func (s *scenario) awaitCopies(applied, successful string) {
 
 // includeFiles commits that setting, and returns the commit once it is copied.
 func (s *scenario) includeFiles() string {
-	const document = "clusters/prod/backup.yaml"
-	s.fleet.bad[document] = s.fleet.files()[document] + "  includeFiles: true\n"
-	s.fleet.bad["recipients.txt"] = s.keys.Recipient
+	s.cluster.copyTo = s.keys.Recipient
 	s.push("copy the files")
 	s.requireSuccess()
 	commit := s.w.git.Tip()

@@ -42,6 +42,8 @@ type wantedCluster struct {
 	machines     map[string]*wantedMachine
 	// backups says that snapshots of its etcd are taken.
 	backups bool
+	// copyTo is the recipient of the copy of its files, or "" if the backup keeps none.
+	copyTo string
 	// versions and contract are empty for the defaults.
 	versions versions
 	contract string
@@ -175,6 +177,10 @@ spec:
     s3: {endpoint: https://s3.example.com, region: eu-1, bucket: backups, prefix: %s}
   retention: {keepLast: %d}
 `, backupName, c.c.Name, c.c.Name, cmp.Or(c.keepLast, keptSnapshots))
+		}
+		if c.copyTo != "" {
+			files[folder+"backup.yaml"] += "  includeFiles: true\n"
+			files[folder+"recipients.txt"] = c.copyTo
 		}
 		for _, name := range c.names() {
 			m := c.machines[name]

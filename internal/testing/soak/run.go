@@ -191,6 +191,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		}
 		if len(unsettled) == 0 {
 			r.awaitReports()
+			r.judgeCopies()
 		}
 	}
 	stacks := make([]byte, 4<<20)
@@ -251,6 +252,10 @@ func (r *run) build() {
 			workers = 3 + workers%3
 		}
 		want.backups = r.w.spools != ""
+		if want.backups && r.events == nil && r.w.draw("copy of the files")%2 == 0 {
+			want.copyTo = r.keys.Recipient
+			shape = append(shape, "a copy of the files")
+		}
 		spare := 0
 		if want.count < 5 && r.lot.IntN(3) == 0 {
 			spare = 2
