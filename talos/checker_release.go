@@ -7,13 +7,11 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/machineconfig/machinefiles"
 	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/yaml/yamlnode"
 	"ichor.maesh.dev/schema"
 )
 
@@ -78,51 +76,6 @@ func (r *renderer) explainFiles(provider config.Provider, warning string) string
 	}
 	return fmt.Sprintf(".machine.files is deprecated; use %s instead, which 'ichor migrate %s --contract %s' writes",
 		plural.Join(kinds, "and"), r.cluster.Metadata.Name, moves.Contract)
-}
-
-// idleDeletions reports the old-form deletions of what the contract generates in a document instead.
-func (r *renderer) idleDeletions(provider config.Provider) (found []*RenderError) {
-	if len(r.applied) == 0 || !talosrelease.AtLeast(r.cluster.Spec.ContractVersion(), moves.Contract) {
-		return nil
-	}
-	written := map[string]bool{}
-	for _, patch := range r.applied {
-		for _, document := range patch.nodes {
-			if kindOf(content(document)) != "" {
-				continue
-			}
-			for _, m := range moves.Table {
-				path, key, value := m.In(content(document))
-				name := strings.TrimSuffix(strings.Join(path, "."), ".$patch")
-				switch {
-				case key == nil:
-				case !deletes(value):
-					written[m.From] = true
-				case !written[m.From] && strings.Join(path, ".") == m.From && hasKind(provider, m.Kind()):
-					found = append(found, &RenderError{Position: patch.position(spotOf(key)), Message: fmt.Sprintf(
-						"at contract %s, deleting %s has no effect; remove the deletion, or delete %s instead", moves.Contract, name, strings.TrimSuffix(m.To, ".$patch"))})
-				}
-			}
-		}
-	}
-	return found
-}
-
-// deletes reports whether a value is a deletion, or a mapping of nothing else.
-func deletes(value *yaml.Node) bool {
-	if value.Kind != yaml.MappingNode || len(value.Content) == 0 {
-		return false
-	}
-	return yamlnode.Child(value, "$patch") != nil || !slices.ContainsFunc(slices.Collect(slices.Chunk(value.Content, 2)), func(pair []*yaml.Node) bool { return !deletes(pair[1]) })
-}
-
-func hasKind(provider config.Provider, kind string) bool {
-	for _, document := range provider.Documents() {
-		if document.Kind() == kind {
-			return true
-		}
-	}
-	return false
 }
 
 // entryPosition returns the position of an entry of machine.files, or else of a document.

@@ -20,13 +20,24 @@ var controlPlaneFields = []struct{ complaint, path string }{
 	{"virtual (shared) IP is not allowed", "machine.network.interfaces.vlans.vip"},
 }
 
+// misplacedError is a setting that the validator refuses on a worker.
+type misplacedError struct {
+	setting, edit string
+	// complaints are the validator's words, which can quote secrets.
+	complaints string
+}
+
+func (e *misplacedError) Error() string {
+	return fmt.Sprintf("%s is only for control planes; %s", e.setting, e.edit)
+}
+
 // misplacedSetting returns an error at the setting that the validator refuses on a worker, or nil.
 func misplacedSetting(complaints string, patches []*loadedPatch) error {
 	_, listed, _ := strings.Cut(complaints, "only allowed on control plane machines: [")
 	kinds, _, _ := strings.Cut(listed, "]")
 	for kind := range strings.FieldsSeq(kinds) {
 		if patch, key := lastToSet(patches, kind, "kind"); patch != nil {
-			return patch.problem(spotOf(key), fmt.Errorf("%s is only for control planes; %s", kind, patch.moveToControlPlanes("the document", "")))
+			return patch.problem(spotOf(key), &misplacedError{kind, patch.moveToControlPlanes("the document", ""), complaints})
 		}
 	}
 	for _, field := range controlPlaneFields {
@@ -34,7 +45,7 @@ func misplacedSetting(complaints string, patches []*loadedPatch) error {
 			continue
 		}
 		if patch, key := lastToSet(patches, "", field.path); patch != nil {
-			return patch.problem(spotOf(key), fmt.Errorf("%s is only for control planes; %s", field.path, patch.moveToControlPlanes("it", field.path)))
+			return patch.problem(spotOf(key), &misplacedError{field.path, patch.moveToControlPlanes("it", field.path), complaints})
 		}
 	}
 	return nil

@@ -80,13 +80,19 @@ func (a *app) printMigration(plan *migrate.Plan, dryRun bool) {
 	for _, file := range plan.Files {
 		fmt.Fprintln(a.out, map[bool]string{true: created, false: edited}[file.Old == nil], a.clean(file.Name))
 	}
+	subject, ending := "config", "."
 	if plan.Repaired {
-		fmt.Fprintln(a.out, "\nEvery patch keeps its meaning. The defaults of contract "+plan.From+" stay on.\n"+
-			"If you have just raised spec.contract by hand, set it back, restore these files, and use --contract.")
-	} else {
-		fmt.Fprintln(a.out, "\nEvery config keeps its meaning"+map[bool]string{true: ", except that:", false: "."}[len(plan.Differences) > 0])
+		subject = "patch"
 	}
+	if len(plan.Differences) > 0 {
+		ending = ", except that:"
+	}
+	fmt.Fprintf(a.out, "\nEvery %s keeps its meaning%s\n", subject, ending)
 	a.printNotes(plan.Differences)
+	if plan.Repaired {
+		fmt.Fprintln(a.out, "The defaults of contract "+plan.From+" stay on.\n"+
+			"If you have just raised spec.contract by hand, set it back, restore these files, and use --contract.")
+	}
 	if len(plan.Kept) > 0 {
 		fmt.Fprintln(a.out, "\nThese sections keep the old form, which Talos still accepts:")
 		a.printNotes(plan.Kept)

@@ -63,7 +63,9 @@ type editor struct {
 	before map[string]config.Provider
 	// invalid is the error of the first other machine.
 	invalid error
-	// onlyFiles is set if the cluster is valid at the new contract, so that only machine.files is converted.
+	// idle has the deletions that take effect once they are converted, by machine.
+	idle map[string][]talos.IdleDeletion
+	// onlyFiles is set if the cluster is valid at the new contract and has no idle deletion, so that only machine.files is converted.
 	onlyFiles bool
 	// deleted has the kinds of the documents that a patch deletes.
 	deleted map[string]bool

@@ -50,6 +50,9 @@ func (e *editor) convertLists() error {
 	if err := e.survey(); err != nil {
 		return err
 	}
+	if err := e.checkDeletionsConverted(); err != nil {
+		return err
+	}
 	var controlPlane earlier
 	controlPlane.scheduling.follow(e.cluster.Spec.ControlPlanesSchedulable())
 	worker := controlPlane

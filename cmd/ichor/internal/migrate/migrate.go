@@ -30,7 +30,7 @@ type Plan struct {
 	Files []File
 	// Defaults is the patch that turns off the new defaults, or "" if the contract stays.
 	Defaults string
-	// Differences are the changes that no patch can avoid.
+	// Differences are the changes that no patch can avoid, and the deletions that start to take effect.
 	Differences []Note
 	// Repaired is set if the patches were invalid at the cluster's contract.
 	Repaired bool
@@ -88,7 +88,10 @@ func (e *editor) prepare() error {
 	e.converted = map[string]*patch{}
 	e.before, e.invalid = e.renderAll(e.fleet)
 	e.Plan = &Plan{From: e.cluster.Spec.ContractVersion(), Repaired: e.invalid != nil}
-	e.onlyFiles = !e.Repaired && e.From == moves.Contract
+	if err := e.noteIdleDeletions(); err != nil {
+		return err
+	}
+	e.onlyFiles = !e.Repaired && e.From == moves.Contract && len(e.idle) == 0
 	if e.Repaired && e.From != moves.Contract {
 		return failure.Refuse(e.invalid, "fix this at the current contract first")
 	}

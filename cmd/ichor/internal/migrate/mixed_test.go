@@ -39,17 +39,18 @@ func (f files) addForControlPlanes(patch string) files {
 }
 
 // migrateCleanly migrates installed machines, and requires that validation has no finding afterwards.
-func (f files) migrateCleanly(t *testing.T) {
+func (f files) migrateCleanly(t *testing.T) *Plan {
 	t.Helper()
 	for _, name := range []string{"cp-1.yaml", "w-1.yaml"} {
 		f.replace(name, "approved: false", "approved: true\n  approvalDecision: {at: 2026-01-01T00:00:00Z, by: test}")
 	}
 	base := f.load(t)
-	_, err := f.migrate(t)
+	plan, err := f.migrate(t)
 	require.NoError(t, err)
 	result, err := validate.RenderChange(base, f.load(t), nil, nil)
 	require.NoError(t, err)
 	require.Empty(t, result.Findings)
+	return plan
 }
 
 // effective is the oracle: the settings that a machine uses, read without package meaning.
@@ -86,7 +87,7 @@ func keepOnlyRole(entries map[string]string) {
 }
 
 // steps are patches in each form, with what Talos documents for them. @ stands for the number n.
-// Old-form deletions come with an annotation, because alone they are valid and have no effect.
+// An old-form deletion is valid alone, and invalid beside an annotation.
 var steps = []struct {
 	forms        []string
 	controlPlane bool
@@ -94,11 +95,11 @@ var steps = []struct {
 }{
 	{[]string{"machine: {nodeLabels: {l@: a}}", typed + "KubeNodeConfig\nlabels: {l@: a}"}, false,
 		func(e *effective, n string) { e.labels["l"+n] = "a" }},
-	{[]string{"machine: {nodeLabels: {$patch: delete}, nodeAnnotations: {a: b}}"}, false,
+	{[]string{"machine: {nodeLabels: {$patch: delete}}", "machine: {nodeLabels: {$patch: delete}, nodeAnnotations: {a: b}}"}, false,
 		func(e *effective, _ string) { keepOnlyRole(e.labels) }},
 	{[]string{"machine: {nodeTaints: {t@: NoSchedule}}", typed + "KubeNodeConfig\ntaints: {t@: NoSchedule}"}, true,
 		func(e *effective, n string) { e.taints["t"+n] = "NoSchedule" }},
-	{[]string{"machine: {nodeTaints: {$patch: delete}, nodeAnnotations: {a: b}}"}, false,
+	{[]string{"machine: {nodeTaints: {$patch: delete}}", "machine: {nodeTaints: {$patch: delete}, nodeAnnotations: {a: b}}"}, false,
 		func(e *effective, _ string) { keepOnlyRole(e.taints) }},
 	{[]string{"cluster: {allowSchedulingOnControlPlanes: true}"}, false,
 		func(e *effective, _ string) { delete(e.taints, roleKey) }},
@@ -107,6 +108,8 @@ var steps = []struct {
 	{[]string{"machine: {kubelet: {extraConfig: {maxPods: @}}}", typed + "KubeletConfig\nconfig: {maxPods: @}",
 		"machine: {kubelet: {extraConfig: {maxPods: @}, extraMounts: [{destination: /var/@, type: bind, source: /var/@}]}}"}, false,
 		func(e *effective, n string) { e.maxPods = n }},
+	{[]string{"machine: {kubelet: {extraConfig: {$patch: delete}}}"}, false,
+		func(e *effective, _ string) { e.maxPods = fmt.Sprint(nil) }},
 	{[]string{"machine: {" + containerdEntry("a = @") + "}", "machine: {nodeAnnotations: {a: b}, " + containerdEntry("a = @") + "}"}, false,
 		func(e *effective, n string) { e.containerd = append(e.containerd, "a = "+n) }},
 	{[]string{"machine: {network: {nameservers: [10.0.0.@]}}", typed + "ResolverConfig\nnameservers: [{address: 10.0.0.@}]"}, false,
@@ -133,8 +136,9 @@ func TestPrepare_RandomMixedFormsKeepTheirMeaning(t *testing.T) {
 				f.add(patch)
 				step.model(want["w-1"], number)
 			}
-			f.migrateCleanly(t)
+			plan := f.migrateCleanly(t)
 			require.Equal(t, want, f.effective(t))
+			require.Equal(t, strings.Count(patch, "$patch"), strings.Count(fmt.Sprint(plan.Differences), "takes effect from now on"))
 		}
 	}
 }

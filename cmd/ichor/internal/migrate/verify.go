@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -72,7 +73,7 @@ func (e *editor) verify() error {
 	name := e.cluster.Metadata.Name
 	after, err := e.renderAll(fleet)
 	if err != nil {
-		return failure.Refuse(fmt.Errorf("after the conversion: %w", err), byHand)
+		return e.refuseInvalid(err)
 	}
 	var refused []Note
 	for _, m := range fleet.MachinesOf(name) {
@@ -100,12 +101,31 @@ func (e *editor) verify() error {
 	return failure.Refuse(fmt.Errorf("the conversion would change %s", text), byHand)
 }
 
+// refuseInvalid explains the error of a converted config. A setting on the wrong role is a mistake in
+// either form, so its remedy refers to the files as they are.
+func (e *editor) refuseInvalid(invalid error) error {
+	failed, ok := errors.AsType[*talos.RenderError](invalid)
+	for _, m := range e.fleet.MachinesOf(e.cluster.Metadata.Name) {
+		if !ok || m.Metadata.Name != failed.Machine {
+			continue
+		}
+		layers, err := talos.LayersOf(e.cluster, m, e.bundle, e.renderOptions(e.fleet))
+		if err != nil {
+			break
+		}
+		if misplaced := layers.Misplaced(invalid); misplaced != nil {
+			return failure.Refuse(misplaced, "nothing was changed; make that edit, and run the command again")
+		}
+	}
+	return failure.Refuse(fmt.Errorf("after the conversion: %w", invalid), byHand)
+}
+
 // compare returns the settings that the migration changes on a machine of the migrated fleet, and
 // notes the effects that no patch can avoid.
 func (e *editor) compare(migrated *schema.Fleet, m *schema.TalosMachine, after config.Provider) ([]meaning.Change, error) {
 	machine := m.Metadata.Name
 	before := e.before[machine]
-	if before == nil {
+	if before == nil || len(e.idle[machine]) > 0 {
 		return e.compareByReplay(migrated, m)
 	}
 	was, is := meaning.Of(before), meaning.Of(after)
@@ -121,7 +141,7 @@ func (e *editor) compare(migrated *schema.Fleet, m *schema.TalosMachine, after c
 	return was.Differences(is), e.checkRepeats(machine, before)
 }
 
-// compareByReplay is for a machine that had no valid config.
+// compareByReplay is for a machine that had no valid config, or one that ignored a deletion.
 func (e *editor) compareByReplay(migrated *schema.Fleet, m *schema.TalosMachine) ([]meaning.Change, error) {
 	cluster, machine := e.cluster.Metadata.Name, m.Metadata.Name
 	n := slices.IndexFunc(e.fleet.Machines, func(old *schema.TalosMachine) bool {
@@ -135,7 +155,8 @@ func (e *editor) compareByReplay(migrated *schema.Fleet, m *schema.TalosMachine)
 	r := &replay{layers: before, spec: e.cluster.Spec, skip: e.skip}
 	if r.run(after) != nil {
 		// The cause can quote a secret, but the error of the rendering does not.
-		return nil, failure.Refuse(fmt.Errorf("cannot verify the conversion for %s: %w", machine, e.invalid), byHand)
+		cause := cmp.Or(e.invalid, errors.New("a deletion leaves the config incomplete"))
+		return nil, failure.Refuse(fmt.Errorf("cannot verify the conversion for %s: %w", machine, cause), byHand)
 	}
 	return r.differences, e.checkRepeats(machine, r.config)
 }
@@ -153,9 +174,10 @@ func (e *editor) checkRepeats(machine string, before config.Provider) error {
 }
 
 // checkFindings refuses a migration that 'ichor validate --base' would object to. Patches that were
-// invalid have no findings to compare with.
+// invalid have no findings to compare with. A deletion that starts to take effect is the user's own
+// change, which validation judges like any other.
 func (e *editor) checkFindings(migrated *schema.Fleet) error {
-	if e.Repaired {
+	if e.Repaired || len(e.idle) > 0 {
 		return nil
 	}
 	after, err := e.findings(migrated)
