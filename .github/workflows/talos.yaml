@@ -32,7 +32,7 @@ jobs:
           workers: 1
           nodes: 10.5.0.2 10.5.0.3
           steps: >-
-            isolating-route firewall reboot talos-upgrade migrate kubernetes-upgrade live-restore removal
+            isolating-route firewall reboot talos-upgrade kubernetes-upgrade live-restore removal
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     env:
