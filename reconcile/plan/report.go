@@ -49,6 +49,8 @@ type Cluster struct {
 	Volumes map[string][]Volume `json:"volumes,omitempty"`
 	// Disruptions lists, in a live plan, each reboot, shutdown, install, wipe and restore that may happen.
 	Disruptions []contract.Disruption `json:"disruptions,omitempty"`
+	// Unreachable lists, in the plan of a foreground run, the approved machines that do not respond and are not removed.
+	Unreachable []string `json:"-"`
 	// Terms are what a run of this plan is held to.
 	Terms contract.Terms `json:"-"`
 }

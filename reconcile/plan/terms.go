@@ -97,7 +97,7 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 	}
 	c.describeOperations(in, f)
 	if c.options.Look.Foreground != nil {
-		c.describeUncertain(in)
+		c.describeUncertain(in, f.End.Next)
 		c.describeQueued(in, f)
 		c.describeLiveChanges(in, f)
 	}
@@ -106,7 +106,7 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 }
 
 // describeUncertain lists the disruptions that a run may need although the forecast does not show them.
-func (c *clusterPlan) describeUncertain(in reconcile.Input) {
+func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State) {
 	for _, f := range core.Rollouts(in.State) {
 		if name := f.Machine(); !slices.Contains(c.out.Terms.Changing, name) && (f.Rollback != nil || f.Rollout.Stopped == "") {
 			c.out.Terms.Changing = append(c.out.Terms.Changing, name)
@@ -118,9 +118,8 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input) {
 	}
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
-		if memory := in.State.Machines[name]; m.Spec.Approved && in.Seen[name].Mode == talos.ModeUnknown && !in.Cluster.Object.Spec.Observes() &&
-			(memory == nil || !memory.Managed && !memory.Removed) {
-			c.mayAlso("if it appears in maintenance mode", contract.Install, name)
+		if m.Spec.Approved && in.Seen[name].Mode == talos.ModeUnknown {
+			c.describeUnreachable(in, end, name)
 		}
 		joinsAt := in.Seen[name].Config.Installer.Version
 		if in.Seen[name].Mode == talos.ModeMaintenance && m.Spec.Approved && joinsAt != "" && joinsAt != in.Cluster.Object.Spec.Target(m.Spec).Version {
@@ -138,6 +137,19 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input) {
 		if d.Kind == contract.Install || d.Kind == contract.Reboot {
 			c.mayAlso(why, contract.Reboot, d.Machine)
 		}
+	}
+}
+
+// describeUnreachable lists a machine that does not respond, unless it is removed by the end of the run.
+func (c *clusterPlan) describeUnreachable(in reconcile.Input, end *statefile.State, name string) {
+	if after := end.Machines[name]; after != nil && after.Removed {
+		return
+	}
+	c.out.Unreachable = append(c.out.Unreachable, name)
+	before := in.State.Machines[name]
+	mayBeNew := before == nil || !before.Managed && !before.Removed
+	if mayBeNew && !in.Cluster.Object.Spec.Observes() {
+		c.mayAlso("if it appears in maintenance mode", contract.Install, name)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -18,7 +19,21 @@ func FailedCommit(c reconcile.ClusterStatus) Stop {
 	if p := xslices.Find(c.Problems, func(p reconcile.Problem) bool { return p.Reason == c.Sync.Reason }); p != nil {
 		stop.Problem = *p
 	}
+	if failedSinceAdoption(c) && len(stop.Problem.Remedies) > 1 {
+		stop.Problem.Remedies = xslices.Filter(stop.Problem.Remedies, func(r remedy.Remedy) bool {
+			return len(r.Steps) == 0 || r.Steps[0].Text != remedy.Revert.Steps[0].Text
+		})
+	}
 	return stop
+}
+
+// failedSinceAdoption reports whether an adopted cluster has no successful commit to return to.
+// Its newest commit may add only the adoption, so reverting that would change no setting.
+func failedSinceAdoption(c reconcile.ClusterStatus) bool {
+	adoption := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool {
+		return op.Kind == string(schema.OperationAdopt) || op.Kind == string(schema.OperationAdoptCluster)
+	})
+	return adoption != nil && c.Sync.LastSuccessful == nil && c.Suspect == ""
 }
 
 // PendingCommit returns the stop of a cluster whose newest commit waits.

@@ -68,6 +68,9 @@ func (r *Runner) PlanOperation(ctx context.Context, p *submit.Proposal) (*Operat
 	if len(plans) == 0 {
 		return nil, fmt.Errorf("commit %.12s has no plan for %s", target.head.Commit, target.names()[0])
 	}
+	if err := checkAdoptable(p.Draft.Operation.Spec, plans[0].Cluster); err != nil {
+		return nil, err
+	}
 	return &OperationPlan{More: beyondOperations(target, plans[0], r.digests()), proposal: p, target: target, cluster: plans[0], text: text.String()}, nil
 }
 
@@ -131,7 +134,10 @@ func beyondOperations(target applyTarget, p clusterPlan, digests []string) strin
 			return "a run would also advance operation " + o.Name
 		}
 	}
-	reboots := slices.ContainsFunc(p.Disruptions, func(d contract.Disruption) bool { return d.Operation == "" })
+	reboots := slices.ContainsFunc(p.Disruptions, func(d contract.Disruption) bool {
+		// An unreachable machine may turn out to be new, but the run of an adoption alone does not install it.
+		return d.Operation == "" && !slices.Contains(p.Unreachable, d.Machine)
+	})
 	changesBackups := len(p.Backups) > 0 && p.base.commit != ""
 	changes := len(p.Steps) > 0 || changesBackups || p.TakesControl
 	switch {
@@ -145,6 +151,25 @@ func beyondOperations(target applyTarget, p clusterPlan, digests []string) strin
 		return "a run would also apply commits that are not applied yet"
 	}
 	return ""
+}
+
+// checkAdoptable refuses an adoption that would only pause, because one of its machines is unreachable.
+func checkAdoptable(spec schema.OperationSpec, c plan.Cluster) error {
+	var missing []string
+	for _, name := range c.Unreachable {
+		named := spec.Adopt != nil && spec.Adopt.MachineRef.Name == name
+		if named || spec.Kind == schema.OperationAdoptCluster {
+			missing = append(missing, name)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	hint := fmt.Sprintf("start %s or, if it is permanently down, run 'ichor node remove %[1]s --gone --cluster %s --follow'; then repeat this command", missing[0], c.Name)
+	if len(c.Unreachable) == len(c.Machines) {
+		hint = "check the machines' power and your network, and repeat this command"
+	}
+	return &WaitError{Err: fmt.Errorf("cannot reach %s for the adoption; nothing was signed", plural.List(missing, 10)), Hint: hint}
 }
 
 func adopts(p clusterPlan) bool {
