@@ -1,9 +1,11 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/backup"
@@ -143,44 +145,62 @@ func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents)
 	}
 	// A suspended backup only records that its copies are outdated.
 	if !t.document().Spec.Suspend {
-		// The successful copy comes first, because the other one may be all that has its files.
-		if err := keepSuccessful(ctx, place, record, files, stored, identities); err != nil {
+		if err := t.storeCopies(ctx, place, record.Successful, files, stored, identities); err != nil {
 			return err
-		}
-		if !upToDate(stored, files.applied) {
-			if err := place.StoreFiles(ctx, files.applied, identities); err != nil {
-				return err
-			}
 		}
 	}
 	t.copied = files.digest()
 	return nil
 }
 
-// keepSuccessful encrypts the successful copy to the applied commit's recipients, so that a removed
-// key loses access even if its removal never succeeds. storedApplied may be nil. It is written
-// second, so its recipients show whether that is done.
-func keepSuccessful(ctx context.Context, place *Place, record clustercopy.Record, files copies, storedApplied *clustercopy.Copy, identities *sealed.Identities) error {
-	stored, err := place.FilesAt(ctx, clustercopy.SuccessfulKey, identities) // One that does not open is replaced.
+// storeCopies writes the copies that are not current. storedApplied may be nil.
+func (t *tender) storeCopies(ctx context.Context, place *Place, success clustercopy.Version, files copies, storedApplied *clustercopy.Copy, identities *sealed.Identities) error {
+	storedSuccessful, err := place.FilesAt(ctx, clustercopy.SuccessfulKey, identities) // One that does not open is replaced.
 	if errors.Is(err, statefile.ErrUnavailable) {
 		return err
 	}
-	wanted := stored
-	if files.successful != nil && files.successful.Digest() == record.Successful.Digest {
-		wanted = files.successful
+	successful := t.findVersion(success, files.successful, storedSuccessful, storedApplied, files.applied)
+
+	// The successful copy comes first, because the other one may be all that has its files. It is encrypted
+	// to the applied commit's recipients, so that a removed key loses access even if its removal never
+	// succeeds. The recipients of the copy that is written second show whether that is done.
+	if wanted := cmp.Or(successful, storedSuccessful); wanted != nil {
+		sameRecipients := storedApplied != nil && storedApplied.HasRecipientsOf(files.applied)
+		if !sameRecipients || !upToDate(storedSuccessful, wanted) {
+			err := place.StoreFilesAt(ctx, clustercopy.SuccessfulKey, wanted.ForRecipientsOf(files.applied), identities)
+			// A past commit cannot be corrected, and must not block the copy of its correction.
+			if err != nil && !errors.Is(err, clustercopy.ErrTooLarge) {
+				return err
+			}
+		}
 	}
-	if wanted == nil {
+	if !upToDate(storedApplied, files.applied) {
+		if err := place.StoreFiles(ctx, files.applied, identities); err != nil {
+			return err
+		}
+	}
+	if successful == nil && success.Digest != "" {
+		return fmt.Errorf("%s is missing, damaged or outdated, and this repository lacks its %s; apply a commit that succeeds to replace it",
+			clustercopy.SuccessfulKey, success.Describe())
+	}
+	return nil
+}
+
+// findVersion returns the files of a recorded version from the candidates or else from Git, or nil.
+// Git may have a commit whose success this state has not seen.
+func (t *tender) findVersion(version clustercopy.Version, candidates ...*clustercopy.Copy) *clustercopy.Copy {
+	matches := func(c *clustercopy.Copy) bool { return c != nil && c.Digest() == version.Digest }
+	if at := slices.IndexFunc(candidates, matches); at >= 0 {
+		return candidates[at]
+	}
+	history := t.keeper.options.History
+	if history == nil || version.Commit == "" {
 		return nil
 	}
-	sameRecipients := storedApplied != nil && storedApplied.HasRecipientsOf(files.applied)
-	if sameRecipients && upToDate(stored, wanted) {
-		return nil
+	if files := collectAt(history, version.Commit, t.document().Spec.ClusterRef.Name); matches(files) {
+		return files
 	}
-	err = place.StoreFilesAt(ctx, clustercopy.SuccessfulKey, wanted.ForRecipientsOf(files.applied), identities)
-	if errors.Is(err, clustercopy.ErrTooLarge) {
-		return nil // A past commit cannot be corrected, and must not block the copy of its correction.
-	}
-	return err
+	return nil
 }
 
 // upToDate reports whether a stored copy, which may be nil, needs no write.

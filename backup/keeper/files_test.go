@@ -75,6 +75,9 @@ func (f *copyFixture) Descends(_ context.Context, tip, ancestor string) (bool, e
 func (f *copyFixture) LastSuccess() string { return f.succeeded }
 
 func (f *copyFixture) Load(commit string) (*schema.Fleet, time.Time, error) {
+	if f.fleets[commit] == nil {
+		return nil, time.Time{}, errors.New("unknown commit")
+	}
 	return f.fleets[commit], time.Time{}, nil
 }
 
@@ -207,4 +210,32 @@ func TestCopy_RemovedRecipientOpensNeither(t *testing.T) {
 			require.Equal(t, before, f.writes)
 		})
 	}
+}
+
+func TestCopy_DamagedSuccessfulCopy(t *testing.T) {
+	f := newCopyFixture(t)
+	damage := func() { require.NoError(t, os.Truncate(filepath.Join(f.root, "prod", clustercopy.SuccessfulKey), 100)) }
+	f.succeeded = "a"
+	f.apply("a", "good")
+	f.apply("ab", "bad")
+	for _, known := range []string{"a", ""} {
+		f.succeeded = known
+		damage()
+		require.True(t, f.apply("ab", "bad").Status)
+		f.requireCopy(clustercopy.SuccessfulKey, "a", clustercopy.Outdated)
+	}
+
+	// A recovered repository lacks the commit.
+	clear(f.fleets)
+	f.kept.want.Manages = true
+	damage()
+	before := f.kept.memory().LastSuccess
+	f.host.clock.Step(time.Hour)
+	require.Contains(t, f.apply("r", "still bad").Message, "apply a commit that succeeds")
+	require.True(t, f.kept.memory().LastSuccess.After(before), "snapshots continue")
+	f.requireCopy(clustercopy.Key, "r", clustercopy.Current)
+
+	f.succeeded = "rs"
+	require.True(t, f.apply("rs", "corrected").Status)
+	f.requireCopy(clustercopy.SuccessfulKey, "rs", clustercopy.Current)
 }

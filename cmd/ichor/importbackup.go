@@ -62,7 +62,12 @@ func (a *app) importBackup(ctx context.Context, f *initFlags, options snapshots.
 	if err != nil {
 		return err
 	}
-	entries, _ := os.ReadDir(dir)
+	entries, err := os.ReadDir(dir)
+	// The saved settings name this directory, so another import must use it too.
+	undo := "delete the files that this import added, commit that"
+	if errors.Is(err, os.ErrNotExist) {
+		undo = fmt.Sprintf("run 'mv %s %s'", quoted(dir), quoted(dir+".failed"))
+	}
 	if _, err := os.Stat(filepath.Join(dir, ".git")); err != nil && len(entries) > 0 {
 		return cannot(fmt.Errorf("%s is not empty, and is not the root of a checkout", out), "choose another --out, or run 'git init' there")
 	}
@@ -88,7 +93,7 @@ func (a *app) importBackup(ctx context.Context, f *initFlags, options snapshots.
 		return err
 	}
 	for _, found := range copies {
-		a.printRecovered(found, out)
+		a.printRecovered(found, out, undo)
 	}
 	fmt.Fprintln(a.out, "Not proved: that nobody replaced or rolled back the whole backup. Continue only if you expect each date and recipient.")
 	var next []string
@@ -135,7 +140,8 @@ func (a *app) prepareRecovery(ctx context.Context, f initFlags, dir string, foun
 	return &f, f.setup.config.Set("age-identity", all...)
 }
 
-func (a *app) printRecovered(found *snapshots.Files, out string) {
+// printRecovered describes a copy. undo tells the user how to take this import back.
+func (a *app) printRecovered(found *snapshots.Files, out, undo string) {
 	fmt.Fprintf(a.out, "Recovered %s of cluster %s (ID %s) into %s.\n", plural.Count(len(found.Files), "file"), a.clean(found.Cluster), found.ID, a.clean(out))
 	fmt.Fprintf(a.out, "  from: %s\n", a.clean(found.Describe()))
 	for _, recipient := range found.Recipients() {
@@ -144,7 +150,7 @@ func (a *app) printRecovered(found *snapshots.Files, out string) {
 	version := found.Version()
 	freshness, text := found.Evidence.Compare(version)
 	if freshness == clustercopy.Current {
-		fmt.Fprintf(a.out, "  The copy %s.\n", a.clean(text))
+		fmt.Fprintf(a.out, "  The copy %s; it may lack a commit that was applied since.\n", a.clean(text))
 	} else {
 		fmt.Fprintf(a.err, "warning: the copy %s; an adoption removes the settings that it lacks\n", a.clean(text))
 	}
@@ -153,7 +159,8 @@ func (a *app) printRecovered(found *snapshots.Files, out string) {
 		return
 	}
 	if version.Digest == record.Applied.Digest && version.Digest != record.Successful.Digest {
-		fmt.Fprintf(a.err, "warning: this commit is not known to have succeeded; for %s, import with --last-successful into an empty directory\n", a.clean(record.Successful.Describe()))
+		fmt.Fprintf(a.err, "warning: this commit is not known to have succeeded; for %s, do not adopt yet: %s, and repeat this command with --last-successful and the same --out\n",
+			a.clean(record.Successful.Describe()), a.clean(undo))
 	}
 }
 

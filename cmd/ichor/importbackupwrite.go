@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -95,13 +94,8 @@ func checkSameFiles(fleet *schema.Fleet, want *clustercopy.Copy) error {
 	if err != nil {
 		return err
 	}
-	differing := maps.Clone(got.Files)
-	maps.Copy(differing, want.Files)
-	maps.DeleteFunc(differing, func(name string, _ []byte) bool {
-		return name == ".gitattributes" || bytes.Equal(got.Files[name], want.Files[name])
-	})
-	if len(differing) > 0 {
-		return fmt.Errorf("they differ in %s", plural.List(slices.Sorted(maps.Keys(differing)), 10))
+	if differing := got.Differences(want); len(differing) > 0 {
+		return fmt.Errorf("they differ in %s", plural.List(differing, 10))
 	}
 	return nil
 }

@@ -113,6 +113,17 @@ func (c *Copy) Digest() string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
+// Differences returns the names of the files that differ, or that only one copy has. It ignores
+// .gitattributes, which holds no setting.
+func (c *Copy) Differences(other *Copy) []string {
+	differing := maps.Clone(c.Files)
+	maps.Copy(differing, other.Files)
+	maps.DeleteFunc(differing, func(name string, _ []byte) bool {
+		return name == ".gitattributes" || bytes.Equal(c.Files[name], other.Files[name])
+	})
+	return slices.Sorted(maps.Keys(differing))
+}
+
 // ForRecipientsOf returns the same files, to be encrypted like another copy from [Collect].
 func (c *Copy) ForRecipientsOf(other *Copy) *Copy {
 	same := *c

@@ -77,5 +77,5 @@ func (e Evidence) Compare(v Version) (Freshness, string) {
 	if e.NewestSnapshot == "" {
 		return Unproved, "may be outdated: there is no index of snapshots to compare it with"
 	}
-	return Current, "is current as of snapshot " + e.NewestSnapshot
+	return Current, "matches the backup's record as of snapshot " + e.NewestSnapshot
 }

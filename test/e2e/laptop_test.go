@@ -175,8 +175,10 @@ ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519`)
 	}
 	const fromBackup = "ichor import backup --from nas --age-identity prod.agekey --out fleet --save-config --commit; cd fleet\n"
 	const stored = "nas/prod/cluster-files.tar.gz.age"
-	l.run(0, "mkdir earlier; cp "+stored+" earlier; cd fleet; "+addSysctl+"; ichor apply --yes")
-	require.Contains(t, l.run(0, "cd fleet; ichor backup drill"), "is current as of snapshot")
+	l.run(0, "mkdir earlier all; cp nas/prod/cluster-files* all; cp "+stored+" earlier; cd fleet; "+addSysctl+"; ichor apply --yes")
+	require.Contains(t, l.run(0, "cp all/* nas/prod; cd fleet; ichor backup drill"), "may be outdated: it differs from this checkout in clusters/prod/cluster.yaml.")
+	require.Contains(t, l.run(1, "truncate -s 100 nas/prod/*.successful.*; cd fleet; ichor backup drill"), "cannot open cluster-files.successful")
+	require.Contains(t, l.run(0, "cd fleet; ichor apply --yes; ichor backup drill"), "is current as of snapshot")
 	require.Contains(t, l.run(1, "cp earlier/* "+stored+"; cd fleet; ichor backup drill"), "is outdated")
 	l.run(1, "grep -rl 'swappiness\\|TalosCluster' nas")
 
