@@ -281,7 +281,9 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 	}
 	patched, err := configpatcher.StrategicMerge(provider, configpatcher.NewStrategicMergePatch(loaded))
 	if err != nil {
-		return nil, cmp.Or(r.oldDeletion(patch, err), r.mergeProblem(patch, err))
+		// An earlier patch may have the deleted setting in the old form, so its conversion comes first.
+		earlier := r.applied[:max(0, slices.Index(r.applied, patch))]
+		return nil, cmp.Or(r.oldDeletion(patch, err), r.oldStyle(earlier, r.conflicts(provider)), r.mergeProblem(patch, err))
 	}
 	if patch.sealed {
 		for _, document := range patch.nodes {

@@ -62,11 +62,11 @@ func (r *renderer) misplacedDeletion(patch *loadedPatch, where spot, path string
 	controlPlane := &renderer{cluster: r.cluster, machine: &machine, bundle: r.bundle, options: r.options}
 	base, err := controlPlane.generate()
 	if err != nil {
-		return nil
+		return nil //nolint:nilerr // The caller reports the worker's own error.
 	}
 	earlier := r.applied[:max(0, slices.Index(r.applied, patch))]
 	if _, err := controlPlane.lay(base, append(slices.Clone(earlier), patch)); err != nil {
-		return nil
+		return nil //nolint:nilerr // The deletion fails on a control plane too.
 	}
 	return patch.problem(where, fmt.Errorf("the patch deletes what only control planes have; %s", patch.moveToControlPlanes("the deletion", path)))
 }

@@ -309,3 +309,33 @@ func TestPasted_InheritedSecretExcusesNoOther(t *testing.T) {
 	require.Len(t, refusals, 1)
 	require.Regexp(t, `^patch.yaml:5:.*secret-in-clear: cp-1 and w-1: a URL`, refusals[0].String())
 }
+
+// then adds later.yaml after the pasted patch.
+func (p pasted) then(patch string) {
+	p.write("later.yaml", patch)
+	p.replace("cluster.yaml", "- file: patch.yaml", "- file: patch.yaml\n    - file: later.yaml")
+}
+
+func TestPasted_OldDeletionOfADocumentsSetting(t *testing.T) {
+	for field, document := range map[string]string{
+		"sysctls": "SysctlConfig\nparams: {vm.swappiness: '10'}",
+		"time":    "TimeSyncConfig\nntp: {servers: [ntp.example.com]}",
+		"kernel":  "KernelModuleConfig\nname: nbd",
+	} {
+		p := paste(t, "v1.14", ofKind+document)
+		p.then("machine: {" + field + ": {$patch: delete}}")
+		found := p.findings()
+		require.Len(t, found, 1, field)
+		require.Regexp(t, "^later.yaml:1:.* deleting machine."+field+" has no effect", found[0].String())
+
+		p.write("later.yaml", ofKind+document+"\n$patch: delete")
+		require.Empty(t, p.findings(), field)
+	}
+}
+
+func TestPasted_NewDeletionOfAnOldSetting(t *testing.T) {
+	p := paste(t, "v1.14", "cluster: {apiServer: {extraArgs: {event-ttl: 4h}}}")
+	p.then(ofKind + "KubeAPIServerConfig\nextraArgs: {event-ttl: {$patch: delete}}")
+	p.listUnderControlPlane()
+	p.finding(1, "ichor migrate")
+}
