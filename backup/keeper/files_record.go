@@ -89,9 +89,9 @@ func nextRecord(record clustercopy.Record, files copies, relation lineage) clust
 }
 
 func olderCheckout(recorded clustercopy.Origin, observes bool) error {
-	otherwise := "it is replaced once a machine shows that this state manages it"
+	otherwise := "it is replaced once a machine shows that this state manages it, which needs an adoption after a recovery"
 	if observes {
 		otherwise = "apply a new commit to replace it"
 	}
-	return fmt.Errorf("it is from %s, which is not in this history; if this checkout is outdated, pull or stop using it; otherwise, %s", recorded.Describe(), otherwise)
+	return fmt.Errorf("its files were last recorded for %s, which is not in this history; if this checkout is outdated, pull or stop using it; otherwise, %s", recorded.Describe(), otherwise)
 }
