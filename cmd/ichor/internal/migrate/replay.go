@@ -110,7 +110,8 @@ func (r *replay) applyBoth(old config.Provider, d *yaml.Node, converted []*yaml.
 	if err != nil {
 		return err
 	}
-	if r.config, err = merge(r.config, converted...); err != nil {
+	r.config, err = merge(r.config, converted...)
+	if err != nil {
 		return err
 	}
 	differences, err := r.compare(meant, r.config)
