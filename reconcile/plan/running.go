@@ -22,30 +22,38 @@ func (c *clusterPlan) acceptRunning(ctx context.Context) error {
 	if slices.ContainsFunc(stopping, func(f validate.Finding) bool { return !f.Tolerated() }) {
 		return nil
 	}
-	running, changing := c.countRunning(ctx)
-	if running == 0 {
+	running, changing := c.findRunning(ctx)
+	if len(running) == 0 {
 		return ctx.Err()
 	}
-	mayHarm := slices.ContainsFunc(stopping, func(f validate.Finding) bool { return f.Rule != validate.RuleSecret })
-	if mayHarm && changing > 0 {
+	if slices.ContainsFunc(stopping, mayHarm) && changing > 0 {
 		return nil
+	}
+	// A mistake that only a new or unreachable machine has is not shown to run anywhere.
+	fleet := c.change.Proposed
+	shown := &schema.Fleet{Tree: fleet.Tree, Clusters: fleet.Clusters, Machines: running}
+	unproved, err := validate.NewConfigFindings(shown, fleet, c.name, c.options.Identities)
+	if err != nil || slices.ContainsFunc(unproved, mayHarm) {
+		return err
 	}
 	c.warnOnly(validate.Finding.Tolerated, "")
 	return ctx.Err()
 }
 
-// countRunning returns how many approved machines are seen with a config, and how many of those would get other settings.
-func (c *clusterPlan) countRunning(ctx context.Context) (running, changing int) {
+func mayHarm(f validate.Finding) bool { return f.Rule != validate.RuleSecret }
+
+// findRunning returns the approved machines that are seen with a config, and how many of those would get other settings.
+func (c *clusterPlan) findRunning(ctx context.Context) (running []*schema.TalosMachine, changing int) {
 	proposed, observed, err := c.observeProposed(ctx)
 	if err != nil {
-		return 0, 0
+		return nil, 0
 	}
 	for _, m := range proposed.cluster.Machines {
 		seen := observed[m.Metadata.Name]
 		if !m.Spec.Approved || seen.Active == nil {
 			continue
 		}
-		running++
+		running = append(running, m)
 		if !keepsSettings(proposed.compare, m, seen) {
 			changing++
 		}

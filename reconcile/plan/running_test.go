@@ -62,6 +62,16 @@ func TestPlan_NewStateAcceptsWhatAlreadyRuns(t *testing.T) {
 	}
 }
 
+func TestPlan_NewStateRefusesWhatNoMachineRuns(t *testing.T) {
+	r := newRepository(t)
+	r.spec("  patches: {worker: [{inline: {machine: {kubelet: {extraArgs: {--v: '2'}}}}}]}\n")
+	nodes := r.running()
+	delete(nodes, "w-1")
+	require.False(t, r.plannedWithoutState(nodes).Refused, "w-2 runs the patch")
+	nodes["w-2"] = talos.Observation{Mode: talos.ModeMaintenance, UUID: nodes["w-2"].UUID, TalosVersion: "v1.13.6"}
+	require.True(t, r.plannedWithoutState(nodes).Refused)
+}
+
 func TestAdoptedSettings_OmitRunningValues(t *testing.T) {
 	outdated := newRepository(t)
 	applied := outdated.copy()
