@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // Files is an authenticated copy of a cluster's files.
@@ -30,6 +31,7 @@ type Files struct {
 
 	key    string
 	fleet  *schema.Fleet
+	bundle *talos.Bundle
 	sealer *statefile.Sealer
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"testing/fstest"
 
@@ -15,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // openFiles opens a copy, and compares it with the index and the record beside it.
@@ -41,7 +43,34 @@ func (s *Source) openFiles(ctx context.Context, store statefile.Store, key strin
 		}
 	}
 	found.Evidence = evidence
+	s.warnOfRotation(ctx, store, found)
 	return found, nil
+}
+
+// warnOfRotation reports a copy that lacks a CA of the applied commit. The commit that adds a CA need
+// not succeed before the machines stop trusting the old one.
+func (s *Source) warnOfRotation(ctx context.Context, store statefile.Store, found *Files) {
+	record := found.Evidence.Record
+	if record == nil || record.Applied.Digest == found.Digest() {
+		return
+	}
+	applied, err := s.decryptFiles(ctx, store, path.Join(path.Dir(found.key), clustercopy.Key))
+	if err != nil || applied.Digest() != record.Applied.Digest {
+		s.Noticef("cannot compare the CAs in %s with those of %s; if a CA was rotated in between, take the secrets bundles from a clone or another backup",
+			found.key, record.Applied.Describe())
+		return
+	}
+	if !hasCAsOf(found.bundle, applied.bundle) {
+		s.Noticef("%s lacks a CA of %s, and cannot reach machines that were rotated to it; before you adopt or restore, "+
+			"import into another --out without --last-successful and --save-config, and commit its secrets bundles in place of these",
+			found.key, applied.Describe())
+	}
+}
+
+// hasCAsOf reports whether a bundle has the CAs that machines use after any rotation that other declares.
+func hasCAsOf(bundle, other *talos.Bundle) bool {
+	wanted := other.Rotated().CAs()
+	return maps.Equal(bundle.CAs(), wanted) || maps.Equal(bundle.Rotated().CAs(), wanted)
 }
 
 // decryptFiles authenticates a copy with the secrets bundle that it contains, which does not show whose it is.
@@ -65,6 +94,7 @@ func (s *Source) decryptFiles(ctx context.Context, store statefile.Store, key st
 		if err != nil {
 			return nil, err
 		}
+		found.bundle, _ = bundles.WithNext(bundle, found.fleet, cluster, s.Identities) // An unusable next bundle stops only a rotation.
 		found.ID, found.Observes = cluster.Spec.ID, cluster.Spec.Observes()
 		found.sealer, err = access.Sealer(bundle)
 		return found.sealer, err
