@@ -3,6 +3,7 @@ package reconcile
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"regexp"
 	"slices"
 	"strings"
@@ -266,6 +267,11 @@ type countedFiles struct {
 func (c *countedFiles) ReadFile(name string) ([]byte, error) {
 	c.read[name]++
 	return c.MapFS.ReadFile(name)
+}
+
+func (c *countedFiles) Open(name string) (fs.File, error) {
+	c.read[name]++
+	return c.MapFS.Open(name)
 }
 
 func TestAnOperationFileWithManyProblemsIsReadOnce(t *testing.T) {
