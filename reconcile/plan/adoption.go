@@ -13,7 +13,8 @@ import (
 // It omits the running values, which may come from an encrypted patch that these files lack.
 func (c *Cluster) AdoptedSettings() (lines []string) {
 	settings := func(m Machine) []string {
-		return slices.DeleteFunc(slices.Clone(m.wantedSettings), func(line string) bool { return strings.Contains(line, talos.AnnotationState) })
+		all := strings.FieldsFunc(m.wantedSettings, func(r rune) bool { return r == '\n' })
+		return slices.DeleteFunc(all, func(line string) bool { return strings.Contains(line, talos.AnnotationState) })
 	}
 	for _, group := range c.shared(settings, func(line string) string { return line }) {
 		for _, setting := range group.parts {

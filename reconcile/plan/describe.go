@@ -138,7 +138,7 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		var settings settingLines
 		m.Diff, settings = c.diff(declared, seen)
 		m.Settings = strings.Join(settings.full, "\n")
-		m.wantedSettings = settings.wanted
+		m.wantedSettings = strings.Join(settings.wanted, "\n")
 		m.RebootBecause = c.clean(view.Why)
 	}
 	if declared.Spec.Approved && seen.Mode != talos.ModeMaintenance {

@@ -115,7 +115,7 @@ type Machine struct {
 	// uncompared is set if it is unknown how an approved machine's config differs from Git.
 	uncompared bool
 	// wantedSettings is Settings without the values of the running config.
-	wantedSettings []string
+	wantedSettings string
 }
 
 // Live is the observed state of a machine.
