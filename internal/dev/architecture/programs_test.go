@@ -14,7 +14,7 @@ import (
 )
 
 // required are the programs that the README lists, Ichor itself, and the shell with its utilities.
-var required = strings.Fields("go git make ichor sh cp env grep ln ls mv rm sed sha256sum true")
+var required = strings.Fields("go git make ichor sh cp diff env grep ln ls mv rm sed sha256sum true truncate")
 
 var (
 	goRuns      = regexp.MustCompile(`exec\.Command(?:\(|Context\([\w.()]+, )"([\w-]+)"`)
