@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
@@ -81,7 +82,14 @@ func (y firstYear) run(t *testing.T) {
 	stage("replace a machine", func() { s.replaceMachine("cp-3") })
 	stage("recover from total loss", func() {
 		s.loseAllMachines()
+		// As the guide says, a call that an agent has just started delays the recovery by ten minutes.
+		if y.agent {
+			s.agent.stop(syscall.SIGTERM)
+		}
 		s.recoverOnNewMachines()
+		if y.agent {
+			s.runAgent()
+		}
 		s.converge()
 		s.removeLostMachines()
 	})
