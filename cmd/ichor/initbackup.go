@@ -100,7 +100,8 @@ func (a *app) backupCredentials(file, caFile string) (data []byte, err error) {
 		return nil, usageError(errors.New("the S3 keys are temporary, so backups would stop when they expire"), "pass permanent keys with --backup-credentials FILE")
 	}
 	if len(keys.CA) == 0 && caFile != "" {
-		if keys.CA, err = boundedfile.Read(caFile); err != nil {
+		keys.CA, err = boundedfile.Read(caFile)
+		if err != nil {
 			return nil, fmt.Errorf("--state-ca: %w", err)
 		}
 	}

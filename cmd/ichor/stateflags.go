@@ -85,7 +85,8 @@ func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent b
 	config := statefile.S3Config{Endpoint: f.endpoint, Region: f.region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: f.addressing,
 		Requests: f.requests, Use: statefile.BucketOfState}
 	if f.ca != "" {
-		if config.CA, err = boundedfile.Read(f.ca); err != nil {
+		config.CA, err = boundedfile.Read(f.ca)
+		if err != nil {
 			return nil, cannot(fmt.Errorf("--state-ca: %w", err), "")
 		}
 	}

@@ -116,6 +116,13 @@ func inString(name, text string) string {
 // isCredential is stricter than [IsSecretVariable], because manifests often refer to Secrets by name.
 func isCredential(name, value string) bool {
 	name = strings.ReplaceAll(name[max(0, len(name)-32):], "-", "_")
-	return secretName.MatchString(name) && IsSecretVariable(name, value) && IsLiteral(value) && !strings.ContainsAny(value, " \n") &&
-		(passwordName.MatchString(name) || !objectName.MatchString(value))
+	if !secretName.MatchString(name) || !IsSecretVariable(name, value) {
+		return false
+	}
+	isProse := strings.ContainsAny(value, " \n")
+	if isProse || !IsLiteral(value) {
+		return false
+	}
+	mayNameASecret := objectName.MatchString(value) && !passwordName.MatchString(name)
+	return !mayNameASecret
 }

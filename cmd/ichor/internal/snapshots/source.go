@@ -203,7 +203,8 @@ func (s *Source) bucketOfURL() error {
 	}
 	s.config = statefile.S3Config{Endpoint: s.Endpoint, Region: s.Region, Bucket: where.Bucket, Prefix: where.Prefix, Addressing: s.Addressing}
 	if s.CA != "" {
-		if s.config.CA, err = boundedfile.Read(s.CA); err != nil {
+		s.config.CA, err = boundedfile.Read(s.CA)
+		if err != nil {
 			return failure.New(fmt.Errorf("--s3-ca: %w", err), "")
 		}
 	}
