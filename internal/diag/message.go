@@ -2,20 +2,20 @@
 package diag
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // Message is a cause, which has no advice, and the remedies for it. Like a string, it is immutable
 // and comparable, and its zero value means that there is nothing to report.
 type Message struct {
 	cause string
-	// remedies is JSON, because a slice would make the verdicts and conditions that hold it incomparable.
-	remedies string
+	// remedies is not a slice, which would make the verdicts and conditions that hold it incomparable.
+	remedies list[frozenRemedy]
 }
 
 // None is the empty message.
@@ -58,20 +58,12 @@ func Join(messages ...Message) Message {
 func (m Message) Cause() string { return m.cause }
 
 // Remedies returns the alternatives, with the preferred one first.
-func (m Message) Remedies() (remedies []remedy.Remedy) {
-	if m.remedies != "" {
-		_ = json.Unmarshal([]byte(m.remedies), &remedies) // Only With writes the field.
-	}
-	return remedies
-}
+func (m Message) Remedies() []remedy.Remedy { return xslices.Map(m.remedies.values(), thaw) }
 
 // With adds remedies, except those that the message already has or that have no steps.
 func (m Message) With(remedies ...remedy.Remedy) Message {
 	all := slices.DeleteFunc(remedy.Merge(m.Remedies(), remedies), func(r remedy.Remedy) bool { return len(r.Steps) == 0 })
-	if len(all) > 0 {
-		encoded, _ := json.Marshal(all) // Strings always encode.
-		m.remedies = string(encoded)
-	}
+	m.remedies = listOf(xslices.Map(all, freeze))
 	return m
 }
 
@@ -108,7 +100,7 @@ func (m Message) Redact(filter func(string) string) Message {
 
 // Text returns the cause and the remedies on one line.
 func (m Message) Text(renderer remedy.Renderer) string {
-	if m.remedies == "" {
+	if m.remedies.empty() {
 		return m.cause
 	}
 	return m.cause + "; " + renderer.Text(m.Remedies()...)

@@ -41,3 +41,20 @@ func TestStore(t *testing.T) {
 	_, parts = Store(New("it works"))
 	require.Zero(t, parts)
 }
+
+func TestMessage_IsAComparableValue(t *testing.T) {
+	full := remedy.Do("stop \xff").Then(reboot.As("reboot it")).When("if it hangs")
+	full.Awaits = "etcd is healthy"
+	m := New("it hangs").With(full, remedy.Revert)
+
+	data, err := json.Marshal(m)
+	require.NoError(t, err)
+	var decoded Message
+	require.NoError(t, json.Unmarshal(data, &decoded))
+	require.True(t, m == decoded)
+	require.False(t, m == New("it hangs").With(full.Flag("--skip-drain"), remedy.Revert))
+
+	m.Remedies()[0].Steps[1].Command[0] = "changed"
+	full.Steps[0].Text = "stop \uFFFD"
+	require.Equal(t, []remedy.Remedy{full, remedy.Revert}, m.Remedies())
+}

@@ -11,7 +11,7 @@ import (
 
 // Store returns both fields. parts is empty unless the message has remedies.
 func Store(m Message) (text string, parts Message) {
-	if m.remedies == "" {
+	if m.remedies.empty() {
 		return m.cause, None
 	}
 	return m.String(), m
