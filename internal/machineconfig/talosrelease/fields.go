@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"golang.org/x/mod/semver"
@@ -92,11 +93,20 @@ func isSet(v reflect.Value, path []string) bool {
 	return false
 }
 
+// fieldsByType caches the fields of each struct type by their YAML names.
+var fieldsByType sync.Map
+
 func fieldNamed(t reflect.Type, name string) (reflect.StructField, bool) {
-	for field := range t.Fields() {
-		if tagged, _, _ := strings.Cut(field.Tag.Get("yaml"), ","); tagged == name {
-			return field, true
+	cached, _ := fieldsByType.Load(t)
+	fields, known := cached.(map[string]reflect.StructField)
+	if !known {
+		fields = map[string]reflect.StructField{}
+		for field := range t.Fields() {
+			tagged, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
+			fields[tagged] = field
 		}
+		fieldsByType.Store(t, fields)
 	}
-	return reflect.StructField{}, false
+	field, found := fields[name]
+	return field, found
 }
