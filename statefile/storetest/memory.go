@@ -28,6 +28,7 @@ type Memory struct {
 
 type memoryObject struct {
 	data     []byte
+	etag     string
 	modified time.Time
 }
 
@@ -60,7 +61,7 @@ func (m *Memory) Get(ctx context.Context, key, known string) (*statefile.Object,
 	if !there {
 		return nil, fmt.Errorf("reading %s: %w", key, statefile.ErrNotFound)
 	}
-	etag := md5Of(object.data)
+	etag := object.etag
 	if etag == known {
 		return nil, fmt.Errorf("reading %s: %w", key, statefile.ErrUnchanged)
 	}
@@ -79,12 +80,13 @@ func (m *Memory) Put(ctx context.Context, key string, data []byte, cond statefil
 		return "", fmt.Errorf("writing %s: %w", key, statefile.ErrTooLarge)
 	}
 	object, there := m.objects[key]
-	conflict := cond.Absent() && there || cond.ETag() != "" && (!there || md5Of(object.data) != cond.ETag())
+	conflict := cond.Absent() && there || cond.ETag() != "" && (!there || object.etag != cond.ETag())
 	if conflict && !m.IgnoreConditions {
 		return "", fmt.Errorf("writing %s: %w", key, statefile.ErrConflict)
 	}
-	m.objects[key] = memoryObject{data: bytes.Clone(data), modified: time.Now()}
-	return md5Of(data), nil
+	etag := md5Of(data)
+	m.objects[key] = memoryObject{data: bytes.Clone(data), etag: etag, modified: time.Now()}
+	return etag, nil
 }
 
 // Delete implements statefile.Store.
@@ -130,7 +132,7 @@ func (m *Memory) Tamper(key string, data []byte) {
 		delete(m.objects, key)
 		return
 	}
-	m.objects[key] = memoryObject{data: bytes.Clone(data), modified: time.Now()}
+	m.objects[key] = memoryObject{data: bytes.Clone(data), etag: md5Of(data), modified: time.Now()}
 }
 
 // Snapshot returns a copy of every object.
