@@ -315,3 +315,22 @@ func TestTrial_ScaleDownKeepsTheHold(t *testing.T) {
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
 	}, unreported)
 }
+
+func TestTrial_UnrelatedFailureDoesNotMakeABadConfigACorrection(t *testing.T) {
+	playHold(t, 1, 3, func(s *scenario) {
+		pinned := s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-2"}, 1)
+		s.commitToWorkers("machine: {sysctls: {harmless: '1'}}")
+		s.awaitPassed("w-1", "w-2")
+		s.commitToWorkers("machine: {sysctls: {harmless: '1', " + model.SettingLosesDriver + ": '1'}}")
+		s.awaitCluster("^WorkloadsRegressed: ")
+		hurt := s.hurtMachines()
+		require.Len(t, hurt, 1)
+		require.NotContains(t, hurt, "w-2")
+
+		s.declare("workloads: {timeout: 11m}")
+		s.sleep(time.Minute)
+		s.locked(func() { pinned.Fails = true })
+		s.sleep(15 * time.Minute)
+		require.Equal(t, hurt, s.hurtMachines())
+	}, withPlugins)
+}

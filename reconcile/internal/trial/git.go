@@ -207,17 +207,22 @@ func outdatedPart(d *steps.Decision, t *statefile.Trial, name string, kind state
 		return nil
 	}
 	part := xslices.Find(m.Parts, func(p statefile.Part) bool { return p.Kind == kind })
-	target, known := declared(d, d.In.Cluster.Machine(name), kind)
-	if part == nil || !known {
+	if part == nil {
 		return nil
 	}
-	if kind == statefile.PartKubernetes {
-		target = d.In.Seen[name].Config.Targets.Of(talos.Component(part.Component))
-	}
-	if target == part.To {
+	if target, known := targetOf(d, name, *part); !known || target == part.To {
 		return nil
 	}
 	return part
+}
+
+// targetOf returns what Git declares in place of a part that a machine was sent.
+func targetOf(d *steps.Decision, name string, part statefile.Part) (target string, known bool) {
+	target, known = declared(d, d.In.Cluster.Machine(name), part.Kind)
+	if part.Kind == statefile.PartKubernetes {
+		target = d.In.Seen[name].Config.Targets.Of(talos.Component(part.Component))
+	}
+	return target, known
 }
 
 func shortDigest(parts ...any) string {

@@ -62,6 +62,25 @@ func MayRepair(t *statefile.Trial, name string, kind statefile.PartKind) bool {
 	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Machine == name && f.Phase.Reported() })
 }
 
+// WouldSpread reports whether a part in Git is a suspect of a finding, and would be new to a machine
+// that does not have that damage. Later commits do not make such a part a correction.
+func WouldSpread(d *steps.Decision, f statefile.Finding, name string, kind statefile.PartKind) bool {
+	t := d.Next.Trial
+	if f.Symptom == statefile.SymptomElsewhere {
+		return false // Any changed machine may be the cause.
+	}
+	if m := t.Machines[name]; m != nil && m.Commit == f.Commit {
+		return false
+	}
+	if worseIn(findingsOf(t, name))[subjectOf(f)] {
+		return false
+	}
+	return slices.ContainsFunc(f.Parts, func(p statefile.Part) bool {
+		target, known := targetOf(d, f.Machine, p)
+		return p.Kind == kind && known && target == p.To
+	})
+}
+
 // Age returns the time since one of the record's moments.
 func Age(d *steps.Decision, since time.Time) time.Duration {
 	return d.In.Elapsed(core.TrialMoment, since)
