@@ -89,3 +89,17 @@ func TestOrder_FailedInstallLeavesNothingStaged(t *testing.T) {
 		require.Empty(t, s.calls("reboot"))
 	})
 }
+
+func TestOrder_StagedConfigDoesNotBlockTheUpgradeThatHoldsIt(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.commit(fileWith("valid"))
+		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["cp-2"].StagedDigest != "" })
+		// The leader is upgraded last.
+		s.locked(func() { s.machine("cp-2").Etcd.Leader = s.machine("cp-2").Member })
+		s.cluster.reboots = "automatic"
+		s.bump("v1.13.7", "v1.36.2")
+		s.requireVerdict(statefile.ResultSuccess, "")
+		require.Len(t, s.calls("reboot"), 3)
+	}, withReboots("manual"))
+}

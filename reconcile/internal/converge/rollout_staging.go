@@ -188,6 +188,8 @@ func (f *roller) unstageSurplus() *core.Action {
 			return f.unstage(name, diag.New("it is meant for another image"))
 		case upgrade.InstallFailed(f.Next, name) && upgrade.HoldsConfig(f.Decision, name) != diag.None:
 			return f.unstage(name, diag.New("the install of its image has failed"))
+		case f.awaitsUpgrade(name): // As a canary, it would hold the machines that are upgraded before it.
+			return f.unstage(name, diag.New("it waits for the machine's upgrade"))
 		case f.staysOutdated(m):
 			return f.unstage(name, diag.New("Git no longer has it"))
 		case calendar != diag.None:
@@ -197,6 +199,11 @@ func (f *roller) unstageSurplus() *core.Action {
 		}
 	}
 	return nil
+}
+
+// awaitsUpgrade reports whether an upgrade that has not reached a machine holds its config.
+func (f *roller) awaitsUpgrade(name string) bool {
+	return core.FlightOf(f.Next, name).Node == nil && upgrade.HoldsConfig(f.Decision, name) != diag.None
 }
 
 // staysOutdated reports whether Git has dropped the staged config, and the rollout cannot replace it now.
