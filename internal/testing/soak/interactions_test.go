@@ -249,6 +249,30 @@ func TestRestore_LeavesABrokenConfigToItsRevert(t *testing.T) {
 	}, withBackups)
 }
 
+func TestRestore_LeavesAFailedRepairToItsRevert(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.damageEtcd("cp-1")
+		s.sleep(10 * time.Minute)
+		s.commit(fileWith(model.SettingStopsBoot))
+		s.awaitCall("reboot", "cp-1")
+		s.sleep(5 * time.Minute)
+		require.True(t, s.restore(s.cluster, 0, ""))
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Contains(t, paused.Message, "nothing was changed: cp-1 does not finish booting")
+
+		s.sleep(5 * time.Minute)
+		require.Empty(t, s.calls("reset-ephemeral"))
+
+		s.commit("")
+		s.await("the revert", func(*statefile.State) bool { return !s.machine("cp-1").Active.Has(model.SettingStopsBoot) })
+		s.sleep(5 * time.Minute)
+		s.control(s.cluster, paused, true, "")
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+	}, withBackups)
+}
+
 func TestRestore_DoesNotBlameAPendingChange(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
