@@ -88,3 +88,17 @@ func TestFullEtcd_DrainWaitsWithoutTheLock(t *testing.T) {
 		})
 	}
 }
+
+func TestProblems_PausedShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		name := s.typed("ichor cluster shutdown prod")
+		s.await("the worker's shutdown", func(*statefile.State) bool { return !s.machine("w-1").Powered })
+		s.power(true, "w-1")
+		require.Contains(t, s.awaitOperation(name, statefile.OperationPaused).Message, "w-1 is running again")
+		require.NotContains(t, s.problems(), "machine/w-1")
+
+		s.power(false, "w-1")
+		require.Contains(t, s.problems(), "machine/w-1")
+	})
+}

@@ -81,11 +81,16 @@ func (d *Downtime) addShutdown(op *statefile.OperationState) {
 		return
 	}
 	for _, stopped := range op.Shutdown.Machines {
-		// A paused shutdown no longer waits for a machine that runs.
-		if m := d.state.Machines[stopped.Name]; m != nil && stopped.Sent && (op.Phase != statefile.OperationPaused || !responds(m)) {
-			d.changing = append(d.changing, stopped.Name)
-			d.api = d.api || d.isControlPlane(stopped.Name)
+		m := d.state.Machines[stopped.Name]
+		if m == nil || !stopped.Sent {
+			continue
 		}
+		ranSince := responds(m) || m.BootID != stopped.BootID
+		if op.Phase == statefile.OperationPaused && ranSince {
+			continue
+		}
+		d.changing = append(d.changing, stopped.Name)
+		d.api = d.api || d.isControlPlane(stopped.Name)
 	}
 }
 
