@@ -71,3 +71,26 @@ func TestOrphanedCordons_ThatMustStay(t *testing.T) {
 		s.await("the uncordon after the pause", func(*statefile.State) bool { return !s.machine("w-1").Node.Unschedulable })
 	})
 }
+
+func TestCordon_ReportedIfAPauseKeepsItAfterAShutdown(t *testing.T) {
+	t.Parallel()
+	for _, paused := range []string{"w-1", "prod"} {
+		t.Run(paused, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				name := s.typed("ichor node shutdown w-1 --cluster prod")
+				s.awaitOperation(name, statefile.OperationShutDown)
+				s.cluster.paused = paused
+				s.push("a pause")
+				require.NotContains(t, s.problems(), "Cordoned")
+
+				s.power(true, "w-1")
+				require.Contains(t, s.problems(), "Cordoned")
+
+				s.cluster.paused = ""
+				s.push("the pause ends")
+				s.awaitOperation(name, statefile.OperationCompleted)
+				require.Equal(t, "Healthy", s.problems())
+			})
+		})
+	}
+}

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -49,9 +50,28 @@ func heldCordons(s *statefile.State) map[string]heldCordon {
 	return held
 }
 
+// pausedAfterShutdown returns the cordons of the machines that are back from a shutdown, which a pause keeps from completing.
+func pausedAfterShutdown(d *steps.Decision) map[string]heldCordon {
+	held := map[string]heldCordon{}
+	for _, op := range d.Next.Operations {
+		if op.Phase != statefile.OperationShutDown || !drain.CordonPending(op.Evacuation) {
+			continue
+		}
+		memory := d.Next.Machines[op.Target]
+		if memory == nil || memory.BootID == op.BootID {
+			continue
+		}
+		if d.Cluster.Reason == "Paused" || machinePaused(d, op.Target) {
+			held[op.Target] = heldCordon{drain: op.Evacuation}
+		}
+	}
+	return held
+}
+
 // reportCordons keeps conditionCordoned up to date. It must run after the calls are planned.
 func reportCordons(d *steps.Decision) {
 	held, before := heldCordons(d.Next), heldCordons(d.In.State)
+	maps.Copy(held, pausedAfterShutdown(d))
 	longest := d.In.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(d.In.Timing) + d.In.Timing.Return
 	for name, memory := range d.Next.Machines {
 		c, has := held[name]
