@@ -146,6 +146,17 @@ func (l *promotionLab) upgrade(name, machine, version, options string, phase sta
 	return decidetest.OperationNamed(l.state("prod"), name).Message
 }
 
+func TestPromotion_RemedyOfAHeldConfigNamesTheSoak(t *testing.T) {
+	onTwoShards(t, 1, 0, func(t *testing.T, l *promotionLab) {
+		const patch = "  patches: {all: [{inline: {machine: {files: [{path: /var/new, op: create, permissions: 0o644, content: a}]}}}]}\n"
+		l.replace(labCluster, "  install:", patch+"  install:")
+		l.declare("v1.13.7", "v1.36.2", labCluster)
+		l.turn(2 * time.Minute)
+		require.Contains(t, l.state("prod").Machines["cp-1"].Ready.Message,
+			"'ichor node upgrade cp-1 --cluster prod' (once the version has soaked in staging)")
+	})
+}
+
 func TestPromotion_CountsOnlyObservedHealthyTime(t *testing.T) {
 	onTwoShards(t, 1, 1, func(t *testing.T, l *promotionLab) {
 		require.Nil(t, l.state("prod").Soaks, "nobody follows prod")

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -62,6 +63,10 @@ func (d remedyCheck) feasible(r remedy.Remedy) remedy.Remedy {
 	action := last.Command[2]
 	m := d.In.Cluster.Machine(last.Command[3])
 	if m == nil {
+		return r
+	}
+	if action == schema.ActionUpgrade && !slices.Contains(last.Command, "--skip-gates") && upgrade.AwaitsSoak(d.Decision, m.Metadata.Name) {
+		r.Awaits = "the version has soaked in " + d.In.Cluster.Object.Spec.Rollout.After.Cluster
 		return r
 	}
 	switch action {

@@ -167,3 +167,6 @@ func SkipKubernetesSoak(d *steps.Decision) string {
 	skipSoak(current(d), stageKubernetes, kubernetesTarget(d))
 	return kubernetesTarget(d)
 }
+
+// AwaitsSoak reports whether a signed upgrade of a machine needs --skip-gates to go ahead of staging.
+func AwaitsSoak(d *steps.Decision, name string) bool { return talosSoakWait(d, name) != diag.None }
