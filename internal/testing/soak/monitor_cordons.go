@@ -56,6 +56,14 @@ func (v *clusterReports) checkCordon(m *model.Machine, status *reconcile.Cluster
 	}
 }
 
+// uncordoned ends the age of a cordon, because the next one may follow before a sample. The time that
+// a healthy machine spends cordoned still adds up.
+func (o *reports) uncordoned(m *model.Machine) {
+	if o != nil && !cordonedByIchor(m) {
+		o.of(m.Cluster).track(m).cordonAge = 0
+	}
+}
+
 // checkStarved enforces that the workers of a wave do not wait for each other's room.
 func (v *clusterReports) checkStarved(free bool) {
 	wave := slices.DeleteFunc(slices.Clone(v.c.Machines), func(m *model.Machine) bool { return !cordonedUnsigned(m) })

@@ -130,9 +130,12 @@ func (v *clusterReports) recordTakedown(t taken) {
 	}
 }
 
-// rebootCutOff counts a reboot whose connection broke. No caller can tell a machine that lost power
+// callCutOff counts a reboot or a try whose connection broke. No caller can tell a machine that lost power
 // at that moment from one that took the call.
-func (o *monitor) rebootCutOff(t taken) {
+func (o *monitor) callCutOff(t taken) {
+	if t.Action != "reboot" && t.Action != "config-try" {
+		return
+	}
 	state := o.w.stateOf(t.Machine.Cluster.Name)
 	if state == nil {
 		return

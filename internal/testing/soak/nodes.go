@@ -105,8 +105,8 @@ func (r route) send(ctx context.Context, _ *model.Session, call model.Call, send
 	if _, bounded := ctx.Deadline(); !bounded {
 		w.monitor.breach("%s made a call without a deadline: %s on %s", p.id, call.Method, m.Name)
 	}
-	if broken := (*talos.CallError)(nil); errors.As(err, &broken) && broken.Code == codes.Unavailable && call.Action == "reboot" && !w.unjudged {
-		w.monitor.rebootCutOff(taken{call, r.restore})
+	if broken := (*talos.CallError)(nil); errors.As(err, &broken) && broken.Code == codes.Unavailable && !w.unjudged {
+		w.monitor.callCutOff(taken{call, r.restore})
 	}
 	if l := p.host.link(m.IP); l.lose > 0 {
 		l.lose--
@@ -138,6 +138,9 @@ func (r route) accepted(call model.Call, effect func()) {
 	effect()
 	if call.Method == "Cordon" || call.Method == "Uncordon" {
 		w.sayLocked("%s took %s from %s", m.Name, call.Method, r.p.id)
+	}
+	if call.Method == "Uncordon" {
+		w.monitor.reports.uncordoned(m)
 	}
 	if call.Method == "Cordon" || call.Method == "Evict" {
 		w.monitor.reports.draining(r.p, call)
