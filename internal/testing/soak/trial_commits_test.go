@@ -323,14 +323,41 @@ func TestTrial_UnrelatedFailureDoesNotMakeABadConfigACorrection(t *testing.T) {
 		s.awaitPassed("w-1", "w-2")
 		s.commitToWorkers("machine: {sysctls: {harmless: '1', " + model.SettingLosesDriver + ": '1'}}")
 		s.awaitCluster("^WorkloadsRegressed: ")
-		hurt := s.hurtMachines()
-		require.Len(t, hurt, 1)
-		require.NotContains(t, hurt, "w-2")
 
-		s.declare("workloads: {timeout: 11m}")
+		s.declare("workloads: {timeout: 5m}")
 		s.sleep(time.Minute)
-		s.locked(func() { pinned.Fails = true })
+		s.eachSecond(func() { pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return true }) })
+		s.sleep(10 * time.Minute)
+		require.Equal(t, []string{"w-1"}, s.hurtMachines())
+
+		s.pushLive()
 		s.sleep(15 * time.Minute)
-		require.Equal(t, hurt, s.hurtMachines())
+		require.Equal(t, []string{"w-1"}, s.hurtMachines())
+		s.requireRegressed()
 	}, withPlugins)
+}
+
+func TestTrial_RevertPassesTheDamageOfAnotherPatch(t *testing.T) {
+	playHold(t, 1, 2, func(s *scenario) {
+		pinned := s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-2"}, 1)
+		files := s.fleet.files()
+		fileOf := func(name string) string { return "clusters/prod/machines/" + name + ".yaml" }
+		set := func(name, sysctl string) {
+			s.fleet.bad[fileOf(name)] = files[fileOf(name)] + "  patches: [{inline: {machine: {sysctls: {" + sysctl + ": '1'}}}}]\n"
+			s.push(sysctl)
+		}
+		set("w-2", "vm.swappiness")
+		s.awaitPassed("w-2")
+		set("w-1", model.SettingLosesDriver)
+		s.awaitCluster("^WorkloadsRegressed: ")
+		s.eachSecond(func() {
+			pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return s.machine("w-2").Active.Has("vm.swappiness") })
+		})
+		s.sleep(12 * time.Minute)
+
+		delete(s.fleet.bad, fileOf("w-2"))
+		s.push("a revert")
+		s.sleep(5 * time.Minute)
+		require.Empty(t, s.having("vm.swappiness"))
+	}, withPlugins, withHiddenFault)
 }

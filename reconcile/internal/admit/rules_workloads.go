@@ -80,10 +80,10 @@ func checkCorrection(d *steps.Decision, r Request) Verdict {
 		if unchanged && f.Symptom != statefile.SymptomElsewhere {
 			return heldBy(d, r, f)
 		}
-		if trial.AwaitsCorrection(t, f.Machine, partOf(r.Step)) {
-			continue
+		if trial.WouldSpread(d, f, r.Machine, partOf(r.Step)) {
+			return heldBy(d, r, f)
 		}
-		if f.Commit == d.In.Cluster.Commit || trial.WouldSpread(d, f, r.Machine, partOf(r.Step)) {
+		if f.Commit == d.In.Cluster.Commit && !trial.AwaitsCorrection(t, f.Machine, partOf(r.Step)) {
 			return heldBy(d, r, f)
 		}
 	}

@@ -2,6 +2,7 @@ package trial
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -72,13 +73,23 @@ func WouldSpread(d *steps.Decision, f statefile.Finding, name string, kind state
 	if m := t.Machines[name]; m != nil && m.Commit == f.Commit {
 		return false
 	}
-	if worseIn(findingsOf(t, name))[subjectOf(f)] {
+	if slices.Contains(f.On, name) || worseIn(findingsOf(t, name))[subjectOf(f)] {
 		return false
 	}
 	return slices.ContainsFunc(f.Parts, func(p statefile.Part) bool {
+		if p.Kind != kind {
+			return false
+		}
+		if p.Lines != "" {
+			return core.ContainsAny(linesOf(d.In.Seen[name].Config.Diff), strings.Fields(p.Lines))
+		}
 		target, known := targetOf(d, f.Machine, p)
-		return p.Kind == kind && known && target == p.To
+		return known && target == p.To
 	})
+}
+
+func spreadsAnyFinding(d *steps.Decision, name string, kind statefile.PartKind) bool {
+	return slices.ContainsFunc(Holding(d.Next.Trial), func(f statefile.Finding) bool { return WouldSpread(d, f, name, kind) })
 }
 
 // Age returns the time since one of the record's moments.
