@@ -103,3 +103,23 @@ func TestOrder_StagedConfigDoesNotBlockTheUpgradeThatHoldsIt(t *testing.T) {
 		require.Len(t, s.calls("reboot"), 3)
 	}, withReboots("manual"))
 }
+
+func TestCanary_FailingPodDoesNotStageAConfigOnASecondMachine(t *testing.T) {
+	playHold(t, 1, 2, func(s *scenario) {
+		pinned := s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-2"}, 1)
+		s.commitToWorkers("machine: {sysctls: {harmless: '1'}}")
+		s.awaitPassed("w-1", "w-2")
+		s.commitToWorkers(fileWith("valid"))
+		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["w-1"].StagedDigest != "" })
+		s.eachSecond(func() {
+			pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return !s.machine("w-2").Active.Has("valid") })
+			staged := func(m *model.Machine) bool { return m.Persistent.Has("valid") && !m.Active.Has("valid") }
+			if staged(s.machine("w-1")) && staged(s.machine("w-2")) {
+				s.w.monitor.breach("both workers have the untested config")
+			}
+		})
+		s.cluster.reboots = "automatic"
+		s.bump("v1.13.7", "v1.36.2")
+		s.requireVerdict(statefile.ResultSuccess, "")
+	}, withPlugins, manualReboots, withHiddenFault)
+}
