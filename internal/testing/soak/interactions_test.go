@@ -245,7 +245,7 @@ func TestRestore_LeavesABrokenConfigToItsRevert(t *testing.T) {
 		s.commit("")
 		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "cp-1 does not finish booting with its config")
 		s.awaitStatus("cp-1", "^Ready")
-		require.Empty(s.t, s.calls("reset-ephemeral"))
+		require.Empty(s.t, s.journal("reset-ephemeral"))
 	}, withBackups)
 }
 
@@ -258,12 +258,20 @@ func TestRestore_LeavesAFailedRepairToItsRevert(t *testing.T) {
 		s.commit(fileWith(model.SettingStopsBoot))
 		s.awaitCall("reboot", "cp-1")
 		s.sleep(5 * time.Minute)
+		s.power(false, "cp-1")
 		require.True(t, s.restore(s.cluster, 0, ""))
 		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Contains(t, paused.Message, "unreachable")
+
+		s.power(true, "cp-1")
+		s.sleep(time.Minute)
+		s.control(s.cluster, paused, true, "")
+		s.sleep(5 * time.Minute)
+		paused = s.awaitOperation("op-1", statefile.OperationPaused)
 		require.Contains(t, paused.Message, "nothing was changed: cp-1 does not finish booting")
 
 		s.sleep(5 * time.Minute)
-		require.Empty(t, s.calls("reset-ephemeral"))
+		require.Empty(t, s.journal("reset-ephemeral"))
 
 		s.commit("")
 		s.await("the revert", func(*statefile.State) bool { return !s.machine("cp-1").Active.Has(model.SettingStopsBoot) })
@@ -271,6 +279,24 @@ func TestRestore_LeavesAFailedRepairToItsRevert(t *testing.T) {
 		s.control(s.cluster, paused, true, "")
 		s.awaitOperation("op-1", statefile.OperationCompleted)
 	}, withBackups)
+}
+
+func TestRestore_ResumesPastAnUnexplainedBoot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.breakWith("machine", "cp-1")
+		s.locked(func() { s.machine("cp-1").PowerCycle() })
+		s.sleep(time.Minute)
+		require.True(t, s.restore(s.cluster, 0, ""))
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Contains(t, paused.Message, "cp-1 does not finish booting")
+
+		s.control(s.cluster, paused, true, "")
+		s.await("the wipe", func(*statefile.State) bool { return !s.machine("cp-1").Up() })
+		s.breakWith("", "cp-1")
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+	}, withBackups, unreported)
 }
 
 func TestRestore_DoesNotBlameAPendingChange(t *testing.T) {

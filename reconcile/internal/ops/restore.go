@@ -207,6 +207,9 @@ func (s Situation) unsettled() diag.Message {
 			return diag.Newf("cannot tell whether %s has etcd data (%s)", name, cmp.Or(seen.Problem, "it is "+cmp.Or(seen.Stage, "booting")))
 		}
 	}
+	if names := s.unfinishedBoots(); len(names) > 0 {
+		return diag.Newf("%s is still booting", names[0])
+	}
 	if why := s.aboutToJoin(); why != "" {
 		return diag.New(why)
 	}
@@ -356,6 +359,9 @@ func NextRestore(s Situation) move {
 			// A crashed agent may have written the marker. Check for it before refusing.
 			order.Refuse = strings.TrimPrefix(refuse.String(), NothingChanged)
 		default:
+			if why := s.stoppedBoot(); why != diag.None {
+				return move{Step: stepStoppedBoot, Pause: why}
+			}
 			if m := s.snapshotOfNow(); m.Done == diag.None {
 				return m
 			}

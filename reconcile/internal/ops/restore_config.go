@@ -4,45 +4,68 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+	"slices"
 )
 
-// brokenByConfig refuses a restore while a config change keeps a control plane from booting. The
-// machine could not start etcd after its wipe, and the restore would hold up the config's repair.
+// A machine whose config stops its boot could not start etcd after its wipe, and the restore would
+// hold up the repair of that config.
+
+// stepStoppedBoot records that the operator has been asked about a boot that stops for an unknown reason.
+const stepStoppedBoot = "checking a boot"
+
+// unfinishedBoots returns the control planes of a restore that have not reached their services.
+func (s Situation) unfinishedBoots() (names []string) {
+	for _, name := range s.Wanted {
+		if _, gone := s.Spec.EtcdRestore.Without[name]; gone {
+			continue
+		}
+		if s.Next.Machines[name].Withheld != "" {
+			continue // It was healthy with this config while the next one waited.
+		}
+		if seen, _ := s.In.Observed(name); seen.Stage == "booting" && seen.Etcd.Service == "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// brokenByConfig refuses a restore while a config change keeps a control plane from booting.
 func (s Situation) brokenByConfig() diag.Message {
 	if s.Op.Marked {
 		return diag.None
 	}
-	for _, name := range s.Wanted {
-		if _, gone := s.Spec.EtcdRestore.Without[name]; gone || !s.configStopsBoot(name) {
-			continue
+	for _, name := range s.unfinishedBoots() {
+		config := s.In.Seen[name].Config
+		rollout := core.FlightOf(s.Next, name).Rollout
+		bootsChange := rollout != nil && rollout.WasReady && rollout.Digest == config.Active
+		awaitsRepair := config.NeedsReboot && config.Active != config.Wanted && core.NeedsRepair(s.In, s.Next, name)
+		if bootsChange || awaitsRepair {
+			return unchanged(diag.Newf("%s does not finish booting with its config, and a restore cannot change that", name).With(
+				remedy.Cancel.Then(remedy.Edit("revert or correct the commit")),
+				remedy.Resume.When("only if etcd still fails with a working config"),
+			))
 		}
-		return unchanged(diag.Newf("%s does not finish booting with its config, and a restore cannot change that", name).With(
-			remedy.Cancel.Then(remedy.Edit("revert or correct the commit")),
-			remedy.Resume.When("only if etcd still fails with a working config"),
-		))
 	}
 	return diag.None
 }
 
-// configStopsBoot reports whether a machine has not reached its services, and its config may be the cause.
-func (s Situation) configStopsBoot(name string) bool {
-	seen, _ := s.In.Observed(name)
-	if seen.Stage != "booting" || seen.Etcd.Service != "" {
-		return false
+// stoppedBoot returns why a restore pauses for a control plane that does not boot, or diag.None. Unless
+// the config is known to be the cause, it pauses only once, because the wipe may be the repair.
+func (s Situation) stoppedBoot() diag.Message {
+	if s.Op.Sent[SentRestore] > 0 {
+		return diag.None // A crashed agent may have written the marker.
 	}
-	config := seen.Config
-	rollout := core.FlightOf(s.Next, name).Rollout
-	bootsChange := rollout != nil && rollout.Digest == config.Active
-	if bootsChange && rollout.WasReady {
-		return true
+	if why := s.brokenByConfig(); why != diag.None {
+		return why
 	}
-	if s.Next.Machines[name].Withheld != "" {
-		return false // It was healthy with this config while the next one waited.
+	names := s.unfinishedBoots()
+	asked := slices.ContainsFunc(s.Op.Steps, func(step statefile.OperationStep) bool { return step.Name == stepStoppedBoot })
+	if len(names) == 0 || asked {
+		return diag.None
 	}
-	stuck := core.NeedsRepair(s.In, s.Next, name)
-	if stuck && config.NeedsReboot && config.Active != config.Wanted {
-		return true
-	}
-	// Nothing shows whether the cause is the config, or data that the wipe removes. The operator decides by resuming.
-	return (stuck || bootsChange) && s.Op.Pause == 0
+	return unchanged(diag.Newf("%s does not finish booting, and a restore changes no config", names[0]).With(
+		remedy.Cancel.Then(remedy.Edit("revert or correct the commit")).When("if its console blames the config"),
+		remedy.Resume.When("if the config is not the cause"),
+	))
 }
