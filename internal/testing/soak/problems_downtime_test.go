@@ -102,3 +102,29 @@ func TestProblems_PausedShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 		require.Contains(t, s.problems(), "machine/w-1")
 	})
 }
+
+func TestProblems_NodeShutdownExcusesOnlyANormalReturn(t *testing.T) {
+	t.Parallel()
+	for name, fail := range map[string]func(*scenario){
+		"hung boot": func(s *scenario) {
+			s.breakWith("machine", "w-1")
+			s.power(true, "w-1")
+			require.Equal(s.t, "Healthy", s.problems())
+			s.sleep(20 * time.Minute)
+		},
+		"outage in a pause": func(s *scenario) {
+			s.pauseCluster()
+			s.power(true, "w-1")
+			require.NotContains(s.t, s.problems(), "machine/w-1")
+			s.power(false, "w-1")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), statefile.OperationShutDown)
+				fail(s)
+				require.Contains(t, s.problems(), "machine/w-1")
+			})
+		})
+	}
+}

@@ -59,7 +59,7 @@ func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	}
 	for _, op := range s.Operations {
 		if op.Phase == statefile.OperationShutDown && op.Kind == string(schema.OperationNode) {
-			d.changing = append(d.changing, op.Target)
+			d.addNodeShutdown(op)
 		}
 	}
 	if !paused {
@@ -73,6 +73,19 @@ func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	}
 	d.api = d.api || members <= 2 && interrupted
 	return d
+}
+
+// addNodeShutdown adds a machine that was shut down, until its next boot has ended or is overdue.
+func (d *Downtime) addNodeShutdown(op *statefile.OperationState) {
+	m := d.state.Machines[op.Target]
+	if m == nil {
+		return
+	}
+	off := op.BootID == "" || m.BootID == op.BootID
+	starting := m.Unhealthy != nil && responds(m) && d.now.Sub(m.Unhealthy.Since) < DefaultTiming().Return
+	if off || starting {
+		d.changing = append(d.changing, op.Target)
+	}
 }
 
 // addShutdown adds the machines that a cluster shutdown has stopped.
