@@ -74,6 +74,7 @@ func runsAtApplied(spec schema.OperationSpec, state *statefile.State) bool {
 func (w *World) followOperation(ctx context.Context, p *process, c *cluster, op *schema.TalosOperation) ([]contract.Disruption, error) {
 	w.mu.Lock()
 	applied := w.stateOf(c.Name).Revision.Applied
+	p.only = c
 	w.mu.Unlock()
 	run := reconcile.Run{Commit: applied, OperationsFrom: w.git.Tip(), Clusters: []string{c.Name}, Operations: []string{operation.Digest(op.Raw)}}
 	report, err := w.planRun(ctx, c, run)

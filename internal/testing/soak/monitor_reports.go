@@ -137,6 +137,9 @@ func (v *clusterReports) read() *reconcile.ClusterStatus {
 func (v *clusterReports) sample(status *reconcile.ClusterStatus) {
 	previous := v.observer
 	v.observer = v.w.workingAgent(status.Lease.Holder, status.Revision.Applied)
+	if p := v.observer; p != nil && p.only != nil && p.only != v.c {
+		v.observer = nil // A run for another cluster holds the lease.
+	}
 	if v.observer != nil && !v.observer.host.reaches(v.c.Cluster) {
 		v.lastCutOff = time.Now()
 	}

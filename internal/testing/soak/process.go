@@ -81,6 +81,8 @@ type process struct {
 	fetched string
 	// plans are those that a foreground run has printed, by cluster. The world's lock guards them.
 	plans map[string]*printedPlan
+	// only is the one cluster of a run that follows an operation, or nil. The world's lock guards it.
+	only *cluster
 	// thawed is when its last freeze ends. stopAtIntent stops it while it writes its next intent. The
 	// world's lock guards both.
 	thawed       time.Time
