@@ -26,6 +26,9 @@ const readyTimeout = 2 * time.Second
 
 // ServeHTTP answers one call.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if len(s.cfg.HSTS) > 0 {
+		w.Header().Set("Strict-Transport-Security", strings.Join(s.cfg.HSTS, "; "))
+	}
 	who, err := s.authenticate(r)
 	if err != nil {
 		fail(w, err)

@@ -37,6 +37,8 @@ type Config struct {
 	Etcd *clientv3.Client
 	// SecretsKey, if set, encrypts Secrets in etcd with secretbox.
 	SecretsKey *[32]byte
+	// HSTS has the values of --strict-transport-security-directives, by which a client can see a flag take effect.
+	HSTS []string
 	// Version is Kubernetes', as in v1.36.2.
 	Version string
 	Clock   clock.WithTicker

@@ -48,7 +48,8 @@ func (m *Machine) startAPIServer(p config.Provider, version string) (*kubeapi.Se
 		Version: version, AcceptedCAs: kubernetesCAs(p), RootCA: p.K8sAPIServerCAConfig().IssuingCA().Crt,
 		Clock: m.pace.Clock, RequestTimeout: max(m.pace.Of(apiRequestTimeout), workFloor),
 		MonitorPeriod: max(m.pace.Of(nodeMonitorPeriod), monitorFloor), NodeGrace: max(m.pace.Of(nodeGrace), graceFloor),
-		Log: m.log,
+		HSTS: p.K8sAPIServerConfig().ExtraArgs()["strict-transport-security-directives"],
+		Log:  m.log,
 	})
 	if err != nil {
 		return nil, errors.Join(err, etcd.Close())
