@@ -69,7 +69,7 @@ RELEASE_URL ?=
 STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_URL)"
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
-.PHONY: lint-new vulncheck typecheck install dist push test-dist
+.PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager
 .PHONY: build test test-unit test-unit-tagged test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
 
 build: ## bin/ichor and bin/talossim
@@ -96,8 +96,10 @@ push: bin/crane ## push the image from dist/ as IMAGE:VERSION and print its dige
 bin/crane: Makefile
 	GOBIN=$(CURDIR)/bin go install $(CRANE)
 
-test-dist: dist bin/crane ## run the binaries from the archive, the image and a clone, and measure memory (Linux)
+test-packager: ## the tests of the program that builds archives, packages and the image
 	go test -C deploy/packager -count=1 .
+
+test-dist: dist bin/crane test-packager ## run the binaries from the archive, the image and a clone, and measure memory (Linux)
 	go test $(TESTFLAGS) -v -timeout 40m -run '^TestDist' ./test/e2e -dist $(VERSION)
 
 test-unit: ## tests without servers or network; unchanged packages come from Go's test cache
@@ -122,7 +124,7 @@ test-model: test-programs ## the other scenarios on the model, its seeded histor
 	$(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 80m -skip '$(LONG)|$(GUARANTEES)' $(MODEL)
 	$(GOTEST) --jsonfile bin/$@-long.json -- $(TESTFLAGS) -timeout 80m -run '$(LONG)' $(MODEL)
 
-test-long: cross test-scenarios test-model test-kube test-slow ## every test that make test omits
+test-long: cross test-packager test-scenarios test-model test-kube test-slow ## every test that make test omits
 
 test-slow: test-programs kube-servers ## the LONG tests outside MODEL
 	$(WITH_KUBE) $(INTEGRATION) -run '$(LONG)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL))
