@@ -20,6 +20,7 @@ const preface = `# Status reasons
 <!-- Generated from internal/reason by: go test ./internal/reason -run TestReference -update -->
 
 A status has a reason and a message. The message has the details of the case.
+Without an agent, [apply](apply.md) each commit that a remedy asks for, and [follow](operations/README.md) each operation.
 
 | Severity | Meaning | Log level of a cluster, machine or backup |
 |---|---|---|
