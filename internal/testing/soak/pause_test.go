@@ -156,3 +156,26 @@ func TestPause_AgentKilled(t *testing.T) {
 		})
 	}
 }
+
+func TestDrain_PauseDoesNotUseUpItsTimeout(t *testing.T) {
+	t.Parallel()
+	for _, paused := range []string{"prod", "w-1"} {
+		t.Run(paused, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				release := s.holdDrain("w-1")
+				name := s.typed("ichor node reboot w-1 --cluster prod")
+				s.awaitCordons("w-1")
+				s.cluster.paused = paused
+				s.push("a pause")
+				s.sleep(25 * time.Minute)
+
+				s.cluster.paused = ""
+				s.push("the pause ends")
+				s.sleep(4 * time.Minute)
+				release()
+				op := s.awaitCompletedOrPaused(name)
+				require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
+			})
+		})
+	}
+}

@@ -64,6 +64,7 @@ func decide(d *steps.Decision) {
 		}
 		return
 	}
+	restartPausedDrains(d)
 	if foreignLock(d) {
 		return
 	}
