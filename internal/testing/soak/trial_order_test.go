@@ -123,3 +123,26 @@ func TestCanary_FailingPodDoesNotStageAConfigOnASecondMachine(t *testing.T) {
 		s.requireVerdict(statefile.ResultSuccess, "")
 	}, withPlugins, manualReboots, withHiddenFault)
 }
+
+func TestOrder_UpgradeStartsAtTheMachineBetweenItsKeyBoots(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.pushKeys(nodeKey, tpmKey)
+		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["cp-2"].StagedDigest != "" })
+		s.sleep(time.Minute)
+		s.power(false, "cp-2")
+		s.power(true, "cp-2")
+		s.sleep(5 * time.Minute)
+
+		s.cluster.reboots = "automatic"
+		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+		s.cluster.reboot++
+		s.pushKeys(nodeKey)
+		s.eachSecond(func() {
+			if m := s.machine("cp-2"); m.Serves() && m.Version != "v1.13.7" {
+				m.Etcd.Leader = m.Member
+			}
+		})
+		s.requireVerdict(statefile.ResultSuccess, "")
+	}, withEncryptedState, manualReboots)
+}

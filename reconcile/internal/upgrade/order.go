@@ -7,6 +7,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -19,12 +20,14 @@ import (
 
 // The order of a Talos upgrade.
 const (
-	affectedTurn = iota // it holds all others, and the upgrade may repair it
+	affectedTurn           = iota // it holds all others, and the upgrade may repair it
+	canaryControlPlaneTurn        // the others cannot stage a config until it has proved its own
 	followerTurn
 	leaderTurn // late, so that etcd holds one election
 	agentControlPlaneTurn
 	strandingControlPlaneTurn // another machine must first be able to take its pods
 	lastManagerTurn
+	canaryWorkerTurn
 	cordonedTurn // already unavailable, so the other workers may be waiting for it
 	workerTurn
 	agentWorkerTurn
@@ -61,6 +64,7 @@ func awaited(d *steps.Decision, m *schema.TalosMachine, memory *statefile.Machin
 func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 	controlPlane := core.IsControlPlane(m)
 	agent := m.Metadata.Name == d.Next.AgentOn
+	isCanary := canary.Is(d.Next, m.Metadata.Name)
 	strands := trial.WouldStrand(d.Next.Trial, m.Metadata.Name)
 	switch {
 	case strands && controlPlane:
@@ -71,6 +75,8 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 		return affectedTurn
 	case handover.HasLastManager(d.Next, m.Metadata.Name):
 		return lastManagerTurn
+	case controlPlane && isCanary:
+		return canaryControlPlaneTurn
 	case controlPlane && agent:
 		return agentControlPlaneTurn
 	case seen.Leads():
@@ -79,6 +85,8 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 		return followerTurn
 	case !core.RunsReady(seen):
 		return failingWorkerTurn
+	case isCanary:
+		return canaryWorkerTurn
 	case seen.Unschedulable == talos.Yes:
 		return cordonedTurn
 	case agent:
