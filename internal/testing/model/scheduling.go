@@ -287,3 +287,8 @@ func (k Kubernetes) UpdateNode(ctx context.Context, node kube.Node, set, remove 
 		return nil
 	})
 }
+
+// HasHurtPod reports whether a change keeps one of the pods from being ready.
+func (w *Workload) HasHurtPod() bool {
+	return slices.ContainsFunc(w.replicas, func(r replica) bool { return r.hurt != "" })
+}

@@ -30,7 +30,7 @@ func versionsOf(m *model.Machine) string { return fmt.Sprint(m.Version, m.Active
 // scripted operator cannot sign it away.
 func (v *clusterReports) stopped(m *model.Machine, t *track, why string) {
 	v.noteDisturbance()
-	if v.checked["stop"]++; !t.during(v.disturbed) {
+	if v.checked["stop"]++; !t.during(v.disturbed) && !v.budgetIsSpentByDamage(why) {
 		v.breach("needless stop: the work on %s/%s has stopped without a fault: %s", v.c.Name, m.Name, why)
 	}
 	if t.sent.harm != "" && v.applied != nil && t.sent.configs == v.applied.configs {
@@ -163,4 +163,11 @@ func (o *reports) applyEnded(p *process) {
 			}
 		}
 	}
+}
+
+// budgetIsSpentByDamage reports whether a stop names the budget of a workload that a harmful change keeps down.
+func (v *clusterReports) budgetIsSpentByDamage(why string) bool {
+	return slices.ContainsFunc(v.c.Workloads, func(w *model.Workload) bool {
+		return strings.Contains(why, "the budget shop/"+w.Name) && w.HasHurtPod()
+	})
 }

@@ -122,3 +122,14 @@ func TestFeature_RetriedTaintIsChecked(t *testing.T) {
 		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
 	}, unreported)
 }
+
+func TestTrial_RemedyOfAFailedDrainNamesTheHold(t *testing.T) {
+	playHold(t, 1, 2, func(s *scenario) {
+		pinned := s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-1"}, 1)
+		s.holdDrain("w-2")
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitCordons("w-2")
+		s.eachSecond(func() { pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return true }) })
+		s.awaitStatus("w-2", `'ichor node upgrade w-2 --skip-drain --cluster prod' \(once the workloads have recovered\)`)
+	}, withPlugins)
+}

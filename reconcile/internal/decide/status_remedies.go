@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -65,8 +66,8 @@ func (d remedyCheck) feasible(r remedy.Remedy) remedy.Remedy {
 	if m == nil {
 		return r
 	}
-	if action == schema.ActionUpgrade && !slices.Contains(last.Command, "--skip-gates") && upgrade.AwaitsSoak(d.Decision, m.Metadata.Name) {
-		r.Awaits = "the version has soaked in " + d.In.Cluster.Object.Spec.Rollout.After.Cluster
+	if awaits := d.gateOf(m.Metadata.Name, action, last.Command); awaits != "" {
+		r.Awaits = awaits
 		return r
 	}
 	switch action {
@@ -78,6 +79,31 @@ func (d remedyCheck) feasible(r remedy.Remedy) remedy.Remedy {
 		}
 	}
 	return r
+}
+
+// gateOf returns the end of a soak or of a hold that would pause a command's operation, or "".
+func (d remedyCheck) gateOf(name, action string, command []string) string {
+	signed := &schema.NodeOperation{
+		SkipGates:      slices.Contains(command, "--skip-gates"),
+		AllowDowngrade: slices.Contains(command, "--allow-downgrade"),
+	}
+	request := admit.Request{Machine: name, Signed: signed}
+	switch {
+	case signed.SkipGates:
+		return ""
+	case action == schema.ActionUpgrade && upgrade.AwaitsSoak(d.Decision, name):
+		return "the version has soaked in " + d.In.Cluster.Object.Spec.Rollout.After.Cluster
+	case action == schema.ActionUpgrade:
+		request.Step = admit.DrainedForTalos
+	case action == schema.ActionReboot && steps.HasStaged(d.In.Seen[name]):
+		request.Step = admit.DrainedForConfig
+	default:
+		return ""
+	}
+	if v := admit.Decide(d.Decision, request); v.Outcome == admit.Stop && v.Reason == admit.WorkloadsWorse {
+		return "the workloads have recovered"
+	}
+	return ""
 }
 
 func (d remedyCheck) readyToReboot(r remedy.Remedy, m *schema.TalosMachine, action string, skipsDrain bool) remedy.Remedy {
