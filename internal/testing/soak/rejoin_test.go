@@ -54,6 +54,16 @@ func TestRejoin_RepairsADamagedMember(t *testing.T) {
 	})
 }
 
+func TestRejoin_IsSuggestedBesideAWaitingChange(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.commit(fileWith("valid"))
+		s.sleep(3 * time.Minute)
+		s.damageEtcd("cp-3")
+		s.awaitOperation(s.follow("etcd rejoin cp-3"), statefile.OperationCompleted)
+	}, manualReboots)
+}
+
 func TestRejoin_KeepsDataThatMayBeNeeded(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {

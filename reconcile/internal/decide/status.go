@@ -50,6 +50,7 @@ func writeStatus(d *steps.Decision) {
 		if b := f.Rollback; b != nil {
 			v = converge.RollingBack(b, v)
 		}
+		v = withRejoin(d, name, v)
 		memory := d.Next.Machines[name]
 		if moved := movedHint(d, m); moved != diag.None {
 			v.Message = diag.Newf("%s%s", v.Message, moved)

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -166,4 +167,13 @@ func removalBlocked(d *steps.Decision, m *schema.TalosMachine) bool {
 	}
 	return core.IsControlPlane(m) && ops.Refuses(d.In.Cluster, d.Next, d.In.Now,
 		schema.NodeOperation{MachineRef: schema.MachineRef{Name: name, UUID: m.Spec.UUID}, Action: schema.ActionRemove, Gone: true, Confirm: name})
+}
+
+// withRejoin puts the repair of a damaged etcd member before the remedies of a change that waits for its machine.
+func withRejoin(d *steps.Decision, name string, v core.Verdict) core.Verdict {
+	waits := v.Reason == "ChangePending" || v.Reason == "RebootRequired"
+	if waits && d.Etcd.IsVoter(name) && core.EtcdFails(d.In.Seen[name]) {
+		v.Message = diag.New(v.Message.Cause()).With(converge.RejoinRemedy(d, name)).With(v.Message.Remedies()...)
+	}
+	return v
 }
