@@ -113,7 +113,7 @@ type Part struct {
 	// From and To are images for a version, and digests otherwise. From is absent if it is not known.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
-	// Lines has a digest of each line that the configs add or remove, unless there are many.
+	// Lines has a digest of each line that one config adds or removes, unless there are many.
 	Lines string `json:"lines,omitempty"`
 	// Revert is set only in a Finding.
 	Revert RevertPhase `json:"revert,omitempty"`

@@ -112,6 +112,12 @@ func TestProblems_NodeShutdownExcusesOnlyANormalReturn(t *testing.T) {
 			require.Equal(s.t, "Healthy", s.problems())
 			s.sleep(20 * time.Minute)
 		},
+		"hung kubelet in a pause": func(s *scenario) {
+			s.pauseCluster()
+			s.power(true, "w-1")
+			s.sleep(5 * time.Minute)
+			s.hang("kubelet", "w-1")
+		},
 		"outage in a pause": func(s *scenario) {
 			s.pauseCluster()
 			s.power(true, "w-1")

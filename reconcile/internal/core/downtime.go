@@ -83,7 +83,12 @@ func (d *Downtime) addNodeShutdown(op *statefile.OperationState) {
 	}
 	off := op.BootID == "" || m.BootID == op.BootID
 	starting := m.Unhealthy != nil && responds(m) && d.now.Sub(m.Unhealthy.Since) < DefaultTiming().Return
-	if off || starting {
+	switch {
+	case off:
+		d.changing = append(d.changing, op.Target)
+	case m.Unhealthy == nil:
+		d.returned = append(d.returned, op.Target)
+	case starting && !wentDownAfter(m, op.StepSince):
 		d.changing = append(d.changing, op.Target)
 	}
 }

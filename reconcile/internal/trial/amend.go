@@ -38,25 +38,6 @@ func joinLines(lines []string) string {
 	return strings.Join(lines, " ")
 }
 
-// opposite returns the lines that undo the given ones.
-func opposite(lines string) string { return strings.NewReplacer("+", "-", "-", "+").Replace(lines) }
-
-// mergeLines returns the value of Part.Lines for two changes in a row.
-func mergeLines(first, second string) string {
-	if first == "" || second == "" {
-		return ""
-	}
-	lines := strings.Fields(first)
-	for line := range strings.FieldsSeq(second) {
-		if undone := slices.Index(lines, opposite(line)); undone >= 0 {
-			lines = slices.Delete(lines, undone, undone+1)
-		} else {
-			lines = append(lines, line)
-		}
-	}
-	return joinLines(lines)
-}
-
 // amends is false only for a live change that leaves every part of the finding in place.
 func amends(d *steps.Decision, a core.Action, f statefile.Finding) bool {
 	if a.Kind != core.ActTry {
@@ -69,7 +50,8 @@ func amends(d *steps.Decision, a core.Action, f statefile.Finding) bool {
 	if config.Lines == "" {
 		return true
 	}
-	return core.ContainsAny(linesOf(d.In.Seen[a.Machine].Config.Diff), strings.Fields(opposite(config.Lines)))
+	opposite := strings.NewReplacer("+", "-", "-", "+").Replace(config.Lines)
+	return core.ContainsAny(linesOf(d.In.Seen[a.Machine].Config.Diff), strings.Fields(opposite))
 }
 
 // recordAmendments marks the findings whose change a call amends. The pods that this change killed no longer count.

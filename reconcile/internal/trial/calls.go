@@ -138,7 +138,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 			m.Parts = append(m.Parts, part)
 		} else if earlier.To != part.To {
 			earlier.To = part.To // Either change may cause a late fault, so a revert must undo both.
-			earlier.Lines = mergeLines(earlier.Lines, part.Lines)
+			earlier.Lines = ""   // Any config may amend one of the two.
 		}
 		t.Commit = d.In.Cluster.Commit
 		m.PassedAt = time.Time{}

@@ -129,7 +129,7 @@ func followCorrections(d *steps.Decision, t *statefile.Trial) {
 			}
 			if was, recorded := suspect.Declared[kind]; !recorded || !lacks(d, m, kind) {
 				declare(suspect, kind, digest)
-			} else if was != digest && !spreadsAnyFinding(d, name, kind) {
+			} else if was != digest {
 				suspect.Corrections = append(suspect.Corrections, kind)
 			}
 		}
@@ -207,22 +207,17 @@ func outdatedPart(d *steps.Decision, t *statefile.Trial, name string, kind state
 		return nil
 	}
 	part := xslices.Find(m.Parts, func(p statefile.Part) bool { return p.Kind == kind })
-	if part == nil {
+	target, known := declared(d, d.In.Cluster.Machine(name), kind)
+	if part == nil || !known {
 		return nil
 	}
-	if target, known := targetOf(d, name, *part); !known || target == part.To {
+	if kind == statefile.PartKubernetes {
+		target = d.In.Seen[name].Config.Targets.Of(talos.Component(part.Component))
+	}
+	if target == part.To {
 		return nil
 	}
 	return part
-}
-
-// targetOf returns what Git declares in place of a part that a machine was sent.
-func targetOf(d *steps.Decision, name string, part statefile.Part) (target string, known bool) {
-	target, known = declared(d, d.In.Cluster.Machine(name), part.Kind)
-	if part.Kind == statefile.PartKubernetes {
-		target = d.In.Seen[name].Config.Targets.Of(talos.Component(part.Component))
-	}
-	return target, known
 }
 
 func shortDigest(parts ...any) string {

@@ -2,7 +2,6 @@ package trial
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -61,35 +60,6 @@ func MayRepair(t *statefile.Trial, name string, kind statefile.PartKind) bool {
 	}
 	// The workloads may need the rest of the change, such as the config that follows a new version.
 	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Machine == name && f.Phase.Reported() })
-}
-
-// WouldSpread reports whether a part in Git is a suspect of a finding, and would be new to a machine
-// that does not have that damage. Later commits do not make such a part a correction.
-func WouldSpread(d *steps.Decision, f statefile.Finding, name string, kind statefile.PartKind) bool {
-	t := d.Next.Trial
-	if f.Symptom == statefile.SymptomElsewhere {
-		return false // Any changed machine may be the cause.
-	}
-	if m := t.Machines[name]; m != nil && m.Commit == f.Commit {
-		return false
-	}
-	if slices.Contains(f.On, name) || worseIn(findingsOf(t, name))[subjectOf(f)] {
-		return false
-	}
-	return slices.ContainsFunc(f.Parts, func(p statefile.Part) bool {
-		if p.Kind != kind {
-			return false
-		}
-		if p.Lines != "" {
-			return core.ContainsAny(linesOf(d.In.Seen[name].Config.Diff), strings.Fields(p.Lines))
-		}
-		target, known := targetOf(d, f.Machine, p)
-		return known && target == p.To
-	})
-}
-
-func spreadsAnyFinding(d *steps.Decision, name string, kind statefile.PartKind) bool {
-	return slices.ContainsFunc(Holding(d.Next.Trial), func(f statefile.Finding) bool { return WouldSpread(d, f, name, kind) })
 }
 
 // Age returns the time since one of the record's moments.
