@@ -76,7 +76,7 @@ var unredacted = map[string]string{
 	"Upgrade":          "SkippedSoaks Stage Reason Snapshot Order",
 	"Stranding":        "Phase Commit Machines",
 	"Trial":            "Phase Absent Commit Last Sync Pulled",
-	"TrialMachine":     "Phase Commit BootID Placement",
+	"TrialMachine":     "Phase Commit BootID Placement Missed",
 	"OwnerBaseline":    "Kind Name Template",
 	"Part":             "Kind Component From To Lines Revert",
 	"Pull":             "Registry Image Proof",

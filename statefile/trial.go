@@ -90,6 +90,8 @@ type TrialMachine struct {
 	PassedAt time.Time `json:"passedAt,omitzero"`
 	// Pulls must succeed before the machine passes.
 	Pulls []Pull `json:"pulls,omitempty"`
+	// Missed has the later commits at which other machines got a part that this one still lacks.
+	Missed map[PartKind][]string `json:"missed,omitempty"`
 }
 
 // MachinePhase is the phase of a machine in a Trial.

@@ -330,10 +330,20 @@ func TestTrial_UnrelatedFailureDoesNotMakeABadConfigACorrection(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		require.Equal(t, []string{"w-1"}, s.hurtMachines())
 
-		s.pushLive()
-		s.sleep(15 * time.Minute)
-		require.Equal(t, []string{"w-1"}, s.hurtMachines())
-		s.requireRegressed()
+		unrelated := func() { s.pushLive() }
+		failedCorrection := func() {
+			s.commitToWorkers("machine: {sysctls: {harmless: '1', " + model.SettingLosesDriver + ": '2'}}")
+		}
+		upgradeWithConfig := func() {
+			s.cluster.reboot++
+			s.bump("v1.13.7", "v1.36.2")
+		}
+		for _, commit := range []func(){unrelated, failedCorrection, upgradeWithConfig} {
+			commit()
+			s.sleep(15 * time.Minute)
+			s.requireRegressed()
+			require.Equal(t, []string{"w-1"}, s.hurtMachines())
+		}
 	}, withPlugins)
 }
 

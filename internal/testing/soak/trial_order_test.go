@@ -146,3 +146,25 @@ func TestOrder_UpgradeStartsAtTheMachineBetweenItsKeyBoots(t *testing.T) {
 		s.requireVerdict(statefile.ResultSuccess, "")
 	}, withEncryptedState, manualReboots)
 }
+
+func TestOrder_RegressedMachineDoesNotWaitForTheCanaryThatItHolds(t *testing.T) {
+	playHold(t, 1, 2, func(s *scenario) {
+		pinned := s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-2"}, 1)
+		s.commitToWorkers("machine: {sysctls: {harmless: '1'}}")
+		s.awaitPassed("w-1", "w-2")
+		s.pushKeys(nodeKey, tpmKey)
+		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["w-1"].StagedDigest != "" })
+		s.eachSecond(func() {
+			pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return s.machine("w-2").Version != "v1.13.7" })
+		})
+		s.sleep(5 * time.Second)
+		s.power(false, "w-1")
+		s.power(true, "w-1")
+		s.sleep(5 * time.Minute)
+		s.cluster.reboots = "automatic"
+		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+		s.cluster.reboot++
+		s.pushKeys(nodeKey)
+		s.requireVerdict(statefile.ResultSuccess, "")
+	}, withPlugins, withEncryptedState, manualReboots, withHiddenFault)
+}

@@ -80,7 +80,7 @@ func checkCorrection(d *steps.Decision, r Request) Verdict {
 		if unchanged && f.Symptom != statefile.SymptomElsewhere {
 			return heldBy(d, r, f)
 		}
-		if trial.WouldSpread(d, f, r.Machine, partOf(r.Step)) {
+		if trial.WouldSpread(t, f, r.Machine, partOf(r.Step)) && !precedesCorrection(t, r, f) {
 			return heldBy(d, r, f)
 		}
 		if f.Commit == d.In.Cluster.Commit && !trial.AwaitsCorrection(t, f.Machine, partOf(r.Step)) {

@@ -95,6 +95,10 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 		clone.Parts = slices.Clone(m.Parts)
 		clone.Before = slices.Clone(m.Before)
 		clone.Pulls = slices.Clone(m.Pulls)
+		clone.Missed = maps.Clone(m.Missed)
+		for kind, commits := range m.Missed {
+			clone.Missed[kind] = slices.Clone(commits)
+		}
 		return &clone
 	})
 	c.Suspects = cloneMap(t.Suspects, func(s *statefile.Suspect) *statefile.Suspect {

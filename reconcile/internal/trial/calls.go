@@ -145,6 +145,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 		m.Commit = d.In.Cluster.Commit
 		t.Last = a.Machine
 		recordAmendments(d, t, a)
+		recordMissed(d, t, a.Machine, part.Kind)
 	}
 	if a.Kind == core.ActUpdateNode { // No flight gives its evictions the time to show.
 		core.RestartQuietPeriod(d.In, a.Machine, d.Next.Machines[a.Machine])

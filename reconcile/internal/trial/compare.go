@@ -114,7 +114,10 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 				continue
 			}
 			node, _ := core.NodeOf(d.In, name)
-			*m = statefile.TrialMachine{Parts: m.Parts, Commit: m.Commit, PassedAt: cmp.Or(m.PassedAt, scene.Now), Before: scene.Plugins(node.Name, m.Before)}
+			*m = statefile.TrialMachine{
+				Parts: m.Parts, Commit: m.Commit, Missed: m.Missed,
+				PassedAt: cmp.Or(m.PassedAt, scene.Now), Before: scene.Plugins(node.Name, m.Before),
+			}
 		}
 		m.Phase = phase
 	}

@@ -129,7 +129,7 @@ func followCorrections(d *steps.Decision, t *statefile.Trial) {
 			}
 			if was, recorded := suspect.Declared[kind]; !recorded || !lacks(d, m, kind) {
 				declare(suspect, kind, digest)
-			} else if was != digest {
+			} else if was != digest && !spreadsAnyFinding(t, name, kind) {
 				suspect.Corrections = append(suspect.Corrections, kind)
 			}
 		}

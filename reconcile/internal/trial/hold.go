@@ -59,6 +59,11 @@ func MayRepair(t *statefile.Trial, name string, kind statefile.PartKind) bool {
 		return true
 	}
 	// The workloads may need the rest of the change, such as the config that follows a new version.
+	return Regressed(t, name)
+}
+
+// Regressed reports whether a machine's workloads have stayed worse beyond their timeout. t may be nil.
+func Regressed(t *statefile.Trial, name string) bool {
 	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Machine == name && f.Phase.Reported() })
 }
 
