@@ -155,3 +155,18 @@ func TestApply_WaitsForWhatMayPass(t *testing.T) {
 		require.InDelta(t, 22, time.Since(start).Minutes(), 2)
 	}, withoutAgent)
 }
+
+func TestApply_CompletesTheShutdownOfAMachineThatIsBack(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		name := s.signAction("shutdown", "w-1", "")
+		s.apply(nil)
+		s.power(true, "w-1")
+		s.sleep(10 * time.Minute)
+
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.Empty(t, s.each(cordonOf))
+		require.Equal(t, statefile.OperationCompleted, s.operationNamed(name).Phase)
+	}, withoutAgent)
+}

@@ -149,8 +149,19 @@ func workMayResume(c ClusterStatus, s *statefile.State, waits core.Waits) bool {
 		if op.Phase == statefile.OperationPending && !heldByPerson(c, s, op) {
 			return true
 		}
+		if c.backFromShutdown(s, op) {
+			return true
+		}
 	}
 	return len(s.Cordons) > 0
+}
+
+// backFromShutdown reports whether a node shutdown has only its uncordon and its completion left.
+func (c *ClusterStatus) backFromShutdown(s *statefile.State, op *statefile.OperationState) bool {
+	if op.Phase != statefile.OperationShutDown || s.Observing {
+		return false
+	}
+	return c.anyMember(func(m MachineStatus) bool { return m.Name == op.Target && m.Ready })
 }
 
 // heldByPerson reports whether a pending operation waits for a paused machine or a paused operation.
