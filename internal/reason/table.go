@@ -149,7 +149,7 @@ var conditions = []Info{
 	{"EtcdCorrupt", Critical, Degrades, "The data of the etcd members differs, and etcd refuses writes", either{do("replace the corrupt member or restore a snapshot")}, "operations/etcd.md#a-member-is-corrupt"},
 	{"EndpointDown", Fault, Degrades, "The cluster endpoint has stopped answering", either{do("check its load balancer, DNS name or virtual IP")}, ""},
 	{"Unschedulable", Notice, 0, "Someone other than Ichor has cordoned the Node", either{do("uncordon the Node once it may run pods")}, ""},
-	{"Cordoned", Warning, Degrades, "A cordon of Ichor stays although no work advances on the machine", either{do("finish or revert the change, or uncordon the Node")}, "operations/drain.md#a-cordon-that-stays"},
+	{"Cordoned", Warning, Degrades, "The machine is still cordoned, and its change is not progressing", either{do("finish or revert the change, or uncordon the Node")}, "operations/drain.md#a-cordon-that-stays"},
 	{"Drifted", Notice, 0, "The config was changed outside Ichor, and the rollout replaces it", either{do("commit the change to keep it")}, "rollouts.md#manual-changes"},
 	{"DiffersFromGit", Warning, 0, "The machine differs from Git; in observe mode, Ichor only reports that", either{run("ichor plan --live").As("compare").Then(do("update Git or the machine"))}, "observe.md"},
 	{"Ahead", Notice, 0, "The machine runs a newer version than Git declares", either{edit("declare that version, or downgrade")}, "upgrades.md#stopping-and-going-back"},

@@ -23,7 +23,7 @@ type announcements struct {
 var word = regexp.MustCompile(`[a-z0-9]+(-[a-z0-9]+)*`)
 
 // cordonWarning names a machine, but its end does not end that machine's alarm.
-var cordonWarning = regexp.MustCompile(`[\w-]+: a cordon of Ichor stays`)
+var cordonWarning = regexp.MustCompile(`[\w-]+: the machine is still cordoned`)
 
 // notified takes a notification from an agent. The caller must not hold the world's lock.
 func (o *monitor) notified(p *process, title, body string, alarm bool) {
