@@ -20,7 +20,7 @@ func (s Situation) unfinishedBoots() (names []string) {
 		if _, gone := s.Spec.EtcdRestore.Without[name]; gone {
 			continue
 		}
-		if s.Next.Machines[name].Withheld != "" {
+		if memory := s.Next.Machines[name]; memory != nil && memory.Withheld != "" {
 			continue // It was healthy with this config while the next one waited.
 		}
 		if seen, _ := s.In.Observed(name); seen.Stage == "booting" && seen.Etcd.Service == "" {
