@@ -12,7 +12,7 @@ import (
 )
 
 func TestInstall_LateFailureChangesTheDefaultEntry(t *testing.T) {
-	r, n := runningRig(t, "127.0.40.171", "v1.13.6", "v1.13")
+	r, n := runningRig(t, "127.0.40.181", "v1.13.6", "v1.13")
 	r.farm.SetImage(":v1.13.7", world.Image{Fault: world.FailsLate})
 	require.Equal(t, talos.InstallResult{ExitCode: 1, Output: "Error: failed to install bootloader: no space left on device"}, r.install(n, "v1.13.7"))
 	require.Equal(t, "v1.13.6", r.readyAfter(n, r.reboot(n)).TalosVersion)
