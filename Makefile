@@ -53,10 +53,8 @@ TOOLS := ./internal/testing/... ./cmd/talossim ./internal/dev/bench ./internal/d
 SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim ./internal/testing/talossim/conformance ./reconcile
 WITH_KUBE = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers
 WITH_PROGRAMS = ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs
-# Integration tests wait a lot, so more of them run than there are cores. A simulated cluster uses CPU
-# for as long as it runs, so tests that slow each other down also cost more in total.
-TESTS_PER_PACKAGE ?= 3
-INTEGRATION = $(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- $(TESTFLAGS) -p 2 -parallel $(TESTS_PER_PACKAGE) -timeout 30m
+# Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
+INTEGRATION = $(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- $(TESTFLAGS) -p 2 -parallel 3 -timeout 30m
 
 BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(shell go env GOPATH | cut -d '$(if $(filter Windows_NT,$(OS)),;,:)' -f 1)/bin))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
