@@ -70,7 +70,7 @@ func TestFirstInstall_Fails(t *testing.T) {
 		require.Empty(t, o.PersistentDigest, "it has booted from its disk")
 	})
 	t.Run("unattended, after partitioning", func(t *testing.T) {
-		r, n := newMachine(t, "127.0.40.121", "v1.14.1", "v1.14")
+		r, n := newMachine(t, "127.0.40.191", "v1.14.1", "v1.14")
 		r.farm.SetImage(":v1.14.1", world.Image{Fault: world.FailsLate})
 		r.configure(n, r.render(n))
 		o := r.seen(n, "claims to be installed", func(o talos.Observation) bool {
