@@ -2,6 +2,7 @@ package disaster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"testing"
 	"time"
@@ -166,6 +167,7 @@ func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
 	owner, err := backup.NewOwner("id of prod", "secret", "encryption")
 	require.NoError(t, err)
 	for name, test := range map[string]struct {
+		action string
 		age    time.Duration
 		late   bool // begun while the command was taking the lock
 		waited time.Duration
@@ -174,8 +176,10 @@ func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
 		"just as the command takes the lock": {late: true, waited: 10 * time.Minute},
 		"by a machine whose clock is ahead":  {age: -time.Hour, waited: 10 * time.Minute},
 		"ten minutes ago":                    {age: 10 * time.Minute},
+		"a first config":                     {action: "first-config", waited: time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
+			action := cmp.Or(test.action, "reboot")
 			memory := storetest.NewMemory()
 			clock := testclock.NewFakeClock(time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC))
 			open := func(store statefile.Store) *statefile.Cluster {
@@ -187,7 +191,7 @@ func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
 			require.NoError(t, agent.Create(t.Context(), &statefile.State{SchemaVersion: statefile.SchemaVersion, Cluster: statefile.ClusterIdentity{Name: "prod"}}))
 			begin := func() {
 				require.NoError(t, agent.Swap(t.Context(), func(s *statefile.State) error {
-					s.Intent = &statefile.Intent{Nonce: statefile.NewNonce(), Action: "reboot", Machine: "cp-2", At: clock.Now().Add(-test.age)}
+					s.Intent = &statefile.Intent{Nonce: statefile.NewNonce(), Action: action, Machine: "cp-2", At: clock.Now().Add(-test.age)}
 					return nil
 				}))
 			}
@@ -210,7 +214,7 @@ func TestWhatAnAgentHadBegunIsWaitedOut(t *testing.T) {
 				clock.Step(time.Second)
 			}
 			require.NoError(t, <-ended)
-			require.Equal(t, test.waited > 0, bytes.Contains(said.Bytes(), []byte("an agent started reboot on cp-2 at ")), said.String())
+			require.Equal(t, test.waited > 0, bytes.Contains(said.Bytes(), []byte("an agent started "+action+" on cp-2 at ")), said.String())
 			state, err := agent.Load(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, m.ID, state.Lock.Holder)

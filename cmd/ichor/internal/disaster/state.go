@@ -122,8 +122,13 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 	if intent == nil {
 		return fence, nil
 	}
-	if left := r.Timing.Standing - r.Clock.Since(intent.At); left > 0 {
-		left = min(left, r.Timing.Standing)
+	limit := r.Timing.Standing
+	if intent.Action == "first-config" {
+		// The recovery waits for an installing machine itself, so only the call must have ended.
+		limit = min(limit, 2*r.Timing.Call)
+	}
+	if left := limit - r.Clock.Since(intent.At); left > 0 {
+		left = min(left, limit)
 		r.progress(fmt.Sprintf("an agent started %s on %s at %s; waiting up to %s for it to finish", intent.Action, intent.Machine, intent.At.Format(time.RFC3339), left.Round(time.Second)))
 		return fence, sleep.For(ctx, r.Clock, left)
 	}
