@@ -80,8 +80,9 @@ func (m *Memory) Put(ctx context.Context, key string, data []byte, cond statefil
 		return "", fmt.Errorf("writing %s: %w", key, statefile.ErrTooLarge)
 	}
 	object, there := m.objects[key]
-	conflict := cond.Absent() && there || cond.ETag() != "" && (!there || object.etag != cond.ETag())
-	if conflict && !m.IgnoreConditions {
+	alreadyExists := cond.Absent() && there
+	changed := cond.ETag() != "" && object.etag != cond.ETag() // A missing object has no ETag.
+	if (alreadyExists || changed) && !m.IgnoreConditions {
 		return "", fmt.Errorf("writing %s: %w", key, statefile.ErrConflict)
 	}
 	etag := md5Of(data)
