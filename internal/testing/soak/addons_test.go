@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"regexp"
 	"testing"
 	"time"
@@ -65,24 +64,17 @@ func killAround(p *process, n int, killed *bool) {
 }
 
 // killEverywhere repeats a scenario until the agent outlives it.
-func killEverywhere(t *testing.T, run func(t *testing.T, kill func(*scenario))) {
-	stride := 1
-	if testing.Short() {
-		stride = 5
-	}
-	n := 1
-	for killed := true; killed && !t.Failed(); n += stride {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			run(t, func(s *scenario) { killAround(s.hosts[0].process, n, &killed) })
-		})
-	}
-	require.Greater(t, n, 15, "too few crash points")
+func killEverywhere(t *testing.T, procedure string, run func(t *testing.T, kill func(*scenario))) {
+	atEachPoint(t, procedure, 3, func(t *testing.T, n int) (killed bool) {
+		run(t, func(s *scenario) { killAround(s.hosts[0].process, n, &killed) })
+		require.True(t, killed || n >= 15, "too few crash points")
+		return killed
+	})
 }
 
 func TestInitialManifests_AgentKilled(t *testing.T) {
 	t.Parallel()
-	killEverywhere(t, func(t *testing.T, kill func(*scenario)) {
+	killEverywhere(t, "initial manifests", func(t *testing.T, kill func(*scenario)) {
 		play(t, 1, 0, func(s *scenario) {
 			s.await("the first config", func(state *statefile.State) bool { return state.Origin != "" })
 			kill(s)
@@ -244,7 +236,7 @@ func TestKubeProxy_DeletionFails(t *testing.T) {
 
 func TestKubeProxy_AgentKilled(t *testing.T) {
 	t.Parallel()
-	killEverywhere(t, func(t *testing.T, kill func(*scenario)) {
+	killEverywhere(t, "removing kube-proxy", func(t *testing.T, kill func(*scenario)) {
 		play(t, 1, 0, func(s *scenario) {
 			kill(s)
 			s.setSpec(withoutKubeProxy)

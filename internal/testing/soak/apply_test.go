@@ -2,7 +2,6 @@ package soak
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -135,27 +134,21 @@ func TestApply_ContinuesAfterSleep(t *testing.T) {
 
 // killAtEveryEffect kills a run after each of its state writes and calls in turn. finish gets the
 // scenario after each kill.
-func killAtEveryEffect(t *testing.T, controlPlanes, workers int, prepare, finish func(*scenario)) {
-	stride := 1
-	if testing.Short() {
-		stride = 5
-	}
-	for n, killed := 1, true; killed; n += stride {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, controlPlanes, workers, func(s *scenario) {
-				prepare(s)
-				killed = s.apply(func(p *process) { killAtEffect(p, n) }) == nil
-				require.True(s.t, killed || n > 10, "the crash points were not reached")
-				finish(s)
-			}, withoutAgent)
-		})
-	}
+func killAtEveryEffect(t *testing.T, procedure string, controlPlanes, workers int, prepare, finish func(*scenario)) {
+	atEachPoint(t, procedure, 5, func(t *testing.T, n int) (killed bool) {
+		play(t, controlPlanes, workers, func(s *scenario) {
+			prepare(s)
+			killed = s.apply(func(p *process) { killAtEffect(p, n) }) == nil
+			require.True(s.t, killed || n > 10, "the crash points were not reached")
+			finish(s)
+		}, withoutAgent)
+		return killed
+	})
 }
 
 func TestApply_AgentKilledInBringUp(t *testing.T) {
 	t.Parallel()
-	killAtEveryEffect(t, 3, 1, func(*scenario) {}, func(s *scenario) {
+	killAtEveryEffect(t, "apply, bring-up", 3, 1, func(*scenario) {}, func(s *scenario) {
 		s.requireApplied(statefile.ResultSuccess, "")
 		require.Len(s.t, s.journal("bootstrap"), 1)
 	})
@@ -163,7 +156,7 @@ func TestApply_AgentKilledInBringUp(t *testing.T) {
 
 func TestApply_AgentKilledInUpgrade(t *testing.T) {
 	t.Parallel()
-	killAtEveryEffect(t, 1, 1, func(s *scenario) {
+	killAtEveryEffect(t, "apply, upgrade", 1, 1, func(s *scenario) {
 		s.requireApplied(statefile.ResultSuccess, "")
 		s.bump("v1.13.7", "v1.36.3")
 	}, func(s *scenario) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -142,26 +141,20 @@ func TestKeys_ChangeThatWasNeverAppliedRebootsNothing(t *testing.T) {
 
 func TestKeys_AgentKilledAtEveryWrite(t *testing.T) {
 	t.Parallel()
-	stride := 5
-	if crashmatrix.Full() {
-		stride = 1
-	}
-	for n, reached := 1, true; reached; n += stride {
-		reached = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, 1, 0, func(s *scenario) {
-				agent, writes := s.hosts[0].process, 0
-				s.forbidStops(func(*statefile.State) {
-					if writes++; writes == n {
-						reached = true
-						agent.after(1, agent.kill)
-					}
-				})
-				s.pushKeys(nodeKey, tpmKey)
-				s.requireSuccess()
-				s.requireSlots(0, 1)
-				require.Len(s.t, s.calls("reboot"), 2)
-			}, withEncryptedState)
-		})
-	}
+	atEachPoint(t, "adding a disk key", 5, func(t *testing.T, n int) (reached bool) {
+		play(t, 1, 0, func(s *scenario) {
+			agent, writes := s.hosts[0].process, 0
+			s.forbidStops(func(*statefile.State) {
+				if writes++; writes == n {
+					reached = true
+					agent.after(1, agent.kill)
+				}
+			})
+			s.pushKeys(nodeKey, tpmKey)
+			s.requireSuccess()
+			s.requireSlots(0, 1)
+			require.Len(s.t, s.calls("reboot"), 2)
+		}, withEncryptedState)
+		return reached
+	})
 }

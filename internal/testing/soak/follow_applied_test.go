@@ -2,7 +2,6 @@ package soak
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -19,36 +18,30 @@ func (s *scenario) operationInGit(name string) *schema.TalosOperation {
 
 func TestOwnRun_KilledAtEachEffect(t *testing.T) {
 	t.Parallel()
-	stride := 1
-	if testing.Short() {
-		stride = 5
-	}
-	for n, killed := 1, true; killed; n += stride {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, 1, 2, func(s *scenario) {
-				s.requireApplied(statefile.ResultSuccess, "")
-				applied := s.state().Revision.Applied
-				s.pushLive()
-				op := s.operationInGit(s.signAction("reboot", "w-1", ""))
-				s.w.foreground = func(ctx context.Context, p *process) {
-					killAtEffect(p, n)
-					_, _ = s.w.followOperation(ctx, p, s.cluster.c, op) // The state shows the result.
-					killed = p.isDead()
-				}
-				<-s.hosts[0].start().done
-				require.True(s.t, killed || n > 5, "the crash points were not reached")
-				require.Equal(s.t, applied, s.state().Revision.Applied)
-				if !killed {
-					require.Equal(s.t, statefile.OperationCompleted, s.state().Operations[0].Phase)
-				}
+	atEachPoint(t, "a reboot without an agent", 3, func(t *testing.T, n int) (killed bool) {
+		play(t, 1, 2, func(s *scenario) {
+			s.requireApplied(statefile.ResultSuccess, "")
+			applied := s.state().Revision.Applied
+			s.pushLive()
+			op := s.operationInGit(s.signAction("reboot", "w-1", ""))
+			s.w.foreground = func(ctx context.Context, p *process) {
+				killAtEffect(p, n)
+				_, _ = s.w.followOperation(ctx, p, s.cluster.c, op) // The state shows the result.
+				killed = p.isDead()
+			}
+			<-s.hosts[0].start().done
+			require.True(s.t, killed || n > 5, "the crash points were not reached")
+			require.Equal(s.t, applied, s.state().Revision.Applied)
+			if !killed {
+				require.Equal(s.t, statefile.OperationCompleted, s.state().Operations[0].Phase)
+			}
 
-				s.apply(nil)
-				require.Equal(s.t, s.w.git.Tip(), s.state().Revision.Applied)
-				require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
-			}, withoutAgent)
-		})
-	}
+			s.apply(nil)
+			require.Equal(s.t, s.w.git.Tip(), s.state().Revision.Applied)
+			require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
+		}, withoutAgent)
+		return killed
+	})
 }
 
 func TestOwnRun_LeavesOtherOperationsQueued(t *testing.T) {

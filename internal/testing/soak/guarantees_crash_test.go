@@ -1,39 +1,14 @@
 package soak
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/statefile"
 )
-
-// killAtEachEffect plays a scenario once for each point. The scenario calls arm where the points start.
-func killAtEachEffect(t *testing.T, procedure string, workers int, scene func(s *scenario, arm func()), options ...func(*scenario)) {
-	count, stride := crashmatrix.Of(t, procedure, crashmatrix.Modelled), 4
-	if crashmatrix.Full() {
-		stride = 1
-	}
-	for n, killed := 1, true; killed; n += stride {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, 1, workers, func(s *scenario) {
-				first := s.hosts[0].process
-				scene(s, func() { s.locked(func() { killAtEffect(first, n) }) })
-				killed = first.isDead()
-				require.True(s.t, killed || n > 1, "the crash points were not reached")
-			}, options...)
-		})
-		if killed {
-			count.Found(stride)
-			count.Killed(1, 1)
-		}
-	}
-}
 
 func TestUnstage_AgentKilled(t *testing.T) {
 	t.Parallel()

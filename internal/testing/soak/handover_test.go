@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 )
@@ -184,32 +183,22 @@ func TestHandover_SkipGates(t *testing.T) {
 
 func TestHandover_AgentKilled(t *testing.T) {
 	t.Parallel()
-	count, stride := crashmatrix.Of(t, "a controller manager that stops when it leads", crashmatrix.Modelled), 5
-	if crashmatrix.Full() {
-		stride = 1
-	}
-	for point, killed := 1, true; killed; point += stride {
-		killed = false
-		t.Run(fmt.Sprint(point), func(t *testing.T) {
-			play(t, 3, 0, func(s *scenario) {
-				first := s.hosts[0].process
-				s.locked(func() {
-					s.w.onWrite = func(state *statefile.State) {
-						if state.Handover != nil {
-							s.w.onWrite = nil
-							killAtEffect(first, point)
-						}
+	atEachPoint(t, "a controller manager that stops when it leads", 5, func(t *testing.T, point int) (killed bool) {
+		play(t, 3, 0, func(s *scenario) {
+			first := s.hosts[0].process
+			s.locked(func() {
+				s.w.onWrite = func(state *statefile.State) {
+					if state.Handover != nil {
+						s.w.onWrite = nil
+						killAtEffect(first, point)
 					}
-				})
-				fatalManagers[0].commit(s, model.FlagStopsManager)
-				s.awaitCluster("ControllerManagerUnproved")
-				killed = first.isDead()
-				require.Len(t, s.having(model.FlagStopsManager), 2)
-			}, withElection, unreported)
-		})
-		if killed {
-			count.Found(stride)
-			count.Killed(1, 1)
-		}
-	}
+				}
+			})
+			fatalManagers[0].commit(s, model.FlagStopsManager)
+			s.awaitCluster("ControllerManagerUnproved")
+			killed = first.isDead()
+			require.Len(t, s.having(model.FlagStopsManager), 2)
+		}, withElection, unreported)
+		return killed
+	})
 }

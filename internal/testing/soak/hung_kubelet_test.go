@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -75,27 +74,25 @@ func TestHungKubelet_RebootGoesAheadIfRestartFails(t *testing.T) {
 // is the last one, and its recovery in between must not bring back the guard of the skipped drain.
 func TestHungKubelet_AgentKilled(t *testing.T) {
 	t.Parallel()
-	for n, beforeReboot := 1, true; beforeReboot; n++ {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			beforeReboot = false
-			play(t, 1, 2, func(s *scenario) {
-				s.die("w-2")
-				s.hangKubelet("w-1")
-				first := s.hosts[0].process
-				killAtEffect(first, n)
-				reboot := s.typed("ichor node reboot w-1")
-				s.await("the crash", func(state *statefile.State) bool {
-					beforeReboot = state.Intent == nil || state.Intent.Action != "reboot"
-					return first.isDead()
-				})
-				if !beforeReboot {
-					require.Equal(s.t, []string{"w-1"}, s.calls("restart-service"), "the crash points were not reached")
-					return
-				}
-				s.promptly(reboot)
-				require.Equal(s.t, []string{"w-1"}, s.calls("restart-service"))
-				require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
-			}, unschedulableControlPlanes)
-		})
-	}
+	atEachPoint(t, "a reboot with a hung kubelet", 1, func(t *testing.T, n int) (beforeReboot bool) {
+		play(t, 1, 2, func(s *scenario) {
+			s.die("w-2")
+			s.hangKubelet("w-1")
+			first := s.hosts[0].process
+			killAtEffect(first, n)
+			reboot := s.typed("ichor node reboot w-1")
+			s.await("the crash", func(state *statefile.State) bool {
+				beforeReboot = state.Intent == nil || state.Intent.Action != "reboot"
+				return first.isDead()
+			})
+			if !beforeReboot {
+				require.Equal(s.t, []string{"w-1"}, s.calls("restart-service"), "the crash points were not reached")
+				return
+			}
+			s.promptly(reboot)
+			require.Equal(s.t, []string{"w-1"}, s.calls("restart-service"))
+			require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
+		}, unschedulableControlPlanes)
+		return beforeReboot
+	})
 }

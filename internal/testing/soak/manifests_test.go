@@ -170,19 +170,17 @@ func TestManifests_WaitForControlPlanesToAgree(t *testing.T) {
 // TestUpgrade_AgentKilled covers the sync after an upgrade.
 func TestManifests_AgentKilled(t *testing.T) {
 	t.Parallel()
-	for n, killed := 1, true; killed; n++ {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, 1, 0, func(s *scenario) {
-				first := s.hosts[0].process
-				killAtEffect(first, n)
-				s.commit("machine: {features: {kubePrism: {port: 7446}}}")
-				s.awaitReady()
-				objects, _ := s.synced()
-				require.Contains(s.t, objects, ":7446")
-				require.Empty(s.t, s.conditions())
-				killed = first.isDead()
-			})
+	atEachPoint(t, "manifest sync", 1, func(t *testing.T, n int) (killed bool) {
+		play(t, 1, 0, func(s *scenario) {
+			first := s.hosts[0].process
+			killAtEffect(first, n)
+			s.commit("machine: {features: {kubePrism: {port: 7446}}}")
+			s.awaitReady()
+			objects, _ := s.synced()
+			require.Contains(s.t, objects, ":7446")
+			require.Empty(s.t, s.conditions())
+			killed = first.isDead()
 		})
-	}
+		return killed
+	})
 }

@@ -184,7 +184,7 @@ func TestNotices_FaultAfterASuccessfulCommit(t *testing.T) {
 // message may be repeated, but none is lost.
 func TestNotices_AgentKilled(t *testing.T) {
 	t.Parallel()
-	for n, killed := 1, true; killed; n++ {
+	atEachPoint(t, "notifications of an outage", 1, func(t *testing.T, n int) (killed bool) {
 		play(t, 1, 1, func(s *scenario) {
 			s.notices(time.Minute)
 			first := s.killAtHistoryWrite(n)
@@ -195,5 +195,6 @@ func TestNotices_AgentKilled(t *testing.T) {
 			killed = first.isDead()
 			require.True(s.t, killed || n > 8, "the crash points were not reached")
 		})
-	}
+		return killed
+	})
 }

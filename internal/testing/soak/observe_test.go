@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"testing"
@@ -170,17 +169,15 @@ func TestObserve_EndsWorkInProgress(t *testing.T) {
 func TestObserve_AgentKilled(t *testing.T) {
 	t.Parallel()
 	for work := range drainingWork {
-		for n, killed := 1, true; killed; n++ {
-			killed = false
-			t.Run(fmt.Sprint(work, n), func(t *testing.T) {
-				play(t, 1, 2, func(s *scenario) {
-					first := s.hosts[0].process
-					s.interruptDrain(work, func() { killAtEffect(first, n) })
-					killed = first.isDead()
-					require.True(s.t, killed || n > 2, "the crash points were not reached")
-				})
+		atEachPoint(t, "observe mode during a drain, "+work, 2, func(t *testing.T, n int) (killed bool) {
+			play(t, 1, 2, func(s *scenario) {
+				first := s.hosts[0].process
+				s.interruptDrain(work, func() { killAtEffect(first, n) })
+				killed = first.isDead()
+				require.True(s.t, killed || n > 2, "the crash points were not reached")
 			})
-		}
+			return killed
+		})
 	}
 }
 

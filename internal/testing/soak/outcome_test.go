@@ -151,18 +151,16 @@ func (s *scenario) killAtHistoryWrite(n int) *process {
 
 func TestOutcome_AgentKilled(t *testing.T) {
 	t.Parallel()
-	for n, killed := 1, true; killed; n++ {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, 1, 0, func(s *scenario) {
-				s.sleep(time.Minute)
-				first := s.killAtHistoryWrite(n)
-				s.pushLive()
-				s.settled(s.w.git.Tip())
-				require.Equal(s.t, "success; success", s.results())
-				killed = first.isDead()
-				require.True(s.t, killed || n > 4, "the crash points were not reached")
-			})
+	atEachPoint(t, "the history of a commit", 1, func(t *testing.T, n int) (killed bool) {
+		play(t, 1, 0, func(s *scenario) {
+			s.sleep(time.Minute)
+			first := s.killAtHistoryWrite(n)
+			s.pushLive()
+			s.settled(s.w.git.Tip())
+			require.Equal(s.t, "success; success", s.results())
+			killed = first.isDead()
+			require.True(s.t, killed || n > 4, "the crash points were not reached")
 		})
-	}
+		return killed
+	})
 }

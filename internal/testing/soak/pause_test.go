@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -132,29 +131,27 @@ func TestPause_Restore(t *testing.T) {
 
 func TestPause_AgentKilled(t *testing.T) {
 	t.Parallel()
-	for n, killed := 1, true; killed; n++ {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, 1, 2, func(s *scenario) {
-				release := s.holdDrain("w-1")
-				name := s.signAction("reboot", "w-1", "")
-				s.await("the cordon", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
-				first := s.hosts[0].process
-				pause := s.pause(s.cluster, s.awaitOperation(name, statefile.OperationRunning))
-				killAtEffect(first, n)
-				s.await("the pause to be accepted", func(state *statefile.State) bool {
-					return slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Name == pause })
-				})
-				release()
-				s.awaitOperation(pause, statefile.OperationCompleted)
-				require.Equal(s.t, 1, s.awaitOperation(name, statefile.OperationPaused).Pause)
-				require.Empty(s.t, s.each(cordonOf))
-				require.Empty(s.t, s.calls("reboot"))
-				killed = first.isDead()
-				require.True(s.t, killed || n > 3, "the crash points were not reached")
+	atEachPoint(t, "pausing a drain", 1, func(t *testing.T, n int) (killed bool) {
+		play(t, 1, 2, func(s *scenario) {
+			release := s.holdDrain("w-1")
+			name := s.signAction("reboot", "w-1", "")
+			s.await("the cordon", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
+			first := s.hosts[0].process
+			pause := s.pause(s.cluster, s.awaitOperation(name, statefile.OperationRunning))
+			killAtEffect(first, n)
+			s.await("the pause to be accepted", func(state *statefile.State) bool {
+				return slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool { return op.Name == pause })
 			})
+			release()
+			s.awaitOperation(pause, statefile.OperationCompleted)
+			require.Equal(s.t, 1, s.awaitOperation(name, statefile.OperationPaused).Pause)
+			require.Empty(s.t, s.each(cordonOf))
+			require.Empty(s.t, s.calls("reboot"))
+			killed = first.isDead()
+			require.True(s.t, killed || n > 3, "the crash points were not reached")
 		})
-	}
+		return killed
+	})
 }
 
 func TestDrain_PauseDoesNotUseUpItsTimeout(t *testing.T) {

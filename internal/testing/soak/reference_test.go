@@ -1,8 +1,6 @@
 package soak
 
 import (
-	"fmt"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -273,29 +271,21 @@ func TestHealth_EarlierVolumeFailureStopsNothing(t *testing.T) {
 // The agent dies after each of its writes and calls, from the start of the change to its end.
 func TestEndpoint_AgentKilled(t *testing.T) {
 	t.Parallel()
-	stride := 2
-	if testing.Short() {
-		stride = 7
-	} else if os.Getenv("ICHOR_CRASH_FULL") != "" {
-		stride = 1
-	}
-	for n, killed := 1, true; killed; n += stride {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			killed = false
-			play(t, 3, 0, func(s *scenario) {
-				gap := s.pollEndpoint()
-				s.commitFile("controlplane.yaml", apiServerDocument("valid: '1'"))
-				s.await("the second machine", func(state *statefile.State) bool {
-					return state.Rollout != nil && state.Rollout.Machine == "cp-3" && state.Rollout.Phase == "tried"
-				})
-				first := s.hosts[0].process
-				killAtEffect(first, n)
-				s.awaitReady()
-				killed = first.isDead()
-				require.True(s.t, killed || n > 10, "the crash points were not reached")
-				require.Len(s.t, s.having("valid"), 3)
-				require.LessOrEqual(s.t, gap(), longestGap)
-			}, asReference)
-		})
-	}
+	atEachPoint(t, "a change behind a VIP", 3, func(t *testing.T, n int) (killed bool) {
+		play(t, 3, 0, func(s *scenario) {
+			gap := s.pollEndpoint()
+			s.commitFile("controlplane.yaml", apiServerDocument("valid: '1'"))
+			s.await("the second machine", func(state *statefile.State) bool {
+				return state.Rollout != nil && state.Rollout.Machine == "cp-3" && state.Rollout.Phase == "tried"
+			})
+			first := s.hosts[0].process
+			killAtEffect(first, n)
+			s.awaitReady()
+			killed = first.isDead()
+			require.True(s.t, killed || n > 10, "the crash points were not reached")
+			require.Len(s.t, s.having("valid"), 3)
+			require.LessOrEqual(s.t, gap(), longestGap)
+		}, asReference)
+		return killed
+	})
 }

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -88,28 +87,26 @@ func TestRejoin_KeepsDataThatMayBeNeeded(t *testing.T) {
 
 func TestRejoin_AgentKilled(t *testing.T) {
 	t.Parallel()
-	for n, killed := 1, true; killed; n++ {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, 3, 0, func(s *scenario) {
-				s.damageEtcd("cp-3")
-				rejoin, first := s.follow("etcd rejoin cp-3"), s.hosts[0].process
-				killAtEffect(first, n)
-				// A wipe that was recorded but never sent is not repeated, so the user follows the message.
-				if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
-					require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
-					require.Empty(t, s.calls("reset-ephemeral"))
-					s.control(s.cluster, op, false, "")
-					s.awaitOperation(rejoin, statefile.OperationCancelled)
-					rejoin = s.follow("etcd rejoin cp-3")
-				}
-				s.requireRejoined(rejoin, "cp-3")
-				killed = first.isDead()
-				first.after(0, nil)
-				require.True(t, killed || n > 4, "the crash points were not reached")
-			})
+	atEachPoint(t, "a rejoin from its remedy", 1, func(t *testing.T, n int) (killed bool) {
+		play(t, 3, 0, func(s *scenario) {
+			s.damageEtcd("cp-3")
+			rejoin, first := s.follow("etcd rejoin cp-3"), s.hosts[0].process
+			killAtEffect(first, n)
+			// A wipe that was recorded but never sent is not repeated, so the user follows the message.
+			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
+				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
+				require.Empty(t, s.calls("reset-ephemeral"))
+				s.control(s.cluster, op, false, "")
+				s.awaitOperation(rejoin, statefile.OperationCancelled)
+				rejoin = s.follow("etcd rejoin cp-3")
+			}
+			s.requireRejoined(rejoin, "cp-3")
+			killed = first.isDead()
+			first.after(0, nil)
+			require.True(t, killed || n > 4, "the crash points were not reached")
 		})
-	}
+		return killed
+	})
 }
 
 func TestRejoin_SparesAnEtcdThatHasJustStarted(t *testing.T) {

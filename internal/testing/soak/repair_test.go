@@ -219,28 +219,22 @@ func TestRepair_RemovalEndsWait(t *testing.T) {
 
 func TestRepair_AgentKilled(t *testing.T) {
 	t.Parallel()
-	stride := 1
-	if testing.Short() {
-		stride = 4
-	}
-	for n, killed := 1, true; killed; n += stride {
-		killed = false
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			play(t, 1, 2, func(s *scenario) {
-				s.bump("v1.13.7", "v1.36.2")
-				s.awaitCall("reboot", "w-1")
-				s.die("w-1")
-				removal, first := s.follow("remove w-1 --gone"), s.hosts[0].process
-				killAtEffect(first, n)
-				s.promptly(removal)
-				killed = first.isDead()
-				first.after(0, nil)
-				require.True(s.t, killed || n > 4, "the crash points were not reached")
-				require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("reboot")[:2])
-				require.Equal(s.t, []string{"w-1"}, s.calls("delete-node"))
-			})
+	atEachPoint(t, "removing a dead worker in an upgrade", 1, func(t *testing.T, n int) (killed bool) {
+		play(t, 1, 2, func(s *scenario) {
+			s.bump("v1.13.7", "v1.36.2")
+			s.awaitCall("reboot", "w-1")
+			s.die("w-1")
+			removal, first := s.follow("remove w-1 --gone"), s.hosts[0].process
+			killAtEffect(first, n)
+			s.promptly(removal)
+			killed = first.isDead()
+			first.after(0, nil)
+			require.True(s.t, killed || n > 4, "the crash points were not reached")
+			require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("reboot")[:2])
+			require.Equal(s.t, []string{"w-1"}, s.calls("delete-node"))
 		})
-	}
+		return killed
+	})
 }
 
 func TestRepair_DowngradeEndsWait(t *testing.T) {

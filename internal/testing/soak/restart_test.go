@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
@@ -96,43 +95,36 @@ func (s *scenario) forbidStops(then func(*statefile.State)) {
 }
 
 // atEveryWrite plays each work once per state write, and interrupts the first agent during that write.
-// A sample starts at the third write, which stores the outcome of the first call or precedes it.
-func atEveryWrite(t *testing.T, stride int, interrupt func(*scenario, *process), after func(*scenario, *process)) {
-	first := 3
-	if crashmatrix.Full() {
-		first, stride = 1, 1
-	}
+func atEveryWrite(t *testing.T, how string, stride int, interrupt func(*scenario, *process), after func(*scenario, *process)) {
 	for _, work := range restartWorks {
-		for n, reached := first, true; reached; n += stride {
-			reached = false
-			t.Run(fmt.Sprintf("%s/%d", work.name, n), func(t *testing.T) {
-				play(t, 1, 3, func(s *scenario) {
-					agent, writes := s.hosts[0].process, 0
-					s.forbidStops(func(*statefile.State) {
-						if writes++; writes == n {
-							reached = true
-							interrupt(s, agent)
-						}
-					})
-					work.start(s)
-					s.await("the interruption", func(state *statefile.State) bool {
-						return reached || writes > 4 && state.Lock == nil && len(s.unsettledCluster(s.cluster)) == 0
-					})
-					if reached {
-						after(s, agent)
+		atEachPoint(t, "an agent that is "+how+", "+work.name, stride, func(t *testing.T, n int) (reached bool) {
+			play(t, 1, 3, func(s *scenario) {
+				agent, writes := s.hosts[0].process, 0
+				s.forbidStops(func(*statefile.State) {
+					if writes++; writes == n {
+						reached = true
+						interrupt(s, agent)
 					}
-					require.True(s.t, reached || n > 4, "the writes were not reached")
-					s.requireFinishesAlone(work)
-					s.locked(func() { s.w.onWrite = nil })
-				}, inWavesOf(2), withInterruptibleStore)
-			})
-		}
+				})
+				work.start(s)
+				s.await("the interruption", func(state *statefile.State) bool {
+					return reached || writes > 4 && state.Lock == nil && len(s.unsettledCluster(s.cluster)) == 0
+				})
+				if reached {
+					after(s, agent)
+				}
+				require.True(s.t, reached || n > 4, "the writes were not reached")
+				s.requireFinishesAlone(work)
+				s.locked(func() { s.w.onWrite = nil })
+			}, inWavesOf(2), withInterruptibleStore)
+			return reached
+		})
 	}
 }
 
 func TestSigterm_AgentKilledAtEveryWrite(t *testing.T) {
 	t.Parallel()
-	atEveryWrite(t, 4, func(_ *scenario, p *process) { p.stop() }, func(s *scenario, p *process) {
+	atEveryWrite(t, "terminated", 4, func(_ *scenario, p *process) { p.stop() }, func(s *scenario, p *process) {
 		<-p.done
 		for _, intent := range s.state().Intents() {
 			require.Contains(s.t, []statefile.Outcome{statefile.OutcomeOK, statefile.OutcomeRefused}, intent.Outcome, "%s on %s", intent.Action, intent.Machine)
@@ -144,10 +136,7 @@ func TestSigterm_AgentKilledAtEveryWrite(t *testing.T) {
 func TestAbsence_AgentKilledAtEveryWrite(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"stopped", "suspended"} {
-		t.Run(how, func(t *testing.T) {
-			t.Parallel()
-			atEveryWrite(t, 5, func(s *scenario, p *process) { s.keepAway(p, how == "stopped") }, func(s *scenario, _ *process) { s.sleep(absence) })
-		})
+		atEveryWrite(t, how, 5, func(s *scenario, p *process) { s.keepAway(p, how == "stopped") }, func(s *scenario, _ *process) { s.sleep(absence) })
 	}
 }
 

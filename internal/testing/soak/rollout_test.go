@@ -172,30 +172,24 @@ func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
 // TestRollback_AgentKilled kills the agent after each state write of a failing change in turn.
 func TestRollback_AgentKilled(t *testing.T) {
 	t.Parallel()
-	stride := 1
-	if testing.Short() {
-		stride = 4
-	}
 	for _, bad := range []badChange{badChanges[0], badChanges[2]} {
-		for write, killed := 1, true; killed; write += stride {
-			killed = false
-			t.Run(fmt.Sprintf("%s/%d", bad.component, write), func(t *testing.T) {
-				play(t, 3, 0, func(s *scenario) {
-					first := s.hosts[0].process
-					killAfterWrites(first, write)
-					s.commit(bad.patch(bad.setting))
-					s.await("the rollout to stop", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
-					killed = first.isDead()
-					s.awaitRollback()
-					require.Empty(s.t, s.having(bad.setting))
-					s.commit("")
-					s.awaitReady()
-					require.Empty(s.t, s.having(bad.setting))
-					require.LessOrEqual(s.t, len(s.calls("reboot")), 2)
-					require.Equal(s.t, 2, s.fewestServing)
-				})
+		atEachPoint(t, "rollback, "+bad.component, 4, func(t *testing.T, write int) (killed bool) {
+			play(t, 3, 0, func(s *scenario) {
+				first := s.hosts[0].process
+				killAfterWrites(first, write)
+				s.commit(bad.patch(bad.setting))
+				s.await("the rollout to stop", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Stopped != "" })
+				killed = first.isDead()
+				s.awaitRollback()
+				require.Empty(s.t, s.having(bad.setting))
+				s.commit("")
+				s.awaitReady()
+				require.Empty(s.t, s.having(bad.setting))
+				require.LessOrEqual(s.t, len(s.calls("reboot")), 2)
+				require.Equal(s.t, 2, s.fewestServing)
 			})
-		}
+			return killed
+		})
 	}
 }
 

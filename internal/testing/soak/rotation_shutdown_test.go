@@ -2,7 +2,6 @@ package soak
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -94,32 +93,23 @@ func TestRotation_WithoutOperationAdmitsShutdown(t *testing.T) {
 }
 
 // The agent dies after each write and each call in turn, from the shutdown's start to its end.
-// Without ICHOR_CRASH_FULL, the points are sampled.
 func TestRotation_AgentKilledInShutdown(t *testing.T) {
 	t.Parallel()
-	stride := 5
-	if os.Getenv("ICHOR_CRASH_FULL") != "" {
-		stride = 1
-	} else if testing.Short() {
-		stride = 17
-	}
 	for _, authority := range authorities {
-		for n, killed := 1, true; killed; n += stride {
-			killed = false
-			t.Run(fmt.Sprintf("%s/%d", authority, n), func(t *testing.T) {
-				play(t, 1, 2, func(s *scenario) {
-					name := s.signRotation(s.cluster, authority)
-					op := s.stopAt(name, statefile.RotationIssue, "w-2")
-					first := s.hosts[0].process
-					killAtEffect(first, n)
-					s.powerCycleCluster(s.signClusterShutdown(s.cluster))
-					killed = first.isDead()
-					require.True(s.t, killed || n > 10, "the crash points were not reached")
-					s.sleep(5 * time.Minute)
-					s.control(s.cluster, op, true, "")
-					s.awaitRotated(name)
-				})
+		atEachPoint(t, "a shutdown in a CA rotation, "+string(authority), 5, func(t *testing.T, n int) (killed bool) {
+			play(t, 1, 2, func(s *scenario) {
+				name := s.signRotation(s.cluster, authority)
+				op := s.stopAt(name, statefile.RotationIssue, "w-2")
+				first := s.hosts[0].process
+				killAtEffect(first, n)
+				s.powerCycleCluster(s.signClusterShutdown(s.cluster))
+				killed = first.isDead()
+				require.True(s.t, killed || n > 10, "the crash points were not reached")
+				s.sleep(5 * time.Minute)
+				s.control(s.cluster, op, true, "")
+				s.awaitRotated(name)
 			})
-		}
+			return killed
+		})
 	}
 }

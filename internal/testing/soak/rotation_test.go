@@ -3,7 +3,6 @@ package soak
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
@@ -370,29 +370,25 @@ func TestLong_Rotation_PowerCycleInEachPhase(t *testing.T) {
 // ICHOR_CRASH_FULL uses three control planes.
 func TestRotation_AgentKilled(t *testing.T) {
 	t.Parallel()
-	controlPlanes, stride := 1, 1
-	if os.Getenv("ICHOR_CRASH_FULL") != "" {
+	controlPlanes := 1
+	if crashmatrix.Full() {
 		controlPlanes = 3
-	} else if testing.Short() {
-		stride = 7
 	}
 	for _, authority := range authorities {
-		for n, killed := 1, true; killed; n += stride {
-			killed = false
-			t.Run(fmt.Sprintf("%s/%d", authority, n), func(t *testing.T) {
-				play(t, controlPlanes, 1, func(s *scenario) {
-					first := s.hosts[0].process
-					killAtEffect(first, n)
-					s.awaitOperation(s.signRotation(s.cluster, authority), statefile.OperationCompleted)
-					s.awaitReady()
-					killed = first.isDead()
-					require.True(s.t, killed || n > 20, "the crash points were not reached")
-					if authority == talos.AuthorityKubernetes {
-						s.requireOnlyNewCA()
-					}
-				}, withSignedKubelets)
-			})
-		}
+		atEachPoint(t, "CA rotation, "+string(authority), 5, func(t *testing.T, n int) (killed bool) {
+			play(t, controlPlanes, 1, func(s *scenario) {
+				first := s.hosts[0].process
+				killAtEffect(first, n)
+				s.awaitOperation(s.signRotation(s.cluster, authority), statefile.OperationCompleted)
+				s.awaitReady()
+				killed = first.isDead()
+				require.True(s.t, killed || n > 20, "the crash points were not reached")
+				if authority == talos.AuthorityKubernetes {
+					s.requireOnlyNewCA()
+				}
+			}, withSignedKubelets)
+			return killed
+		})
 	}
 }
 

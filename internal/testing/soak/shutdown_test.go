@@ -2,7 +2,6 @@ package soak
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -268,40 +267,31 @@ func TestShutdown_NeedsTheOverrideSignature(t *testing.T) {
 	})
 }
 
-// The agent dies after each state write and each call in turn. Without ICHOR_CRASH_FULL, the
-// points are sampled.
+// The agent dies after each state write and each call in turn.
 func TestShutdown_AgentKilled(t *testing.T) {
 	t.Parallel()
-	stride := 3
-	if os.Getenv("ICHOR_CRASH_FULL") != "" {
-		stride = 1
-	} else if testing.Short() {
-		stride = 14
-	}
 	for _, hosted := range []bool{false, true} {
-		for n, killed := 1, true; killed; n += stride {
-			killed = false
-			t.Run(fmt.Sprintf("hosted=%t/%d", hosted, n), func(t *testing.T) {
-				controlPlanes, setup := 3, []func(*scenario){withBackups}
+		atEachPoint(t, fmt.Sprintf("cluster shutdown, hosted=%t", hosted), 3, func(t *testing.T, n int) (killed bool) {
+			controlPlanes, setup := 3, []func(*scenario){withBackups}
+			if hosted {
+				controlPlanes, setup = 1, nil
+			}
+			play(t, controlPlanes, 1, func(s *scenario) {
 				if hosted {
-					controlPlanes, setup = 1, nil
+					s.hostAgent()
 				}
-				play(t, controlPlanes, 1, func(s *scenario) {
-					if hosted {
-						s.hostAgent()
-					}
-					first := s.hosts[0].process
-					killAtEffect(first, n)
-					s.powerCycleCluster(s.signClusterShutdown(s.cluster))
-					s.awaitReady()
-					require.GreaterOrEqual(s.t, len(s.calls("shutdown")), controlPlanes)
-					first.mu.Lock()
-					killed = first.due == nil
-					first.mu.Unlock()
-					require.True(s.t, killed || n > 10, "the crash points were not reached")
-				}, setup...)
-			})
-		}
+				first := s.hosts[0].process
+				killAtEffect(first, n)
+				s.powerCycleCluster(s.signClusterShutdown(s.cluster))
+				s.awaitReady()
+				require.GreaterOrEqual(s.t, len(s.calls("shutdown")), controlPlanes)
+				first.mu.Lock()
+				killed = first.due == nil
+				first.mu.Unlock()
+				require.True(s.t, killed || n > 10, "the crash points were not reached")
+			}, setup...)
+			return killed
+		})
 	}
 }
 

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -142,44 +141,38 @@ func TestStorage_ImpossibleEvictionInRollout(t *testing.T) {
 
 func TestStorage_AgentKilled(t *testing.T) {
 	t.Parallel()
-	stride := 1
-	if testing.Short() {
-		stride = 5
-	}
 	for _, end := range []statefile.OperationPhase{statefile.OperationCompleted, statefile.OperationPaused, statefile.OperationCancelled} {
-		for n, killed := 1, true; killed; n += stride {
-			killed = false
-			t.Run(fmt.Sprintf("%s/%d", end, n), func(t *testing.T) {
-				play(t, 1, 3, func(s *scenario) {
-					s.installStorage("longhorn: {evict: always}")
-					if end != statefile.OperationCompleted {
-						s.storage(func(st *model.Storage) { delete(st.Nodes, "w-3") })
+		atEachPoint(t, "a reboot with Longhorn, "+string(end), 4, func(t *testing.T, n int) (killed bool) {
+			play(t, 1, 3, func(s *scenario) {
+				s.installStorage("longhorn: {evict: always}")
+				if end != statefile.OperationCompleted {
+					s.storage(func(st *model.Storage) { delete(st.Nodes, "w-3") })
+				}
+				first := s.hosts[0].process
+				killAtEffect(first, n)
+				name, want := s.signAction("reboot", "w-1", ""), end
+				s.awaitEviction("w-1")
+				switch end {
+				case statefile.OperationCancelled:
+					s.control(s.cluster, s.state().Operations[0], false, "")
+				case statefile.OperationCompleted:
+					s.await("the end", func(state *statefile.State) bool { return state.Operations[0].Phase != statefile.OperationRunning })
+					if op := s.state().Operations[0]; op.Phase == statefile.OperationPaused {
+						// The agent died between the intent and the reboot, which is never sent again.
+						require.Contains(s.t, op.FailureReason, "did not reboot")
+						s.control(s.cluster, op, false, "")
+						want = statefile.OperationCancelled
 					}
-					first := s.hosts[0].process
-					killAtEffect(first, n)
-					name, want := s.signAction("reboot", "w-1", ""), end
-					s.awaitEviction("w-1")
-					switch end {
-					case statefile.OperationCancelled:
-						s.control(s.cluster, s.state().Operations[0], false, "")
-					case statefile.OperationCompleted:
-						s.await("the end", func(state *statefile.State) bool { return state.Operations[0].Phase != statefile.OperationRunning })
-						if op := s.state().Operations[0]; op.Phase == statefile.OperationPaused {
-							// The agent died between the intent and the reboot, which is never sent again.
-							require.Contains(s.t, op.FailureReason, "did not reboot")
-							s.control(s.cluster, op, false, "")
-							want = statefile.OperationCancelled
-						}
-					}
-					s.awaitOperation(name, want)
-					s.awaitRestored()
-					s.requireMostDegraded(0)
-					require.Empty(s.t, s.each(cordonOf))
-					killed = first.isDead()
-					require.True(s.t, killed || n > 6, "the crash points were not reached")
-				})
+				}
+				s.awaitOperation(name, want)
+				s.awaitRestored()
+				s.requireMostDegraded(0)
+				require.Empty(s.t, s.each(cordonOf))
+				killed = first.isDead()
+				require.True(s.t, killed || n > 6, "the crash points were not reached")
 			})
-		}
+			return killed
+		})
 	}
 }
 

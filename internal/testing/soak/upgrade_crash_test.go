@@ -1,8 +1,6 @@
 package soak
 
 import (
-	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -11,22 +9,6 @@ import (
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/statefile"
 )
-
-// killAtEffect kills the process after its nth state write or mutating call.
-func killAtEffect(p *process, n int) {
-	effect := regexp.MustCompile(`^after (put prod/state.json|Bootstrap|Install|Upgrade|Reboot|Shutdown|EtcdForfeit|Apply|ServiceRestart|Cordon|Evict|Uncordon|PatchSpec)`)
-	var count func(string)
-	count = func(point string) {
-		if effect.MatchString(point) {
-			if n--; n == 0 {
-				p.kill(point)
-				return
-			}
-		}
-		p.after(1, count)
-	}
-	p.after(1, count)
-}
 
 // Each case has every kind of step once. ICHOR_CRASH_FULL adds a whole cluster.
 func TestUpgrade_AgentKilled(t *testing.T) {
@@ -48,47 +30,36 @@ func TestUpgrade_AgentKilled(t *testing.T) {
 	if crashmatrix.Full() {
 		cases["cluster"] = crashCase{size{3, 2}, upgradePath[0], upgradePath[2], false, 5}
 	}
-	stride := 1
-	if testing.Short() {
-		stride = 5
-	}
 	for name, c := range cases {
-		count := crashmatrix.Of(t, "upgrade, "+name, crashmatrix.Modelled)
-		for n, killed := 1, true; killed; n += stride {
-			killed = false
-			t.Run(fmt.Sprintf("%s/%d", name, n), func(t *testing.T) {
-				play(t, c.controlPlanes, c.workers, func(s *scenario) {
-					first := s.hosts[0].process
-					killAtEffect(first, n)
-					if strings.HasSuffix(name, "with its config") {
-						s.cluster.schematics++
+		atEachPoint(t, "upgrade, "+name, 5, func(t *testing.T, n int) (killed bool) {
+			play(t, c.controlPlanes, c.workers, func(s *scenario) {
+				first := s.hosts[0].process
+				killAtEffect(first, n)
+				if strings.HasSuffix(name, "with its config") {
+					s.cluster.schematics++
+				}
+				if s.cluster.versions = c.to; c.signed {
+					manualReboots(s)
+					s.signUpgrade(s.cluster, "cp-1", "")
+				} else {
+					s.push("the upgrade")
+				}
+				if c.signed {
+					s.awaitOperation("op-1", statefile.OperationCompleted)
+					require.Equal(s.t, "v1.13.7 v1.13.6 v1.13.6 v1.13.6", s.each(talosOf))
+					require.Empty(s.t, s.each(cordonOf))
+				} else {
+					s.awaitUpgraded()
+					if objects, _ := s.synced(); c.from != c.to {
+						require.Regexp(s.t, "(?s)flannel:"+c.to.talos+".*kube-proxy:"+c.to.kubernetes, objects)
 					}
-					if s.cluster.versions = c.to; c.signed {
-						manualReboots(s)
-						s.signUpgrade(s.cluster, "cp-1", "")
-					} else {
-						s.push("the upgrade")
-					}
-					if c.signed {
-						s.awaitOperation("op-1", statefile.OperationCompleted)
-						require.Equal(s.t, "v1.13.7 v1.13.6 v1.13.6 v1.13.6", s.each(talosOf))
-						require.Empty(s.t, s.each(cordonOf))
-					} else {
-						s.awaitUpgraded()
-						if objects, _ := s.synced(); c.from != c.to {
-							require.Regexp(s.t, "(?s)flannel:"+c.to.talos+".*kube-proxy:"+c.to.kubernetes, objects)
-						}
-					}
-					require.Len(s.t, append(s.calls("install"), s.calls("legacy-upgrade")...), c.installs)
-					require.Equal(s.t, c.controlPlanes-1, s.fewestServing)
-					killed = first.isDead()
-					require.True(s.t, killed || n > 10, "the crash points were not reached")
-				}, startingAt(c.from.talos, c.from.kubernetes))
-			})
-			if killed {
-				count.Found(stride)
-				count.Killed(1, 1)
-			}
-		}
+				}
+				require.Len(s.t, append(s.calls("install"), s.calls("legacy-upgrade")...), c.installs)
+				require.Equal(s.t, c.controlPlanes-1, s.fewestServing)
+				killed = first.isDead()
+				require.True(s.t, killed || n > 10, "the crash points were not reached")
+			}, startingAt(c.from.talos, c.from.kubernetes))
+			return killed
+		})
 	}
 }

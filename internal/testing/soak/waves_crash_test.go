@@ -1,12 +1,10 @@
 package soak
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -14,25 +12,12 @@ import (
 func TestWaves_AgentKilled(t *testing.T) {
 	t.Parallel()
 	for _, change := range waveChanges {
-		t.Run(change.name, func(t *testing.T) {
-			t.Parallel()
-			count, stride := crashmatrix.Of(t, "a wave of workers, "+change.name, crashmatrix.Modelled), 3
-			if crashmatrix.Full() {
-				stride = 1
-			}
-			for n, killed := 1, true; killed; n += stride {
-				killed = false
-				t.Run(fmt.Sprint(n), func(t *testing.T) {
-					play(t, 1, 3, func(s *scenario) {
-						killed = killInWave(s, change, n)
-						require.True(s.t, killed || n > 4, "the crash points were not reached")
-					}, inWavesOf(2))
-				})
-				if killed {
-					count.Found(stride)
-					count.Killed(1, 1)
-				}
-			}
+		atEachPoint(t, "a wave of workers, "+change.name, 3, func(t *testing.T, n int) (killed bool) {
+			play(t, 1, 3, func(s *scenario) {
+				killed = killInWave(s, change, n)
+				require.True(s.t, killed || n > 4, "the crash points were not reached")
+			}, inWavesOf(2))
+			return killed
 		})
 	}
 }

@@ -1,14 +1,12 @@
 package soak
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 )
@@ -241,34 +239,21 @@ func TestWorkloads_AgentKilled(t *testing.T) {
 		if hurt == model.SettingStopsMounts {
 			changed = []string{"cp-1", "w-1"}
 		}
-		t.Run(h.name, func(t *testing.T) {
-			t.Parallel()
-			count, stride := crashmatrix.Of(t, "a change that hurts workloads, "+h.name, crashmatrix.Modelled), 13
-			if crashmatrix.Full() {
-				stride = 1
-			}
-			for point, killed := 1, true; killed; point += stride {
-				killed = false
-				t.Run(fmt.Sprint(point), func(t *testing.T) {
-					play(t, 1, 2, func(s *scenario) {
-						first := s.hosts[0].process
-						killAtEffect(first, point)
-						h.commit(s, hurt)
-						s.awaitCluster("^WorkloadsRegressed")
-						s.sleep(5 * time.Minute)
-						killed = first.isDead()
-						require.Equal(t, changed, s.hurtMachines())
-						require.Empty(t, s.each(cordonOf))
-					}, func(s *scenario) {
-						s.cluster.dedicated, s.cluster.c.Plugins, s.cluster.rollout = true, true, "workloads: {timeout: 1m}"
-						s.cluster.c.Deploy(model.Workload{Name: "web"}, 2)
-					})
-				})
-				if killed {
-					count.Found(stride)
-					count.Killed(1, 1)
-				}
-			}
+		atEachPoint(t, "a change that hurts workloads, "+h.name, 13, func(t *testing.T, point int) (killed bool) {
+			play(t, 1, 2, func(s *scenario) {
+				first := s.hosts[0].process
+				killAtEffect(first, point)
+				h.commit(s, hurt)
+				s.awaitCluster("^WorkloadsRegressed")
+				s.sleep(5 * time.Minute)
+				killed = first.isDead()
+				require.Equal(t, changed, s.hurtMachines())
+				require.Empty(t, s.each(cordonOf))
+			}, func(s *scenario) {
+				s.cluster.dedicated, s.cluster.c.Plugins, s.cluster.rollout = true, true, "workloads: {timeout: 1m}"
+				s.cluster.c.Deploy(model.Workload{Name: "web"}, 2)
+			})
+			return killed
 		})
 	}
 }
