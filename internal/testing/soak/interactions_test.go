@@ -299,6 +299,33 @@ func TestRestore_ResumesPastAnUnexplainedBoot(t *testing.T) {
 	}, withBackups, unreported)
 }
 
+func TestRestore_AsksAboutABootAfterItBlamedAConfig(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.commit(fileWith(model.SettingStopsBoot))
+		s.awaitCall("reboot", "cp-1")
+		s.sleep(5 * time.Minute)
+		s.power(false, "cp-1")
+		require.True(t, s.restore(s.cluster, 0, ""))
+		s.awaitOperation("op-1", statefile.OperationRunning)
+		s.power(true, "cp-1")
+		s.commit("")
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Contains(t, paused.Message, "cp-1 does not finish booting with its config")
+		s.awaitStatus("cp-1", "^Ready")
+
+		s.breakWith("machine", "cp-1")
+		s.locked(func() { s.machine("cp-1").PowerCycle() })
+		s.sleep(time.Minute)
+		s.control(s.cluster, paused, true, "")
+		s.sleep(5 * time.Minute)
+
+		require.Empty(t, s.journal("reset-ephemeral"))
+		require.Contains(t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "a restore changes no config")
+	}, withBackups, unreported)
+}
+
 func TestRestore_DoesNotBlameAPendingChange(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {

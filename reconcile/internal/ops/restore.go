@@ -359,8 +359,8 @@ func NextRestore(s Situation) move {
 			// A crashed agent may have written the marker. Check for it before refusing.
 			order.Refuse = strings.TrimPrefix(refuse.String(), NothingChanged)
 		default:
-			if why := s.stoppedBoot(); why != diag.None {
-				return move{Step: stepStoppedBoot, Pause: why}
+			if m := s.pauseForBoot(); m.Pause != diag.None {
+				return m
 			}
 			if m := s.snapshotOfNow(); m.Done == diag.None {
 				return m

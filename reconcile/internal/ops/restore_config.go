@@ -1,11 +1,12 @@
 package ops
 
 import (
+	"slices"
+
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
-	"slices"
 )
 
 // A machine whose config stops its boot could not start etcd after its wipe, and the restore would
@@ -50,22 +51,23 @@ func (s Situation) brokenByConfig() diag.Message {
 	return diag.None
 }
 
-// stoppedBoot returns why a restore pauses for a control plane that does not boot, or diag.None. Unless
-// the config is known to be the cause, it pauses only once, because the wipe may be the repair.
-func (s Situation) stoppedBoot() diag.Message {
+// pauseForBoot returns the pause for a control plane that does not boot, or the zero move. Unless the
+// config is known to be the cause, a restore pauses only once, because the wipe may be the repair.
+func (s Situation) pauseForBoot() move {
 	if s.Op.Sent[SentRestore] > 0 {
-		return diag.None // A crashed agent may have written the marker.
+		return move{} // A crashed agent may have written the marker.
 	}
 	if why := s.brokenByConfig(); why != diag.None {
-		return why
+		return move{Step: StepPreparing, Pause: why}
 	}
 	names := s.unfinishedBoots()
 	asked := slices.ContainsFunc(s.Op.Steps, func(step statefile.OperationStep) bool { return step.Name == stepStoppedBoot })
 	if len(names) == 0 || asked {
-		return diag.None
+		return move{}
 	}
-	return unchanged(diag.Newf("%s does not finish booting, and a restore changes no config", names[0]).With(
+	question := diag.Newf("%s does not finish booting, and a restore changes no config", names[0]).With(
 		remedy.Cancel.Then(remedy.Edit("revert or correct the commit")).When("if its console blames the config"),
 		remedy.Resume.When("if the config is not the cause"),
-	))
+	)
+	return move{Step: stepStoppedBoot, Pause: unchanged(question)}
 }
