@@ -53,6 +53,19 @@ func TestRejoin_RepairsADamagedMember(t *testing.T) {
 	})
 }
 
+func TestRejoin_KeepsItsSlotInAShrinkingCluster(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.cluster.count = 1
+		s.cluster.machines["cp-3"].approved = false
+		s.push("a lower count")
+		s.damageEtcd("cp-1")
+
+		s.awaitOperation(s.follow("etcd rejoin cp-1"), statefile.OperationCompleted)
+		require.Equal(t, []string{"cp-1"}, s.calls("reset-ephemeral"))
+	})
+}
+
 func TestRejoin_IsSuggestedBesideAWaitingChange(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {

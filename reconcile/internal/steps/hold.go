@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -32,7 +33,7 @@ func Hold(in *core.Input, etcd core.EtcdView) map[string]diag.Message {
 		if !core.IsControlPlane(m) || in.Record(name).Removed {
 			continue
 		}
-		member := isMember(in, etcd, name)
+		member := isMember(in, etcd, name) || leftToRejoin(in, name)
 		if m.Spec.Approved || member {
 			claims = append(claims, claimant{name: name, member: member, at: ApprovedAt(in, m)})
 		}
@@ -64,6 +65,16 @@ func Hold(in *core.Input, etcd core.EtcdView) map[string]diag.Message {
 			With(remedy.Edit("raise spec.controlPlane.count in %s, or remove one first", FileOr(in.Cluster.Object)))
 	}
 	return held
+}
+
+// leftToRejoin reports whether an unfinished rejoin has taken a machine out of etcd. It keeps its slot.
+func leftToRejoin(in *core.Input, name string) bool {
+	return slices.ContainsFunc(in.State.Operations, func(op *statefile.OperationState) bool {
+		if op.Target != name || op.Action != schema.ActionEtcdRejoin {
+			return false
+		}
+		return op.Member != "" && !op.Phase.Over()
+	})
 }
 
 func FileOr(c *schema.TalosCluster) string {
