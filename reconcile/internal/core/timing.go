@@ -109,7 +109,9 @@ func (t Timing) Scaled(n float64) Timing {
 		{&t.LearnerGrace, 4 * time.Minute}, {&t.NamelessGrace, time.Minute}, {&t.MendCap, 4 * time.Minute}, {&t.ComeBack, 2 * time.Minute},
 		{&t.Return, 4 * time.Minute}, {&t.Silent, 5 * time.Second}, {&t.Wiped, 10 * time.Second}, {&t.Patience, 30 * time.Second}, {&t.ServiceQuiet, time.Second},
 		{&t.TryTimeout, 30 * time.Second}, {&t.ControlPlaneTry, 45 * time.Second}, {&t.Quiet, time.Second}, {&t.BootstrapQuiet, 5 * time.Second},
-		{&t.Install, time.Minute}, {&t.Retry, 0}, {&t.Busy, 0}, {&t.Steady, 0}, {&t.Held, 0}, {&t.Inbox, 0}, {&t.InboxList, 0}, {&t.Reread, 0},
+		{&t.Install, time.Minute}, {&t.Retry, 0}, {&t.Inbox, 0}, {&t.InboxList, 0}, {&t.Reread, 0},
+		// A pass takes real time too. Without a pause between passes, a waiting agent fills a core.
+		{&t.Busy, 250 * time.Millisecond}, {&t.Steady, 750 * time.Millisecond}, {&t.Held, 750 * time.Millisecond},
 	} {
 		*s.duration = max(time.Duration(float64(*s.duration)/n), min(*s.duration, s.least))
 	}
