@@ -123,7 +123,7 @@ func (r *Recovery) takeFence(ctx context.Context, m *recovery.Marker) (recovery.
 		return fence, nil
 	}
 	limit := r.Timing.Standing
-	if intent.Action == "first-config" {
+	if intent.Action == string(recovery.ActConfig) {
 		// The recovery waits for an installing machine itself, so only the call must have ended.
 		limit = min(limit, 2*r.Timing.Call)
 	}
