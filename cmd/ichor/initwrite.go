@@ -157,7 +157,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 // checkFleet validates what was written, as ichor validate would. Only patches need rendering and
 // a search for secrets.
 func checkFleet(dir string, patched bool) error {
-	engine, err := validate.New()
+	engine, err := validate.NewForOnce()
 	if err != nil {
 		return cannot(err, "this is a bug in ichor; please report it")
 	}

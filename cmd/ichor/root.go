@@ -22,7 +22,7 @@ type app struct {
 	getenv func(string) string
 	// releaseSignals has Ctrl-C and SIGTERM end the process at once from then on; nil where nobody holds them.
 	releaseSignals func()
-	// rules compiles the built-in rules; validate.New unless it is given.
+	// rules compiles the built-in rules; validate.NewForOnce unless it is given.
 	rules func() (*validate.Engine, error)
 	// configured lists the flags that the config file set.
 	configured []string
@@ -33,25 +33,13 @@ type app struct {
 	verbose bool
 }
 
-// engine gives the built-in rules, ready to be asked.
+// engine returns the built-in rules. Each is compiled on first use, because a command needs few of them.
 func (a *app) engine() (*validate.Engine, error) {
-	compile := a.rules
-	if compile == nil {
-		compile = validate.New
-	}
-	return made(compile())
-}
-
-// engineForOnce gives the built-in rules to a command that asks them once, and makes them while the caller does something else.
-func (a *app) engineForOnce() func() (*validate.Engine, error) {
 	compile := a.rules
 	if compile == nil {
 		compile = validate.NewForOnce
 	}
-	return async(func() (*validate.Engine, error) { return made(compile()) })
-}
-
-func made(engine *validate.Engine, err error) (*validate.Engine, error) {
+	engine, err := compile()
 	if err != nil {
 		return nil, cannot(err, "this is a bug in ichor; please report it")
 	}

@@ -43,7 +43,7 @@ Exits 1 if there are errors, and 2 if validation cannot run.`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			a.onlyReads()
-			rules := a.engineForOnce()
+			rules := async(a.engine)
 			path := pathOrCluster(args, &f.only)
 			if f.explain == "" {
 				return a.validate(rules, f, path)
