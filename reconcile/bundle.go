@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
@@ -130,6 +131,7 @@ func (w *worker) selectBundle(state *statefile.State) error {
 		w.nodes.Close()
 	}
 	w.bundle, w.nodes, w.compare = bundle, gate.AdaptNodes(w.agent.config.OpenNodes(bundle)), nil
+	w.authorities = cainfo.Of(bundle)
 	return nil
 }
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -115,7 +115,7 @@ func (w *worker) desired(ctx context.Context, state *statefile.State, head *gits
 	if len(result.Refused) > 0 {
 		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.Refused, Diagnosis: result.Diagnosis}
 	}
-	next.SingleAgent, next.Authorities = w.agent.config.SingleAgent, cainfo.Of(w.bundle)
+	next.SingleAgent, next.Authorities = w.agent.config.SingleAgent, maps.Clone(w.authorities)
 	next.Cluster = statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID()),
 		BundleFingerprint: w.bundle.Fingerprint(), CAs: w.bundle.CAs()}
 	if w.agent.backups == nil {

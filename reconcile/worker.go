@@ -49,9 +49,11 @@ type worker struct {
 	declared *talos.Bundle
 	nextErr  error
 	bundle   *talos.Bundle
-	state    StateStore
-	nodes    gate.TalosNodes
-	compare  *Comparer
+	// authorities describes the CAs of bundle.
+	authorities statefile.Authorities
+	state       StateStore
+	nodes       gate.TalosNodes
+	compare     *Comparer
 	// selection is the last result of selecting a revision, for the applied and newest commits in
 	// selectedFor.
 	selection   revisions.Selection
