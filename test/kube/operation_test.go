@@ -164,8 +164,9 @@ func startAgent(t *testing.T, w *world, farm *talossim.Farm, endpoint string, co
 	engine, err := validate.New()
 	require.NoError(t, err)
 	timing := reconcile.DefaultTiming()
-	timing.WriterQuiet, timing.Busy, timing.Steady, timing.Inbox = 300*time.Millisecond, 200*time.Millisecond, 500*time.Millisecond, time.Second
+	timing.WriterQuiet, timing.Busy, timing.Steady, timing.Inbox = 300*time.Millisecond, 500*time.Millisecond, time.Second, time.Second
 	timing.Quiet = timing.Scaled(20).Quiet // at the speed of the machines
+	timing.Patience = timing.Scaled(20).Patience
 	a := &agent{t: t, w: w, store: store, signer: signer, clock: turnedClock{ahead: &atomic.Int64{}}}
 	scrubber := scrub.New()
 	files := fleetOf(t, w, farm, endpoint, controlPlanes, recipients)

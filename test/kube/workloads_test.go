@@ -88,7 +88,6 @@ func TestLong_WorkloadsHoldAnUpgrade(t *testing.T) {
 	w.configure = func(c *reconcile.Config) {
 		git.oneRevision = c.Source.(oneRevision)
 		git.commits, c.Source = []*gitsource.Revision{git.revision}, git
-		c.Timing.Patience = c.Timing.Scaled(20).Patience
 	}
 	a := startAgent(t, w, farm, endpoint, 1, "  rollout: {manifests: none, workloads: {timeout: 10s}}\n")
 	await := func(commit, status string) {

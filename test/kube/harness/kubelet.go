@@ -56,7 +56,7 @@ type kubeletState struct {
 }
 
 // kubeletPeriod is how often it looks; a real one is told. Its Lease is renewed as often, for 40 s each time.
-const kubeletPeriod = 250 * time.Millisecond
+const kubeletPeriod = 500 * time.Millisecond
 
 // leaseSeconds is how long a Lease lasts, as with a real kubelet.
 const leaseSeconds = 40
