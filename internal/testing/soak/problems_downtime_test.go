@@ -134,3 +134,29 @@ func TestProblems_NodeShutdownExcusesOnlyANormalReturn(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeShutdown_IsNotUnreachableInAPause(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), statefile.OperationShutDown)
+		s.pauseCluster()
+		s.sleep(5 * time.Minute)
+
+		status := s.state().Machines["w-1"].Ready
+		require.Equal(t, "ShutDown", status.Reason)
+		require.NotContains(t, status.Message, "--gone")
+	})
+}
+
+func TestNodeShutdown_IsUnreachableAfterAnotherBoot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), statefile.OperationShutDown)
+		s.breakWith("machine", "w-1")
+		s.power(true, "w-1")
+		s.awaitStatus("w-1", "is starting again")
+
+		s.power(false, "w-1")
+		s.awaitStatus("w-1", "^Unreachable")
+	})
+}

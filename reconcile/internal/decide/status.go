@@ -40,6 +40,9 @@ func writeStatus(d *steps.Decision) {
 		if v.None() {
 			v = machineStatus(d, m)
 		}
+		if v.Reason == "Unreachable" {
+			v = cmp.Or(ops.PoweredOff(d.Next, name), v)
+		}
 		if at := d.In.Seen[name].FoundAt; at != "" && v.Reason == "Ready" {
 			v = core.Verdictf("AddressPending", "%s responds at %s, but not at its endpoint %s", name, at, m.Spec.Endpoint).
 				With(remedy.Edit("give it that address with a patch, DHCP or DNS, or correct spec.endpoint"))

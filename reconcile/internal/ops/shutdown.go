@@ -113,12 +113,35 @@ func (s Situation) resting(name string) move {
 		}
 		return move{Step: stepShutdown, Wait: missing}
 	}
-	rest := diag.Newf("%s is off; the operation completes when it is back%s", name, steps.DrainNote(s.Op.Evacuation))
+	if !ok && bootedSince(s.Op, memory) {
+		return move{Step: stepShutdown, rest: diag.Newf("%s started again and then stopped responding; the operation completes when it is back", name)}
+	}
+	rest := nodeOffMessage(s.Op)
 	if ok {
 		rest = diag.Newf("%s is starting again: %s", name, missing)
 	}
 	s.report(name, "ShutDown", rest)
 	return move{Step: stepShutdown, rest: rest}
+}
+
+// PoweredOff returns the status of a silent machine that a node shutdown has stopped, or the zero Verdict.
+// It serves the decisions that advance no operations, such as those of a paused cluster.
+func PoweredOff(s *statefile.State, name string) core.Verdict {
+	op := core.FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Phase == statefile.OperationShutDown && op.Action == schema.ActionShutdown && op.Target == name
+	})
+	if op == nil || bootedSince(op, s.Machines[name]) {
+		return core.Verdict{}
+	}
+	return core.Verdict{Reason: "ShutDown", Message: nodeOffMessage(op)}
+}
+
+func bootedSince(op *statefile.OperationState, m *statefile.MachineState) bool {
+	return op.BootID != "" && m.BootID != op.BootID
+}
+
+func nodeOffMessage(op *statefile.OperationState) diag.Message {
+	return diag.Newf("%s is off; the operation completes when it is back%s", op.Target, steps.DrainNote(op.Evacuation))
 }
 
 // resolveShutdown waits until the machine is off. Silence alone may be a network failure.
