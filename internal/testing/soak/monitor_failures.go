@@ -30,7 +30,9 @@ func versionsOf(m *model.Machine) string { return fmt.Sprint(m.Version, m.Active
 // scripted operator cannot sign it away.
 func (v *clusterReports) stopped(m *model.Machine, t *track, why string) {
 	v.noteDisturbance()
-	if v.checked["stop"]++; !t.during(v.disturbed) && !v.budgetIsSpentByDamage(why) {
+	v.checked["stop"]++
+	hasCause := t.during(v.disturbed) || v.budgetIsSpentByDamage(why) || v.lastNodeWasCordonedByHand(m)
+	if !hasCause {
 		v.breach("needless stop: the work on %s/%s has stopped without a fault: %s", v.c.Name, m.Name, why)
 	}
 	if t.sent.harm != "" && v.applied != nil && t.sent.configs == v.applied.configs {
@@ -170,4 +172,21 @@ func (v *clusterReports) budgetIsSpentByDamage(why string) bool {
 	return slices.ContainsFunc(v.c.Workloads, func(w *model.Workload) bool {
 		return strings.Contains(why, "the budget shop/"+w.Name) && w.HasHurtPod()
 	})
+}
+
+// lastNodeWasCordonedByHand reports whether a person's cordon leaves no Node for the pods of a machine.
+func (v *clusterReports) lastNodeWasCordonedByHand(from *model.Machine) bool {
+	byHand := false
+	for _, to := range v.c.Machines {
+		if !takesPodsOf(to, from) {
+			continue
+		}
+		if !to.Node.Unschedulable {
+			return false
+		}
+		if to.Node.CordonedBy == "" {
+			byHand = true
+		}
+	}
+	return byHand
 }
