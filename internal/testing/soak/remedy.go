@@ -140,6 +140,8 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return m.Hung != "" || m.Active != nil && m.Persistent != nil && m.Active.Digest != m.Persistent.Digest
 	case x.Action == schema.ActionUpgrade && m.Hung != "":
 		return !m.RunsDefault() // It is installed, and only its reboot remains.
+	case x.Action == schema.ActionUpgrade && m.Harmed() && strings.Contains(state.Machines[x.Target].Ready.Message, "to install both now"):
+		return true // The corrected config comes with the image.
 	case x.Action == schema.ActionUpgrade:
 		return state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
 	}

@@ -351,3 +351,21 @@ func TestUpgrade_RevertKeepsAnAPIServerWhoseKubeletFails(t *testing.T) {
 		require.Equal(s.t, "v1.36.2 v1.35.2", s.each(releasesOf(talos.APIServer))+" "+s.each(releasesOf(talos.Kubelet)))
 	}, startingAt("v1.13.6", "v1.35.2"))
 }
+
+func TestUpgradeConfig_RevertWithANewSchematicRepairsAStoppedBoot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.breakWith(fragile, "w-1")
+		s.commit(fileWith(fragile))
+		s.awaitCall("reboot", "w-1")
+		s.sleep(2 * time.Minute)
+
+		s.cluster.schematics++
+		s.commit("")
+		s.sleep(30 * time.Minute)
+		require.Contains(t, s.read().Problems[0].Remedy, "ichor node upgrade w-1")
+
+		s.awaitOperation(s.typed("ichor node upgrade w-1"), statefile.OperationCompleted)
+		s.awaitUpgraded()
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -74,6 +75,10 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 		v = core.Verdictf("NotRunning", "%s is in maintenance mode", name)
 	default:
 		v = core.Verdictf("NotReady", "%s is not ready: %s", name, core.Unhealthy(d.In, d.Next, name)).With(core.Inspect(d.In, name))
+		// The config in Git may be the repair, and a failed machine gets its image only by a signed upgrade.
+		if ready.Reason == "ChangePending" && upgrade.NeedsImageFirst(d, name) {
+			v.Message = diag.Newf("%s; %s", v.Message, ready.Diagnose())
+		}
 	}
 	return v
 }
