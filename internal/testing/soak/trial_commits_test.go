@@ -371,3 +371,19 @@ func TestTrial_RevertPassesTheDamageOfAnotherPatch(t *testing.T) {
 		require.Empty(t, s.having("vm.swappiness"))
 	}, withPlugins, withHiddenFault)
 }
+
+func TestTrial_ConfigReachesOneOfTwoDamagedMachines(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 3, func(s *scenario) {
+		s.cluster.versions = versions{"v1.13.6", "v1.36.3"}
+		s.commit(sysctl("soak.harmless"))
+		s.await("the second kubelet", func(*statefile.State) bool {
+			return strings.HasSuffix(s.machine("w-1").Active.Images.Kubelet, "v1.36.3")
+		})
+		s.locked(func() { s.cluster.c.HurtingImages["ghcr.io/siderolabs/kubelet:v1.36.3"] = model.SettingCrashesPods })
+		s.sleep(time.Hour)
+
+		require.Len(t, s.having("soak.harmless"), 1, "a config that repairs nothing goes no further")
+		s.awaitCluster("^WorkloadsRegressed")
+	}, withWorkloads, unreported)
+}

@@ -83,11 +83,27 @@ func checkCorrection(d *steps.Decision, r Request) Verdict {
 		if trial.WouldSpread(t, f, r.Machine, partOf(r.Step)) && !precedesCorrection(t, r, f) {
 			return heldBy(d, r, f)
 		}
+		if configMayRepairBoth(t, r, f) {
+			continue
+		}
 		if f.Commit == d.In.Cluster.Commit && !trial.AwaitsCorrection(t, f.Machine, partOf(r.Step)) {
 			return heldBy(d, r, f)
 		}
 	}
 	return Verdict{}
+}
+
+// configMayRepairBoth reports whether a damaged machine asks for its config, and the finding's machine was
+// damaged without one. They would otherwise wait for each other.
+func configMayRepairBoth(t *statefile.Trial, r Request, f statefile.Finding) bool {
+	if partOf(r.Step) != statefile.PartConfig || !trial.Regressed(t, r.Machine) {
+		return false
+	}
+	other := t.Machines[f.Machine]
+	if other == nil {
+		return false
+	}
+	return !slices.ContainsFunc(other.Parts, func(p statefile.Part) bool { return p.Kind == statefile.PartConfig })
 }
 
 // checkStranding holds the steps that can give a machine the labels and taints in Git.
