@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 func TestProblems_ChangeOfOnlyControlPlaneHidesNoHungKubelet(t *testing.T) {
@@ -158,5 +159,34 @@ func TestNodeShutdown_IsUnreachableAfterAnotherBoot(t *testing.T) {
 
 		s.power(false, "w-1")
 		s.awaitStatus("w-1", "^Unreachable")
+	})
+}
+
+func TestProblems_WaitingChangeDoesNotProlongAFirstStart(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.awaitStatus("cp-3", "^Stabilizing")
+		s.hang("etcd", "cp-3")
+		s.commit(fileWith("valid"))
+		s.awaitStatus("cp-3", "^RebootRequired")
+		s.sleep(5 * time.Minute)
+
+		require.Contains(t, s.problems(), "Degraded machine/cp-3")
+	}, beforeReady, withReboots("manual"))
+}
+
+func TestProblems_RotationExcusesNoReboot(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.awaitStatus("cp-1", "is accepting the new Kubernetes CA")
+		s.sleep(5 * time.Second)
+		agent := s.hosts[0].process
+		agent.after(1, func(at string) { agent.freeze(at, 2*time.Minute) })
+		s.sleep(10 * time.Second)
+		s.damageEtcd("cp-1")
+		s.sleep(time.Minute)
+
+		require.Contains(t, s.problems(), "Degraded machine/cp-1")
 	})
 }

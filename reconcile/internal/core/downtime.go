@@ -39,6 +39,8 @@ type Downtime struct {
 	changing []string
 	// returned are those of them that have been healthy since their reboot.
 	returned []string
+	// restarting are the machines on which work restarts components, and never the machine.
+	restarting []string
 	// controlPlanes is set during a restore, and api while etcd and the Kubernetes API are
 	// interrupted, which can fail the components of any running machine.
 	controlPlanes, api bool
@@ -68,7 +70,7 @@ func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	members, interrupted := 0, false
 	for name, m := range s.Machines {
 		if m.MemberID != "" {
-			members, interrupted = members+1, interrupted || slices.Contains(d.changing, name)
+			members, interrupted = members+1, interrupted || d.interrupted(name)
 		}
 	}
 	d.api = d.api || members <= 2 && interrupted
@@ -116,7 +118,7 @@ func (d *Downtime) addRunningWork() {
 	s := d.state
 	add := func(name string, interrupted bool) {
 		if interrupted {
-			d.changing = append(d.changing, name)
+			d.restarting = append(d.restarting, name)
 		}
 	}
 	// A call that only restarts components does not explain why a machine is silent.
@@ -203,12 +205,21 @@ func (d *Downtime) addReboot(name, boot string, since time.Time) {
 	d.changing = append(d.changing, name)
 }
 
+func (d Downtime) interrupted(name string) bool {
+	return slices.Contains(d.changing, name) || slices.Contains(d.restarting, name)
+}
+
+// OnlyRestarts reports whether the work on a machine explains failing components, but no reboot.
+func (d Downtime) OnlyRestarts(name string) bool {
+	return slices.Contains(d.restarting, name) && !slices.Contains(d.changing, name) && !d.controlPlanes
+}
+
 // Returned reports whether the machine is healthy after its reboot, so that its next failure is a fault.
 func (d Downtime) Returned(name string) bool { return slices.Contains(d.returned, name) }
 
 // ControlPlane reports whether the agent is interrupting a control plane.
 func (d Downtime) ControlPlane() bool {
-	return d.controlPlanes || slices.ContainsFunc(d.changing, d.isControlPlane)
+	return d.controlPlanes || slices.ContainsFunc(slices.Concat(d.changing, d.restarting), d.isControlPlane)
 }
 
 func (d Downtime) isControlPlane(name string) bool {
@@ -224,7 +235,7 @@ func (d Downtime) Explains(name string) bool {
 	m := d.state.Machines[name]
 	movedVIP := m.VIPMoves > 0 && m.Unhealthy != nil && d.now.Sub(m.Unhealthy.Since) < startup
 	switch {
-	case slices.Contains(d.changing, name), d.controlPlanes && d.isControlPlane(name):
+	case d.interrupted(name), d.controlPlanes && d.isControlPlane(name):
 		return true
 	default:
 		return responds(m) && (d.api || movedVIP)
@@ -234,7 +245,7 @@ func (d Downtime) Explains(name string) bool {
 // ExplainsFailure is Explains for a machine that was observed. A kubelet stays healthy without the
 // Kubernetes API, so only a restore or a call to its own machine can explain its failure.
 func (d Downtime) ExplainsFailure(name string, seen Seen) bool {
-	interrupted := d.controlPlanes || slices.Contains(d.changing, name)
+	interrupted := d.controlPlanes || d.interrupted(name)
 	return d.Explains(name) && (interrupted || !Problems(seen).Has(health.Kubelet))
 }
 
@@ -252,8 +263,22 @@ func (d Downtime) Starting(name string) bool {
 		return true // Its Node waits for the CNI, which has its own status.
 	case reason.Status.Of(m.Ready.Reason).Is(reason.Down):
 		return d.now.Sub(m.Ready.Since) < startup
+	case d.failsBehindAChange(name):
+		return d.now.Sub(m.Unhealthy.Since) < startup
 	}
 	return d.now.Sub(m.Ready.Since) < DefaultTiming().Return
+}
+
+// failsBehindAChange reports whether the status of a waiting change hides that a new machine does not start.
+func (d Downtime) failsBehindAChange(name string) bool {
+	m := d.state.Machines[name]
+	if m.Unhealthy == nil || !responds(m) {
+		return false
+	}
+	if d.isControlPlane(name) && m.MemberID == "" {
+		return false // It may be waiting for its turn to join etcd.
+	}
+	return m.Ready.Reason == "ChangePending" || m.Ready.Reason == "RebootRequired"
 }
 
 func responds(m *statefile.MachineState) bool {

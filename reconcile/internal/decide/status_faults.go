@@ -38,7 +38,8 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 		}
 		seen, responds := d.In.Observed(name)
 		failing := core.Failing(d.Next, name) || !responds
-		rebooted := before.BootID != "" && before.BootID != memory.BootID && before.Unhealthy == nil && !ending.Explains(name)
+		newBoot := before.BootID != "" && before.BootID != memory.BootID
+		rebooted := newBoot && before.Unhealthy == nil && !ending.Explains(name)
 		wasHealthy := before.Managed && before.Unhealthy == nil
 		failsAgain := ending.Returned(name) && !core.RunsReady(seen)
 		switch down := core.FindCondition(memory, core.ConditionDown); {
@@ -52,6 +53,8 @@ func recordDownMachines(d *steps.Decision, planned core.Downtime) {
 			down.Reason = "Stabilizing"
 			down.SetMessage(diag.New(name + " is recovering: " + core.Unhealthy(d.In, d.Next, name)))
 		case failing && upgradeCrashLoops(d, name, seen):
+			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
+		case failing && newBoot && ending.OnlyRestarts(name):
 			raise(d, memory, core.ConditionDown, downVerdict(d, m, seen, responds))
 		case planned.ExplainsFailure(name, seen) && !failsAgain, planned.Starting(name) && !wasHealthy:
 		case failing:
