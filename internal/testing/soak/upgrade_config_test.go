@@ -369,3 +369,24 @@ func TestUpgradeConfig_RevertWithANewSchematicRepairsAStoppedBoot(t *testing.T) 
 		s.awaitUpgraded()
 	})
 }
+
+func TestUpgradeConfig_FailedUpgradeIsNoRemedyForAnotherMachine(t *testing.T) {
+	t.Parallel()
+	for _, harm := range []string{model.SettingStopsBoot, model.SettingCrashesPods} {
+		t.Run(harm, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				s.cluster.schematics++
+				s.commitToWorkers(fileWith(harm))
+				s.awaitCluster("^(UpgradeStopped|WorkloadsRegressed)")
+				s.hang("kubelet", "w-2")
+				s.sleep(15 * time.Minute)
+
+				require.Contains(t, s.problems(), "machine/w-2")
+				require.NotContains(t, s.state().Machines["w-2"].Ready.Message, "node upgrade w-2")
+				for _, problem := range s.read().Problems {
+					require.NotContains(t, problem.Remedy, "node upgrade w-2")
+				}
+			}, withWorkloads, unreported)
+		})
+	}
+}

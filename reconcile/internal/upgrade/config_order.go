@@ -61,6 +61,9 @@ func needsItsImage(d *steps.Decision, name string, seen core.Seen) diag.Message 
 	if !seen.Config.NeedsReboot {
 		return diag.None // Try mode would undo it.
 	}
+	if failed := failedUpgrades(d.Next); len(failed) > 0 && !slices.Contains(failed, name) {
+		return diag.Newf("it boots only with the image in Git, and the upgrade of %s has failed", failed[0])
+	}
 	command := remedy.Run("ichor node upgrade %s", name)
 	if isAhead(seen) {
 		command = command.Flag("--allow-downgrade")
@@ -69,6 +72,22 @@ func needsItsImage(d *steps.Decision, name string, seen core.Seen) diag.Message 
 		command.When("to install both now"),
 		remedy.Edit("declare the image that the machine runs").When("to apply the config alone"),
 	)
+}
+
+// failedUpgrades returns the machines whose upgrade has stopped or has damaged their workloads.
+func failedUpgrades(s *statefile.State) (names []string) {
+	for _, f := range core.Upgrades(s) {
+		if f.Node != nil && f.Node.Stopped != "" {
+			names = append(names, f.Node.Machine)
+		}
+	}
+	for _, f := range trial.Holding(s.Trial) {
+		upgraded := slices.ContainsFunc(f.Parts, func(p statefile.Part) bool { return p.Kind == statefile.PartTalos })
+		if upgraded && f.Phase.Reported() {
+			names = append(names, f.Machine)
+		}
+	}
+	return names
 }
 
 // stoppedWithConfig returns another machine whose upgrade has stopped after it booted an untested config, or "".
