@@ -190,3 +190,22 @@ func TestProblems_RotationExcusesNoReboot(t *testing.T) {
 		require.Contains(t, s.problems(), "Degraded machine/cp-1")
 	})
 }
+
+func TestProblems_WaitingChangeDoesNotShortenASlowJoin(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.await("the first configs", func(state *statefile.State) bool {
+			return state.Machines["cp-3"] != nil && state.Machines["cp-3"].ConfigSentTo != ""
+		})
+		s.locked(func() { s.cluster.c.Slowdown = 5 })
+		s.awaitStatus("cp-3", "^Joining")
+		s.commit(fileWith("valid"))
+
+		for range 80 {
+			s.sleep(10 * time.Second)
+			for _, problem := range s.read().Problems {
+				require.NotContains(t, problem.ID, "machine/", problem.Cause)
+			}
+		}
+	}, beforeReady, unreported, withReboots("manual"))
+}

@@ -153,6 +153,7 @@ func recordObservations(d *steps.Decision) {
 			keep(&memory.TalosVersion, seen.TalosVersion)
 		}
 		if seen.Etcd.MemberID != 0 && (!d.Etcd.Known || d.Etcd.Has(seen.Etcd.MemberID)) {
+			noteFirstJoin(d, memory)
 			memory.MemberID = core.HexID(seen.Etcd.MemberID)
 		}
 	}
@@ -183,4 +184,13 @@ func agentOn(d *steps.Decision) string {
 		return was
 	}
 	return ""
+}
+
+// noteFirstJoin restarts the failure time of a new control plane that has just become an etcd member.
+// Until then, it only waited for the bootstrap or for its turn.
+func noteFirstJoin(d *steps.Decision, memory *statefile.MachineState) {
+	isNew := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero()
+	if isNew && memory.MemberID == "" && memory.Unhealthy != nil {
+		memory.Unhealthy.Since = d.In.Timestamp()
+	}
 }
