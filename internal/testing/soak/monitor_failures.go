@@ -31,7 +31,7 @@ func versionsOf(m *model.Machine) string { return fmt.Sprint(m.Version, m.Active
 func (v *clusterReports) stopped(m *model.Machine, t *track, why string) {
 	v.noteDisturbance()
 	v.checked["stop"]++
-	hasCause := t.during(v.disturbed) || v.budgetIsSpentByDamage(why) || v.lastNodeWasCordonedByHand(m)
+	hasCause := t.during(v.disturbed) || v.budgetIsSpentByDamage(why) || v.lastNodeWasCordonedByHand(m, why)
 	if !hasCause {
 		v.breach("needless stop: the work on %s/%s has stopped without a fault: %s", v.c.Name, m.Name, why)
 	}
@@ -174,8 +174,11 @@ func (v *clusterReports) budgetIsSpentByDamage(why string) bool {
 	})
 }
 
-// lastNodeWasCordonedByHand reports whether a person's cordon leaves no Node for the pods of a machine.
-func (v *clusterReports) lastNodeWasCordonedByHand(from *model.Machine) bool {
+// lastNodeWasCordonedByHand reports whether a drain stopped because a person's cordon left its pods no Node.
+func (v *clusterReports) lastNodeWasCordonedByHand(from *model.Machine, why string) bool {
+	if !strings.Contains(why, "can take the pods of "+from.Name) {
+		return false
+	}
 	byHand := false
 	for _, to := range v.c.Machines {
 		if !takesPodsOf(to, from) {
