@@ -54,7 +54,7 @@ func New() (*Engine, error) {
 	return engine, nil
 }
 
-// NewForOnce is like [New] but compiles each expression on first use, for short-lived programs.
+// NewForOnce is like [New] but compiles each expression on first use, which shortens the start of a program.
 func NewForOnce() (*Engine, error) {
 	compiler, err := newCompiler()
 	if err != nil {
