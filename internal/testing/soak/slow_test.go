@@ -108,3 +108,15 @@ func TestResume_DoesNotWaitForWholeRollout(t *testing.T) {
 		require.Equal(s.t, []string{"cp-1", "w-3"}, s.calls("reboot"))
 	})
 }
+
+func TestSlow_ChangeBeforeTheBootstrapIsNotBlamedForEtcd(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.await("the first configs", func(state *statefile.State) bool {
+			return state.Machines["w-1"] != nil && state.Machines["w-1"].ConfigSentTo != ""
+		})
+		s.forbidStops(func(*statefile.State) {})
+		s.pushLive()
+		s.awaitReady()
+	}, slowMachines, beforeReady, unreported)
+}

@@ -21,6 +21,9 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 		r.WasReady, r.Failing = false, health.Node // A new cluster may not have its CNI yet.
 	}
 	why, caused := core.Unhealthy(f.In, f.Next, name), newProblems(r, seen)
+	if !core.Bootstrapped(f.Next) { // The try may have begun before Talos listed etcd, which cannot run yet.
+		caused = slices.DeleteFunc(caused, func(p health.Problem) bool { return p.Component == health.Etcd })
+	}
 	limit := core.TryTimeout(f.In.Timing, core.IsControlPlane(m))
 	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
 	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && f.In.Elapsed(core.RolloutMoment(r), r.Since) >= limit/2
