@@ -18,6 +18,10 @@ import (
 	"ichor.maesh.dev/internal/testing/keptport"
 )
 
+// StreamWorkers is how many goroutines a server reuses, so that most calls need not grow a new stack.
+// It does not limit the concurrent calls.
+const StreamWorkers = 8
+
 // gracefulStop is how long Talos's apid lets calls finish when its listener restarts (internal/app/apid/service.go).
 const gracefulStop = 10 * time.Second
 
@@ -118,6 +122,7 @@ func (s *Server) Start(context.Context) error {
 		grpc.Creds(credentials.NewTLS(serverTLS(s.cfg.Provider, settings.Maintenance))),
 		grpc.ForceServerCodecV2(proxy.Codec()),
 		grpc.UnknownServiceHandler(proxy.TransparentHandler(routes.direct, proxy.WithStreamedDetector(streamed))),
+		grpc.NumStreamWorkers(StreamWorkers),
 		grpc.MaxRecvMsgSize(constants.GRPCMaxMessageSize),
 		grpc.MaxSendMsgSize(constants.GRPCMaxMessageSize),
 		grpc.ChainStreamInterceptor(s.passing.stream, recoverStream, injector.stream, s.journalRefusals),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"sync"
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/resource/meta"
@@ -18,6 +19,19 @@ import (
 
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 )
+
+// resourceDefinitions is shared by all boots, because deriving the names of the types is slow.
+var resourceDefinitions = sync.OnceValues(func() ([]*meta.ResourceDefinition, error) {
+	var definitions []*meta.ResourceDefinition
+	for _, r := range resourceTypes() {
+		definition, err := meta.NewResourceDefinition(r.ResourceDefinition())
+		if err != nil {
+			return nil, fmt.Errorf("defining resource type %T: %w", r, err)
+		}
+		definitions = append(definitions, definition)
+	}
+	return definitions, nil
+})
 
 // newState makes a boot's resource state with the namespaces and types that Talos registers.
 func newState(ctx context.Context) (state.State, error) {
@@ -38,9 +52,13 @@ func newState(ctx context.Context) (state.State, error) {
 			return nil, fmt.Errorf("registering resource namespace %s: %w", ns, err)
 		}
 	}
-	for _, r := range resourceTypes() {
-		if err := types.Register(ctx, r); err != nil {
-			return nil, fmt.Errorf("registering resource type %T: %w", r, err)
+	definitions, err := resourceDefinitions()
+	if err != nil {
+		return nil, err
+	}
+	for _, definition := range definitions {
+		if err := st.Create(ctx, definition.DeepCopy(), state.WithCreateOwner(meta.Owner)); err != nil {
+			return nil, fmt.Errorf("registering resource type %s: %w", definition.Metadata().ID(), err)
 		}
 	}
 	return st, nil
