@@ -37,6 +37,7 @@ func TestLong_UpgradeFromRelease(t *testing.T) {
 		require.NotEmpty(t, f.Checkpoints)
 		for _, p := range f.Checkpoints {
 			t.Run(filepath.Base(dir)+"/"+p.Name, func(t *testing.T) {
+				t.Parallel()
 				test := testUpgrade
 				if p.Outcome != nil {
 					test = testOutcome
