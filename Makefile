@@ -103,12 +103,12 @@ test-dist: dist bin/crane test-packager ## run the binaries from the archive, th
 test-unit: ## tests without servers or network; unchanged packages come from Go's test cache
 	go test -short -tags unit -skip '$(LONG)' $(BUILDFLAGS) $(UNIT)
 
-test-unit-tagged: ## the part of test-unit that make test does not cover: packages built without their !unit files
+test-unit-tagged: ## test-unit for the packages that have !unit files
 	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
 
 test: test-programs ## each package's tests, with the reconciler's scenarios and the restore's decisions, GUARANTEES and LIFECYCLE
 	$(INTEGRATION) -skip '$(LONG)' $(call without,./reconcile ./...,$(SCENARIOS) $(MODEL) $(TOOLS) ./test/kube/...)
-	go test -short -skip '$(LONG)' $(TESTFLAGS) ./cmd/ichor ./talos
+	$(MAKE) --no-print-directory test-unit-tagged
 	$(WITH_PROGRAMS) go test -run '$(GUARANTEES)|$(LIFECYCLE)' -skip '$(LONG)' $(TESTFLAGS) -timeout 30m ./test/e2e ./internal/testing/soak
 
 test-programs:
@@ -124,8 +124,9 @@ test-model: test-programs ## the other scenarios on the model, its seeded histor
 
 test-long: cross test-packager test-scenarios test-model test-kube test-slow ## every test that make test omits
 
+# These tests run the largest clusters, which use CPU for as long as they slow each other down.
 test-slow: test-programs kube-servers ## the LONG tests outside MODEL
-	$(WITH_KUBE) $(INTEGRATION) -run '$(LONG)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL))
+	$(WITH_KUBE) $(INTEGRATION) -parallel 2 -run '$(LONG)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL))
 
 # The soak's scenarios take an hour under the race detector, so its histories, foreground runs and waves stand in for them.
 test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)
