@@ -160,3 +160,27 @@ func TestFullEtcd_TwoMembersGetAThird(t *testing.T) {
 		require.Len(t, s.calls("disarm-alarms"), 1)
 	})
 }
+
+func TestFullEtcd_QuotaArrivesWithNewKeys(t *testing.T) {
+	t.Parallel()
+	for _, reboots := range []string{"automatic", "manual"} {
+		t.Run("the first reboot is "+reboots, func(t *testing.T) {
+			play(t, 3, 0, func(s *scenario) {
+				s.fill(99)
+				s.awaitCluster("^EtcdNoSpace")
+				s.pushKeys(nodeKey, tpmKey)
+				s.seeToQuota(s.cluster, s.state())
+				if reboots == "manual" {
+					s.await("a staged config", func(state *statefile.State) bool { return state.Machines["cp-2"].StagedDigest != "" })
+					s.sleep(time.Minute)
+					s.power(false, "cp-2")
+					s.power(true, "cp-2")
+					s.sleep(5 * time.Minute)
+					s.cluster.reboots = "automatic"
+				}
+				require.Empty(s.t, s.converge(patience))
+				s.requireSlots(0, 1)
+			}, withEncryptedState, withReboots(reboots))
+		})
+	}
+}

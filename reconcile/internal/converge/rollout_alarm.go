@@ -18,7 +18,23 @@ func heldByAlarm(d *steps.Decision, name string) bool {
 		return false
 	}
 	seen, _ := d.In.Observed(name)
-	return !core.ChangesEtcd(seen) && (!slices.Contains(d.Wanted, name) || d.Etcd.Joined[name])
+	switch {
+	case core.ChangesEtcd(seen):
+		return false
+	case !slices.Contains(d.Wanted, name):
+		return true
+	case core.AwaitsKeyBoot(d.Next.Machines[name]) && etcdChangePending(d):
+		return false // The other control planes get no config until this one has passed its second boot.
+	}
+	return d.Etcd.Joined[name]
+}
+
+// etcdChangePending reports whether a control plane has yet to get the etcd settings in Git.
+func etcdChangePending(d *steps.Decision) bool {
+	return slices.ContainsFunc(d.Wanted, func(name string) bool {
+		seen, _ := d.In.Observed(name)
+		return core.ChangesEtcd(seen)
+	})
 }
 
 func waitsForAlarm(d *steps.Decision, name string) core.Verdict {
@@ -31,12 +47,8 @@ func yieldsToAlarm(d *steps.Decision, r *statefile.RolloutState) bool {
 	if !heldByAlarm(d, r.Machine) {
 		return false
 	}
-	repairDue := slices.ContainsFunc(d.Wanted, func(name string) bool {
-		seen, _ := d.In.Observed(name)
-		return core.ChangesEtcd(seen)
-	})
 	if phaseOf(r).stopped() {
-		return repairDue
+		return etcdChangePending(d)
 	}
 	return phaseOf(r) != returning
 }
