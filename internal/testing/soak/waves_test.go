@@ -296,3 +296,14 @@ func TestWaves_PassTheGatesFirst(t *testing.T) {
 		})
 	}
 }
+
+func TestWaves_ProvedConfigDoesNotProveAnImage(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 4, func(s *scenario) {
+		s.commitToWorkers(fileWith("good"))
+		s.awaitCordons("w-2", "w-3")
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitConverged()
+		require.Equal(s.t, "[[1] [2 3] [4]]", s.waves("install"))
+	}, inWavesOf(3))
+}

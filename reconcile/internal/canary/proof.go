@@ -42,6 +42,14 @@ func ImageChange(c talos.Component, image string) Change { return changeOf(strin
 // Proved reports whether a machine has survived the change.
 func Proved(s *statefile.State, c Change) bool { return s.Proved[string(c)] > 0 }
 
+// LessProved returns the change that fewer machines have survived, or a in a tie.
+func LessProved(s *statefile.State, a, b Change) Change {
+	if s.Proved[string(b)] < s.Proved[string(a)] {
+		return b
+	}
+	return a
+}
+
 // NeedsProof reports whether several machines can have a change before it is confirmed on each.
 func NeedsProof(in *core.Input, m *schema.TalosMachine, staged bool) bool {
 	spec := in.Cluster.Object.Spec.Rollout

@@ -31,7 +31,7 @@ func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefil
 		Change: func(m *schema.TalosMachine) canary.Change {
 			image := canary.ImageChange(talos.Talos, imageOf(m))
 			if timingOf(d, m.Metadata.Name) == withUpgrade && canary.Proved(d.Next, image) {
-				return canary.ConfigChange(d.In, m)
+				return canary.LessProved(d.Next, canary.ConfigChange(d.In, m), image)
 			}
 			return image
 		},
