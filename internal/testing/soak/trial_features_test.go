@@ -133,3 +133,35 @@ func TestTrial_RemedyOfAFailedDrainNamesTheHold(t *testing.T) {
 		s.awaitStatus("w-2", `'ichor node upgrade w-2 --skip-drain --cluster prod' \(once the workloads have recovered\)`)
 	}, withPlugins)
 }
+
+func TestFeature_TwoGlimpsesAreNoLastingFailure(t *testing.T) {
+	tryChange(t, 1, func(s *scenario) {
+		s.hurtingUpgrade(model.SettingLosesDevice)
+		s.await("a finding", func(state *statefile.State) bool {
+			return state.Trial != nil && state.Trial.Phase == statefile.TrialWatching && len(state.Trial.Findings) > 0
+		})
+		s.locked(func() { s.keepAway(s.hosts[0].process, true) })
+		s.sleep(20 * time.Minute)
+		before := s.state().Writer
+		s.await("the next agent", func(state *statefile.State) bool { return state.Writer != before })
+		s.sleep(time.Minute)
+		require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
+		s.sleep(2 * time.Minute)
+		require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
+	})
+}
+
+// The commit that stops mounts succeeds, because no pod starts. Its repair then moves a pod to a
+// machine that still has it, which looks like damage from the repair.
+func TestFeature_IgnoreReleasesTheRepairOfAnOlderFault(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		web := s.startWeb(2)
+		s.commitToWorkers(sysctl(model.SettingStopsMounts))
+		s.requireVerdict(statefile.ResultSuccess, "")
+		s.commitToWorkers(fileWith("good"))
+		require.Contains(s.t, s.requireRegressed(), "spec.rollout.workloads.ignore")
+		s.declare("workloads: {ignore: [shop/web]}")
+		s.requireSuccessWith(web)
+		require.Empty(s.t, s.hurtMachines())
+	})
+}

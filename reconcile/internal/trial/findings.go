@@ -146,5 +146,8 @@ func overdue(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
 	if f.Kind == workload.Registry && d.In.TimeAsWriter(d.Next) < d.In.Timing.Quiet {
 		return false // This process has only just repeated the pull.
 	}
+	if d.In.TimeAsWriter(d.Next) < min(d.In.Timing.Patience, settings(d).Limit()) {
+		return false // A pod may have recovered and failed again while no process watched.
+	}
 	return min(Age(d, f.Since), Age(d, t.Since)) >= settings(d).Limit()
 }
