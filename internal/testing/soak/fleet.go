@@ -70,6 +70,8 @@ type wantedCluster struct {
 	paused string
 	// frozen is set while a freeze is in force.
 	frozen bool
+	// repairedImages are the Talos versions that have stopped hurting workloads without a commit.
+	repairedImages []string
 }
 
 // backupName is what each cluster's backup is called.

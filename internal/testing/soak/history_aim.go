@@ -124,7 +124,13 @@ func (r *run) clearTheWay(c *wantedCluster) {
 // repairGit repairs the images and drops the harmful patch from the next commit.
 func (r *run) repairGit(c *wantedCluster) {
 	c.harmful = harmful{}
-	r.locked(func() { clear(c.c.Images); clear(c.c.HurtingImages) })
+	r.locked(func() {
+		for version := range c.c.HurtingImages {
+			c.repairedImages = append(c.repairedImages, version)
+		}
+		clear(c.c.Images)
+		clear(c.c.HurtingImages)
+	})
 }
 
 // dwell lets nothing else happen while Ichor has a cordon or a machine has a harmful config.

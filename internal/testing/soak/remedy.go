@@ -120,6 +120,8 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	waits := c.reboots == "window" && (x.Action == schema.ActionReboot || x.Action == schema.ActionUpgrade) &&
 		slices.Contains([]string{"RebootRequired", "ChangePending", "UpgradePending"}, state.Machines[x.Target].Ready.Reason)
 	switch m := want.m; {
+	case x.SkipGates && strings.Contains(state.Machines[x.Target].Ready.Message, "none of its pods has run there"):
+		return m.Hurt() == "" && slices.Contains(c.repairedImages, m.Version) // Neither Git nor a pod shows that repair.
 	case x.SkipGates, waits && m.Hung == "" && !x.SkipDrain && !x.AllowDowngrade:
 		return false // A soak and a closed window must end by themselves.
 	case x.SkipDrain && c.dedicated && m.RunsPods() && !m.Scrapped():
