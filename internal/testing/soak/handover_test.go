@@ -202,3 +202,14 @@ func TestHandover_AgentKilled(t *testing.T) {
 		return killed
 	})
 }
+
+func TestHandover_LastManagerIsNotStagedFirst(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		leader := s.leaderLast()[2]
+		s.patchOnly(fileWith("good"), leader)
+		s.commitFile("controlplane.yaml", "cluster: {controllerManager: {extraArgs: {"+model.FlagStopsManager+": x}}}")
+		s.requireWorkingManager()
+		require.NotContains(s.t, s.having(model.FlagStopsManager), leader)
+	}, withElection, withReboots("manual"))
+}

@@ -175,6 +175,9 @@ func (f *roller) begin(changed []*schema.TalosMachine) []core.Action {
 			f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s", name, why)
 			return nil
 		}
+		if unstage := f.unstageBeforeTry(m, changed); unstage != nil {
+			return []core.Action{*unstage}
+		}
 		return f.beginWave(changed[n:])
 	}
 	return nil

@@ -2,10 +2,13 @@ package converge
 
 import (
 	"cmp"
+	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -31,6 +34,28 @@ func (f *roller) keepAsCanary(r *statefile.RolloutState) {
 	if f.brokenByOutdated(r) && f.In.Seen[r.Machine].Config.Wanted != r.From {
 		f.Next.Machines[r.Machine].Unproved = &statefile.UnprovedChange{Digest: r.Digest}
 	}
+}
+
+// unstageBeforeTry returns the call that removes an untested config from another machine of m's role,
+// or nil. That config may have the settings that m is about to try.
+func (f *roller) unstageBeforeTry(m *schema.TalosMachine, queue []*schema.TalosMachine) *core.Action {
+	name := m.Metadata.Name
+	if kindOf(f.states[name], f.In.Seen[name]) != core.ActTry || f.repairs(name) {
+		return nil
+	}
+	other := firstOther(canary.ByRole(f.In.Cluster, f.Next)[string(m.Spec.Role)], name)
+	if other == "" || !f.canUnstage(other) {
+		return nil
+	}
+	staged := f.In.Cluster.Machine(other)
+	order := append(slices.Clone(queue), staged)
+	core.SortMachines(order)
+	order = slices.Compact(order)
+	sortRollout(f.Decision, order)
+	if slices.Index(order, staged) < slices.Index(order, m) {
+		return nil // The next decision would stage it again.
+	}
+	return f.unstage(other, diag.New(name+" tries its change first"))
 }
 
 // forgetRevertedCanaries keeps an unreachable machine from holding up the revert of its change.

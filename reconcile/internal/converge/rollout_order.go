@@ -14,14 +14,18 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The order of a rollout. Changes without a reboot skip leaderTurn, cordonedTurn and agentTurn.
+// The order of a rollout. In each role, live changes go before those with a reboot, because try mode
+// is the safer test of the settings that they share.
 const (
 	affectedTurn = iota // it holds all others, and the change may repair it
+	liveControlPlaneTurn
+	liveVIPTurn // late, so that the virtual IP can move to a machine that has the change
 	controlPlaneTurn
-	vipTurn         // so that the virtual IP moves once, to a machine that has the change
+	vipTurn
 	leaderTurn      // last among the control planes, so that etcd holds one election
 	lastManagerTurn // the others must show that their controller managers work
-	cordonedTurn    // already unavailable, so every other worker may be waiting for it
+	LiveWorkerTurn
+	cordonedTurn // already unavailable, so every other worker may be waiting for it
 	WorkerTurn
 	agentTurn     // rebooting this machine interrupts the rollout
 	strandingTurn // another machine must first be able to take its pods
@@ -34,30 +38,56 @@ func sortRollout(d *steps.Decision, machines []*schema.TalosMachine) {
 		turns[m] = TurnOf(d.In, d.Next, m)
 	}
 	slices.SortStableFunc(machines, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
-	handover.Reorder(d, machines, func(name string) bool { return d.In.Seen[name].Config.ChangesManager })
+	if !mixesManagerChanges(d, machines) {
+		handover.Reorder(d, machines, func(name string) bool { return d.In.Seen[name].Config.ChangesManager })
+	}
+}
+
+// mixesManagerChanges reports whether some controller managers change live, and others with a reboot.
+// The live changes then stay first, because a staged one would count as the manager that still works.
+func mixesManagerChanges(d *steps.Decision, machines []*schema.TalosMachine) bool {
+	needsReboot := map[bool]bool{}
+	for _, m := range machines {
+		if view := d.In.Seen[m.Metadata.Name].Config; view.ChangesManager {
+			needsReboot[view.NeedsReboot] = true
+		}
+	}
+	return len(needsReboot) > 1
 }
 
 func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
 	seen, _ := in.Observed(m.Metadata.Name)
-	switch reboots := seen.Config.NeedsReboot; {
+	switch {
 	case trial.WouldStrand(s.Trial, m.Metadata.Name):
 		return strandingTurn
 	case core.Affected(s, m.Metadata.Name):
 		return affectedTurn
 	case handover.HasLastManager(s, m.Metadata.Name):
 		return lastManagerTurn
-	case reboots && m.Metadata.Name == s.AgentOn:
+	case !seen.Config.NeedsReboot:
+		return liveTurn(m, seen)
+	case m.Metadata.Name == s.AgentOn:
 		return agentTurn
-	case reboots && seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader:
+	case seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader:
 		return leaderTurn
 	case virtualip.HeldBy(seen) != "":
 		return vipTurn
 	case core.IsControlPlane(m):
 		return controlPlaneTurn
-	case reboots && seen.Unschedulable == talos.Yes:
+	case seen.Unschedulable == talos.Yes:
 		return cordonedTurn
 	}
 	return WorkerTurn
+}
+
+func liveTurn(m *schema.TalosMachine, seen core.Seen) int {
+	switch {
+	case virtualip.HeldBy(seen) != "":
+		return liveVIPTurn
+	case core.IsControlPlane(m):
+		return liveControlPlaneTurn
+	}
+	return LiveWorkerTurn
 }
 
 // outOfTurn returns why m must not overtake first, which has to wait. Overtaking is normally

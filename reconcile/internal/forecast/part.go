@@ -1,6 +1,7 @@
 package forecast
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -58,8 +59,7 @@ func (f *forecaster) advance() {
 	p.queue = p.queue[due:]
 }
 
-// classify divides the current machines by standsBy. The lists are sorted by name, which is the
-// rollout order of queued workers.
+// classify divides the current machines by standsBy. The queued workers are in rollout order.
 func (f *forecaster) classify(window bool) (busy, queued, idle []*schema.TalosMachine) {
 	for _, m := range f.in.Cluster.Machines {
 		switch waits, inLine := f.standsBy(m, window); {
@@ -71,6 +71,9 @@ func (f *forecaster) classify(window bool) (busy, queued, idle []*schema.TalosMa
 			busy = append(busy, m)
 		}
 	}
+	slices.SortStableFunc(queued, func(a, b *schema.TalosMachine) int {
+		return cmp.Compare(converge.TurnOf(&f.in, f.in.State, a), converge.TurnOf(&f.in, f.in.State, b))
+	})
 	return busy, queued, idle
 }
 
@@ -138,7 +141,8 @@ func (f *forecaster) standsBy(m *schema.TalosMachine, window bool) (waits, inLin
 		policy := f.in.Cluster.Object.Spec.Rollout.RebootPolicy()
 		return policy == schema.RebootsManual || policy == schema.RebootsWindow && !window, false
 	case "ChangePending":
-		inOrder := converge.TurnOf(&f.in, state, m) == converge.WorkerTurn
+		turn := converge.TurnOf(&f.in, state, m)
+		inOrder := turn == converge.LiveWorkerTurn || turn == converge.WorkerTurn
 		return inOrder, inOrder
 	}
 	return true, false

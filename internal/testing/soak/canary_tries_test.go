@@ -1,0 +1,52 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// requireTriedAlone waits for a try of a setting, and requires that no other machine has that staged.
+func (s *scenario) requireTriedAlone(setting, name string) {
+	s.t.Helper()
+	s.await("the try", func(*statefile.State) bool { return s.machine(name).Active.Has(setting) })
+	require.Equal(s.t, []string{name}, s.having(setting))
+}
+
+func TestCanary_TryPrecedesStaging(t *testing.T) {
+	t.Parallel()
+	const withSetting = "machine: {sysctls: {vm.swappiness: '1'}, files: [{path: /var/a, op: create, permissions: 0o644, content: a}]}"
+	const onlyFile = "machine: {files: [{path: /var/a, op: create, permissions: 0o644, content: a}]}"
+	for _, pool := range [][]string{{"cp-1", "cp-2", "cp-3"}, {"w-1", "w-2", "w-3"}} {
+		t.Run(pool[0], func(t *testing.T) {
+			play(t, 3, 3, func(s *scenario) {
+				s.patchOnly(onlyFile, pool...)
+				s.push("a file")
+				s.awaitOperation(s.signAction("reboot", pool[2], ""), statefile.OperationCompleted)
+				s.sleep(5 * time.Minute)
+
+				s.fleet.bad["clusters/prod/pool.yaml"] = withSetting
+				s.push("a live setting")
+				s.requireTriedAlone("vm.swappiness", pool[2])
+				s.sleep(5 * time.Minute)
+				require.Len(s.t, s.having("vm.swappiness"), 2, "the next machine has it staged")
+			}, withReboots("manual"))
+		})
+	}
+}
+
+func TestCanary_TryRemovesAStagedConfig(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.patchOnly("machine: {sysctls: {vm.swappiness: '1'}, files: [{path: /var/a, op: create, permissions: 0o644, content: a}]}", "w-2")
+		s.push("a setting and a file")
+		s.awaitStatus("w-2", "^RebootRequired: a config change is staged")
+
+		s.commitToWorkers(sysctl("vm.swappiness"))
+		s.requireTriedAlone("vm.swappiness", "w-1")
+		s.requireSuccess()
+	}, withReboots("manual"))
+}
