@@ -208,7 +208,8 @@ func TestHandover_LastManagerIsNotStagedFirst(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		leader := s.leaderLast()[2]
 		s.patchOnly(fileWith("good"), leader)
-		s.commitFile("controlplane.yaml", "cluster: {controllerManager: {extraArgs: {"+model.FlagStopsManager+": x}}}")
+		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {controllerManager: {extraArgs: {" + model.FlagStopsManager + ": x}}}"
+		s.push("a fatal flag, and a file for the leader")
 		s.requireWorkingManager()
 		require.NotContains(s.t, s.having(model.FlagStopsManager), leader)
 	}, withElection, withReboots("manual"))
