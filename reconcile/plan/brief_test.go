@@ -2,10 +2,13 @@ package plan_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/plan"
 )
 
 func TestBrief_NamesEveryRebootOnOneScreen(t *testing.T) {
@@ -38,8 +41,15 @@ func TestBrief_KeepsOverlappingWavesApart(t *testing.T) {
 	r := base.copy()
 	r.edit("clusters/prod/cluster.yaml", "v1.13.6", "v1.13.7")
 	r.spec("  patches: {all: [{inline: {machine: {env: {A: b}}}}]}\n")
-	require.Contains(t, text(t, r.planned(base, r.identities).WriteBrief),
-		"4. w-1 to w-7, in 5 waves of up to 2: drain, stage the config, install Talos v1.13.7, reboot\n")
+	report := r.planned(base, r.identities)
+	const workers = "4. w-1 to w-7, in 4 waves of up to 3: drain, stage the config, install Talos v1.13.7, reboot\n"
+	require.Contains(t, text(t, report.WriteBrief), workers)
+
+	// The third wave starts before the last step of the second.
+	steps := report.Clusters[0].Steps
+	n := slices.IndexFunc(steps, func(s plan.Step) bool { return s.Machine == "w-4" })
+	steps[n-1], steps[n] = steps[n], steps[n-1]
+	require.Contains(t, text(t, report.WriteBrief), workers)
 }
 
 func TestBrief_NamesTheVersionOfAPinnedComponent(t *testing.T) {
