@@ -38,15 +38,25 @@ func TestCanary_TryPrecedesStaging(t *testing.T) {
 	}
 }
 
+// tryBesideStagedConfig commits a live setting for w-1 that w-2 has staged, and calls arm just before.
+func tryBesideStagedConfig(s *scenario, arm func()) {
+	s.patchOnly("machine: {sysctls: {vm.swappiness: '1'}, files: [{path: /var/a, op: create, permissions: 0o644, content: a}]}", "w-2")
+	s.push("a setting and a file")
+	s.awaitStatus("w-2", "^RebootRequired: a config change is staged")
+
+	arm()
+	s.commitToWorkers(sysctl("vm.swappiness"))
+	s.requireTriedAlone("vm.swappiness", "w-1")
+	s.requireSuccess()
+	require.Equal(s.t, []string{"w-1", "w-2"}, s.having("vm.swappiness"))
+}
+
 func TestCanary_TryRemovesAStagedConfig(t *testing.T) {
 	t.Parallel()
-	play(t, 1, 2, func(s *scenario) {
-		s.patchOnly("machine: {sysctls: {vm.swappiness: '1'}, files: [{path: /var/a, op: create, permissions: 0o644, content: a}]}", "w-2")
-		s.push("a setting and a file")
-		s.awaitStatus("w-2", "^RebootRequired: a config change is staged")
+	play(t, 1, 2, func(s *scenario) { tryBesideStagedConfig(s, func() {}) }, withReboots("manual"))
+}
 
-		s.commitToWorkers(sysctl("vm.swappiness"))
-		s.requireTriedAlone("vm.swappiness", "w-1")
-		s.requireSuccess()
-	}, withReboots("manual"))
+func TestUnstageForTry_AgentKilled(t *testing.T) {
+	t.Parallel()
+	killAtEachEffect(t, "removing a staged config before a try", 2, tryBesideStagedConfig, withReboots("manual"))
 }
