@@ -171,11 +171,7 @@ func TestFullEtcd_QuotaArrivesWithNewKeys(t *testing.T) {
 				s.pushKeys(nodeKey, tpmKey)
 				s.seeToQuota(s.cluster, s.state())
 				if reboots == "manual" {
-					s.await("a staged config", func(state *statefile.State) bool { return state.Machines["cp-2"].StagedDigest != "" })
-					s.sleep(time.Minute)
-					s.power(false, "cp-2")
-					s.power(true, "cp-2")
-					s.sleep(5 * time.Minute)
+					s.powerCycleOnceStaged("cp-2")
 					s.cluster.reboots = "automatic"
 				}
 				require.Empty(s.t, s.converge(patience))

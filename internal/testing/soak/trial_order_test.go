@@ -124,15 +124,21 @@ func TestCanary_FailingPodDoesNotStageAConfigOnASecondMachine(t *testing.T) {
 	}, withPlugins, manualReboots, withHiddenFault)
 }
 
+// powerCycleOnceStaged boots a machine into its next staged config without Ichor.
+func (s *scenario) powerCycleOnceStaged(name string) {
+	s.t.Helper()
+	s.await("a staged config", func(state *statefile.State) bool { return state.Machines[name].StagedDigest != "" })
+	s.sleep(time.Minute)
+	s.power(false, name)
+	s.power(true, name)
+	s.sleep(5 * time.Minute)
+}
+
 func TestOrder_UpgradeStartsAtTheMachineBetweenItsKeyBoots(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.pushKeys(nodeKey, tpmKey)
-		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["cp-2"].StagedDigest != "" })
-		s.sleep(time.Minute)
-		s.power(false, "cp-2")
-		s.power(true, "cp-2")
-		s.sleep(5 * time.Minute)
+		s.powerCycleOnceStaged("cp-2")
 
 		s.cluster.reboots = "automatic"
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
