@@ -92,6 +92,8 @@ type input struct {
 	DrainLimit time.Duration
 	// DrainStarts holds the value of Driven at which this process started each drain.
 	DrainStarts map[string]time.Duration
+	// Uncordoning is how long this process has tried to uncordon each machine.
+	Uncordoning map[string]time.Duration
 	// Kubernetes is what a look at the Kubernetes API showed; nil in the phases that don't ask it.
 	Kubernetes *kubernetesSeen
 	// Stuck is for how long this process has seen no survivor come right while the Kubernetes API answered.

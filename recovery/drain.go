@@ -77,7 +77,21 @@ func (d *decision) uncordonStep(name string) nextStep {
 	if !known || !drain.MayUncordon(node, d.m.ID) {
 		return nextStep{}
 	}
+	if d.Uncordoning[name] >= d.Timing.Serves {
+		return nextStep{} // A webhook or a full etcd can refuse the write, and the others must still join.
+	}
 	return d.onNode(ActUncordon, name, node, "uncordoning "+name)
+}
+
+// cordonRemarks names the Nodes that the restore could not uncordon.
+func (d *decision) cordonRemarks() (remarks []string) {
+	for _, m := range d.m.Machines {
+		node := d.Kubernetes.Nodes[m.Name]
+		if node.Unschedulable && drain.MayUncordon(node, d.m.ID) {
+			remarks = append(remarks, m.Name+" is still cordoned; the agent or 'ichor apply' uncordons it once Kubernetes accepts that")
+		}
+	}
+	return remarks
 }
 
 func (d *decision) onNode(kind ActionKind, name string, node kube.Node, why string) nextStep {
@@ -140,6 +154,9 @@ func (r *Run) onKubernetes(ctx context.Context, a *action) error {
 		}
 		return r.Kubernetes.Cordon(ctx, a.Node, r.marker.ID)
 	case ActUncordon:
+		if _, tried := r.uncordonStarts[a.Machine]; !tried {
+			r.uncordonStarts[a.Machine] = r.passed()
+		}
 		if _, err := r.Kubernetes.Uncordon(ctx, a.Node, r.marker.ID); err != nil {
 			return err
 		}

@@ -260,7 +260,7 @@ func (d *decision) unready(m Machine) string {
 
 // remarks are on what isn't waited for: only somebody else can change it.
 func (d *decision) remarks() []string {
-	var list []string
+	list := d.cordonRemarks()
 	for _, m := range d.m.everyone() {
 		seen := d.Seen[m.Name]
 		switch {

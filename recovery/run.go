@@ -85,6 +85,8 @@ type Run struct {
 	healthy map[string]time.Duration
 	// drainStarts is when this process started each drain.
 	drainStarts map[string]time.Duration
+	// uncordonStarts is when this process first tried to remove each cordon.
+	uncordonStarts map[string]time.Duration
 	// managerRenewed is the controller manager's lease as last read, managerUntil how long it counts as running.
 	managerRenewed *time.Time
 	managerUntil   time.Duration
@@ -143,6 +145,7 @@ func (r *Run) Begin(ctx context.Context, marker *Marker) error {
 	r.marker, r.started, r.seen = next, r.Clocks.Now(), map[string]Seen{}
 	r.outside, r.unjoined, r.drains = map[string]time.Duration{}, map[string]time.Duration{}, map[string]kube.Drain{}
 	r.drainStarts, r.healthy = map[string]time.Duration{}, map[string]time.Duration{}
+	r.uncordonStarts = map[string]time.Duration{}
 	r.silent, r.away, r.moved, r.calls = notSeen, notSeen, notSeen, map[string]callTimes{}
 	return nil
 }
@@ -238,6 +241,7 @@ func (r *Run) once(ctx context.Context) (waits bool, err error) {
 	}
 	in.Outside, in.Unjoined = ages(r.outside, driven), ages(r.unjoined, driven)
 	in.Healthy, in.StopIfUnhealthy = ages(r.healthy, driven), r.StopIfUnhealthy
+	in.Uncordoning = ages(r.uncordonStarts, driven)
 	in.Stuck = r.stuck(in)
 	step := r.redact(decide(in))
 	r.notice(step.Open)
