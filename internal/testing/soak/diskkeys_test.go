@@ -59,6 +59,29 @@ func TestKeys_BothRebootsAreInThePlan(t *testing.T) {
 	}, withEncryptedState, withoutAgent)
 }
 
+func TestKeys_SignedRebootReplacesADroppedOne(t *testing.T) {
+	t.Parallel()
+	for dropped := range 2 {
+		t.Run(fmt.Sprint("reboot ", dropped+1), func(t *testing.T) {
+			play(t, 1, 0, func(s *scenario) {
+				s.pushKeys(nodeKey, tpmKey)
+				require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("reboot")) == dropped }))
+				s.locked(func() {
+					s.machine("cp-1").Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect, Times: 1})
+				})
+				s.awaitStatus("cp-1", "^RolloutStopped: cp-1 did not reboot")
+				s.sleep(time.Hour)
+				require.Len(s.t, s.calls("reboot"), dropped+1, "the request is not repeated")
+
+				s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+				s.awaitReady()
+				s.requireSlots(0, 1)
+				require.Len(s.t, s.calls("reboot"), 3)
+			}, withEncryptedState)
+		})
+	}
+}
+
 func TestKeys_FailedEnrollmentStopsAtOneMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {

@@ -156,7 +156,19 @@ func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *statefile.Rollout
 	if f.In.Seen[r.Machine].Config.Wanted != r.Digest {
 		return nil, true
 	}
-	return nil, state == ConfigSame && core.Unhealthy(f.In, f.Next, r.Machine) == ""
+	if core.Unhealthy(f.In, f.Next, r.Machine) != "" {
+		return nil, false
+	}
+	if state == configStaged {
+		return nil, bootedConfig(r, f.In.Seen[r.Machine]) // The second boot for new keys is a reboot of its own.
+	}
+	return nil, state == ConfigSame
+}
+
+// bootedConfig reports whether the reboot that a rollout wanted has happened, whoever caused it.
+func bootedConfig(r *statefile.RolloutState, seen core.Seen) bool {
+	rebooted := seen.BootID != "" && seen.BootID != r.BootID
+	return rebooted && seen.Config.Active == r.Digest
 }
 
 // awaitNextDrain repeats a failed drain after a delay, once the machine is admitted again.
