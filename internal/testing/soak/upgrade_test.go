@@ -443,3 +443,18 @@ func TestUpgrade_StartsNoMachineWithoutCurrentGit(t *testing.T) {
 		})
 	}
 }
+
+func TestUpgrade_WaitNamesTheRemediesOfAFailedDrain(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.holdDrain("w-1")
+		s.commitToWorkers(fileWith("good"))
+		s.awaitStatus("w-1", "^RolloutStopped: w-1 was not rebooted after 3 attempts")
+		s.bump("v1.13.6", "v1.36.3")
+		s.awaitCluster("a config is staged.* on w-1")
+		require.Contains(s.t, s.state().Ready.Message, "'ichor node reboot w-1 --skip-drain")
+
+		s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), statefile.OperationCompleted)
+		s.awaitReady()
+	})
+}

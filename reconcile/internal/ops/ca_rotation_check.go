@@ -71,7 +71,7 @@ func (s Situation) checkRotatingMachines() diag.Message {
 		case why != diag.None:
 			return diag.Newf("%s; every machine must take part", why).With(remedy.Do("repair or remove it").Then(remedy.Resume))
 		case s.Next.Rotation == nil && (unsettledConfig(seen) || memory.StagedDigest != ""):
-			return stagedConfig(name, memory)
+			return stagedConfig(s.Next, name)
 		case signed.Authority == talos.AuthorityKubernetes && seen.APIServer.Blocked:
 			return diag.Newf("the agent cannot connect to the API server on %s, so it could not verify the new CA", name).
 				With(remedy.Do("allow the agent through the firewall"))

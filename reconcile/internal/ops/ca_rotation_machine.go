@@ -41,13 +41,12 @@ func unsettledConfig(seen core.Seen) bool {
 	return seen.Config.Persistent != "" && seen.Config.Persistent != seen.Config.Active
 }
 
-func stagedConfig(name string, memory *statefile.MachineState) diag.Message {
-	if core.MemberWasRemoved(memory) { // It would not be Ready after a reboot.
+func stagedConfig(s *statefile.State, name string) diag.Message {
+	if core.MemberWasRemoved(s.Machines[name]) { // It would not be Ready after a reboot.
 		return diag.Newf("a config is staged on %s, whose etcd member was removed", name).
 			With(remedy.Do("let it rejoin first, as its status describes"))
 	}
-	return diag.Newf("a config is staged or being tried on %s", name).
-		With(remedy.Run("ichor node reboot %s", name).When("if it is staged"))
+	return steps.StagedConfigWait(s, name)
 }
 
 // betweenMachines reports whether the system pods work, and no machine has a change that is still
@@ -89,7 +88,7 @@ func (s Situation) rotateMachine(r *statefile.CARotation, name string) steps.Pro
 	switch {
 	case at >= stage:
 	case unsettledConfig(seen):
-		return steps.Progress{Wait: stagedConfig(name, s.Next.Machines[name])}
+		return steps.Progress{Wait: stagedConfig(s.Next, name)}
 	case !kubernetes: // Talos rolls back a change that locks the agent out.
 		return steps.Progress{Act: call(core.ActTryCAs, stage, "trying the change on "+name)}
 	default:

@@ -11,8 +11,9 @@ import (
 
 func TestStagedConfig_NoRebootForRemovedMember(t *testing.T) {
 	memory := &statefile.MachineState{}
-	require.Contains(t, stagedConfig("cp-3", memory).String(), "'ichor node reboot cp-3'")
+	state := &statefile.State{Machines: map[string]*statefile.MachineState{"cp-3": memory}}
+	require.Contains(t, stagedConfig(state, "cp-3").String(), "'ichor node reboot cp-3'")
 	memory.Conditions = []statefile.Condition{{Type: core.ConditionMemberRemoved, Status: true}}
-	require.Contains(t, stagedConfig("cp-3", memory).String(), "let it rejoin first")
-	require.NotContains(t, stagedConfig("cp-3", memory).String(), "reboot")
+	require.Contains(t, stagedConfig(state, "cp-3").String(), "let it rejoin first")
+	require.NotContains(t, stagedConfig(state, "cp-3").String(), "reboot")
 }

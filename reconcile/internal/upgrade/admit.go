@@ -34,7 +34,7 @@ func hasStarted(s *statefile.State, name string, signed *schema.NodeOperation) b
 
 func askKubernetes(d *steps.Decision, c change) admit.Verdict {
 	seen, _ := d.In.Observed(c.machine)
-	return admit.Ask(d, admit.Request{Step: admit.Kubernetes, Machine: c.machine, Component: c.component, Obstacle: unsettled(c.machine, seen)})
+	return admit.Ask(d, admit.Request{Step: admit.Kubernetes, Machine: c.machine, Component: c.component, Obstacle: unsettled(d.Next, c.machine, seen)})
 }
 
 // exceptions are those of the flight's calls that the decision cannot derive.

@@ -172,7 +172,7 @@ func unsettledForInstall(d *steps.Decision, m *schema.TalosMachine, signed bool)
 			return diag.None
 		}
 	}
-	return unsettled(name, seen)
+	return unsettled(d.Next, name, seen)
 }
 
 // StagedForInstall reports whether a machine has an install and its config, and has yet to boot them.

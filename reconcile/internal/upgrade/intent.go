@@ -211,7 +211,7 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		component = talos.Component(cmp.Or(intent.Facts[factComponent], c.Component))
 	}
 	switch seen, _ := d.In.Observed(intent.Machine); {
-	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && unsettled(intent.Machine, seen) == diag.None:
+	case seen.Config.Images.Of(component) == intent.Facts[FactImage] && !steps.HasStaged(seen):
 		memory := d.Next.Machines[intent.Machine]
 		memory.ConfigDigest = seen.Config.Active
 		memory.PersistentDigest = seen.Config.Active

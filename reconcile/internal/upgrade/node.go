@@ -240,7 +240,7 @@ func (n node) finish() steps.Result {
 		if step := n.disrupt(steps.StageUncordon); !step.Done() {
 			return stepResult(step, "uncordoning "+n.Machine)
 		}
-		if image := seen.Config.Images.Installer; image != "" && image != n.Image && !n.retargeted() && unsettled(n.Machine, seen) == diag.None {
+		if image := seen.Config.Images.Installer; image != "" && image != n.Image && !n.retargeted() && !steps.HasStaged(seen) {
 			return sending(n.queued(), withConfig(n.call(core.ActSetImage, "updating install.image on %s", n.Machine), seen))
 		}
 	}

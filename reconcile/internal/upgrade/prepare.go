@@ -48,10 +48,9 @@ func awaitHandover(d *steps.Decision, name string, pending func(other string) bo
 }
 
 // unsettled returns a message if the machine would boot with a config other than its active one.
-func unsettled(name string, seen core.Seen) diag.Message {
+func unsettled(s *statefile.State, name string, seen core.Seen) diag.Message {
 	if steps.HasStaged(seen) {
-		return diag.Newf("a config is staged or being tried on %s", name).
-			With(remedy.Run("ichor node reboot %s", name).When("if it is staged"))
+		return steps.StagedConfigWait(s, name)
 	}
 	return diag.None
 }

@@ -1,0 +1,18 @@
+package steps
+
+import (
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// StagedConfigWait explains why other work waits for a machine that would boot another config than it runs.
+func StagedConfigWait(s *statefile.State, name string) diag.Message {
+	cause := diag.Newf("a config is staged or being tried on %s", name)
+	if r := core.FlightOf(s, name).Rollout; r != nil && r.Stopped != "" {
+		// A plain reboot may fail as the rollout did, so the remedies of the stop apply.
+		return diag.Newf("%s: %s", cause, r.Diagnose())
+	}
+	return cause.With(remedy.Run("ichor node reboot %s", name).When("if it is staged"))
+}
