@@ -145,6 +145,21 @@ func (m *Machine) HasPods() bool {
 	return m.Node != nil && m.Node.Pods > 0 || slices.ContainsFunc(m.Cluster.Workloads, func(w *Workload) bool { return w.count(m) > 0 })
 }
 
+// KeepsBrokenPods reports whether a budget refuses to release a pod that the machine itself has broken.
+func (m *Machine) KeepsBrokenPods() bool {
+	if m.Hurt() == "" {
+		return false
+	}
+	for _, w := range m.Cluster.Workloads {
+		for _, r := range w.replicas {
+			if r.on == m && !r.ready() && w.protects(r) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // DrainStarved reports whether a budget keeps a pod on the machine because a replacement has no Node.
 func (m *Machine) DrainStarved() bool {
 	return slices.ContainsFunc(m.Cluster.Workloads, func(w *Workload) bool { return w.count(m) > 0 && w.Pending() && w.budget().Allowed == 0 })

@@ -124,6 +124,8 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return m.Hurt() == "" && slices.Contains(c.repairedImages, m.Version) // Neither Git nor a pod shows that repair.
 	case x.SkipGates, waits && m.Hung == "" && !x.SkipDrain && !x.AllowDowngrade:
 		return false // A soak and a closed window must end by themselves.
+	case x.SkipDrain && m.RunsPods() && m.KeepsBrokenPods():
+		return true // No drain can succeed before the repair.
 	case x.SkipDrain && c.dedicated && m.RunsPods() && !m.Scrapped():
 		return !slices.ContainsFunc(c.c.Machines, func(to *model.Machine) bool { return takesPodsOf(to, m) && !to.Scrapped() })
 	case x.Action == schema.ActionRemove:
