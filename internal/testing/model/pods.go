@@ -87,3 +87,11 @@ func (w *Workload) endPod(r *replica, now time.Time) {
 func (c *Cluster) servicesBroken() bool {
 	return strings.Contains(c.Synced["10-kube-proxy"], FlagBreaksServices)
 }
+
+// HasOnlyRejectedPods reports whether, for some workload, the machine has rejected pods and no other.
+func (m *Machine) HasOnlyRejectedPods() bool {
+	rejectedHere := func(pod workload.Pod) bool { return pod.Rejected && pod.Node == m.Name }
+	return slices.ContainsFunc(m.Cluster.Workloads, func(w *Workload) bool {
+		return w.count(m) == 0 && slices.ContainsFunc(w.ended, rejectedHere)
+	})
+}

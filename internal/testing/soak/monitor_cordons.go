@@ -35,7 +35,8 @@ func (v *clusterReports) checkCordon(m *model.Machine, status *reconcile.Cluster
 	}
 	t.cordonAge += elapsed
 	mayStillReboot := t.stop != "" && t.rebootAsked == m.BootID()
-	if able && !mayStillReboot && time.Since(t.sick) > steady && v.c.Served() && !v.c.ReadOnly() {
+	healthy := time.Since(t.sick) > steady && !managerCrashLoops(m)
+	if able && !mayStillReboot && healthy && v.c.Served() && !v.c.ReadOnly() {
 		if t.idleCordon += elapsed; t.idleCordon == limit {
 			v.breach("cordon: %s/%s is healthy, and %s has kept it cordoned for %s", v.c.Name, m.Name, m.Node.CordonedBy, limit)
 		}
@@ -54,6 +55,12 @@ func (v *clusterReports) checkCordon(m *model.Machine, status *reconcile.Cluster
 	} else if t.cordonAge == limit+handoverLimit {
 		v.breach("cordon: %s has kept %s/%s cordoned for over %s, and no problem names it", m.Node.CordonedBy, v.c.Name, m.Name, limit)
 	}
+}
+
+// managerCrashLoops reports whether a controller manager that stops when it leads wins every election.
+func managerCrashLoops(m *model.Machine) bool {
+	competes := func(other *model.Machine) bool { return other != m && other.Serves() }
+	return m.ControlPlane() && m.ManagerIsFatal() && !slices.ContainsFunc(m.Cluster.Machines, competes)
 }
 
 // uncordoned ends the age of a cordon, because the next one may follow before a sample. The time that

@@ -19,6 +19,8 @@ type hurts struct {
 	// lastHurt is the last time at which it was hurt, and held is whether the state reports a regression.
 	lastHurt time.Time
 	held     bool
+	// hurtingVersion is the last version of Talos that hurt it.
+	hurtingVersion string
 }
 
 // trackHurts records whether a change has visibly hurt a machine whose plugins worked before.
@@ -26,6 +28,9 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 	hurt, observable := m.Hurt(), v.c.Served() && !v.c.ReadOnly()
 	if hurt != "" {
 		t.lastHurt = time.Now()
+	}
+	if v.c.HurtingImages[m.Version] != "" {
+		t.hurtingVersion = m.Version
 	}
 	hurtsPlugins := hurt == model.SettingCrashesPods || hurt == model.SettingLosesDevice || hurt == model.SettingLosesDriver
 	visible := hurtsPlugins && m.PluginsReady() && observable && m.BeforeTry == nil && machineSymptom(m).cause == ""
@@ -103,7 +108,7 @@ func (v *clusterReports) checkHolds(s *statefile.State) {
 		if held && !t.held {
 			v.checked["held rollout"]++
 			v.noteDisturbance()
-			if !v.holdHasCause() {
+			if !v.holdHasCause(m) {
 				v.breach("needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, s.Ready.Message)
 			}
 		}
@@ -111,7 +116,10 @@ func (v *clusterReports) checkHolds(s *statefile.State) {
 	}
 }
 
-func (v *clusterReports) holdHasCause() bool {
+func (v *clusterReports) holdHasCause(held *model.Machine) bool {
+	if v.track(held).hurtingVersion == held.Version && held.HasOnlyRejectedPods() {
+		return true // Its image was repaired in place, which neither Git nor a pod shows.
+	}
 	if time.Since(v.disturbed) < steady || len(v.c.DamageSince(v.c.change.baseline)) > 0 {
 		return true
 	}
