@@ -48,8 +48,9 @@ func (d *decision) cancel() nextStep {
 	case undo == UndoRejoin:
 		return nextStep{Phase: PhaseCancelling}
 	case undo == UndoEnd:
-		return nextStep{Phase: PhaseDone, Note: "cancelled after etcd was recovered; the agent will join the " +
-			"remaining control planes"}
+		notes := []string{"cancelled after etcd was recovered; the agent will join the remaining control planes"}
+		notes = append(notes, d.cordonRemarks()...)
+		return nextStep{Phase: PhaseDone, Note: strings.Join(notes, "; ")}
 	}
 	return stop("cannot cancel: the wipe of %s has started and etcd is not recovered yet, so there is no etcd to "+
 		"return to; the restore must continue", d.first())
@@ -84,7 +85,7 @@ func (d *decision) cancelling() nextStep {
 	if holder.Etcd.ServiceHealthy != talos.Yes {
 		return wait("etcd on %s is not healthy yet", d.m.Holder)
 	}
-	return nextStep{Phase: PhaseDone}
+	return nextStep{Phase: PhaseDone, Note: strings.Join(d.cordonRemarks(), "; ")}
 }
 
 // rejoin is what must be done until a machine is a member of the old etcd again, or is certain to have stayed one.

@@ -85,6 +85,9 @@ func (d *decision) uncordonStep(name string) nextStep {
 
 // cordonRemarks names the Nodes that the restore could not uncordon.
 func (d *decision) cordonRemarks() (remarks []string) {
+	if d.Kubernetes == nil {
+		return nil
+	}
 	for _, m := range d.m.Machines {
 		node := d.Kubernetes.Nodes[m.Name]
 		if node.Unschedulable && drain.MayUncordon(node, d.m.ID) {

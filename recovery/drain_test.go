@@ -33,3 +33,10 @@ func TestUncordon_LastingRefusalDoesNotStopTheRestore(t *testing.T) {
 	require.Contains(t, m.LeftCordons(), "cp-2")
 	require.Contains(t, strings.Join(m.Notes, "; "), "cp-2 is still cordoned")
 }
+
+func TestUncordon_CancelNamesTheCordonThatStays(t *testing.T) {
+	s := refuseUncordon(t, 0)
+	m, err := cancelled(t, s, 2)
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(m.Notes, "; "), "cp-2 is still cordoned")
+}
