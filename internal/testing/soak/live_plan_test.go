@@ -157,3 +157,37 @@ func TestLivePlan_DoesNotCallAStartingMachineFailed(t *testing.T) {
 		require.Len(t, report.Clusters[0].Reboots, 1, "the worker's")
 	}, unreported)
 }
+
+func TestLivePlan_DoesNotCallAStartingConfigFailed(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*scenario){
+		"reboot":     func(s *scenario) { s.commit(fileWith("good")) },
+		"try":        func(s *scenario) { s.commit(sysctl("vm.swappiness")) },
+		"Kubernetes": func(s *scenario) { s.bump("v1.13.6", "v1.36.3") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				m := s.machine("cp-1")
+				before := m.Active.Digest
+				s.locked(func() {
+					m.Misread = func(o *talos.Observation) {
+						if m.Active != nil && m.Active.Digest != before {
+							o.Stage = "running"
+							o.StaticPods = []talos.StaticPod{{Name: string(talos.APIServer)}}
+						}
+					}
+				})
+				change(s)
+				s.await("the change", func(*statefile.State) bool { return m.Serves() && m.Active.Digest != before })
+				s.sleep(10 * time.Second)
+
+				report, err := s.w.planApply(s.t.Context(), s.cluster.c, s.w.git.Tip())
+				require.NoError(s.t, err)
+				var text strings.Builder
+				require.NoError(s.t, report.WriteText(&text))
+				require.NotContains(s.t, text.String(), "revert the commit")
+				require.Contains(s.t, text.String(), "kube-apiserver has not started")
+			}, unreported)
+		})
+	}
+}

@@ -49,7 +49,7 @@ func newClusterModel(in *core.Input) *clusterModel {
 			w.cordons[name] = cmp.Or(s.CordonedBy, cordonOfOthers)
 		}
 	}
-	w.assumeUpgradesReturn()
+	w.assumeRebootsFinish()
 	w.kubeProxy.UID = "forecast"
 	if removal := in.State.KubeProxy; removal != nil && removal.UID != "" {
 		w.kubeProxy.UID = "" // The deletion was sent.

@@ -62,22 +62,3 @@ func (f *forecaster) storeSnapshots(plan core.Plan) (stored bool) {
 	}
 	return stored
 }
-
-// assumeUpgradesReturn lets the machines finish their boot that are still starting after an upgrade.
-// Otherwise the forecast would run into their timeout, and predict a failure.
-func (w *clusterModel) assumeUpgradesReturn() {
-	for _, flight := range w.in.State.AllFlights() {
-		n := flight.Node
-		if n == nil || n.Stopped != "" || n.Phase != core.UpgradeReboot {
-			continue
-		}
-		if w.in.Now.Sub(n.Since) >= w.in.Timing.ComeBack {
-			continue // It may have failed, and the plan must then show its repair.
-		}
-		s := w.seen[n.Machine]
-		if s.Stage == "running" && !core.RunsReady(s) {
-			s.Stage = "booting"
-			w.seen[n.Machine] = s
-		}
-	}
-}
