@@ -170,6 +170,20 @@ func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
 }
 
 // TestRollback_AgentKilled kills the agent after each state write of a failing change in turn.
+func TestRollback_KeepsTheRequestOfAnUpgrade(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakWith(fragile, "cp-1")
+		s.commit(fileWith(fragile))
+		s.awaitStatus("cp-1", "is being rolled back")
+		s.bump("v1.13.6", "v1.36.3")
+		s.awaitStatus("cp-1", "was rolled back")
+		s.commit("")
+		s.requireSuccess()
+		require.Contains(s.t, s.machine("cp-1").Active.Images.Kubelet, "v1.36.3")
+	})
+}
+
 func TestRollback_AgentKilled(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []badChange{badChanges[0], badChanges[2]} {

@@ -86,7 +86,10 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 	case r == nil && CompareConfigs(d.Next, b.Machine, *seen.Previous) == ConfigSame:
 		endRollback(d, b, r, rolledBack(b.Machine, b.Cause))
 	default:
+		// With the previous commit's versions, a requested Kubernetes upgrade would look finished.
+		targets := seen.Config.Targets
 		seen.Config = *seen.Previous
+		seen.Config.Targets = targets
 		d.In.Seen[b.Machine] = seen
 	}
 }
