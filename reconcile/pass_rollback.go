@@ -101,10 +101,15 @@ func (w *worker) findPrevious(machine, digest string, o talos.Observation) (foun
 		}
 		compare := NewComparer(at.Fleet, cluster.Object, w.bundle, w.compare.identities, w.agent.mark)
 		compare.FollowState(w.compare.state)
-		if rendered, err := compare.Desired(m, o); err == nil && rendered.Digest == digest {
-			found = &previousConfig{digest: digest, compare: compare, machine: m}
+		// A machine that got this commit's config before this commit's Talos had the old installer tag in it.
+		for _, keepsInstaller := range []bool{false, true} {
+			compare.keepsInstaller = keepsInstaller
+			if rendered, err := compare.Desired(m, o); err == nil && rendered.Digest == digest {
+				found = &previousConfig{digest: digest, compare: compare, machine: m}
+				return true
+			}
 		}
-		return found != nil
+		return false
 	})
 	return found
 }

@@ -40,6 +40,8 @@ type Comparer struct {
 	mark       string
 	// largePatches is [talos.RenderOptions.LargePatches].
 	largePatches bool
+	// keepsInstaller renders the installer tag of the active config, whichever version the machine runs.
+	keepsInstaller bool
 	// files identifies the cluster's files in fleet. Only the worker uses it.
 	files revisions.Digest
 
@@ -161,10 +163,10 @@ func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.
 
 func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
 	key := c.keyFor(m, o.Active, true)
-	if o.Active != nil {
-		key.talosVersion = o.TalosVersion
-	} else {
+	if o.Active == nil {
 		key.pin = c.join.Pin(c.cluster, m)
+	} else if !c.keepsInstaller {
+		key.talosVersion = o.TalosVersion
 	}
 	pinned, err := c.render(m, key)
 	if err != nil || len(pinned.Pending) == 0 {

@@ -390,3 +390,23 @@ func TestUpgradeConfig_FailedUpgradeIsNoRemedyForAnotherMachine(t *testing.T) {
 		})
 	}
 }
+
+func TestUpgradeConfig_RollsBackToAConfigFromAfterTheVersionChange(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+		s.commitToWorkers(sysctl("vm.swappiness"))
+		s.awaitCallTo("config-confirm", "w-1")
+		require.Equal(s.t, "v1.13.6", s.machine("w-1").Version)
+
+		s.commitToWorkers(fileWith(model.SettingStopsBoot))
+		s.await("the boot", func(*statefile.State) bool { return s.machine("w-1").Version == "v1.13.7" })
+		require.Equal(s.t, []string{"w-1"}, s.having(model.SettingStopsBoot))
+		s.sleep(30 * time.Minute)
+		require.Empty(s.t, s.having(model.SettingStopsBoot))
+		require.True(s.t, s.machine("w-1").Active.Has("vm.swappiness"))
+
+		s.commitToWorkers(sysctl("vm.swappiness"))
+		s.awaitUpgraded()
+	})
+}
