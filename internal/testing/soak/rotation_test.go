@@ -434,3 +434,16 @@ func TestRotation_SignedPauseFinishesTheMachine(t *testing.T) {
 		s.awaitRotated(name)
 	})
 }
+
+func TestRotation_PauseKeepsTheConditionOfAReboot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.holdDrain("w-1")
+		s.commitToWorkers(fileWith("good"))
+		s.awaitStatus("w-1", "^RolloutStopped")
+		s.signRotation(s.cluster, talos.AuthorityTalos)
+		message := s.awaitOperation("op-1", statefile.OperationPaused).Message
+		require.Contains(s.t, message, "'ichor node reboot w-1' (once you have let its pods be evicted)")
+		require.Contains(s.t, message, "'ichor node reboot w-1 --skip-drain'")
+	})
+}

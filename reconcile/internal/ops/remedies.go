@@ -21,7 +21,8 @@ func withControls(s *statefile.State, op *statefile.OperationState, why diag.Mes
 		case r.Runs("ichor", "operation"), r.Runs("ichor", "restore", "--recover-cluster"):
 			return r
 		case r.Signs() && cancellable:
-			return remedy.Cancel.Then(r).When("%s", r.Condition)
+			r.Steps = remedy.Cancel.Then(r).Steps
+			return r
 		}
 		return r.Then(remedy.Resume)
 	})
