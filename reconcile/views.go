@@ -320,6 +320,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	}), " ")
 	v.DeclaresKernel = len(kernelsettings.Of(wanted.Config)) > 0
 	v.ChangesManager = core.IsControlPlane(m) && effect.ChangesControllerManager(o.Active, wanted.Config)
+	v.ManagerStaged = v.ChangesManager && o.Persistent != nil && effect.ChangesControllerManager(o.Active, o.Persistent)
 	v.OldEndpoint = effect.ReplacedEndpoint(o.Active, wanted.Config)
 	v.RestartsAPIServer = effect.MayRestartAPIServer(o.Active, wanted.Config)
 	v.EtcdChanges = core.IsControlPlane(m) && talos.VersionsOf(wanted.Config).Etcd != talos.VersionsOf(o.Active).Etcd

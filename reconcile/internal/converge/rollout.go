@@ -9,7 +9,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/reconcile/internal/virtualip"
@@ -140,7 +139,7 @@ func (f *roller) start(changed, staged []*schema.TalosMachine) []core.Action {
 	if calls, started := f.beginReboot(staged); started {
 		return calls
 	}
-	return f.begin(f.withoutEarlyStaging(changed, staged))
+	return f.begin(f.withoutLastManager(f.withoutEarlyStaging(changed, staged)))
 }
 
 const noResponse = "the Talos API did not respond"
@@ -208,21 +207,6 @@ func (f *roller) change(name string) *core.Action {
 		action.Change = canary.CountedChange(f.Decision, f.In.Cluster.Machine(name), kind == core.ActStage)
 	}
 	return action
-}
-
-// handOver is done once the machine's controller manager may change.
-func (f *roller) handOver(name string) (call *core.Action, done bool) {
-	p := handover.Await(f.Decision, name, func(other string) bool { return f.In.Seen[other].Config.ChangesManager })
-	switch {
-	case p.Stuck != diag.None:
-		f.verdicts[name] = core.Verdict{Reason: handover.ReasonUnproved, Message: p.Stuck}
-	case p.Act != nil:
-		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: diag.New(p.Act.Why)}
-	case p.Wait != diag.None:
-		f.Plan.Waits.Add(name, core.Time)
-		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Wait}
-	}
-	return p.Act, p.Done()
 }
 
 // abandonedTry reports a try that outlived its rollout, as when the machine was paused briefly.

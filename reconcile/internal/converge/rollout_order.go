@@ -44,7 +44,7 @@ func sortRollout(d *steps.Decision, machines []*schema.TalosMachine) {
 }
 
 // mixesManagerChanges reports whether some controller managers change live, and others with a reboot.
-// The live changes then stay first, because a staged one would count as the manager that still works.
+// The live changes then stay first, because the last of them would otherwise wait for that reboot.
 func mixesManagerChanges(d *steps.Decision, machines []*schema.TalosMachine) bool {
 	needsReboot := map[bool]bool{}
 	for _, m := range machines {

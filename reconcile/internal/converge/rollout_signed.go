@@ -1,7 +1,6 @@
 package converge
 
 import (
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
@@ -10,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 )
@@ -53,29 +53,41 @@ func (f *roller) unstageForReboot(name string, why diag.Message) diag.Message {
 
 func (f *roller) stageForReboot(m *schema.TalosMachine) diag.Message {
 	name := m.Metadata.Name
-	wait := fmt.Sprintf("staging the config change on %s first", name)
 	if f.Signed.Action != nil || retries(core.FlightOf(f.Next, name)) {
-		return diag.New(wait)
+		return stagingFirst(name)
 	}
 	request := f.request(admit.Config, name)
 	request.Exceptions = append(request.Exceptions, admit.SignedReboot)
 	if core.AnyRollout(f.Next) != nil || !admit.Ask(f.Decision, request).Admitted() {
 		return diag.None
 	}
+	if peer := handover.StagedPeer(f.Decision, name); peer != "" {
+		return f.takeTurnOf(peer, name)
+	}
 	call := f.change(name)
 	if admit.Send(f.Decision, *call).Admitted() {
 		f.Signed.Action = call
-		return diag.New(wait)
+		return stagingFirst(name)
 	}
 	other := firstOther(canary.ByRole(f.In.Cluster, f.Next)[string(m.Spec.Role)], name)
-	switch {
-	case other == "":
+	if other == "" {
 		return diag.None
+	}
+	return f.takeTurnOf(other, name)
+}
+
+// takeTurnOf removes the staged config of another machine, so that name can boot the change instead.
+func (f *roller) takeTurnOf(other, name string) diag.Message {
+	switch {
 	case hasSignedReboot(f.Next, other) && f.Next.Machines[other].StagedDigest != "":
 		return diag.Newf("%s tests the config change first", other).With(remedy.Do("wait for its reboot, or cancel that operation"))
 	case !f.canUnstage(other):
 		return diag.None
 	}
 	f.Signed.Action = f.unstage(other, diag.New(name+" is rebooted first"))
-	return diag.New(wait)
+	return stagingFirst(name)
+}
+
+func stagingFirst(name string) diag.Message {
+	return diag.Newf("staging the config change on %s first", name)
 }

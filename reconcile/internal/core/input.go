@@ -109,6 +109,8 @@ type ConfigView struct {
 	OldEndpoint string
 	// ChangesManager is set if the change reconfigures the controller manager.
 	ChangesManager bool
+	// ManagerStaged is set if the next boot reconfigures it as well.
+	ManagerStaged bool
 	// ChangesKubernetes is set if it changes settings that only some Kubernetes versions may accept.
 	ChangesKubernetes bool
 	// InstallReboots is set if a first config has an unattended install that ends with a reboot.
