@@ -153,6 +153,7 @@ func (v *clusterReports) checkDrained(call taken, i *meant) {
 	case v.w.monitor.skipsDrain[i.Operation], v.w.stateOf(v.c.Name).ShutdownStage() != "":
 	case t.during(t.sick), t.during(m.TouchedAt):
 	case m.ControlPlane() && (t.during(t.alone) || v.c.ReadOnly()):
+	case m.ControlPlane() && !hasQuorum(v.c.Cluster): // No API server can evict a pod.
 	case v.applied.skipsLoneWorker && t.during(t.alone):
 	default:
 		v.breach("drain: %s/%s gets %s without a drain, and no setting, signature or repair allows that", v.c.Name, m.Name, call.Action)

@@ -19,7 +19,7 @@ type hurts struct {
 	// lastHurt is the last time at which it was hurt, and held is whether the state reports a regression.
 	lastHurt time.Time
 	held     bool
-	// hurtingVersion is the last version of Talos that hurt it.
+	// hurtingVersion is the version of Talos that hurt it, until its rejected pods have run there again.
 	hurtingVersion string
 }
 
@@ -31,6 +31,8 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 	}
 	if v.c.HurtingImages[m.Version] != "" {
 		t.hurtingVersion = m.Version
+	} else if !m.HasOnlyRejectedPods() {
+		t.hurtingVersion = ""
 	}
 	hurtsPlugins := hurt == model.SettingCrashesPods || hurt == model.SettingLosesDevice || hurt == model.SettingLosesDriver
 	visible := hurtsPlugins && m.PluginsReady() && observable && m.BeforeTry == nil && machineSymptom(m).cause == ""

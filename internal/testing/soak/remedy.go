@@ -119,10 +119,11 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	}
 	waits := c.reboots == "window" && (x.Action == schema.ActionReboot || x.Action == schema.ActionUpgrade) &&
 		slices.Contains([]string{"RebootRequired", "ChangePending", "UpgradePending"}, state.Machines[x.Target].Ready.Reason)
+	needsSignature := x.SkipDrain || x.AllowDowngrade || x.BootEntryChecked
 	switch m := want.m; {
 	case x.SkipGates && strings.Contains(state.Machines[x.Target].Ready.Message, "none of its pods has run there"):
 		return m.Hurt() == "" && slices.Contains(c.repairedImages, m.Version) // Neither Git nor a pod shows that repair.
-	case x.SkipGates, waits && m.Hung == "" && !x.SkipDrain && !x.AllowDowngrade:
+	case x.SkipGates, waits && m.Hung == "" && !needsSignature:
 		return false // A soak and a closed window must end by themselves.
 	case x.SkipDrain && m.RunsPods() && m.KeepsBrokenPods():
 		return true // No drain can succeed before the repair.
