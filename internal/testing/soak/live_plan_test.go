@@ -191,3 +191,26 @@ func TestLivePlan_DoesNotCallAStartingConfigFailed(t *testing.T) {
 		})
 	}
 }
+
+func TestLivePlan_PredictsNoFailureAtAnyMomentOfABoot(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*scenario){
+		"config": func(s *scenario) { s.commit(fileWith("good")) },
+		"Talos":  func(s *scenario) { s.bump("v1.13.7", "v1.36.2") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 3, 0, func(s *scenario) {
+				change(s)
+				s.awaitCallTo("reboot", "cp-2")
+				for range 25 {
+					s.sleep(3 * time.Second)
+					report, err := s.w.planApply(s.t.Context(), s.cluster.c, s.w.git.Tip())
+					require.NoError(s.t, err)
+					var text strings.Builder
+					require.NoError(s.t, report.WriteText(&text))
+					require.NotContains(s.t, text.String(), "revert the commit")
+				}
+			}, unreported)
+		})
+	}
+}

@@ -134,6 +134,8 @@ func Run(in core.Input, inParts bool) (result Forecast, cost int) {
 			f.in.Now = f.in.Now.Add(f.in.Timing.Busy)
 		case changed && jumps == 0:
 			f.in.Now = f.in.Now.Add(f.in.Timing.Busy)
+		case f.jumpFailsABoot(in.Now):
+			return f.result, f.cost
 		default:
 			jumps++
 			f.in.Now = f.in.Now.Add(forecastJump)

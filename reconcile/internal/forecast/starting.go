@@ -26,6 +26,25 @@ func (w *clusterModel) assumeRebootsFinish() {
 	}
 }
 
+// jumpFailsABoot reports whether skipping ahead would use up the time that a starting machine really has
+// left. The model cannot finish every boot, such as one that waits for etcd, and that is no failure.
+func (f *forecaster) jumpFailsABoot(start time.Time) bool {
+	for _, flight := range f.in.State.AllFlights() {
+		since, awaited := awaitedBoot(flight)
+		if !awaited || !since.Before(start) {
+			continue
+		}
+		if _, responds := f.in.Observed(flight.Machine()); !responds {
+			continue
+		}
+		deadline := since.Add(f.in.Timing.ComeBack)
+		if start.Before(deadline) && deadline.Sub(f.in.Now) <= forecastJump {
+			return true
+		}
+	}
+	return false
+}
+
 // awaitedBoot returns since when a flight has waited for its machine to return from a reboot.
 func awaitedBoot(f statefile.Flight) (since time.Time, awaited bool) {
 	if n := f.Node; n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot {
