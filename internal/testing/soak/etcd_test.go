@@ -180,3 +180,18 @@ func TestFullEtcd_QuotaArrivesWithNewKeys(t *testing.T) {
 		})
 	}
 }
+
+func TestFullEtcd_InstalledMachineBootsWithThePrintedCommand(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitCallTo("install", "cp-2")
+		resume := s.observeWork(s.cluster, nil)
+		s.sleep(3 * time.Minute)
+		require.Equal(s.t, "v1.13.6", s.machine("cp-2").Version)
+		s.fill(99)
+		s.cluster.quota = "4294967296"
+		resume()
+		require.Empty(s.t, s.converge(patience))
+	})
+}

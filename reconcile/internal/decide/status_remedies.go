@@ -109,8 +109,7 @@ func (d remedyCheck) gateOf(name, action string, command []string) string {
 
 func (d remedyCheck) readyToReboot(r remedy.Remedy, m *schema.TalosMachine, action string, skipsDrain bool) remedy.Remedy {
 	name := m.Metadata.Name
-	config := d.In.Seen[name].Config
-	configSettled := config.Persistent == "" || config.Persistent == config.Active
+	configSettled := !steps.HasStaged(d.In.Seen[name]) || upgrade.StagedForInstall(d.Decision, name)
 	if action == schema.ActionUpgrade && !configSettled {
 		r.Awaits = "its config change has finished"
 		return r
