@@ -174,3 +174,18 @@ func TestOrder_RegressedMachineDoesNotWaitForTheCanaryThatItHolds(t *testing.T) 
 		s.requireVerdict(statefile.ResultSuccess, "")
 	}, withPlugins, withEncryptedState, manualReboots, withHiddenFault)
 }
+
+func TestOrder_KeyBootDoesNotWaitForTheNextCorrection(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.startWeb(4)
+		s.commitToWorkers(sysctl(model.SettingFailsLate))
+		s.requireRegressed()
+		require.Len(s.t, s.hurtMachines(), 2)
+
+		clear(s.fleet.bad)
+		s.cluster.live++
+		s.pushKeys(nodeKey, tpmKey)
+		s.awaitReady()
+		s.requireSlots(0, 1)
+	}, withEncryptedState)
+}

@@ -64,6 +64,19 @@ func precedesCorrection(t *statefile.Trial, r Request, f statefile.Finding) bool
 	return position(r.Component) < slices.Max(suspects)
 }
 
+// keyBootPrecedesCorrection reports whether a machine lacks only the second boot for its disk keys,
+// while another awaits a corrected config. That config is not staged before this boot.
+func keyBootPrecedesCorrection(d *steps.Decision, name string) bool {
+	view := d.In.Seen[name].Config
+	if view.Active != view.Wanted || !core.AwaitsKeyBoot(d.Next.Machines[name]) {
+		return false
+	}
+	t := d.Next.Trial
+	return slices.ContainsFunc(trial.Holding(t), func(f statefile.Finding) bool {
+		return trial.AwaitsCorrection(t, f.Machine, statefile.PartConfig)
+	})
+}
+
 // checkCorrection tests a correction like any change: what it breaks itself holds it. The damage that it
 // is meant to repair does not, because that may last until every damaged machine has the correction.
 func checkCorrection(d *steps.Decision, r Request) Verdict {

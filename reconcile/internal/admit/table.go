@@ -166,6 +166,7 @@ func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
 	switch partOf(r.Step) {
 	case statefile.PartConfig:
 		addIf(Repair, flight.Component != nil && !core.RunsReady(d.In.Seen[r.Machine]))
+		addIf(Correction, keyBootPrecedesCorrection(d, r.Machine))
 		addIf(EndpointMove, d.In.Seen[r.Machine].Config.MovesEndpointLive())
 	case statefile.PartTalos: // The image boots with the config in Git.
 		addIf(Correction, core.Affected(d.Next, r.Machine))
