@@ -39,6 +39,10 @@ func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Foreca
 		if busy && view.Active != view.Wanted && !view.NeedsReboot {
 			c.mayChange(when, name)
 		}
+		// A forecast has no handover, which can remove a staged config and stage it again.
+		if busy && in.Seen[name].Config.ManagerStaged {
+			c.mayChange("to keep a working controller manager", name)
+		}
 	}
 	const why = "because the previous run stopped before that"
 	for _, d := range c.refusedBefore {

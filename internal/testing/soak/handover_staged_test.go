@@ -96,3 +96,63 @@ func TestHandover_PausedMachineWithAStagedManagerIsNoReserve(t *testing.T) {
 		require.Empty(s.t, s.having(model.FlagStopsManager))
 	}, withElection, manualReboots, unreported)
 }
+
+func TestHandover_PlanPermitsStagingThePeerAgain(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.apply(nil)
+		s.commit(managerFlag("harmless") + fileWith("good"))
+		s.apply(nil)
+		s.signAction("reboot", "cp-2", "")
+		s.apply(nil)
+		require.Equal(s.t, []string{"cp-1", "cp-2"}, s.having("harmless"))
+
+		s.signAction("reboot", "cp-3", "")
+		s.apply(nil)
+		require.False(s.t, s.stopped)
+		require.Len(s.t, s.having("harmless"), 3)
+	}, withElection, manualReboots, withoutAgent)
+}
+
+func TestHandover_SignedUpgradeWaitsForAStagedPeer(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		staged, spared := s.rebootStandbyWith(model.FlagStopsManager)
+		s.bump("v1.13.7", "v1.36.2")
+		s.sleep(2 * time.Minute)
+		paused := s.awaitOperation(s.signUpgrade(s.cluster, spared, ""), statefile.OperationPaused)
+		require.Contains(s.t, paused.Message, "'ichor node reboot "+staged)
+
+		s.control(s.cluster, paused, false, "")
+		s.signAction("reboot", staged, "")
+		s.sleep(10 * time.Minute)
+		require.True(s.t, s.machine(staged).Active.Has(model.FlagStopsManager))
+		s.awaitOperation(s.signUpgrade(s.cluster, spared, ""), statefile.OperationPaused)
+		require.NotContains(s.t, s.having(model.FlagStopsManager), spared)
+	}, withElection, manualReboots, unreported)
+}
+
+// The last control plane to get the config is not the last to get the version.
+func TestHandover_UpgradeOvertakesTheConfig(t *testing.T) {
+	t.Parallel()
+	for _, flag := range []string{model.FlagStopsManager, "harmless"} {
+		t.Run(flag, func(t *testing.T) {
+			play(t, 3, 0, func(s *scenario) {
+				s.locked(func() { s.machine("cp-2").TakeManagerLease() })
+				s.patchOnly(managerFlag(flag)+fileWith("good"), "cp-1", "cp-3")
+				s.push("a flag for the standbys")
+				s.requireSuccess()
+
+				s.locked(func() { s.machine("cp-1").Etcd.Leader = s.machine("cp-1").Member })
+				s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+				s.commit(managerFlag(flag) + fileWith("good"))
+				if flag == "harmless" {
+					s.requireSuccess()
+					return
+				}
+				s.requireWorkingManager()
+				require.NotContains(s.t, s.having(flag), "cp-2")
+			}, withElection, unreported)
+		})
+	}
+}

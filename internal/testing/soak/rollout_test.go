@@ -169,7 +169,6 @@ func TestRollout_SignedRebootRepairsMachine(t *testing.T) {
 	})
 }
 
-// TestRollback_AgentKilled kills the agent after each state write of a failing change in turn.
 func TestRollback_KeepsTheRequestOfAnUpgrade(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
@@ -184,6 +183,7 @@ func TestRollback_KeepsTheRequestOfAnUpgrade(t *testing.T) {
 	})
 }
 
+// TestRollback_AgentKilled kills the agent after each state write of a failing change in turn.
 func TestRollback_AgentKilled(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []badChange{badChanges[0], badChanges[2]} {

@@ -2,7 +2,6 @@ package converge
 
 import (
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/schema"
@@ -32,19 +31,12 @@ func (f *roller) withoutLastManager(changed []*schema.TalosMachine) (others []*s
 			others = append(others, m)
 			continue
 		}
-		f.verdicts[name] = f.waitsForStagedPeer(name, peer)
+		why := handover.WaitForPeer(f.Decision, name, peer)
+		if f.needsStaging(name) {
+			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: why}
+		} else {
+			f.verdicts[name] = core.Verdict{Reason: "ChangePending", Message: why}
+		}
 	}
 	return others
-}
-
-// waitsForStagedPeer is the status of a machine that withoutLastManager holds.
-func (f *roller) waitsForStagedPeer(name, peer string) core.Verdict {
-	cause := diag.Newf("%s keeps its controller manager until %s has rebooted with its staged config", name, peer)
-	if _, paused := core.Paused(f.In.Cluster.Machine(peer).Metadata); paused {
-		return core.Verdict{Reason: "ChangePending", Message: cause.With(remedy.Edit("unpause %s", peer))}
-	}
-	if f.needsStaging(name) {
-		return core.Verdict{Reason: "RebootRequired", Message: cause.With(core.Reboot(peer))}
-	}
-	return core.Verdict{Reason: "ChangePending", Message: cause.With(core.Reboot(peer))}
 }

@@ -1,6 +1,11 @@
 package handover
 
-import "ichor.maesh.dev/reconcile/internal/steps"
+import (
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+)
 
 // StagedPeer returns a control plane that must boot or drop its staged config before the controller
 // manager of a machine may change, or "". Await counts that peer as unchanged, but a power cut would change it.
@@ -21,4 +26,13 @@ func StagedPeer(d *steps.Decision, name string) (peer string) {
 		}
 	}
 	return peer
+}
+
+// WaitForPeer explains the wait for the result of StagedPeer.
+func WaitForPeer(d *steps.Decision, name, peer string) diag.Message {
+	cause := diag.Newf("%s keeps its controller manager until %s has rebooted with its staged config", name, peer)
+	if _, paused := core.Paused(d.In.Cluster.Machine(peer).Metadata); paused {
+		return cause.With(remedy.Edit("unpause %s", peer))
+	}
+	return cause.With(core.Reboot(peer))
 }

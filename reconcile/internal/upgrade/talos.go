@@ -95,6 +95,9 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 	if r := awaitGates(d, m.Metadata.Name, steps.GateRequest{}); !r.None() {
 		return r
 	}
+	if r := awaitConfigHandover(d, m); !r.None() {
+		return r
+	}
 	if r := awaitHandover(d, m.Metadata.Name, func(other string) bool { return slices.Contains(queue, d.In.Cluster.Machine(other)) }); !r.None() {
 		return r
 	}
