@@ -158,6 +158,16 @@ func TestLivePlan_DoesNotCallAStartingMachineFailed(t *testing.T) {
 	}, unreported)
 }
 
+// applyPlanText returns the plan that 'ichor apply' would print now.
+func (s *scenario) applyPlanText() string {
+	s.t.Helper()
+	report, err := s.w.planApply(s.t.Context(), s.cluster.c, s.w.git.Tip())
+	require.NoError(s.t, err)
+	var text strings.Builder
+	require.NoError(s.t, report.WriteText(&text))
+	return text.String()
+}
+
 func TestLivePlan_DoesNotCallAStartingConfigFailed(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*scenario){
@@ -181,12 +191,9 @@ func TestLivePlan_DoesNotCallAStartingConfigFailed(t *testing.T) {
 				s.await("the change", func(*statefile.State) bool { return m.Serves() && m.Active.Digest != before })
 				s.sleep(10 * time.Second)
 
-				report, err := s.w.planApply(s.t.Context(), s.cluster.c, s.w.git.Tip())
-				require.NoError(s.t, err)
-				var text strings.Builder
-				require.NoError(s.t, report.WriteText(&text))
-				require.NotContains(s.t, text.String(), "revert the commit")
-				require.Contains(s.t, text.String(), "kube-apiserver has not started")
+				text := s.applyPlanText()
+				require.NotContains(s.t, text, "revert the commit")
+				require.Contains(s.t, text, "kube-apiserver has not started")
 			}, unreported)
 		})
 	}
@@ -204,11 +211,8 @@ func TestLivePlan_PredictsNoFailureAtAnyMomentOfABoot(t *testing.T) {
 				s.awaitCallTo("reboot", "cp-2")
 				for range 25 {
 					s.sleep(3 * time.Second)
-					report, err := s.w.planApply(s.t.Context(), s.cluster.c, s.w.git.Tip())
-					require.NoError(s.t, err)
-					var text strings.Builder
-					require.NoError(s.t, report.WriteText(&text))
-					require.NotContains(s.t, text.String(), "revert the commit")
+					text := s.applyPlanText()
+					require.NotContains(s.t, text, "revert the commit")
 				}
 			}, unreported)
 		})
