@@ -15,7 +15,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,8 +31,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-
-	"ichor.maesh.dev/internal/testing/keptport"
 )
 
 // authority is a certificate authority for tests, and what it issued.
@@ -406,15 +403,6 @@ func (s *fakeServers) client(t *testing.T, change ...func(*Options)) *Client {
 func one(t *testing.T, cluster *fakeCluster) *Client {
 	t.Helper()
 	return serve(t, cluster, nil).client(t)
-}
-
-// closedAddress is an address at which nothing listens, not the servers of another test either.
-func closedAddress(t *testing.T) string {
-	t.Helper()
-	port, err := keptport.Keep()
-	require.NoError(t, err)
-	t.Cleanup(func() { runtime.KeepAlive(port) })
-	return port.Address
 }
 
 // hangUp ends the connection of a request without an answer.

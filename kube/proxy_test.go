@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/testing/keptport"
 )
 
 // startProxy starts a SOCKS5 proxy that connects every request for an IPv4 address to one target.
@@ -71,7 +72,7 @@ func TestNodeProxy_CarriesDiscovery(t *testing.T) {
 		return found
 	})
 	ctx := nodeproxy.Select(nodeproxy.With(t.Context(), nodeproxy.Routes{"prod": {Address: startProxy(t, servers.addresses[0])}}), "prod")
-	client := servers.client(t, func(o *Options) { o.Servers = []string{closedAddress(t)} })
+	client := servers.client(t, func(o *Options) { o.Servers = []string{keptport.Reserve(t)} })
 	nodeproxy.Bind(ctx, client)
 
 	t.Run("manifest sync", func(t *testing.T) {

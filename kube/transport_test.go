@@ -19,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/internal/testing/tier"
 )
 
@@ -27,7 +28,7 @@ func TestAnotherServerAnswersWhenOneIsGone(t *testing.T) {
 	cluster := newFakeCluster(t)
 	node := cluster.addNode("w1", "u1")
 	servers := serve(t, cluster, nil)
-	servers.addresses = append([]string{closedAddress(t)}, servers.addresses...)
+	servers.addresses = append([]string{keptport.Reserve(t)}, servers.addresses...)
 	client := servers.client(t)
 
 	nodes, err := client.Nodes(t.Context())
@@ -42,7 +43,7 @@ func TestAWriteFindsTheNextServerByItself(t *testing.T) {
 	cluster := newFakeCluster(t)
 	cluster.addNode("w1", "u1")
 	servers := serve(t, cluster, nil)
-	servers.addresses = append([]string{closedAddress(t)}, servers.addresses...)
+	servers.addresses = append([]string{keptport.Reserve(t)}, servers.addresses...)
 	require.NoError(t, servers.client(t).deleteNode(t.Context(), "w1", "u1"))
 	require.Equal(t, 1, cluster.sent("DELETE", "/w1"))
 }
@@ -99,7 +100,7 @@ func TestWhenNoServerAnswersEachSaysWhy(t *testing.T) {
 	cluster := newFakeCluster(t)
 	foreign := serve(t, cluster, nil)
 	servers := serve(t, cluster)
-	servers.addresses = []string{closedAddress(t), foreign.addresses[0]}
+	servers.addresses = []string{keptport.Reserve(t), foreign.addresses[0]}
 
 	_, err := servers.client(t).Nodes(t.Context())
 	require.ErrorIs(t, err, ErrUnavailable)
@@ -253,7 +254,7 @@ func TestNothingIsWrittenToStandardError(t *testing.T) {
 		w.Header().Set("Warning", `299 - "this is deprecated"`)
 		return false
 	})
-	servers.addresses = append([]string{closedAddress(t)}, servers.addresses...)
+	servers.addresses = append([]string{keptport.Reserve(t)}, servers.addresses...)
 	client := servers.client(t)
 	_, err = client.Evict(t.Context(), node, EvictOptions{})
 	require.NoError(t, err)

@@ -234,8 +234,7 @@ func TestEveryFailureOfABucketIsOneSentenceWithoutKeys(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	t.Cleanup(hangs.Close)
-	closed, err := keptport.Keep()
-	require.NoError(t, err)
+	closed := keptport.Reserve(t)
 
 	for _, test := range []struct {
 		name   string
@@ -249,7 +248,7 @@ func TestEveryFailureOfABucketIsOneSentenceWithoutKeys(t *testing.T) {
 		{"the key is unknown", func(c *statefile.S3Config) { c.Credentials.AccessKeyID = canaryAccess + "X" },
 			statefile.ErrPermission, statefile.ErrPermission, "the access key or secret key is invalid"},
 		{"there is no bucket", func(c *statefile.S3Config) { c.Bucket = "nowhere" }, nil, nil, "the bucket does not exist"},
-		{"nobody listens", func(c *statefile.S3Config) { c.Endpoint = "http://" + closed.Address },
+		{"nobody listens", func(c *statefile.S3Config) { c.Endpoint = "http://" + closed },
 			statefile.ErrUnavailable, statefile.ErrUnavailable, "refused"},
 		{"there is no such host", func(c *statefile.S3Config) { c.Endpoint = "http://s3.invalid" },
 			statefile.ErrUnavailable, statefile.ErrUnavailable, "s3.invalid"},

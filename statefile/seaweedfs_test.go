@@ -32,9 +32,7 @@ func startSeaweedFS(t *testing.T, weed string) string {
 	var address string // The last one is the S3 port.
 	for _, service := range []string{"master", "volume", "filer", "s3"} {
 		for _, flag := range []string{"port.grpc", "port"} {
-			port, err := keptport.Keep()
-			require.NoError(t, err)
-			address = port.Address
+			address = keptport.Reserve(t)
 			args = append(args, fmt.Sprintf("-%s.%s=%s", service, flag, strings.TrimPrefix(address, "127.0.0.1:")))
 		}
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/metadata"
+
+	"ichor.maesh.dev/internal/testing/keptport"
 )
 
 func dialed(t *testing.T, n *fakeNode, role Role) *Session {
@@ -161,16 +163,11 @@ func TestWhyAMachineCannotBeReachedIsSaidInASentence(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.40.2:0")
 	require.NoError(t, err)
 	defer silent.Close()
-	closed, err := net.Listen("tcp", "127.0.40.2:0")
-	require.NoError(t, err)
-	closed.Close()
-	expired := serverCertificate(t, testBundle())
-	n := startNode(t, &tls.Config{Certificates: []tls.Certificate{expired}})
 	client := testClient(t)
 	for address, want := range map[string]string{
 		silent.Addr().String(): "timed out",
-		closed.Addr().String(): "connection refused; it may be starting",
-		strings.Replace(n.target.Endpoint, "127.0.40.1", "localhost", 1): "connection refused; it may be starting",
+		keptport.Reserve(t):    "connection refused; it may be starting",
+		strings.Replace(keptport.Reserve(t), "127.0.0.1", "localhost", 1): "connection refused; it may be starting",
 		"nosuchhost.invalid": "cannot resolve the name",
 	} {
 		client.limits.dial = soonLimit

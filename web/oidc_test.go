@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"runtime"
 	"testing"
 	"time"
 
@@ -32,12 +31,10 @@ func newLoginBench(t *testing.T) *loginBench {
 	provider, err := mockoidc.Run()
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = provider.Server.Close() })
-	port, err := keptport.Keep()
-	require.NoError(t, err)
-	defer runtime.KeepAlive(port)
-	b := &loginBench{provider: provider, url: "http://" + port.Address}
+	address := keptport.Reserve(t)
+	b := &loginBench{provider: provider, url: "http://" + address}
 	b.bench = newBench(t, func(c *Config) {
-		c.Address, c.TokenFile = port.Address, writeFile(t, secret)
+		c.Address, c.TokenFile = address, writeFile(t, secret)
 		c.OIDC = OIDC{Issuer: provider.Issuer(), ClientID: provider.ClientID, ClientSecretFile: writeFile(t, provider.ClientSecret+"\n"),
 			RedirectURL: b.url + "/auth/callback", Allow: []string{"group:platform", "email:Bob@example.com"}}
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/internal/testing/tier"
 )
 
@@ -35,13 +35,10 @@ type address struct{ client, peer url.URL }
 
 func newAddress(t *testing.T) address {
 	t.Helper()
-	free := func() url.URL {
-		listener, err := net.Listen("tcp", "127.0.87.91:0")
-		require.NoError(t, err)
-		defer func() { _ = listener.Close() }()
-		return url.URL{Scheme: "http", Host: listener.Addr().String()}
+	return address{
+		client: url.URL{Scheme: "http", Host: keptport.Reserve(t)},
+		peer:   url.URL{Scheme: "http", Host: keptport.Reserve(t)},
 	}
-	return address{client: free(), peer: free()}
 }
 
 // serve runs an etcd over a data folder; an empty one begins anew. The result stops it.

@@ -18,7 +18,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -332,7 +331,7 @@ func TestWhatTheStoreRefusesIsSaidWithTheWayOut(t *testing.T) {
 			"the bucket is in another region or at another endpoint", nil},
 		{"the bucket is gone", func(*site) {}, "the bucket does not exist; create it, or correct its name", []string{"list", "--from", "s3://elsewhere/prod"}},
 		{"it is overloaded", always(503, "SlowDown", ""), "the store is unreachable: HTTP 503 SlowDown", nil},
-		{"nobody listens", func(s *site) { s.endpoint = "http://" + closedPort(s.t) }, "connection refused", nil},
+		{"nobody listens", func(s *site) { s.endpoint = "http://" + keptport.Reserve(s.t) }, "connection refused", nil},
 		{"it is no S3 server", func(s *site) {
 			s.middlebox(func(w http.ResponseWriter, _ *http.Request) bool { http.Error(w, "it works!", 404); return true })
 		}, "listing s3://backups/prod/etcd-", nil},
@@ -349,13 +348,6 @@ func TestWhatTheStoreRefusesIsSaidWithTheWayOut(t *testing.T) {
 			s.refused(exitCannot, c.want, c.args...)
 		})
 	}
-}
-
-func closedPort(t *testing.T) string {
-	port, err := keptport.Keep()
-	require.NoError(t, err)
-	t.Cleanup(func() { runtime.KeepAlive(port) })
-	return port.Address
 }
 
 func TestThePrivateAuthorityOfAServerIsGivenOrAskedFor(t *testing.T) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/server/v3/embed"
 
+	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"
 )
@@ -21,11 +21,7 @@ func serveEtcd(t *testing.T, address string) {
 	t.Helper()
 	tier.Integration(t)
 
-	listener, err := net.Listen("tcp", address+":0")
-	require.NoError(t, err)
-	require.NoError(t, listener.Close())
-
-	client, peer := url.URL{Scheme: "http", Host: address + ":2379"}, url.URL{Scheme: "http", Host: listener.Addr().String()}
+	client, peer := url.URL{Scheme: "http", Host: address + ":2379"}, url.URL{Scheme: "http", Host: keptport.Reserve(t)}
 	config := embed.NewConfig()
 	config.Name, config.Dir, config.LogLevel, config.UnsafeNoFsync = "cp-2", t.TempDir(), "error", true
 	config.LogOutputs = []string{filepath.Join(t.TempDir(), "log")}

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -222,10 +221,7 @@ func TestMain(m *testing.M) {
 
 func TestS3ServesAFolder(t *testing.T) {
 	dir := folder(t)
-	port, err := keptport.Keep()
-	require.NoError(t, err)
-
-	address := port.Address
+	address := keptport.Reserve(t)
 	process := child(t, "s3 --dir "+dir+" --listen "+address+" --bucket prod")
 
 	require.Eventually(t, func() bool {
@@ -245,5 +241,4 @@ func TestS3ServesAFolder(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, resp.StatusCode, "nobody gets in without the keys")
 	require.DirExists(t, filepath.Join(dir, "buckets", "prod"))
 	require.Contains(t, process.String(), "S3 on http://"+address)
-	runtime.KeepAlive(port)
 }

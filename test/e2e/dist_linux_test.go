@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/statefile"
 )
@@ -50,7 +51,7 @@ func installArchive(t *testing.T) string {
 
 // installImage pushes the image to a local registry, and runs a generated workflow's install step.
 func installImage(t *testing.T) string {
-	address := fmt.Sprint("127.0.0.1:", freePort(t))
+	address := keptport.Reserve(t)
 	registry := exec.CommandContext(t.Context(), checkoutRoot+"/bin/crane", "registry", "serve", "--address", address)
 	require.NoError(t, registry.Start())
 	t.Cleanup(func() { _ = registry.Wait() })

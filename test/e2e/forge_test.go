@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/internal/testing/keptport"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -42,7 +43,7 @@ func TestForge_PullRequestToNotification(t *testing.T) {
 	require.Regexp(t, `OK +forge +the token can read.*\nOK +notify +ntfy \(line 1\): sent a test message`, checked.out)
 
 	w.writeFile("urls", "generic+"+hung.URL+"/"+topic+"\nntfy://"+receiver.topic+"?scheme=http\n")
-	listen := w.keepPort()
+	listen := keptport.Reserve(w.t)
 	a := w.startAgent("a", append(flags, "--listen", listen, "--log-level", "debug")...)
 	g.awaitStatus(first, "success")
 

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
 
 	"github.com/stretchr/testify/require"
@@ -42,13 +41,6 @@ func (w *world) startServer(health, program string, args ...string) {
 		_, err := request(ctx, http.MethodGet, health, "", nil)
 		return err
 	})
-}
-
-func (w *world) keepPort() string {
-	port, err := keptport.Keep()
-	require.NoError(w.t, err)
-	w.t.Cleanup(func() { runtime.KeepAlive(port) })
-	return port.Address
 }
 
 func request(ctx context.Context, method, url, token string, in any) ([]byte, error) {
@@ -86,7 +78,7 @@ const giteaRepo = "/repos/ops/fleet"
 
 func (w *world) startGitea() *gitea {
 	tier.Need(w.t, "gitea")
-	address := w.keepPort()
+	address := keptport.Reserve(w.t)
 	host, port, _ := strings.Cut(address, ":")
 	g := &gitea{w: w, url: "http://" + address}
 	w.writeFile("gitea.ini", fmt.Sprintf(`WORK_PATH = %s
@@ -182,7 +174,7 @@ type notification struct {
 
 func (w *world) startNtfy(topic string) *ntfy {
 	tier.Need(w.t, "ntfy")
-	address := w.keepPort()
+	address := keptport.Reserve(w.t)
 	w.writeFile("ntfy.yaml", "listen-http: "+address+"\nvisitor-request-limit-burst: 1000000\n")
 	w.startServer("http://"+address+"/v1/health", "ntfy", "serve", "--config", w.path("ntfy.yaml"))
 	return &ntfy{w, address + "/" + topic}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/keptport"
 )
 
 // echoing answers each connection with what it was sent, after its own name.
@@ -31,15 +33,6 @@ func echoing(t *testing.T, name string) string {
 	return listener.Addr().String()
 }
 
-// closedPort is an address where nobody listens.
-func closedPort(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, listener.Close())
-	return listener.Addr().String()
-}
-
 func dialRelay(t *testing.T, r *Relay) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", r.listener.Addr().String())
@@ -58,7 +51,7 @@ func reads(t *testing.T, conn net.Conn, want string) {
 }
 
 func TestARelayGoesToTheFirstServerThatTakesAConnection(t *testing.T) {
-	r, err := OpenRelay("127.0.0.1:0", []string{closedPort(t), echoing(t, "second"), echoing(t, "third")})
+	r, err := OpenRelay("127.0.0.1:0", []string{keptport.Reserve(t), echoing(t, "second"), echoing(t, "third")})
 	require.NoError(t, err)
 	t.Cleanup(r.Close)
 	conn := dialRelay(t, r)
@@ -69,7 +62,7 @@ func TestARelayGoesToTheFirstServerThatTakesAConnection(t *testing.T) {
 }
 
 func TestARelayWithoutAServerEndsTheConnection(t *testing.T) {
-	r, err := OpenRelay("127.0.0.1:0", []string{closedPort(t)})
+	r, err := OpenRelay("127.0.0.1:0", []string{keptport.Reserve(t)})
 	require.NoError(t, err)
 	t.Cleanup(r.Close)
 	_, err = dialRelay(t, r).Read(make([]byte, 1))
