@@ -60,3 +60,25 @@ func TestUnstageForTry_AgentKilled(t *testing.T) {
 	t.Parallel()
 	killAtEachEffect(t, "removing a staged config before a try", 2, tryBesideStagedConfig, withReboots("manual"))
 }
+
+func TestCanary_TryRemovesAConfigStagedForASignedReboot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		const withFile = "machine: {sysctls: {vm.swappiness: '1'}, files: [{path: /var/a, op: create, permissions: 0o644, content: a}]}"
+		s.patchOnly(withFile, "w-2")
+		s.declare("maxUnavailableWorkers: 2")
+		s.awaitStatus("w-2", "^RebootRequired: a config change is staged")
+
+		s.hang("kubelet", "w-2") // The reboot waits two minutes for it to recover.
+		reboot := s.signAction("reboot", "w-2", "")
+		s.awaitOperation(reboot, statefile.OperationPending)
+		s.fleet.bad["clusters/prod/all.yaml"] = sysctl("vm.swappiness")
+		s.push("the setting for all machines")
+		s.await("the try", func(*statefile.State) bool { return s.machine("w-1").Active.Has("vm.swappiness") })
+		require.NotContains(s.t, s.having("vm.swappiness"), "w-2")
+		s.hang("", "w-2")
+		s.awaitOperation(reboot, statefile.OperationCompleted)
+		require.True(s.t, s.machine("w-2").Active.Has("files"), "the reboot stages the config again")
+		s.requireSuccess()
+	}, withReboots("manual"))
+}

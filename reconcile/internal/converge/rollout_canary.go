@@ -37,14 +37,15 @@ func (f *roller) keepAsCanary(r *statefile.RolloutState) {
 }
 
 // unstageBeforeTry returns the call that removes an untested config from another machine of m's role,
-// or nil. That config may have the settings that m is about to try.
+// or nil. That config may have the settings that m is about to try. A signed reboot that is still
+// waiting stages it again when it starts.
 func (f *roller) unstageBeforeTry(m *schema.TalosMachine, queue []*schema.TalosMachine) *core.Action {
 	name := m.Metadata.Name
 	if kindOf(f.states[name], f.In.Seen[name]) != core.ActTry || f.repairs(name) {
 		return nil
 	}
 	other := firstOther(canary.ByRole(f.In.Cluster, f.Next)[string(m.Spec.Role)], name)
-	if other == "" || !f.canUnstage(other) {
+	if other == "" || !f.hasOwnStaged(other) {
 		return nil
 	}
 	staged := f.In.Cluster.Machine(other)
