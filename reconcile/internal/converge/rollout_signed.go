@@ -24,7 +24,7 @@ func StageForReboot(d *steps.Decision, name string) diag.Message {
 	f := newRoller(d)
 	m := d.In.Cluster.Machine(name)
 	changed, _ := f.survey()
-	toStage := slices.Contains(changed, m) && f.needsStaging(name)
+	toStage := slices.Contains(changed, m) && kindOf(f.states[name], f.In.Seen[name]) == core.ActStage
 	if !toStage && !f.hasOwnStaged(name) {
 		return diag.None
 	}
