@@ -209,3 +209,28 @@ func TestProblems_WaitingChangeDoesNotShortenASlowJoin(t *testing.T) {
 		}
 	}, beforeReady, unreported, withReboots("manual"))
 }
+
+func TestProblems_RestartOfComponentsHidesNoHungEtcd(t *testing.T) {
+	t.Parallel()
+	for name, restart := range map[string]func(*scenario){
+		"CA rotation": func(s *scenario) {
+			s.signRotation(s.cluster, talos.AuthorityKubernetes)
+			s.awaitTurn(statefile.RotationIssue, "cp-1")
+		},
+		"Kubernetes upgrade": func(s *scenario) {
+			s.bump("v1.13.6", "v1.36.3")
+			s.awaitCallTo("set-image", "cp-1")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 3, 0, func(s *scenario) {
+				restart(s)
+				s.sleep(10 * time.Second)
+				require.EqualValues(s.t, "Healthy", s.read().Health.Status)
+				s.hang("etcd", "cp-1")
+				s.sleep(45 * time.Second)
+				require.Contains(s.t, s.read().Health.Message, "not healthy: cp-1")
+			})
+		})
+	}
+}

@@ -242,11 +242,21 @@ func (d Downtime) Explains(name string) bool {
 	}
 }
 
-// ExplainsFailure is Explains for a machine that was observed. A kubelet stays healthy without the
-// Kubernetes API, so only a restore or a call to its own machine can explain its failure.
+// ExplainsFailure is Explains for a machine that was observed, and so shows what fails.
 func (d Downtime) ExplainsFailure(name string, seen Seen) bool {
-	interrupted := d.controlPlanes || d.interrupted(name)
-	return d.Explains(name) && (interrupted || !Problems(seen).Has(health.Kubelet))
+	if !d.Explains(name) {
+		return false
+	}
+	// Talos does not restart a member's etcd for a live change.
+	isMember := d.state.Machines[name].MemberID != ""
+	if isMember && d.OnlyRestarts(name) && EtcdFails(seen) {
+		return false
+	}
+	// A kubelet stays healthy without the Kubernetes API.
+	if Problems(seen).Has(health.Kubelet) {
+		return d.controlPlanes || d.interrupted(name)
+	}
+	return true
 }
 
 // Starting reports whether a machine is within the normal course of its first install.
