@@ -120,6 +120,12 @@ func (n node) retargeted() bool {
 	return image != "" && image != n.Image
 }
 
+// installImageOutdated reports whether the machine's config names another installer than both this upgrade and Git.
+func (n node) installImageOutdated() bool {
+	image := n.seen().Config.Images.Installer
+	return image != "" && image != n.Image && !n.retargeted()
+}
+
 // wanted reports whether the install is still permitted. It is checked until the install is sent.
 func (n node) wanted() bool {
 	seen := n.seen()
@@ -240,7 +246,7 @@ func (n node) finish() steps.Result {
 		if step := n.disrupt(steps.StageUncordon); !step.Done() {
 			return stepResult(step, "uncordoning "+n.Machine)
 		}
-		if image := seen.Config.Images.Installer; image != "" && image != n.Image && !n.retargeted() && !steps.HasStaged(seen) {
+		if n.installImageOutdated() && !steps.HasStaged(seen) {
 			return sending(n.queued(), withConfig(n.call(core.ActSetImage, "updating install.image on %s", n.Machine), seen))
 		}
 	}
