@@ -156,3 +156,24 @@ func TestHandover_UpgradeOvertakesTheConfig(t *testing.T) {
 		})
 	}
 }
+
+func TestHandover_ConfigArrivesDuringTheDrainOfAnUpgrade(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		patch := managerFlag(model.FlagStopsManager) + fileWith("good")
+		s.locked(func() { s.machine("cp-2").TakeManagerLease() })
+		s.patchOnly(patch, "cp-1", "cp-3")
+		s.push("a flag for the standbys")
+		s.requireSuccess()
+
+		s.locked(func() { s.machine("cp-1").Etcd.Leader = s.machine("cp-1").Member })
+		release := s.holdDrain("cp-2")
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitCordons("cp-2")
+		s.commit(patch)
+		s.sleep(time.Minute)
+		release()
+		s.requireWorkingManager()
+		require.NotContains(s.t, s.having(model.FlagStopsManager), "cp-2")
+	}, withElection, unreported)
+}
