@@ -291,6 +291,8 @@ func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
 		switch {
 		case said.Removed:
 			r.seeToRemoved(c, state, name)
+		case said.Ready.Reason == "Unreachable" && !said.Managed && state.Lock == nil:
+			r.checkPower(want.m)
 		case said.Ready.Reason == "NeedsApproval" && time.Since(want.at) > 2*time.Minute:
 			want.at = time.Now()
 			r.push("renewed the approval of " + name + ": " + said.Ready.Message)
@@ -417,4 +419,14 @@ func (c *wantedCluster) unsettledEtcd() (left []string) {
 		left = append(left, fmt.Sprintf("etcd has %d members and %d are wanted", len(e.Members), len(wanted)))
 	}
 	return left
+}
+
+// checkPower follows the remedy for a machine that was approved again after a removal switched it off.
+func (r *run) checkPower(m *model.Machine) {
+	r.locked(func() {
+		if m.Scrapped() && !m.Dead {
+			r.w.sayLocked("%s/%s is switched on", m.Cluster.Name, m.Name)
+			m.PowerOn()
+		}
+	})
 }
