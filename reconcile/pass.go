@@ -203,7 +203,7 @@ func (w *worker) bundleRevision(ctx context.Context, head *gitsource.Revision) (
 	return nil, trouble("NoCluster", "commit %.12s has no TalosCluster %s", head.Commit, w.name)
 }
 
-// deferral postpones a machine whose first config could not be sent, so that the others continue.
+// deferral postpones a machine after a failed call, so that the others continue.
 type deferral struct {
 	why   string
 	until time.Time

@@ -46,11 +46,17 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 				return false, w.fenced(err)
 			}
 			if action.Kind == ActFirstConfig && errors.Is(err, gate.ErrUntouched) || action.Kind == ActUpdateNode && !errors.Is(err, gate.ErrRefused) {
-				w.deferred[action.Machine] = deferral{w.agent.scrubber.Text(err.Error()), w.agent.clock.Now().Add(12 * w.agent.timing.Retry)}
+				w.deferMachine(action.Machine, err)
 				w.log.Warn("cannot configure machine", "machine", action.Machine, "why", err)
 				continue
 			}
+			if action.Kind == ActUncordon {
+				w.deferMachine(action.Machine, err)
+			}
 			return acted, cmp.Or(w.blameTry(ctx, action, err), trouble("NotDone", "%w", err))
+		}
+		if action.Kind == ActUncordon {
+			delete(w.deferred, action.Machine)
 		}
 		if action.Kind == ActUpdateNode {
 			continue
@@ -70,6 +76,11 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 		}
 	}
 	return acted, nil
+}
+
+// deferMachine lets other machines go first for a while, after a call for this one has failed.
+func (w *worker) deferMachine(name string, failure error) {
+	w.deferred[name] = deferral{w.agent.scrubber.Text(failure.Error()), w.agent.clock.Now().Add(12 * w.agent.timing.Retry)}
 }
 
 // blameTry stores that a confirmation could not connect. No observation would show it, because

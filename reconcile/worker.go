@@ -86,7 +86,7 @@ type worker struct {
 	// logged is the state that the log last described, and logKeys the last text of each logOnce key.
 	logged  *statefile.State
 	logKeys map[string]string
-	// deferred are machines that could not be given their first config.
+	// deferred are machines whose first config, uncordon or Node update has just failed.
 	deferred map[string]deferral
 	// failures are those of the machines that are being changed.
 	failures map[string]knownFailure

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -90,6 +91,41 @@ func TestCordon_ReportedIfAPauseKeepsItAfterAShutdown(t *testing.T) {
 				s.push("the pause ends")
 				s.awaitOperation(name, statefile.OperationCompleted)
 				require.Equal(t, "Healthy", s.problems())
+			})
+		})
+	}
+}
+
+func TestCordon_RefusedUncordonIsReportedAndHoldsNoOther(t *testing.T) {
+	t.Parallel()
+	for name, leaveCordon := range map[string]func(*scenario){
+		"after a restore": func(s *scenario) { s.setCordon("w-1", true, "rollout") },
+		"after a revert": func(s *scenario) {
+			s.holdDrain("w-1")
+			s.commitToWorkers(fileWith("good"))
+			s.awaitCordons("w-1")
+			s.commit("")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 3, func(s *scenario) {
+				var repair func()
+				s.locked(func() {
+					repair = s.machine("w-1").Inject(model.Fault{Method: "Uncordon", Kind: model.Fail, Text: "a webhook denies it"})
+				})
+				leaveCordon(s)
+				_, text := s.notices(12 * time.Minute)
+				require.Contains(s.t, text, "a webhook denies it")
+
+				s.setCordon("w-2", true, "rollout")
+				s.sleep(2 * time.Minute)
+				cordoned, _ := s.cordonOn("w-2")
+				require.False(s.t, cordoned)
+				require.Contains(s.t, s.problems(), "Cordoned")
+
+				s.locked(repair)
+				require.Equal(s.t, "Healthy", s.problems())
+				require.Empty(s.t, s.each(cordonOf))
 			})
 		})
 	}

@@ -13,46 +13,64 @@ import (
 )
 
 // uncordonLeftovers uncordons Nodes that an operation or rollout left cordoned after an API outage,
-// cancellation, pause or crash. It waits while the cluster lock is held, because the holder may be
-// working on the same machine.
-func uncordonLeftovers(d *steps.Decision) (r steps.Result) {
-	if d.Queued(activity.Upkeep) != diag.None {
-		return r
-	}
-	for _, op := range d.Next.Operations {
-		if active := op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationShutDown; !active && r.Action == nil {
-			r.Action = uncordonLeftover(d, op.Target, op.Evacuation)
+// cancellation, pause or crash. It leaves a Node whose last update failed to retryUncordon.
+func uncordonLeftovers(d *steps.Decision) steps.Result {
+	for _, call := range collectUncordons(d) {
+		if d.In.Deferred[call.Machine] == "" {
+			return steps.Result{Action: &call}
 		}
 	}
-	for n := 0; n < len(d.Next.Cordons) && r.Action == nil; n++ {
-		r.Action = uncordonLeftover(d, d.Next.Cordons[n].Machine, &d.Next.Cordons[n].Evacuation)
+	return steps.Result{}
+}
+
+// retryUncordon runs after all other work, so that a Node that Kubernetes refuses to update holds up none of it.
+func retryUncordon(d *steps.Decision) steps.Result {
+	calls := collectUncordons(d)
+	if len(calls) == 0 {
+		return steps.Result{}
+	}
+	return steps.Result{Action: &calls[0]}
+}
+
+// collectUncordons returns a call for each leftover cordon, and forgets the cordons that are gone. It
+// returns none while the cluster lock is held, because the holder may be working on the same machine.
+func collectUncordons(d *steps.Decision) (calls []core.Action) {
+	if d.Queued(activity.Upkeep) != diag.None {
+		return nil
+	}
+	for _, op := range d.Next.Operations {
+		if op.Phase != statefile.OperationRunning && op.Phase != statefile.OperationShutDown {
+			calls = appendCall(calls, uncordonLeftover(d, op.Target, op.Evacuation))
+		}
+	}
+	for n := range d.Next.Cordons {
+		left := &d.Next.Cordons[n]
+		calls = appendCall(calls, uncordonLeftover(d, left.Machine, &left.Evacuation))
 	}
 	d.Next.Cordons = slices.DeleteFunc(d.Next.Cordons, func(left statefile.LeftCordon) bool { return left.Lifted })
 	if len(d.Next.Cordons) == 0 {
 		d.Next.Cordons = nil
 	}
-	if r.Action == nil {
-		r.Action = uncordonOrphan(d)
+	for _, m := range d.In.Cluster.Machines {
+		calls = appendCall(calls, uncordonOrphan(d, m.Metadata.Name))
 	}
-	return r
+	return calls
 }
 
 // uncordonOrphan returns the call that removes a cordon of Ichor that no work owns, such as one that
 // a restore brought back. Talos reports the annotation, so finding none costs no request. An
 // annotation without a cordon is removed too, or a later cordon by a person would look like Ichor's.
-func uncordonOrphan(d *steps.Decision) *core.Action {
-	for _, m := range d.In.Cluster.Machines {
-		name := m.Metadata.Name
-		if d.In.Seen[name].CordonedBy == "" || !d.Eligible(name) || mayOwnCordon(d.Next, name) {
-			continue
-		}
-		d.In.RequestKubernetes()
-		if node, _ := core.NodeOf(d.In, name); node.CordonedBy != "" {
-			return &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Owner: node.CordonedBy,
-				Why: fmt.Sprintf("uncordoning %s, because the work that cordoned it has ended", name)}
-		}
+func uncordonOrphan(d *steps.Decision, name string) *core.Action {
+	if d.In.Seen[name].CordonedBy == "" || !d.Eligible(name) || mayOwnCordon(d.Next, name) {
+		return nil
 	}
-	return nil
+	d.In.RequestKubernetes()
+	node, _ := core.NodeOf(d.In, name)
+	if node.CordonedBy == "" {
+		return nil
+	}
+	return &core.Action{Kind: core.ActUncordon, Machine: name, Node: node.Name, NodeUID: node.UID, Owner: node.CordonedBy,
+		Why: fmt.Sprintf("uncordoning %s, because the work that cordoned it has ended", name)}
 }
 
 // mayOwnCordon reports whether any work on the machine has not ended. Owners such as "rollout" are

@@ -57,6 +57,7 @@ var table = []row{
 	{work: activity.Upkeep, next: steps.SyncEvictions, needsWrites: true},
 	{work: activity.Defragment, next: defragment, needsWrites: true,
 		owns: []call{{kind: core.ActDefragment}, {kind: core.ActForfeit}}, record: recordDefragmentation, resolve: resolveDefragmentation},
+	{work: activity.Upkeep, next: retryUncordon, needsWrites: true},
 
 	// The rollout, or a signed reboot, removes a staged config.
 	{owns: []call{{core.ActStage, forUnstaging}}, resolve: resolveUnstage},

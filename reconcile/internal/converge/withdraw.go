@@ -30,6 +30,7 @@ func Withdraw(d *steps.Decision) {
 	if !d.Etcd.ReadOnly() {
 		d.PlanCalls(uncordonLeftovers(d))
 		d.PlanCalls(steps.SyncEvictions(d))
+		d.PlanCalls(retryUncordon(d))
 	}
 }
 

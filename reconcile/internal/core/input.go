@@ -176,7 +176,7 @@ type Input struct {
 	TrustedNetworks []netip.Prefix
 	// Mark is the ownership mark on managed machines: a hash of the state's location.
 	Mark string
-	// Deferred holds recent first config and Node update errors by machine. Others go first.
+	// Deferred holds recent first config, uncordon and Node update errors by machine. Others go first.
 	Deferred map[string]string
 	// Sending has the nonces of the calls that this process is still making in the background.
 	Sending map[string]bool

@@ -81,7 +81,11 @@ func reportCordons(d *steps.Decision) {
 		case seen.Unschedulable == talos.Yes && seen.CordonedBy == "":
 			core.RaiseCondition(d.In, memory, core.ConditionUnschedulable, diag.New("the Node is cordoned, but not by Ichor"))
 		}
-		if !has || memory.Removed || uncordoned(d, name) {
+		if !has && !memory.Removed {
+			reportOrphanedCordon(d, name)
+			continue
+		}
+		if memory.Removed || uncordoned(d, name) {
 			core.DropCondition(memory, conditionCordoned)
 			continue
 		}
@@ -101,6 +105,22 @@ func reportCordons(d *steps.Decision) {
 	}
 }
 
+// reportOrphanedCordon reports a cordon of Ichor that the state does not record, as after a restore,
+// from the first failure to remove it until it is gone.
+func reportOrphanedCordon(d *steps.Decision, name string) {
+	memory := d.Next.Machines[name]
+	seen, _ := d.In.Observed(name)
+	if seen.CordonedBy == "" || uncordoned(d, name) {
+		core.DropCondition(memory, conditionCordoned)
+		return
+	}
+	node, known := core.NodeOf(d.In, name)
+	if known && d.In.Deferred[name] != "" {
+		core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s, and could not remove the cordon yet", name).
+			With(remedy.Run("kubectl uncordon %s", node.Name).When("once the machine can run pods")))
+	}
+}
+
 func machinePaused(d *steps.Decision, name string) (paused bool) {
 	if m := d.In.Cluster.Machine(name); m != nil {
 		_, paused = core.Paused(m.Metadata)
@@ -116,7 +136,7 @@ func cordonAge(d *steps.Decision, e *statefile.Evacuation) time.Duration {
 // uncordoned reports whether the cordon is gone or about to be removed.
 func uncordoned(d *steps.Decision, name string) bool {
 	raised := core.FindCondition(d.Next.Machines[name], conditionCordoned) != nil
-	if !raised && slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return a.Kind == core.ActUncordon }) {
+	if !raised && uncordonIsNext(d, name) {
 		return true
 	}
 	if raised {
@@ -127,4 +147,14 @@ func uncordoned(d *steps.Decision, name string) bool {
 	}
 	seen, _ := d.In.Observed(name)
 	return seen.Unschedulable == talos.No
+}
+
+// uncordonIsNext reports whether cordons are being removed, one in each pass, and that has not failed for the machine.
+func uncordonIsNext(d *steps.Decision, name string) bool {
+	if d.In.Deferred[name] != "" {
+		return false
+	}
+	return slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool {
+		return a.Kind == core.ActUncordon && d.In.Deferred[a.Machine] == ""
+	})
 }
