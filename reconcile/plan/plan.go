@@ -261,6 +261,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 		if !real {
 			return fmt.Errorf("cannot probe the machines of %s without decrypting its secrets bundle; pass --age-identity, or omit --live", c.name)
 		}
+		in.NextBundle.Rotation = newBundle.Rotation()
 		closeNodes, err := c.look(ctx, &in, newBundle)
 		if err != nil {
 			return err

@@ -218,3 +218,21 @@ func TestLivePlan_PredictsNoFailureAtAnyMomentOfABoot(t *testing.T) {
 		})
 	}
 }
+
+func TestLivePlan_SignedRotationRuns(t *testing.T) {
+	t.Parallel()
+	for _, authority := range authorities {
+		t.Run(string(authority), func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				s.apply(nil)
+				name := s.signRotation(s.cluster, authority)
+				text := s.applyPlanText()
+				require.Contains(s.t, text, "operation "+name)
+				require.NotRegexp(s.t, "pauses|waits", text)
+
+				s.apply(nil)
+				require.Equal(s.t, statefile.OperationCompleted, s.operationNamed(name).Phase)
+			}, withoutAgent)
+		})
+	}
+}

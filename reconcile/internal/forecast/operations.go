@@ -47,6 +47,9 @@ func (f *forecaster) followOperations(plan *core.Plan) (advanced bool) {
 		if op.Action == schema.ActionRemove {
 			f.world.remove(op.Target)
 		}
+		if op.Kind == string(schema.OperationCARotation) {
+			f.in.NextBundle = core.NextBundle{} // The model's machines keep their CAs, and would show an unfinished rotation.
+		}
 		ops.AssumeCompleted(plan.Next, op)
 		// The next decision starts from the new state. Only first configs do not wait for an operation.
 		plan.Actions = slices.DeleteFunc(plan.Actions, func(a core.Action) bool { return a.Kind != core.ActFirstConfig })
