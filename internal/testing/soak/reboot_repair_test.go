@@ -2,8 +2,10 @@ package soak
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
@@ -39,5 +41,36 @@ func TestRebootWithCorrection_AgentKilled(t *testing.T) {
 			killed = first.isDead()
 		})
 		return killed
+	})
+}
+
+func TestCanary_RepairRebootsBootNoUntestedConfig(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.hang("etcd", "cp-2", "cp-3")
+		s.sleep(4 * time.Minute)
+		for _, name := range []string{"cp-2", "cp-3"} {
+			s.sign(s.cluster.c, nodeBody(s.machine(name), "reboot", ""), true, time.Hour)
+		}
+		s.commit(fileWith(model.SettingStopsBoot))
+		s.sleep(time.Hour)
+		require.Empty(s.t, s.having(model.SettingStopsBoot), "the only canary is rolled back")
+		require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
+	})
+}
+
+func TestFailure_RepairRebootDoesNotWaitForAHeldRetry(t *testing.T) {
+	t.Parallel()
+	play(t, 5, 1, func(s *scenario) {
+		s.hang("kubelet", "cp-2")
+		s.sleep(4 * time.Minute)
+		s.locked(func() {
+			s.machine("cp-2").Inject(model.Fault{Method: "ApplyConfiguration", Kind: model.Fail, Code: codes.InvalidArgument, Text: "disk full", Times: 1})
+		})
+		s.patchOnly(fileWith("good"), "cp-2")
+		s.push("a file")
+		s.await("the refusal", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Failures > 0 })
+		s.power(false, "cp-3")
+		s.awaitOperation(s.signAction("reboot", "cp-2", ""), statefile.OperationCompleted)
 	})
 }

@@ -24,7 +24,7 @@ func StageForReboot(d *steps.Decision, name string) diag.Message {
 	f := newRoller(d)
 	m := d.In.Cluster.Machine(name)
 	changed, _ := f.survey()
-	toStage := slices.Contains(changed, m) && kindOf(f.states[name], f.In.Seen[name]) == core.ActStage
+	toStage := slices.Contains(changed, m) && f.stagesForReboot(name)
 	if !toStage && !f.hasOwnStaged(name) {
 		return diag.None
 	}
@@ -40,6 +40,19 @@ func StageForReboot(d *steps.Decision, name string) diag.Message {
 	return f.stageForReboot(m)
 }
 
+// stagesForReboot reports whether a signed reboot should boot the machine's config change.
+func (f *roller) stagesForReboot(name string) bool {
+	if kindOf(f.states[name], f.In.Seen[name]) != core.ActStage {
+		return false
+	}
+	if !f.repairs(name) {
+		return true
+	}
+	// A repair needs no canary, and nothing rolls it back. It therefore replaces only a config that
+	// is itself untested.
+	return canary.Is(f.Next, name)
+}
+
 // unstageForReboot lets a signed reboot start without the config that is held.
 func (f *roller) unstageForReboot(name string, why diag.Message) diag.Message {
 	if !f.hasOwnStaged(name) {
@@ -53,7 +66,11 @@ func (f *roller) unstageForReboot(name string, why diag.Message) diag.Message {
 
 func (f *roller) stageForReboot(m *schema.TalosMachine) diag.Message {
 	name := m.Metadata.Name
-	if f.Signed.Action != nil || retries(core.FlightOf(f.Next, name)) {
+	if f.Signed.Action != nil {
+		return stagingFirst(name)
+	}
+	// A repair does not wait for a retry, which a second failing machine can hold indefinitely.
+	if retries(core.FlightOf(f.Next, name)) && !core.NeedsRepair(f.In, f.Next, name) {
 		return stagingFirst(name)
 	}
 	request := f.request(admit.Config, name)
