@@ -74,3 +74,25 @@ func TestFailure_RepairRebootDoesNotWaitForAHeldRetry(t *testing.T) {
 		s.awaitOperation(s.signAction("reboot", "cp-2", ""), statefile.OperationCompleted)
 	})
 }
+
+func TestFailure_PausedRebootNamesTheRebootForItsCorrection(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"cp-1", "w-1"} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				s.patchOnly(fileWith(model.SettingStopsBoot), name)
+				first := s.signAction("reboot", name, "")
+				s.awaitCall("reboot", name)
+				s.fleet.bad["clusters/prod/pool.yaml"] = fileWith("good")
+				s.push("a correction")
+				paused := s.awaitOperation(first, statefile.OperationPaused)
+				require.Regexp(s.t, "ichor operation cancel .* then .*'ichor node reboot "+name, paused.Message)
+
+				s.control(s.cluster, paused, false, "")
+				s.awaitOperation(first, statefile.OperationCancelled)
+				s.awaitOperation(s.typed("ichor node reboot "+name+" --cluster prod"), statefile.OperationCompleted)
+				s.requireSuccess()
+			}, manualReboots)
+		})
+	}
+}

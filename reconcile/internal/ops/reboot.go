@@ -63,7 +63,7 @@ func (s Situation) finishReboot(name string) move {
 				name, s.In.Timing.Return, state, s.Op.Name).With(remedy.Do("check its console"), remedy.Cancel))
 		case seen.BootID != s.Op.BootID && core.NeedsRepair(s.In, s.Next, name) && seen.Config.Wanted != "" && seen.Config.Wanted != seen.Config.Active:
 			// The lock would keep out the config that may repair it.
-			return s.fail(name, diag.Newf("%s; the config in Git may repair it, so the rollout goes next, and %s completes once the machine is Ready", state, s.Op.Name))
+			return s.fail(name, s.describeCorrection(name, state))
 		}
 		state = diag.Newf("%s%s", state, steps.WaitNote(s.In, name, s.Op.StepSince))
 	}
@@ -75,6 +75,15 @@ func (s Situation) finishReboot(name string) move {
 		return s.fail(name, diag.Newf("%s rebooted and is Ready (boot %s), but could not be uncordoned", name, core.Short(s.Op.BootID)))
 	}
 	return move{Step: StepRebooted, act: step.Act, Wait: step.Wait}
+}
+
+// describeCorrection explains how a machine that fails after its reboot gets the config in Git.
+func (s Situation) describeCorrection(name string, failure diag.Message) diag.Message {
+	manual := s.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
+	if manual && s.In.Seen[name].Config.NeedsReboot {
+		return diag.Newf("%s; the config in Git may repair it, and needs another reboot", failure).With(core.Reboot(name))
+	}
+	return diag.Newf("%s; the config in Git may repair it, so the rollout goes next, and %s completes once the machine is Ready", failure, s.Op.Name)
 }
 
 // lateReboot completes a reboot once its machine is back and uncordoned.
