@@ -3,6 +3,9 @@ package plan
 import (
 	"maps"
 
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -29,4 +32,21 @@ func (c *clusterPlan) rotationBundles(old, proposed *talos.Bundle) (before, afte
 	c.refuse("WrongBundle", "the secrets bundle has different CAs, which would make the machines unreachable; "+
 		"restore the previous bundle, and change a CA only with 'ichor secrets rotate'")
 	return nil, nil, true
+}
+
+// noteUnfinishedRotation explains a rotation that the forecast does not complete, because that holds all config changes.
+func (c *clusterPlan) noteUnfinishedRotation(f reconcile.Forecast) {
+	if end := f.End.Next; end.Rotation != nil {
+		c.note("the CA rotation does not finish (%s): %s", end.Ready.Reason, end.Ready.Message)
+	}
+}
+
+// cancelsRotation reports whether the run cancels a rotation. A rollout then removes the new CA,
+// which the forecast cannot show, because it renders the configs only once.
+func cancelsRotation(in reconcile.Input, f reconcile.Forecast) bool {
+	if in.State.Rotation == nil {
+		return false
+	}
+	op := core.OperationOf(f.End.Next, in.State.Rotation.Operation)
+	return op != nil && op.Phase == statefile.OperationCancelled
 }

@@ -39,6 +39,9 @@ func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Foreca
 		if busy && view.Active != view.Wanted && !view.NeedsReboot {
 			c.mayChange(when, name)
 		}
+		if cancelsRotation(in, f) {
+			c.mayChange("to remove the CA of the cancelled rotation", name)
+		}
 		// A forecast has no handover, which can remove a staged config and stage it again.
 		if busy && in.Seen[name].Config.ManagerStaged {
 			c.mayChange("to keep a working controller manager", name)

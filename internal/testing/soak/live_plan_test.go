@@ -236,3 +236,34 @@ func TestLivePlan_SignedRotationRuns(t *testing.T) {
 		})
 	}
 }
+
+func TestLivePlan_RotationWithoutAState(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.awaitTurn(statefile.RotationDrop, "w-1")
+		s.hosts[0].process.kill("with its state")
+		require.NoError(s.t, s.w.store.Delete(s.t.Context(), "prod/state.json"))
+		require.Regexp(s.t, "the CA rotation does not finish .*ichor cluster rotate-ca", s.applyPlanText())
+		s.awaitCluster("^RotationUnfinished")
+	})
+}
+
+func TestLivePlan_CancelledRotationIsUndoneInOneRun(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.apply(nil)
+		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
+		s.apply(func(*process) {
+			go func() {
+				s.awaitTurn(statefile.RotationAccept, "w-1")
+				s.power(false, "w-1")
+			}()
+		})
+		s.powerOn("w-1")
+		s.control(s.cluster, s.operationNamed(name), false, "")
+		require.Contains(s.t, s.applyPlanText(), "cp-1, to remove the CA")
+		require.True(s.t, s.apply(nil).Ready)
+		require.False(s.t, s.stopped)
+	}, withoutAgent)
+}

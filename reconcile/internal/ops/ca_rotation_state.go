@@ -20,8 +20,10 @@ func setRotationPhase(d *steps.Decision, phase statefile.RotationPhase) {
 	r := d.Next.Rotation
 	r.Phase, r.Since, r.Proved, r.Machine, r.Kubelet, r.Failure = phase, d.In.Timestamp(), nil, "", "", ""
 	if bundles.StageOf(phase) >= talos.CAIssue {
-		d.Next.Cluster.CAs = maps.Clone(d.Next.Cluster.CAs)
-		d.Next.Cluster.CAs[talos.Authority(r.Authority).Key()] = r.To
+		issuers := map[string]string{} // A plan without a state knows no CAs.
+		maps.Copy(issuers, d.Next.Cluster.CAs)
+		issuers[talos.Authority(r.Authority).Key()] = r.To
+		d.Next.Cluster.CAs = issuers
 	}
 }
 
