@@ -87,6 +87,11 @@ func decide(d *steps.Decision) {
 		d.Cluster = v
 		return
 	}
+	if ops.RotationJustCancelled(d) {
+		d.Cluster = core.Verdictf("RotatingCA", "the rotation is cancelled, and machines may accept its CA until a config rollout removes it")
+		d.Plan.Busy = true
+		return
+	}
 	yieldToRepair(d)
 	if !converge.SettleOrigin(d) {
 		return

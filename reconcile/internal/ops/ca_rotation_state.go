@@ -63,6 +63,13 @@ func FollowRotation(d *steps.Decision) {
 	}
 }
 
+// RotationJustCancelled reports whether this decision has dropped a cancelled rotation. Its configs
+// were still rendered with the new CA, so only the next decision can compare the machines with Git.
+func RotationJustCancelled(d *steps.Decision) bool {
+	before := d.In.State.Rotation
+	return before != nil && before.Phase == statefile.RotationAccept && d.Next.Rotation == nil
+}
+
 // shownStage returns the furthest stage of a control plane. Workers are not trusted with this.
 func shownStage(d *steps.Decision, rotation talos.Rotation) (furthest talos.CAStage) {
 	for _, m := range d.In.Cluster.Machines {
