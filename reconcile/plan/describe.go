@@ -64,7 +64,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.noteMode(in)
 	c.reboots(end)
 	c.upgradeNotes(in, f)
-	c.noteUnfinishedRotation(f)
+	c.noteRotation(in, f)
 	c.assumptions(in, f)
 	c.noteUnready(in, f)
 	c.noteLinks(in)

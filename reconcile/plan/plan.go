@@ -267,6 +267,10 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 			return err
 		}
 		defer closeNodes()
+		if err := checkRotationBundles(newBundle, in.State); err != nil {
+			c.refuse("WrongBundle", err.Error())
+			return nil
+		}
 	} else {
 		c.after.compare.FollowState(nil)
 		started = c.imagine(&in)

@@ -3,6 +3,7 @@ package plan
 import (
 	"maps"
 
+	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
@@ -34,19 +35,31 @@ func (c *clusterPlan) rotationBundles(old, proposed *talos.Bundle) (before, afte
 	return nil, nil, true
 }
 
-// noteUnfinishedRotation explains a rotation that the forecast does not complete, because that holds all config changes.
-func (c *clusterPlan) noteUnfinishedRotation(f reconcile.Forecast) {
-	if end := f.End.Next; end.Rotation != nil {
+// checkRotationBundles returns why the agent would refuse the bundles in Git during a rotation.
+func checkRotationBundles(declared *talos.Bundle, state *statefile.State) error {
+	if state.Rotation == nil || isCancelled(state.Rotation, state) {
+		return nil
+	}
+	_, err := bundles.Select(declared, state)
+	return err
+}
+
+// noteRotation explains a rotation that the forecast does not complete.
+func (c *clusterPlan) noteRotation(in reconcile.Input, f reconcile.Forecast) {
+	switch end := f.End.Next; {
+	case end.Rotation != nil:
 		c.note("the CA rotation does not finish (%s): %s", end.Ready.Reason, end.Ready.Message)
+	case isCancelled(in.State.Rotation, end):
+		// The steps omit this rollout, because the forecast renders the configs only once.
+		c.note("the CA rotation is cancelled, so a config rollout removes the new CA from the machines that accept it")
 	}
 }
 
-// cancelsRotation reports whether the run cancels a rotation. A rollout then removes the new CA,
-// which the forecast cannot show, because it renders the configs only once.
-func cancelsRotation(in reconcile.Input, f reconcile.Forecast) bool {
-	if in.State.Rotation == nil {
+// isCancelled reports whether a state records the cancellation of a rotation, which may be nil.
+func isCancelled(rotation *statefile.CARotation, state *statefile.State) bool {
+	if rotation == nil {
 		return false
 	}
-	op := core.OperationOf(f.End.Next, in.State.Rotation.Operation)
+	op := core.OperationOf(state, rotation.Operation)
 	return op != nil && op.Phase == statefile.OperationCancelled
 }

@@ -39,7 +39,7 @@ func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Foreca
 		if busy && view.Active != view.Wanted && !view.NeedsReboot {
 			c.mayChange(when, name)
 		}
-		if cancelsRotation(in, f) {
+		if isCancelled(in.State.Rotation, f.End.Next) {
 			c.mayChange("to remove the CA of the cancelled rotation", name)
 		}
 		// A forecast has no handover, which can remove a staged config and stage it again.
