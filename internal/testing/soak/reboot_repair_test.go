@@ -96,3 +96,11 @@ func TestFailure_PausedRebootNamesTheRebootForItsCorrection(t *testing.T) {
 		})
 	}
 }
+
+func TestFailure_RebootRemedyOfALoneWorkerIsValid(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.hang("kubelet", "w-1")
+		s.awaitOperation(s.follow("ichor node reboot w-1"), statefile.OperationCompleted)
+	}, func(s *scenario) { s.cluster.dedicated = true })
+}

@@ -114,6 +114,9 @@ func (d remedyCheck) readyToReboot(r remedy.Remedy, m *schema.TalosMachine, acti
 		r.Awaits = "its config change has finished"
 		return r
 	}
+	if action == schema.ActionReboot && !skipsDrain && d.RepairMustSkipDrain(name) {
+		return r.Flag("--skip-drain")
+	}
 	refusal, _ := d.CheckSignedReboot(m, false)
 	if refusal == diag.None {
 		return r

@@ -81,7 +81,11 @@ func (s Situation) finishReboot(name string) move {
 func (s Situation) describeCorrection(name string, failure diag.Message) diag.Message {
 	manual := s.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
 	if manual && s.In.Seen[name].Config.NeedsReboot {
-		return diag.Newf("%s; the config in Git may repair it, and needs another reboot", failure).With(core.Reboot(name))
+		reboot := core.Reboot(name)
+		if s.RepairMustSkipDrain(name) {
+			reboot = reboot.Flag("--skip-drain")
+		}
+		return diag.Newf("%s; the config in Git may repair it, and needs another reboot", failure).With(reboot)
 	}
 	return diag.Newf("%s; the config in Git may repair it, so the rollout goes next, and %s completes once the machine is Ready", failure, s.Op.Name)
 }

@@ -69,3 +69,13 @@ func DeclaredNode(c core.Cluster, m *schema.TalosMachine) kube.Node {
 	}
 	return node
 }
+
+// RepairMustSkipDrain reports whether the reboot of a failing worker passes validation only with
+// --skip-drain. The rule sees that Git declares no room for the pods, but not that the worker fails.
+func (d *Decision) RepairMustSkipDrain(name string) bool {
+	m := d.In.Cluster.Machine(name)
+	if m == nil || core.IsControlPlane(m) || d.In.Cluster.Object.Spec.Rollout.Drain.SkipLoneWorker {
+		return false
+	}
+	return core.NeedsRepair(d.In, d.Next, name) && !PodsCanMoveAsDeclared(d.In.Cluster, d.Next, name)
+}
