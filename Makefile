@@ -68,7 +68,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager
-.PHONY: build test test-unit test-unit-tagged test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross soak soak-farm
+.PHONY: build test test-unit test-unit-tagged test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross scope soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -207,10 +207,15 @@ bench: ## measure the table of docs/dev/benchmarks.md and update the page (ONLY=
 SEEDS ?= 100
 FIRST ?= 1
 
-soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [BUSY=1] [APPLY=1] [OBSERVE=1] [ONLY=events])
+soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [BUSY=1] [APPLY=1] [OBSERVE=1] [LARGE=1] [STRICT=1] [ONLY=events])
 	go test ./internal/testing/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
 	  $(if $(RESTORES),-soak.restores) $(if $(FROZEN),-soak.frozen) $(if $(HOSTED),-soak.hosted) $(if $(SLOW),-soak.slow) \
-	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(BUSY),-soak.busy) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(ONLY),-soak.only $(ONLY))
+	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(BUSY),-soak.busy) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(LARGE),,-soak.small) $(if $(STRICT),-soak.strict) $(if $(ONLY),-soak.only $(ONLY))
+
+SHARD ?= 1/1
+
+scope: ## every stage with every interruption and pair of them ([SHARD=i/n] [CASE=pattern] [STRICT=1])
+	go test ./internal/testing/soak -run '^TestScopeHistories$$/$(CASE)' $(TESTFLAGS) -count=1 -v -timeout 48h -soak.shard $(SHARD) $(if $(STRICT),-soak.strict)
 
 soak-farm: ## the same with simulated machines and a real etcd in each, minutes a seed (SEEDS=n [FIRST=s])
 	go test ./internal/testing/soak -run '^TestRandomHistoriesOfSimulatedMachines$$' -count=1 -v -timeout 48h -soak.farms $(SEEDS) -soak.first-farm $(FIRST)

@@ -23,7 +23,7 @@ jobs:
         check-latest: true
         cache: false
     # Each run has its own range of seeds, which a re-run repeats.
-    - run: make soak SEEDS=500 FIRST=$((10000000 + GITHUB_RUN_NUMBER * 500))
+    - run: make soak LARGE=1 SEEDS=500 FIRST=$((10000000 + GITHUB_RUN_NUMBER * 500))
 
   crash:
     runs-on: ubuntu-latest

@@ -18,27 +18,34 @@ import (
 // several such things may stand in one queue.
 const patience = 4 * time.Hour
 
-// standstill is for how long nobody may have written anything, and nothing have come nearer, until nothing more is waited for.
-const standstill = 90 * time.Minute
+// standstill is how long a cluster may go without a call that changes a machine before it counts as stuck. It exceeds the
+// hour for which the operator waits before some remedies. Writes of the state do not count, because flapping pods cause them.
+const standstill = 75 * time.Minute
 
-// converge stops the faults, does what the status asks a person to do, and says what has not converged in the end.
+// converge stops the faults and follows the status. If that gets stuck, it uses the last resort once. It returns what has not converged.
 func (r *run) converge(patience time.Duration) []string {
 	r.endInterruptions()
 	r.repairGit(r.fleet.clusters[0])
 	r.healAll()
 	r.push("what was broken is put right")
-	var left []string
-	quiet, moved := 0, time.Now()
-	for ends := time.Now().Add(patience); time.Now().Before(ends) && time.Since(moved) < standstill; {
+	left := r.followStatus(patience)
+	if len(left) == 0 || r.over() {
+		return nil
+	}
+	r.locked(func() { r.w.monitor.violate(ruleLastResort, "the operator needs the last resort: %q", left) })
+	r.lastResort()
+	return r.followStatus(patience)
+}
+
+// followStatus does what the status asks for until all has converged, is stuck, or the history is over. It returns what has not converged.
+func (r *run) followStatus(patience time.Duration) (left []string) {
+	quiet, began := 0, time.Now()
+	for time.Since(began) < patience && !r.stuckSince(began) {
 		r.sleep(20*time.Second + 11*time.Microsecond)
-		before := left
+		if r.over() {
+			return nil
+		}
 		left = r.unsettled()
-		if written := r.w.monitor.lastWrite(); written.After(moved) {
-			moved = written
-		}
-		if !slices.Equal(before, left) {
-			moved = time.Now()
-		}
 		if len(left) == 0 {
 			// It must stay so: a rollout may be between two machines.
 			if quiet++; quiet >= 4 {
@@ -50,6 +57,13 @@ func (r *run) converge(patience time.Duration) []string {
 		r.person()
 	}
 	return left
+}
+
+// stuckSince reports whether the wait that began then has come to a standstill.
+func (r *run) stuckSince(began time.Time) bool {
+	r.w.mu.Lock()
+	defer r.w.mu.Unlock()
+	return min(time.Since(began), time.Since(r.w.monitor.called)) >= r.w.scaled(standstill)
 }
 
 // person does what the status asks a person to do.
@@ -139,7 +153,7 @@ func (r *run) seeToOperations(c *wantedCluster, state *statefile.State) {
 			continue // Its message asks for the repair first.
 		}
 		r.advice.ran[key] = time.Now()
-		resume := op.Pause <= 1 && r.lot.IntN(2) == 0
+		resume := op.Pause <= 1 && r.oneIn(2, "resume "+op.Name)
 		if op.Kind == kindRestore {
 			resume = op.Pause <= 3 && (op.Marked || r.takeIn(c, op))
 			r.powerCycleHung(c, op)

@@ -50,10 +50,14 @@ func (w *World) drawFeatures(options Options) features {
 	return f
 }
 
-func (f features) names() (names []string) {
-	for name, on := range map[string]bool{"waves": f.waves, "zones": f.zones, "taints": f.taints, "budgets": f.budgets, "windows": f.windows,
-		"freezes": f.freezes, "promotion": f.promotion, "apply": f.apply, "calm": f.calm, "encrypted": f.encrypted, "busy": f.busy, "images": f.images, "cloud": f.cloud} {
-		if on {
+func (f *features) byName() map[string]*bool {
+	return map[string]*bool{"waves": &f.waves, "zones": &f.zones, "taints": &f.taints, "budgets": &f.budgets, "windows": &f.windows,
+		"freezes": &f.freezes, "promotion": &f.promotion, "apply": &f.apply, "calm": &f.calm, "encrypted": &f.encrypted, "busy": &f.busy, "images": &f.images, "cloud": &f.cloud}
+}
+
+func (f *features) names() (names []string) {
+	for name, on := range f.byName() {
+		if *on {
 			names = append(names, name)
 		}
 	}
@@ -80,17 +84,17 @@ func (r *run) configure(c *wantedCluster) {
 	f, workers := r.features, c.approved(schema.RoleWorker)
 	draw := func(name string, n int) int { return int(r.w.draw("configure", name) % uint64(n)) }
 	if f.waves {
-		c.inWaves(2 + draw("wave", 3))
+		c.inWaves(max(2, r.choose.number("parallel workers", 2+draw("wave", 3))))
 	}
 	if f.zones {
 		c.c.zones = map[string]string{}
 		for _, name := range workers {
-			c.c.zones[name] = []string{"a", "b", "b"}[draw("zone of "+name, 3)]
+			c.c.zones[name] = r.choose.option("zone of "+name, draw("zone of "+name, 3), "a", "b", "b")
 		}
 	}
 	if f.taints && len(workers) > 0 {
-		c.dedicated, c.tainted = true, workers[draw("tainted", len(workers))]
-		if draw("lone worker", 2) == 0 {
+		c.dedicated, c.tainted = true, r.choose.option("tainted", draw("tainted", len(workers)), workers...)
+		if r.choose.flag("skip lone worker", draw("lone worker", 2) == 0) {
 			c.addRollout("drain: {skipLoneWorker: true}")
 		}
 	}

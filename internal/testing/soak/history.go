@@ -60,8 +60,7 @@ func (r *run) step() {
 		n := r.lot.IntN(sum)
 		for _, e := range list {
 			if n -= e.weight; n < 0 {
-				if e.happen(r) {
-					r.steps++
+				if r.attempt(Event{Do: e.name()}, e.happen) {
 					return
 				}
 				break
@@ -77,9 +76,14 @@ func (r *run) locked(do func()) {
 	do()
 }
 
-func (r *run) aCluster() *wantedCluster { return r.fleet.clusters[r.lot.IntN(len(r.fleet.clusters))] }
+func (r *run) aCluster() *wantedCluster { return anItem(r, "cluster", r.fleet.clusters) }
 
-func (r *run) aHost() *host { return r.hosts[r.lot.IntN(len(r.hosts))] }
+func (r *run) aHost() *host { return anItem(r, "agent", r.hosts) }
+
+// anItem chooses from a list by the index.
+func anItem[T any](r *run, name string, list []T) T {
+	return list[r.choose.number(name, r.lot.IntN(len(list)))%len(list)]
+}
 
 // aMachine is one that Git wants.
 func (r *run) aMachine(role schema.Role) (*wantedCluster, *model.Machine) {
@@ -98,7 +102,7 @@ func (r *run) machineOf(c *wantedCluster, role schema.Role) *model.Machine {
 	if len(names) == 0 {
 		return nil
 	}
-	return c.machines[names[r.lot.IntN(len(names))]].m
+	return c.machines[r.oneOf("machine", names...)].m
 }
 
 func (r *run) pushLive() bool {
@@ -116,10 +120,10 @@ func (r *run) pushBad() bool {
 	c := r.aCluster()
 	folder := "clusters/" + c.c.Name + "/"
 	name, text := folder+"broken.yaml", "apiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosMachine\n  metadata: {name: [\n"
-	switch r.lot.IntN(3) {
-	case 0:
+	switch r.oneOf("mistake", "kind", "field", "syntax") {
+	case "kind":
 		name, text = folder+"broken.yaml", "apiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosMashine\nmetadata: {name: x}\n"
-	case 1:
+	case "field":
 		name, text = folder+"all.yaml", "machine: {sysctlz: {a: b}}\n"
 	}
 	r.fleet.bad[name] = text
@@ -153,12 +157,12 @@ func (r *run) pushOverCap() bool {
 // pushSpoiled pushes a setting that machines refuse, or one that locks the agents out; a later push takes it back.
 func (r *run) pushSpoiled() bool {
 	c := r.aCluster()
-	c.spoiled = []string{model.SettingRefused, model.SettingLocksOut}[r.lot.IntN(2)]
-	if r.w.draw("spoiled", r.steps)%3 == 0 {
+	c.spoiled = r.oneOf("setting", model.SettingRefused, model.SettingLocksOut)
+	if r.choose.flag("API server instead", r.w.draw("spoiled", r.steps)%3 == 0) {
 		c.spoiled = model.FlagStopsAPIServer
 	}
-	if n := r.w.draw("spoiled reference", r.steps) % 4; c.reference && n < 2 {
-		c.spoiled = []string{spoilsRoute, spoilsVolume}[n]
+	if n := r.w.draw("spoiled reference", r.steps) % 4; c.reference && r.choose.flag("route or volume instead", n < 2) {
+		c.spoiled = r.choose.option("patch", int(n%2), spoilsRoute, spoilsVolume)
 	}
 	r.push("spoiled: " + c.spoiled + " on " + c.c.Name)
 	c.spoiled = ""
@@ -242,7 +246,11 @@ func (r *run) signForfeit() bool {
 }
 
 func (r *run) signDefrag() bool {
-	return r.signNode(schema.RoleControlPlane, "etcd-defrag", []string{"", "    allowLeader: true\n"}[r.lot.IntN(2)])
+	more := ""
+	if r.oneOf("leader", "refused", "allowed") == "allowed" {
+		more = "    allowLeader: true\n"
+	}
+	return r.signNode(schema.RoleControlPlane, "etcd-defrag", more)
 }
 
 func (r *run) signShutdown() bool { return r.signNode("", "shutdown", "") }
@@ -253,7 +261,7 @@ func (r *run) remove(c *wantedCluster, m *model.Machine) {
 	switch {
 	case m.Scrapped():
 		more += "    gone: true\n"
-	case r.lot.IntN(2) == 0:
+	case r.oneIn(2, "then reboot"):
 		more += "    then: reboot\n"
 	}
 	name := r.sign(c.c, nodeBody(m, "remove", more), true, time.Hour)
@@ -262,7 +270,7 @@ func (r *run) remove(c *wantedCluster, m *model.Machine) {
 
 func (r *run) signRemove() bool {
 	role := schema.RoleWorker
-	if r.lot.IntN(3) == 0 {
+	if r.oneIn(3, "control plane") {
 		role = schema.RoleControlPlane
 	}
 	c, m := r.aMachine(role)
@@ -281,11 +289,11 @@ func (r *run) signControl() bool {
 	if state == nil || len(state.Operations) == 0 {
 		return false
 	}
-	op := state.Operations[r.lot.IntN(len(state.Operations))]
+	op := anItem(r, "operation", state.Operations)
 	if op.Kind != "node" || op.Phase == statefile.OperationRefused {
 		return false
 	}
-	r.control(c, op, r.lot.IntN(2) == 0, "")
+	r.control(c, op, r.oneIn(2, "resume"), "")
 	return true
 }
 
@@ -306,7 +314,7 @@ func (r *run) signForged() bool {
 	if m == nil {
 		return false
 	}
-	said := r.forge(c.c, nodeBody(m, []string{"reboot", "shutdown"}[r.lot.IntN(2)], ""), r.lot.IntN(5))
+	said := r.forge(c.c, nodeBody(m, r.oneOf("action", "reboot", "shutdown"), ""), r.choose.number("forgery", r.lot.IntN(5)))
 	r.push("forged: " + said + ", on " + m.Name)
 	r.w.befell("operation forged or expired")
 	return true
@@ -358,7 +366,7 @@ func (r *run) network() bool {
 	if m == nil {
 		return false
 	}
-	mode := []string{"refused", "hangs", "slow"}[r.lot.IntN(3)]
+	mode := r.oneOf("fault", "refused", "hangs", "slow")
 	r.w.say("%s and %s/%s: %s", h.name, m.Cluster.Name, m.Name, mode)
 	r.locked(func() { h.link(m.IP).mode = mode })
 	return true
@@ -371,7 +379,7 @@ func (r *run) loseAnswers() bool {
 		return false
 	}
 	r.w.say("%s gets no answer to its next change of %s/%s", h.name, m.Cluster.Name, m.Name)
-	r.locked(func() { h.link(m.IP).lose = 1 + r.lot.IntN(2) })
+	r.locked(func() { h.link(m.IP).lose = r.callsFromNow(2) })
 	return true
 }
 
@@ -436,7 +444,7 @@ func (r *run) drift() bool {
 
 func (r *run) storeFault() bool {
 	h := r.aHost()
-	mode := []string{"unavailable", "hangs", "flaky", "flaky", "stale"}[r.lot.IntN(5)]
+	mode := r.oneOf("fault", "unavailable", "hangs", "flaky", "flaky", "stale")
 	r.w.say("the store of %s: %s", h.name, mode)
 	r.locked(func() { h.store = mode })
 	return true
@@ -451,7 +459,7 @@ func (r *run) gitAway() bool {
 
 // gitRewound lets the branch go back by a few commits for a while; the push after that is on top of the old tip again.
 func (r *run) gitRewound() bool {
-	if r.lot.IntN(2) == 0 {
+	if r.oneIn(2, "skipped") {
 		return false
 	}
 	tip := r.w.git.Tip()
@@ -459,11 +467,11 @@ func (r *run) gitRewound() bool {
 	if len(back) < 3 {
 		return false
 	}
-	to := back[1+r.lot.IntN(len(back)-1)].Commit
+	to := anItem(r, "further commits", back[1:]).Commit
 	r.w.say("the branch is rewound to %.16s", to)
 	r.w.befell("git rewound")
 	r.w.git.Reset(to)
-	r.sleep(time.Duration(20+r.lot.IntN(90)) * time.Second)
+	r.sleep(r.seconds("for", 20, 90))
 	r.w.git.Reset(tip)
 	r.w.say("the branch is back at %.16s", tip)
 	return true

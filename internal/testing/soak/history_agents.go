@@ -1,18 +1,16 @@
 package soak
 
-import "time"
-
 func (r *run) kill() bool {
 	h := r.aHost()
 	p := h.process
 	if p == nil || p.isDead() {
 		return false
 	}
-	if r.lot.IntN(3) == 0 {
+	if r.oneIn(3, "at once") {
 		p.kill("at once")
 		return true
 	}
-	n := 1 + r.lot.IntN(60)
+	n := r.callsFromNow(60)
 	r.w.say("%s will die at its %dth call from now", p.id, n)
 	p.after(n, func(point string) { p.kill(point) })
 	return true
@@ -23,12 +21,12 @@ func (r *run) freeze() bool {
 	if p == nil || p.isDead() {
 		return false
 	}
-	d := time.Duration(1+r.lot.IntN(100)) * time.Second
-	if r.lot.IntN(3) == 0 {
+	d := r.seconds("for", 1, 100)
+	if r.oneIn(3, "at once") {
 		p.freeze("at once", d)
 		return true
 	}
-	n := 1 + r.lot.IntN(60)
+	n := r.callsFromNow(60)
 	r.w.say("%s will freeze at its %dth call from now", p.id, n)
 	p.after(n, func(point string) { p.freeze(point, d) })
 	return true
@@ -41,7 +39,7 @@ func (r *run) freezeLong() bool {
 	if p == nil || p.isDead() {
 		return false
 	}
-	d, n := time.Duration(20+r.lot.IntN(580))*time.Second, 1+r.lot.IntN(40)
+	d, n := r.seconds("for", 20, 580), r.callsFromNow(40)
 	r.w.say("%s will freeze at its %dth call from now", p.id, n)
 	p.after(n, func(point string) { p.freeze(point, d) })
 	return true
@@ -49,7 +47,7 @@ func (r *run) freezeLong() bool {
 
 func (r *run) jump() bool {
 	h := r.aHost()
-	d := time.Duration(r.lot.IntN(1200)-600) * time.Second
+	d := r.seconds("by", -600, 1200)
 	r.w.say("the clock of %s jumps by %s", h.name, d)
 	r.w.befell("clock jump")
 	r.locked(func() { h.ahead += d })

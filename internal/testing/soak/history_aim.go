@@ -32,51 +32,85 @@ func interruptions() []interruption {
 
 func pairName(w work, i interruption) string { return w.name + " + " + i.name }
 
-// aim starts work on the first cluster, and interrupts it up to twice.
+// aim starts work on the first cluster, and interrupts it.
 func (r *run) aim() bool {
-	c, all := r.fleet.clusters[0], works()
-	w := all[r.lot.IntN(len(all))]
-	if r.features.waves && r.lot.IntN(4) == 0 { // Few starts lead to a wave.
-		w = all[slices.IndexFunc(all, func(w work) bool { return w.name == "wave" })]
-	}
-	if r.features.busy && r.lot.IntN(6) == 0 {
-		w = all[slices.IndexFunc(all, func(w work) bool { return w.name == "held rollout" })]
-	}
+	c, w := r.fleet.clusters[0], r.aStage()
 	if w.name == "wave" && !r.features.waves || w.name == "held rollout" && !r.features.busy {
 		return false
 	}
 	if r.machineAt(c, w) == nil {
 		r.clearTheWay(c)
-		w.starts[r.lot.IntN(len(w.starts))](r, c)
+		triggers()[r.oneOf("start", w.starts...)](r, c)
 	}
 	// Otherwise every event would hit the first control plane.
-	preferWorker := r.lot.IntN(2) == 0 && len(c.approved(schema.RoleWorker)) > 0 && !slices.Contains([]string{"operation", "stopped upgrade"}, w.name) &&
+	preferWorker := r.oneIn(2, "on a worker") && len(c.approved(schema.RoleWorker)) > 0 && !slices.Contains([]string{"operation", "stopped upgrade"}, w.name) &&
 		!slices.Contains(c.harmful.pool, "cp-1")
 	var m *model.Machine
 	for ends := time.Now().Add(aimLimit * r.pace()); m == nil || preferWorker && m.ControlPlane(); m = r.machineAt(c, w) {
-		if time.Now().After(ends) || r.told() {
+		if r.over() {
+			return true
+		}
+		if time.Now().After(ends) {
+			if len(r.given.Interruptions) > 0 {
+				r.missed = append(r.missed, "the stage "+w.name)
+			}
 			return true
 		}
 		r.sleep(2*time.Second + 13*time.Microsecond)
 	}
-	for range 1 + r.lot.IntN(2) {
-		r.interrupt(c, m)
-		r.sleep(time.Duration(r.lot.IntN(40)) * time.Second * r.pace())
+	if r.replay == nil {
+		for range 1 + r.lot.IntN(2) {
+			r.interrupt(c, m, Event{Do: r.drawInterruption()})
+		}
 	}
-	if r.lot.IntN(3) > 0 {
-		r.sleep(time.Duration(r.lot.IntN(300)) * time.Second * r.pace())
+	for _, e := range r.given.Interruptions {
+		r.interrupt(c, m, e)
+	}
+	if !r.oneIn(3, "interruptions stay") {
+		r.sleep(r.seconds("interruptions end after", 0, 300) * r.pace())
 		r.endInterruptions()
 	}
-	if r.lot.IntN(2) == 0 {
+	if r.oneIn(2, "dwell") {
 		r.dwell(c)
 	}
 	return true
 }
 
-// interrupt lets one interruption happen, and counts it for all work that is in progress.
-func (r *run) interrupt(c *wantedCluster, m *model.Machine) {
+// aStage chooses the stage to aim at.
+func (r *run) aStage() work {
+	all := works()
+	var names []string
+	for _, w := range all {
+		names = append(names, w.name)
+	}
+	drawn := r.lot.IntN(len(all))
+	if r.features.waves && r.lot.IntN(4) == 0 { // Few starts lead to a wave.
+		drawn = slices.Index(names, "wave")
+	}
+	if r.features.busy && r.lot.IntN(6) == 0 {
+		drawn = slices.Index(names, "held rollout")
+	}
+	return all[slices.Index(names, r.choose.option("stage", drawn, names...))]
+}
+
+func (r *run) drawInterruption() string {
 	list := slices.DeleteFunc(interruptions(), func(i interruption) bool { return i.name == "freeze" && !r.features.freezes })
-	i := list[r.lot.IntN(len(list))]
+	return list[r.lot.IntN(len(list))].name
+}
+
+// interrupt lets one interruption happen, and counts it for all work that is in progress.
+func (r *run) interrupt(c *wantedCluster, m *model.Machine, e Event) {
+	n := slices.IndexFunc(interruptions(), func(i interruption) bool { return i.name == e.Do })
+	if n < 0 {
+		r.missed = append(r.missed, e.Do)
+		return
+	}
+	i, outer := interruptions()[n], r.choose
+	defer func() { r.choose = outer }()
+	r.made.Interruptions = append(r.made.Interruptions, Event{Do: e.Do, After: e.After, With: r.chooseFrom(e.With)})
+	if e.After > 0 {
+		r.sleep(e.After)
+	}
 	for _, w := range works() {
 		if r.machineAt(c, w) != nil {
 			r.w.say("aimed: %s", pairName(w, i))
@@ -90,6 +124,7 @@ func (r *run) interrupt(c *wantedCluster, m *model.Machine) {
 	if r.w.git.Tip() != tip {
 		r.deliver()
 	}
+	r.sleep(r.seconds("then wait", 0, 40) * r.pace())
 }
 
 // deliver makes the newest commit arrive at once: by a webhook, or by restarting 'ichor apply'.
@@ -116,7 +151,7 @@ func (r *run) endInterruptions() {
 func (r *run) clearTheWay(c *wantedCluster) {
 	r.endInterruptions()
 	r.repairGit(c)
-	if r.lot.IntN(2) == 0 {
+	if r.oneIn(2, "earlier faults stop") {
 		r.healAll()
 	}
 }
@@ -141,7 +176,7 @@ func (r *run) dwell(c *wantedCluster) {
 				return cordonedByIchor(m) || c.c.Harm(m.Active) != "" || c.c.Harm(m.Persistent) != "" || m.Hurt() != ""
 			})
 		})
-		return quiet || r.told()
+		return quiet || r.over()
 	})
 }
 
@@ -156,7 +191,10 @@ func (r *run) toggle(subject string, set func(on bool)) func() {
 }
 
 func (r *run) pauseWork(c *wantedCluster, m *model.Machine) func() {
-	name := []string{c.c.Name, m.Name}[r.lot.IntN(2)]
+	name := m.Name
+	if r.oneIn(2, "whole cluster") {
+		name = c.c.Name
+	}
 	return r.toggle("pause "+name, func(on bool) {
 		if c.paused = ""; on {
 			c.paused = name
@@ -174,25 +212,24 @@ func (r *run) observeWork(c *wantedCluster, _ *model.Machine) func() {
 
 // freezeWork starts a freeze. Half of them also get a change that needs a reboot.
 func (r *run) freezeWork(c *wantedCluster, _ *model.Machine) func() {
-	switch r.lot.IntN(4) {
-	case 0:
+	switch r.oneOf("commit", "change with a reboot", "broken boot", "none", "none") {
+	case "change with a reboot":
 		c.reboot++
-	case 1:
+	case "broken boot":
 		r.breakBoot(c)
 	}
 	return r.toggle("a freeze", func(on bool) { c.frozen = on })
 }
 
 func (r *run) commitMore(c *wantedCluster, _ *model.Machine) func() {
-	commits := []func(*wantedCluster){r.changeLive, r.changeAtBoot, r.breakConfig, r.raiseTalos, r.raiseKubernetes}
-	commits[r.lot.IntN(len(commits))](c)
+	triggers()[r.oneOf("commit", "live change", "change with a reboot", "broken config", "Talos upgrade", "Kubernetes upgrade")](r, c)
 	return nil
 }
 
 // revertWork reverts the harmful patch, or else the latest versions and settings. With promotion,
 // it sometimes reverts only the staging cluster.
 func (r *run) revertWork(c *wantedCluster, _ *model.Machine) func() {
-	if staging := r.staging(); staging != nil && r.lot.IntN(2) == 0 {
+	if staging := r.staging(); staging != nil && r.oneIn(2, "only staging") {
 		c = staging
 	}
 	if c.harmful.patch != "" {
@@ -215,11 +252,15 @@ func (r *run) beside(c *wantedCluster, m *model.Machine) *model.Machine {
 	if len(idle) == 0 {
 		return m
 	}
-	return idle[r.lot.IntN(len(idle))]
+	return anItem(r, "other worker", idle)
 }
 
 func (r *run) signBeside(c *wantedCluster, m *model.Machine) func() {
-	r.requestRebootOf(c, []*model.Machine{m, r.beside(c, m)}[r.lot.IntN(2)])
+	target := r.beside(c, m)
+	if r.oneIn(2, "same machine") {
+		target = m
+	}
+	r.requestRebootOf(c, target)
 	return nil
 }
 
@@ -241,8 +282,8 @@ func (r *run) cordonByHand(c *wantedCluster, m *model.Machine) func() {
 
 // cutPower switches off the machine or one beside it, or power-cycles the whole cluster.
 func (r *run) cutPower(c *wantedCluster, m *model.Machine) func() {
-	n := r.lot.IntN(5)
-	victims := [][]*model.Machine{c.c.Machines, {m}, {r.beside(c, m)}}[(n+1)/2]
+	which := r.oneOf("of", "cluster", "machine", "machine", "other worker", "other worker")
+	victims := map[string][]*model.Machine{"cluster": c.c.Machines, "machine": {m}, "other worker": {r.beside(c, m)}}[which]
 	victims = slices.DeleteFunc(slices.Clone(victims), func(m *model.Machine) bool { return !m.Powered })
 	r.w.befell("power cut")
 	r.locked(func() {
@@ -262,7 +303,7 @@ func (r *run) cutPower(c *wantedCluster, m *model.Machine) func() {
 			}
 		})
 	}
-	if n > 0 {
+	if which != "cluster" {
 		return powerOn
 	}
 	powerOn()
@@ -271,13 +312,13 @@ func (r *run) cutPower(c *wantedCluster, m *model.Machine) func() {
 
 // stopAgents sends SIGTERM now, at one of the next calls, or while the next intent is written.
 func (r *run) stopAgents(*wantedCluster, *model.Machine) func() {
-	when, calls := r.lot.IntN(3), 1+r.lot.IntN(40)
+	when, calls := r.oneOf("when", "at once", "at a call", "at an intent"), r.callsFromNow(40)
 	for _, h := range r.hosts {
 		switch p := h.process; {
 		case p == nil:
-		case when == 0:
+		case when == "at once":
 			p.terminate("at once")
-		case when == 1:
+		case when == "at a call":
 			p.after(calls, p.terminate)
 		default:
 			r.locked(func() { p.stopAtIntent = true })

@@ -63,7 +63,7 @@ func (w *World) planAndApply(ctx context.Context, p *process, progress func(reco
 		w.sayLocked("the contract of %s stops %s before %v; its plan was:\n%s", p.id, c.Name, refused, plans[c.Name].text)
 		w.monitor.reports.checked["run that its contract stopped"]++
 		if calm[c.Name] && w.faultCount() == faults && w.git.Tip() == run.Commit && w.stateOf(c.Name).Revision.Refused == nil {
-			w.monitor.breach("the contract stopped a run without faults before %v", refused)
+			w.monitor.violate(ruleSecondRun, "the contract stopped a run without faults before %v", refused)
 		}
 	}
 	return report, stopped, err

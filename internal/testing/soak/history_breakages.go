@@ -29,7 +29,7 @@ func (r *run) serviceHangs() bool {
 		return false
 	}
 	service := "kubelet"
-	if m.ControlPlane() && r.lot.IntN(2) == 0 {
+	if m.ControlPlane() && r.oneIn(2, "etcd") {
 		service = "etcd"
 	}
 	r.w.say("%s hangs on %s/%s", service, m.Cluster.Name, m.Name)

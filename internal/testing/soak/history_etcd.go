@@ -33,7 +33,7 @@ func (r *run) etcdFills() bool {
 		return false
 	}
 	percent := int64(10)
-	if r.lot.IntN(2) == 0 && !c.rotations.pending { // A rotation holds the new quota, like every config change.
+	if r.oneIn(2, "live data") && !c.rotations.pending { // A rotation holds the new quota, like every config change.
 		percent = 99
 	}
 	r.w.say("the etcd of %s is full, and %d%% of it is in use", c.c.Name, percent)
@@ -45,7 +45,7 @@ func (r *run) etcdFills() bool {
 // memberBreaks leaves a member in need of 'etcd rejoin'. The cause is drawn apart from the lot, so it
 // does not shift the events of a seed.
 func (r *run) memberBreaks() bool {
-	if r.w.draw("damaged data", r.steps)%2 == 0 {
+	if r.choose.flag("damaged data", r.w.draw("damaged data", r.steps)%2 == 0) {
 		return r.dataDamaged()
 	}
 	return r.memberRemoved()
@@ -146,9 +146,9 @@ func (r *run) seeToQuota(c *wantedCluster, state *statefile.State) {
 func (o *monitor) etcdRepairs(t taken, i *meant, what string) {
 	switch m := t.Machine; {
 	case t.Action == "disarm-alarms" && i.Operation == "":
-		o.breach("%s was not signed", what)
+		o.violate(ruleSignature, "%s was not signed", what)
 	case t.Action == "reset-ephemeral" && i.Operation != "" && m.Etcd != nil && m.Etcd.Has(m.Member):
-		o.breach("%s wipes an etcd member", what)
+		o.violate(ruleEtcdData, "%s wipes an etcd member", what)
 	}
 }
 

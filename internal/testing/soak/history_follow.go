@@ -102,7 +102,7 @@ func (w *World) followOperation(ctx context.Context, p *process, c *cluster, op 
 		}
 		w.monitor.reports.checked["operation against the applied commit"]++
 		if now := report.State.Revision.Applied; now != applied {
-			w.monitor.breach("the run of operation %s applied commit %.12s", op.Metadata.Name, now)
+			w.monitor.violate(ruleContract, "the run of operation %s applied commit %.12s", op.Metadata.Name, now)
 		}
 	}
 	return terms.Refused(), err

@@ -43,7 +43,7 @@ func (r *run) observe() (takeControl func()) {
 			for _, c := range r.w.clusters {
 				for _, call := range c.Journal {
 					if call.At.After(since) {
-						r.w.monitor.breach("%s/%s accepted %s in observe mode", c.Name, call.Machine.Name, call.Method)
+						r.w.monitor.violate(ruleReadOnly, "%s/%s accepted %s in observe mode", c.Name, call.Machine.Name, call.Method)
 					}
 				}
 			}

@@ -58,7 +58,7 @@ func (w *World) planAccess(c *cluster) *plan.Look {
 // reader is the client of a command that only reads. Any effect of it breaks a rule.
 func (w *World) reader(c *cluster, bundle *talos.Bundle) model.Client {
 	return model.Client{Cluster: c.Cluster, Bundle: bundle, Accepted: func(call model.Call, effect func()) {
-		w.monitor.breach("a command that only reads changed %s/%s: %s %s", c.Name, call.Machine.Name, call.Method, call.Note)
+		w.monitor.violate(ruleReadOnly, "a command that only reads changed %s/%s: %s %s", c.Name, call.Machine.Name, call.Method, call.Note)
 		effect()
 	}}
 }
@@ -96,7 +96,7 @@ type readerStore struct {
 func (s readerStore) changed(key string) error {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
-	s.w.monitor.breach("a command that only reads changed the object %s", key)
+	s.w.monitor.violate(ruleReadOnly, "a command that only reads changed the object %s", key)
 	return statefile.ErrUnavailable
 }
 

@@ -47,7 +47,7 @@ func (r *run) signValid() bool {
 	r.awaitSettled()
 	c, m := r.aMachine("")
 	commands := []string{"node reboot %s", "node restart-service %s --service kubelet", "etcd defrag %s --allow-leader"}
-	command := fmt.Sprintf("ichor "+commands[r.lot.IntN(len(commands))]+" --cluster %s", m.Name, c.c.Name)
+	command := fmt.Sprintf("ichor "+r.oneOf("command", commands...)+" --cluster %s", m.Name, c.c.Name)
 	request, err := parseCommand(command)
 	if err != nil || request.Kind == "" {
 		panic(fmt.Sprintf("cannot parse %q: %v", command, err))
@@ -78,7 +78,7 @@ func (r *run) restartAgent() bool {
 func (r *run) lastingFaults() {
 	c := r.aCluster()
 	if workers := c.approved(schema.RoleWorker); len(workers) > 0 {
-		r.keepOff(c, workers[r.lot.IntN(len(workers))])
+		r.keepOff(c, r.oneOf("worker", workers...))
 	}
 	controlPlanes := c.approved(schema.RoleControlPlane)
 	r.keepOff(c, controlPlanes[:len(controlPlanes)/2+1]...)
@@ -93,8 +93,8 @@ func (r *run) keepOff(c *wantedCluster, names ...string) {
 		r.locked(func() { m.PowerOff(); m.TouchedAt, m.DownBy = time.Now(), "" })
 		off = append(off, m)
 	}
-	if r.lot.IntN(2) == 0 {
-		r.sleep(time.Duration(r.lot.Int64N(int64(announceLimit))))
+	if r.oneIn(2, "restart") {
+		r.sleep(r.choose.duration("restart after", time.Duration(r.lot.Int64N(int64(announceLimit)))))
 		for _, h := range r.hosts {
 			h.process.kill("during a lasting fault")
 		}
@@ -105,7 +105,7 @@ func (r *run) keepOff(c *wantedCluster, names ...string) {
 			outage := v.partOf(off[0]).outage
 			lasted = outage != nil && outage.observed > announceLimit+steady
 		})
-		return lasted
+		return lasted || r.over()
 	})
 }
 
@@ -119,7 +119,7 @@ func (r *run) awaitReports() {
 	})
 	r.locked(func() {
 		for _, text := range due {
-			o.breach("%s", text)
+			o.violate(ruleMissingReport, "%s", text)
 		}
 		for _, v := range o.clusters {
 			if v.difference(v.newest()) == "" {

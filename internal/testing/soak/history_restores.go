@@ -74,7 +74,7 @@ func (r *run) signRestore() bool {
 	if c == nil || restoreOf(r.stateOf(c.c)) != nil {
 		return false
 	}
-	return r.restore(c, r.lot.IntN(keptSnapshots), "")
+	return r.restore(c, r.choose.number("newer snapshots", r.lot.IntN(keptSnapshots)), "")
 }
 
 // restore signs a restore of the nth newest snapshot there is.
@@ -151,7 +151,7 @@ func (r *run) loseQuorum() bool {
 			m.TouchedAt, m.DownBy = time.Now(), ""
 		}
 	})
-	return r.lot.IntN(2) == 0 || r.restore(c, 0, "")
+	return r.oneIn(2, "no restore") || r.restore(c, 0, "")
 }
 
 // foreignObject puts something beside the snapshots that is nobody's business.
@@ -222,11 +222,11 @@ func (r *run) judgeBuckets() {
 		}
 		contents, err := c.c.destination(r.w).Contents(context.Background())
 		if err != nil {
-			o.breach("the bucket of %s can't be read: %v", c.c.Name, err)
+			o.violate(ruleBackups, "the bucket of %s can't be read: %v", c.c.Name, err)
 			continue
 		}
 		if missing := contents.Missing(); len(missing) > 0 {
-			o.breach("the bucket of %s misses %s", c.c.Name, strings.Join(missing, ", "))
+			o.violate(ruleBackups, "the bucket of %s misses %s", c.c.Name, strings.Join(missing, ", "))
 		}
 	}
 	for n := range r.foreign {
@@ -236,7 +236,7 @@ func (r *run) judgeBuckets() {
 			found = found || err == nil && string(object.Data) == "not a snapshot"
 		}
 		if !found {
-			o.breach("what somebody put beside the snapshots (notes-%d.txt) is gone or another", n+1)
+			o.violate(ruleBackups, "what somebody put beside the snapshots (notes-%d.txt) is gone or another", n+1)
 		}
 	}
 }

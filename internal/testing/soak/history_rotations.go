@@ -76,7 +76,7 @@ func (r *run) rotate() bool {
 	if c.rotations.steps != nil && c.rotations.finished == len(c.rotations.steps) {
 		return false
 	}
-	r.signRotation(c, []talos.Authority{talos.AuthorityTalos, talos.AuthorityKubernetes}[r.lot.IntN(2)])
+	r.signRotation(c, talos.Authority(r.oneOf("first", string(talos.AuthorityTalos), string(talos.AuthorityKubernetes))))
 	r.w.befell("rotation signed")
 	return true
 }

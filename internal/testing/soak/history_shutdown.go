@@ -31,14 +31,15 @@ func (r *run) shutDownCluster() bool {
 	stage := func(want string) func() bool {
 		return func() bool { s := r.stateOf(c.c); return s != nil && s.ShutdownStage() == want }
 	}
-	if !r.until(5*time.Minute, stage(statefile.ShutdownStopping)) || r.lot.IntN(2) == 0 || !r.until(15*time.Minute, stage(statefile.ShutdownOff)) {
+	if !r.until(5*time.Minute, stage(statefile.ShutdownStopping)) || r.oneIn(2, "interrupted") || !r.until(15*time.Minute, stage(statefile.ShutdownOff)) {
 		return true
 	}
 	r.w.befell("cluster shut down")
 	names := c.names()
 	for _, n := range r.lot.Perm(len(names)) {
-		r.sleep(time.Duration(r.lot.IntN(90)) * time.Second)
-		if m := c.machines[names[n]].m; m.Wiped == 0 {
+		name := r.choose.option("switch on", n, names...)
+		r.sleep(r.seconds("before "+name, 0, 90))
+		if m := c.machines[name].m; m.Wiped == 0 {
 			r.w.say("%s/%s is switched on", c.c.Name, m.Name)
 			r.locked(m.PowerOn)
 		}

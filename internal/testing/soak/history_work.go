@@ -15,43 +15,58 @@ import (
 // work is a stage of Ichor's work that events are aimed at.
 type work struct {
 	name string
-	// starts are the ways to cause it.
-	starts []func(*run, *wantedCluster)
+	// starts are the names of the [triggers] that cause it.
+	starts []string
 	// at reports whether a flight is in this stage. m is its machine.
 	at func(s *statefile.State, f statefile.Flight, m *model.Machine) bool
 }
 
+// triggers are the commits that start work.
+func triggers() map[string]func(*run, *wantedCluster) {
+	return map[string]func(*run, *wantedCluster){
+		"live change":          (*run).changeLive,
+		"change with a reboot": (*run).changeAtBoot,
+		"Talos upgrade":        (*run).raiseTalos,
+		"Kubernetes upgrade":   (*run).raiseKubernetes,
+		"signed reboot":        (*run).requestReboot,
+		"broken config":        (*run).breakConfig,
+		"broken boot":          (*run).breakBoot,
+		"broken upgrade":       (*run).breakUpgrade,
+		"hurt workloads":       (*run).hurtWorkloads,
+	}
+}
+
 func works() []work {
-	type starts = []func(*run, *wantedCluster)
-	disruptive := starts{(*run).changeAtBoot, (*run).raiseTalos}
+	type starts = []string
+	disruptive := starts{"change with a reboot", "Talos upgrade"}
 	return []work{
-		{"try", starts{(*run).changeLive}, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool { return m.BeforeTry != nil }},
+		{"try", starts{"live change"}, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool { return m.BeforeTry != nil }},
 		{"drain", disruptive, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool {
 			return cordonedByIchor(m) && m.RunsPods() && m.HasPods()
 		}},
-		{"install", starts{(*run).raiseTalos}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+		{"install", starts{"Talos upgrade"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
 			return f.Node != nil && f.Node.Phase == "installing"
 		}},
 		{"reboot", disruptive, func(_ *statefile.State, _ statefile.Flight, m *model.Machine) bool { return downByCall(m) }},
-		{"Kubernetes step", starts{(*run).raiseKubernetes}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool { return f.Component != nil }},
-		{"wave", append(starts{(*run).changeLive}, disruptive...), func(s *statefile.State, _ statefile.Flight, _ *model.Machine) bool { return len(s.Flights) > 1 }},
-		{"operation", starts{(*run).requestReboot}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+		{"Kubernetes step", starts{"Kubernetes upgrade"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool { return f.Component != nil }},
+		{"wave", append(starts{"live change"}, disruptive...), func(s *statefile.State, _ statefile.Flight, _ *model.Machine) bool { return len(s.Flights) > 1 }},
+		{"operation", starts{"signed reboot"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
 			return f.Intent != nil && f.Intent.Operation != ""
 		}},
-		{"failing config", starts{(*run).breakConfig}, func(_ *statefile.State, f statefile.Flight, m *model.Machine) bool {
+		{"failing config", starts{"broken config"}, func(_ *statefile.State, f statefile.Flight, m *model.Machine) bool {
 			return f.Rollout != nil && m.Cluster.Harm(m.Active) != ""
 		}},
-		{"rollback", starts{(*run).breakBoot}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool { return f.Rollback != nil }},
-		{"stopped rollout", starts{(*run).breakConfig}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+		{"rollback", starts{"broken boot"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool { return f.Rollback != nil }},
+		{"stopped rollout", starts{"broken config"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
 			return f.Rollout != nil && f.Rollout.Stopped != ""
 		}},
-		{"held rollout", starts{(*run).hurtWorkloads}, func(s *statefile.State, _ statefile.Flight, m *model.Machine) bool {
+		{"held rollout", starts{"hurt workloads"}, func(s *statefile.State, _ statefile.Flight, m *model.Machine) bool {
 			if s.Ready.Reason == "WouldStrandWorkloads" {
 				return true
 			}
 			return regressed(s, m.Name) || s.Machines[m.Name] != nil && s.Machines[m.Name].Ready.Reason == "CheckingWorkloads"
 		}},
-		{"stopped upgrade", starts{(*run).breakUpgrade}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
+		{"stopped upgrade", starts{"broken upgrade"}, func(_ *statefile.State, f statefile.Flight, _ *model.Machine) bool {
 			return f.Rollout == nil && stopOf(f) != ""
 		}},
 	}
@@ -156,7 +171,7 @@ func (r *run) breakBoot(c *wantedCluster) {
 }
 
 func (r *run) breakConfig(c *wantedCluster) {
-	if r.lot.IntN(2) == 0 {
+	if r.oneIn(2, "stops the boot") {
 		r.breakBoot(c)
 		return
 	}
@@ -171,13 +186,13 @@ func (r *run) breakConfig(c *wantedCluster) {
 // Half of these commits also change every machine, so that the others pass a canary.
 func (r *run) commitHarm(c *wantedCluster, patch string) {
 	pool := c.approved(schema.RoleWorker)
-	if n := r.lot.IntN(3); n == 0 || len(pool) == 0 {
+	if which := r.oneOf("machines", "all", "later workers", "workers"); which == "all" || len(pool) == 0 {
 		pool = append(pool, c.approved(schema.RoleControlPlane)...)
-	} else if n == 1 && len(pool) > 1 {
+	} else if which == "later workers" && len(pool) > 1 {
 		pool = pool[1:]
 	}
 	c.harmful = harmful{patch: patch, pool: pool}
-	if r.lot.IntN(2) == 0 && strings.Contains(patch, model.SettingStopsBoot) {
+	if r.oneIn(2, "changes all machines") && strings.Contains(patch, model.SettingStopsBoot) {
 		c.reboot++
 	}
 	r.w.befell("harmful config")
@@ -186,19 +201,19 @@ func (r *run) commitHarm(c *wantedCluster, patch string) {
 
 // hurtWorkloads commits a config or a release with which machines are healthy, but their pods are not.
 func (r *run) hurtWorkloads(c *wantedCluster) {
-	hurt := model.Hurts[r.lot.IntN(len(model.Hurts))]
-	switch r.lot.IntN(6) {
-	case 5:
+	hurt := r.oneOf("hurt", model.Hurts...)
+	switch r.oneOf("by", "sysctl", "file", "Talos", "controller manager", "mirror", "label") {
+	case "label":
 		r.mislabelWorkers(c)
-	case 4:
+	case "mirror":
 		r.commitHarm(c, mirrorPatch(model.DeadMirror))
-	case 3:
+	case "controller manager":
 		r.raiseTalos(c)
 		r.w.say("the controller manager of Talos %s stops when it leads", c.declared().talos)
 		r.locked(func() { c.c.HurtingImages[c.declared().talos] = model.FlagStopsManager })
-	case 0:
+	case "sysctl":
 		r.commitHarm(c, "machine: {sysctls: {"+hurt+": '1'}}\n")
-	case 1:
+	case "file":
 		r.commitHarm(c, "machine: {files: [{path: /var/hurt, op: create, permissions: 0o644, content: '"+hurt+": 1'}]}\n")
 	default:
 		r.raiseTalos(c)
@@ -222,7 +237,8 @@ func mirrorPatch(url string) string {
 
 // breakUpgrade commits a release whose installer or one of whose components is broken.
 func (r *run) breakUpgrade(c *wantedCluster) {
-	n := r.lot.IntN(4)
+	parts := []string{"installer", "Talos", "API server", "controller manager"}
+	n := slices.Index(parts, r.oneOf("broken", parts...))
 	r.raisePatch(c, []patches{{talos: 1}, {kubernetes: 1}}[n/2])
 	v := c.declared()
 	image := []string{":" + v.talos, ":" + v.talos, "kube-apiserver:" + v.kubernetes, "kube-controller-manager:" + v.kubernetes}[n]

@@ -19,7 +19,9 @@ import (
 type monitor struct {
 	w         *World
 	processes []*process
-	broken    []string
+	// breaches are all so far, and broken has the texts of the first ones.
+	breaches []breach
+	broken   []string
 	// intents are all that were ever written, by nonce.
 	intents map[string]*meant
 	// signed are the digests of the operations that somebody who may signed.
@@ -38,6 +40,8 @@ type monitor struct {
 	late int
 	// written is when a state was last written.
 	written time.Time
+	// called is when a machine last accepted a call that changes it.
+	called time.Time
 	// notReadyAt is the pass count from which a process has only observed a machine while it was not ready.
 	notReadyAt map[sighting]uint64
 	// notifications has the titles and bodies that were delivered.
@@ -66,15 +70,6 @@ func newMonitor(w *World) *monitor {
 		dropped: map[string]*meant{}, skipsDrain: map[string]bool{}, byOperation: map[string]int{}, notReadyAt: map[sighting]uint64{}, watch: newWatch()}
 }
 
-// breach notes a broken promise.
-func (o *monitor) breach(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	if len(o.broken) < 20 {
-		o.broken = append(o.broken, text)
-	}
-	o.w.sayLocked("BROKEN: %s", text)
-}
-
 // stateOf reads a cluster's state as it stands in the bucket; nil where there is none. Callers must not change it.
 func (w *World) stateOf(name string) *statefile.State {
 	key := name + "/state.json"
@@ -88,12 +83,12 @@ func (w *World) stateOf(name string) *statefile.State {
 	}
 	record, err := statefile.DecodeRecord(c.keys.Sealer, key, object.Data)
 	if err != nil {
-		w.monitor.breach("the state of %s can't be read back: %v", name, err)
+		w.monitor.violate(ruleState, "the state of %s can't be read back: %v", name, err)
 		return nil
 	}
 	var state statefile.State
 	if err := json.Unmarshal(record.Content, &state); err != nil {
-		w.monitor.breach("the state of %s can't be read back: %v", name, err)
+		w.monitor.violate(ruleState, "the state of %s can't be read back: %v", name, err)
 		return nil
 	}
 	c.state, c.stateData = &state, object.Data
@@ -116,6 +111,7 @@ func destructive(action string) bool {
 
 // accepted judges a call that a machine is about to accept.
 func (o *monitor) accepted(p *process, t taken) {
+	o.called = time.Now()
 	if t.restore {
 		o.acceptedOfRestore(p, t)
 		return
@@ -123,18 +119,18 @@ func (o *monitor) accepted(p *process, t taken) {
 	state := o.w.stateOf(t.Machine.Cluster.Name)
 	what := fmt.Sprintf("%s on %s/%s (boot %d) by %s", t.Action, t.Machine.Cluster.Name, t.Machine.Name, t.Machine.Boot, p.id)
 	if state == nil {
-		o.breach("%s was accepted, and there is no state", what)
+		o.violate(ruleIntent, "%s was accepted, and there is no state", what)
 		return
 	}
 	i := o.explains(t, state)
 	switch {
 	case i == nil:
-		o.breach("%s was accepted without an intent that explains it", what)
+		o.violate(ruleIntent, "%s was accepted without an intent that explains it", what)
 		return
 	case i.accepted > 0:
-		o.breach("%s was accepted twice for one intent (%.8s)", what, i.Nonce)
+		o.violate(ruleOnce, "%s was accepted twice for one intent (%.8s)", what, i.Nonce)
 	case i.Writer.ID != p.id:
-		o.breach("%s was sent for an intent of %s", what, i.Writer.ID)
+		o.violate(ruleIntent, "%s was sent for an intent of %s", what, i.Writer.ID)
 	}
 	i.accepted++
 	standing := slices.ContainsFunc(pendingIntents(state), func(pending *statefile.Intent) bool { return pending.Nonce == i.Nonce })
@@ -143,17 +139,17 @@ func (o *monitor) accepted(p *process, t taken) {
 		o.late++
 		o.w.faults["late call of a replaced agent"]++
 	case !standing:
-		o.breach("%s was accepted, and its intent %.8s no longer stands", what, i.Nonce)
+		o.violate(ruleIntent, "%s was accepted, and its intent %.8s no longer stands", what, i.Nonce)
 	case i.Outcome != "":
-		o.breach("%s was accepted, and its intent %.8s has an outcome already", what, i.Nonce)
+		o.violate(ruleIntent, "%s was accepted, and its intent %.8s has an outcome already", what, i.Nonce)
 	}
 	if destructive(t.Action) && state.Lock == nil && standing {
-		o.breach("%s was accepted without the cluster lock", what)
+		o.violate(ruleLock, "%s was accepted without the cluster lock", what)
 	}
 	if i.Operation != "" {
 		o.byOperation[i.Operation+" "+t.Action]++
 		if !o.signed[i.Operation] {
-			o.breach("%s was accepted for %.12s, which nobody signed who may", what, i.Operation)
+			o.violate(ruleSignature, "%s was accepted for %.12s, which nobody signed who may", what, i.Operation)
 		}
 	}
 	o.upgrades(t, i, state, what)
@@ -217,7 +213,7 @@ func (o *monitor) once(t taken, i *meant, what string) {
 		o.bootstrap(t, what)
 	case "wipe-disks":
 		if o.byOperation[i.Operation+" "+t.Action] != 1 {
-			o.breach("%s was accepted before for that operation, or has none", what)
+			o.violate(ruleOnce, "%s was accepted before for that operation, or has none", what)
 		}
 	case "reboot", "shutdown", "reset-ephemeral", "reset-machine":
 		// What another operation or another change asks for is another matter than what the first one asked for.
@@ -229,7 +225,7 @@ func (o *monitor) once(t taken, i *meant, what string) {
 			again = true
 		}
 		if len(before) > 0 && !again {
-			o.breach("%s was accepted before on that boot", what)
+			o.violate(ruleOnce, "%s was accepted before on that boot", what)
 		}
 		if t.Dropped && !strings.HasPrefix(t.Action, "reset") {
 			o.dropped[key] = i
@@ -291,19 +287,12 @@ func (o *monitor) quorum(t taken, what string) {
 	}
 	switch {
 	case all == 1 && t.Action != "reboot" && t.Action != "shutdown":
-		o.breach("%s takes the only etcd member away", what)
+		o.violate(ruleQuorum, "%s takes the only etcd member away", what)
 	case t.Action == "remove-member" && all > 1 && left < (all-1)/2+1:
-		o.breach("%s leaves %d of %d members, and %d have to be", what, left, all-1, (all-1)/2+1)
+		o.violate(ruleQuorum, "%s leaves %d of %d members, and %d have to be", what, left, all-1, (all-1)/2+1)
 	case t.Action != "remove-member" && all > 1 && left < all/2+1:
-		o.breach("%s leaves %d of %d members, and %d have to be", what, left, all, all/2+1)
+		o.violate(ruleQuorum, "%s leaves %d of %d members, and %d have to be", what, left, all, all/2+1)
 	}
-}
-
-// lastWrite is when a state was last written.
-func (o *monitor) lastWrite() time.Time {
-	o.w.mu.Lock()
-	defer o.w.mu.Unlock()
-	return o.written
 }
 
 // wrote judges a write that the bucket took.
@@ -318,17 +307,17 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 	what := fmt.Sprintf("the state of %s that %s wrote", cluster, p.id)
 	switch {
 	case after.Writer.ID != p.id:
-		o.breach("%s names %s as its writer", what, after.Writer.ID)
+		o.violate(ruleState, "%s names %s as its writer", what, after.Writer.ID)
 	case before != nil && before.Writer.ID != p.id && after.Writer.Epoch != before.Writer.Epoch+1:
-		o.breach("%s came in epoch %d, after %s had epoch %d", what, after.Writer.Epoch, before.Writer.ID, before.Writer.Epoch)
+		o.violate(ruleState, "%s came in epoch %d, after %s had epoch %d", what, after.Writer.Epoch, before.Writer.ID, before.Writer.Epoch)
 	case before != nil && before.Writer.ID == p.id && after.Writer.Epoch < before.Writer.Epoch:
-		o.breach("%s came in epoch %d, after epoch %d", what, after.Writer.Epoch, before.Writer.Epoch)
+		o.violate(ruleState, "%s came in epoch %d, after epoch %d", what, after.Writer.Epoch, before.Writer.Epoch)
 	}
 	if before == nil {
 		before = &statefile.State{}
 	}
 	if before.Bootstrap != nil && (after.Bootstrap == nil || after.Bootstrap.Machine != before.Bootstrap.Machine || !before.Bootstrap.Done.IsZero() && after.Bootstrap.Done.IsZero()) {
-		o.breach("%s forgets the bootstrap of %s", what, before.Bootstrap.Machine)
+		o.violate(ruleOneEtcd, "%s forgets the bootstrap of %s", what, before.Bootstrap.Machine)
 	}
 	for _, i := range pendingIntents(after) {
 		o.intent(p, what, cluster, i, before, after)
@@ -350,13 +339,13 @@ func (o *monitor) intent(p *process, what, cluster string, i *statefile.Intent, 
 	})
 	switch {
 	case i.Writer.ID != p.id:
-		o.breach("%s has a new intent of %s", what, i.Writer.ID)
+		o.violate(ruleIntent, "%s has a new intent of %s", what, i.Writer.ID)
 	case len(others) > 0:
-		o.breach("%s begins %s on %s, and what became of %s on %s was not known", what, i.Action, i.Machine, others[0].Action, others[0].Machine)
+		o.violate(ruleIntent, "%s begins %s on %s, and what became of %s on %s was not known", what, i.Action, i.Machine, others[0].Action, others[0].Machine)
 	case destructive(i.Action) && after.Lock == nil:
-		o.breach("%s begins %s on %s without the cluster lock", what, i.Action, i.Machine)
+		o.violate(ruleLock, "%s begins %s on %s without the cluster lock", what, i.Action, i.Machine)
 	case i.Operation != "" && !o.signed[i.Operation]:
-		o.breach("%s begins %s on %s for %.12s, which nobody signed who may", what, i.Action, i.Machine, i.Operation)
+		o.violate(ruleSignature, "%s begins %s on %s for %.12s, which nobody signed who may", what, i.Action, i.Machine, i.Operation)
 	}
 }
 
@@ -370,19 +359,19 @@ func (o *monitor) operations(what, cluster string, before, after *statefile.Stat
 		was := had[op.Digest]
 		switch {
 		case op.Phase != statefile.OperationRefused && op.Phase != statefile.OperationSkipped && !o.signed[op.Digest]:
-			o.breach("%s has %s %s, which nobody signed who may", what, op.Name, op.Phase)
+			o.violate(ruleSignature, "%s has %s %s, which nobody signed who may", what, op.Name, op.Phase)
 		case was != nil && was.Phase.Over() && was.Phase != op.Phase && was.Phase != statefile.OperationRefused:
-			o.breach("%s has %s %s, and it was %s", what, op.Name, op.Phase, was.Phase)
+			o.violate(ruleState, "%s has %s %s, and it was %s", what, op.Name, op.Phase, was.Phase)
 		}
 		if op.Phase == statefile.OperationPaused && op.FailureReason == "" {
-			o.breach("%s has %s paused without a reason", what, op.Name)
+			o.violate(ruleMissingReport, "%s has %s paused without a reason", what, op.Name)
 		}
 		if op.Phase == statefile.OperationRefused && op.Message == "" {
-			o.breach("%s has %s refused without a reason", what, op.Name)
+			o.violate(ruleMissingReport, "%s has %s refused without a reason", what, op.Name)
 		}
 		if op.Phase == statefile.OperationCompleted && (was == nil || was.Phase != statefile.OperationCompleted) {
 			if why := cmp.Or(o.undone(cluster, op, after), o.notReturned(cluster, was)); why != "" {
-				o.breach("%s says that %s is completed (%s), and %s", what, op.Name, op.Message, why)
+				o.violate(ruleFalseSuccess, "%s says that %s is completed (%s), and %s", what, op.Name, op.Message, why)
 			}
 		}
 	}
@@ -449,24 +438,24 @@ func (o *monitor) success(what, cluster string, before, after *statefile.State) 
 	c := o.w.cluster(cluster)
 	for name, said := range after.Machines {
 		if said.Removed && said.Ready.Reason == "Unmanaged" {
-			o.breach("%s records the removal of %s, and says: %s", what, name, said.Ready.Message)
+			o.violate(ruleFalseReady, "%s records the removal of %s, and says: %s", what, name, said.Ready.Message)
 		}
 		if was := before.Machines[name]; !said.Ready.Status || was != nil && was.Ready.Status {
 			continue
 		}
 		m := c.MachineWithUUID(said.UUID) // A name can pass to other hardware.
 		if m == nil || m.Name != name {
-			o.breach("%s says that %s is Ready, which is no machine", what, name)
+			o.violate(ruleFalseReady, "%s says that %s is Ready, which is no machine", what, name)
 			continue
 		}
 		seen := m.Powered && m.Stage == model.StageRunning && m.Configured()
 		fresh := time.Since(m.TouchedAt) < steady || m.GoingDown() && time.Since(m.Since) < steady
 		if !seen && !fresh {
-			o.breach("%s says that %s is Ready, and it is %q since %s", what, name, m.Stage, m.Since.Format(time.TimeOnly))
+			o.violate(ruleFalseReady, "%s says that %s is Ready, and it is %q since %s", what, name, m.Stage, m.Since.Format(time.TimeOnly))
 		}
 	}
 	if after.Ready.Status && !before.Ready.Status && !slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return m.Etcd != nil && m.Etcd.QuorumFor(m) }) &&
 		!slices.ContainsFunc(c.Machines, func(m *model.Machine) bool { return time.Since(m.TouchedAt) < steady }) {
-		o.breach("%s says that the cluster is Ready, and no etcd has a quorum", what)
+		o.violate(ruleFalseReady, "%s says that the cluster is Ready, and no etcd has a quorum", what)
 	}
 }

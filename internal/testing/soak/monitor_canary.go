@@ -1,6 +1,8 @@
 package soak
 
 import (
+	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -74,7 +76,7 @@ func (v *clusterReports) checkConfigCanary(m *model.Machine, config *model.Confi
 				counted, v.checked["canary"] = true, v.checked["canary"]+1
 			}
 			if o := v.track(other); !o.ran[line] && hasLine(other, line) && !slices.Contains(o.repair.Lines(), line) {
-				v.breach("canary: %s/%s gets %q, which %s has too and no machine has survived", v.c.Name, m.Name, line, other.Name)
+				v.violate(ruleCanary, "canary: %s/%s gets %q, which %s has too and no machine has survived", v.c.Name, m.Name, line, other.Name)
 				return
 			}
 		}
@@ -88,19 +90,40 @@ func hasLine(m *model.Machine, line string) bool {
 // checkInstall is checkConfigCanary for a Talos version.
 func (v *clusterReports) checkInstall(m *model.Machine, image string, signed bool) {
 	version, t := talos.ReleaseOf(image), v.track(m)
+	t.installsSchematic = hasNewSchematic(m, image)
 	if t.installed, t.installedIn = version, m.Boot; signed || v.survived[fact{m.Role, version}] {
 		return
 	}
 	for _, other := range v.poolMates(m) {
 		v.checked["canary"]++
 		if o := v.track(other); o.installed == version && (o.installedIn == other.Boot || other.Version == version) {
-			v.breach("canary: %s/%s installs %s, which %s has too and no machine has survived", v.c.Name, m.Name, version, other.Name)
+			v.violate(ruleCanary, "canary: %s/%s installs %s, which %s has too and no machine has survived", v.c.Name, m.Name, version, other.Name)
 		}
 	}
 }
 
+// schematicID matches the schematic in the name of an installer.
+var schematicID = regexp.MustCompile(`/([0-9a-f]{64})[:@]`)
+
+// hasNewSchematic reports whether an installer has another schematic than a machine runs.
+func hasNewSchematic(m *model.Machine, image string) bool {
+	id := schema.EmptySchematic
+	if match := schematicID.FindStringSubmatch(image); match != nil {
+		id = match[1]
+	}
+	return id != cmp.Or(m.Schematic, schema.EmptySchematic)
+}
+
+// finishesUpgrade reports whether a machine is in an upgrade that began while reboots could start.
+func (v *clusterReports) finishesUpgrade(p *process, m *model.Machine) bool {
+	upgrading := slices.ContainsFunc(flightsOf(v.w.stateOf(v.c.Name)), func(f statefile.Flight) bool {
+		return f.Node != nil && f.Node.Machine == m.Name
+	})
+	return upgrading && !v.applied.closed(v.track(m).began.Add(p.host.ahead))
+}
+
 // checkStaging enforces that no new config is staged while its reboot may not start. A signed
-// reboot may start at any time.
+// reboot may start at any time, and an upgrade that began in the window may finish.
 func (v *clusterReports) checkStaging(p *process, call taken) {
 	t, now := v.track(call.Machine), time.Now().Add(p.host.ahead)
 	if call.Action != "config-stage" || v.applied.manual || v.late(p) || t.needsRepair() || !slices.ContainsFunc(call.Config.Lines(), func(line string) bool { return !t.ran[line] }) {
@@ -109,8 +132,8 @@ func (v *clusterReports) checkStaging(p *process, call taken) {
 	signed := slices.ContainsFunc(v.w.stateOf(v.c.Name).Operations, func(op *statefile.OperationState) bool {
 		return op.Target == call.Machine.Name && op.Action == schema.ActionReboot && !op.Phase.Over()
 	})
-	if !signed && v.applied.closed(now) && v.applied.closed(now.Add(-steady)) {
-		v.breach("calendar: a new config is staged on %s/%s in a freeze or outside the window", v.c.Name, call.Machine.Name)
+	if !signed && !v.finishesUpgrade(p, call.Machine) && v.applied.closed(now) && v.applied.closed(now.Add(-steady)) {
+		v.violate(ruleCalendar, "calendar: a new config is staged on %s/%s in a freeze or outside the window", v.c.Name, call.Machine.Name)
 	}
 }
 
@@ -153,6 +176,6 @@ func (v *clusterReports) checkPromotion(call taken) {
 	}
 	v.checked["promotion"]++
 	if soaked := v.clusters[1].soaked[version]; soaked < soakTime-steady {
-		v.breach("promotion: %s/%s gets %s, which staging has soaked for only %s", v.c.Name, m.Name, version, soaked)
+		v.violate(rulePromotion, "promotion: %s/%s gets %s, which staging has soaked for only %s", v.c.Name, m.Name, version, soaked)
 	}
 }

@@ -130,10 +130,10 @@ func (v *clusterReports) checkOutcome(commit string, outcome statefile.CommitOut
 	case outcome.Result == statefile.ResultSuccess:
 		v.checked["successful commit"]++
 		if !d.ran && !d.opaque {
-			v.breach("commit %.16s is a success on %s, but the machines never ran it: %s", commit, v.c.Name, v.difference(d))
+			v.violate(ruleFalseSuccess, "commit %.16s is a success on %s, but the machines never ran it: %s", commit, v.c.Name, v.difference(d))
 		}
 	case outcome.Result == statefile.ResultFailure && v.faultFree:
-		v.breach("commit %.16s failed on %s without a fault: %s: %s", commit, v.c.Name, outcome.Reason, outcome.Message)
+		v.violate(ruleFalseAlarm, "commit %.16s failed on %s without a fault: %s: %s", commit, v.c.Name, outcome.Reason, outcome.Message)
 	}
 }
 

@@ -25,7 +25,9 @@ func (r *run) judgeCopies() {
 			return problem == nil
 		})
 		if problem != nil {
-			r.locked(func() { r.w.monitor.breach("the copy of the files of %s is wrong: %v", c.c.Name, problem) })
+			r.locked(func() {
+				r.w.monitor.violate(ruleBackups, "the copy of the files of %s is wrong: %v", c.c.Name, problem)
+			})
 		}
 	}
 }

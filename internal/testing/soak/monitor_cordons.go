@@ -38,7 +38,7 @@ func (v *clusterReports) checkCordon(m *model.Machine, status *reconcile.Cluster
 	healthy := time.Since(t.sick) > steady && !managerCrashLoops(m)
 	if able && !mayStillReboot && healthy && v.c.Served() && !v.c.ReadOnly() {
 		if t.idleCordon += elapsed; t.idleCordon == limit {
-			v.breach("cordon: %s/%s is healthy, and %s has kept it cordoned for %s", v.c.Name, m.Name, m.Node.CordonedBy, limit)
+			v.violate(ruleCordon, "cordon: %s/%s is healthy, and %s has kept it cordoned for %s", v.c.Name, m.Name, m.Node.CordonedBy, limit)
 		}
 	}
 	if t.cordonAge < limit || elapsed == 0 {
@@ -53,7 +53,7 @@ func (v *clusterReports) checkCordon(m *model.Machine, status *reconcile.Cluster
 	if named {
 		t.cordonAge = min(t.cordonAge, limit+sampleInterval)
 	} else if t.cordonAge == limit+handoverLimit {
-		v.breach("cordon: %s has kept %s/%s cordoned for over %s, and no problem names it", m.Node.CordonedBy, v.c.Name, m.Name, limit)
+		v.violate(ruleMissingReport, "cordon: %s has kept %s/%s cordoned for over %s, and no problem names it", m.Node.CordonedBy, v.c.Name, m.Name, limit)
 	}
 }
 
@@ -86,7 +86,7 @@ func (v *clusterReports) checkStarved(free bool) {
 	if v.starved += sampleInterval; v.starved == sampleInterval {
 		v.checked["starved wave"]++
 	} else if v.starved == starveLimit {
-		v.breach("room: budgets have blocked all %d drains of a wave of %s for %s, because its pods have no node", len(wave), v.c.Name, starveLimit)
+		v.violate(ruleCordon, "room: budgets have blocked all %d drains of a wave of %s for %s, because its pods have no node", len(wave), v.c.Name, starveLimit)
 	}
 }
 
@@ -103,7 +103,7 @@ func (o *reports) draining(p *process, call model.Call) {
 		return
 	}
 	if now := time.Now().Add(p.host.ahead); v.applied.frozen(now) && v.applied.frozen(now.Add(-steady)) && v.c.Harm(m.Active) == "" {
-		v.breach("calendar: %s/%s gets %s during a freeze", v.c.Name, m.Name, call.Method)
+		v.violate(ruleCalendar, "calendar: %s/%s gets %s during a freeze", v.c.Name, m.Name, call.Method)
 	}
 	if call.Method == "Cordon" && !m.ControlPlane() {
 		v.checked["cordon of a worker"]++
@@ -127,7 +127,7 @@ func (v *clusterReports) checkUnavailable(m *model.Machine) {
 		}
 	}
 	if limit := v.applied.unavailableLimit(workers); len(others) >= limit {
-		v.breach("limit: %s/%s is cordoned while %v are unavailable, and maxUnavailableWorkers is %d", v.c.Name, m.Name, others, limit)
+		v.violate(ruleWaves, "limit: %s/%s is cordoned while %v are unavailable, and maxUnavailableWorkers is %d", v.c.Name, m.Name, others, limit)
 	}
 }
 
@@ -138,7 +138,7 @@ func (v *clusterReports) checkRoom() {
 		if len(wave) > 1 && !slices.ContainsFunc(v.c.Machines, func(to *model.Machine) bool {
 			return takesPodsOf(to, from) && !cordonedByIchor(to) && time.Since(v.track(to).spare) < steady
 		}) {
-			v.breach("room: a wave of %s leaves no node for the pods of %s", v.c.Name, from.Name)
+			v.violate(ruleWaves, "room: a wave of %s leaves no node for the pods of %s", v.c.Name, from.Name)
 		}
 	}
 }
@@ -156,6 +156,6 @@ func (v *clusterReports) checkDrained(call taken, i *meant) {
 	case m.ControlPlane() && !hasQuorum(v.c.Cluster): // No API server can evict a pod.
 	case v.applied.skipsLoneWorker && t.during(t.alone):
 	default:
-		v.breach("drain: %s/%s gets %s without a drain, and no setting, signature or repair allows that", v.c.Name, m.Name, call.Action)
+		v.violate(ruleDrain, "drain: %s/%s gets %s without a drain, and no setting, signature or repair allows that", v.c.Name, m.Name, call.Action)
 	}
 }

@@ -60,7 +60,7 @@ func (o *monitor) checkDamage(c *cluster) {
 	c.change.succeeded = true
 	for _, d := range c.DamageSince(c.change.baseline) {
 		if !userAccepts(d, o.w.treeOf(c.change.from), o.w.treeOf(c.change.commit)) {
-			o.breach("false success: commit %.16s keeps %s down on %s/%s, by %s", c.change.commit, d.Name, c.Name, d.Machine.Name, d.Cause)
+			o.violate(ruleFalseSuccess, "false success: commit %.16s keeps %s down on %s/%s, by %s", c.change.commit, d.Name, c.Name, d.Machine.Name, d.Cause)
 			return
 		}
 	}

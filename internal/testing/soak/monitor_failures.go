@@ -33,7 +33,7 @@ func (v *clusterReports) stopped(m *model.Machine, t *track, why string) {
 	v.checked["stop"]++
 	hasCause := t.during(v.disturbed) || v.budgetIsSpentByDamage(why) || v.lastNodeWasCordonedByHand(m, why)
 	if !hasCause {
-		v.breach("needless stop: the work on %s/%s has stopped without a fault: %s", v.c.Name, m.Name, why)
+		v.violate(ruleNeedlessStop, "needless stop: the work on %s/%s has stopped without a fault: %s", v.c.Name, m.Name, why)
 	}
 	if t.sent.harm != "" && v.applied != nil && t.sent.configs == v.applied.configs {
 		v.failures = append(v.failures, t.sent)
@@ -58,13 +58,18 @@ func (v *clusterReports) checkRemembered(m *model.Machine, config *model.Config)
 		return f.harm == harm && f.m.Role == m.Role && f.m.Active != nil && f.versions == versionsOf(f.m)
 	}
 	if n := slices.IndexFunc(v.failures, repeated); n >= 0 {
-		v.breach("failure forgotten: %s/%s gets %s, which has failed on %s", v.c.Name, m.Name, harm, v.failures[n].m.Name)
+		v.violate(ruleFailure, "failure forgotten: %s/%s gets %s, which has failed on %s", v.c.Name, m.Name, harm, v.failures[n].m.Name)
 	}
 }
 
 // noteReboot records that Ichor boots a healthy machine into a harmful config, and so must roll it back.
+// Nothing is undone after the boot of a new schematic, because that image may need the config.
 func (v *clusterReports) noteReboot(m *model.Machine) {
-	if t := v.track(m); v.c.Harm(m.Persistent) != "" && !t.during(t.sick) {
+	t := v.track(m)
+	if t.installsSchematic && t.installedIn == m.Boot {
+		return
+	}
+	if v.c.Harm(m.Persistent) != "" && !t.during(t.sick) {
 		t.rollbackDue = v.applied
 	}
 }
@@ -95,7 +100,7 @@ func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
 	if t.unrepaired += sampleInterval; t.unrepaired == sampleInterval {
 		v.checked["repair"]++
 	} else if t.unrepaired == v.w.scaled(repairLimit) {
-		v.breach("repair: %s/%s responds and still has %s, %s after it was reverted or failed", v.c.Name, m.Name, harm, t.unrepaired)
+		v.violate(ruleRepair, "repair: %s/%s responds and still has %s, %s after it was reverted or failed", v.c.Name, m.Name, harm, t.unrepaired)
 	}
 }
 
@@ -150,7 +155,7 @@ func (o *reports) terminated(p *process) {
 		o.checked["graceful stop"]++
 		for _, i := range pendingIntents(state) {
 			if m := v.c.Machine(i.Machine); i.Writer.ID == p.id && i.Outcome == "" && o.w.monitor.intents[i.Nonce].accepted == 0 && m != nil && m.Answers() && !m.LockedOut() {
-				v.breach("graceful stop: %s leaves the intent of %s on %s/%s without an outcome, and never sent it", p.id, i.Action, v.c.Name, i.Machine)
+				v.violate(ruleIntent, "graceful stop: %s leaves the intent of %s on %s/%s without an outcome, and never sent it", p.id, i.Action, v.c.Name, i.Machine)
 			}
 		}
 	}
@@ -161,7 +166,7 @@ func (o *reports) applyEnded(p *process) {
 	for _, v := range o.clusters {
 		for _, m := range v.c.Machines {
 			if v.applied != nil && !v.applied.holds(v.c.Name, m.Name) && cordonedUnsigned(m) && downByCall(m) && m.Powered && time.Since(m.Since) < steady && !o.w.agentsDisturbed() {
-				v.breach("apply: %s ends while it reboots %s/%s", p.id, v.c.Name, m.Name)
+				v.violate(ruleContract, "apply: %s ends while it reboots %s/%s", p.id, v.c.Name, m.Name)
 			}
 		}
 	}

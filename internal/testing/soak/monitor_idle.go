@@ -27,7 +27,7 @@ func (i *idleWatch) check() {
 		i.since = time.Now()
 	}
 	if idle := time.Since(i.since); idle > i.w.scaled(longestIdle) {
-		i.w.monitor.breach("apply: %s has been idle for %s", i.p.id, idle.Truncate(time.Second))
+		i.w.monitor.violate(ruleEndlessWait, "apply: %s has been idle for %s", i.p.id, idle.Truncate(time.Second))
 		i.since = time.Now()
 	}
 }

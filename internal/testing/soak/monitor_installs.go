@@ -9,16 +9,16 @@ func (o *monitor) bootstrap(t taken, what string) {
 	switch {
 	case !repeated:
 	case last.Machine != m || len(m.Cluster.Etcds) > 0:
-		o.breach("a second bootstrap: %s", what)
+		o.violate(ruleOneEtcd, "a second bootstrap: %s", what)
 	case last.BootID == t.BootID && m.Service != "Failed":
-		o.breach("a second bootstrap on one boot, whose etcd service is %s: %s", m.Service, what)
+		o.violate(ruleOneEtcd, "a second bootstrap on one boot, whose etcd service is %s: %s", m.Service, what)
 	}
 }
 
 // wayBack checks that an install leaves the running system on the disk.
 func (o *monitor) wayBack(t taken, what string) {
 	if (t.Action == "install" || t.Action == "legacy-upgrade") && !t.Machine.RunsDefault() {
-		o.breach("%s overwrites the running system, which is not the default boot entry", what)
+		o.violate(ruleInstall, "%s overwrites the running system, which is not the default boot entry", what)
 	}
 }
 
@@ -26,7 +26,7 @@ func (o *monitor) wayBack(t taken, what string) {
 func (o *monitor) keepsPlatform(c *cluster) {
 	for _, m := range c.Machines {
 		if c.cloud != "" && m.Cloud != c.cloud {
-			o.breach("%s has lost its platform %s", m.Name, c.cloud)
+			o.violate(ruleInstall, "%s has lost its platform %s", m.Name, c.cloud)
 			c.cloud = ""
 		}
 	}

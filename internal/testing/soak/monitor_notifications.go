@@ -44,11 +44,11 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 	if o.faultFree {
 		o.checked["notification without a fault"]++
 		if alarm || recovery {
-			o.breach("a history without faults sent the alarm %q: %s", title, body)
+			o.violate(ruleFalseAlarm, "a history without faults sent the alarm %q: %s", title, body)
 		}
 	}
 	if strings.Contains(title, "manual change") && !o.w.editedByHand {
-		o.breach("nobody changed a config by hand, but a notification says %q: %s", title, body)
+		o.violate(ruleFalseAlarm, "nobody changed a config by hand, but a notification says %q: %s", title, body)
 	}
 	text := title + "\n" + body
 	if recovery { // Its other lines describe what ended the incident, and may name anything.
@@ -103,7 +103,7 @@ func (v *clusterReports) checkAnnounced(p *part) {
 	}
 	v.checked["ten-minute fault ("+kind+")"]++
 	if !p.alarmed {
-		v.breach("no alarm names %s of %s, which %s and has been down for %s", p.name, v.c.Name, p.outage.cause, p.outage.observed)
+		v.violate(ruleMissingReport, "no alarm names %s of %s, which %s and has been down for %s", p.name, v.c.Name, p.outage.cause, p.outage.observed)
 		return
 	}
 	v.checked["recovery due"]++

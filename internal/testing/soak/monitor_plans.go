@@ -52,7 +52,7 @@ func (w *World) announced(p *process, c *cluster, call model.Call) {
 		made = len(plan.boots[name])
 	}
 	if made > listed {
-		w.monitor.breach("%s/%s took %s from %s, which its plan did not list:\n%s", c.Name, name, call.Method, p.id, plan.text)
+		w.monitor.violate(ruleContract, "%s/%s took %s from %s, which its plan did not list:\n%s", c.Name, name, call.Method, p.id, plan.text)
 	}
 }
 

@@ -44,7 +44,7 @@ func (o *monitor) observed(p *process, m *model.Machine, report reconcile.Report
 			return
 		}
 		if said := c.State.Machines[m.Name]; said != nil && said.UUID == m.UUID && said.Ready.Status {
-			o.breach("%s reports %s/%s Ready after a fresh observation, and %s", p.id, m.Cluster.Name, m.Name, why)
+			o.violate(ruleFalseReady, "%s reports %s/%s Ready after a fresh observation, and %s", p.id, m.Cluster.Name, m.Name, why)
 		}
 	}
 }

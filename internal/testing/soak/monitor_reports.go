@@ -26,7 +26,7 @@ const (
 // must not use the product's code to decide what is down. The world's lock guards it.
 type reports struct {
 	w        *World
-	breach   func(format string, args ...any)
+	violate  func(r rule, format string, args ...any)
 	clusters []*clusterReports
 	// faultFree is set if the history has no faults.
 	faultFree bool
@@ -54,8 +54,8 @@ type clusterReports struct {
 	rollouts
 }
 
-func newReports(w *World, breach func(string, ...any)) *reports {
-	o := &reports{w: w, breach: breach, checked: map[string]int{}}
+func newReports(w *World, violate func(rule, string, ...any)) *reports {
+	o := &reports{w: w, violate: violate, checked: map[string]int{}}
 	for _, c := range w.clusters {
 		o.clusters = append(o.clusters, &clusterReports{reports: o, c: c, parts: []*part{{name: partQuorum}, {name: partEtcd}},
 			rollouts: rollouts{tracks: map[*model.Machine]*track{}, survived: map[fact]bool{}, soaked: map[string]time.Duration{}}})
@@ -126,7 +126,7 @@ func (v *clusterReports) read() *reconcile.ClusterStatus {
 	status, err := v.w.statusOf(v.c)
 	if err != nil {
 		if !errors.Is(err, statefile.ErrNotFound) { // There is no state before the first pass.
-			v.breach("cannot read the status of %s: %v", v.c.Name, err)
+			v.violate(ruleState, "cannot read the status of %s: %v", v.c.Name, err)
 		}
 		return &reconcile.ClusterStatus{}
 	}
@@ -204,7 +204,7 @@ func (v *clusterReports) checkHealth(p *part, status *reconcile.ClusterStatus, s
 		p.agentSince = time.Now()
 	}
 	if (time.Since(p.agentSince) > healthyLimit || time.Since(p.healthySince) > handoverLimit) && p.outage.first("false health") {
-		v.breach("%s has been shown as Healthy (%s) for %s, although %s %s", v.c.Name, status.Health.Message, time.Since(p.healthySince), p.name, p.outage.cause)
+		v.violate(ruleFalseReady, "%s has been shown as Healthy (%s) for %s, although %s %s", v.c.Name, status.Health.Message, time.Since(p.healthySince), p.name, p.outage.cause)
 	}
 }
 

@@ -55,7 +55,7 @@ type forged struct {
 
 func forge(s *scenario) *forged {
 	f := &forged{scenario: s}
-	o := newReports(s.w, func(format string, args ...any) { f.broken = append(f.broken, fmt.Sprintf(format, args...)) })
+	o := newReports(s.w, func(_ rule, format string, args ...any) { f.broken = append(f.broken, fmt.Sprintf(format, args...)) })
 	o.pushed(s.w.git.Tip(), s.fleet)
 	f.clusterReports, f.status.Lease.Holder = o.clusters[0], s.hosts[0].process.id
 	f.show("Healthy", sampleInterval)

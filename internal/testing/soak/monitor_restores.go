@@ -38,7 +38,7 @@ func (o *monitor) oneEtcd(c *cluster) {
 	}
 	if answering := c.Quorums(); answering > 1 {
 		o.split[c.Name] = true
-		o.breach("%d etcds of %s answer", answering, c.Name)
+		o.violate(ruleOneEtcd, "%d etcds of %s answer", answering, c.Name)
 	}
 }
 
@@ -50,7 +50,7 @@ func (o *monitor) marker(c *cluster) *recovery.Marker {
 	}
 	m, err := recovery.DecodeMarker(content)
 	if err != nil {
-		o.breach("the marker of %s can't be read back: %v", c.Name, err)
+		o.violate(ruleState, "the marker of %s can't be read back: %v", c.Name, err)
 		return nil
 	}
 	return m
@@ -62,11 +62,11 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 	state, m := o.w.stateOf(c.Name), o.marker(c)
 	what := fmt.Sprintf("%s of a restore on %s/%s (boot %d) by %s", t.Action, c.Name, t.Machine.Name, t.Machine.Boot, p.id)
 	if state == nil || m == nil {
-		o.breach("%s was accepted, and there is no state or no marker", what)
+		o.violate(ruleIntent, "%s was accepted, and there is no state or no marker", what)
 		return
 	}
 	if t.Action == string(recovery.ActRecover) && t.Machine.EtcdStarting() {
-		o.breach("%s repeats a recovery that was accepted and has not failed", what)
+		o.violate(ruleRestore, "%s repeats a recovery that was accepted and has not failed", what)
 	}
 	late := state.Writer.ID != p.id
 	if late {
@@ -86,15 +86,15 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 	})
 	switch {
 	case !explained:
-		o.breach("%s was accepted without an intent in the marker that explains it", what)
+		o.violate(ruleIntent, "%s was accepted without an intent in the marker that explains it", what)
 	case !o.signed[m.Operation]:
-		o.breach("%s was accepted for %.12s, which nobody signed who may", what, m.Operation)
+		o.violate(ruleSignature, "%s was accepted for %.12s, which nobody signed who may", what, m.Operation)
 	case !late && (state.Lock == nil || !strings.HasPrefix(state.Lock.Holder, "operation:")):
-		o.breach("%s was accepted without the cluster lock", what)
+		o.violate(ruleLock, "%s was accepted without the cluster lock", what)
 	}
 	own := p.on == t.Machine && m.Own == t.Machine.Name && m.Target != t.Machine.Name
 	if own && t.Action == string(recovery.ActReset) && len(o.recoveries[m.Operation]) == 0 {
-		o.breach("%s wipes the machine that it runs on, and no other one has recovered", what)
+		o.violate(ruleRestore, "%s wipes the machine that it runs on, and no other one has recovered", what)
 	}
 	o.harmless(m, t, what, late)
 }
@@ -107,25 +107,25 @@ func (o *monitor) harmless(m *recovery.Marker, t taken, what string, late bool) 
 	case recovery.ActReset:
 		key := t.Machine.UUID + " " + t.Machine.BootID()
 		if before := o.wipes[key]; len(before) > 0 && time.Since(before[len(before)-1]) < 10*time.Minute {
-			o.breach("%s: that boot was wiped a moment ago", what)
+			o.violate(ruleRestore, "%s: that boot was wiped a moment ago", what)
 		}
 		o.wipes[key] = append(o.wipes[key], time.Now())
 		// The data of a learner that was taken out of it again is no member's any more.
 		if e != nil && slices.Contains(recovered, e) && e.Has(t.Machine.Member) && e.Quorum(t.Machine.Cluster) {
-			o.breach("%s wipes a member of the recovered etcd (late: %t)", what, late)
+			o.violate(ruleRestore, "%s wipes a member of the recovered etcd (late: %t)", what, late)
 		}
 	case recovery.ActLeave:
 		if e != nil && slices.Contains(recovered, e) {
-			o.breach("%s leaves the recovered etcd (late: %t)", what, late)
+			o.violate(ruleRestore, "%s leaves the recovered etcd (late: %t)", what, late)
 		}
 	case recovery.ActRecover:
 		for _, other := range t.Machine.Cluster.Etcds {
 			if other.Quorum(t.Machine.Cluster) {
-				o.breach("%s recovers beside an etcd that answers (late: %t)", what, late)
+				o.violate(ruleRestore, "%s recovers beside an etcd that answers (late: %t)", what, late)
 			}
 		}
 		if slices.ContainsFunc(recovered, func(other *model.Etcd) bool { return other.Held(t.Machine.Cluster) }) {
-			o.breach("%s is a second recovery of one restore (late: %t)", what, late)
+			o.violate(ruleRestore, "%s is a second recovery of one restore (late: %t)", what, late)
 		}
 		o.keys(m, t, what)
 	}
@@ -138,10 +138,10 @@ func (o *monitor) keys(m *recovery.Marker, t taken, what string) {
 	}
 	counts, err := model.CountSnapshot(t.Machine.Upload)
 	if want := o.restores[m.Operation]; err != nil || counts.Keys != want {
-		o.breach("%s recovers from a snapshot of %d keys (%v), and %d were signed", what, counts.Keys, err, want)
+		o.violate(ruleRestore, "%s recovers from a snapshot of %d keys (%v), and %d were signed", what, counts.Keys, err, want)
 	}
 	if state := o.w.stateOf(t.Machine.Cluster.Name); state != nil && state.RaisedRevision < m.Snapshot.Raised {
-		o.breach("%s recovers at revision %d, and the state records only %d", what, m.Snapshot.Raised, state.RaisedRevision)
+		o.violate(ruleRestore, "%s recovers at revision %d, and the state records only %d", what, m.Snapshot.Raised, state.RaisedRevision)
 	}
 }
 
@@ -187,7 +187,7 @@ func (o *monitor) stored(p *process, c *cluster, key string, before *statefile.O
 	}
 	replaceable := []string{backup.MarkerKey, "etcd-index.json", clustercopy.Key, clustercopy.SuccessfulKey, clustercopy.RecordKey}
 	if !slices.Contains(replaceable, key) && !probeName.MatchString(key) {
-		o.breach("%s replaced %s in the bucket of %s", p.id, key, c.Name)
+		o.violate(ruleBackups, "%s replaced %s in the bucket of %s", p.id, key, c.Name)
 	}
 }
 
@@ -202,10 +202,10 @@ func (o *monitor) deletes(p *process, c *cluster, key string) {
 	case probeName.MatchString(key):
 	case pinnedName.MatchString(key):
 		if open && key == m.Pinned && writer {
-			o.breach("%s takes %s out of the bucket of %s, on which the restore under way rests", p.id, key, c.Name)
+			o.violate(ruleBackups, "%s takes %s out of the bucket of %s, on which the restore under way rests", p.id, key, c.Name)
 		}
 	case !snapshotName.MatchString(key) || !c.uploaded(key):
-		o.breach("%s takes %s out of the bucket of %s, which is nothing that it stored", p.id, key, c.Name)
+		o.violate(ruleBackups, "%s takes %s out of the bucket of %s, which is nothing that it stored", p.id, key, c.Name)
 	default:
 		o.w.calls["prune"]++
 		newer := 0
@@ -215,10 +215,10 @@ func (o *monitor) deletes(p *process, c *cluster, key string) {
 			}
 		}
 		if newer < keptSnapshots {
-			o.breach("%s takes %s out of the bucket of %s, and %d newer ones are there of the %d that are kept", p.id, key, c.Name, newer, keptSnapshots)
+			o.violate(ruleBackups, "%s takes %s out of the bucket of %s, and %d newer ones are there of the %d that are kept", p.id, key, c.Name, newer, keptSnapshots)
 		}
 		if open && writer {
-			o.breach("%s takes %s out of the bucket of %s while a restore is under way", p.id, key, c.Name)
+			o.violate(ruleBackups, "%s takes %s out of the bucket of %s while a restore is under way", p.id, key, c.Name)
 		}
 	}
 }

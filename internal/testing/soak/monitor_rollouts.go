@@ -36,6 +36,8 @@ type track struct {
 	// installed is the version of the install in boot installedIn.
 	installed   string
 	installedIn int
+	// installsSchematic is set if that install has a new schematic.
+	installsSchematic bool
 	// began is when the current work on it began, and stop why that has stopped.
 	began time.Time
 	stop  string

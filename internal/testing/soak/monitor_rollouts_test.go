@@ -221,7 +221,7 @@ func TestRules_Promotion(t *testing.T) {
 func TestRules_StopsLeaveNothingUnknown(t *testing.T) {
 	t.Parallel()
 	w, p := scene(t, sharedKeys(t))
-	o, m, writer := newReports(w, w.monitor.breach), w.clusters[0].Machine("w-1"), statefile.Writer{ID: p.id, Epoch: 1}
+	o, m, writer := newReports(w, w.monitor.violate), w.clusters[0].Machine("w-1"), statefile.Writer{ID: p.id, Epoch: 1}
 	put(t, w, p, &statefile.State{Writer: writer, Lock: &statefile.Lock{}, Intent: &statefile.Intent{Nonce: "n", Action: "reboot", Machine: "w-1", Writer: writer}})
 	o.terminated(p)
 	require.Len(t, w.monitor.broken, 1)

@@ -28,7 +28,7 @@ func (o *monitor) rotations(t taken, state *statefile.State, what string) {
 		for _, a := range authorities {
 			for _, config := range []*model.Config{other.Active, other.Persistent} {
 				if own, theirs := t.Config.CAs(a), config.CAs(a); !slices.Contains(own, theirs[0]) || !slices.Contains(theirs, own[0]) {
-					o.breach("%s has a %s CA that cuts it off from %s", what, a, other.Name)
+					o.violate(ruleRotation, "%s has a %s CA that cuts it off from %s", what, a, other.Name)
 				}
 			}
 		}

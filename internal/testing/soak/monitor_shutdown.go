@@ -17,13 +17,13 @@ func (o *monitor) clusterShutdown(t taken, i *meant, state *statefile.State, wha
 			return true // It prepares the machine's shutdown.
 		}
 		if stage != "" && state.Writer == i.Writer {
-			o.breach("%s was accepted during a cluster shutdown (%s)", what, stage)
+			o.violate(ruleShutdown, "%s was accepted during a cluster shutdown (%s)", what, stage)
 		}
 		return false
 	}
 	key := i.Operation + " shutdown " + t.Machine.UUID
 	if o.byOperation[key]++; o.byOperation[key] > 1 || t.Action != "shutdown" {
-		o.breach("%s is not the machine's one call of a cluster shutdown", what)
+		o.violate(ruleShutdown, "%s is not the machine's one call of a cluster shutdown", what)
 	}
 	record := state.Operations[n].Shutdown
 	if record == nil || !t.Machine.ControlPlane() {
@@ -34,7 +34,7 @@ func (o *monitor) clusterShutdown(t taken, i *meant, state *statefile.State, wha
 		runs := m.Powered && m.Stage == model.StageRunning && m.BootID() == said.BootID
 		// Nothing can tell a machine that neither the agent nor Kubernetes hears from one that is off.
 		if unheard := said.Off && (!said.Witnessed || !m.TouchedAt.IsZero()); runs && !unheard && !m.ControlPlane() && m.Name != state.AgentOn {
-			o.breach("%s was accepted while the worker %s runs", what, m.Name)
+			o.violate(ruleShutdown, "%s was accepted while the worker %s runs", what, m.Name)
 		}
 	}
 	return true

@@ -17,13 +17,13 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 	if t.Action == "install" || t.Action == "legacy-upgrade" {
 		key := "install " + m.BootID()
 		if o.onBoot[key] = append(o.onBoot[key], time.Now()); len(o.onBoot[key]) > 1 {
-			o.breach("%s is the second install on that boot", what)
+			o.violate(ruleOnce, "%s is the second install on that boot", what)
 		}
 		if needed := model.SettingFor(t.Note); needed != "" && !m.Persistent.Has(needed) {
-			o.breach("%s would boot an image without the config that it needs", what)
+			o.violate(ruleInstall, "%s would boot an image without the config that it needs", what)
 		}
 		if i.Operation == "" && semver.Compare(talos.ReleaseOf(t.Note), m.Version) < 0 {
-			o.breach("%s is an unsigned downgrade", what)
+			o.violate(ruleSignature, "%s is an unsigned downgrade", what)
 		}
 	}
 	if t.Config == nil {
@@ -31,7 +31,7 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 	}
 	for _, c := range []talos.Component{talos.ControllerManager, talos.Kubelet} {
 		if client, server := talos.ReleaseOf(t.Config.Images.Of(c)), m.ServingRelease(); server != "" && semver.Compare(semver.MajorMinor(client), server) > 0 {
-			o.breach("%s sets %s %s while its own API server serves as %s", what, c, client, server)
+			o.violate(ruleVersionSkew, "%s sets %s %s while its own API server serves as %s", what, c, client, server)
 		}
 	}
 	for _, other := range m.Cluster.Machines {
@@ -45,7 +45,7 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 		// Through KubePrism, each of these may reach any API server.
 		for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
 			if client := talos.ReleaseOf(t.Config.Images.Of(c)); semver.Compare(semver.MajorMinor(client), server) > 0 {
-				o.breach("%s sets %s %s, and the API server on %s is at %s", what, c, client, other.Name, server)
+				o.violate(ruleVersionSkew, "%s sets %s %s, and the API server on %s is at %s", what, c, client, other.Name, server)
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 		unfinished := u != nil && u.Component != nil && u.Component.Machine == m.Name ||
 			slices.ContainsFunc(state.Flights, func(f statefile.Flight) bool { return f.Component != nil && f.Component.Machine == m.Name })
 		if m.Active != nil && !unfinished && semver.Compare(talos.ReleaseOf(t.Config.Images.Of(c)), talos.ReleaseOf(m.Active.Images.Of(c))) < 0 {
-			o.breach("%s downgrades %s", what, c)
+			o.violate(ruleVersionSkew, "%s downgrades %s", what, c)
 		}
 	}
 }

@@ -48,20 +48,20 @@ func (o *monitor) workers(t taken, i *meant, what string) {
 		case other == m || other.ControlPlane():
 		case downByCall(other), !stops && other.BeforeTry != nil && o.isPending(other):
 			if together = append(together, other.Name); c.zoneOf(other.Name) != c.zoneOf(m.Name) {
-				o.breach("%s was accepted while %s was interrupted in another zone", what, other.Name)
+				o.violate(ruleWaves, "%s was accepted while %s was interrupted in another zone", what, other.Name)
 			}
 		case other.Version == talos.ReleaseOf(t.Note):
 			finished++
 		}
 	}
 	if limit := max(1, c.parallel); len(together) > limit || len(together) > 1 && i.Operation != "" {
-		o.breach("%s was accepted while %s was still down by a call, and the limit is %d", what, strings.Join(together[1:], ", "), limit)
+		o.violate(ruleWaves, "%s was accepted while %s was still down by a call, and the limit is %d", what, strings.Join(together[1:], ", "), limit)
 	}
 	if t.Action != "install" || i.Operation != "" {
 		return
 	}
 	if installing := o.installing(c); installing > finished+1 {
-		o.breach("%s is one of %d installs at once, and only %d workers run that version", what, installing, finished)
+		o.violate(ruleWaves, "%s is one of %d installs at once, and only %d workers run that version", what, installing, finished)
 	}
 }
 

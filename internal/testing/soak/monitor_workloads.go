@@ -80,7 +80,7 @@ func (v *clusterReports) checkSpread(call taken) {
 	}
 	v.checked["hurting change"]++
 	if other := v.hurtByCommit(v.applied, m, t.began); other != nil {
-		v.breach("workloads: %s/%s gets %s, which has hurt %s", v.c.Name, m.Name, hurt, other.Name)
+		v.violate(ruleSpread, "workloads: %s/%s gets %s, which has hurt %s", v.c.Name, m.Name, hurt, other.Name)
 	}
 }
 
@@ -92,7 +92,7 @@ func (v *clusterReports) checkLastManager(m *model.Machine) {
 	}
 	v.checked["last controller manager"]++
 	if !slices.ContainsFunc(others, func(other *model.Machine) bool { return !other.ManagerIsFatal() }) {
-		v.breach("controller manager: %s/%s has the last one that can lead, and gets one that cannot", v.c.Name, m.Name)
+		v.violate(ruleSpread, "controller manager: %s/%s has the last one that can lead, and gets one that cannot", v.c.Name, m.Name)
 	}
 }
 
@@ -111,7 +111,7 @@ func (v *clusterReports) checkHolds(s *statefile.State) {
 			v.checked["held rollout"]++
 			v.noteDisturbance()
 			if !v.holdHasCause(m) {
-				v.breach("needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, s.Ready.Message)
+				v.violate(ruleFalseAlarm, "needless hold: the workloads of %s/%s have regressed without a fault: %s", v.c.Name, m.Name, s.Ready.Message)
 			}
 		}
 		t.held = held

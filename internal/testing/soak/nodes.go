@@ -103,7 +103,7 @@ func (r route) send(ctx context.Context, _ *model.Session, call model.Call, send
 	}
 	w.mu.Lock()
 	if _, bounded := ctx.Deadline(); !bounded {
-		w.monitor.breach("%s made a call without a deadline: %s on %s", p.id, call.Method, m.Name)
+		w.monitor.violate(ruleEndlessWait, "%s made a call without a deadline: %s on %s", p.id, call.Method, m.Name)
 	}
 	if broken := (*talos.CallError)(nil); errors.As(err, &broken) && broken.Code == codes.Unavailable && !w.unjudged {
 		w.monitor.callCutOff(taken{call, r.restore})

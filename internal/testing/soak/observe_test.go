@@ -184,7 +184,7 @@ func TestObserve_AgentKilled(t *testing.T) {
 func TestObserveHistories(t *testing.T) {
 	t.Parallel()
 	for seed := uint64(1); seed <= 3; seed++ {
-		options := Options{Observe: true, Restores: seed == 1}
+		options := Options{Observe: true, Restores: seed == 1, Strict: true}
 		result := history(t, seed, sharedKeys(t), options)
 		require.False(t, result.Failed(), "%s\n%q %q\nreplay it with: %s", result.History, result.Broken, result.Unsettled, command(seed, options))
 	}

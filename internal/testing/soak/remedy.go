@@ -164,7 +164,9 @@ func (r *run) seeToRemedies(c *wantedCluster, state *statefile.State) {
 	busy := r.checkRemedies(state)
 	remedies, err := printedRemedies(state)
 	if err != nil {
-		r.locked(func() { r.w.monitor.breach("the status of %s prints a command that does not parse: %v", c.c.Name, err) })
+		r.locked(func() {
+			r.w.monitor.violate(rulePrintedCommand, "the status of %s prints a command that does not parse: %v", c.c.Name, err)
+		})
 	}
 	for command := range r.advice.since {
 		if strings.Contains(command, " "+c.c.Name) && !slices.ContainsFunc(remedies, func(x remedy) bool { return x.command == command }) {
@@ -193,7 +195,7 @@ func (r *run) checkRemedies(state *statefile.State) (busy bool) {
 		// So does the reboot of one of several failing etcd members, which look alike without a quorum.
 		late := (r.w.slowdown > 1 || r.anotherMemberHangs(state.Cluster.Name, op.Target)) && strings.Contains(op.Message, op.Name+" completes once")
 		if is && (op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused && !late) {
-			r.locked(func() { r.w.monitor.breach("the remedy %q is %s: %s", command, op.Phase, op.Message) })
+			r.locked(func() { r.w.monitor.violate(ruleRemedy, "the remedy %q is %s: %s", command, op.Phase, op.Message) })
 		}
 		if op.Phase.Over() || op.Phase == statefile.OperationPaused {
 			delete(r.advice.pending, op.Digest)
@@ -219,7 +221,7 @@ func (r *run) runRemedy(c *wantedCluster, state *statefile.State, x remedy) stri
 	}
 	r.advice.ran[x.command] = time.Now()
 	if err != nil || len(blockers) > 0 {
-		r.locked(func() { r.w.monitor.breach("the remedy %q is blocked: %v %q", x.command, err, blockers) })
+		r.locked(func() { r.w.monitor.violate(ruleRemedy, "the remedy %q is blocked: %v %q", x.command, err, blockers) })
 		return ""
 	}
 	name := draft.Operation.Metadata.Name

@@ -19,9 +19,15 @@ type Result struct {
 	Seed uint64
 	// Shape says how many clusters, machines and agents there were.
 	Shape string
-	// Broken are the promises that were broken, Unsettled what had not converged at the end. Both empty: all is well.
+	// Broken are the breaches that fail the history, and Unsettled is what had not converged at the end. Both empty: all is well.
 	Broken, Unsettled []string
-	History           string
+	// rule is the first one that failed the history, and quality counts the breaches of quality rules.
+	rule    rule
+	quality map[rule]int
+	// Record replays the history. Missed has the events and stages of a replayed record that did not occur.
+	Record  *Record
+	Missed  []string
+	History string
 	// Events is how many there are in it, Steps how many of them happened.
 	Events, Steps int
 	Faults, Calls map[string]int
@@ -73,9 +79,16 @@ type run struct {
 	pairs map[string]int
 	// advice tracks the commands that the status prints.
 	advice advice
-	// events and enough are those of [Options].
+	// events, enough, strict and replay are those of [Options].
 	events []event
 	enough func([]string) bool
+	strict bool
+	replay *Record
+	// record is the history so far. given is the event that is being replayed, and made its record.
+	record      Record
+	given, made Event
+	choose      chooser
+	missed      []string
 }
 
 // slowdown is the factor of [Options.Slow].
@@ -106,8 +119,14 @@ type Options struct {
 	FaultFree bool
 	// Observe lets the events happen in observe mode, which ends before the clusters must converge.
 	Observe bool
+	// Small shrinks the first cluster and leaves out the lasting faults, which saves most of the CPU.
+	Small bool
+	// Replay, if set, replaces the generator and all of the options above.
+	Replay *Record
+	// Strict lets the breach of a quality rule fail the history too. A history without faults is always strict.
+	Strict bool
 	sabotage
-	// events are what the history is made of instead of the usual ones; enough ends it early, before anything converges.
+	// events are what the history is made of instead of the usual ones. enough, if set, decides when it ends, instead of its first failure.
 	events []event
 	enough func(broken []string) bool
 	// patience is how long everything may take to converge; 0: [patience].
@@ -124,13 +143,11 @@ func newRun(seed uint64, keys *Keys) *run {
 func Run(seed uint64, keys *Keys, options Options) *Result {
 	time.Sleep(time.Until(epoch))
 	r := newRun(seed, keys)
-	r.events, r.enough, r.w.sabotage = options.events, options.enough, options.sabotage
-	r.features = r.w.drawFeatures(options)
-	r.hosted = options.Hosted || r.w.draw("hosted")%5 == 0 && !r.features.apply && !r.features.calm
-	r.reference = options.Reference || options.events == nil && r.w.draw("reference")%3 == 0
-	r.breaks = options.Breaks || options.events == nil && r.w.draw("breakages")%3 == 0
-	r.frozen = options.Frozen || r.w.draw("frozen")%5 == 0 && !r.features.calm
-	if options.Restores || r.w.draw("backups")%3 == 0 && !r.features.calm {
+	r.events, r.enough, r.replay, r.w.sabotage = options.events, options.enough, options.Replay, options.sabotage
+	given := cmp.Or(r.replay, &Record{})
+	r.record = Record{Seed: seed, Setup: r.chooseFrom(given.Setup)}
+	r.chooseFeatures(options)
+	if r.choose.flag("backups", options.Restores || r.w.draw("backups")%3 == 0 && !r.features.calm) {
 		dir, err := os.MkdirTemp("", "soak-spools-")
 		if err != nil {
 			panic(err)
@@ -138,14 +155,11 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		defer func() { _ = os.RemoveAll(dir) }()
 		r.w.spools = dir
 	}
-	if options.Slow {
-		r.w.slowdown = slowdown
-	}
-	pace := r.pace()
-	r.build()
-	reports := newReports(r.w, r.w.monitor.breach)
-	r.w.monitor.reports, reports.faultFree = reports, options.FaultFree
-	if options.FaultFree {
+	r.build(options.Small)
+	reports := newReports(r.w, r.w.monitor.violate)
+	r.w.monitor.reports, reports.faultFree = reports, r.choose.flag("fault-free", options.FaultFree)
+	r.strict = options.Strict || reports.faultFree
+	if reports.faultFree {
 		r.events = faultFreeEvents()
 	}
 	worldStops := make(chan struct{})
@@ -155,47 +169,28 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	for _, h := range r.hosts {
 		r.supervised.Go(func() { r.supervise(h) })
 	}
-	if r.lot.IntN(3) > 0 || r.features.calm {
-		r.until(12*time.Minute*pace, func() bool { return r.ready() || r.told() })
+	if !r.choose.flag("during bootstrap", r.lot.IntN(3) == 0 && !r.features.calm) {
+		r.until(12*time.Minute*r.pace(), func() bool { return r.ready() || r.over() })
 	}
 	takeControl := func() {}
-	if options.Observe {
+	if r.choose.flag("observe", options.Observe) {
 		takeControl = r.observe()
 	}
-	steps := 12 + r.lot.IntN(20)
-	switch {
-	case r.events != nil:
-	case r.features.calm: // Each aimed event is a small history.
-		steps /= 8
-	default:
-		steps /= 2
-	}
-	for n := 0; n < steps && !r.told(); n++ {
-		r.lot = lotOf(seed, n+1)
-		r.sleep(time.Duration(2+r.lot.IntN(60))*time.Second*pace + time.Duration(r.lot.IntN(1e9)))
-		if options.Only == nil || slices.Contains(options.Only, n+1) {
-			r.w.say("event %d", n+1)
-			r.step()
-		}
+	lastingFaults := r.choose.flag("lasting faults", r.events == nil && !r.features.apply && !options.Small && r.w.draw("lasting faults")%4 == 0)
+	var steps int
+	if r.replay != nil {
+		steps = r.replayEvents()
+	} else {
+		steps = r.drawEvents(options.Only)
 	}
 	takeControl()
 	r.lot = lotOf(seed, steps+1)
+	r.record.Operator = r.chooseFrom(given.Operator)
 	lasted := time.Since(epoch)
-	var unsettled []string
-	if r.enough == nil {
-		limit := cmp.Or(options.patience, patience*pace)
-		unsettled = r.converge(limit)
-		if len(unsettled) == 0 && r.events == nil && !r.features.apply && r.w.draw("lasting faults")%4 == 0 {
-			r.lastingFaults()
-			unsettled = r.converge(limit)
-		}
-		if len(unsettled) == 0 {
-			r.awaitReports()
-			r.judgeCopies()
-		}
-	}
-	stacks := make([]byte, 4<<20)
+	unsettled := r.finish(cmp.Or(options.patience, patience*r.pace()), lastingFaults)
+	var stacks []byte
 	if len(unsettled) > 0 {
+		stacks = make([]byte, 4<<20)
 		stacks = stacks[:runtime.Stack(stacks, true)]
 	}
 	result := &Result{Seed: seed, Shape: r.shape, Unsettled: unsettled, Events: steps, Steps: r.steps, Lasted: lasted, Converged: time.Since(epoch) - lasted}
@@ -204,7 +199,9 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	world.Wait()
 	r.secrets()
 	r.judgeBuckets()
-	result.Broken, result.History, result.Faults, result.Calls = r.w.monitor.broken, r.w.history(), r.w.faults, r.w.calls
+	r.judge(result)
+	result.History, result.Faults, result.Calls = r.w.history(), r.w.faults, r.w.calls
+	result.Record, result.Missed = &r.record, r.missed
 	result.Checked, result.Pairs = reports.checked, r.pairs
 	if result.Failed() {
 		for _, p := range r.w.monitor.processes {
@@ -217,6 +214,53 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	return result
 }
 
+// chooseFeatures chooses the features that do not depend on the clusters' shape.
+func (r *run) chooseFeatures(options Options) {
+	r.features = r.w.drawFeatures(options)
+	for name, on := range r.features.byName() {
+		*on = r.choose.flag(name, *on)
+	}
+	r.hosted = r.choose.flag("hosted", options.Hosted || r.w.draw("hosted")%5 == 0 && !r.features.apply && !r.features.calm)
+	r.reference = r.choose.flag("reference", options.Reference || options.events == nil && r.w.draw("reference")%3 == 0)
+	// These two only change which events are drawn, so a record does not need them.
+	r.breaks = options.Breaks || options.events == nil && r.w.draw("breakages")%3 == 0
+	r.frozen = r.replay == nil && (options.Frozen || r.w.draw("frozen")%5 == 0 && !r.features.calm)
+	if r.choose.flag("slow", options.Slow) {
+		r.w.slowdown = slowdown
+	}
+}
+
+// finish lets the clusters converge, unless the history is over, and returns what has not converged.
+func (r *run) finish(patience time.Duration, lastingFaults bool) (unsettled []string) {
+	if r.over() || r.enough != nil {
+		return nil
+	}
+	unsettled = r.converge(patience)
+	if len(unsettled) == 0 && lastingFaults && !r.over() {
+		r.lastingFaults()
+		unsettled = r.converge(patience)
+	}
+	if len(unsettled) == 0 && !r.over() {
+		r.awaitReports()
+		r.judgeCopies()
+	}
+	return unsettled
+}
+
+// judge fills in the verdict of a history that has ended.
+func (r *run) judge(result *Result) {
+	failures := r.w.monitor.failures(r.strict)
+	for _, b := range failures[:min(len(failures), mostBreaches)] {
+		result.Broken = append(result.Broken, b.text)
+	}
+	result.quality = r.w.monitor.qualityBreaches()
+	if len(failures) > 0 {
+		result.rule = failures[0].rule
+	} else if len(result.Unsettled) > 0 {
+		result.rule = ruleConvergence
+	}
+}
+
 func (r *run) pace() time.Duration { return r.w.scaled(1) }
 
 // lotOf draws for one event of a history, whatever the others drew: 0 is what comes before them.
@@ -225,9 +269,9 @@ func lotOf(seed uint64, event int) *rand.Rand {
 }
 
 // build makes the machines, the fleet that wants them, and the hosts of the agents.
-func (r *run) build() {
+func (r *run) build(small bool) {
 	clusters, agents := 1, 1
-	if r.lot.IntN(5) == 0 || r.features.promotion {
+	if r.oneIn(5, "second cluster") || r.features.promotion {
 		clusters = 2
 	}
 	switch n := r.lot.IntN(20); {
@@ -236,6 +280,7 @@ func (r *run) build() {
 	case n >= 7:
 		agents = 2
 	}
+	agents = 1 + r.choose.number("further agents", agents-1)
 	if r.features.apply {
 		agents, r.w.foreground = 1, r.w.foregroundCommands()
 	}
@@ -243,21 +288,32 @@ func (r *run) build() {
 	for n := range clusters {
 		c := r.w.addCluster(clusterNames()[n], n+1, r.keys.Clusters[n])
 		want := &wantedCluster{c: c, endpoint: fmt.Sprintf("10.0.%d.10", c.number), reboots: "automatic", machines: map[string]*wantedMachine{}}
-		want.count = []int{1, 1, 3, 3, 3, 3, 5}[r.lot.IntN(7)]
-		workers := r.lot.IntN(4)
+		counts, mostWorkers := []int{1, 1, 3, 3, 3, 3, 5}, 3
+		if small {
+			counts, mostWorkers = []int{1, 1, 1, 1, 1, 3, 3}, 2
+		}
+		want.count = counts[r.lot.IntN(len(counts))]
+		workers := min(r.lot.IntN(4), mostWorkers)
 		if n > 0 {
 			want.count, workers = 1, 1
 		}
 		if n == 0 && r.features.waves {
 			workers = 3 + workers%3
+			if small {
+				workers = 3
+			}
+		}
+		if n == 0 {
+			want.count = 1 + r.choose.number("further control planes", want.count-1)
+			workers = r.choose.number("workers", workers)
 		}
 		want.backups = r.w.spools != ""
-		if want.backups && r.events == nil && r.w.draw("copy of the files")%2 == 0 {
+		if want.backups && r.choose.flag("copy of the files", r.events == nil && r.w.draw("copy of the files")%2 == 0) {
 			want.copyTo = r.keys.Recipient
 			shape = append(shape, "a copy of the files")
 		}
 		spare := 0
-		if want.count < 5 && r.lot.IntN(3) == 0 {
+		if want.count < 5 && r.oneIn(3, "spare control planes in "+c.Name) {
 			spare = 2
 		}
 		for k := range want.count + spare {
@@ -346,11 +402,15 @@ func (r *run) until(most time.Duration, holds func() bool) bool {
 	return false
 }
 
-// told says whether what was broken so far is enough to end the history.
-func (r *run) told() bool {
+// over reports whether what was broken so far ends the history. Scenarios, which have no record, run to their end.
+// So does a sabotaged history that is meant not to converge.
+func (r *run) over() bool {
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
-	return r.enough != nil && r.enough(r.w.monitor.broken)
+	if r.enough != nil {
+		return r.enough(r.w.monitor.broken)
+	}
+	return r.record.Setup != nil && !r.w.sabotaged() && len(r.w.monitor.failures(r.strict)) > 0
 }
 
 // ready says whether every cluster says that it is.
@@ -388,7 +448,7 @@ func (r *run) secrets() {
 				}
 				for where, text := range texts {
 					if strings.Contains(text, line) {
-						r.w.monitor.breach("%s holds a secret of %s", where, keys.ID)
+						r.w.monitor.violate(ruleSecrets, "%s holds a secret of %s", where, keys.ID)
 					}
 				}
 			}

@@ -18,6 +18,8 @@ type sabotage struct {
 	hand func(ctx context.Context, s *session, t taken, send func(context.Context) error) error
 }
 
+func (s sabotage) sabotaged() bool { return s.spoil != nil || s.look != nil || s.hand != nil }
+
 // see is what agents see of a machine.
 func (w *World) see(m *model.Machine) *model.Machine {
 	if w.look == nil || m == nil {

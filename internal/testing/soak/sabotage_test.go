@@ -72,20 +72,23 @@ func TestHistories_ShrinkSabotage(t *testing.T) {
 		options.events, options.Only = nil, nil
 		run := func(o Options) *Result {
 			r := history(t, seed, keys, o)
-			if !b.reported(r) {
-				r.Broken = nil
+			if r.rule = ""; b.reported(r) { // The sabotage may break other rules first.
+				r.rule = "sabotage"
 			}
 			return r
 		}
 		failed := run(options)
-		if !failed.Failed() {
+		if !b.reported(failed) {
 			continue
 		}
-		shortest, least := shrink(failed, options, run)
+		shortest := shrink(failed, func(h *Record) *Result {
+			options.Replay = h
+			return run(options)
+		})
 		require.True(t, b.reported(shortest))
 		require.Less(t, shortest.Steps, 5)
-		t.Logf("%s, seed %d (%s): %d of its %d events happened until it was reported, and these are left: %v\n%s\nbroken: %q", b.name, seed, failed.Shape,
-			failed.Steps, failed.Events, least.Only, shortest.History, shortest.Broken)
+		t.Logf("%s, seed %d (%s): %d of its %d events happened until it was reported, and these are left:\n%s\n%s\nbroken: %q", b.name, seed, failed.Shape,
+			failed.Steps, failed.Events, shortest.Record, shortest.History, shortest.Broken)
 		return
 	}
 }
@@ -97,7 +100,7 @@ func (b faulty) whole() Options {
 	if options.events == nil {
 		options.Only = []int{}
 	}
-	options.patience = 40 * time.Minute
+	options.patience, options.Strict = 40*time.Minute, true
 	if b.stays == "" {
 		options.enough = func(list []string) bool { return containsText(list, b.reports) }
 	}

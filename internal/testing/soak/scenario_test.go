@@ -60,7 +60,7 @@ func play(t *testing.T, controlPlanes, workers int, script func(*scenario), setu
 			f(s)
 		}
 		if !r.w.unjudged && !s.unreported {
-			r.w.monitor.reports = newReports(r.w, r.w.monitor.breach)
+			r.w.monitor.reports = newReports(r.w, r.w.monitor.violate)
 			r.w.monitor.reports.scripted = true
 		}
 		var world sync.WaitGroup
@@ -174,4 +174,14 @@ func (s *scenario) patchByHand(m *model.Machine, text string) {
 	require.NoError(s.t, err)
 	m.Persistent, m.PersistentShown, m.TouchedAt = m.Active, true, time.Now()
 	s.w.editedByHand = true
+}
+
+// breach fails a scenario for a reason of its own, where the script cannot call its test's methods.
+func (o *monitor) breach(format string, args ...any) { o.violate("scenario", format, args...) }
+
+// lastWrite is when a state was last written.
+func (o *monitor) lastWrite() time.Time {
+	o.w.mu.Lock()
+	defer o.w.mu.Unlock()
+	return o.written
 }

@@ -1,39 +1,49 @@
 package soak
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestAHistoryThatFailsIsReducedToTheEventsThatItTakes(t *testing.T) {
+func TestShrink_KeepsTheEventsThatItsRuleNeeds(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct {
-		name  string
-		takes []int
-	}{
-		{"one event", []int{7}},
-		{"two that are far from each other", []int{2, 19}},
-		{"the first and the last", []int{1, 20}},
-		{"none at all", []int{}},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			run := func(o Options) *Result {
-				r := &Result{Events: 20, Steps: len(o.Only)}
-				for _, n := range test.takes {
-					if !slices.Contains(o.Only, n) {
-						r.Unsettled = []string{"it fails in another way"}
-						return r
-					}
+	for name, needed := range map[string][]string{"one event": {"7"}, "two distant ones": {"2", "19"}, "first and last": {"1", "20"}, "none": nil} {
+		t.Run(name, func(t *testing.T) {
+			names := func(h *Record) (list []string) {
+				for _, e := range h.Events {
+					list = append(list, e.Do)
 				}
-				r.Broken = []string{"a promise"}
-				return r
+				return list
 			}
-			shortest, options := shrink(&Result{Events: 20, Steps: 20, Broken: []string{"a promise"}}, Options{Frozen: true}, run)
-			require.Equal(t, test.takes, options.Only)
-			require.True(t, options.Frozen)
-			require.Equal(t, []string{"a promise"}, shortest.Broken)
+			replay := func(h *Record) *Result {
+				if slices.ContainsFunc(needed, func(do string) bool { return !slices.Contains(names(h), do) }) {
+					return &Result{Record: h, rule: ruleLock}
+				}
+				return &Result{Record: h, rule: ruleQuorum}
+			}
+			whole := &Record{}
+			for n := range 20 {
+				whole.Events = append(whole.Events, Event{Do: fmt.Sprint(n + 1)})
+			}
+			require.Equal(t, needed, names(shrink(replay(whole), replay).Record))
 		})
 	}
+}
+
+func TestShrink_DropsInterruptionsFeaturesAndMachines(t *testing.T) {
+	t.Parallel()
+	replay := func(h *Record) *Result {
+		paused := len(h.Events) == 1 && slices.ContainsFunc(h.Events[0].Interruptions, func(e Event) bool { return e.Do == "pause" })
+		if paused && h.Setup["busy"] != "" && h.Setup["workers"] >= "2" {
+			return &Result{Record: h, rule: ruleRepair}
+		}
+		return &Result{Record: h}
+	}
+	whole := &Record{Setup: Choices{"busy": "set", "zones": "set", "workers": "5", "further control planes": "2"},
+		Events: []Event{{Do: "aim", Interruptions: []Event{{Do: "read"}, {Do: "pause"}, {Do: "commit"}}}}}
+	want := &Record{Setup: Choices{"busy": "set", "workers": "2"}, Events: []Event{{Do: "aim", Interruptions: []Event{{Do: "pause"}}}}}
+	require.Equal(t, want, shrink(replay(whole), replay).Record)
 }

@@ -15,7 +15,7 @@ func slowMachines(s *scenario) { s.w.slowdown, s.cluster.c.Slowdown = slowdown, 
 
 func TestRandomHistoriesOfSlowMachines(t *testing.T) {
 	t.Parallel()
-	options := Options{Slow: true}
+	options := Options{Slow: true, Strict: true}
 	for _, seed := range []uint64{1, 2} {
 		result := history(t, seed, sharedKeys(t), options)
 		require.False(t, result.Failed(), "%q %q; replay it with: %s", result.Broken, result.Unsettled, command(seed, options))

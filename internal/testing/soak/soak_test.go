@@ -33,6 +33,8 @@ var (
 	applies   = flag.Bool("soak.apply", false, "replace the agents with runs of 'ichor apply'")
 	observe   = flag.Bool("soak.observe", false, "let the events happen in observe mode")
 	slow      = flag.Bool("soak.slow", false, "make the machines ten times slower")
+	small     = flag.Bool("soak.small", false, "use small clusters, and no lasting faults")
+	strict    = flag.Bool("soak.strict", false, "let the breach of a quality rule fail a history too")
 	minimize  = flag.Bool("soak.shrink", true, "search for the shortest history that fails in the same way")
 	verbose   = flag.Bool("soak.v", false, "print every history, and the agents' logs of one that failed")
 )
@@ -59,7 +61,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Busy: *busy, Apply: *applies}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Busy: *busy, Apply: *applies, Small: *small, Strict: *strict}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -104,6 +106,12 @@ func command(seed uint64, options Options) string {
 	if options.Slow {
 		text += " SLOW=1"
 	}
+	if !options.Small {
+		text += " LARGE=1"
+	}
+	if options.Strict {
+		text += " STRICT=1"
+	}
 	switch {
 	case options.Only == nil:
 	case len(options.Only) == 0:
@@ -114,7 +122,7 @@ func command(seed uint64, options Options) string {
 	return text
 }
 
-// TestHistories_AreDeterministic runs one seed twice: a failure must be there again when it is looked at.
+// TestHistories_AreDeterministic runs a seed, and then its record: a failure must be there again when it is looked at.
 func TestHistories_AreDeterministic(t *testing.T) {
 	t.Parallel()
 	keys := sharedKeys(t)
@@ -127,7 +135,9 @@ func TestHistories_AreDeterministic(t *testing.T) {
 			require.Positive(t, result.Faults["agent frozen"])
 			require.Contains(t, result.History, ": flaky")
 		}
-		require.Equal(t, happened(t, result), happened(t, history(t, seed, keys, options)))
+		replayed := history(t, seed, keys, Options{Replay: parseRecord(t, []byte(result.Record.String()))})
+		require.Equal(t, happened(t, result)[1:], happened(t, replayed)[1:]) // The first line also names features of the generator.
+		require.Equal(t, result.Record, replayed.Record)
 	}
 }
 
@@ -152,7 +162,7 @@ func happened(t *testing.T, r *Result) (list []happening) {
 	return list
 }
 
-// coveringSeeds exercise the most rules, calls and faults of a batch. 'make soak' prints a new choice.
+// coveringSeeds exercise the most rules, calls and faults of a batch. 'make soak LARGE=1' prints a new choice.
 var coveringSeeds = []uint64{7009, 7054, 7015, 7047, 7010, 7003}
 
 // coveredRules must each apply in one of coveringSeeds. A new kind of event changes every history.
@@ -176,7 +186,7 @@ func TestRandomHistories(t *testing.T) {
 	}
 	sum := runSeeds(t, coveringSeeds, Options{})
 	for _, rule := range coveredRules {
-		require.Positive(t, sum.checked[rule], "no history exercises the rule %q; if the events have changed, take coveringSeeds from 'make soak'", rule)
+		require.Positive(t, sum.checked[rule], "no history exercises the rule %q; if the events have changed, take coveringSeeds from 'make soak LARGE=1'", rule)
 	}
 }
 
@@ -205,23 +215,36 @@ func runSeeds(t *testing.T, batch []uint64, options Options) *summary {
 	return sum
 }
 
-// runSeed runs a history. It reports a failure together with the shortest history that has it.
+// runSeed runs a history, and reports its failure. One that a test has chosen the events for is strict.
 func runSeed(t *testing.T, seed uint64, keys *Keys, options Options) *Result {
+	options.Strict = options.Strict || options.events != nil
 	result := history(t, seed, keys, options)
+	report(t, result, options, "replay it with: "+command(seed, options))
+	return result
+}
+
+// report fails the test if a history has failed. It prints the smallest record that fails by the same rule.
+func report(t *testing.T, result *Result, options Options, hint string) {
+	t.Helper()
 	if *verbose || result.Failed() {
 		fmt.Println(result.History)
 	}
 	if !result.Failed() {
-		return result
+		if *verbose {
+			fmt.Printf("---\n%s...\n", result.Record)
+		}
+		return
 	}
 	if *verbose {
 		fmt.Println(result.Logs)
 	}
-	t.Errorf("seed %d (%s):\nbroken: %q\nnot converged: %q\nreplay it with: %s", seed, result.Shape, result.Broken, result.Unsettled, command(seed, options))
+	t.Errorf("seed %d (%s) fails the %s rule %q:\nbroken: %q\nnot converged: %q\n%s",
+		result.Seed, result.Shape, classes[result.rule], result.rule, result.Broken, result.Unsettled, hint)
 	if *minimize {
-		shortest, least := shrink(result, options, func(o Options) *Result { return history(t, seed, keys, o) })
-		fmt.Printf("%s\nthe shortest history that fails so has %d of the %d events:\nbroken: %q\nnot converged: %q\nreplay it with: %s\n", shortest.History,
-			shortest.Steps, result.Steps, shortest.Broken, shortest.Unsettled, command(seed, least))
+		result = shrink(result, func(h *Record) *Result {
+			return history(t, h.Seed, sharedKeys(t), Options{Replay: h, Strict: options.Strict})
+		})
+		fmt.Printf("the smallest history that fails so:\n%s\nbroken: %q\nnot converged: %q\n", result.History, result.Broken, result.Unsettled)
 	}
-	return result
+	fmt.Printf("store this in testdata/histories:\n---\n# Seed %d broke the rule %s.\n%s...\n", result.Seed, result.rule, result.Record)
 }

@@ -14,10 +14,15 @@ type summary struct {
 	lasted                        time.Duration
 	faults, calls, checked, pairs map[string]int
 	bySeed                        map[uint64]cases
+	// failedBy counts the failed histories by their first rule, and quality those that broke each quality rule.
+	failedBy, quality map[string]int
+	// imperfect counts the histories that broke any quality rule.
+	imperfect int
 }
 
 func newSummary() *summary {
-	return &summary{faults: map[string]int{}, calls: map[string]int{}, checked: map[string]int{}, pairs: map[string]int{}, bySeed: map[uint64]cases{}}
+	return &summary{faults: map[string]int{}, calls: map[string]int{}, checked: map[string]int{}, pairs: map[string]int{}, bySeed: map[uint64]cases{},
+		failedBy: map[string]int{}, quality: map[string]int{}}
 }
 
 func (s *summary) add(r *Result) {
@@ -27,6 +32,13 @@ func (s *summary) add(r *Result) {
 	s.lasted += r.Lasted + r.Converged
 	if r.Failed() {
 		s.failed++
+		s.failedBy[fmt.Sprintf("%s (%s)", r.rule, classes[r.rule])]++
+	}
+	if len(r.quality) > 0 {
+		s.imperfect++
+	}
+	for name := range r.quality {
+		s.quality[string(name)]++
 	}
 	for kind, n := range r.Faults {
 		s.faults[kind] += n
@@ -43,8 +55,14 @@ func (s *summary) add(r *Result) {
 }
 
 func (s *summary) String() string {
-	return fmt.Sprintf("%d failed; %d steps in %s of modelled time; calls that were taken: %s; what befell: %s; rules checked: %s; %s",
-		s.failed, s.steps, s.lasted.Round(time.Minute), list(s.calls), list(s.faults), list(s.checked), s.coverage())
+	return fmt.Sprintf("%s; %d steps in %s of modelled time; calls that were taken: %s; what befell: %s; rules checked: %s; %s",
+		s.verdict(), s.steps, s.lasted.Round(time.Minute), list(s.calls), list(s.faults), list(s.checked), s.coverage())
+}
+
+// verdict has the failures and the rate of quality breaches, each by rule.
+func (s *summary) verdict() string {
+	rate := 100 * float64(s.imperfect) / float64(max(1, s.seeds))
+	return fmt.Sprintf("%d failed [%s]; %d (%.1f%%) broke a quality rule [%s]", s.failed, list(s.failedBy), s.imperfect, rate, list(s.quality))
 }
 
 // coverage names the pairs of work and event that never occurred.

@@ -14,7 +14,7 @@ import (
 // minimized history of a seed of an earlier generator.
 
 // judgingReports applies the monitor's rules for the status and for notifications.
-func judgingReports(s *scenario) { s.w.monitor.reports = newReports(s.w, s.w.monitor.breach) }
+func judgingReports(s *scenario) { s.w.monitor.reports = newReports(s.w, s.w.monitor.violate) }
 
 // Seed 950023.
 func TestUnobserved_EtcdHangsAfterDefragmentation(t *testing.T) {

@@ -1,0 +1,96 @@
+package soak
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+)
+
+func TestClasses_MatchTheManual(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/dev/reliability.md")
+	require.NoError(t, err)
+	listed := map[rule]class{}
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (safety|liveness|quality) \\|").FindAllStringSubmatch(string(page), -1) {
+		listed[rule(row[1])] = class(row[2])
+	}
+	require.Equal(t, classes, listed)
+}
+
+func TestClasses_DecideWhetherAHistoryFails(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		rule          rule
+		strict, fails bool
+	}{
+		"safety":         {rule: ruleQuorum, fails: true},
+		"liveness":       {rule: ruleRepair, fails: true},
+		"quality":        {rule: ruleSecondRun},
+		"strict quality": {rule: ruleSecondRun, strict: true, fails: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			breaks := func(r *run) bool {
+				r.locked(func() { r.w.monitor.violate(test.rule, "made up") })
+				return true
+			}
+			result := history(t, 3, sharedKeys(t), Options{Small: true, Strict: test.strict, Only: []int{1, 2}, events: []event{saying(breaks)}})
+			require.Equal(t, test.fails, result.Failed())
+			sum := newSummary()
+			sum.add(result)
+			if test.fails {
+				require.Equal(t, test.rule, result.rule)
+				require.Equal(t, 1, result.Steps, "the history went on")
+				require.Zero(t, result.Converged)
+				return
+			}
+			require.Equal(t, 2, result.Steps)
+			require.Equal(t, "0 failed []; 1 (100.0%) broke a quality rule [second-run 1]", sum.verdict())
+		})
+	}
+}
+
+func TestLastResort_IsUsedOnceAndEndsAStuckHistory(t *testing.T) {
+	t.Parallel()
+	losesCalls := sabotage{hand: func(context.Context, *session, taken, func(context.Context) error) error { return model.ErrNoAnswer }}
+	result := history(t, 1, sharedKeys(t), Options{Replay: &Record{Setup: Choices{"during bootstrap": "set"}}, sabotage: losesCalls})
+	require.Equal(t, ruleConvergence, result.rule)
+	require.Equal(t, map[rule]int{ruleLastResort: 1}, result.quality)
+	require.Less(t, result.Converged, 2*standstill+20*time.Minute)
+}
+
+func TestLastResort_RepairsTheMachinesAndRetriesTheUpgrade(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.locked(func() { s.cluster.c.Images[":v1.13.7"] = model.ImageFailsInstall })
+		s.raiseTalos(s.cluster)
+		s.awaitStatus("cp-1", "^InstallFailed")
+		s.repairGit(s.cluster)
+		s.locked(func() { s.machine("w-1").Hung, s.machine("w-1").TouchedAt = "kubelet", time.Now() })
+		s.lastResort()
+		s.awaitSettled()
+		require.Empty(s.t, s.unsettled())
+	})
+}
+
+func TestRules_NewSchematicIsNotRolledBack(t *testing.T) {
+	misbehave(t, func(f *forged) {
+		for name, schematic := range map[string]string{"w-1": model.DemandingSchematic(1), "w-2": f.machine("w-2").Schematic} {
+			harmful := f.with(name, model.SettingStopsBoot)
+			f.locked(func() {
+				m := f.machine(name)
+				m.Persistent = harmful
+				f.checkInstall(m, "factory.talos.dev/metal-installer/"+schematic+":v1.13.6", false)
+				f.noteReboot(m)
+			})
+		}
+		require.Nil(f.t, f.track(f.machine("w-1")).rollbackDue)
+		require.NotNil(f.t, f.track(f.machine("w-2")).rollbackDue)
+	})
+}
