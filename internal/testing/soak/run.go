@@ -119,7 +119,7 @@ type Options struct {
 	FaultFree bool
 	// Observe lets the events happen in observe mode, which ends before the clusters must converge.
 	Observe bool
-	// Small shrinks the first cluster and leaves out the lasting faults, which saves most of the CPU.
+	// Small shrinks the first cluster and leaves out the lasting faults, which saves about a third of the CPU.
 	Small bool
 	// Replay, if set, replaces the generator and all of the options above.
 	Replay *Record
