@@ -8,6 +8,9 @@ import (
 type ManifestSync struct {
 	// Requested is set until the sync has succeeded.
 	Requested time.Time `json:"requested,omitzero"`
+	// VersionSynced is set if a control plane is ahead of Git, and the manifests of its version were
+	// synced earlier. The pending sync then brings only a config change.
+	VersionSynced bool `json:"versionSynced,omitempty"`
 	// Unsynced lists leftovers and skipped objects, while the cluster's acknowledgement annotation
 	// equals Acknowledged.
 	Unsynced     string `json:"unsynced,omitempty"`

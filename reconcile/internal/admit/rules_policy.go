@@ -90,14 +90,22 @@ func checkGitRead(d *steps.Decision, _ Request) Verdict {
 
 // checkVersionsDeclared keeps the manifests of a version that Git has reverted from reaching the whole cluster.
 func checkVersionsDeclared(d *steps.Decision, _ Request) Verdict {
+	if name := RendersNewerVersion(d); name != "" {
+		return stopf("%s renders the manifests of a newer version than Git declares", name)
+	}
+	return Verdict{}
+}
+
+// RendersNewerVersion returns a control plane whose Talos or kube-proxy is ahead of Git, or "".
+func RendersNewerVersion(d *steps.Decision) string {
 	newer := func(running, declared string) bool { return declared != "" && semver.Compare(running, declared) > 0 }
 	for _, name := range d.Wanted {
 		seen := d.In.Seen[name]
 		talosAhead := newer(seen.TalosVersion, seen.Config.Installer.Version)
 		proxyAhead := newer(talos.ReleaseOf(seen.Config.Images.Proxy), talos.ReleaseOf(seen.Config.Targets.Proxy))
 		if talosAhead || proxyAhead {
-			return stopf("%s renders the manifests of a newer version than Git declares", name)
+			return name
 		}
 	}
-	return Verdict{}
+	return ""
 }

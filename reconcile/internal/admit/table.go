@@ -131,6 +131,8 @@ const (
 	EndpointMove core.Exception = "endpoint move"
 	// Restore means that the sync is the last step of an etcd restore.
 	Restore core.Exception = "restore"
+	// VersionSynced means that the cluster already has the manifests of the version that Git has reverted.
+	VersionSynced core.Exception = "version synced"
 )
 
 // waivedBy has every exception, and the rules that do not apply with it.
@@ -140,11 +142,13 @@ var waivedBy = map[core.Exception][]Reason{
 	Repair:       slices.Concat([]Reason{CanaryFirst}, workloadRules),
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
-	Started:      workloadRules,
+	Started:      slices.Concat([]Reason{VersionReverted}, workloadRules),
 	Override:     workloadRules,
 	SignedReboot: {WorkersDown},
 	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, workloadRules),
+
+	VersionSynced: {VersionReverted},
 }
 
 // exceptionsOf returns the caller's exceptions, and those that follow from the decision.

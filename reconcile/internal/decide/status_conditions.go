@@ -78,7 +78,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	}
 	unsynced := ""
 	if awaitsSync {
-		unsynced = "a changed manifest is synced once all control planes have the same manifests and versions"
+		unsynced = upgrade.DescribeSyncWait(d)
 	}
 	set(conditionNotInEffect, diag.Join(diag.New(unsynced), ignoredArgs, diag.New(install.Ignored()), acknowledgeable(effect.Explain(effect.Never, applied))))
 	if core.IsControlPlane(m) {

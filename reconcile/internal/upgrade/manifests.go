@@ -35,6 +35,8 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	}
 	if !d.Next.Manifests.Pending() && (manifestChanged(d, policy) || slices.ContainsFunc(d.Wanted, func(name string) bool { return AwaitsSync(d, name) })) {
 		requestSync(d)
+		// Every upgrade requests a sync, and none was pending.
+		d.Next.Manifests.VersionSynced = admit.RendersNewerVersion(d) != ""
 	}
 	// A change to manifests that the policy does not select is checked for missing objects and leftovers.
 	checkOnly := !d.Next.Manifests.Pending()
@@ -50,9 +52,11 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	request := admit.Request{Step: admit.Manifests, Obstacle: diag.New(manifestsUnsettled(d, checkOnly || policy == schema.ManifestsAll))}
 	if checkOnly {
 		request.Step = admit.ManifestCheck
+	} else if d.Next.Manifests.VersionSynced {
+		request.Exceptions = append(request.Exceptions, admit.VersionSynced)
 	}
 	switch v := admit.Ask(d, request); {
-	case v.Reason == admit.VersionReverted: // The machines report that they are ahead of Git.
+	case v.Reason == admit.VersionReverted: // The machines report this, with DescribeSyncWait.
 		return steps.Result{}
 	case !v.Admitted():
 		return steps.Resultf("SyncingManifests", "waiting to sync the bootstrap manifests: %s", v.Message)
@@ -79,6 +83,15 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	// After a success, the next decision updates the machines' conditions and reports Ready.
 	d.Plan.Busy = true
 	return steps.Resultf("SyncingManifests", "syncing the bootstrap manifests and waiting for their workloads")
+}
+
+// DescribeSyncWait returns what a changed manifest waits for.
+func DescribeSyncWait(d *steps.Decision) string {
+	m := d.Next.Manifests
+	if name := admit.RendersNewerVersion(d); name != "" && m.Pending() && !m.VersionSynced {
+		return fmt.Sprintf("a changed manifest is synced once %s runs the version in Git, because the manifests of its newer version were never synced", name)
+	}
+	return "a changed manifest is synced once all control planes have the same manifests and versions"
 }
 
 func syncJob(d *steps.Decision, policy string, checkOnly bool) core.JobResult {

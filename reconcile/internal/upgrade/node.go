@@ -258,12 +258,12 @@ func (n node) finish() steps.Result {
 		}
 	}
 	memory.Deferred = slices.DeleteFunc(slices.Clone(memory.Deferred), func(c statefile.DeferredChange) bool { return effect.Of(c.Field) == effect.AtUpgrade })
+	if slices.Contains(n.Wanted, n.Machine) { // Only control planes render manifests.
+		requestSync(n.Decision)
+	}
 	if !n.retargeted() {
 		n.Next.Upgrade.Done++
 		canary.ProveImage(n.Decision, n.Machine, talos.Talos, n.Image)
-		if slices.Contains(n.Wanted, n.Machine) { // Only control planes render manifests.
-			requestSync(n.Decision)
-		}
 		memory.Upgrade = nil
 	} else if memory.Upgrade != nil {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
