@@ -22,14 +22,23 @@ import (
 type Step int
 
 const (
+	// Queue lets a machine that differs from Git join the queue of the rollout.
+	Queue Step = iota + 1
+	// Try and Stage give a machine in that queue its turn, for a change without a reboot or with one.
+	Try
+	Stage
+	// KeepStaged leaves a staged config on a machine whose reboot has not begun.
+	KeepStaged
 	// Config tries, stages or stores the config in Git.
-	Config Step = iota + 1
+	Config
 	// SendTry and SendStaged are the calls that carry a config, whichever work has planned them.
 	SendTry
 	SendStaged
 	// Reboot drains the machine, and boots its staged config.
 	Reboot
-	// StagedConfig leaves a staged config in place for whichever reboot comes next.
+	// RequestedReboot is the reboot that an operation requests.
+	RequestedReboot
+	// StagedConfig lets the next reboot, whatever causes it, bring a change to the workloads.
 	StagedConfig
 	// Talos starts an upgrade of Talos, and SignedTalos one that an operation requests.
 	Talos
@@ -58,14 +67,32 @@ type Request struct {
 	Machine string
 	// Component is set for Kubernetes.
 	Component talos.Component
-	// Change is set for SendStaged if several machines may have the config staged.
+	// Change identifies a staged config, if several machines may have it staged.
 	Change canary.Change
+	// Turn is the machine's place in the order of the rollout.
+	Turn Turn
+	// Foreign is set if the machine has a staged or tried config that Ichor did not send.
+	Foreign bool
+	// Upgrade is why an upgrade needs the machine's config to wait, if anything.
+	Upgrade diag.Message
 	// Signed is the operation that requests the step, or nil.
 	Signed *schema.NodeOperation
+	// SkipDrain is set for a RequestedReboot that leaves the pods in place.
+	SkipDrain bool
+	// Refusal returns why the image of a SignedTalos must not be installed. It needs an observed machine.
+	Refusal func() diag.Message
 	// Obstacle is why the config or image itself cannot be sent, if anything.
 	Obstacle diag.Message
 	// Exceptions are those that only the caller knows.
 	Exceptions []core.Exception
+}
+
+// Turn is a place in the order of a rollout. The zero value has no machine before it.
+type Turn struct {
+	// First is the machine that heads the order and still waits.
+	First string
+	// Cordoned is set if the machine has its place because it is cordoned, and Last if it hosts the agent.
+	Cordoned, Last bool
 }
 
 // Outcome is the answer to a Request.
@@ -87,6 +114,8 @@ type Verdict struct {
 	EndedBy core.Awaited
 	Reason  Reason
 	Message diag.Message
+	// Peer is the machine that must reboot with its staged config first, if the rule names one.
+	Peer string
 }
 
 // Admitted reports whether the step may start.
@@ -107,6 +136,9 @@ func Decide(d *steps.Decision, r Request) Verdict {
 	v.EndedBy = endedBy(d, r, v)
 	return v
 }
+
+// Check answers a request for a step that has no workload rules. Only the caller's exceptions apply.
+func Check(d *steps.Decision, r Request) Verdict { return evaluate(d, r, rulesOf[r.Step]) }
 
 // Ask is Decide, after a comparison of the workloads if only that can change the answer.
 // It records an objection in the plan's waits.
@@ -154,6 +186,11 @@ func verdictOf(refuse, wait diag.Message) Verdict {
 		return Verdict{Outcome: Wait, Message: wait}
 	}
 	return Verdict{}
+}
+
+func (v Verdict) behind(peer string) Verdict {
+	v.Peer = peer
+	return v
 }
 
 // With adds remedies to the message.

@@ -20,7 +20,7 @@ func TestTable_HasEveryRuleAndStep(t *testing.T) {
 		require.Contains(t, checks, reason)
 		require.Contains(t, used, reason)
 	}
-	for step := Config; step <= ManifestCheck; step++ {
+	for step := Queue; step <= ManifestCheck; step++ {
 		require.NotEmpty(t, rulesOf[step], "step %d admits every machine", step)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 )
 
-// These rules keep an untested or failed config from a second machine. They judge the call that sends it.
+// These rules keep an untested or failed config from a second machine. They also judge the call that sends it.
 
 // Send decides whether a planned call may give its machine a config. It admits every other call.
 func Send(d *steps.Decision, call core.Action) Verdict {
@@ -38,14 +38,11 @@ func checkNoFailure(d *steps.Decision, r Request) Verdict {
 
 // checkCanary applies to a staged config, which any boot would activate without a test.
 func checkCanary(d *steps.Decision, r Request) Verdict {
-	memory := d.Next.Machines[r.Machine]
-	if memory == nil || canary.Proved(d.Next, r.Change) {
+	if canary.Proved(d.Next, r.Change) {
 		return Verdict{}
 	}
-	for _, other := range canary.ByRole(d.In.Cluster, d.Next)[memory.Role] {
-		if other != r.Machine {
-			return waitf("%s has an untested config, and must be healthy with it first", other)
-		}
+	if other := canary.Other(d.In.Cluster, d.Next, r.Machine); other != "" {
+		return waitf("%s has an untested config, and must be healthy with it first", other).behind(other)
 	}
 	return Verdict{}
 }

@@ -81,10 +81,34 @@ func checkReplacement(d *steps.Decision, r Request) Verdict {
 
 func checkReboot(d *steps.Decision, r Request) Verdict {
 	m := d.In.Cluster.Machine(r.Machine)
+	if r.Step == RequestedReboot {
+		return checkRequestedReboot(d, m, r.SkipDrain)
+	}
 	if v := verdictOf(d.CheckReboot(m, false)); !v.Admitted() || core.IsControlPlane(m) {
 		return v
 	}
 	return waitIf(steps.TooManyWorkersDown(d, r.Machine, true))
+}
+
+// checkRequestedReboot also accepts a failing machine, which the reboot may repair.
+func checkRequestedReboot(d *steps.Decision, m *schema.TalosMachine, skipDrain bool) Verdict {
+	name := m.Metadata.Name
+	seen, refuse := d.CheckManaged(m)
+	up := seen.Stage == "running" || seen.Stage == "booting"
+	switch {
+	case refuse != diag.None || seen.BootID == "":
+		return verdictOf(d.CheckReboot(m, skipDrain))
+	case d.RepairedByReboot(name):
+		return verdictOf(d.CheckFailing(m))
+	case core.RunsReady(seen) || !core.Bootstrapped(d.Next) || !up:
+		return verdictOf(d.CheckReboot(m, skipDrain))
+	case !core.NeedsRepair(d.In, d.Next, name):
+		return waitf("%s is not Ready and may still be starting; it is rebooted once it is Ready or has failed for %s",
+			name, core.FormatDuration(d.In.Timing.Patience))
+	case !core.IsControlPlane(m) && steps.AcceptsPods(d.In, name):
+		return verdictOf(d.CheckCapacity(name, schema.ActionReboot, skipDrain), diag.None)
+	}
+	return verdictOf(d.CheckFailing(m))
 }
 
 // checkInstall accepts a failing machine only for a signed upgrade, which may be what repairs it.

@@ -3,6 +3,7 @@ package admit
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -26,6 +27,16 @@ const (
 	RollingBack
 	FailedElsewhere
 	CanaryFirst
+	StagedTooEarly
+	LastManager
+	ManagerUnproved
+	SignedRebootFirst
+	OutOfTurn
+	UnsafeConfig
+	ForeignConfig
+	AlarmFirst
+	UpgradeFirst
+	ImageRefused
 	RolloutInFlight
 	UpgradeInFlight
 	ConfigFirst
@@ -58,6 +69,16 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	RollingBack:          checkRollbacks,
 	FailedElsewhere:      checkNoFailure,
 	CanaryFirst:          checkCanary,
+	StagedTooEarly:       checkStaging,
+	LastManager:          checkLastManager,
+	ManagerUnproved:      checkHandover,
+	SignedRebootFirst:    checkSignedReboots,
+	OutOfTurn:            checkTurn,
+	UnsafeConfig:         checkConfigSafe,
+	ForeignConfig:        checkConfigOwn,
+	AlarmFirst:           checkAlarm,
+	UpgradeFirst:         func(_ *steps.Decision, r Request) Verdict { return waitIf(r.Upgrade) },
+	ImageRefused:         func(_ *steps.Decision, r Request) Verdict { return verdictOf(r.Refusal(), diag.None) },
 	RolloutInFlight:      checkRollouts,
 	UpgradeInFlight:      checkUpgrades,
 	ConfigFirst:          checkConfigFirst,
@@ -82,7 +103,7 @@ var (
 	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing}
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
-	// workloadRules come last, because only they need further reads.
+	// workloadRules follow those for the cluster, because only they need further reads.
 	workloadRules = []Reason{WorkloadsWorse, CorrectionUntested, WouldStrand, WorkloadsUnread, WorkloadsNotCompared}
 )
 
@@ -91,13 +112,18 @@ func (r Reason) OfWorkloads() bool { return slices.Contains(workloadRules, r) }
 
 // rulesOf lists the rules of each step, in order.
 var rulesOf = map[Step][]Reason{
-	Config:           slices.Concat(configRules, workloadRules),
+	Queue:            {UnsafeConfig, ForeignConfig, AlarmFirst, UpgradeFirst, Obstacle},
+	Try:              {LastManager, SignedRebootFirst},
+	Stage:            {CanaryFirst, StagedTooEarly, LastManager},
+	KeepStaged:       {FailedElsewhere, ManagerUnproved, UpgradeFirst, StagedTooEarly, CanaryFirst},
+	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
-	Reboot:           slices.Concat([]Reason{ManualReboots, Calendar}, configRules, []Reason{UnfitToReboot}, workloadRules),
+	Reboot:           slices.Concat([]Reason{ManualReboots, Calendar}, configRules, []Reason{UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
+	RequestedReboot:  {UnfitToReboot},
 	StagedConfig:     workloadRules,
 	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{UnfitToInstall}, workloadRules),
-	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, UnfitToInstall}, workloadRules),
+	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, UnfitToInstall}, workloadRules, []Reason{ImageRefused}),
 	InstalledTalos:   clusterRules,
 	Install:          {UnfitToInstall},
 	DrainedForConfig: workloadRules,
@@ -125,7 +151,7 @@ const (
 	Started core.Exception = "started"
 	// Override means that an operator has signed with --skip-gates or --allow-downgrade.
 	Override core.Exception = "override"
-	// SignedReboot means that an operation reboots the machine, and has its own check of the other workers.
+	// SignedReboot means that an operation reboots the machine at any time, and has its own check of the other workers.
 	SignedReboot core.Exception = "signed reboot"
 	// EndpointMove means that a change without a reboot moves the cluster endpoint, which a replacement may need first.
 	EndpointMove core.Exception = "endpoint move"
@@ -139,12 +165,12 @@ const (
 var waivedBy = map[core.Exception][]Reason{
 	Unchecked:    workloadRules,
 	Alarm:        workloadRules,
-	Repair:       slices.Concat([]Reason{CanaryFirst}, workloadRules),
+	Repair:       slices.Concat([]Reason{CanaryFirst, StagedTooEarly, LastManager, SignedRebootFirst}, workloadRules),
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
-	Started:      slices.Concat([]Reason{VersionReverted}, workloadRules),
+	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, workloadRules),
 	Override:     workloadRules,
-	SignedReboot: {WorkersDown},
+	SignedReboot: {WorkersDown, StagedTooEarly},
 	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, workloadRules),
 
@@ -188,7 +214,7 @@ func Overrides(signed *schema.NodeOperation) bool {
 
 func partOf(step Step) statefile.PartKind {
 	switch step {
-	case Config, SendTry, SendStaged, Reboot, StagedConfig, DrainedForConfig:
+	case Queue, Try, Stage, KeepStaged, Config, SendTry, SendStaged, Reboot, RequestedReboot, StagedConfig, DrainedForConfig:
 		return statefile.PartConfig
 	case Kubernetes:
 		return statefile.PartKubernetes

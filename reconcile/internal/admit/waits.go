@@ -15,6 +15,10 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 	switch v.Reason {
 	case ManualReboots, Calendar, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
 		return core.Person
+	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused:
+		return core.Person
+	case LastManager, SignedRebootFirst, OutOfTurn, UpgradeFirst:
+		return core.OwnWork
 	case Queued, OperationFirst, RollingBack, CanaryFirst, RolloutInFlight, UpgradeInFlight, ConfigFirst, Obstacle:
 		return core.OwnWork
 	case GitUnread, WorkloadsNotCompared:

@@ -37,6 +37,38 @@ func ByRole(c core.Cluster, s *statefile.State) map[string][]string {
 	return found
 }
 
+// Other returns the first other canary of a machine's role, or "".
+func Other(c core.Cluster, s *statefile.State, name string) string {
+	memory := s.Machines[name]
+	if memory == nil {
+		return ""
+	}
+	for _, other := range ByRole(c, s)[memory.Role] {
+		if other != name {
+			return other
+		}
+	}
+	return ""
+}
+
+// RunsUntested reports whether a canary has booted its untested config, and not only staged it.
+func RunsUntested(s *statefile.State, name string, view core.ConfigView) bool {
+	u := s.Machines[name].Unproved
+	if u == nil || !Is(s, name) {
+		return false
+	}
+	// A repair that is staged on top of the config takes over its record, which then has no Change.
+	return u.Digest == view.Active || u.Change == ""
+}
+
+// StagedChange returns the change that a machine has staged, or "" if no proof counts for it.
+func StagedChange(s *statefile.State, name string) Change {
+	if u := s.Machines[name].Unproved; u != nil {
+		return Change(u.Change)
+	}
+	return ""
+}
+
 // RecordUnproved notes the config that a call sends. A live change or an attempt at a repair does not
 // end the test of the config that the machine has, but its health then proves neither for its pool.
 func RecordUnproved(s *statefile.State, a core.Action, from string) {

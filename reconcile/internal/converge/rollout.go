@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/reconcile/internal/virtualip"
 	"ichor.maesh.dev/reconcile/internal/waves"
 	"ichor.maesh.dev/schema"
@@ -67,8 +66,8 @@ func (f *roller) survey() (changed, staged []*schema.TalosMachine) {
 			continue
 		}
 		f.states[name] = CompareConfigs(f.Next, name, seen.Config)
-		if v := f.leftOut(name, seen); !v.None() {
-			f.verdicts[name] = v
+		if v := f.mayQueue(name); !v.Admitted() {
+			f.verdicts[name] = f.describeExclusion(name, v)
 			continue
 		}
 		switch f.states[name] {
@@ -80,35 +79,6 @@ func (f *roller) survey() (changed, staged []*schema.TalosMachine) {
 		}
 	}
 	return changed, staged
-}
-
-// leftOut returns why a compared machine does not join the queue, or the zero Verdict.
-func (f *roller) leftOut(name string, seen core.Seen) core.Verdict {
-	state := f.states[name]
-	switch {
-	case seen.Config.Unsafe != "":
-		return UnsafeChange(name, seen)
-	case state == ConfigSame:
-		return core.Verdict{}
-	case state == configForeign:
-		return core.Verdictf("ForeignConfig", "%s has a staged or tried config that Ichor did not send (active %s, next boot %s)",
-			name, core.Short(seen.Config.Active), core.Short(seen.Config.Persistent)).
-			With(
-				remedy.Do("apply or revert it"),
-				remedy.Run("ichor node reboot %s", name).As("boot the stored config").When("to let Ichor replace it"),
-			)
-	case heldByAlarm(f.Decision, name):
-		return waitsForAlarm(f.Decision, name)
-	case state == configUnstored && !upgrade.StagedForInstall(f.Decision, name):
-		return core.Verdict{} // Storing what it runs changes nothing.
-	}
-	if why := upgrade.HoldsConfig(f.Decision, name); why != diag.None {
-		return core.Verdictf("ChangePending", "the config of %s differs from Git; %s", name, why)
-	}
-	if state == configChange {
-		return heldForKubeProxy(f.Decision, name)
-	}
-	return core.Verdict{}
 }
 
 // advance continues with the machines in flight, and then starts the next ones.
@@ -139,7 +109,7 @@ func (f *roller) start(changed, staged []*schema.TalosMachine) []core.Action {
 	if calls, started := f.beginReboot(staged); started {
 		return calls
 	}
-	return f.begin(f.withoutLastManager(f.withoutEarlyStaging(changed, staged)))
+	return f.begin(f.withTurn(changed, staged))
 }
 
 const noResponse = "the Talos API did not respond"
@@ -166,7 +136,7 @@ func (f *roller) begin(changed []*schema.TalosMachine) []core.Action {
 	for n, m := range changed {
 		name := m.Metadata.Name
 		seen, _ := f.In.Observed(name)
-		if why := cmp.Or(f.ask(admit.Config, m).Message, diag.New(outOfTurn(f.In, f.Next, f.Wanted, changed[0], m))); why != diag.None {
+		if why := f.askInTurn(admit.Config, m, changed[0]).Message; why != diag.None {
 			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 			continue
 		}

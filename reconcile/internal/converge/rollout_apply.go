@@ -110,18 +110,26 @@ func (f *roller) awaitConfig(r *statefile.RolloutState) (done bool) {
 // retry repeats an ineffective call after a delay, if the guards still hold.
 func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.Action {
 	name := m.Metadata.Name
-	if f.In.Elapsed(core.RolloutMoment(r), r.Since) < 12*f.In.Timing.Retry {
+	if !f.retryIsDue(r) {
 		return nil
 	}
 	if why := f.ask(admit.Config, m).Message; why != diag.None {
 		f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, why)
 		return nil
 	}
-	if !hasSignedReboot(f.Next, name) && len(f.withoutEarlyStaging([]*schema.TalosMachine{m}, nil)) == 0 {
+	request := f.turnRequest(m)
+	if hasSignedReboot(f.Next, name) {
+		request.Exceptions = append(request.Exceptions, admit.SignedReboot)
+	}
+	if !f.hasTurn(request) {
 		endRollout(f.Next, r)
 		return nil
 	}
 	return f.change(name)
+}
+
+func (f *roller) retryIsDue(r *statefile.RolloutState) bool {
+	return f.timeInPhase(r) >= 12*f.In.Timing.Retry
 }
 
 // again records an ineffective call and schedules a retry, up to maxFailures attempts.

@@ -44,7 +44,7 @@ func (f *roller) unstageBeforeTry(m *schema.TalosMachine, queue []*schema.TalosM
 	if kindOf(f.states[name], f.In.Seen[name]) != core.ActTry || f.repairs(name) {
 		return nil
 	}
-	other := firstOther(canary.ByRole(f.In.Cluster, f.Next)[string(m.Spec.Role)], name)
+	other := canary.Other(f.In.Cluster, f.Next, name)
 	if other == "" || !f.hasOwnStaged(other) {
 		return nil
 	}

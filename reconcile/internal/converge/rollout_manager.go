@@ -4,7 +4,6 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
-	"ichor.maesh.dev/schema"
 )
 
 // handOver is done once the machine's controller manager may change.
@@ -20,23 +19,4 @@ func (f *roller) handOver(name string) (call *core.Action, done bool) {
 		f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: p.Wait}
 	}
 	return p.Act, p.Done()
-}
-
-// withoutLastManager drops the machine that has the only old controller manager to survive a power cut.
-func (f *roller) withoutLastManager(changed []*schema.TalosMachine) (others []*schema.TalosMachine) {
-	for _, m := range changed {
-		name := m.Metadata.Name
-		peer := handover.StagedPeer(f.Decision, name)
-		if peer == "" || f.repairs(name) {
-			others = append(others, m)
-			continue
-		}
-		why := handover.WaitForPeer(f.Decision, name, peer)
-		if f.needsStaging(name) {
-			f.verdicts[name] = core.Verdict{Reason: "RebootRequired", Message: why}
-		} else {
-			f.verdicts[name] = core.Verdict{Reason: "ChangePending", Message: why}
-		}
-	}
-	return others
 }

@@ -89,20 +89,3 @@ func liveTurn(m *schema.TalosMachine, seen core.Seen) int {
 	}
 	return LiveWorkerTurn
 }
-
-// outOfTurn returns why m must not overtake first, which has to wait. Overtaking is normally
-// allowed: a dead control plane does not hold up the workers.
-func outOfTurn(in *core.Input, s *statefile.State, controlPlanes []string, first, m *schema.TalosMachine) string {
-	if m == first || core.RollingBack(s) || core.Unavailable(in, m, true) && TurnOf(in, s, m) != cordonedTurn {
-		return ""
-	}
-	briefWait := slices.ContainsFunc(controlPlanes, func(name string) bool {
-		seen, _ := in.Observed(name)
-		record := s.Machines[name].Unhealthy
-		return record != nil && core.RunsReady(seen) && in.Elapsed(core.UnhealthyMoment(name), record.Since) < in.Timing.ComeBack
-	})
-	if briefWait || TurnOf(in, s, m) == agentTurn {
-		return first.Metadata.Name + " goes first"
-	}
-	return ""
-}

@@ -37,15 +37,11 @@ func (f *roller) beginReboot(staged []*schema.TalosMachine) (calls []core.Action
 		if seen.Config.Active == seen.Config.Wanted {
 			stored = fmt.Sprintf("%s needs another reboot: %s", name, keyBoot)
 		}
-		if why := describeRebootWait(f.ask(admit.Reboot, m)); why != diag.None {
+		if why := describeRebootWait(f.askInTurn(admit.Reboot, m, staged[0])); why != diag.None {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; %s", stored, why)
 			continue
 		}
-		why := diag.New(outOfTurn(f.In, f.Next, f.Wanted, staged[0], m))
-		if why == diag.None {
-			why = f.awaitGates(name)
-		}
-		if why != diag.None {
+		if why := f.awaitGates(name); why != diag.None {
 			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; waiting: %s", stored, why)
 			continue
 		}

@@ -9,7 +9,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 )
@@ -25,7 +24,7 @@ func StageForReboot(d *steps.Decision, name string) diag.Message {
 	m := d.In.Cluster.Machine(name)
 	changed, _ := f.survey()
 	toStage := slices.Contains(changed, m) && f.stagesForReboot(name)
-	if !toStage && !f.hasOwnStaged(name) {
+	if !toStage && !f.mayUnstageForReboot(name) {
 		return diag.None
 	}
 	switch v := f.ask(admit.StagedConfig, m); v.Outcome {
@@ -34,10 +33,15 @@ func StageForReboot(d *steps.Decision, name string) diag.Message {
 	case admit.Stop:
 		return f.unstageForReboot(name, v.Message)
 	}
-	if !toStage {
+	if toStage {
+		if wait := f.stageForReboot(m); wait != diag.None {
+			return wait
+		}
+	}
+	if !f.hasOutdatedStaged(name) {
 		return diag.None
 	}
-	return f.stageForReboot(m)
+	return f.unstageForReboot(name, diag.New(droppedFromGit))
 }
 
 // stagesForReboot reports whether a signed reboot should boot the machine's config change.
@@ -49,48 +53,58 @@ func (f *roller) stagesForReboot(name string) bool {
 		return true
 	}
 	// A repair needs no canary, and nothing rolls it back. It therefore replaces only a config that
-	// is itself untested.
-	return canary.Is(f.Next, name)
+	// the machine has booted and not survived, to which a rollback would not return either.
+	return canary.RunsUntested(f.Next, name, f.In.Seen[name].Config)
 }
 
-// unstageForReboot lets a signed reboot start without the config that is held.
+// mayUnstageForReboot reports whether a signed reboot can return to the config that the machine runs.
+func (f *roller) mayUnstageForReboot(name string) bool {
+	if f.repairs(name) && canary.RunsUntested(f.Next, name, f.In.Seen[name].Config) {
+		return false // The machine has failed with that config.
+	}
+	return f.hasIdleStaged(name)
+}
+
+// unstageForReboot lets a signed reboot start without the staged config.
 func (f *roller) unstageForReboot(name string, why diag.Message) diag.Message {
-	if !f.hasOwnStaged(name) {
+	if !f.mayUnstageForReboot(name) {
 		return diag.None
 	}
 	if f.Signed.Action == nil && f.Queued(activity.Rollout) == diag.None {
 		f.Signed.Action = f.unstage(name, why)
 	}
-	return why
+	return diag.Newf("removing the staged config from %s first: %s", name, why)
 }
 
+// stageForReboot returns diag.None if the config is not admitted. The reboot then starts without it.
 func (f *roller) stageForReboot(m *schema.TalosMachine) diag.Message {
 	name := m.Metadata.Name
 	if f.Signed.Action != nil {
 		return stagingFirst(name)
 	}
-	// A repair does not wait for a retry, which a second failing machine can hold indefinitely.
-	if retries(core.FlightOf(f.Next, name)) && !core.NeedsRepair(f.In, f.Next, name) {
-		return stagingFirst(name)
-	}
-	request := f.request(admit.Config, name)
-	request.Exceptions = append(request.Exceptions, admit.SignedReboot)
-	if core.AnyRollout(f.Next) != nil || !admit.Ask(f.Decision, request).Admitted() {
+	own := core.FlightOf(f.Next, name)
+	if core.AnyRollout(f.Next) != nil && !retries(own) {
 		return diag.None
 	}
-	if peer := handover.StagedPeer(f.Decision, name); peer != "" {
-		return f.takeTurnOf(peer, name)
+	request := f.turnRequest(m)
+	request.Exceptions = append(request.Exceptions, admit.SignedReboot)
+	config := request
+	config.Step = admit.Config
+	if !admit.Ask(f.Decision, config).Admitted() {
+		return diag.None
+	}
+	if v := admit.Check(f.Decision, request); !v.Admitted() {
+		return f.takeTurnOf(v.Peer, name)
+	}
+	if retries(own) && (rebooting(own.Rollout) || !f.retryIsDue(own.Rollout)) {
+		return stagingFirst(name)
 	}
 	call := f.change(name)
-	if admit.Send(f.Decision, *call).Admitted() {
-		f.Signed.Action = call
-		return stagingFirst(name)
-	}
-	other := firstOther(canary.ByRole(f.In.Cluster, f.Next)[string(m.Spec.Role)], name)
-	if other == "" {
+	if !admit.Send(f.Decision, *call).Admitted() {
 		return diag.None
 	}
-	return f.takeTurnOf(other, name)
+	f.Signed.Action = call
+	return stagingFirst(name)
 }
 
 // takeTurnOf removes the staged config of another machine, so that name can boot the change instead.

@@ -12,7 +12,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
@@ -20,7 +19,7 @@ import (
 )
 
 // A staged config takes effect at any boot, also after a power cut. It is therefore staged only
-// when its reboot may follow, and removed again if that is no longer so.
+// when its reboot may follow, and removed again if that is no longer so. Package admit has the rules.
 
 // needsStaging reports whether the machine's next call is to stage a config that is no repair.
 func (f *roller) needsStaging(name string) bool {
@@ -68,55 +67,27 @@ func (f *roller) repairs(name string) bool {
 	return !slices.ContainsFunc(f.Wanted, absent)
 }
 
-// withoutEarlyStaging drops the machines whose config must not be staged yet.
-func (f *roller) withoutEarlyStaging(changed, staged []*schema.TalosMachine) []*schema.TalosMachine {
+// describeStagingWait returns the status of a machine whose config must not be staged yet.
+func (f *roller) describeStagingWait(name string, v admit.Verdict) core.Verdict {
 	preposition, calendar := f.In.CalendarWait(f.Next)
 	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
-	ahead := canary.ByRole(f.In.Cluster, f.Next)
-	return slices.DeleteFunc(slices.Clone(changed), func(m *schema.TalosMachine) bool {
-		name := m.Metadata.Name
-		if !f.needsStaging(name) {
-			return false
-		}
-		first := ""
-		if len(staged) > 0 && !manual && calendar == diag.None {
-			first = staged[0].Metadata.Name
-		} else if !canary.Proved(f.Next, canary.ConfigChange(f.In, m)) {
-			first = firstOther(ahead[string(m.Spec.Role)], name)
-		}
-		now := core.Reboot(name).When("to reboot it now")
-		needs := fmt.Sprintf("%s has a config change that needs a reboot (changing %s)", name, cmp.Or(f.In.Seen[name].Config.Why, "it"))
-		switch waitsForSignature := manual || calendar != diag.None; {
-		case first == "" && calendar == diag.None:
-			if manual || core.IsControlPlane(m) {
-				return false
-			}
-			noRoom := f.CheckCapacity(name, schema.ActionReboot, false)
-			if noRoom == diag.None {
-				return false
-			}
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; waiting: %s", needs, noRoom)
-		case first != "" && (!waitsForSignature || !f.canUnstage(first)):
-			f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted and is healthy with its config change%s", name, first, f.canaryHint(first))
-		case manual && first != "":
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged once %s has rebooted with it", needs, first).With(now)
-		case manual:
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it is staged %s %s", needs, preposition, calendar).With(now)
-		default:
-			f.verdicts[name] = core.Verdictf("RebootRequired", "%s; it reboots %s %s", needs, preposition, calendar).With(now)
-		}
-		if first == "" { // Otherwise it shares the wait of that machine.
-			admit.NoteWait(f.Decision, f.request(admit.Reboot, name))
-		}
-		return true
-	})
-}
-
-func firstOther(names []string, name string) string {
-	if n := slices.IndexFunc(names, func(other string) bool { return other != name }); n >= 0 {
-		return names[n]
+	waitsForSignature := manual || calendar != diag.None
+	now := core.Reboot(name).When("to reboot it now")
+	needs := fmt.Sprintf("%s has a config change that needs a reboot (changing %s)", name, cmp.Or(f.In.Seen[name].Config.Why, "it"))
+	switch {
+	case v.Reason == admit.LastManager:
+		return core.Verdict{Reason: "RebootRequired", Message: v.Message}
+	case v.Peer != "" && (!waitsForSignature || !f.canUnstage(v.Peer)):
+		return core.Verdictf("ChangePending", "the config of %s differs from Git; waiting until %s has rebooted and is healthy with its config change%s",
+			name, v.Peer, f.canaryHint(v.Peer))
+	case v.Peer != "" && manual:
+		return core.Verdictf("RebootRequired", "%s; it is staged once %s has rebooted with it", needs, v.Peer).With(now)
+	case calendar == diag.None:
+		return core.Verdictf("RebootRequired", "%s; waiting: %s", needs, v.Message)
+	case manual:
+		return core.Verdictf("RebootRequired", "%s; it is staged %s %s", needs, preposition, calendar).With(now)
 	}
-	return ""
+	return core.Verdictf("RebootRequired", "%s; it reboots %s %s", needs, preposition, calendar).With(now)
 }
 
 // canaryHint returns a message suffix with the remedy for a canary that does not proceed by itself.
@@ -138,6 +109,11 @@ func (f *roller) canUnstage(name string) bool {
 
 // hasOwnStaged is canUnstage without regard to signed reboots.
 func (f *roller) hasOwnStaged(name string) bool {
+	return f.hasIdleStaged(name) && !f.repairs(name)
+}
+
+// hasIdleStaged reports whether a machine has a config that Ichor staged, and no rollout or install in flight.
+func (f *roller) hasIdleStaged(name string) bool {
 	memory, view := f.Next.Machines[name], f.In.Seen[name].Config
 	if _, compared := f.states[name]; !compared {
 		return false
@@ -146,7 +122,7 @@ func (f *roller) hasOwnStaged(name string) bool {
 	if !staged || view.Active != memory.ConfigDigest {
 		return false
 	}
-	return core.FlightOf(f.Next, name).Rollout == nil && !f.repairs(name) && !upgrade.StagedForInstall(f.Decision, name)
+	return core.FlightOf(f.Next, name).Rollout == nil && !upgrade.StagedForInstall(f.Decision, name)
 }
 
 // hasSignedReboot reports whether an operation is about to reboot a machine, or is doing so.
@@ -172,44 +148,43 @@ func (f *roller) unstageSurplus() *core.Action {
 		return nil
 	}
 	sortRollout(f.Decision, surplus)
-	_, calendar := f.In.CalendarWait(f.Next)
-	ahead := canary.ByRole(f.In.Cluster, f.Next)
 	for _, m := range slices.Backward(surplus) { // The next machine to reboot keeps its config.
-		name := m.Metadata.Name
-		held := admit.Decide(f.Decision, f.request(admit.StagedConfig, name))
-		switch failed, other := canary.FailedElsewhere(f.Next, name), firstOther(ahead[string(m.Spec.Role)], name); {
-		case failed != "":
-			return f.unstage(name, diag.New("a change has failed on "+failed))
-		case f.In.Seen[name].Config.ChangesManager && handover.Stopped(f.Decision, name):
-			return f.unstage(name, diag.New("it has the last working controller manager"))
-		case held.Outcome == admit.Stop:
-			return f.unstage(name, held.Message)
-		case upgrade.NeedsImageFirst(f.Decision, name):
-			return f.unstage(name, diag.New("it is meant for another image"))
-		case upgrade.InstallFailed(f.Next, name) && upgrade.HoldsConfig(f.Decision, name) != diag.None:
-			return f.unstage(name, diag.New("the install of its image has failed"))
-		case f.awaitsUpgrade(name): // As a canary, it would hold the machines that are upgraded before it.
-			return f.unstage(name, diag.New("it waits for the machine's upgrade"))
-		case f.staysOutdated(m):
-			return f.unstage(name, diag.New("Git no longer has it"))
-		case calendar != diag.None:
-			return f.unstage(name, diag.Newf("its reboot waits for %s", calendar))
-		case other != "" && canary.Is(f.Next, name):
-			return f.unstage(name, diag.New(other+" must be healthy with it first"))
+		if why := f.whyUnstage(m); why != diag.None {
+			return f.unstage(m.Metadata.Name, why)
 		}
 	}
 	return nil
 }
 
-// awaitsUpgrade reports whether an upgrade that has not reached a machine holds its config.
-func (f *roller) awaitsUpgrade(name string) bool {
-	return core.FlightOf(f.Next, name).Node == nil && upgrade.HoldsConfig(f.Decision, name) != diag.None
+// whyUnstage returns why a machine must not keep its staged config, or diag.None.
+func (f *roller) whyUnstage(m *schema.TalosMachine) diag.Message {
+	name := m.Metadata.Name
+	r := f.request(admit.KeepStaged, name)
+	r.Change = canary.StagedChange(f.Next, name)
+	r.Upgrade = upgrade.ObjectionToStaged(f.Decision, name)
+	if v := admit.Check(f.Decision, r); !v.Admitted() {
+		return v.Message
+	}
+	if v := admit.Decide(f.Decision, f.request(admit.StagedConfig, name)); v.Outcome == admit.Stop {
+		return v.Message
+	}
+	if f.staysOutdated(m) {
+		return diag.New(droppedFromGit)
+	}
+	return diag.None
+}
+
+const droppedFromGit = "Git no longer has it"
+
+// hasOutdatedStaged reports whether Git has dropped the config that a machine would boot.
+func (f *roller) hasOutdatedStaged(name string) bool {
+	view := f.In.Seen[name].Config
+	return view.Wanted != "" && view.Persistent != view.Wanted
 }
 
 // staysOutdated reports whether Git has dropped the staged config, and the rollout cannot replace it now.
 func (f *roller) staysOutdated(m *schema.TalosMachine) bool {
-	view := f.In.Seen[m.Metadata.Name].Config
-	return view.Wanted != "" && view.Persistent != view.Wanted && !f.ask(admit.Config, m).Admitted()
+	return f.hasOutdatedStaged(m.Metadata.Name) && !f.ask(admit.Config, m).Admitted()
 }
 
 func (f *roller) unstage(name string, why diag.Message) *core.Action {

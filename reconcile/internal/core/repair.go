@@ -23,6 +23,22 @@ func quorumLost(in *Input, controlPlanes []string) bool {
 	return members > 0 && working <= members/2
 }
 
+// MajorityLostData reports whether so many etcd members show that they have no data that the rest
+// cannot be a quorum, even after a reboot.
+func MajorityLostData(in *Input) bool {
+	members, empty := 0, 0
+	for _, name := range ControlPlaneNames(in) {
+		if record := in.Record(name); record.MemberID == "" || record.Removed {
+			continue
+		}
+		members++
+		if seen, _ := in.Observed(name); seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No {
+			empty++
+		}
+	}
+	return members > 0 && members-empty <= members/2
+}
+
 // RecordedDown reports whether a machine was unreachable or failing when the state was written.
 func RecordedDown(s *statefile.State, name string) bool {
 	m := s.Machines[name]

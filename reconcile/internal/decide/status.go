@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
@@ -113,9 +114,10 @@ func repairRemedy(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) rem
 			return core.RemoveGone(name)
 		}
 	case core.MemberWasRemoved(d.Next.Machines[name]): // A reboot cannot make it a member.
+	case core.MajorityLostData(d.In): // No machine becomes Ready before a restore.
 	case slices.ContainsFunc(v.Message.Remedies(), func(r remedy.Remedy) bool { return r.Runs("ichor", "node", "reboot", name) }):
 	case core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && !d.Etcd.ExplainsFailure(seen):
-		if refuse, wait := d.CheckSignedReboot(m, false); refuse == diag.None && wait == diag.None {
+		if admit.Check(d, admit.Request{Step: admit.RequestedReboot, Machine: name}).Admitted() {
 			return core.Reboot(name).When("to reboot it")
 		}
 	}

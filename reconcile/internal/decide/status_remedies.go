@@ -117,7 +117,7 @@ func (d remedyCheck) readyToReboot(r remedy.Remedy, m *schema.TalosMachine, acti
 	if action == schema.ActionReboot && !skipsDrain && d.RepairMustSkipDrain(name) {
 		return r.Flag("--skip-drain")
 	}
-	refusal, _ := d.CheckSignedReboot(m, false)
+	refusal, _ := admit.Check(d.Decision, admit.Request{Step: admit.RequestedReboot, Machine: name}).Split()
 	if refusal == diag.None {
 		return r
 	}

@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -21,7 +22,7 @@ func refuseReboot(s Situation) (refuse, wait diag.Message) {
 	if refuse != diag.None {
 		return refuse, diag.None
 	}
-	refuse, wait = s.CheckSignedReboot(m, s.skipsDrain())
+	refuse, wait = admit.Check(s.Decision, admit.Request{Step: admit.RequestedReboot, Machine: m.Metadata.Name, SkipDrain: s.skipsDrain()}).Split()
 	return refuse, cmp.Or(wait, s.awaitWrites(m))
 }
 

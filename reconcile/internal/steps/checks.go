@@ -96,8 +96,8 @@ func (d *Decision) Eligible(name string) bool {
 // A machine that booted with a bad config never becomes healthy, so the reboot that brings the
 // corrected config cannot require health.
 
-// repairedByReboot reports whether a failing machine has the desired config staged.
-func (d *Decision) repairedByReboot(name string) bool {
+// RepairedByReboot reports whether a failing machine has the desired config staged.
+func (d *Decision) RepairedByReboot(name string) bool {
 	seen, _ := d.In.Observed(name)
 	stored := cmp.Or(seen.Config.Persistent, seen.PersistentDigest)
 	staged := stored != "" && stored != cmp.Or(seen.Config.Active, seen.ActiveDigest)
@@ -129,27 +129,6 @@ func (d *Decision) CheckFailing(m *schema.TalosMachine) (refuse, wait diag.Messa
 	return diag.None, core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
 }
 
-// CheckSignedReboot is CheckReboot for an operation, which may also reboot a failing machine.
-func (d *Decision) CheckSignedReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait diag.Message) {
-	name := m.Metadata.Name
-	seen, refuse := d.CheckManaged(m)
-	up := seen.Stage == "running" || seen.Stage == "booting"
-	switch {
-	case refuse != diag.None || seen.BootID == "":
-		return d.CheckReboot(m, skipDrain)
-	case d.repairedByReboot(name):
-		return d.CheckFailing(m)
-	case core.RunsReady(seen) || !core.Bootstrapped(d.Next) || !up:
-		return d.CheckReboot(m, skipDrain)
-	case !core.NeedsRepair(d.In, d.Next, name):
-		return diag.None, diag.Newf("%s is not Ready and may still be starting; it is rebooted once it is Ready or has failed for %s",
-			name, core.FormatDuration(d.In.Timing.Patience))
-	case !core.IsControlPlane(m) && acceptsPods(d.In, name):
-		return d.CheckCapacity(name, schema.ActionReboot, skipDrain), diag.None
-	}
-	return d.CheckFailing(m)
-}
-
 // CheckReboot checks the guards shared by signed and rollout reboots.
 func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, wait diag.Message) {
 	name := m.Metadata.Name
@@ -159,7 +138,7 @@ func (d *Decision) CheckReboot(m *schema.TalosMachine, skipDrain bool) (refuse, 
 		return refuse, diag.None
 	case seen.BootID == "":
 		return diag.Newf("cannot read the boot ID of %s, which is needed to confirm a reboot: %s", name, cmp.Or(seen.Problem, "no reason given")), diag.None
-	case d.repairedByReboot(name):
+	case d.RepairedByReboot(name):
 		return d.CheckRepair(m)
 	case !core.RunsReady(seen):
 		return diag.Newf("%s is not Ready: %s", name, core.Unhealthy(d.In, d.Next, name)), diag.None

@@ -103,7 +103,7 @@ func urgentRepair(d *Decision, machine string) bool {
 	if core.FlightOf(d.Next, machine).Rollback != nil {
 		return true
 	}
-	return core.NeedsRepair(d.In, d.Next, machine) && (d.Next.Machines[machine].Role == string(schema.RoleControlPlane) || !acceptsPods(d.In, machine))
+	return core.NeedsRepair(d.In, d.Next, machine) && (d.Next.Machines[machine].Role == string(schema.RoleControlPlane) || !AcceptsPods(d.In, machine))
 }
 
 // gatesObserved reports whether the input has a view of the gates, and requests one if not.

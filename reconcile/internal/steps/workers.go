@@ -48,7 +48,7 @@ func (d *Decision) Workers() *WorkerCount {
 func TooManyWorkersDown(d *Decision, name string, drain bool) diag.Message {
 	in, next := d.In, d.Next
 	repair := core.NeedsRepair(in, next, name)
-	if repair && (!drain || !acceptsPods(in, name)) {
+	if repair && (!drain || !AcceptsPods(in, name)) {
 		return diag.None
 	}
 	if drain && drained(next, name) {
@@ -59,7 +59,7 @@ func TooManyWorkersDown(d *Decision, name string, drain bool) diag.Message {
 		down, others = in.Aside().DownOrCordoned, d.Workers().DownOrCordoned
 	}
 	// Workers that share a minor failure must not wait for each other forever.
-	others = slices.DeleteFunc(slices.Clone(others), func(other string) bool { return other == name || repair && acceptsPods(in, other) })
+	others = slices.DeleteFunc(slices.Clone(others), func(other string) bool { return other == name || repair && AcceptsPods(in, other) })
 	down += len(others)
 	limit, err := in.Cluster.Object.Spec.Rollout.MaxUnavailableWorkers.Of(total)
 	if err != nil {
@@ -90,8 +90,8 @@ func TooManyWorkersDown(d *Decision, name string, drain bool) diag.Message {
 		With(remedies...).With(remedy.Edit("raise spec.rollout.maxUnavailableWorkers"))
 }
 
-// acceptsPods reports whether a machine runs and accepts pods, whatever else fails on it.
-func acceptsPods(in *core.Input, name string) bool {
+// AcceptsPods reports whether a machine runs and accepts pods, whatever else fails on it.
+func AcceptsPods(in *core.Input, name string) bool {
 	seen, ok := in.Observed(name)
 	problems := core.Problems(seen)
 	runs := !problems.Has(health.Boot) && !problems.Has(health.Kubelet) && !problems.Has(health.Node)

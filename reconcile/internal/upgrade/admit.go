@@ -20,6 +20,9 @@ func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed
 	} else {
 		r.Obstacle = unsettledForInstall(d, m, signed != nil)
 	}
+	if step == admit.SignedTalos {
+		r.Refusal = func() diag.Message { return signedObjection(d, m, signed) }
+	}
 	if signed != nil && hasStarted(d.Next, name, signed) {
 		r.Exceptions = append(r.Exceptions, admit.Started)
 	}

@@ -44,6 +44,21 @@ func HoldsConfig(d *steps.Decision, name string) diag.Message {
 	return followsKubernetes(d, name, seen)
 }
 
+// ObjectionToStaged returns why an upgrade needs a machine to lose its staged config, or diag.None.
+func ObjectionToStaged(d *steps.Decision, name string) diag.Message {
+	switch {
+	case NeedsImageFirst(d, name):
+		return diag.New("it is meant for another image")
+	case HoldsConfig(d, name) == diag.None:
+		return diag.None
+	case hasFailedInstall(d.Next, name):
+		return diag.New("the install of its image has failed")
+	case core.FlightOf(d.Next, name).Node == nil: // As a canary, it would hold the machines that are upgraded before it.
+		return diag.New("it waits for the machine's upgrade")
+	}
+	return diag.None
+}
+
 // needsItsImage holds a config that must not run on the current image, even as a repair.
 func needsItsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	if StagedForInstall(d, name) {
@@ -159,8 +174,8 @@ func interrupted(d *steps.Decision) bool {
 	})
 }
 
-// InstallFailed reports whether a machine's upgrade has stopped at its install.
-func InstallFailed(s *statefile.State, name string) bool {
+// hasFailedInstall reports whether a machine's upgrade has stopped at its install.
+func hasFailedInstall(s *statefile.State, name string) bool {
 	n := core.FlightOf(s, name).Node
 	return n != nil && phaseOf(n) == installFailed
 }

@@ -20,12 +20,6 @@ func CheckSigned(d *steps.Decision, m *schema.TalosMachine, spec *schema.NodeOpe
 	if v.Outcome == admit.Stop && v.Reason.OfWorkloads() {
 		v = v.With(remedy.Run("ichor node upgrade %s --skip-gates", m.Metadata.Name).When("to upgrade another machine anyway"))
 	}
-	if v.Outcome == admit.Stop || v.Reason == admit.UpgradeInFlight {
-		return v.Split()
-	}
-	if why := signedObjection(d, m, spec); why != diag.None {
-		return why, diag.None
-	}
 	return v.Split()
 }
 
