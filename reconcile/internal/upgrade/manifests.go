@@ -89,7 +89,7 @@ func SyncManifests(d *steps.Decision) steps.Result {
 func DescribeSyncWait(d *steps.Decision) string {
 	m := d.Next.Manifests
 	if name := admit.RendersNewerVersion(d); name != "" && m.Pending() && !m.VersionSynced {
-		return fmt.Sprintf("a changed manifest is synced once %s runs the version in Git, because the manifests of its newer version were never synced", name)
+		return fmt.Sprintf("a changed manifest is synced once %s runs the version in Git, because the sync would also bring its newer version", name)
 	}
 	return "a changed manifest is synced once all control planes have the same manifests and versions"
 }
