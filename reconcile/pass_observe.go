@@ -96,19 +96,14 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	in.Seen, in.Now = map[string]Seen{}, w.agent.clock.Now()
-	w.compare.FollowMembers(seen)
-	w.compare.FollowState(in.State)
-	for name, o := range seen {
-		s := w.compare.seen(desired.Machine(name), o)
+	in.Now = w.agent.clock.Now()
+	in.Seen = w.compare.Compare(desired, in.State, seen, w.earlierFleets)
+	for name, s := range in.Seen {
 		if s.Config.Problem != "" {
 			s.Config.Problem = w.agent.scrubber.Text(s.Config.Problem)
+			in.Seen[name] = s
 		}
-		in.Seen[name] = s
 	}
-	w.observePrevious(in)
-	w.observeReverts(in)
-	w.observeSettings(in)
 	in.SetOutside(w.observeOutside(ctx, desired, in))
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
 	w.agent.hideOpened(w.compare.identities)

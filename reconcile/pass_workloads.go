@@ -33,25 +33,6 @@ func (w *worker) readWorkloads(ctx context.Context, desired Cluster, into *core.
 	}
 }
 
-// observeSettings renders the config in Git for the changed machines that do not respond, so that a
-// revert ends their hold too. The digest leaves out the versions, so it needs no observation.
-func (w *worker) observeSettings(in *core.Input) {
-	if in.State.Trial == nil {
-		return
-	}
-	for name := range in.State.Trial.Machines {
-		m := in.Cluster.Machine(name)
-		seen, probed := in.Seen[name]
-		if m == nil || !probed || seen.Config.WantedSettings != "" {
-			continue
-		}
-		if rendered, err := w.compare.Render(m, nil, true); err == nil {
-			seen.Config.WantedSettings = w.compare.settingsOf(rendered)
-			in.Seen[name] = seen
-		}
-	}
-}
-
 // testingRegistry reports whether the workload check of any cluster awaits a pull, whose result only this process would know.
 func (a *Agent) testingRegistry() bool {
 	return slices.ContainsFunc(a.current(), func(w *worker) bool {

@@ -57,7 +57,7 @@ type Comparer struct {
 	// settings has the settings digests by config digest, and earlierSettings those of the revision before.
 	settings, earlierSettings map[string]string
 
-	// previous has the target of each machine's rollback. Only the worker uses it.
+	// previous has the target of each machine's rollback. Compare sets it.
 	previous map[string]*previousConfig
 	// join has the versions of first configs.
 	join upgrade.Versions

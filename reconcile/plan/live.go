@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -54,19 +55,12 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	if !known {
 		c.remember(in, seen)
 	}
-	c.after.compare.FollowMembers(seen)
-	if c.after.compare.FollowState(nil); known {
-		c.after.compare.FollowState(in.State)
-	}
 	in.Now = c.options.Now
-	in.Seen = map[string]reconcile.Seen{}
-	for name, o := range seen {
-		s := reconcile.Seen{Observation: o}
-		if m := in.Cluster.Machine(name); m != nil && o.Mode != talos.ModeUnknown && m.Spec.Approved {
-			s.Config = c.after.compare.View(m, o)
-		}
-		in.Seen[name] = s
+	fleets := []*schema.Fleet{c.change.Proposed}
+	if c.hasBase {
+		fleets = append(fleets, c.change.Base)
 	}
+	in.Seen = c.after.compare.Compare(in.Cluster, c.state, seen, slices.Values(fleets))
 	c.omitAdditions(in)
 	reconcile.Approve(in.State, in.Cluster, in.Now)
 	return func() { c.nodes.Close() }, nil

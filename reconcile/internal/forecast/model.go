@@ -163,6 +163,7 @@ func (w *clusterModel) apply(a core.Action) {
 		s.FoundAt = ""
 		w.boot(&s)
 	}
+	followPrevious(&s)
 	w.seen[a.Machine] = s
 	w.spread()
 }
@@ -219,17 +220,30 @@ func (w *clusterModel) boot(s *core.Seen) {
 	s.Services, s.StaticPods = nil, nil
 	if c := &s.Config; c.Persistent != "" {
 		c.Active = c.Persistent
-		if c.Active == c.Wanted {
-			arrive(c)
-		}
+		arrive(c)
 	}
 	if s.MachineType != "worker" && s.Etcd.Data == talos.No {
 		s.Etcd.Service, s.Etcd.ServiceHealthy = "Preparing", talos.No
 	}
 }
 
-// arrive marks the active config as matching the desired one.
+// followPrevious updates the comparison with the target of a rollback after a call.
+func followPrevious(s *core.Seen) {
+	if s.Previous == nil {
+		return
+	}
+	previous := *s.Previous
+	previous.Active = s.Config.Active
+	previous.Persistent = s.Config.Persistent
+	arrive(&previous)
+	s.Previous = &previous
+}
+
+// arrive clears the differences if the active config is the desired one.
 func arrive(c *core.ConfigView) {
+	if c.Active != c.Wanted {
+		return
+	}
 	c.Diff, c.BareSame, c.NeedsReboot, c.Why = "", true, false, ""
 	c.Keys.Active, c.Keys.Change, c.Forecast = c.Keys.Wanted, false, true
 	c.ActiveSettings = c.WantedSettings

@@ -1,0 +1,140 @@
+package reconcile
+
+import (
+	"iter"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// Compare returns Input.Seen for the observed machines. The agent and the live plan both use it, so
+// that they decide on the same facts. state is nil if it is unknown. fleets, newest first, are
+// searched for the config to which a rollback returns.
+//
+// It must not be called concurrently with other methods.
+func (c *Comparer) Compare(cluster Cluster, state *statefile.State, observed map[string]talos.Observation, fleets iter.Seq[*schema.Fleet]) map[string]Seen {
+	c.FollowMembers(observed)
+	c.FollowState(state)
+	in := &core.Input{Cluster: cluster, State: state, Seen: make(map[string]Seen, len(observed))}
+	for name, o := range observed {
+		in.Seen[name] = c.seen(cluster.Machine(name), o)
+	}
+	if state != nil {
+		c.addPrevious(in, fleets)
+		c.addReverts(in)
+		c.addSettings(in)
+	}
+	return in.Seen
+}
+
+// previousConfig renders a machine's config as of an earlier commit.
+type previousConfig struct {
+	digest  string
+	compare *Comparer
+	machine *schema.TalosMachine
+}
+
+// addPrevious compares the machines that are being rolled back with their previous configs.
+//
+// Talos forgets that config at a reboot, and the state holds no secrets, so it is rendered again
+// from Git history. The digest proves that it is exactly what the machine ran.
+func (c *Comparer) addPrevious(in *core.Input, fleets iter.Seq[*schema.Fleet]) {
+	known := c.previous
+	c.previous = map[string]*previousConfig{}
+	for _, f := range core.Rollouts(in.State) {
+		b := f.Rollback
+		seen, _ := in.Observed(f.Machine())
+		if b == nil || seen.Active == nil {
+			continue
+		}
+		p := known[b.Machine]
+		if p == nil || p.digest != b.To {
+			p = c.findPrevious(fleets, b.Machine, b.To, seen.Observation)
+		}
+		if p == nil {
+			continue
+		}
+		c.previous[b.Machine] = p
+		if view := p.compare.View(p.machine, seen.Observation); view.Wanted == b.To {
+			seen.Previous = &view
+			in.Seen[b.Machine] = seen
+		}
+	}
+}
+
+// findPrevious returns the first rendering that has the digest, or nil.
+func (c *Comparer) findPrevious(fleets iter.Seq[*schema.Fleet], machine, digest string, o talos.Observation) *previousConfig {
+	for fleet := range fleets {
+		cluster := ClusterOf(fleet, c.cluster.Metadata.Name, "")
+		m := cluster.Machine(machine)
+		if m == nil {
+			continue
+		}
+		compare := NewComparer(fleet, cluster.Object, c.bundle, c.identities, c.mark)
+		compare.FollowState(c.state)
+		// A machine that got this commit's config before this commit's Talos had the old installer tag in it.
+		for _, keepsInstaller := range []bool{false, true} {
+			compare.keepsInstaller = keepsInstaller
+			if rendered, err := compare.Desired(m, o); err == nil && rendered.Digest == digest {
+				return &previousConfig{digest: digest, compare: compare, machine: m}
+			}
+		}
+	}
+	return nil
+}
+
+// addReverts finds the unreachable machines whose failed or staged change Git has reverted. Rendering
+// needs the versions that a machine runs, so those of a peer stand in. If they differ, no digest matches.
+func (c *Comparer) addReverts(in *core.Input) {
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		before, seen := configBeforeChange(in.State, name), in.Seen[name]
+		if before == "" || seen.Mode != talos.ModeUnknown {
+			continue
+		}
+		seen.Reverted = slices.ContainsFunc(in.Cluster.Machines, func(peer *schema.TalosMachine) bool {
+			o := in.Seen[peer.Metadata.Name].Observation
+			if o.Active == nil || peer.Spec.Role != m.Spec.Role {
+				return false
+			}
+			rendered, err := c.Desired(m, o)
+			return err == nil && rendered.Digest == before
+		})
+		in.Seen[name] = seen
+	}
+}
+
+// configBeforeChange returns the digest of what a machine ran before a change that has failed or is staged, or "".
+func configBeforeChange(s *statefile.State, name string) string {
+	switch f, memory := core.FlightOf(s, name), s.Machines[name]; {
+	case f.Rollback != nil:
+		return f.Rollback.To
+	case f.Rollout != nil && f.Rollout.Stopped != "" && f.Rollout.From != f.Rollout.Digest:
+		return f.Rollout.From
+	case f.Rollout == nil && memory != nil && memory.StagedDigest != "":
+		return memory.ConfigDigest
+	}
+	return ""
+}
+
+// addSettings renders the config in Git for the changed machines that do not respond, so that a
+// revert ends their hold too. The digest leaves out the versions, so it needs no observation.
+func (c *Comparer) addSettings(in *core.Input) {
+	if in.State.Trial == nil {
+		return
+	}
+	for name := range in.State.Trial.Machines {
+		m := in.Cluster.Machine(name)
+		seen, probed := in.Seen[name]
+		if m == nil || !probed || seen.Config.WantedSettings != "" {
+			continue
+		}
+		if rendered, err := c.Render(m, nil, true); err == nil {
+			seen.Config.WantedSettings = c.settingsOf(rendered)
+			in.Seen[name] = seen
+		}
+	}
+}
