@@ -17,10 +17,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
-
-	"ichor.maesh.dev/reconcile/internal/upgrade"
-
-	"ichor.maesh.dev/schema"
 )
 
 // Foreground marks a plan that a run of 'ichor apply' is then held to.
@@ -98,8 +94,10 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 	c.describeOperations(in, f)
 	if c.options.Look.Foreground != nil {
 		c.describeUncertain(in, f.End.Next)
-		c.describeQueued(in, f)
+		c.describeDifference(in, f)
 		c.describeLiveChanges(in, f)
+		c.describeRefused(in, f)
+		c.noteRollbacks()
 	}
 	c.out.Disruptions = terms.Disruptions
 	c.countOperated()
@@ -113,9 +111,6 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State
 			c.note("%s is in the middle of a config change; if that fails, it is rolled back, which may reboot it", name)
 		}
 	}
-	if len(c.out.Reboots) > 0 {
-		c.note("a machine that fails with a new config is rolled back, which may reboot it again")
-	}
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
 		if m.Spec.Approved && in.Seen[name].Mode == talos.ModeUnknown {
@@ -126,6 +121,18 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State
 			c.permit("to upgrade it after it has joined", name, contract.Install, contract.Reboot)
 		}
 	}
+}
+
+// noteRollbacks says that the contract covers the rollback of a config.
+func (c *clusterPlan) noteRollbacks() {
+	reboots := slices.ContainsFunc(c.out.Terms.Disruptions, func(d contract.Disruption) bool { return d.Kind == contract.Reboot && d.Operation == "" })
+	if reboots || len(c.out.Reboots) > 0 {
+		c.note("a machine that fails with a new config is rolled back, which may reboot it again")
+	}
+}
+
+// describeRefused lists what the previous run of this commit needed, such as a repair that no plan can foresee.
+func (c *clusterPlan) describeRefused(in reconcile.Input, f reconcile.Forecast) {
 	const why = "because the previous run stopped before that"
 	for _, d := range c.refusedBefore {
 		if d.Operation != "" || in.Cluster.Machine(d.Machine) == nil {
@@ -136,6 +143,13 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State
 		}
 		if d.Kind == contract.Install || d.Kind == contract.Reboot {
 			c.mayAlso(why, contract.Reboot, d.Machine)
+		}
+		if d.Kind == contract.Kubernetes {
+			view := f.Seen[d.Machine].Config
+			c.mayUpgrade(why, d.Machine, outdated(view.Images, view.Targets))
+		}
+		if d.Kind == contract.Change {
+			c.mayChange(why, d.Machine)
 		}
 	}
 }
@@ -151,31 +165,6 @@ func (c *clusterPlan) describeUnreachable(in reconcile.Input, end *statefile.Sta
 	if mayBeNew && !in.Cluster.Object.Spec.Observes() {
 		c.mayAlso("if it appears in maintenance mode", contract.Install, name)
 	}
-}
-
-// describeQueued lists the disruptions that the forecast did not reach while a machine is being
-// changed. What blocks them, such as an API server that is still starting, usually ends with that change.
-func (c *clusterPlan) describeQueued(in reconcile.Input, f reconcile.Forecast) {
-	if !changeInProgress(in.State) {
-		return
-	}
-	const when = "once the work in progress has finished"
-	for _, m := range in.Cluster.Machines {
-		name, seen := m.Metadata.Name, f.Seen[m.Metadata.Name]
-		if seen.Mode != talos.ModeConfigured || m.Metadata.Annotations[schema.AnnotationPaused] != "" {
-			continue
-		}
-		if upgrade.NeedsInstall(seen, nil) {
-			c.permit(when+", to upgrade it", name, contract.Install, contract.Reboot)
-		}
-		if seen.Config.NeedsReboot && seen.Config.Diff != "" {
-			c.permit(when+", for its config", name, contract.Reboot)
-		}
-	}
-}
-
-func changeInProgress(s *statefile.State) bool {
-	return slices.ContainsFunc(s.AllFlights(), func(f statefile.Flight) bool { return f.Machine() != "" && core.Stopped(f).None() })
 }
 
 var verbs = map[contract.Kind]string{contract.Restore: "restore", contract.Wipe: "wipe", contract.Install: "install Talos on",

@@ -9,8 +9,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// describeLiveChanges lists the configs and Kubernetes steps that a run may need although the
-// forecast does not reach them.
+// describeLiveChanges lists the configs and Kubernetes steps that a run may need although no
+// machine differs from Git by them yet.
 func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Forecast) {
 	for _, flight := range in.State.AllFlights() {
 		if step := flight.Component; step != nil {
@@ -21,8 +21,6 @@ func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Foreca
 			c.mayUpgrade("to finish or revert the step in progress", step.Machine, components)
 		}
 	}
-	busy := changeInProgress(in.State) || len(in.State.Joins) > 0 || len(c.out.Operations) > 0
-	upgrading := f.End.Next.Upgrade != nil && f.End.Next.Upgrade.Kubernetes
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
 		if _, paused := core.Paused(m.Metadata); paused || !m.Spec.Approved {
@@ -31,30 +29,8 @@ func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Foreca
 		if in.Seen[name].Mode == talos.ModeMaintenance && len(c.out.Terms.Steps) > 0 {
 			c.mayUpgrade("after it has joined", name, componentsOf(core.IsControlPlane(m)))
 		}
-		const when = "once the work in progress has finished"
-		view := f.Seen[name].Config
-		if busy && upgrading {
-			c.mayUpgrade(when, name, outdated(view.Images, view.Targets))
-		}
-		if busy && view.Active != view.Wanted && !view.NeedsReboot {
-			c.mayChange(when, name)
-		}
 		if isCancelled(in.State.Rotation, f.End.Next) {
 			c.mayChange("to remove the CA of the cancelled rotation", name)
-		}
-		// A forecast has no handover, which can remove a staged config and stage it again.
-		if busy && in.Seen[name].Config.ManagerStaged {
-			c.mayChange("to keep a working controller manager", name)
-		}
-	}
-	const why = "because the previous run stopped before that"
-	for _, d := range c.refusedBefore {
-		view := f.Seen[d.Machine].Config
-		switch d.Kind {
-		case contract.Kubernetes:
-			c.mayUpgrade(why, d.Machine, outdated(view.Images, view.Targets))
-		case contract.Change:
-			c.mayChange(why, d.Machine)
 		}
 	}
 }
@@ -73,6 +49,13 @@ func outdated(images, targets talos.Images) []talos.Component {
 
 // mayUpgrade permits the steps that the plan does not list yet, and says so.
 func (c *clusterPlan) mayUpgrade(when, machine string, components []talos.Component) {
+	if c.listSteps(machine, components) {
+		c.note("this run may upgrade Kubernetes on %s, %s", machine, when)
+	}
+}
+
+// listSteps permits the upgrade of components, and reports whether any was not listed yet.
+func (c *clusterPlan) listSteps(machine string, components []talos.Component) bool {
 	terms := &c.out.Terms
 	listed := len(terms.Steps)
 	for _, component := range components {
@@ -80,9 +63,7 @@ func (c *clusterPlan) mayUpgrade(when, machine string, components []talos.Compon
 			terms.Steps = append(terms.Steps, step)
 		}
 	}
-	if len(terms.Steps) > listed {
-		c.note("this run may upgrade Kubernetes on %s, %s", machine, when)
-	}
+	return len(terms.Steps) > listed
 }
 
 // mayChange permits a config for a machine that the plan does not list yet, and says so.

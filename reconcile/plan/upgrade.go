@@ -6,7 +6,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -86,9 +88,13 @@ func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 	}
 	rollout, object := in.Cluster.Object.Spec.Rollout, *in.Cluster.Object
 	in.Cluster.Object, object.Spec.Rollout.Freezes = &object, nil
+	foreground := c.options.Look != nil && c.options.Look.Foreground != nil
+	if foreground {
+		// The plan is a contract, which must not permit what a current freeze forbids.
+		object.Spec.Rollout.Freezes = currentFreezes(rollout, in.Now)
+	}
 	f := reconcile.Foretell(in)
 	// A window may open during a foreground run, which is held to this plan.
-	foreground := c.options.Look != nil && c.options.Look.Foreground != nil
 	rebootWaits := func(m *statefile.MachineState) bool { return m.Ready.Reason == "RebootRequired" }
 	waiting := f.End.Next.Upgrade != nil || foreground && slices.ContainsFunc(slices.Collect(maps.Values(f.End.Next.Machines)), rebootWaits)
 	if waiting && rollout.RebootPolicy() == schema.RebootsWindow {
@@ -105,6 +111,10 @@ func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 		}
 	}
 	return f
+}
+
+func currentFreezes(rollout schema.RolloutSpec, now time.Time) []schema.Freeze {
+	return xslices.Filter(rollout.Freezes, func(f schema.Freeze) bool { return !f.From.After(now) && f.To.After(now) })
 }
 
 // upgradeNotes adds why an upgrade stops, and what a revert cannot undo.

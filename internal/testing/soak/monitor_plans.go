@@ -18,10 +18,10 @@ type printedPlan struct {
 
 // planWords match the words with which a plan announces a call. MACHINE stands for its name.
 var planWords = map[string]string{
-	"Reboot":          `\d\. MACHINE reboots|may .*reboot MACHINE`,
+	"Reboot":          `\d\. MACHINE reboots|may .*reboot (\S+, )*MACHINE`,
 	"Shutdown":        `may shut down (\S+, )*MACHINE`,
-	"Install":         `\d\. MACHINE installs|may install Talos on MACHINE`,
-	"Upgrade":         `\d\. MACHINE installs|may install Talos on MACHINE`,
+	"Install":         `\d\. MACHINE installs|may install Talos on (\S+, )*MACHINE`,
+	"Upgrade":         `\d\. MACHINE installs|may install Talos on (\S+, )*MACHINE`,
 	"first-config":    `\d\. MACHINE gets its first config|may install Talos on MACHINE`,
 	"Reset":           `^DATA LOSS .* wipe (\S+, )*MACHINE`,
 	"BlockDeviceWipe": `^DATA LOSS .* wipe (\S+, )*MACHINE`,

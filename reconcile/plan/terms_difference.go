@@ -1,0 +1,109 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// difference is what one machine needs to match Git.
+type difference struct {
+	// install is a Talos upgrade, which includes a reboot.
+	install bool
+	// config is set if the active or the stored config differs, and reboot if that takes a reboot.
+	config, reboot bool
+	components     []talos.Component
+}
+
+// differenceOf compares a machine with Git. A version counts only if an upgrade was requested,
+// because no other starts.
+func differenceOf(s *statefile.State, name string, seen core.Seen) (d difference) {
+	memory, view := s.Machines[name], seen.Config
+	if memory == nil || !memory.Managed || memory.Removed || seen.Mode != talos.ModeConfigured {
+		return d
+	}
+	if view.Active == "" || view.Wanted == "" {
+		return d
+	}
+	requested := memory.Upgrade != nil || core.FlightOf(s, name).Node != nil
+	staged := view.Persistent != "" && view.Persistent != view.Wanted
+	d.install = requested && upgrade.NeedsInstall(seen, memory.Upgrade)
+	d.config = view.Active != view.Wanted || staged
+	d.reboot = view.Active != view.Wanted && view.NeedsReboot || core.AwaitsKeyBoot(memory)
+	if s.Upgrade != nil && s.Upgrade.Kubernetes {
+		d.components = outdated(view.Images, view.Targets)
+	}
+	return d
+}
+
+// withinPolicy removes what a freeze or manual reboots forbid.
+func (d difference) withinPolicy(in reconcile.Input) difference {
+	rollout := in.Cluster.Object.Spec.Rollout
+	frozen := len(currentFreezes(rollout, in.Now)) > 0
+	if frozen || rollout.RebootPolicy() == schema.RebootsManual {
+		d.install = false
+		d.reboot = false
+	}
+	if frozen {
+		d.components = nil
+	}
+	return d
+}
+
+// describeDifference permits whatever still differs from Git after the forecast's steps. A forecast
+// stops at obstacles that a run may see end, such as a failing machine that the run repairs, so it
+// must not limit the contract.
+func (c *clusterPlan) describeDifference(in reconcile.Input, f reconcile.Forecast) {
+	if _, paused := core.Paused(in.Cluster.Object.Metadata); paused || in.Cluster.Object.Spec.Observes() {
+		return
+	}
+	terms := &c.out.Terms
+	var installs, reboots, upgrades, configs []string
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		if _, paused := core.Paused(m.Metadata); paused || !m.Spec.Approved {
+			continue
+		}
+		d := differenceOf(f.End.Next, name, f.Seen[name])
+		if !slices.Contains(terms.InProgress, name) { // Work that has started finishes under any policy.
+			d = d.withinPolicy(in)
+		}
+		install := contract.Disruption{Kind: contract.Install, Machine: name}
+		reboot := contract.Disruption{Kind: contract.Reboot, Machine: name}
+		if d.install && !slices.Contains(terms.Disruptions, install) {
+			terms.Disruptions = append(terms.Disruptions, install, reboot)
+			installs = append(installs, name)
+		}
+		if d.reboot {
+			terms.Disruptions = append(terms.Disruptions, reboot)
+			reboots = append(reboots, name)
+		}
+		if c.listSteps(name, d.components) {
+			upgrades = append(upgrades, name)
+		}
+		if d.config && !slices.Contains(terms.Changing, name) {
+			terms.Changing = append(terms.Changing, name)
+			if !d.reboot {
+				configs = append(configs, name)
+			}
+		}
+	}
+	c.noteUnreached("install Talos on %[1]s and reboot %[1]s", installs)
+	c.noteUnreached("change the config of %[1]s and reboot %[1]s", reboots)
+	c.noteUnreached("upgrade Kubernetes on %s", upgrades)
+	c.noteUnreached("change the config of %s", configs)
+}
+
+// noteUnreached names every machine, because the note is part of the contract.
+func (c *clusterPlan) noteUnreached(change string, machines []string) {
+	if len(machines) > 0 {
+		c.note("this run may "+change+" to match Git, if what delays that ends", strings.Join(machines, ", "))
+	}
+}
