@@ -53,7 +53,8 @@ func (n node) settled() bool {
 	return n.booted() && (n.arrived() || overtaken)
 }
 
-// componentSettled reports whether a step has worked or was not sent, or someone else has replaced its image.
+// componentSettled reports whether a step has worked or was not sent. If the machine has neither of
+// the step's images, as before a revert is sent, the step stays until the machine is healthy.
 func componentSettled(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
 	seen, _ := d.In.Observed(c.Machine)
 	if seen.Config.Wanted == "" {
@@ -66,5 +67,5 @@ func componentSettled(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
 	case step.From:
 		return c.Stopped == "" || seen.Config.Targets.Of(step.Component) != step.To
 	}
-	return true
+	return core.Unhealthy(d.In, d.Next, c.Machine) == ""
 }
