@@ -27,6 +27,13 @@ func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits
 	if c.Reason == "Paused" || c.Reason == "Locked" {
 		return Rest{} // Not even the work in flight advances.
 	}
+	if c.Reason == "ShutDown" {
+		// No other work advances until the machines are back, so its deadlines do not apply.
+		if c.poweredOn() {
+			return limits.ForRecovery()
+		}
+		return limits.forStabilizing()
+	}
 	if workAdvances(s) {
 		return limits.ForOwnWork()
 	}
@@ -74,9 +81,6 @@ func awaitsDowngrade(c ClusterStatus, s *statefile.State) bool {
 
 // restOfPending is RestOf for work that is due, while nothing is in flight.
 func restOfPending(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
-	if c.poweredOn() {
-		return Rest{core.Time, 3 * limits.Timing.Quiet} // The shutdown ends once every machine has stayed Ready.
-	}
 	if slices.ContainsFunc(s.GateWaits, reopened) {
 		return limits.ForOwnWork()
 	}
