@@ -161,7 +161,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	case ready < total && rollingOut(d):
 		return core.Verdictf("MachinesNotReady", "a change is rolling out, and %d of %d machines have it; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case ready < total:
-		return core.Verdictf("MachinesNotReady", "%d of %d machines are Ready; not Ready: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
+		return core.Verdictf("MachinesNotReady", "%d of %d machines are waiting or unhealthy: %s%s", total-ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case bootstrapped && !etcdOK:
 		return core.Verdictf("EtcdUnhealthy", "etcd is not healthy: %s%s", etcdWhy, statusSuffix(d))
 	case !bootstrapped:
