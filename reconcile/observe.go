@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -34,9 +35,9 @@ func (s extraCommits) At(commit string) (*gitsource.Revision, error) {
 	return s.at(commit)
 }
 
-// ObserveState returns a stored state as an agent's pass at its applied commit would update it now.
-// It stores nothing and makes no call that changes a machine. at reads commits, so config needs no
-// Source, Validator, Leases or Backups.
+// ObserveState returns a stored state with what the machines show now, compared with its applied commit.
+// The work in the state stays as it is. It stores nothing and makes no call that changes a machine.
+// at reads commits, so config needs no Source, Validator, Leases or Backups.
 func ObserveState(ctx context.Context, config Config, at func(commit string) (*gitsource.Revision, error),
 	stored *statefile.State) (*statefile.State, *statefile.Details, error) {
 	config.Source = WithCommits(nil, at)
@@ -67,7 +68,8 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	if err != nil {
 		return nil, nil, agent.scrubber.Error(err)
 	}
-	ops.ReportReturn(&in, plan.Next)
-	redactMessages(plan.Next, agent.scrubber)
-	return plan.Next, status.DetailsOf(&in), nil
+	observed := decide.Report(in, plan)
+	ops.ReportReturn(&in, observed)
+	redactMessages(observed, agent.scrubber)
+	return observed, status.DetailsOf(&in), nil
 }

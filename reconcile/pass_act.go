@@ -38,10 +38,7 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 		if err != nil {
 			return false, err
 		}
-		w.installing.Store(core.Installs(action.Kind))
-		err = w.gate().Do(ctx, c)
-		w.installing.Store(false)
-		if err != nil {
+		if err := w.gate().Do(ctx, c); err != nil {
 			if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {
 				return false, w.fenced(err)
 			}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ichor.maesh.dev/backup/keeper"
@@ -134,9 +133,8 @@ type worker struct {
 	pacer   pacer
 	sizes   status.Sizes
 	reasons status.Reasons
-	// installing is set during an install, which delays the next observation.
-	installing atomic.Bool
-	detached   sync.WaitGroup
+	// detached are the installs that run in the background.
+	detached sync.WaitGroup
 
 	mu   sync.Mutex
 	last ClusterReport

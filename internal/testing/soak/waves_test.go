@@ -140,7 +140,7 @@ func TestWaves_DrainDoesNotHoldUpARepair(t *testing.T) {
 	play(t, 1, 3, func(s *scenario) {
 		release := s.holdDrain("w-3")
 		s.bump("v1.13.7", "v1.36.2")
-		s.awaitStatus("w-2", "waiting for the install call")
+		s.awaitStatus("w-2", "installing Talos v1.13.7")
 		s.locked(func() { s.machine("w-2").Hung, s.machine("w-2").TouchedAt = "kubelet", time.Now() })
 		s.awaitStatus("w-3", "^DrainFailed")
 		s.awaitOperation(s.signAction("restart-service", "w-2", "    service: kubelet\n"), statefile.OperationCompleted)

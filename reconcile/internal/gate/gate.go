@@ -46,8 +46,9 @@ type Gate struct {
 	// NotSent, if set, receives the nonce of each intent whose call was not sent. The calls of a wave
 	// use it concurrently.
 	NotSent func(nonce string)
-	// Detach, if set, runs the rest of an install in a wave in the background, so that the other
-	// workers continue. The call then counts as sent once its intent is stored.
+	// Detach, if set, runs the rest of an install in the background, so that the machines are still
+	// observed and the other workers of a wave continue. The call then counts as sent once its intent
+	// is stored.
 	Detach func(nonce string, send func() error)
 	// Contract, if set, limits the calls to those of a confirmed plan.
 	Contract *contract.Contract
@@ -88,8 +89,9 @@ type DialError struct{ error }
 
 func (e DialError) Unwrap() error { return e.error }
 
-// Do makes one call. If it returns nil, the call was sent and the state has its outcome. ErrRefused
-// means that it was not sent. After any other error, the next pass reads the state to find out.
+// Do makes one call. If it returns nil, the call was sent and the state has its outcome, unless it
+// is detached. ErrRefused means that it was not sent. After any other error, the next pass reads the
+// state to find out.
 func (g *Gate) Do(ctx context.Context, c Call) error {
 	spec := CallSpecs[c.Action.Kind]
 	if !spec.onNode && !core.Idempotent(c.Action.Kind) {
@@ -140,7 +142,7 @@ func DoTogether(running context.Context, g *Gate, calls []Call) []error {
 	}
 	g.each(errs, func(n int) error {
 		c := checked[n]
-		if g.Detach == nil || writeErr != nil || !c.Action.InWave || !core.Installs(c.Action.Kind) {
+		if g.Detach == nil || writeErr != nil || !core.Installs(c.Action.Kind) {
 			return g.send(ctx, c, started, writeErr, outcomes)
 		}
 		g.Detach(c.intent.Nonce, func() error { return g.send(running, c, started, nil, outcomes) })

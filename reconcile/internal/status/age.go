@@ -23,7 +23,8 @@ type Freshness struct {
 	// successful pass. It is empty if neither is known, and AgeSeconds is then 0.
 	ConfirmedAt string `json:"confirmedAt"`
 	AgeSeconds  int64  `json:"ageSeconds"`
-	// Once means that the status comes from `agent --once`. It does not expire by default.
+	// Once means that the status comes from `agent --once`. By default, it does not expire once
+	// that run has ended.
 	Once bool `json:"once"`
 	// Stale means that the status has expired and is Unknown.
 	Stale bool `json:"stale"`
@@ -67,7 +68,7 @@ func (f Freshness) tooOld(maxAge time.Duration) bool {
 		return age >= maxAge
 	case f.unobservable():
 		return true
-	case f.Once:
+	case f.Once && !f.Running:
 		return false
 	}
 	return age >= DefaultMaxAge
@@ -109,7 +110,7 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 }
 
 // Expire returns the status with everything Unknown if it is older than maxAge. A maxAge of zero
-// means DefaultMaxAge, and no limit for the result of `agent --once`. The result of 'ichor apply'
+// means DefaultMaxAge, and no limit for the result of a finished `agent --once`. The result of 'ichor apply'
 // then expires as soon as an attempt to observe the machines fails.
 func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 	if c.Freshness == nil || c.Freshness.Stale || c.Freshness.Observed || c.Reason == "NoCluster" {

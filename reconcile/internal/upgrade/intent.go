@@ -81,7 +81,11 @@ func ReportIntent(d *steps.Decision, intent statefile.Intent, progress core.Verd
 		return progress
 	}
 	r := working("waiting for the %s call to %s", intent.Action, intent.Machine)
-	if n := core.FlightOf(d.Next, intent.Machine).Node; n != nil && n.Phase == core.UpgradeReboot {
+	switch n := core.FlightOf(d.Next, intent.Machine).Node; {
+	case n == nil:
+	case d.In.Sending[intent.Nonce]:
+		r = working("installing Talos %s on %s", withDigest(n.Version, n.Pulled), n.Machine)
+	case n.Phase == core.UpgradeReboot:
 		r = working("rebooting %s", intent.Machine)
 		if note := steps.WaitNote(d.In, intent.Machine, intent.At); note != diag.None {
 			r.Message = diag.Newf("%s: it is unreachable%s", r.Message, note)
