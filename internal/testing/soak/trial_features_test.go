@@ -67,11 +67,9 @@ func TestFeature_ApplyWithConfigFirst(t *testing.T) {
 		s.requireApplied(statefile.ResultFailure, "UpgradeStopped")
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
 		s.commit(fileWith("valid"))
-		s.apply(nil) // Its plan cannot foresee that the config repairs the step, so it lists no install.
-		require.True(s.t, s.stopped)
-		require.Empty(s.t, s.calls("install"))
-		s.requireApplied(statefile.ResultSuccess, "")
+		s.requireApplied(statefile.ResultSuccess, "") // The forecast cannot foresee that the config repairs the step.
 		require.False(s.t, s.stopped)
+		require.Len(s.t, s.calls("install"), 4)
 	}, startingAt("v1.13.6", "v1.35.2"), withElection, withoutAgent)
 }
 
