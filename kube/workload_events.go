@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
@@ -26,21 +27,47 @@ func (r *workloadReader) explain(ctx context.Context, pod workload.Pod, object *
 	}
 	warning, known := r.warnings[object.UID]
 	if !known && len(r.warnings) < maxExplained {
-		warning = r.readWarning(ctx, object)
+		warning = r.readWarning(ctx, object.ObjectMeta)
 		r.warnings[object.UID] = warning
 	}
 	if warning != "" {
 		pod.Cause += ": " + warning
+		pod.Warned = true
 	}
 	return pod
 }
 
-// readWarning returns "" if the events cannot be read, because no decision depends on them.
-func (c *Client) readWarning(ctx context.Context, pod *corev1.Pod) string {
+// refusedPod matches the name of a pod that was not created, which differs between two attempts.
+var refusedPod = regexp.MustCompile(`^.*?pods "[^"]*" is forbidden: `)
+
+// explainMissing sets the Refusal of a queried owner that lacks pods, from its events.
+func (r *workloadReader) explainMissing(ctx context.Context, kind string, meta metav1.ObjectMeta) {
+	ref := ownerRef(kind, meta)
+	owner, listed := r.view.Owners[ref]
+	if !listed || !r.queried[ref] || len(r.warnings) >= maxExplained {
+		return
+	}
+	r.warnings[meta.UID] = r.readWarning(ctx, meta)
+	owner.Refusal = refusedPod.ReplaceAllString(r.warnings[meta.UID], "")
+	r.view.Owners[ref] = owner
+}
+
+// replicaFailure returns the Refusal of a Deployment, which has it in its status.
+func replicaFailure(o *appsv1.Deployment) string {
+	for _, c := range o.Status.Conditions {
+		if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
+			return clean(refusedPod.ReplaceAllString(c.Message, ""))
+		}
+	}
+	return ""
+}
+
+// readWarning returns "" if the events cannot be read. That only gives a pod longer to start.
+func (c *Client) readWarning(ctx context.Context, object metav1.ObjectMeta) string {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
-	selector := fields.Set{"involvedObject.uid": string(pod.UID), "type": corev1.EventTypeWarning}
-	events, err := c.api.CoreV1().Events(pod.Namespace).List(ctx, metav1.ListOptions{Limit: pageSize, FieldSelector: selector.String()})
+	selector := fields.Set{"involvedObject.uid": string(object.UID), "type": corev1.EventTypeWarning}
+	events, err := c.api.CoreV1().Events(object.Namespace).List(ctx, metav1.ListOptions{Limit: pageSize, FieldSelector: selector.String()})
 	if err != nil {
 		return ""
 	}

@@ -73,3 +73,15 @@ func fullImageName(image string) string {
 	}
 	return host + "/" + path
 }
+
+// spares returns Node.Spares.
+func (u usedImages) spares(chosen map[string]string, stored []corev1.ContainerImage) map[string]string {
+	others := maps.Clone(u)
+	for _, image := range chosen {
+		delete(others, image)
+	}
+	if spares := others.smallest(stored); len(spares) > 0 {
+		return spares
+	}
+	return nil
+}

@@ -121,6 +121,7 @@ func (r *workloadReader) addOwnedPod(ctx context.Context, object *corev1.Pod) {
 	}
 	if r.queried[pod.Owner] && pod.Ready {
 		r.view.ReadySince[pod.Owner] = append(r.view.ReadySince[pod.Owner], readySince(object))
+		r.view.ReadyOn[pod.Owner] = append(r.view.ReadyOn[pod.Owner], pod.Node)
 	}
 	if r.queried[pod.Owner] && pod.Rejected {
 		owner.AddRejected(pod)

@@ -92,6 +92,7 @@ func (r *workloadReader) readNodePods(ctx context.Context, name string, stored [
 		}
 	})
 	node.Images = images.smallest(stored)
+	node.Spares = images.spares(node.Images, stored)
 	r.view.Nodes[name] = node
 	return err
 }

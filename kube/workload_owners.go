@@ -25,6 +25,9 @@ func (r *workloadReader) readOwners(ctx context.Context) error {
 	err := eachPage(ctx, r.Client, apps.DaemonSets(metav1.NamespaceAll).List, metav1.ListOptions{}, func(page *appsv1.DaemonSetList) {
 		for _, o := range page.Items {
 			r.addOwner(workload.DaemonSet, o.ObjectMeta, o.Spec.Selector, daemonSetOwner(&o))
+			if o.Status.CurrentNumberScheduled < o.Status.DesiredNumberScheduled {
+				r.explainMissing(ctx, workload.DaemonSet, o.ObjectMeta)
+			}
 		}
 	})
 	if err != nil {
@@ -42,6 +45,9 @@ func (r *workloadReader) readOwners(ctx context.Context) error {
 	return eachPage(ctx, r.Client, apps.StatefulSets(metav1.NamespaceAll).List, metav1.ListOptions{}, func(page *appsv1.StatefulSetList) {
 		for _, o := range page.Items {
 			r.addOwner(workload.StatefulSet, o.ObjectMeta, o.Spec.Selector, statefulSetOwner(&o))
+			if o.Status.Replicas < ptr.Deref(o.Spec.Replicas, 1) {
+				r.explainMissing(ctx, workload.StatefulSet, o.ObjectMeta)
+			}
 			r.addPlacement(ownerRef(workload.StatefulSet, o.ObjectMeta), o.Spec.Template.Spec)
 		}
 	})
@@ -99,6 +105,7 @@ func deploymentOwner(o *appsv1.Deployment) workload.Owner {
 		Template: templateDigest(o.Spec.Template),
 		// A generation that the controller has not observed proves nothing, because scaling raises it too.
 		Updating: o.Status.UpdatedReplicas < o.Status.Replicas,
+		Refusal:  replicaFailure(o),
 		Desired:  int(desired),
 		Ready:    int(o.Status.ReadyReplicas),
 		Missing:  int(max(desired-o.Status.ReadyReplicas, 0)),

@@ -24,6 +24,7 @@ func (c *Client) Workloads(ctx context.Context, q workload.Query) (workload.View
 	}
 	if len(q.Owners) > 0 {
 		r.view.ReadySince = map[workload.Ref][]time.Time{}
+		r.view.ReadyOn = map[workload.Ref][]string{}
 	}
 	if q.Placements {
 		r.view.Placements = map[workload.Ref]workload.Placement{}
@@ -65,7 +66,7 @@ type workloadReader struct {
 	selectors map[workload.Ref]string
 	// replicas estimates the number of pods by namespace, and in total under metav1.NamespaceAll.
 	replicas map[string]int
-	// warnings has the result for each pod whose events were read.
+	// warnings has the result for each pod or owner whose events were read.
 	warnings map[types.UID]string
 }
 

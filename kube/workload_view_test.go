@@ -204,3 +204,24 @@ func TestWorkloads_WarningIsStable(t *testing.T) {
 - {firstTimestamp: '2026-01-01T00:02:00Z', message: 'Error: ImagePullBackOff'}`)
 	require.Equal(t, "sandbox: no address", newestWarning(*events))
 }
+
+func TestWorkloads_QuotesWhyPodsAreNotCreated(t *testing.T) {
+	const refusal = `'Error creating: pods "web-x7k2p" is forbidden: violates PodSecurity "restricted:latest"'`
+	lists := newFakeLists()
+	lists["/apis/apps/v1/deployments"] = []string{"{metadata: {namespace: shop, name: web}, status: {conditions: [{type: ReplicaFailure, status: 'True', message: " + refusal + "}]}}"}
+	lists["/apis/apps/v1/daemonsets"] = []string{"{metadata: {namespace: shop, name: agent, uid: a}, status: {desiredNumberScheduled: 1}}"}
+	lists["/apis/apps/v1/statefulsets"] = []string{"metadata: {namespace: shop, name: db, uid: b}"}
+	lists["/api/v1/namespaces/shop/events"] = []string{"{reason: FailedCreate, message: " + refusal + "}"}
+	lists["/api/v1/namespaces/shop/pods"] = nil
+	owners := []workload.Ref{{Kind: workload.Deployment, Name: "shop/web"}, {Kind: workload.DaemonSet, Name: "shop/agent"}, {Kind: workload.StatefulSet, Name: "shop/db"}}
+	view, _, err := lists.read(t, workload.Query{Owners: owners}, "")
+	require.NoError(t, err)
+	for _, ref := range owners {
+		require.Equal(t, `violates PodSecurity "restricted:latest"`, view.Owners[ref].Refusal, ref.Kind)
+	}
+}
+
+func TestWorkloads_SpareImage(t *testing.T) {
+	used := usedImages{"a.example.com/one:1": false, "a.example.com/two:1": false, "b.example.com/only:1": false, "b.example.com/private:1": true}
+	require.Equal(t, map[string]string{"a.example.com": "a.example.com/two:1"}, used.spares(used.smallest(nil), nil))
+}

@@ -98,6 +98,8 @@ type View struct {
 	Owners map[Ref]Owner
 	// ReadySince has the time at which each Ready pod of Query.Owners last became so.
 	ReadySince map[Ref][]time.Time
+	// ReadyOn has the Node of each of those pods.
+	ReadyOn map[Ref][]string
 	// Placements lacks DaemonSets, whose pods do not move.
 	Placements map[Ref]Placement
 	// Manager is nil if there is no lease.
@@ -126,6 +128,8 @@ type Node struct {
 	Pods []Pod
 	// Images has, by registry host, one small image that a running pod has pulled without a pull secret.
 	Images map[string]string
+	// Spares has a second such image, if there is one, because a registry may have deleted the first.
+	Spares map[string]string
 }
 
 // Owner is a DaemonSet, a Deployment, a StatefulSet or an operator's object.
@@ -143,6 +147,9 @@ type Owner struct {
 	Desired, Ready int
 	// Missing counts the replicas that are not ready. For a DaemonSet, it counts the Nodes that lack a pod.
 	Missing int
+	// Refusal is why Kubernetes does not create its missing pods, if it says so. For any kind but
+	// Deployment, it is read only for Query.Owners and for a few of them.
+	Refusal string
 	// Unready has a bounded number of the pods that are not ready or have Restarted set, and have not
 	// ended. It is read only for Query.Owners.
 	Unready []Pod
@@ -168,6 +175,8 @@ type Pod struct {
 	Created    time.Time
 	// Started is set once any container has run, and Leaving for a pod that is deleted or has ended.
 	Ready, Started, Leaving bool
+	// Warned is set for a pod that has not started and has a warning event. It is read only for a few pods.
+	Warned bool
 	// Ended is set for a pod that has stopped although nobody deleted it, as when its kubelet has killed it.
 	Ended bool
 	// Rejected is set for an ended pod that its kubelet refused to run, other than during a shutdown or
