@@ -75,6 +75,8 @@ type Cluster struct {
 	Schematics map[string]Schematic
 	// OtherNodes are Nodes that no machine updates.
 	OtherNodes []kube.Node
+	// agentUpdate is the latest replacement of a pod of the node agent.
+	agentUpdate agentUpdate
 }
 
 // New returns a cluster that runs at the pace of Talos, with delays derived from the seed.

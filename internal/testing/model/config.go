@@ -53,6 +53,8 @@ type Config struct {
 	blackholes []netip.Prefix
 	volumes    []talos.Volume
 	settings   sync.Map // caches Has
+	// noRoom is set with SettingNoRoom, and refusesPods with FlagRefusesPods.
+	noRoom, refusesPods bool
 }
 
 var parsedConfigs sync.Map // Tests apply the same configs many times.

@@ -12,6 +12,7 @@ type Baseline struct {
 	machines       map[*Machine]machineBaseline
 	workloads      map[*Workload]workloadBaseline
 	servicesBroken bool
+	podsRefused    bool
 }
 
 type machineBaseline struct {
@@ -43,6 +44,7 @@ const noticeable = podStart + 5*time.Second
 // Baseline records the present, for [Cluster.DamageSince].
 func (c *Cluster) Baseline() Baseline {
 	b := Baseline{machines: map[*Machine]machineBaseline{}, workloads: map[*Workload]workloadBaseline{}, servicesBroken: c.servicesBroken()}
+	b.podsRefused = c.refusingMachine() != nil
 	for _, m := range c.Machines {
 		if m.Node != nil {
 			b.machines[m] = machineBaseline{config: m.Active, version: m.Version, node: m.Node.Node, pluginsReady: m.PluginsReady()}
@@ -93,6 +95,9 @@ func (b Baseline) newHurt(m *Machine) string {
 
 // blame returns the machine whose change keeps a pod down, and the cause. The cause is "" if no change does.
 func (b Baseline) blame(c *Cluster, w *Workload, r replica) (*Machine, string) {
+	if m := c.refusingMachine(); m != nil && r.name == "" && !b.podsRefused {
+		return m, FlagRefusesPods
+	}
 	if r.on == nil {
 		return b.blameScheduling(c, w)
 	}
@@ -118,11 +123,11 @@ func (b Baseline) blameScheduling(c *Cluster, w *Workload) (*Machine, string) {
 	}
 	for _, m := range c.Machines {
 		before, known := b.machines[m]
-		if !known || m.Node == nil {
+		if !known || m.Node == nil || before.config == nil {
 			continue
 		}
-		if w.placedOn(m) && w.accepts(&before.node) {
-			return m, "its labels or taints"
+		if w.placedOn(m) && w.accepts(&before.node) && !before.config.noRoom {
+			return m, "its labels, taints or capacity"
 		}
 	}
 	return nil, ""

@@ -44,6 +44,10 @@ type Workload struct {
 	Crashes bool
 	// Operator makes the pods those of an operator's object, of the kind OperatorKind.
 	Operator bool
+	// Pull is how long each new pod pulls its image before it starts.
+	Pull time.Duration
+
+	cluster *Cluster
 
 	generation, template int64
 	replicas             []replica
@@ -71,14 +75,15 @@ type replica struct {
 
 // Deploy adds a workload, whose pods are scheduled at the next tick.
 func (c *Cluster) Deploy(w Workload, replicas int) *Workload {
+	w.cluster = c
 	w.replicas = make([]replica, replicas)
 	c.Workloads = append(c.Workloads, &w)
 	return &w
 }
 
-// Fits reports whether the labels and taints of a machine's Node permit the workload's pods.
+// Fits reports whether the labels, taints and capacity of a machine's Node permit the workload's pods.
 func (w *Workload) Fits(m *Machine) bool {
-	if m.Node == nil || !w.accepts(&m.Node.Node) {
+	if m.Node == nil || !w.accepts(&m.Node.Node) || !m.hasRoom() {
 		return false
 	}
 	return w.placedOn(m)
@@ -184,8 +189,11 @@ func (c *Cluster) schedule() {
 	}
 }
 
-// newPod returns a pending pod with a name that no other has had.
+// newPod returns a pending pod with a name that no other has had, or a missing one if the API refuses it.
 func (w *Workload) newPod(now time.Time) replica {
+	if w.cluster.refusingMachine() != nil {
+		return replica{}
+	}
 	w.created++
 	return replica{name: fmt.Sprint(w.Name, "-", w.created-1), created: now}
 }
@@ -223,14 +231,14 @@ func (c *Cluster) bind(w *Workload) {
 	}
 	for n := range w.replicas {
 		r := &w.replicas[n]
-		if r.on != nil {
+		if r.on != nil || r.name == "" {
 			continue
 		}
 		r.on = slices.MinFunc(open, func(a, b *Machine) int { return load[a] - load[b] })
 		if r.rejections > stubbornTries {
 			r.on = open[r.rejections%len(open)]
 		}
-		r.scheduled = c.now()
+		r.scheduled = c.now().Add(w.Pull)
 		r.lastRan = c.now()
 		r.fails = w.Fails
 		if startFailures[r.on.hurt] != "" {

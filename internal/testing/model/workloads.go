@@ -15,6 +15,15 @@ const (
 	SettingRejectsPods = "soak.rejects-pods" // the kubelet kills the pods of workloads, and rejects new ones
 )
 
+// Settings that leave the running pods alone, and keep new ones from a machine or from the whole cluster.
+const (
+	// SettingNoRoom lowers a Node's allocatable resources, so that no new pod of a workload fits there.
+	SettingNoRoom = "soak.no-room"
+	// FlagRefusesPods on any control plane makes the API refuse to create the pods of workloads, with Refusal.
+	FlagRefusesPods = "soak-refuses-pods"
+	Refusal         = `violates PodSecurity "restricted:latest"`
+)
+
 const (
 	// DeadMirror is a registry mirror that does not answer. Running pods do not need it.
 	DeadMirror = "https://dead-mirror.example.com"
@@ -34,6 +43,8 @@ const (
 
 // readHurt reads what the config does to pods.
 func (c *Config) readHurt() {
+	c.noRoom = c.Has(SettingNoRoom)
+	c.refusesPods = c.Has(FlagRefusesPods)
 	if n := slices.IndexFunc(Hurts, c.Has); n >= 0 {
 		c.hurt = Hurts[n]
 	} else if c.cannotPull(Registry) {
@@ -131,3 +142,15 @@ func (m *Machine) Stuck() bool {
 		return slices.ContainsFunc(w.replicas, func(r replica) bool { return r.on == m && r.stuck() })
 	})
 }
+
+// refusingMachine returns a control plane that has FlagRefusesPods, or nil.
+func (c *Cluster) refusingMachine() *Machine {
+	for _, m := range c.Machines {
+		if m.Active != nil && m.Active.refusesPods && m.ControlPlane() {
+			return m
+		}
+	}
+	return nil
+}
+
+func (m *Machine) hasRoom() bool { return m.Active == nil || !m.Active.noRoom }

@@ -50,6 +50,7 @@ func (c *Cluster) answer(q workload.Query) workload.View {
 	b := viewBuilder{query: q, nodes: map[string]bool{}}
 	b.view = workload.View{Nodes: map[string]workload.Node{}, Owners: map[workload.Ref]workload.Owner{}}
 	b.view.ReadySince = map[workload.Ref][]time.Time{}
+	b.view.ReadyOn = map[workload.Ref][]string{}
 	if q.Placements {
 		b.view.Placements = map[workload.Ref]workload.Placement{}
 	}
@@ -80,7 +81,7 @@ func (b *viewBuilder) addNodes(c *Cluster) {
 }
 
 func (b *viewBuilder) addNodeAgent(c *Cluster) {
-	owner := workload.Owner{Generation: 1, Template: "template-0"}
+	owner := workload.Owner{Generation: 1 + c.agentUpdate.generation, Template: fmt.Sprint("template-", c.agentUpdate.template)}
 	listed := slices.Contains(b.query.Owners, nodeAgent)
 	selected := listed || b.query.Cluster
 	for _, m := range c.Machines {
@@ -125,6 +126,7 @@ func (b *viewBuilder) addWorkload(c *Cluster, w *Workload) {
 		}
 		if listed && r.ready() {
 			b.view.ReadySince[w.Ref()] = append(b.view.ReadySince[w.Ref()], r.lastUnready)
+			b.view.ReadyOn[w.Ref()] = append(b.view.ReadyOn[w.Ref()], r.node())
 		}
 		suspect := !r.ready() || w.Crashes && w.pod(r).Restarts > 0
 		if listed && suspect && len(owner.Unready) < mostUnready {
@@ -149,6 +151,9 @@ func (b *viewBuilder) addWorkload(c *Cluster, w *Workload) {
 		selected = selected && pods+len(w.ended) > 0
 	}
 	owner.Missing = owner.Desired - owner.Ready
+	if pods < owner.Desired && c.refusingMachine() != nil {
+		owner.Refusal = Refusal
+	}
 	if selected {
 		b.view.Owners[w.Ref()] = owner
 	}
@@ -172,8 +177,13 @@ func (w *Workload) podSpec() corev1.PodSpec {
 func (b *viewBuilder) addPod(pod workload.Pod) {
 	node := b.view.Nodes[pod.Node]
 	node.Pods = append(node.Pods, pod)
-	if node.Images == nil && pod.Started && !pod.Leaving {
-		node.Images = map[string]string{Registry: Registry + "/" + pod.Owner.Name + ":stable"}
+	image := Registry + "/" + pod.Owner.Name + ":stable"
+	switch {
+	case !pod.Started, pod.Leaving:
+	case node.Images == nil:
+		node.Images = map[string]string{Registry: image}
+	case node.Images[Registry] != image:
+		node.Spares = map[string]string{Registry: image}
 	}
 	b.view.Nodes[pod.Node] = node
 }
@@ -199,7 +209,7 @@ func (m *Machine) plugins() workload.Node {
 
 // agentReady returns what the kubelet last reported, which is from the previous boot until it reports again.
 func (m *Machine) agentReady() bool {
-	if m.Node.Ready != kube.Yes {
+	if m.Node.Ready != kube.Yes || m.agentReplaced() {
 		return false
 	}
 	return m.pluginBoot != m.Boot || m.PluginsReady() && m.Hurt() != SettingCrashesPods
@@ -207,7 +217,7 @@ func (m *Machine) agentReady() bool {
 
 func (m *Machine) agentPod() workload.Pod {
 	pod := workload.Pod{Owner: nodeAgent, Name: "node-agent-" + m.Name, Node: m.Node.Name, Created: m.Node.created.Truncate(time.Second),
-		Started: true, Ready: m.agentReady(), Containers: strconv.Itoa(m.pluginBoot)}
+		Started: true, Ready: m.agentReady(), Leaving: m.agentLeaving(), Containers: strconv.Itoa(m.pluginBoot)}
 	switch {
 	case pod.Ready:
 	case m.Hurt() == SettingCrashesPods:
@@ -242,6 +252,7 @@ func (w *Workload) pod(r replica) workload.Pod {
 	}
 	if r.stuck() {
 		pod.Cause = startFailures[r.hurt]
+		pod.Warned = true
 		return pod
 	}
 	if r.on.now().Sub(r.scheduled) >= containerStart {
