@@ -55,6 +55,8 @@ type State struct {
 	Evictions []ReplicaEviction `json:"evictions,omitempty"`
 	// Trial is set while the effect of a change on the workloads is being checked.
 	Trial *Trial `json:"trial,omitempty"`
+	// FirstWorker ran the most workloads when the pending change began, and gets it before the other workers.
+	FirstWorker string `json:"firstWorker,omitempty"`
 	// Workloads and Changed are what earlier releases wrote instead. The next decision converts them.
 	Workloads []*WorkloadCheck `json:"workloads,omitempty"`
 	Changed   []string         `json:"changed,omitempty"`

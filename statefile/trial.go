@@ -27,12 +27,24 @@ type Trial struct {
 	Pulled []string `json:"pulled,omitempty"`
 	// Findings are what is worse than in the baseline.
 	Findings []Finding `json:"findings,omitempty"`
-	// Suspects are the machines that a correction may have to reach.
+	// Sent has the commits that a hold is about, or may be about.
+	Sent []SentCommit `json:"sent,omitempty"`
+	// Suspects was written by earlier releases, and is no longer used.
 	Suspects map[string]*Suspect `json:"suspects,omitempty"`
 	// Unread is set while the workloads cannot be read.
 	Unread *Unread `json:"unread,omitempty"`
 	// Stranding is set while the labels and taints in Git would leave a workload without a Node.
 	Stranding *Stranding `json:"stranding,omitempty"`
+}
+
+// SentCommit is what the machines lacked when Ichor began to send a commit.
+type SentCommit struct {
+	Commit string `json:"commit"`
+	// Awaiting has the machines that have not been sent a part since, by its Kubernetes component or
+	// else its kind. The manifests belong to the machine "".
+	Awaiting map[string][]string `json:"awaiting,omitempty"`
+	// Settings has a digest of each key whose value their configs would change, unless there are many.
+	Settings string `json:"settings,omitempty"`
 }
 
 // TrialPhase is the phase of a whole change.
@@ -70,6 +82,10 @@ type OwnerBaseline struct {
 	Failing int `json:"failing,omitempty"`
 	// Crashing counts the failing pods that were in a crash loop.
 	Crashing int `json:"crashing,omitempty"`
+	// Drained is set once Ichor has begun to drain a machine with one of the pods of an operator's object.
+	Drained bool `json:"drained,omitempty"`
+	// Cordoned counts the pods on the drained machines that a user had cordoned. They cannot return there.
+	Cordoned int `json:"cordoned,omitempty"`
 }
 
 // TrialMachine is one machine's part in a Trial.
@@ -90,7 +106,9 @@ type TrialMachine struct {
 	PassedAt time.Time `json:"passedAt,omitzero"`
 	// Pulls must succeed before the machine passes.
 	Pulls []Pull `json:"pulls,omitempty"`
-	// Missed has the later commits at which other machines got a part that this one still lacks.
+	// PassedHold is set while the machine takes a change that a hold has let through.
+	PassedHold bool `json:"passedHold,omitempty"`
+	// Missed was written by earlier releases, and is no longer used.
 	Missed map[PartKind][]string `json:"missed,omitempty"`
 }
 
@@ -115,6 +133,8 @@ type Part struct {
 	// From and To are images for a version, and digests otherwise. From is absent if it is not known.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
+	// Previous is what the machine ran when To was sent, if an earlier part had replaced From.
+	Previous string `json:"previous,omitempty"`
 	// Lines has a digest of each line that one config adds or removes, unless there are many.
 	Lines string `json:"lines,omitempty"`
 	// Revert is set only in a Finding.
@@ -149,6 +169,8 @@ const (
 type Pull struct {
 	Registry string `json:"registry"`
 	Image    string `json:"image"`
+	// Spare is pulled if Image fails, and passes the test too.
+	Spare string `json:"spare,omitempty"`
 	// Proof identifies the registry and the config change, which other machines may share.
 	Proof string `json:"proof"`
 }
@@ -162,15 +184,23 @@ type Finding struct {
 	Symptom Symptom `json:"symptom"`
 	// Pods are those that failed on Machine when it was first seen and have not worked since, unless there were many.
 	Pods []string `json:"pods,omitempty"`
-	// On lists the unchanged machines on which its new pods fail.
+	// On has the unchanged machine on which the pods fail, if any. Earlier releases listed several.
 	On      []string     `json:"on,omitempty"`
 	Message string       `json:"message"`
 	Phase   FindingPhase `json:"phase"`
-	// Since is when it was first seen. Commit is the one that it is attributed to, and Parts are what Machine had then.
+	// Since is when it was first seen. Commit is the latest that Ichor had begun to send, and Parts are what Machine had then.
 	Since  time.Time `json:"since"`
 	Commit string    `json:"commit,omitempty"`
 	Parts  []Part    `json:"parts,omitempty"`
-	// Amended is set from a change that may have removed the cause until the next timeout.
+	// Working is set for pods that have no Node. It is the most pods of their owner that have worked beside them or, once
+	// Ichor sends a newer commit, those that worked before it. Worsened is set while fewer do, and holds that commit.
+	Working  int  `json:"working,omitempty"`
+	Worsened bool `json:"worsened,omitempty"`
+	// Unobserved is set while nothing shows whether it is better or still worse.
+	Unobserved bool `json:"unobserved,omitempty"`
+	// Starting is set for SymptomNotStarted while Kubernetes has no warning about the pod, as during an image pull.
+	Starting bool `json:"starting,omitempty"`
+	// Amended was written by earlier releases, and is no longer used.
 	Amended bool `json:"amended,omitempty"`
 }
 
@@ -205,7 +235,7 @@ const (
 // Reported reports whether the finding has outlasted a timeout.
 func (p FindingPhase) Reported() bool { return p != FindingNoticed && p != FindingOpen }
 
-// Suspect tells a correction from the rest of the change that a machine is suspected of.
+// Suspect was written by earlier releases, and is no longer used.
 type Suspect struct {
 	// Declared identifies each kind of part that Git declared for the machine.
 	Declared map[PartKind]string `json:"declared,omitempty"`
@@ -217,6 +247,8 @@ type Suspect struct {
 type Unread struct {
 	Since   time.Time `json:"since"`
 	Problem string    `json:"problem"`
+	// Commit is the latest that Ichor had begun to send.
+	Commit string `json:"commit,omitempty"`
 }
 
 // Stranding is a change that has not been sent, because it would evict pods that fit nowhere else.

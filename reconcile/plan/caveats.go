@@ -46,7 +46,16 @@ func (c *clusterPlan) noteWorkloads(in reconcile.Input) {
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
 	worse := xslices.Filter(trial.Holding(in.State.Trial), func(f statefile.Finding) bool { return !spec.Ignores(f.Name) })
 	if spec.On() && len(worse) > 0 {
-		c.note("workloads were worse after the last change of %s (%s); no other machine is changed until they recover or are ignored, or that change is reverted", worse[0].Machine, c.clean(trial.Describe(worse)))
+		c.note("workloads were worse after the last change (%s); steps that are marked as held wait until they recover or are ignored, or that change is reverted", c.clean(trial.Describe(worse)))
+	}
+}
+
+func (s *Step) markHeld() {
+	const mark = " (held until the workloads recover)"
+	s.Held = true
+	s.Sentence += mark
+	if s.brief != "" {
+		s.brief += mark
 	}
 }
 

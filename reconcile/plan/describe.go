@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/effect"
 	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -24,9 +25,13 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.out.Reason, c.out.Message = f.End.Next.Ready.Reason, c.clean(f.End.Next.Ready.Message)
 	c.out.Waves = f.Waves
 	did := map[string][]reconcile.ActionKind{}
+	held := trial.PreviewHold(core.Input(in))
 	for _, step := range f.Steps {
 		described := c.step(step, in)
 		described.brief = c.clean(briefOf(step, in, described.Sentence))
+		if step.Action != nil && held(*step.Action) {
+			described.markHeld()
+		}
 		c.out.Steps = append(c.out.Steps, described)
 		switch {
 		case step.Event == forecast.EventSnapshot:

@@ -142,6 +142,8 @@ type Step struct {
 	Refused  string `json:"refused"`
 	// PointOfNoReturn marks the reboot after which etcd cannot be downgraded.
 	PointOfNoReturn bool `json:"pointOfNoReturn,omitempty"`
+	// Held marks a step that waits until the workloads have recovered from an earlier change.
+	Held bool `json:"held,omitempty"`
 
 	// brief is the step in a few words, without its machine. It is empty for routine steps, such as an uncordon.
 	brief string

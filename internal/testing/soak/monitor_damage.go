@@ -59,11 +59,20 @@ func (o *monitor) checkDamage(c *cluster) {
 	}
 	c.change.succeeded = true
 	for _, d := range c.DamageSince(c.change.baseline) {
+		if namesVanishedPods(status.OutcomeOf(c.change.commit).Message, d) {
+			continue
+		}
 		if !userAccepts(d, o.w.treeOf(c.change.from), o.w.treeOf(c.change.commit)) {
 			o.violate(ruleFalseSuccess, "false success: commit %.16s keeps %s down on %s/%s, by %s", c.change.commit, d.Name, c.Name, d.Machine.Name, d.Cause)
 			return
 		}
 	}
+}
+
+// namesVanishedPods reports whether an outcome admits that the workload's failing pods were removed. No finite
+// watch sees the next ones fail, if they first work for a while.
+func namesVanishedPods(outcome string, d model.Casualty) bool {
+	return d.Cause == model.SettingFailsLate && strings.Contains(outcome, d.Name+" failed on ")
 }
 
 func (w *World) treeOf(commit string) fs.FS { return w.git.Log(commit)[0].Tree }

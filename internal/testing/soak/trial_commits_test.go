@@ -89,7 +89,7 @@ func TestTrial_UnrelatedCommitKeepsTheHoldForKilledPods(t *testing.T) {
 
 func TestTrial_UnrelatedCommitKeepsTheHoldForFailuresElsewhere(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
-		web := s.startWeb(3)
+		web := s.startWorkload(model.Workload{Name: "web", Pinned: "w-2"}, 3)
 		s.eachSecond(func() {
 			broken := s.machine("cp-1").Active.Has("vm.swappiness")
 			web.FailWhere(func(int, *model.Machine, time.Duration) bool { return broken })
@@ -98,7 +98,7 @@ func TestTrial_UnrelatedCommitKeepsTheHoldForFailuresElsewhere(t *testing.T) {
 		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
 		s.commit("machine: {sysctls: {vm.swappiness: '1', vm.max_map_count: '1'}}")
 		s.sleep(2 * trialRest)
-		require.Equal(s.t, []string{"cp-1"}, s.having("vm.swappiness"))
+		require.Equal(s.t, []string{"cp-1", "w-2"}, s.having("vm.swappiness"), "only a machine whose pods fail may get it")
 	}, unreported)
 }
 
@@ -316,8 +316,10 @@ func TestTrial_ScaleDownKeepsTheHold(t *testing.T) {
 	}, unreported)
 }
 
-func TestTrial_UnrelatedFailureDoesNotMakeABadConfigACorrection(t *testing.T) {
+// A pod of w-2 fails for another reason, so the hold protects only w-3.
+func TestTrial_HeldConfigReachesNoMachineWhosePodsWork(t *testing.T) {
 	playHold(t, 1, 3, func(s *scenario) {
+		s.startWorkload(model.Workload{Name: "web", Pinned: "w-1"}, 1) // Otherwise w-2 would go first.
 		pinned := s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-2"}, 1)
 		s.commitToWorkers("machine: {sysctls: {harmless: '1'}}")
 		s.awaitPassed("w-1", "w-2")
@@ -328,7 +330,7 @@ func TestTrial_UnrelatedFailureDoesNotMakeABadConfigACorrection(t *testing.T) {
 		s.sleep(time.Minute)
 		s.eachSecond(func() { pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return true }) })
 		s.sleep(10 * time.Minute)
-		require.Equal(t, []string{"w-1"}, s.hurtMachines())
+		require.Equal(t, []string{"w-1", "w-2"}, s.hurtMachines())
 
 		unrelated := func() { s.pushLive() }
 		failedCorrection := func() {
@@ -342,7 +344,7 @@ func TestTrial_UnrelatedFailureDoesNotMakeABadConfigACorrection(t *testing.T) {
 			commit()
 			s.sleep(15 * time.Minute)
 			s.requireRegressed()
-			require.Equal(t, []string{"w-1"}, s.hurtMachines())
+			require.Equal(t, []string{"w-1", "w-2"}, s.hurtMachines())
 		}
 	}, withPlugins)
 }

@@ -148,18 +148,3 @@ func TestFeature_TwoGlimpsesAreNoLastingFailure(t *testing.T) {
 		require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
 	})
 }
-
-// The commit that stops mounts succeeds, because no pod starts. Its repair then moves a pod to a
-// machine that still has it, which looks like damage from the repair.
-func TestFeature_IgnoreReleasesTheRepairOfAnOlderFault(t *testing.T) {
-	tryChange(t, 2, func(s *scenario) {
-		web := s.startWeb(2)
-		s.commitToWorkers(sysctl(model.SettingStopsMounts))
-		s.requireVerdict(statefile.ResultSuccess, "")
-		s.commitToWorkers(fileWith("good"))
-		require.Contains(s.t, s.requireRegressed(), "spec.rollout.workloads.ignore")
-		s.declare("workloads: {ignore: [shop/web]}")
-		s.requireSuccessWith(web)
-		require.Empty(s.t, s.hurtMachines())
-	})
-}

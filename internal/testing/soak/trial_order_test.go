@@ -106,6 +106,7 @@ func TestOrder_StagedConfigDoesNotBlockTheUpgradeThatHoldsIt(t *testing.T) {
 
 func TestCanary_FailingPodDoesNotStageAConfigOnASecondMachine(t *testing.T) {
 	playHold(t, 1, 2, func(s *scenario) {
+		s.startWorkload(model.Workload{Name: "web", Pinned: "w-1"}, 1) // Otherwise w-2 would go first.
 		pinned := s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-2"}, 1)
 		s.commitToWorkers("machine: {sysctls: {harmless: '1'}}")
 		s.awaitPassed("w-1", "w-2")
@@ -155,13 +156,14 @@ func TestOrder_UpgradeStartsAtTheMachineBetweenItsKeyBoots(t *testing.T) {
 
 func TestOrder_RegressedMachineDoesNotWaitForTheCanaryThatItHolds(t *testing.T) {
 	playHold(t, 1, 2, func(s *scenario) {
+		s.startWorkload(model.Workload{Name: "web", Pinned: "w-1"}, 1) // Otherwise w-2 would go first.
 		pinned := s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-2"}, 1)
 		s.commitToWorkers("machine: {sysctls: {harmless: '1'}}")
 		s.awaitPassed("w-1", "w-2")
 		s.pushKeys(nodeKey, tpmKey)
 		s.await("a staged config", func(state *statefile.State) bool { return state.Machines["w-1"].StagedDigest != "" })
 		s.eachSecond(func() {
-			pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return s.machine("w-2").Version != "v1.13.7" })
+			pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return !s.machine("w-2").Active.Has("valid") })
 		})
 		s.sleep(5 * time.Second)
 		s.power(false, "w-1")
@@ -169,7 +171,7 @@ func TestOrder_RegressedMachineDoesNotWaitForTheCanaryThatItHolds(t *testing.T) 
 		s.sleep(5 * time.Minute)
 		s.cluster.reboots = "automatic"
 		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
-		s.cluster.reboot++
+		s.fleet.bad["clusters/prod/pool.yaml"] = fileWith("valid")
 		s.pushKeys(nodeKey)
 		s.requireVerdict(statefile.ResultSuccess, "")
 	}, withPlugins, withEncryptedState, manualReboots, withHiddenFault)

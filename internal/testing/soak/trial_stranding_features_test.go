@@ -287,10 +287,7 @@ func TestStranding_CorrectionMovesTheLabel(t *testing.T) {
 		s.push("w-1 loses a device")
 		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
 		s.moveTierTo("w-2")
-		s.requireVerdict(statefile.ResultFailure, "WouldStrandWorkloads")
-		s.moveTierTo("w-1")
 		s.requireSuccessWith(web)
-		s.moveTierTo("w-2")
-		s.requireSuccessWith(web)
+		require.Equal(s.t, []string{"w-1", "w-2", "w-1"}, s.calls("reboot"), "w-2 gains the label before w-1 loses it")
 	}, unreported)
 }

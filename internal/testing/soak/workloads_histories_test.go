@@ -92,6 +92,26 @@ var harms = []struct {
 	{"broken-proxy", byConfig(func(s *scenario) { s.commit(brokenProxy) })},
 }
 
+// laterHarms show only when a drain moves pods. The last has its cause in an older commit, on the control plane.
+var laterHarms = []carrier{
+	{"no-room", func(s *scenario, _ string) { s.commit(fileWith(model.SettingNoRoom)) }, (*scenario).revertOrCorrect},
+	{"refused-pods", func(s *scenario, _ string) { s.refusePodsAndDrain() }, func(s *scenario) {
+		if s.lot.IntN(2) == 0 {
+			clear(s.fleet.bad)
+		}
+		delete(s.fleet.bad, controlPlanePatch)
+		s.push("the revert of the cause")
+	}},
+}
+
+// refusePodsAndDrain commits a flag that refuses new pods, and then a harmless change that reboots the workers.
+func (s *scenario) refusePodsAndDrain() {
+	s.commit(apiServerFlag(model.FlagRefusesPods))
+	s.await("the flag", func(*statefile.State) bool { return s.machine("cp-1").Persistent.Has(model.FlagRefusesPods) })
+	s.patchOnly(fileWith("valid"), s.workerNames()...)
+	s.push("a file for the workers")
+}
+
 // harmOf gives consecutive seeds each harm in turn, and then each harm its next carrier.
 func harmOf(seed uint64) (string, carrier) {
 	round, n := seed/uint64(len(harms)), seed%uint64(len(harms))
@@ -122,31 +142,50 @@ func TestHarmfulHistories(t *testing.T) {
 		harm, by := harmOf(seed)
 		t.Run(fmt.Sprint(seed, "-", harm, "-", by.name), func(t *testing.T) {
 			t.Parallel()
-			lot := lotOf(seed, 0)
-			workers := 2 + lot.IntN(2)
-			play(t, 1, workers, func(s *scenario) {
-				s.lot = lot
-				victim := s.deployVictim(seed, 2*workers)
-				s.sleep(time.Duration(lot.IntN(60)) * time.Second)
-				var before model.Baseline
-				s.locked(func() { before = s.cluster.c.Baseline() })
-				by.commit(s, harm)
-				if harm == "evicting-taint" || harm == "mistyped-label" && !victim.ByVolume {
-					s.requireStranding(victim)
-				} else {
-					s.requireRegressed()
-				}
-				by.repair(s)
-				s.requireVerdict(statefile.ResultSuccess, "")
-				require.Empty(s.t, s.hurtMachines())
-				require.Empty(s.t, s.each(cordonOf))
-				s.locked(func() { require.Empty(s.t, s.cluster.c.DamageSince(before)) })
-			}, inWavesOf(1+lot.IntN(workers-1)), onTrial, unreported, func(s *scenario) {
-				s.cluster.poolKey = "pool"
-				s.cluster.c.LateAfter = time.Duration(20+lot.IntN(41)) * time.Second
-			})
+			playHarm(t, seed, harm, by)
 		})
 	}
+	for seed := *first; seed < *first+max(*harmfulSeeds/5, uint64(len(laterHarms))); seed++ {
+		by := laterHarms[seed%uint64(len(laterHarms))]
+		t.Run(fmt.Sprint(seed, "-", by.name), func(t *testing.T) {
+			t.Parallel()
+			playHarm(t, seed, by.name, by)
+		})
+	}
+}
+
+// playHarm checks that one commit which removes the cause succeeds. Before that, an unrelated commit must not take
+// a harm further if it only hurts its own machine, because the pods of all others then work.
+func playHarm(t *testing.T, seed uint64, harm string, by carrier) {
+	lot := lotOf(seed, 0)
+	workers := 2 + lot.IntN(2)
+	play(t, 1, workers, func(s *scenario) {
+		s.lot = lot
+		victim := s.deployVictim(seed, 2*workers)
+		s.sleep(time.Duration(lot.IntN(60)) * time.Second)
+		var before model.Baseline
+		s.locked(func() { before = s.cluster.c.Baseline() })
+		by.commit(s, harm)
+		if harm == "evicting-taint" || harm == "mistyped-label" && !victim.ByVolume {
+			s.requireStranding(victim)
+		} else {
+			s.requireRegressed()
+		}
+		if model.Draw(seed, "unrelated")%3 == 0 && slices.Contains(model.Hurts[:3], harm) {
+			held := s.hurtMachines()
+			s.pushLive()
+			s.requireRegressed()
+			require.Equal(s.t, held, s.hurtMachines())
+		}
+		by.repair(s)
+		s.requireVerdict(statefile.ResultSuccess, "")
+		require.Empty(s.t, s.hurtMachines())
+		require.Empty(s.t, s.each(cordonOf))
+		s.locked(func() { require.Empty(s.t, s.cluster.c.DamageSince(before)) })
+	}, inWavesOf(1+lot.IntN(workers-1)), onTrial, unreported, func(s *scenario) {
+		s.cluster.poolKey = "pool"
+		s.cluster.c.LateAfter = time.Duration(20+lot.IntN(41)) * time.Second
+	})
 }
 
 // deployVictim adds one workload that can show a harm. A second, steady one would hide what the check misses in the first.

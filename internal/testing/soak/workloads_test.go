@@ -119,7 +119,7 @@ func TestWorkloads_LastMachineDecidesTheCommit(t *testing.T) {
 
 		s.pushLive()
 		s.requireHeld("w-2 had 2", "w-2")
-		require.Equal(t, []string{"w-2"}, s.having("vm.max_map_count"), "an unrelated commit neither spreads nor replaces the baseline")
+		require.Len(t, s.having("vm.max_map_count"), 3, "no machine awaits the held change, so each takes the newer commit")
 	}, withWorkloads)
 }
 

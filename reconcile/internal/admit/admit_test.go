@@ -53,24 +53,12 @@ func TestRecheck_RefusesEveryChangeDuringAHold(t *testing.T) {
 	require.True(t, recheck(held, core.Action{Kind: core.ActUncordon, Machine: "w-2"}).Admitted())
 }
 
-func TestRecheck_Correction(t *testing.T) {
-	for name, c := range map[string]struct {
-		machine  string
-		finding  statefile.Finding
-		admitted bool
-	}{
-		"its own damage":                 {"w-1", statefile.Finding{Commit: "new", Symptom: statefile.SymptomFails}, true},
-		"older damage on another":        {"w-2", statefile.Finding{Commit: "old", Symptom: statefile.SymptomFails}, true},
-		"damage by the correction":       {"w-2", statefile.Finding{Commit: "new", Symptom: statefile.SymptomFails}, false},
-		"unchanged, with failing pods":   {"w-3", statefile.Finding{Commit: "new", Symptom: statefile.SymptomElsewhere, On: []string{"w-3"}}, true},
-		"unchanged, beside a bad change": {"w-3", statefile.Finding{Commit: "old", Symptom: statefile.SymptomFails}, false},
-	} {
-		c.finding.Machine = "w-1"
-		c.finding.Phase = statefile.FindingFailed
-		record := &statefile.Trial{Findings: []statefile.Finding{c.finding}, Machines: map[string]*statefile.TrialMachine{"w-1": {}, "w-2": {}}}
-		call := core.Action{Kind: core.ActTry, Machine: c.machine, Exceptions: []core.Exception{Correction}}
-		require.Equal(t, c.admitted, recheck(record, call).Admitted(), name)
-	}
+func TestRecheck_AdmitsWhatHasPassedTheHold(t *testing.T) {
+	held := &statefile.Trial{Findings: []statefile.Finding{{Machine: "w-1", Phase: statefile.FindingFailed}}}
+	call := core.Action{Kind: core.ActTry, Machine: "w-1", Exceptions: []core.Exception{Correction}}
+	require.True(t, recheck(held, call).Admitted())
+	held.Stranding = &statefile.Stranding{Phase: statefile.StrandingNoNode, Machines: []string{"w-1"}}
+	require.Equal(t, WouldStrand, recheck(held, call).Reason)
 }
 
 func TestRecheck_Canary(t *testing.T) {

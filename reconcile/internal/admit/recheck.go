@@ -12,7 +12,7 @@ import (
 )
 
 // storedRules are those that the stored state answers without an observation.
-var storedRules = []Reason{WorkloadsWorse, CorrectionUntested, WouldStrand, WorkloadsUnread}
+var storedRules = []Reason{WorkloadsWorse, WouldStrand, WorkloadsUnread}
 
 // Recheck is the gate's admission of a call, in case the work that planned it did not ask.
 func Recheck(cluster core.Cluster, s *statefile.State, a core.Action) Verdict {

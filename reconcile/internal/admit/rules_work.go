@@ -6,7 +6,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -89,16 +88,6 @@ func checkConfigFirst(d *steps.Decision, r Request) Verdict {
 	view := d.In.Seen[r.Machine].Config
 	if d.Next.Upgrade.Order == statefile.ConfigFirst && view.WantedSettings != view.ActiveSettings {
 		return waitf("a step has failed with the previous config, so %s first gets the config in Git", r.Machine)
-	}
-	t := d.Next.Trial
-	if t == nil {
-		return Verdict{}
-	}
-	for _, f := range t.Findings {
-		onlyConfig := trial.AwaitsCorrection(t, f.Machine, statefile.PartConfig) && !trial.AwaitsCorrection(t, f.Machine, statefile.PartKubernetes)
-		if onlyConfig && core.Affected(d.Next, f.Machine) {
-			return waitf("%s first gets the config that may repair its workloads", f.Machine)
-		}
 	}
 	return Verdict{}
 }

@@ -51,7 +51,7 @@ const (
 	UnfitToInstall
 	UnfitToRestart
 	WorkloadsWorse
-	CorrectionUntested
+	OneAtATime
 	WouldStrand
 	WorkloadsUnread
 	WorkloadsNotCompared
@@ -93,7 +93,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	UnfitToInstall:       checkInstall,
 	UnfitToRestart:       checkRestart,
 	WorkloadsWorse:       checkWorkloads,
-	CorrectionUntested:   checkCorrection,
+	OneAtATime:           checkOneAtATime,
 	WouldStrand:          checkStranding,
 	WorkloadsUnread:      checkRead,
 	WorkloadsNotCompared: checkCompared,
@@ -104,7 +104,7 @@ var (
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
 	// workloadRules follow those for the cluster, because only they need further reads.
-	workloadRules = []Reason{WorkloadsWorse, CorrectionUntested, WouldStrand, WorkloadsUnread, WorkloadsNotCompared}
+	workloadRules = []Reason{WorkloadsWorse, OneAtATime, WouldStrand, WorkloadsUnread, WorkloadsNotCompared}
 )
 
 // OfWorkloads reports whether the rule belongs to the workload check.
@@ -145,7 +145,7 @@ const (
 	Repair core.Exception = "repair"
 	// Rollback means that the machine returns to the config with which it worked.
 	Rollback core.Exception = "rollback"
-	// Correction means that the change may repair the workloads.
+	// Correction means that the workloads are worse, and that their hold does not protect the machine.
 	Correction core.Exception = "correction"
 	// Started means that the machine already has the change, or a part that cannot be taken back.
 	Started core.Exception = "started"
@@ -190,16 +190,13 @@ func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
 	addIf(Unchecked, !trial.Checks(d))
 	addIf(Alarm, d.Etcd.ReadOnly())
 	addIf(Rollback, flight.Rollback != nil)
-	addIf(Correction, trial.MayRepair(t, r.Machine, partOf(r.Step)))
+	addIf(Correction, trial.Passes(d, r.Machine, statefile.Part{Kind: partOf(r.Step), Component: componentOf(r)}))
 	addIf(Override, Overrides(r.Signed))
 	addIf(Repair, r.Signed != nil && core.NeedsRepair(d.In, d.Next, r.Machine))
 	switch partOf(r.Step) {
 	case statefile.PartConfig:
 		addIf(Repair, flight.Component != nil && !core.RunsReady(d.In.Seen[r.Machine]))
-		addIf(Correction, keyBootPrecedesCorrection(d, r.Machine))
 		addIf(EndpointMove, d.In.Seen[r.Machine].Config.MovesEndpointLive())
-	case statefile.PartTalos: // The image boots with the config in Git.
-		addIf(Correction, core.Affected(d.Next, r.Machine))
 	case statefile.PartManifests:
 		addIf(Started, t != nil && t.Sync == statefile.SyncRunning)
 		addIf(Restore, trial.SyncEndsRestore(d))

@@ -34,7 +34,9 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 			return core.Recovery
 		}
 		return endOfUnfitness(d, r)
-	case WorkloadsWorse, CorrectionUntested:
+	case OneAtATime:
+		return core.OwnWork
+	case WorkloadsWorse:
 		if trial.AwaitsTimeout(d.Next.Trial) {
 			return core.Time
 		}

@@ -83,6 +83,9 @@ func historyEvents(c *status.ClusterStatus) (events []event) {
 			if n := finishedWith(e, true); n >= 0 {
 				done.title += ", and the cluster runs " + c.History[n].Upgrade
 			}
+			if e.Message != "" {
+				done.lines = append(done.lines, "Note: "+e.Message)
+			}
 			events = append(events, done)
 		case finishedWith(e, false) < 0:
 			done.title = "the upgrade to " + e.Upgrade + " succeeded"

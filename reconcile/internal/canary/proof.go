@@ -92,7 +92,9 @@ func ForgetProof(d *steps.Decision) {
 		}
 		maps.DeleteFunc(s.Proved, func(change string, _ int) bool { return !staged[change] })
 	}
-	regressed := s.Trial != nil && slices.ContainsFunc(s.Trial.Findings, func(f statefile.Finding) bool { return core.Affected(s, f.Machine) })
+	regressed := s.Trial != nil && slices.ContainsFunc(s.Trial.Findings, func(f statefile.Finding) bool {
+		return f.Phase == statefile.FindingFailed || f.Phase == statefile.FindingRetrying
+	})
 	if len(s.Proved) == 0 || regressed || slices.ContainsFunc(s.AllFlights(), core.Failed) || s.Ready.Status && s.Upgrade == nil {
 		s.Proved = nil
 	}

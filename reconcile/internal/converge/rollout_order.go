@@ -37,6 +37,7 @@ func sortRollout(d *steps.Decision, machines []*schema.TalosMachine) {
 	for _, m := range machines {
 		turns[m] = TurnOf(d.In, d.Next, m)
 	}
+	trial.BusiestFirst(d.Next, machines)
 	slices.SortStableFunc(machines, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
 	if !mixesManagerChanges(d, machines) {
 		handover.Reorder(d, machines, func(name string) bool { return d.In.Seen[name].Config.ChangesManager })

@@ -25,6 +25,7 @@ const (
 	ReasonCheckingWorkloads = "CheckingWorkloads"
 	WorkloadsRegressed      = "WorkloadsRegressed"
 	WorkloadsUnchecked      = "WorkloadsUnchecked"
+	FailingPodsVanished     = "FailingPodsVanished"
 )
 
 // RegistryProbe is the component of a pull that only tests a registry.
@@ -33,24 +34,29 @@ const RegistryProbe talos.Component = "probe"
 // TrialMoment names the moments of the workload check.
 const TrialMoment = "trial"
 
-// Affected reports whether workloads are damaged on a machine, so that the next change goes there first.
+// Affected reports whether workloads are worse on a machine, so that the next change goes there first.
+// Until that is reported, only a newer commit does, because pods that flap would reorder every rollout.
 func Affected(s *statefile.State, name string) bool {
-	if s.Trial == nil || s.Trial.Suspects[name] == nil {
+	if s.Trial == nil {
 		return false
 	}
-	corrected := len(s.Trial.Suspects[name].Corrections) > 0
 	for _, f := range s.Trial.Findings {
-		if f.Machine != name && !slices.Contains(f.On, name) {
+		if !SeenOn(f, name) || f.Phase == statefile.FindingOutlasted {
 			continue
 		}
-		if f.Phase == statefile.FindingOutlasted {
-			continue
-		}
-		if corrected || f.Machine == name && f.Phase.Reported() {
+		if f.Phase.Reported() || f.Commit != s.Revision.Applied {
 			return true
 		}
 	}
 	return false
+}
+
+// SeenOn reports whether a finding is about something that fails on a machine.
+func SeenOn(f statefile.Finding, name string) bool {
+	if f.Symptom == statefile.SymptomElsewhere {
+		return !f.Unobserved && slices.Contains(f.On, name)
+	}
+	return f.Machine == name
 }
 
 func workloadMoments(s *statefile.State, add func(string, time.Time)) {
@@ -83,6 +89,13 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 	c.Stranding = clonePointer(t.Stranding)
 	if c.Stranding != nil {
 		c.Stranding.Machines = slices.Clone(t.Stranding.Machines)
+	}
+	c.Sent = slices.Clone(t.Sent)
+	for n, sent := range t.Sent {
+		c.Sent[n].Awaiting = maps.Clone(sent.Awaiting)
+		for part, names := range sent.Awaiting {
+			c.Sent[n].Awaiting[part] = slices.Clone(names)
+		}
 	}
 	c.Findings = slices.Clone(t.Findings)
 	for n, f := range t.Findings {

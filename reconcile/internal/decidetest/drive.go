@@ -33,6 +33,8 @@ type Drive struct {
 	Log     []string
 	Listing *core.Listing
 	Overlay map[string]func(*core.Seen)
+	// LosesGPUs has the configs with which a Node loses its GPUs. The workloads are checked unless it is nil.
+	LosesGPUs map[string]bool
 	// Operations are the files of a story and what became of them; nil: there are none.
 	Operations *storyOperations
 	// Begun are the operations of a story without files whose audit/once object is there; nil: there are none.
@@ -53,6 +55,7 @@ func (d *Drive) Input() core.Input {
 	}
 	in := core.Input{Cluster: d.Cluster, State: d.State, Seen: seen, Now: d.Model.Now, Timing: core.DefaultTiming(),
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}, Mark: "mark", Operations: d.known()}
+	in.Workloads.Readable = d.LosesGPUs != nil
 	in.Timing.Quiet = 0 // Nothing restarts in this model. The scenarios in internal/testing/soak cover the quiet period.
 	if d.Operations != nil {
 		in.NodeName = d.Operations.own
@@ -88,6 +91,7 @@ func (d *Drive) Pass() (*core.Action, error) {
 		in.Backups = d.Listing
 		plan = decide.Decide(in)
 	}
+	plan = d.decideWithWorkloads(in, plan)
 	d.State = plan.Next
 	if d.Model.Now.After(d.State.Latest) {
 		d.State.Latest = core.Stamp(d.Model.Now)

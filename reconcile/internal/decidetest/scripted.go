@@ -88,6 +88,8 @@ func (m *Scripted) see(wanted string) map[string]core.Seen {
 		o, v := node.Observe(), core.ConfigView{Wanted: wanted, Disk: "/dev/sda"}
 		if o.Mode == talos.ModeConfigured {
 			v = core.ConfigView{Wanted: wanted, Active: o.ActiveDigest, Persistent: o.PersistentDigest, Owner: "mark", BareSame: o.ActiveDigest == wanted}
+			v.ActiveSettings = v.Active
+			v.WantedSettings = wanted
 			if !v.BareSame {
 				v.Diff = "-" + v.Active + "\n+" + wanted
 			}

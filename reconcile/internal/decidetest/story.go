@@ -59,6 +59,12 @@ func (s *Story) Do(line string) {
 		s.Drive.Model.KubernetesDown = strings.Join(arguments, " ")
 	case "kubernetes-away": // kubernetes-away <problem>: it can't be asked any more
 		s.Drive.Model.KubernetesDown = strings.Join(arguments, " ")
+	case "gpus": // gpus [config...]: every Node has GPUs, unless it runs one of these configs
+		s.Drive.Model.Plugins = true
+		s.Drive.LosesGPUs = map[string]bool{}
+		for _, config := range arguments {
+			s.Drive.LosesGPUs[config] = true
+		}
 	case "kubernetes-back":
 		s.Drive.Model.KubernetesDown = ""
 	case "operation": // operation <name> <action> <machine>: signed and accepted

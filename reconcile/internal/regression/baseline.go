@@ -19,7 +19,7 @@ func (s Scene) OwnerBaseline(ref workload.Ref) statefile.OwnerBaseline {
 	for _, pod := range owner.Unready {
 		switch {
 		case pod.Leaving:
-		case s.excuses(pod):
+		case s.onLostNode(pod):
 			excused++
 		case !s.works(pod) && pod.Crashed:
 			crashing++

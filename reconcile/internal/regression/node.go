@@ -33,7 +33,6 @@ func (s Scene) NodeBaseline(name string) (working []statefile.Workload) {
 		listed[pod.Owner] = true
 		w := statefile.Workload{Kind: pod.Owner.Kind, Name: pod.Owner.Name, Count: int64(len(ended(node, pod.Owner)))}
 		if w.Kind == workload.DaemonSet {
-			w.Generation = owner.Generation
 			w.Containers = pod.Containers
 			w.Count = int64(owner.Desired)
 		}
@@ -69,8 +68,8 @@ func (s Scene) CompareNode(place Place, m *statefile.TrialMachine) (found []stat
 func refOf(w statefile.Workload) workload.Ref { return workload.Ref{Kind: w.Kind, Name: w.Name} }
 
 func (s Scene) lostPlugin(place Place, m *statefile.TrialMachine, w statefile.Workload) string {
-	// Nothing says which DaemonSet registers a device or a driver, so it may be the one that was removed.
-	if slices.ContainsFunc(m.Before, func(daemon statefile.Workload) bool { return s.removedByUser(place, daemon) }) {
+	// Nothing says which DaemonSet registers a device or a driver, so it may be the one that has left.
+	if !s.Reported[refOf(w)] && slices.ContainsFunc(m.Before, func(daemon statefile.Workload) bool { return s.leftWithLabel(place, daemon) }) {
 		return ""
 	}
 	node := s.Nodes[place.Name]
@@ -83,24 +82,18 @@ func (s Scene) lostPlugin(place Place, m *statefile.TrialMachine, w statefile.Wo
 	return ""
 }
 
-// removedByUser reports whether a user has taken a DaemonSet off the Node, or replaced its pod by one that fails.
-func (s Scene) removedByUser(place Place, w statefile.Workload) bool {
-	if w.Kind != workload.DaemonSet {
+// leftWithLabel reports whether the labels or taints in Git have taken a DaemonSet off the Node.
+func (s Scene) leftWithLabel(place Place, w statefile.Workload) bool {
+	if w.Kind != workload.DaemonSet || !place.Relabeled {
 		return false
 	}
-	if slices.ContainsFunc(s.Nodes[place.Name].Pods, func(pod workload.Pod) bool { return pod.Owner == refOf(w) && pod.Ready }) {
-		return false
-	}
-	return s.daemonReplaced(w) || place.Relabeled && s.Owners[refOf(w)].Missing == 0
-}
-
-func (s Scene) daemonReplaced(w statefile.Workload) bool {
-	owner, exists := s.Owners[refOf(w)]
-	return !exists || owner.Generation != w.Generation && !s.Reported[refOf(w)]
+	runs := slices.ContainsFunc(s.Nodes[place.Name].Pods, func(pod workload.Pod) bool { return pod.Owner == refOf(w) && pod.Ready })
+	return !runs && s.Owners[refOf(w)].Missing == 0
 }
 
 func (s Scene) lostDaemon(place Place, m *statefile.TrialMachine, w statefile.Workload) string {
-	if s.daemonReplaced(w) {
+	owner, exists := s.Owners[refOf(w)]
+	if !exists {
 		return ""
 	}
 	cause := ""
@@ -119,10 +112,9 @@ func (s Scene) lostDaemon(place Place, m *statefile.TrialMachine, w statefile.Wo
 	if cause != "" {
 		return fmt.Sprintf("DaemonSet %s is not ready on %s: %s", w.Name, place.Machine, cause)
 	}
-	owner := s.Owners[refOf(w)]
 	sameNodes := !place.Relabeled && int64(owner.Desired) == w.Count // Its other counts may be stale.
 	if owner.Missing > 0 || sameNodes {
-		return fmt.Sprintf("DaemonSet %s has no pod on %s", w.Name, place.Machine)
+		return withRefusal(fmt.Sprintf("DaemonSet %s has no pod on %s", w.Name, place.Machine), owner)
 	}
 	return "" // Its controller wants no pod on this Node.
 }

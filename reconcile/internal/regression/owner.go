@@ -9,13 +9,6 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// chronicRestarts is more than the kubelet's back-off permits in the minutes after a change.
-const chronicRestarts = 6
-
-func (s Scene) excuses(pod workload.Pod) bool {
-	return pod.Node != "" && s.Places[pod.Node].Standing == Excused
-}
-
 // working counts the pods that are Ready, and not just between two crashes.
 func (s Scene) working(owner workload.Owner) int {
 	count := owner.Ready
@@ -27,7 +20,10 @@ func (s Scene) working(owner workload.Owner) int {
 	return max(count, 0)
 }
 
-// failures are the pods of one owner that do not work, apart from those that are excused or on their way.
+// Working counts the working pods of an owner.
+func (s Scene) Working(ref workload.Ref) int { return s.working(s.Owners[ref]) }
+
+// failures are the pods of one owner that do not work.
 type failures struct {
 	// onChanged run on machines that have the change.
 	onChanged []workload.Pod
@@ -37,75 +33,116 @@ type failures struct {
 	bystanders []workload.Pod
 	// uncreated counts the pods that do not exist.
 	uncreated int
+	// unknown counts the pods whose excuse hides whether they would work. They are in none of the other fields.
+	unknown int
 }
 
 func (f failures) count() int {
 	return len(f.onChanged) + len(f.replacements) + len(f.bystanders) + f.uncreated
 }
 
-func (s Scene) failuresOf(ref workload.Ref) (f failures) {
+// desired returns the number of pods that an owner should have.
+func (s Scene) desired(b statefile.OwnerBaseline) int {
+	owner := s.Owners[RefOf(b)]
+	if b.Drained {
+		return max(owner.Desired, b.Ready) // An operator's object shows only the pods that exist.
+	}
+	return owner.Desired
+}
+
+func (s Scene) failuresOf(b statefile.OwnerBaseline) (f failures) {
+	ref := RefOf(b)
 	owner := s.Owners[ref]
-	displacedAt, displaced := s.Displaced[ref]
 	existing := s.working(owner)
+	unscheduled := 0
 	for _, pod := range owner.Unready {
-		if s.works(pod) || pod.Leaving && !s.excuses(pod) {
+		if s.works(pod) || pod.Leaving && !s.onLostNode(pod) {
 			continue
 		}
 		existing++
-		moving := displaced && !pod.Created.Before(displacedAt)
-		switch standing := s.Places[pod.Node].Standing; {
-		case s.excuses(pod), standing == Changing:
-		case standing == Changed && !pod.Started:
+		if pod.Node == "" {
+			unscheduled++
+		}
+		excuse := s.excuseFor(failingPod{Pod: pod, unscheduled: unscheduled, cordoned: b.Cordoned})
+		switch {
+		case excuse != nil && excuse.result == Unknown:
+			f.unknown++
+		case excuse != nil:
+		case s.Places[pod.Node].Standing == Changed:
 			f.onChanged = append(f.onChanged, pod)
-		case moving: // It may depend on a pod that cannot leave the drained machine.
-		case standing == Changed:
-			f.onChanged = append(f.onChanged, pod)
-		case pod.Node == "" && s.LostRoom && !s.Reported[ref]:
 		case pod.Node == "", !pod.Created.Before(s.Began):
 			f.replacements = append(f.replacements, pod)
-		case pod.Restarts >= chronicRestarts && !s.Worse[ref]: // The baseline saw it between two crashes.
 		default:
 			f.bystanders = append(f.bystanders, pod)
 		}
 	}
-	if ref.Kind != workload.DaemonSet && !displaced {
-		f.uncreated = max(owner.Desired-existing, 0)
+	if ref.Kind == workload.DaemonSet {
+		return f // CompareNode finds its missing pods.
+	}
+	f.uncreated = max(s.desired(b)-existing, 0)
+	if _, displaced := s.Displaced[ref]; displaced {
+		f.unknown += f.uncreated
+		f.uncreated = 0
 	}
 	return f
 }
 
-// CompareOwner returns a finding for each changed machine on which the owner's pods fail. A failure
-// elsewhere has no machine yet.
-func (s Scene) CompareOwner(b statefile.OwnerBaseline) (found []statefile.Finding) {
+// tolerated returns how many of an owner's pods may fail, because as many did before.
+func tolerated(b statefile.OwnerBaseline, desired int) int {
+	if b.Kind == workload.StatefulSet {
+		return b.Failing // A scale-down removes its highest ordinal, which may have worked.
+	}
+	return min(b.Failing, max(desired-b.Ready, 0)) // A scale-down removes the failing pods first.
+}
+
+// CompareOwner compares an owner with its baseline. If it is Worse, there is a finding for each machine on which its
+// pods fail, and one for those without a Node. Only a finding on a changed machine has Machine set.
+func (s Scene) CompareOwner(b statefile.OwnerBaseline) (Result, []statefile.Finding) {
 	ref := RefOf(b)
+	if b.Ready == 0 || s.Ignores(b.Name) {
+		return Better, nil
+	}
 	owner, exists := s.Owners[ref]
-	if !exists || b.Ready == 0 || s.Ignores(b.Name) {
-		return nil
+	if !exists {
+		return Better, nil
 	}
-	f := s.failuresOf(ref)
-	if s.working(owner) >= min(b.Ready, owner.Desired) {
-		// It has as many pods as before, so these belong to a scale-up.
-		f.replacements = nil
-		f.uncreated = 0
+	f := s.failuresOf(b)
+	if s.working(owner) >= min(b.Ready, s.desired(b)) {
+		// It has as many pods as before, so the others belong to a scale-up.
+		f = failures{onChanged: f.onChanged, bystanders: f.bystanders}
 	}
-	found = s.rejections(ref)
-	// A scale-down removes the failing pods first.
-	tolerated := min(b.Failing, max(owner.Desired-b.Ready, 0))
-	if f.count() <= tolerated {
-		return found
+	found := s.rejections(ref)
+	limit := tolerated(b, s.desired(b))
+	if f.count() > limit {
+		found = append(found, s.onChanged(b, f.onChanged)...)
+		found = append(found, s.elsewhere(b, f)...)
 	}
-	for _, pod := range f.onChanged {
-		finding := statefile.Finding{Machine: s.Places[pod.Node].Machine, Kind: b.Kind, Name: b.Name, Symptom: statefile.SymptomFails, Message: describe(pod)}
-		finding.Pods = namesOn(f.onChanged, pod.Node)
+	switch {
+	case len(found) > 0:
+		return Worse, found
+	case f.unknown > 0 && f.count()+f.unknown > limit:
+		return Unknown, nil
+	}
+	return Better, nil
+}
+
+// onChanged returns a finding for each pod. Those with a warning come first, because each machine keeps only one.
+func (s Scene) onChanged(b statefile.OwnerBaseline, pods []workload.Pod) []statefile.Finding {
+	var failing, starting []statefile.Finding
+	for _, pod := range pods {
+		f := statefile.Finding{Machine: s.Places[pod.Node].Machine, Kind: b.Kind, Name: b.Name, Symptom: statefile.SymptomFails, Message: describe(pod)}
+		f.Pods = namesOn(pods, pod.Node)
 		if !pod.Started {
-			finding.Symptom = statefile.SymptomNotStarted
+			f.Symptom = statefile.SymptomNotStarted
+			f.Starting = !pod.Warned
 		}
-		found = append(found, finding)
+		if f.Starting {
+			starting = append(starting, f)
+		} else {
+			failing = append(failing, f)
+		}
 	}
-	if s.blamesElsewhere(b, f) {
-		found = append(found, s.elsewhere(b, f))
-	}
-	return found
+	return append(failing, starting...)
 }
 
 // maxNamedPods bounds Finding.Pods.
@@ -151,35 +188,32 @@ func (s Scene) rejections(ref workload.Ref) (found []statefile.Finding) {
 	return found
 }
 
-// blamesElsewhere reports whether the change answers for the pods that are not on a changed machine.
-func (s Scene) blamesElsewhere(b statefile.OwnerBaseline, f failures) bool {
-	ref := RefOf(b)
-	if !s.Recent && !s.Worse[ref] {
-		return false
+// elsewhere returns the findings for the pods that are not on a changed machine.
+func (s Scene) elsewhere(b statefile.OwnerBaseline, f failures) (found []statefile.Finding) {
+	if s.unrelated(b, f) {
+		return nil
 	}
-	if len(f.replacements)+f.uncreated > 0 {
-		return true
+	finding := statefile.Finding{Kind: b.Kind, Name: b.Name, Symptom: statefile.SymptomElsewhere}
+	for _, pod := range slices.Concat(f.replacements, f.bystanders) {
+		finding.Message = describe(pod)
+		finding.On = nil
+		if machine := s.Places[pod.Node].Machine; machine != "" {
+			finding.On = []string{machine}
+		}
+		found = append(found, finding)
 	}
-	if len(f.bystanders) == 0 {
-		return false
+	if f.uncreated > 0 {
+		finding.Message = withRefusal(fmt.Sprintf("%s %s lacks %d of its replicas", b.Kind, b.Name, f.uncreated), s.Owners[RefOf(b)])
+		finding.On = nil
+		found = append(found, finding)
 	}
-	// One pod that fails beside working ones has a cause of its own.
-	return len(f.bystanders) > b.Failing+1 || s.working(s.Owners[ref]) == 0
+	return found
 }
 
-func (s Scene) elsewhere(b statefile.OwnerBaseline, f failures) statefile.Finding {
-	finding := statefile.Finding{Kind: b.Kind, Name: b.Name, Symptom: statefile.SymptomElsewhere}
-	pods := slices.Concat(f.replacements, f.bystanders)
-	if len(pods) == 0 {
-		finding.Message = fmt.Sprintf("%s %s lacks %d of its replicas", b.Kind, b.Name, f.uncreated)
-		return finding
+// withRefusal adds Kubernetes's reason for not creating an owner's pods, if it gives one.
+func withRefusal(message string, owner workload.Owner) string {
+	if owner.Refusal == "" {
+		return message
 	}
-	finding.Message = describe(pods[0])
-	for _, pod := range f.replacements {
-		if machine := s.Places[pod.Node].Machine; machine != "" && !slices.Contains(finding.On, machine) {
-			finding.On = append(finding.On, machine)
-		}
-	}
-	slices.Sort(finding.On)
-	return finding
+	return message + ": " + owner.Refusal
 }

@@ -14,14 +14,27 @@ import (
 type Standing int
 
 const (
-	// Excused is a Node that is down or unknown, or whose pods an operator has accepted.
-	Excused Standing = iota
+	// Down is a Node that is not Ready, or not known.
+	Down Standing = iota
+	// Accepted is a Node whose machine an operator has accepted, paused or removed.
+	Accepted
 	// Unchanged is a working Node that the change has not reached.
 	Unchanged
 	// Changing is a Node that Ichor is draining or changing now.
 	Changing
 	// Changed is a working Node that has the change.
 	Changed
+)
+
+// Result is the answer of a comparison.
+type Result int
+
+const (
+	// Unknown means that pods are missing or fail, but that each has an excuse.
+	Unknown Result = iota
+	// Better means no worse than the baseline.
+	Better
+	Worse
 )
 
 // Place is a Node and its relation to the change.
@@ -49,7 +62,7 @@ type Scene struct {
 	Now, Began time.Time
 	// Recent is set from a machine's change until the workloads have settled.
 	Recent bool
-	// LostRoom is set if a Node that is down or cordoned explains why pods cannot be scheduled.
+	// LostRoom is set if a Node has gone down, or a user has cordoned one, since the baseline.
 	LostRoom bool
 	// Displaced has the owners that had pods on a Changing Node, and when the first such change began.
 	Displaced map[workload.Ref]time.Time

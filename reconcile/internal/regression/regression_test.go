@@ -87,7 +87,9 @@ func TestCompareNode(t *testing.T) {
 		"outlived its crash":    {events{restarted(40 * time.Second)}, ""},
 		"pod gone":              {events{noAgent}, "DaemonSet sys/agent has no pod on w-1"},
 		"no longer wanted":      {events{noAgent, unwanted}, ""},
-		"plugin deleted":        {events{noAgent, noGPU, func(w *world) { w.deleted = true }}, ""},
+		"deleted":               {events{noAgent, func(w *world) { w.deleted = true }}, ""},
+		"updated without GPUs":  {events{noGPU, func(w *world) { w.agent.Generation++ }}, "w-1 had 2 x/gpu and now has 0"},
+		"refused":               {events{noAgent, func(w *world) { w.agent.Refusal = "it violates PodSecurity" }}, "DaemonSet sys/agent has no pod on w-1: it violates PodSecurity"},
 		"label lost with GPU":   {events{noAgent, noGPU, unwanted}, "w-1 had 2 x/gpu and now has 0"},
 		"killed":                {events{killed}, killedText},
 		"killed for its labels": {events{killed, func(w *world) { w.place.Relabeled = true }}, ""},
@@ -137,19 +139,19 @@ func TestCompareOwner(t *testing.T) {
 		"replacement":                {nil, events{fails("w-2", now)}, "Elsewhere [w-2]"},
 		"long after the change":      {nil, events{fails("w-2", now), func(w *world) { w.Recent = false }}, ""},
 		"one bystander":              {nil, events{fails("w-2", older)}, ""},
-		"two bystanders":             {nil, events{fails("w-2", older), fails("w-2", older)}, "Elsewhere []"},
-		"the only pod":               {events{scale(-2)}, events{fails("w-2", older)}, "Elsewhere []"},
+		"two bystanders":             {nil, events{fails("w-2", older), fails("w-2", older)}, "Elsewhere [w-2]Elsewhere [w-2]"},
+		"the only pod":               {events{scale(-2)}, events{fails("w-2", older)}, "Elsewhere [w-2]"},
 		"an old crash loop":          {events{scale(-2)}, events{fails("w-2", older), func(w *world) { w.web.Unready[0].Restarts = 90 }}, ""},
-		"pod on a dead Node":         {nil, events{fails("dead", now)}, ""},
-		"pod on a changing machine":  {nil, events{fails("w-3", older)}, ""},
+		"pod on a dead Node":         {nil, events{fails("dead", now)}, "unknown"},
+		"pod on a changing machine":  {nil, events{fails("w-3", older)}, "unknown"},
 		"unscheduled":                {nil, events{fails("", now)}, "Elsewhere []"},
 		"unscheduled for its labels": {nil, events{fails("", now), func(w *world) { w.place.Relabeled = true }}, "Elsewhere []"},
-		"no room left":               {nil, events{fails("", now), func(w *world) { w.LostRoom = true }}, ""},
+		"no room left":               {nil, events{fails("", now), func(w *world) { w.LostRoom = true }}, "unknown"},
 		"scale-up without room":      {nil, events{scale(1), fails("", now)}, ""},
 		"scale-down of failing pods": {events{fails("w-2", older)}, events{func(w *world) { w.web = workload.Owner{Desired: 1, Ready: 1} }, fails("w-1", older)}, "Fails w-1[]"},
 		"scale-down":                 {nil, events{scale(-2)}, ""},
 		"pod not created":            {nil, events{func(w *world) { w.web.Ready-- }}, "Elsewhere []"},
-		"displaced and started":      {nil, events{draining, fails("w-1", now)}, ""},
+		"displaced and started":      {nil, events{draining, fails("w-1", now)}, "unknown"},
 		"displaced and not started":  {nil, events{draining, fails("w-1", now), func(w *world) { w.web.Unready[0].Started = false }}, "NotStarted w-1[]"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -157,12 +159,40 @@ func TestCompareOwner(t *testing.T) {
 			test.before.happen(w)
 			baseline := w.scene().OwnerBaseline(web)
 			test.after.happen(w)
+			result, findings := w.scene().CompareOwner(baseline)
+			require.Equal(t, len(findings) > 0, result == regression.Worse)
 			got := ""
-			for _, f := range w.scene().CompareOwner(baseline) {
+			if result == regression.Unknown {
+				got = "unknown"
+			}
+			for _, f := range findings {
 				got += fmt.Sprintf("%s %s%v", f.Symptom, f.Machine, f.On)
 			}
 			require.Equal(t, test.want, got)
 		})
+	}
+}
+
+func TestCompareOwner_StatefulSetLosesAWorkingPodToAScaleDown(t *testing.T) {
+	db := workload.Ref{Kind: workload.StatefulSet, Name: "shop/db"}
+	broken := []workload.Pod{{Owner: db, Node: "w-1", Created: older, Started: true}}
+	scene := healthy().scene()
+	scene.Owners[db] = workload.Owner{Desired: 3, Ready: 2, Unready: broken}
+	baseline := scene.OwnerBaseline(db)
+	scene.Owners[db] = workload.Owner{Desired: 2, Ready: 1, Unready: broken}
+	result, _ := scene.CompareOwner(baseline)
+	require.Equal(t, regression.Better, result)
+}
+
+func TestCompareOwner_CordonExcusesOnlyTheDrainedPods(t *testing.T) {
+	w := healthy()
+	baseline := w.scene().OwnerBaseline(web)
+	baseline.Cordoned = 1
+	for _, want := range []regression.Result{regression.Unknown, regression.Worse} {
+		w.web.Ready--
+		w.web.Unready = append(w.web.Unready, workload.Pod{Owner: web, Created: now})
+		result, _ := w.scene().CompareOwner(baseline)
+		require.Equal(t, want, result)
 	}
 }
 

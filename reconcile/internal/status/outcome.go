@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -90,7 +91,7 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	changing := deferred.Result != "" || c.Rollout != nil || c.Upgrade != nil || slices.ContainsFunc(c.Machines, MachineStatus.outOfSync)
 	switch last := c.Sync.LastSuccessful; {
 	case !c.stale() && !changing && (c.Ready || last != nil && last.Hash == c.Revision.Applied): // A later fault is one of health.
-		return outcome(statefile.ResultSuccess, "", "")
+		return outcome(statefile.ResultSuccess, "", c.vanishedPods())
 	case c.Ready:
 		return c.wait()
 	}
@@ -99,6 +100,17 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 		pending.Message += "; " + w.Message
 	}
 	return pending
+}
+
+// vanishedPods returns what a success leaves in doubt, or "".
+func (c *ClusterStatus) vanishedPods() string {
+	var messages []string
+	for _, m := range c.Machines {
+		if condition := m.condition(core.FailingPodsVanished); condition != nil {
+			messages = append(messages, condition.Message)
+		}
+	}
+	return plural.List(messages, 3)
 }
 
 // blamedForWorkloads is false for a commit that reverts a regression, or has yet to try to repair it.

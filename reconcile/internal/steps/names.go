@@ -119,10 +119,17 @@ func rename(s *statefile.State, old, name string) {
 	for _, w := range s.GateWaits {
 		to(&w.Machine)
 	}
+	to(&s.FirstWorker)
 	if t := s.Trial; t != nil {
 		to(&t.Last)
 		moveKey(t.Machines, old, name)
-		moveKey(t.Suspects, old, name)
+		for _, sent := range t.Sent {
+			for _, names := range sent.Awaiting {
+				for n := range names {
+					to(&names[n])
+				}
+			}
+		}
 		for n := range t.Findings {
 			to(&t.Findings[n].Machine)
 			for on := range t.Findings[n].On {

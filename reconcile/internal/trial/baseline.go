@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/regression"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -25,18 +26,27 @@ func baselineQuery(d *steps.Decision, t *statefile.Trial, machines []string) wor
 	q := queryFor(d, t, machines)
 	q.Operators = t.Phase == statefile.TrialClosed
 	owners := d.In.Workloads.View.Owners
-	replicas := 0
-	for _, owner := range owners {
-		replicas += owner.Desired
+	if t.Phase == statefile.TrialClosed || t.Phase == statefile.TrialWaiting {
+		q.Owners = append(q.Owners, surveyedOwners(owners)...)
 	}
-	startsAnew := t.Phase == statefile.TrialClosed || t.Phase == statefile.TrialWaiting
-	surveys := startsAnew && replicas <= maxSurveyed
 	for _, ref := range sortedOwners(owners) {
-		if surveys || owners[ref].Ready < owners[ref].Desired {
+		if owners[ref].Ready < owners[ref].Desired {
 			q.Owners = append(q.Owners, ref)
 		}
 	}
 	return q
+}
+
+// surveyedOwners returns every owner, or none if there are too many pods to read.
+func surveyedOwners(owners map[workload.Ref]workload.Owner) []workload.Ref {
+	replicas := 0
+	for _, owner := range owners {
+		replicas += owner.Desired
+	}
+	if replicas > maxSurveyed {
+		return nil
+	}
+	return sortedOwners(owners)
 }
 
 func sortedOwners(owners map[workload.Ref]workload.Owner) []workload.Ref {
@@ -95,8 +105,9 @@ func extendBaseline(t *statefile.Trial, scene regression.Scene, machines []strin
 	for n, b := range t.Baseline {
 		ref := regression.RefOf(b)
 		known[ref] = true
+		result, _ := scene.CompareOwner(b)
 		switch _, exists := scene.Owners[ref]; {
-		case !exists, scene.Worse[ref], len(scene.CompareOwner(b)) > 0:
+		case !exists, scene.Worse[ref], result == regression.Worse:
 		case scene.Recent:
 			t.Baseline[n] = scene.WriteOff(b, unchanged)
 		default: // What has happened elsewhere since the workloads settled is not due to the change.
@@ -131,7 +142,7 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 	var before []statefile.Workload
 	kept := map[workload.Ref]bool{}
 	for _, w := range m.Before {
-		if ref := (workload.Ref{Kind: w.Kind, Name: w.Name}); worse[ref] {
+		if ref := refOf(w); worse[ref] {
 			w.Containers = ""
 			before = append(before, w)
 			kept[ref] = true
@@ -142,7 +153,7 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 		working = append(working, healthOf(name))
 	}
 	for _, w := range working {
-		if !kept[workload.Ref{Kind: w.Kind, Name: w.Name}] {
+		if !kept[refOf(w)] {
 			before = append(before, w)
 		}
 	}
@@ -150,7 +161,29 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 	m.Taken = scene.Now
 	m.BootID = node.BootID
 	m.Placement = placementOf(d, name, d.In.Record(name))
-	planPulls(d, t, name, scene.Nodes[node.Name].Images)
+	planPulls(d, t, name, scene.Nodes[node.Name])
+	if awaitsDrain(d, d.In.Cluster.Machine(name)) {
+		countDrained(t, scene, node)
+	}
+}
+
+// countDrained notes in the baseline which pods the drain of a Node will evict.
+func countDrained(t *statefile.Trial, scene regression.Scene, node kube.Node) {
+	pods := map[workload.Ref]int{}
+	for _, pod := range scene.Nodes[node.Name].Pods {
+		if !pod.Leaving && movesPods(pod.Owner.Kind) {
+			pods[pod.Owner]++
+		}
+	}
+	for n, b := range t.Baseline {
+		ref := regression.RefOf(b)
+		if pods[ref] > 0 && ref.OfOperator() {
+			t.Baseline[n].Drained = true
+		}
+		if node.Unschedulable && node.CordonedBy == "" {
+			t.Baseline[n].Cordoned += pods[ref]
+		}
+	}
 }
 
 // hasWorkloads reports whether anything works that a change could make worse.

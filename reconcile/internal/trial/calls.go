@@ -16,8 +16,7 @@ import (
 // enters reports whether a call changes a machine in a way that can harm its pods, or drains it for that.
 func enters(d *steps.Decision, a core.Action) bool {
 	if a.Kind == core.ActUpdateNode {
-		t := d.Next.Trial
-		return Evicts(d, a) || t != nil && AwaitsCorrection(t, a.Machine, statefile.PartNode)
+		return Evicts(d, a) || MayRepair(d, a.Machine, nodePart)
 	}
 	return steps.ChangesMachine(d, a)
 }
@@ -91,19 +90,24 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 }
 
 func startMachines(d *steps.Decision, t *statefile.Trial, names []string) {
+	passed := xslices.Filter(names, func(name string) bool { return Passes(d, name, ConfigPart) || Passes(d, name, TalosPart) })
 	scene, read := takeBaseline(d, t, names)
 	if t.Phase == statefile.TrialClosed {
 		return
 	}
 	setPhase(d, t, statefile.TrialWorking)
+	if read && t.Commit != d.In.Cluster.Commit {
+		countWorking(t, scene)
+	}
+	recordCommit(d, t)
+	retry(t)
 	for _, name := range names {
-		addMachine(t, name).Phase = statefile.MachineChanging
+		m := addMachine(t, name)
+		m.Phase = statefile.MachineChanging
+		m.PassedHold = slices.Contains(passed, name)
 		if read {
 			takeBefore(d, t, name, scene)
 			core.DropCondition(d.Next.Machines[name], core.WorkloadsUnchecked)
-		}
-		if t.Suspects[name] != nil {
-			retry(t)
 		}
 	}
 }
@@ -138,14 +142,14 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 			m.Parts = append(m.Parts, part)
 		} else if earlier.To != part.To {
 			earlier.To = part.To // Either change may cause a late fault, so a revert must undo both.
-			earlier.Lines = ""   // Any config may amend one of the two.
+			earlier.Previous = part.From
+			earlier.Lines = addLines(earlier.Lines, part.Lines)
 		}
-		t.Commit = d.In.Cluster.Commit
+		recordCommit(d, t)
+		recordReceipt(t, a.Machine, part)
 		m.PassedAt = time.Time{}
 		m.Commit = d.In.Cluster.Commit
 		t.Last = a.Machine
-		recordAmendments(d, t, a)
-		recordMissed(d, t, a.Machine, part.Kind)
 	}
 	if a.Kind == core.ActUpdateNode { // No flight gives its evictions the time to show.
 		core.RestartQuietPeriod(d.In, a.Machine, d.Next.Machines[a.Machine])
@@ -156,7 +160,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 func partsOf(d *steps.Decision, a core.Action) (parts []statefile.Part) {
 	seen := d.In.Seen[a.Machine]
 	config := statefile.Part{Kind: statefile.PartConfig, From: seen.Config.ActiveSettings, To: seen.Config.WantedSettings}
-	config.Lines = joinLines(linesOf(seen.Config.Diff))
+	config.Lines = joinDigests(linesOf(seen.Config.Diff))
 	switch a.Kind {
 	case core.ActTry:
 		if !seen.Config.OnlyInstaller {
@@ -180,7 +184,7 @@ func partsOf(d *steps.Decision, a core.Action) (parts []statefile.Part) {
 	return parts
 }
 
-// recordSync follows the job that applies the manifests. The control planes answer for it, because they render them.
+// recordSync follows the job that applies the manifests. The status of the control planes shows its findings.
 func recordSync(d *steps.Decision) {
 	if !slices.ContainsFunc(d.In.RequestedJobs(), Syncs) || SyncEndsRestore(d) {
 		if t := d.Next.Trial; t != nil && t.Sync == statefile.SyncRunning {
@@ -198,7 +202,8 @@ func recordSync(d *steps.Decision) {
 	}
 	setPhase(d, t, statefile.TrialWorking)
 	t.Sync = statefile.SyncRunning
-	t.Commit = d.In.Cluster.Commit
+	recordCommit(d, t)
+	recordReceipt(t, "", manifestsPart)
 	retry(t)
 	for _, name := range d.Wanted {
 		if !setAside(d, name) {

@@ -44,7 +44,7 @@ func Compare(d *steps.Decision) {
 	case requested:
 		return
 	case unreadable:
-		t.Unread = cmp.Or(t.Unread, &statefile.Unread{Since: d.In.Timestamp(), Problem: readProblem(d)})
+		t.Unread = cmp.Or(t.Unread, &statefile.Unread{Since: d.In.Timestamp(), Problem: readProblem(d), Commit: t.Commit})
 	case read:
 		if t.Unread != nil && Age(d, t.Unread.Since) >= d.In.Timing.Quiet {
 			t.Since = d.In.Timestamp() // Pods cannot recover while the API is down.
@@ -80,6 +80,7 @@ func endChanges(d *steps.Decision, t *statefile.Trial) {
 			continue
 		}
 		t.Machines[name].Phase = statefile.MachineChecking
+		t.Machines[name].PassedHold = false
 		if len(t.Machines[name].Parts) == 0 && len(findingsOf(t, name)) == 0 {
 			delete(t.Machines, name) // It was only drained.
 		}
@@ -91,16 +92,15 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 	for n, b := range t.Baseline {
 		t.Baseline[n] = scene.Improve(b)
 	}
+	forgetEndedPods(d, t)
 	before := t.Findings
-	t.Findings = carryOver(d, t, scene, currentFindings(d, t, scene))
+	t.Findings = carryOver(d, t, scene, append(worseNow(d, t, scene), unobserved(d, t, scene)...))
 	noteRecovery(d, t, before)
 	byMachine := map[string][]statefile.Finding{}
 	for n := range t.Findings {
 		f := &t.Findings[n]
+		followWorking(t, scene, f)
 		f.Phase = nextFindingPhase(f.Phase, factsOf(d, t, *f))
-		if f.Phase == statefile.FindingFailed {
-			f.Amended = false
-		}
 		byMachine[f.Machine] = append(byMachine[f.Machine], *f)
 	}
 	overflows := len(Holding(t)) >= maxFindings
@@ -115,7 +115,7 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 			}
 			node, _ := core.NodeOf(d.In, name)
 			*m = statefile.TrialMachine{
-				Parts: m.Parts, Commit: m.Commit, Missed: m.Missed,
+				Parts: m.Parts, Commit: m.Commit,
 				PassedAt: cmp.Or(m.PassedAt, scene.Now), Before: scene.Plugins(node.Name, m.Before),
 			}
 		}
@@ -141,12 +141,25 @@ func noteRecovery(d *steps.Decision, t *statefile.Trial, before []statefile.Find
 // dropReplaced forgets the owners that users have deleted or updated.
 func dropReplaced(t *statefile.Trial, scene regression.Scene) {
 	followSync(t, scene)
-	pluginReplaced := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return b.Kind == workload.DaemonSet && scene.Replaced(b) })
-	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return !scene.Replaced(b) })
-	if pluginReplaced { // It may have registered their devices or drivers.
-		for _, name := range inPhase(t, statefile.MachinePassed) {
-			t.Machines[name].Before = nil
+	for _, b := range t.Baseline {
+		if b.Kind == workload.DaemonSet && scene.Replaced(b) {
+			dropDaemonSet(t, scene, regression.RefOf(b))
 		}
+	}
+	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return !scene.Replaced(b) })
+}
+
+// dropDaemonSet stops expecting a DaemonSet's pods. Nothing says which DaemonSet registers a device or
+// a driver, so a deletion also excuses their loss, unless that has been reported.
+func dropDaemonSet(t *statefile.Trial, scene regression.Scene, ref workload.Ref) {
+	_, exists := scene.Owners[ref]
+	for _, m := range t.Machines {
+		m.Before = xslices.Filter(m.Before, func(w statefile.Workload) bool {
+			if w.Kind == workload.Device || w.Kind == workload.CSIDriver {
+				return exists || scene.Reported[refOf(w)]
+			}
+			return refOf(w) != ref
+		})
 	}
 }
 
@@ -162,36 +175,34 @@ func followSync(t *statefile.Trial, scene regression.Scene) {
 	}
 }
 
-// currentFindings returns what is worse now, without phases. It can name one thing more than once.
-func currentFindings(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (found []statefile.Finding) {
+// worseNow returns what is seen to be worse, without phases. It can name one thing more than once.
+func worseNow(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (found []statefile.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(t.Machines)) {
 		m := t.Machines[name]
 		if m.Phase != statefile.MachineChanging {
-			found = append(found, checkHealth(d, name, m)...)
+			found = append(found, checkHealth(d, t, name)...)
 		}
 		node, _ := core.NodeOf(d.In, name)
 		if place := scene.Places[node.Name]; place.Standing == regression.Changed {
 			found = append(found, scene.CompareNode(place, m)...)
-			found = append(found, vacated(d, t, scene, place)...)
 			found = append(found, checkPulls(d, t, name)...)
-		} else {
-			// Nothing shows that a machine which is down or being changed has recovered.
-			found = append(found, xslices.Filter(findingsOf(t, name), func(f statefile.Finding) bool {
-				return f.Symptom != statefile.SymptomElsewhere || m.Phase == statefile.MachineChanging
-			})...)
 		}
 	}
 	for _, b := range t.Baseline {
-		found = append(found, scene.CompareOwner(b)...)
+		_, worse := scene.CompareOwner(b)
+		found = append(found, worse...)
 	}
 	return found
 }
 
 // checkHealth keeps a machine that worked before its change from passing while it is down, because the
-// change may be the cause.
-func checkHealth(d *steps.Decision, name string, m *statefile.TrialMachine) []statefile.Finding {
-	worked := slices.ContainsFunc(m.Before, func(w statefile.Workload) bool { return w.Kind == workload.Machine })
-	if !worked || settings(d).Ignores(name) {
+// change may be the cause. A machine on which pods had begun to fail has not passed.
+func checkHealth(d *steps.Decision, t *statefile.Trial, name string) []statefile.Finding {
+	worked := slices.ContainsFunc(t.Machines[name].Before, func(w statefile.Workload) bool { return w.Kind == workload.Machine })
+	unproved := slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool {
+		return f.Machine == name && f.Symptom != statefile.SymptomElsewhere && !f.Phase.Reported()
+	})
+	if !worked && !unproved || settings(d).Ignores(name) {
 		return nil
 	}
 	why := core.Unhealthy(d.In, d.Next, name)
@@ -213,6 +224,9 @@ func healthOf(name string) statefile.Workload {
 // AwaitsTimeout reports whether the workloads hold a change, and still have time to recover. t may be nil.
 func AwaitsTimeout(t *statefile.Trial) bool {
 	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool {
-		return !f.Phase.Reported() || f.Phase == statefile.FindingRetrying
+		if f.Phase.Reported() {
+			return f.Phase == statefile.FindingRetrying
+		}
+		return !f.Unobserved
 	})
 }

@@ -25,7 +25,6 @@ func convertChecks(d *steps.Decision) {
 	t.Phase = statefile.TrialWatching
 	t.Commit = d.In.State.Revision.Applied
 	t.Taken = checks[0].Taken
-	t.Suspects = map[string]*statefile.Suspect{}
 	for _, name := range changed {
 		addMachine(t, name)
 	}
@@ -41,10 +40,6 @@ func convertCheck(d *steps.Decision, t *statefile.Trial, c *statefile.WorkloadCh
 	*m = statefile.TrialMachine{Phase: statefile.MachineChanging, Parts: []statefile.Part{partOfCheck(d, c)}, Commit: t.Commit, Taken: c.Taken, BootID: c.BootID, Placement: c.Placement}
 	m.Before = append(xslices.Filter(c.Before, func(w statefile.Workload) bool { return !movesPods(w.Kind) }), healthOf(c.Machine))
 	t.Last = c.Machine
-	t.Suspects[c.Machine] = &statefile.Suspect{}
-	if view := d.In.Seen[c.Machine].Config; c.Regressed && view.ActiveSettings != "" {
-		declare(t.Suspects[c.Machine], statefile.PartConfig, view.ActiveSettings)
-	}
 	for _, w := range c.Before {
 		// Those records listed only the owners that had all their replicas.
 		b := statefile.OwnerBaseline{Kind: w.Kind, Name: w.Name, Ready: math.MaxInt32}
@@ -88,4 +83,35 @@ func partOfCheck(d *steps.Decision, c *statefile.WorkloadCheck) statefile.Part {
 		part.Revert = statefile.RevertDone
 	}
 	return part
+}
+
+// convertSuspects completes a record of an earlier release, which did not list the machines that await a commit.
+func convertSuspects(d *steps.Decision, t *statefile.Trial) {
+	if len(t.Sent) > 0 || t.Commit == "" {
+		return
+	}
+	commits := []string{t.Commit}
+	for n, f := range t.Findings {
+		commits = append(commits, f.Commit)
+		t.Findings[n].Amended = false
+	}
+	slices.Sort(commits)
+	for _, commit := range slices.Compact(commits) {
+		t.Sent = append(t.Sent, surveyCommit(d, commit))
+	}
+	for name, m := range t.Machines {
+		for _, part := range m.Parts {
+			if len(m.Missed[part.Kind]) == 0 {
+				recordReceipt(t, name, part)
+			}
+		}
+		m.Missed = nil
+	}
+	if t.Sync != statefile.SyncNone {
+		recordReceipt(t, "", manifestsPart)
+	}
+	if t.Unread != nil {
+		t.Unread.Commit = t.Commit
+	}
+	t.Suspects = nil
 }

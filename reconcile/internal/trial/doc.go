@@ -1,21 +1,20 @@
 // Package trial keeps the record of a change, and checks that the workloads are no worse for it. It does no I/O.
 //
-// Whatever is worse than the baseline is a finding, and findings hold the change (hold.go). So does a
-// failed read, until one succeeds. A finding stops holding in one of these ways:
+// Before a change, Ichor records which workloads work. Whatever works less well afterwards is a finding,
+// and while there is a finding, the change is held. Ichor never asks which commit caused it. The held change is
+// what Ichor was sending when it saw the finding (sent.go).
 //
-//   - A comparison no longer has it, because the workload has recovered or was deleted (compare.go).
-//   - Before the timeout, the workload gets a new template, or its failing pods leave the machine. Afterwards,
-//     leaving is enough only once the machine has got a change that amends the suspect one (amend.go).
-//   - A user has ignored it, turned the check off, or accepted, paused or removed its machine (excuse.go).
-//   - Git has reverted all of its parts. It then stays reported, and holds again if a part returns (git.go).
-//     A finding after a manifest sync alone has no part to revert.
+// A hold protects the machines that still await the held change and whose pods work. Any other machine may take
+// a newer commit, one at a time, so a revert or a correction reaches the cause wherever that is (hold.go).
 //
-// A finding that begins during a long wait for others is only Noticed, and holds once it is two minutes old.
+// A hold ends in one of these ways:
 //
-// Time alone ends no hold: the timeout only fails the commit (phases.go). A correction does not end
-// one either, but may pass it on the way to the damaged machines.
+//   - The workloads are seen to work again. What Ichor cannot see has not recovered (evidence.go).
+//   - A user ignores the workload, turns the check off, or accepts, pauses or removes its machine (excuse.go).
+//   - Git reverts the change. The finding is still reported, and holds again if the change returns (git.go).
 //
-// A change that would leave a workload without a Node is held before it starts, for as long as that is so (stranding.go).
+// Time alone ends no hold: the timeout only fails the commit (phases.go). Workloads that cannot be read
+// hold a change too, and so do labels or taints that would leave a workload without a Node (stranding.go).
 //
 // Each decision calls [Follow] first, [Compare] before an admission, and [Track] once it has its calls.
 package trial

@@ -1,7 +1,7 @@
 package trial
 
 import (
-	"maps"
+	"slices"
 
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/regression"
@@ -19,6 +19,11 @@ func Accept(d *steps.Decision, name string) {
 	t.Machines[name] = &statefile.TrialMachine{Phase: statefile.MachineAccepted}
 }
 
+// Acceptable reports whether a machine has reported findings that [Accept] would end. t may be nil.
+func Acceptable(t *statefile.Trial, name string) bool {
+	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Machine == name && f.Phase.Reported() })
+}
+
 // dropExcused forgets what Git ignores, and the machines that it has paused or no longer has.
 func dropExcused(d *steps.Decision, t *statefile.Trial) {
 	keepFindings(t, func(f statefile.Finding) bool { return !settings(d).Ignores(f.Name) })
@@ -28,7 +33,6 @@ func dropExcused(d *steps.Decision, t *statefile.Trial) {
 			delete(t.Machines, name)
 		}
 	}
-	maps.DeleteFunc(t.Suspects, func(name string, _ *statefile.Suspect) bool { return setAside(d, name) })
 }
 
 func setAside(d *steps.Decision, name string) bool {
@@ -37,7 +41,7 @@ func setAside(d *steps.Decision, name string) bool {
 }
 
 // writeOff drops the findings of a machine. An owner whose pods fail elsewhere also loses its baseline,
-// because another machine would be blamed for them. It gets a new one before the next machine changes.
+// because they would be reported on another machine. It gets a new one before the next machine changes.
 func writeOff(t *statefile.Trial, name string) {
 	elsewhere := worseIn(xslices.Filter(findingsOf(t, name), func(f statefile.Finding) bool { return f.Symptom == statefile.SymptomElsewhere }))
 	keepFindings(t, func(f statefile.Finding) bool { return f.Machine != name })

@@ -12,17 +12,21 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// findingKey identifies a finding across comparisons. A failure elsewhere has no machine.
+// findingKey identifies a finding across comparisons.
 type findingKey struct {
 	subject workload.Ref
+	// machine is where it is seen, or "" for pods that have no Node.
 	machine string
 }
 
 func keyOf(f statefile.Finding) findingKey {
-	if f.Symptom == statefile.SymptomElsewhere {
-		return findingKey{subject: subjectOf(f)}
+	if f.Symptom != statefile.SymptomElsewhere {
+		return findingKey{subjectOf(f), f.Machine}
 	}
-	return findingKey{subjectOf(f), f.Machine}
+	if len(f.On) > 0 {
+		return findingKey{subjectOf(f), f.On[0]}
+	}
+	return findingKey{subject: subjectOf(f)}
 }
 
 // carryOver returns the current findings, with the history of those that the record already has.
@@ -43,13 +47,11 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 		now, persists := fresh[keyOf(f)]
 		if !persists {
 			ended[subjectOf(f)] = f
+			noteVanished(d, t, scene, f)
 			continue
 		}
 		delete(fresh, keyOf(f))
-		f.Symptom = now.Symptom
-		f.On = now.On
-		f.Message = now.Message
-		next = append(next, f)
+		next = append(next, update(d, t, f, now))
 	}
 	room := maxFindings - len(Holding(&statefile.Trial{Findings: next}))
 	for _, f := range current {
@@ -74,22 +76,40 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 	return next
 }
 
-// inherit keeps a pod that moves from one failure to the next from gaining time. A report does not
-// follow it to another machine, where it may be starting.
+// update returns a finding with what the latest comparison says about it.
+func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) statefile.Finding {
+	if f.Unobserved && !now.Unobserved && !f.Phase.Reported() {
+		f.Since = d.In.Timestamp() // The timeout counts only time in which the failure was seen.
+	}
+	if f.Symptom == statefile.SymptomElsewhere && now.Symptom != statefile.SymptomElsewhere {
+		f.Machine = now.Machine // The machine on which the pods fail has been changed.
+		f.Parts = slices.Clone(t.Machines[f.Machine].Parts)
+	}
+	f.Symptom = now.Symptom
+	f.On = now.On
+	f.Message = now.Message
+	f.Unobserved = now.Unobserved
+	f.Starting = now.Starting
+	return f
+}
+
+// inherit keeps a pod that moves from one failure to the next from gaining time. A report does not follow it to
+// another machine, where it may be starting. Nor does its time count on an unchanged one, which a hold protects.
 func inherit(f, moved statefile.Finding) statefile.Finding {
+	if len(f.On) > 0 {
+		return f
+	}
 	if f.Machine == moved.Machine {
 		f.Parts = slices.Clone(moved.Parts)
-		f.Amended = moved.Amended
 	} else if moved.Phase.Reported() {
 		return f
 	}
 	f.Phase = moved.Phase
 	f.Since = moved.Since
-	f.Commit = moved.Commit
 	return f
 }
 
-// lastChanged returns the machine that answers for a failure elsewhere, or "" if none has a change.
+// lastChanged returns the machine whose status shows a failure elsewhere, or "" if none has a change.
 func lastChanged(t *statefile.Trial) string {
 	if m := t.Machines[t.Last]; m != nil && m.Phase != statefile.MachineAccepted {
 		return t.Last
@@ -107,16 +127,7 @@ func lastChanged(t *statefile.Trial) string {
 func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.Finding {
 	f.Phase = statefile.FindingOpen
 	f.Since = d.In.Timestamp()
-	f.Commit = t.Commit
-	if f.Symptom != statefile.SymptomElsewhere && t.Sync == statefile.SyncNone {
-		f.Commit = t.Machines[f.Machine].Commit
-	}
-	for _, earlier := range t.Findings {
-		if subjectOf(earlier) == subjectOf(f) && earlier.Phase != statefile.FindingOutlasted {
-			f.Commit = earlier.Commit // The workload was damaged before the latest part.
-			break
-		}
-	}
+	f.Commit = commitOfNew(t, f)
 	f.Parts = slices.Clone(t.Machines[f.Machine].Parts)
 	followReverts(d, &f)
 	// Where many pods flap, each would otherwise extend the wait for the previous one.
@@ -127,17 +138,36 @@ func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.
 	return f
 }
 
+// commitOfNew returns the commit that a new finding holds. That is the latest one, unless the workload was
+// worse before it. Pods that worked on a machine until it got the latest commit are a new failure all the same.
+func commitOfNew(t *statefile.Trial, f statefile.Finding) string {
+	m := t.Machines[f.Machine]
+	worked := slices.ContainsFunc(m.Before, func(w statefile.Workload) bool { return refOf(w) == subjectOf(f) })
+	if f.Symptom != statefile.SymptomElsewhere && m.Commit == t.Commit && worked {
+		return t.Commit
+	}
+	for _, earlier := range t.Findings {
+		if subjectOf(earlier) == subjectOf(f) && earlier.Phase != statefile.FindingOutlasted {
+			return earlier.Commit
+		}
+	}
+	return t.Commit
+}
+
 func factsOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) findingFacts {
 	return findingFacts{
-		persists:         Age(d, f.Since) >= d.In.Timing.Patience,
-		overdue:          overdue(d, t, f),
-		reverted:         reverted(f),
-		awaitsCorrection: awaitsAnyCorrection(t, f.Machine),
+		persists:     Age(d, f.Since) >= d.In.Timing.Patience,
+		overdue:      overdue(d, t, f),
+		reverted:     reverted(f),
+		awaitsRevert: lacksAny(d, f.Machine, f.Parts),
 	}
 }
 
 func overdue(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
 	if t.Phase == statefile.TrialWorking || d.Next.Lock != nil {
+		return false
+	}
+	if f.Unobserved && !f.Phase.Reported() {
 		return false
 	}
 	if f.Kind == workload.Machine && d.In.Stabilizing(f.Machine) {

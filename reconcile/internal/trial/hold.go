@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // Holding returns the findings that keep a change from further machines, the reported ones first. t may be nil.
@@ -28,43 +29,12 @@ func Holding(t *statefile.Trial) []statefile.Finding {
 	return append(reported, open...)
 }
 
-// reverted reports whether Git has reverted everything that may have caused a finding.
+// reverted reports whether Git has reverted everything that a finding's machine had been sent.
 func reverted(f statefile.Finding) bool {
 	if len(f.Parts) == 0 {
 		return false // It followed a manifest sync alone.
 	}
 	return !slices.ContainsFunc(f.Parts, func(p statefile.Part) bool { return p.Revert == statefile.NotReverted })
-}
-
-// AwaitsCorrection reports whether Git has changed a part of a machine since that became a suspect.
-func AwaitsCorrection(t *statefile.Trial, name string, kind statefile.PartKind) bool {
-	suspect := t.Suspects[name]
-	return suspect != nil && slices.Contains(suspect.Corrections, kind)
-}
-
-func awaitsAnyCorrection(t *statefile.Trial, name string) bool {
-	suspect := t.Suspects[name]
-	return suspect != nil && len(suspect.Corrections) > 0
-}
-
-// MayRepair reports whether sending a part to a machine may repair the workloads. t may be nil.
-func MayRepair(t *statefile.Trial, name string, kind statefile.PartKind) bool {
-	if t == nil {
-		return false
-	}
-	if kind == statefile.PartManifests {
-		return t.Sync == statefile.SyncEnded && len(t.Findings) > 0
-	}
-	if AwaitsCorrection(t, name, kind) {
-		return true
-	}
-	// The workloads may need the rest of the change, such as the config that follows a new version.
-	return Regressed(t, name)
-}
-
-// Regressed reports whether a machine's workloads have stayed worse beyond their timeout. t may be nil.
-func Regressed(t *statefile.Trial, name string) bool {
-	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Machine == name && f.Phase.Reported() })
 }
 
 // Age returns the time since one of the record's moments.
@@ -80,4 +50,152 @@ func settings(d *steps.Decision) *schema.WorkloadsSpec {
 func Checks(d *steps.Decision) bool {
 	bootstrapped := d.Next.Bootstrap != nil && !d.Next.Bootstrap.Done.IsZero()
 	return bootstrapped && d.In.Workloads.Readable && settings(d).On()
+}
+
+// Passes reports whether there is a hold, and a machine may take a part in spite of it.
+func Passes(d *steps.Decision, name string, part statefile.Part) bool {
+	t := d.Next.Trial
+	if t == nil {
+		return false
+	}
+	m := t.Machines[name]
+	if m != nil && m.Phase == statefile.MachineChanging && m.PassedHold && steps.BeingChanged(d.Next, name) {
+		return true // Its own drain hides the failures that have let it pass.
+	}
+	holds := Holding(t)
+	if t.Unread != nil {
+		if m == nil {
+			return false // Nothing could check a machine that has no baseline.
+		}
+		holds = append(holds, statefile.Finding{Commit: t.Unread.Commit, Parts: m.Parts})
+	}
+	for _, f := range holds {
+		if !admits(factsOfHold(d, t, f, name, part)) {
+			return false
+		}
+	}
+	return len(holds) > 0
+}
+
+// holdFacts decide whether one finding lets one machine take one part.
+type holdFacts struct {
+	// newerCommit is set if a commit has followed the held change.
+	newerCommit bool
+	// awaitsHeld is set if the part would bring the held change to the machine.
+	awaitsHeld bool
+	// podsFail is set if the machine's own workloads have stayed worse for the timeout.
+	podsFail bool
+	// failsWithPart is set if the finding is on another machine, which already has the part.
+	failsWithPart bool
+	// newVersion is set if the part is another Talos or Kubernetes release, and versionHeld if the held change has one.
+	newVersion, versionHeld bool
+	// kubernetes is set for a Kubernetes component.
+	kubernetes bool
+}
+
+// admits is the rule of a hold.
+func admits(f holdFacts) bool {
+	if f.newVersion && !f.versionHeld {
+		return false // A version is not taken back, and the hold is about something else.
+	}
+	if f.newerCommit && !f.awaitsHeld {
+		return true
+	}
+	if f.kubernetes {
+		return false // A component serves the whole cluster, whatever fails on its own machine.
+	}
+	if f.newerCommit {
+		return f.podsFail
+	}
+	// The held change may itself be the repair of this machine, unless pods fail with it too.
+	return f.podsFail && !f.failsWithPart
+}
+
+func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, name string, part statefile.Part) holdFacts {
+	held := commitHeldBy(t, f)
+	facts := holdFacts{
+		newerCommit: held != d.In.Cluster.Commit,
+		awaitsHeld:  awaits(d, t, held, name, part),
+		podsFail:    PodsFail(t, name),
+		newVersion:  changesRelease(d, name, part),
+		versionHeld: slices.ContainsFunc(f.Parts, isVersion),
+		kubernetes:  part.Kind == statefile.PartKubernetes,
+	}
+	if other := d.In.Cluster.Machine(f.Machine); other != nil && f.Machine != name && f.Symptom != statefile.SymptomElsewhere {
+		facts.failsWithPart = t.Machines[f.Machine].Commit == f.Commit && !lacks(d, other, part)
+	}
+	return facts
+}
+
+// changesRelease is false for an image that only has other extensions.
+func changesRelease(d *steps.Decision, name string, part statefile.Part) bool {
+	seen := d.In.Seen[name]
+	if part.Kind == statefile.PartTalos {
+		return seen.Config.Installer.Version != seen.TalosVersion
+	}
+	return part.Kind == statefile.PartKubernetes
+}
+
+// PodsFail reports whether something has stayed worse on a machine for the timeout, whatever the cause. t may be nil.
+func PodsFail(t *statefile.Trial, name string) bool {
+	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Phase.Reported() && core.SeenOn(f, name) })
+}
+
+// MayRepair reports whether a machine responds, lacks a part and may take it during a hold.
+func MayRepair(d *steps.Decision, name string, part statefile.Part) bool {
+	if d.Next.Trial == nil || !d.Eligible(name) {
+		return false
+	}
+	return lacks(d, d.In.Cluster.Machine(name), part) && Passes(d, name, part)
+}
+
+// awaitsRepair reports whether a machine may take anything but a Kubernetes component during a hold.
+func awaitsRepair(d *steps.Decision, name string) bool {
+	return MayRepair(d, name, ConfigPart) || MayRepair(d, name, nodePart) || MayRepair(d, name, TalosPart)
+}
+
+// KubernetesMayRepair reports whether the next step of a Kubernetes upgrade passes a hold.
+func KubernetesMayRepair(d *steps.Decision) bool {
+	for _, part := range kubernetesParts() {
+		if anyLacks(d, part) {
+			return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool { return MayRepair(d, m.Metadata.Name, part) })
+		}
+	}
+	return false
+}
+
+// repairPending reports whether Git has something that passes the hold and has yet to be sent.
+func repairPending(d *steps.Decision) bool {
+	if d.Next.Manifests.Pending() && Passes(d, "", manifestsPart) {
+		return true
+	}
+	for _, m := range d.In.Cluster.Machines {
+		if awaitsRepair(d, m.Metadata.Name) {
+			return true
+		}
+	}
+	return KubernetesMayRepair(d)
+}
+
+// PreviewHold returns a function that reports whether the stored findings hold a call until the workloads recover.
+func PreviewHold(in core.Input) func(core.Action) bool {
+	in.Workloads.Readable = true // A forecast would assume the recovery.
+	d := steps.NewDecision(&in)
+	Follow(d)
+	return func(a core.Action) bool {
+		if len(Holding(d.Next.Trial)) == 0 || core.NeedsRepair(d.In, d.Next, a.Machine) {
+			return false
+		}
+		switch a.Kind {
+		case core.ActTry, core.ActStage:
+			return !Passes(d, a.Machine, ConfigPart)
+		case core.ActReboot:
+			return a.Digest != "" && !Passes(d, a.Machine, ConfigPart)
+		case core.ActInstall, core.ActLegacyUpgrade:
+			return !Passes(d, a.Machine, TalosPart)
+		case core.ActSetImage:
+			return a.Component != talos.Talos && !Passes(d, a.Machine, statefile.Part{Kind: statefile.PartKubernetes, Component: string(a.Component)})
+		}
+		return Syncs(a) && !Passes(d, "", manifestsPart)
+	}
 }

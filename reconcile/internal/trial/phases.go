@@ -12,8 +12,8 @@ type findingFacts struct {
 	overdue bool
 	// reverted is set if Git has reverted all of its parts.
 	reverted bool
-	// awaitsCorrection is set if Git has something new that its machine does not run yet.
-	awaitsCorrection bool
+	// awaitsRevert is set if its machine has yet to get that revert.
+	awaitsRevert bool
 }
 
 // nextFindingPhase has every transition but the one to Retrying, which a call makes.
@@ -28,7 +28,7 @@ func nextFindingPhase(phase statefile.FindingPhase, f findingFacts) statefile.Fi
 			return nextFindingPhase(statefile.FindingFailed, f)
 		}
 	case statefile.FindingFailed:
-		if f.reverted && !f.awaitsCorrection {
+		if f.reverted && !f.awaitsRevert {
 			return statefile.FindingOutlasted
 		}
 	case statefile.FindingOutlasted:

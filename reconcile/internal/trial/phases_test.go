@@ -19,12 +19,12 @@ func TestNextFindingPhase(t *testing.T) {
 		{statefile.FindingOpen, findingFacts{persists: true, reverted: true}, statefile.FindingOpen},
 		{statefile.FindingOpen, findingFacts{overdue: true}, statefile.FindingFailed},
 		{statefile.FindingFailed, findingFacts{overdue: true}, statefile.FindingFailed},
-		{statefile.FindingFailed, findingFacts{reverted: true, awaitsCorrection: true}, statefile.FindingFailed},
+		{statefile.FindingFailed, findingFacts{reverted: true, awaitsRevert: true}, statefile.FindingFailed},
 		{statefile.FindingFailed, findingFacts{reverted: true}, statefile.FindingOutlasted},
 		{statefile.FindingRetrying, findingFacts{reverted: true}, statefile.FindingRetrying},
 		{statefile.FindingRetrying, findingFacts{overdue: true}, statefile.FindingFailed},
 		{statefile.FindingRetrying, findingFacts{overdue: true, reverted: true}, statefile.FindingOutlasted},
-		{statefile.FindingOutlasted, findingFacts{reverted: true, awaitsCorrection: true}, statefile.FindingOutlasted},
+		{statefile.FindingOutlasted, findingFacts{reverted: true, awaitsRevert: true}, statefile.FindingOutlasted},
 		{statefile.FindingOutlasted, findingFacts{}, statefile.FindingFailed},
 	} {
 		require.Equal(t, c.to, nextFindingPhase(c.from, c.facts), "%s with %+v", c.from, c.facts)

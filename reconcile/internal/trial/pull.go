@@ -17,17 +17,17 @@ import (
 
 // planPulls selects an image of each registry whose settings a machine's next config changes, unless
 // another machine has pulled from it with the same change.
-func planPulls(d *steps.Decision, t *statefile.Trial, name string, images map[string]string) {
+func planPulls(d *steps.Decision, t *statefile.Trial, name string, node workload.Node) {
 	m := t.Machines[name]
 	changed := strings.Fields(d.In.Seen[name].Config.Registries)
-	for _, registry := range slices.Sorted(maps.Keys(images)) {
+	for _, registry := range slices.Sorted(maps.Keys(node.Images)) {
 		if !slices.Contains(changed, registry) && !slices.Contains(changed, "*") {
 			continue
 		}
 		proof := shortDigest(registry, d.In.Cluster.Commit, canary.ConfigChange(d.In, d.In.Cluster.Machine(name)))
 		planned := slices.ContainsFunc(m.Pulls, func(p statefile.Pull) bool { return p.Registry == registry })
 		if !planned && !slices.Contains(t.Pulled, proof) {
-			m.Pulls = append(m.Pulls, statefile.Pull{Registry: registry, Image: images[registry], Proof: proof})
+			m.Pulls = append(m.Pulls, statefile.Pull{Registry: registry, Image: node.Images[registry], Spare: node.Spares[registry], Proof: proof})
 		}
 	}
 }
@@ -41,8 +41,10 @@ func checkPulls(d *steps.Decision, t *statefile.Trial, name string) (found []sta
 		if settings(d).Ignores(p.Registry) {
 			continue
 		}
-		result := pullResult(d, core.Action{Kind: core.ActRefreshImage, Machine: name, UUID: seen.UUID, Boot: seen.BootID,
-			Attempt: 1, Component: core.RegistryProbe, Image: p.Image, Digest: seen.Config.Active})
+		result := pullResult(d, name, p.Image)
+		if result.Failure != "" && p.Spare != "" {
+			result.Done = pullResult(d, name, p.Spare).Done
+		}
 		if result.Done {
 			if seen.Config.Registries == "" { // Otherwise it has pulled with the old settings.
 				t.Pulled = append(t.Pulled, p.Proof)
@@ -60,7 +62,10 @@ func checkPulls(d *steps.Decision, t *statefile.Trial, name string) (found []sta
 	return found
 }
 
-func pullResult(d *steps.Decision, job core.Action) core.JobResult {
+func pullResult(d *steps.Decision, name, image string) core.JobResult {
+	seen := d.In.Seen[name]
+	job := core.Action{Kind: core.ActRefreshImage, Machine: name, UUID: seen.UUID, Boot: seen.BootID,
+		Attempt: 1, Component: core.RegistryProbe, Image: image, Digest: seen.Config.Active}
 	if _, paused := core.Paused(d.In.Cluster.Object.Metadata); paused || d.In.Observes() {
 		return d.In.LastJobResult(job)
 	}

@@ -9,7 +9,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
 )
 
 // relabeling is a pending change to a Node's labels and taints.
@@ -31,14 +30,18 @@ func relabelingsOf(d *steps.Decision, m *schema.TalosMachine) []relabeling {
 	}
 	view := d.In.Seen[name].Config
 	config := relabeling{gains: strings.Fields(view.NodeGains), loses: strings.Fields(view.NodeLoses)}
-	awaitsDrain := view.NeedsReboot || lacks(d, m, statefile.PartTalos)
-	config.evicts = awaitsDrain || slices.ContainsFunc(config.gains, isEvicting)
+	drains := awaitsDrain(d, m)
+	config.evicts = drains || slices.ContainsFunc(config.gains, isEvicting)
 
 	wanted := noderestriction.Forbidden(&m.Spec)
 	update := relabeling{gains: newEntries(d, name, wanted), loses: without(ownedMetadata(d.In.Record(name)), wanted)}
-	update.evicts = awaitsDrain || slices.ContainsFunc(update.gains, isEvicting)
+	update.evicts = drains || slices.ContainsFunc(update.gains, isEvicting)
 
 	return xslices.Filter([]relabeling{config, update}, func(r relabeling) bool { return len(r.gains)+len(r.loses) > 0 })
+}
+
+func awaitsDrain(d *steps.Decision, m *schema.TalosMachine) bool {
+	return d.In.Seen[m.Metadata.Name].Config.NeedsReboot || lacks(d, m, TalosPart)
 }
 
 // RelabelingEvicts reports whether a machine awaits a relabeling with which its pods must leave.

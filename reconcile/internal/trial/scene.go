@@ -117,7 +117,7 @@ func displacedOwners(d *steps.Decision, t *statefile.Trial) map[workload.Ref]tim
 			continue
 		}
 		for _, w := range m.Before {
-			ref := workload.Ref{Kind: w.Kind, Name: w.Name}
+			ref := refOf(w)
 			if first, known := displaced[ref]; !known || m.Taken.Before(first) {
 				displaced[ref] = m.Taken
 			}
@@ -129,7 +129,7 @@ func displacedOwners(d *steps.Decision, t *statefile.Trial) map[workload.Ref]tim
 func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place {
 	places := make(map[string]regression.Place, len(d.In.Kubernetes.Nodes))
 	for _, node := range d.In.Kubernetes.Strangers {
-		place := regression.Place{Node: node, Standing: regression.Excused}
+		place := regression.Place{Node: node, Standing: regression.Down}
 		if node.Ready == kube.Yes {
 			place.Standing = regression.Unchanged
 		}
@@ -152,15 +152,17 @@ func standingOf(d *steps.Decision, t *statefile.Trial, name string) regression.S
 	m := t.Machines[name]
 	switch {
 	case setAside(d, name):
-		return regression.Excused
+		return regression.Accepted
 	case steps.BeingChanged(d.Next, name):
 		return regression.Changing
+	case m != nil && m.Phase == statefile.MachineAccepted:
+		return regression.Accepted
 	case !runsPods(d, name):
-		return regression.Excused
+		return regression.Down
 	case m == nil:
 		return regression.Unchanged
-	case m.Phase == statefile.MachineAccepted, m.Phase == statefile.MachineChanging:
-		return regression.Excused
+	case m.Phase == statefile.MachineChanging: // Its change has stopped, and has its own status.
+		return regression.Down
 	}
 	return regression.Changed
 }
@@ -178,13 +180,10 @@ func lostRoom(t *statefile.Trial, places map[string]regression.Place) bool {
 		if place.Relabeled {
 			return false // That is the likelier reason why a pod fits nowhere.
 		}
-		if !absent(place.Node) || place.Standing == regression.Changing {
+		if !absent(place.Node) || slices.Contains(t.Absent, place.Name) {
 			continue
 		}
-		if place.Standing == regression.Changed {
-			// A user's cordon keeps the drained pods from returning, whenever it was set.
-			lost = lost || place.CordonedBy == ""
-		} else if !slices.Contains(t.Absent, place.Name) {
+		if place.Standing != regression.Changing && place.CordonedBy == "" {
 			lost = true
 		}
 	}

@@ -28,6 +28,7 @@ func report(d *steps.Decision) {
 		outdated := d.In.Previous() != nil && len(d.Plan.Actions) == 0 && !steps.BeingChanged(d.Next, name)
 		if outdated || memory.Removed {
 			core.DropCondition(memory, core.WorkloadsUnchecked)
+			core.DropCondition(memory, core.FailingPodsVanished)
 		}
 		v := regressionOf(d, name)
 		if v.None() {
@@ -55,38 +56,22 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 	if len(findings) == 0 {
 		return core.Verdict{}
 	}
-	if failing := xslices.Filter(findings, func(f statefile.Finding) bool { return failsCommit(d, t, f) }); len(failing) > 0 {
+	repairing := repairPending(d)
+	if failing := xslices.Filter(findings, hasFailed); len(failing) > 0 && !repairing {
 		return core.Verdictf(core.WorkloadsRegressed, "%s; %s", Describe(failing), holdRemedy(d, name, failing))
 	}
 	if comparedPhase(findings) == statefile.MachineReverted {
 		return core.Verdictf(reasonReverted, "%s; %s", Describe(findings), revertedRemedy(d, name, findings))
 	}
-	if !awaitsAnyCorrection(t, name) && comparedPhase(findings) == statefile.MachineChecking {
+	if !repairing && comparedPhase(findings) == statefile.MachineChecking {
 		return core.Verdictf(reasonChangePending, "%s", Describe(findings)).
 			With(remedy.Do("wait up to %s for the latest change to repair that", core.FormatDuration(settings(d).Limit())))
 	}
 	return core.Verdictf(reasonChangePending, "%s; the next change goes to the affected machines first", Describe(findings))
 }
 
-// failsCommit is false for a commit that reverts the change, or that has yet to try to repair the finding.
-func failsCommit(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
-	if f.Phase != statefile.FindingFailed || reverted(f) {
-		return false
-	}
-	if f.Commit == d.In.Cluster.Commit {
-		return true
-	}
-	for name := range t.Suspects {
-		if !awaitsAnyCorrection(t, name) {
-			continue
-		}
-		// A failure on a changed machine keeps a correction from the unchanged ones.
-		if t.Machines[name] != nil || f.Symptom == statefile.SymptomElsewhere {
-			return false
-		}
-	}
-	return true
-}
+// hasFailed reports whether a finding fails the commit once nothing is left that may repair it.
+func hasFailed(f statefile.Finding) bool { return f.Phase == statefile.FindingFailed && !reverted(f) }
 
 // Describe names the first few findings.
 func Describe(findings []statefile.Finding) string {
@@ -112,7 +97,11 @@ func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) di
 		return diag.New(name+" is unreachable, and holds the other machines").
 			With(remedy.Do("start it"), remedy.Edit("pause it"), remedy.Revert)
 	}
-	return diag.New("no other machine is changed until that recovers").
+	message := "the change goes no further until that recovers"
+	if f := findings[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
+		message = "the change goes no further until such a pod works on " + name
+	}
+	return diag.New(message).
 		With(remedy.Revert, remedy.Correct, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
 }
 
@@ -150,7 +139,7 @@ func MachineVerdict(d *steps.Decision, name string) core.Verdict {
 // FailureVerdict returns the cluster's status while a finding fails the applied commit, or the zero Verdict.
 func FailureVerdict(d *steps.Decision) core.Verdict {
 	for _, f := range Holding(d.Next.Trial) {
-		if failsCommit(d, d.Next.Trial, f) {
+		if hasFailed(f) && !repairPending(d) {
 			return regressionOf(d, f.Machine)
 		}
 	}

@@ -133,7 +133,7 @@ func canGoFirst(d *steps.Decision, name string, held []string) bool {
 	}
 	t := d.Next.Trial
 	regressed := slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Phase.Reported() })
-	if regressed && !awaitsAnyCorrection(t, name) {
+	if regressed && !awaitsRepair(d, name) {
 		return false
 	}
 	if core.IsControlPlane(d.In.Cluster.Machine(name)) {
@@ -142,7 +142,7 @@ func canGoFirst(d *steps.Decision, name string, held []string) bool {
 	// An upgrade finishes the control planes before it changes a worker.
 	return !slices.ContainsFunc(held, func(other string) bool {
 		m := d.In.Cluster.Machine(other)
-		return core.IsControlPlane(m) && lacks(d, m, statefile.PartTalos)
+		return core.IsControlPlane(m) && lacks(d, m, TalosPart)
 	})
 }
 

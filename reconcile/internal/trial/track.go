@@ -15,6 +15,9 @@ import (
 // Follow brings the record up to date with Git. It runs before any work, and reads no workloads.
 func Follow(d *steps.Decision) {
 	convertChecks(d)
+	if d.In.Workloads.Readable { // A forecast keeps the choice.
+		chooseFirstWorker(d)
+	}
 	if !settings(d).On() {
 		d.Next.Trial = nil
 	}
@@ -26,7 +29,7 @@ func Follow(d *steps.Decision) {
 		t.Stranding = nil
 	}
 	dropExcused(d, t)
-	followCorrections(d, t)
+	convertSuspects(d, t)
 	for n := range t.Findings {
 		followReverts(d, &t.Findings[n])
 	}
@@ -38,7 +41,14 @@ func Follow(d *steps.Decision) {
 // assumeRecovery is the check of a forecast. It keeps only what orders the machines of a correction.
 func assumeRecovery(d *steps.Decision, t *statefile.Trial) {
 	t.Stranding = nil
-	keepFindings(t, func(f statefile.Finding) bool { return awaitsAnyCorrection(t, f.Machine) })
+	keepFindings(t, func(f statefile.Finding) bool {
+		for _, name := range append([]string{f.Machine}, f.On...) {
+			if core.SeenOn(f, name) && lacksAny(d, name, machineParts) {
+				return true
+			}
+		}
+		return false
+	})
 	if len(t.Findings) == 0 {
 		d.Next.Trial = nil
 	}
@@ -52,11 +62,11 @@ func Track(d *steps.Decision) {
 		}
 		recordCalls(d)
 		if t := d.Next.Trial; t != nil {
-			followSuspects(d, t)
 			advance(d, t)
 		}
 	}
 	if t := d.Next.Trial; t != nil {
+		forgetCommits(t)
 		dropEmptyMaps(t)
 	}
 	report(d)
@@ -164,8 +174,7 @@ func unfinished(d *steps.Decision) bool {
 		return false
 	}
 	for _, m := range d.In.Cluster.Machines {
-		lacksPart := func(kind statefile.PartKind) bool { return lacks(d, m, kind) }
-		if d.Eligible(m.Metadata.Name) && slices.ContainsFunc(machineParts, lacksPart) {
+		if lacksAny(d, m.Metadata.Name, machineParts) {
 			return true
 		}
 	}
@@ -178,7 +187,7 @@ func keepOnlyReverted(t *statefile.Trial) {
 	worse := worseIn(t.Findings)
 	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return worse[regression.RefOf(b)] })
 	for name, m := range t.Machines {
-		m.Before = xslices.Filter(m.Before, func(w statefile.Workload) bool { return worse[workload.Ref{Kind: w.Kind, Name: w.Name}] })
+		m.Before = xslices.Filter(m.Before, func(w statefile.Workload) bool { return worse[refOf(w)] })
 		if len(findingsOf(t, name)) == 0 {
 			delete(t.Machines, name)
 		}
@@ -191,9 +200,6 @@ func keepOnlyReverted(t *statefile.Trial) {
 func dropEmptyMaps(t *statefile.Trial) {
 	if len(t.Machines) == 0 {
 		t.Machines = nil
-	}
-	if len(t.Suspects) == 0 {
-		t.Suspects = nil
 	}
 }
 
@@ -217,6 +223,8 @@ func keepFindings(t *statefile.Trial, keep func(statefile.Finding) bool) {
 }
 
 func subjectOf(f statefile.Finding) workload.Ref { return workload.Ref{Kind: f.Kind, Name: f.Name} }
+
+func refOf(w statefile.Workload) workload.Ref { return workload.Ref{Kind: w.Kind, Name: w.Name} }
 
 func worseIn(findings []statefile.Finding) map[workload.Ref]bool {
 	worse := map[workload.Ref]bool{}

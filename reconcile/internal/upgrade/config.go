@@ -83,7 +83,7 @@ func stageCall(d *steps.Decision, m *schema.TalosMachine) *core.Action {
 	seen, _ := d.In.Observed(name)
 	call := withConfig(action(d, core.ActStage, name, talos.Talos, seen.Config.Installer.Image), seen)
 	call.Digest, call.Why = seen.Config.Wanted, fmt.Sprintf("staging the new config on %s for the boot of its new image", name)
-	call.Repair = core.NeedsRepair(d.In, d.Next, name) || trial.Regressed(d.Next.Trial, name)
+	call.Repair = core.NeedsRepair(d.In, d.Next, name) || trial.PodsFail(d.Next.Trial, name)
 	if !call.Repair {
 		call.Change = canary.CountedChange(d, m, true)
 	}

@@ -154,7 +154,7 @@ func followsKubernetes(d *steps.Decision, name string, seen core.Seen) diag.Mess
 }
 
 func mayRepairWorkloads(d *steps.Decision, name string) bool {
-	return d.Next.Trial != nil && trial.AwaitsCorrection(d.Next.Trial, name, statefile.PartConfig) && len(d.Next.Trial.Findings) > 0
+	return trial.MayRepair(d, name, trial.ConfigPart)
 }
 
 // underWay is false for an upgrade that is postponed or cannot start, which a plan shows.

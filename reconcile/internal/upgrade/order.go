@@ -47,7 +47,9 @@ func talosQueue(d *steps.Decision) (queue []*schema.TalosMachine) {
 			queue, turns[m] = append(queue, m), turnOf(d, m, seen)
 		}
 	}
+	trial.BusiestFirst(d.Next, queue)
 	slices.SortStableFunc(queue, func(a, b *schema.TalosMachine) int { return cmp.Compare(turns[a], turns[b]) })
+	queue = first(queue, func(m *schema.TalosMachine) bool { return trial.MayRepair(d, m.Metadata.Name, trial.TalosPart) })
 	handover.Reorder(d, queue, func(string) bool { return true })
 	return queue
 }
@@ -140,20 +142,22 @@ func holdersLast(d *steps.Decision) []*schema.TalosMachine {
 			controlPlanes = append(controlPlanes, m)
 		}
 	}
+	trial.BusiestFirst(d.Next, workers)
 	return slices.Concat(controlPlanes, holders, last, workers)
 }
 
 // affectedFirst gives each component first to the machines whose workloads have regressed.
 func affectedFirst(d *steps.Decision, machines []*schema.TalosMachine) []*schema.TalosMachine {
-	affected := func(m *schema.TalosMachine) bool { return core.Affected(d.Next, m.Metadata.Name) }
-	return append(xslices.Filter(machines, affected), slices.DeleteFunc(machines, affected)...)
+	return first(machines, func(m *schema.TalosMachine) bool { return core.Affected(d.Next, m.Metadata.Name) })
+}
+
+// first moves the selected machines to the front, and keeps their order.
+func first(machines []*schema.TalosMachine, selected func(*schema.TalosMachine) bool) []*schema.TalosMachine {
+	return append(xslices.Filter(machines, selected), slices.DeleteFunc(machines, selected)...)
 }
 
 // kubernetesCorrects reports whether the Kubernetes version in Git may repair the workloads that hold
 // the Talos upgrade, and can go first.
 func kubernetesCorrects(d *steps.Decision, queue []change) bool {
-	awaited := slices.ContainsFunc(trial.Holding(d.Next.Trial), func(f statefile.Finding) bool {
-		return trial.AwaitsCorrection(d.Next.Trial, f.Machine, statefile.PartKubernetes)
-	})
-	return awaited && kubernetesObjection(d, queue).None()
+	return trial.KubernetesMayRepair(d) && kubernetesObjection(d, queue).None()
 }

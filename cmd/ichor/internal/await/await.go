@@ -87,10 +87,10 @@ func (g *Goal) Check(status *reconcile.Status) (v Verdict) {
 				v.Current = c.Name
 			}
 			v.Failure = cmp.Or(v.Failure, fmt.Sprintf("commit %.12s failed on cluster %s: %s: %s", commit, c.Name, outcome.Reason, outcome.Message))
-		case statefile.ResultObserved:
-			v.Notes = append(v.Notes, fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message))
-			fallthrough
-		case statefile.ResultSuccess:
+		case statefile.ResultObserved, statefile.ResultSuccess:
+			if outcome.Message != "" && outcome.Reason == "" {
+				v.Notes = append(v.Notes, fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message))
+			}
 			v.Pending = cmp.Or(v.Pending, pendingBackup(&c))
 		default:
 			v.Pending = cmp.Or(v.Pending, fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message))

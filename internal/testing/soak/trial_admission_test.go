@@ -1,0 +1,167 @@
+package soak
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+// The tests in this file check whom a hold protects, and that a commit which removes the cause gets through.
+
+const controlPlanePatch = "clusters/prod/controlplane.yaml"
+
+// An older commit makes the API refuse new pods. That shows only when a harmless commit drains a worker.
+func TestTrial_RevertOnAnotherRolePassesTheHold(t *testing.T) {
+	t.Parallel()
+	for _, controlPlanes := range []int{1, 3} {
+		t.Run(fmt.Sprint(controlPlanes), func(t *testing.T) {
+			t.Parallel()
+			play(t, controlPlanes, 2, func(s *scenario) {
+				web := s.startWeb(2)
+				s.commit(apiServerFlag(model.FlagRefusesPods))
+				s.requireVerdict(statefile.ResultSuccess, "")
+				s.patchOnly(fileWith("valid"), s.workerNames()...)
+				s.push("a file for the workers")
+				require.Contains(t, s.requireRegressed(), model.Refusal)
+				require.Equal(t, []string{"w-1"}, s.having("valid"))
+
+				delete(s.fleet.bad, controlPlanePatch)
+				s.push("the revert of the first commit")
+				s.requireSuccessWith(web)
+				require.Equal(t, []string{"w-1", "w-2"}, s.having("valid"))
+			}, onTrial, unreported)
+		})
+	}
+}
+
+// The cause is on control planes that still await the held change, so the repair must withdraw that too.
+func TestTrial_RevertOfBothCommitsReachesWaitingMachines(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		web := s.startWeb(3)
+		s.commit(apiServerFlag(model.FlagRefusesPods))
+		s.requireVerdict(statefile.ResultSuccess, "")
+		s.fleet.bad["clusters/prod/all.yaml"] = fileWith("valid")
+		s.push("a file")
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.commit("")
+		s.requireSuccessWith(web)
+	}, onTrial, unreported, func(s *scenario) { s.cluster.dedicated = false })
+}
+
+func TestTrial_NewVersionDoesNotPassAHeldConfig(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingLosesDevice))
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		for _, next := range []versions{{"v1.13.6", "v1.36.2"}, {"v1.13.7", "v1.36.2"}} {
+			s.bump(next.talos, next.kubernetes)
+			s.requireRegressed()
+			require.NotContains(t, s.each(func(m *model.Machine) string { return m.Active.Images.APIServer }), "v1.36")
+			require.Empty(t, s.calls("install"))
+		}
+	}, onTrial, startingAt("v1.13.6", "v1.35.2"))
+}
+
+// No machine awaits the held change, so the newer commit may go to any of them, and is checked like any other.
+func TestTrial_NewerCommitStopsAtItsOwnDamage(t *testing.T) {
+	tryChange(t, 4, func(s *scenario) {
+		s.patchOnly(sysctl(model.SettingCrashesPods), "w-1")
+		s.push("a sysctl for w-1")
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		s.requireRegressed()
+		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
+		s.pushLive()
+		s.requireRegressed()
+		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
+	}, inWavesOf(3), unreported)
+}
+
+// The commit that stops mounts succeeds, because no pod starts. Its repair then moves a pod to a machine that still has it.
+func TestTrial_RepairReachesTheMachineWithAnOlderFault(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		web := s.startWeb(3)
+		s.commitToWorkers(sysctl(model.SettingStopsMounts))
+		s.requireVerdict(statefile.ResultSuccess, "")
+		s.commitToWorkers(fileWith("good"))
+		s.requireSuccessWith(web)
+	})
+}
+
+// A change on the control plane breaks every pod. It may reach one machine whose pods fail, but stops when they fail there too.
+func TestTrial_HeldChangeStopsAtTheFirstFailingMachine(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		web := s.startWeb(3)
+		s.eachSecond(func() {
+			broken := s.machine("cp-1").Active.Has("vm.swappiness")
+			web.FailWhere(func(int, *model.Machine, time.Duration) bool { return broken })
+		})
+		s.commit(sysctl("vm.swappiness"))
+		s.requireRegressed()
+		require.Equal(s.t, "cp-1 w-1", strings.Join(s.having("vm.swappiness"), " "))
+		s.commit("")
+		s.requireSuccessWith(web)
+	}, unreported)
+}
+
+func TestTrial_PlanMarksTheHeldSteps(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.commitToWorkers(sysctl(model.SettingLosesDevice))
+		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.pushLive()
+		var held []string
+		for line := range strings.Lines(s.applyPlanText()) {
+			if strings.Contains(line, "(held until the workloads recover)") {
+				held = append(held, line)
+			}
+		}
+		require.Len(s.t, held, 1)
+		require.Contains(s.t, held[0], "w-2")
+		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.having("vm.max_map_count"))
+	}, withoutAgent)
+}
+
+// Each drain loses a further pod of a workload that was already worse.
+func TestTrial_NewerCommitStopsWhenItWorsensAWorkload(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		s.startWeb(3)
+		s.commit(apiServerFlag(model.FlagRefusesPods))
+		s.requireVerdict(statefile.ResultSuccess, "")
+		s.patchOnly(fileWith("valid"), "w-1")
+		s.push("a file for w-1")
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.patchOnly(fileWith("valid"), "w-2", "w-3")
+		s.push("the same file for the others")
+		s.requireRegressed()
+		s.pushLive()
+		s.requireRegressed()
+		require.Equal(s.t, []string{"w-1", "w-2"}, s.having("valid"))
+	}, unreported)
+}
+
+func TestTrial_FailedCallLeavesTheMachineProtected(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.startWeb(2)
+		var repair func()
+		s.locked(func() {
+			repair = s.machine("w-2").Inject(model.Fault{Method: "ApplyConfiguration", Kind: model.Fail, Text: "busy"})
+		})
+		s.commitToWorkers(sysctl(model.SettingFailsLate))
+		s.sleep(4 * time.Minute)
+		s.showFault()
+		s.sleep(trialRest)
+		s.locked(repair)
+		s.pushLive()
+		s.sleep(2 * trialRest)
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+	}, withHiddenFault, unreported)
+}

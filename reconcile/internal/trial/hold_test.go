@@ -1,0 +1,40 @@
+package trial
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAdmits(t *testing.T) {
+	for name, c := range map[string]struct {
+		facts holdFacts
+		want  bool
+	}{
+		"the held change":                              {holdFacts{awaitsHeld: true}, false},
+		"the rest of the held commit":                  {holdFacts{}, false},
+		"a newer commit with the held change":          {holdFacts{newerCommit: true, awaitsHeld: true}, false},
+		"the same, for a machine whose pods fail":      {holdFacts{newerCommit: true, awaitsHeld: true, podsFail: true}, true},
+		"a newer commit alone":                         {holdFacts{newerCommit: true}, true},
+		"the held change as a repair":                  {holdFacts{awaitsHeld: true, podsFail: true}, true},
+		"the same, once it has failed on another":      {holdFacts{awaitsHeld: true, podsFail: true, failsWithPart: true}, false},
+		"a new version while a config is held":         {holdFacts{newerCommit: true, podsFail: true, newVersion: true}, false},
+		"a new version while a version is held":        {holdFacts{newerCommit: true, newVersion: true, versionHeld: true}, true},
+		"a held component, for a machine that is hurt": {holdFacts{newerCommit: true, awaitsHeld: true, podsFail: true, newVersion: true, versionHeld: true, kubernetes: true}, false},
+	} {
+		require.Equal(t, c.want, admits(c.facts), name)
+	}
+}
+
+func TestSettingsOf(t *testing.T) {
+	held := settingsOf("--- a\n+++ b\n machine:\n+  sysctls:\n+    memory: 22Gi\n")
+	require.Len(t, held, 1)
+	require.Equal(t, held, settingsOf("+  sysctls:\n+    memory: 1Gi\n"), "another value")
+	require.NotEqual(t, held, settingsOf("+  sysctls:\n+    cpu: 22Gi\n"), "another key")
+	require.Equal(t, settingsOf("+  - 10.50.0.0/24\n"), settingsOf("+  - 10.51.0.0/24\n"), "another item")
+}
+
+func TestAddLines(t *testing.T) {
+	require.Equal(t, "+a +c", addLines("+a +b", "-b +c"))
+	require.Empty(t, addLines("", "+c"), "what is not known stays so")
+}

@@ -1,0 +1,171 @@
+package trial
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// A machine always gets all that Git declares for it, so a newer commit carries a held change along.
+// This file remembers which machines have yet to get what a commit declared.
+
+// The parts that have no component. The manifests belong to the machine "".
+var (
+	ConfigPart    = statefile.Part{Kind: statefile.PartConfig}
+	TalosPart     = statefile.Part{Kind: statefile.PartTalos}
+	nodePart      = statefile.Part{Kind: statefile.PartNode}
+	manifestsPart = statefile.Part{Kind: statefile.PartManifests}
+)
+
+// kubernetesParts returns the components, in the order of an upgrade.
+func kubernetesParts() (parts []statefile.Part) {
+	for _, c := range core.KubernetesComponents {
+		parts = append(parts, statefile.Part{Kind: statefile.PartKubernetes, Component: string(c)})
+	}
+	return parts
+}
+
+// machineParts are the parts that Git declares for each machine.
+var machineParts = append([]statefile.Part{ConfigPart, nodePart, TalosPart}, kubernetesParts()...)
+
+// nameOf returns a key of SentCommit.Awaiting.
+func nameOf(p statefile.Part) string { return cmp.Or(p.Component, string(p.Kind)) }
+
+func isVersion(p statefile.Part) bool {
+	return p.Kind == statefile.PartTalos || p.Kind == statefile.PartKubernetes
+}
+
+// recordCommit notes what the machines lack when Ichor begins to send the applied commit.
+func recordCommit(d *steps.Decision, t *statefile.Trial) {
+	if t.Commit != d.In.Cluster.Commit {
+		for n, f := range t.Findings {
+			t.Findings[n].Commit = commitHeldBy(t, f)
+			t.Findings[n].Worsened = false
+		}
+	}
+	t.Commit = d.In.Cluster.Commit
+	if sentCommit(t, t.Commit) == nil {
+		t.Sent = append(t.Sent, surveyCommit(d, t.Commit))
+	}
+}
+
+// commitHeldBy returns the commit that a finding holds now.
+func commitHeldBy(t *statefile.Trial, f statefile.Finding) string {
+	if f.Worsened {
+		return t.Commit
+	}
+	return f.Commit
+}
+
+func sentCommit(t *statefile.Trial, commit string) *statefile.SentCommit {
+	return xslices.Find(t.Sent, func(c statefile.SentCommit) bool { return c.Commit == commit })
+}
+
+func surveyCommit(d *steps.Decision, commit string) statefile.SentCommit {
+	awaiting := map[string][]string{}
+	var settings, unseen []string
+	changesManifests := d.Next.Manifests.Pending()
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		view := d.In.Seen[name].Config
+		if view.Wanted == "" || view.Active == "" {
+			unseen = append(unseen, name)
+			continue
+		}
+		for _, part := range machineParts {
+			if lacks(d, m, part) {
+				awaiting[nameOf(part)] = append(awaiting[nameOf(part)], name)
+				changesManifests = changesManifests || isVersion(part)
+			}
+		}
+		settings = append(settings, settingsOf(view.Diff)...)
+		changesManifests = changesManifests || view.Synced != ""
+	}
+	for part := range awaiting { // A machine that cannot be seen may lack whatever another one does.
+		awaiting[part] = append(awaiting[part], unseen...)
+	}
+	if changesManifests {
+		awaiting[nameOf(manifestsPart)] = []string{""}
+	}
+	slices.Sort(settings)
+	sent := statefile.SentCommit{Commit: commit, Settings: joinDigests(slices.Compact(settings))}
+	if len(awaiting) > 0 {
+		sent.Awaiting = awaiting
+	}
+	return sent
+}
+
+// recordReceipt notes that a machine no longer awaits a part.
+func recordReceipt(t *statefile.Trial, name string, part statefile.Part) {
+	for _, sent := range t.Sent {
+		if names, awaited := sent.Awaiting[nameOf(part)]; awaited {
+			sent.Awaiting[nameOf(part)] = xslices.Filter(names, func(other string) bool { return other != name })
+		}
+	}
+}
+
+// forgetCommits drops the commits that no present or future hold can name.
+func forgetCommits(t *statefile.Trial) {
+	t.Sent = xslices.Filter(t.Sent, func(sent statefile.SentCommit) bool {
+		if sent.Commit == t.Commit || t.Unread != nil && sent.Commit == t.Unread.Commit {
+			return true
+		}
+		return slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool { return f.Commit == sent.Commit })
+	})
+}
+
+// awaits reports whether sending a part to a machine would bring it the change of a commit.
+func awaits(d *steps.Decision, t *statefile.Trial, commit, name string, part statefile.Part) bool {
+	sent := sentCommit(t, commit)
+	if sent == nil {
+		return true
+	}
+	switch part.Kind {
+	case statefile.PartConfig:
+		return awaitsConfig(d, t, sent, name)
+	case statefile.PartTalos: // The image boots with the config in Git.
+		return slices.Contains(sent.Awaiting[nameOf(part)], name) || awaitsConfig(d, t, sent, name)
+	}
+	return slices.Contains(sent.Awaiting[nameOf(part)], name)
+}
+
+// awaitsConfig is false once Git leaves alone every setting that the commit changed, or declares the
+// config that the machine had before the trial.
+func awaitsConfig(d *steps.Decision, t *statefile.Trial, sent *statefile.SentCommit, name string) bool {
+	view := d.In.Seen[name].Config
+	awaiting := slices.Contains(sent.Awaiting[nameOf(ConfigPart)], name)
+	if m := t.Machines[name]; m != nil {
+		for _, p := range m.Parts {
+			if p.Kind != statefile.PartConfig {
+				continue
+			}
+			if p.From == view.WantedSettings {
+				return false
+			}
+			if p.To != view.ActiveSettings && cmp.Or(p.Previous, p.From) == view.ActiveSettings {
+				awaiting = true // It was sent, but has not arrived.
+			}
+		}
+	}
+	if !awaiting {
+		return false
+	}
+	pending := settingsOf(view.Diff)
+	if sent.Settings == "" || len(pending) == 0 {
+		return lacks(d, d.In.Cluster.Machine(name), ConfigPart) // The diff does not show what changes.
+	}
+	return core.ContainsAny(pending, strings.Fields(sent.Settings))
+}
+
+// anyLacks reports whether a machine that responds has yet to get a part.
+func anyLacks(d *steps.Decision, part statefile.Part) bool {
+	return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		return d.Eligible(m.Metadata.Name) && lacks(d, m, part)
+	})
+}
