@@ -240,5 +240,9 @@ func OperationsAtRest(s *statefile.State, digests []string) bool {
 			return false
 		}
 	}
-	return !inFlight(s) && len(s.Intents()) == 0 && !s.Manifests.Pending() // A restore ends with a sync.
+	// A restore or an upgrade ends with a sync, whose outcome only the pass after it stores.
+	if s.Manifests.Pending() || s.Ready.Reason == "SyncingManifests" {
+		return false
+	}
+	return !inFlight(s) && len(s.Intents()) == 0
 }
