@@ -244,5 +244,8 @@ func OperationsAtRest(s *statefile.State, digests []string) bool {
 	if s.Manifests.Pending() || s.Ready.Reason == "SyncingManifests" {
 		return false
 	}
+	if settling(s.Trial) {
+		return false // Without an agent, nothing else would finish the check of its change.
+	}
 	return !inFlight(s) && len(s.Intents()) == 0
 }
