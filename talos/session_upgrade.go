@@ -50,7 +50,7 @@ func (s *Session) PullImage(ctx context.Context, store ImageStore, image string)
 // because Talos also stores each image under its digest. Before Talos 1.13, nothing can be removed.
 func (s *Session) RefreshImage(ctx context.Context, store ImageStore, image string) (string, error) {
 	version, err := s.version(ctx)
-	if err == nil && !s.maintenance && talosrelease.AtLeast(version, "v1.13") && !strings.Contains(image, "@") {
+	if err == nil && !s.maintenance && talosrelease.AtLeast(version, "v1.13") {
 		_, err = machineapi.NewImageServiceClient(s.channel).Remove(ctx, &machineapi.ImageServiceRemoveRequest{Containerd: store.instance(), ImageRef: storedName(image)})
 	}
 	if err != nil && status.Code(err) != codes.NotFound {
@@ -59,8 +59,14 @@ func (s *Session) RefreshImage(ctx context.Context, store ImageStore, image stri
 	return s.PullImage(ctx, store, image)
 }
 
-// storedName expands a short Docker Hub name, which Talos accepts for a pull but not for a removal.
+// storedName returns the name under which Talos keeps an image, because a removal accepts no other.
+// It has the registry's host, and no tag beside a digest.
 func storedName(image string) string {
+	if name, digest, pinned := strings.Cut(image, "@"); pinned {
+		if tag := strings.LastIndex(name, ":"); tag > strings.LastIndex(name, "/") {
+			image = name[:tag] + "@" + digest
+		}
+	}
 	switch host, _, found := strings.Cut(image, "/"); {
 	case !found:
 		return "docker.io/library/" + image

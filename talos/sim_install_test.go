@@ -43,6 +43,21 @@ func TestBootstrap_DuringPullReplacesTheService(t *testing.T) {
 	require.Contains(t, o.Etcd.ServiceMessage, "failed to pull image")
 }
 
+func TestRefreshImage_AsksTheRegistryForAPinnedImage(t *testing.T) {
+	const image = "registry.example.com:5000/pause:3.10@sha256:1234"
+	r, n := newMachine(t, "127.0.40.119", "v1.13.6", "v1.13")
+	r.configure(n, r.render(n))
+	r.awaitEmptyEtcd(n, "")
+	_, err := r.session(n).RefreshImage(r.soon(), talos.SystemImages, image)
+	require.NoError(t, err)
+
+	r.farm.SetImage(image, world.Image{Fault: world.Missing})
+	_, err = r.session(n).PullImage(r.soon(), talos.SystemImages, image)
+	require.NoError(t, err, "the machine has the image")
+	_, err = r.session(n).RefreshImage(r.soon(), talos.SystemImages, image)
+	requireImageNotFound(t, err)
+}
+
 func TestFirstInstall_Fails(t *testing.T) {
 	t.Run("sequence", func(t *testing.T) {
 		r, n := newMachine(t, "127.0.40.112", "v1.13.6", "v1.13")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/intent"
@@ -28,8 +29,10 @@ func sendPull(ctx context.Context, d delivery) (err error) {
 	case core.RegistryProbe: // The pods' own copy must stay, because the registry may not answer.
 		store = talos.SystemImages
 	}
+	// A pinned installer cannot have changed, and its upgrade must not depend on the registry.
+	pinnedInstaller := d.Action.Component == talos.Talos && strings.Contains(d.Action.Image, "@")
 	pull := d.session.PullImage
-	if d.Action.Kind == core.ActRefreshImage {
+	if d.Action.Kind == core.ActRefreshImage && !pinnedInstaller {
 		pull = d.session.RefreshImage
 	}
 	*d.Output, err = pull(ctx, store, d.Action.Image)

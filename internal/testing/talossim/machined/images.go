@@ -110,7 +110,8 @@ func (i *imageAPI) Pull(in *machine.ImageServicePullRequest, srv grpc.ServerStre
 
 // Remove deletes one name of an image.
 func (i *imageAPI) Remove(_ context.Context, in *machine.ImageServiceRemoveRequest) (*emptypb.Empty, error) {
-	if !i.m.images.remove(keyOf(in.GetContainerd(), in.GetImageRef())) {
+	key := keyOf(in.GetContainerd(), in.GetImageRef())
+	if key.name != key.storedName() || !i.m.images.remove(key) {
 		return nil, status.Errorf(codes.NotFound, "image %s not found", in.GetImageRef())
 	}
 	return &emptypb.Empty{}, nil

@@ -2,6 +2,7 @@ package machined
 
 import (
 	"fmt"
+	"regexp"
 	"sync"
 	"time"
 
@@ -23,7 +24,12 @@ func keyOf(instance *common.ContainerdInstance, name string) imageKey {
 	return imageKey{instance.GetDriver(), instance.GetNamespace(), name}
 }
 
-func (k imageKey) String() string { return fmt.Sprint(k.driver, " ", k.namespace, " ", k.name) }
+func (k imageKey) String() string { return fmt.Sprint(k.driver, " ", k.namespace, " ", k.storedName()) }
+
+var tagBesideDigest = regexp.MustCompile(`:[^:/@]+@`)
+
+// storedName drops the tag of a name that has a digest, as Talos does before a pull.
+func (k imageKey) storedName() string { return tagBesideDigest.ReplaceAllString(k.name, "@") }
 
 // pulledImage is the content that a name had when it was pulled.
 type pulledImage struct {
