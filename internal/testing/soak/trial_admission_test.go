@@ -55,6 +55,17 @@ func TestTrial_RevertOfBothCommitsReachesWaitingMachines(t *testing.T) {
 	}, onTrial, unreported, func(s *scenario) { s.cluster.dedicated = false })
 }
 
+func TestTrial_RemedyNamesTheHeldCommit(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		held := s.w.git.Tip()
+		s.requireRegressed()
+		s.pushLive()
+		require.Contains(t, s.requireRegressed(), "revert the held commit "+held[:12])
+	}, onTrial, unreported)
+}
+
 func TestTrial_NewVersionDoesNotPassAHeldConfig(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 2, func(s *scenario) {

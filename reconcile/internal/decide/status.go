@@ -159,7 +159,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	case !quorum.None():
 		return core.Verdictf("EtcdUnhealthy", "%s%s", quorum.Message, statusSuffix(d))
 	case ready < total && rollingOut(d):
-		return core.Verdictf("MachinesNotReady", "a change is rolling out, and %d of %d machines have it; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
+		return core.Verdictf("MachinesNotReady", "a change is rolling out, and %d of %d machines are done; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case ready < total:
 		return core.Verdictf("MachinesNotReady", "%d of %d machines are waiting or unhealthy: %s%s", total-ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case bootstrapped && !etcdOK:

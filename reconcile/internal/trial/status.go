@@ -93,16 +93,20 @@ func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {
 }
 
 func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+	revert := remedy.Revert
+	if held := commitHeldBy(d.Next.Trial, findings[0]); held != "" && held != d.In.Cluster.Commit {
+		revert = remedy.Edit("revert the held commit %.12s", held)
+	}
 	if _, responds := d.In.Observed(name); !responds {
 		return diag.New(name+" is unreachable, and holds the other machines").
-			With(remedy.Do("start it"), remedy.Edit("pause it"), remedy.Revert)
+			With(remedy.Do("start it"), remedy.Edit("pause it"), revert)
 	}
 	message := "the change goes no further until that recovers"
 	if f := findings[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
 		message = "the change goes no further until such a pod works on " + name
 	}
 	return diag.New(message).
-		With(remedy.Revert, remedy.Correct, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
+		With(revert, remedy.Correct, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
 }
 
 func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
