@@ -66,7 +66,8 @@ func awaited(d *steps.Decision, m *schema.TalosMachine, memory *statefile.Machin
 func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 	controlPlane := core.IsControlPlane(m)
 	agent := m.Metadata.Name == d.Next.AgentOn
-	isCanary := canary.Is(d.Next, m.Metadata.Name)
+	// A canary already has an untested change on its disk: a staged config, or an install.
+	isCanary := canary.Is(d.Next, m.Metadata.Name) || awaitsBoot(d.Next.Machines[m.Metadata.Name])
 	strands := trial.WouldStrand(d.Next.Trial, m.Metadata.Name)
 	switch {
 	case strands && controlPlane:
