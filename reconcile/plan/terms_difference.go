@@ -26,10 +26,10 @@ type difference struct {
 // because no other starts.
 func differenceOf(s *statefile.State, name string, seen core.Seen) (d difference) {
 	memory, view := s.Machines[name], seen.Config
-	if memory == nil || !memory.Managed || memory.Removed || seen.Mode != talos.ModeConfigured {
+	if memory == nil || !memory.Managed || memory.Removed {
 		return d
 	}
-	if view.Active == "" || view.Wanted == "" {
+	if seen.Mode != talos.ModeConfigured || view.Active == "" || view.Wanted == "" {
 		return d
 	}
 	requested := memory.Upgrade != nil || core.FlightOf(s, name).Node != nil
@@ -41,6 +41,22 @@ func differenceOf(s *statefile.State, name string, seen core.Seen) (d difference
 		d.components = outdated(view.Images, view.Targets)
 	}
 	return d
+}
+
+// awaitsRevert reports whether Git has reverted the unfinished change of a machine that does not respond.
+func awaitsRevert(s *statefile.State, name string, seen core.Seen) bool {
+	if seen.Mode != talos.ModeUnknown {
+		return false
+	}
+	if seen.Reverted {
+		return true
+	}
+	if s.Trial == nil || s.Trial.Machines[name] == nil {
+		return false
+	}
+	return slices.ContainsFunc(s.Trial.Machines[name].Parts, func(p statefile.Part) bool {
+		return p.Kind == statefile.PartConfig && p.From == seen.Config.WantedSettings && p.To != p.From
+	})
 }
 
 // withinPolicy removes what a freeze or manual reboots forbid.
@@ -72,6 +88,9 @@ func (c *clusterPlan) describeDifference(in reconcile.Input, f reconcile.Forecas
 			continue
 		}
 		d := differenceOf(f.End.Next, name, f.Seen[name])
+		if awaitsRevert(in.State, name, in.Seen[name]) {
+			d = difference{config: true, reboot: true} // Only the machine can show that it needs no reboot.
+		}
 		if !slices.Contains(terms.InProgress, name) { // Work that has started finishes under any policy.
 			d = d.withinPolicy(in)
 		}

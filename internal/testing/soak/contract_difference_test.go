@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -72,6 +73,36 @@ func TestContract_OneRunFinishesARevert(t *testing.T) {
 		require.False(t, s.stopped)
 		require.Empty(t, s.having(setting))
 	}, withoutAgent)
+}
+
+func TestContract_RevertReachesAMachineThatReturnsDuringTheRun(t *testing.T) {
+	t.Parallel()
+	for name, patch := range map[string]string{"live": sysctl(model.SettingCrashesPods), "reboot": fileWith(model.SettingCrashesPods)} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				s.requireApplied(statefile.ResultSuccess, "")
+				s.commitToWorkers(patch)
+				s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+				m := s.machine(s.hurtMachines()[0])
+				s.locked(func() {
+					m.PowerOff()
+					m.TouchedAt = time.Now()
+				})
+				returns := time.Now().Add(2 * time.Minute)
+				s.eachSecond(func() {
+					if !m.Powered && time.Now().After(returns) {
+						m.PowerOn()
+					}
+				})
+
+				s.commit("")
+				s.requireApplied(statefile.ResultSuccess, "")
+				require.False(t, s.stopped)
+				require.True(t, time.Now().After(returns))
+				require.Empty(t, s.having(model.SettingCrashesPods))
+			}, withoutAgent, onTrial)
+		})
+	}
 }
 
 func TestContract_CoversWhatABriefFaultHidesFromTheForecast(t *testing.T) {

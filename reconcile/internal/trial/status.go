@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -67,7 +68,17 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 		return core.Verdictf(reasonChangePending, "%s", Describe(findings)).
 			With(remedy.Do("wait up to %s for the latest change to repair that", core.FormatDuration(settings(d).Limit())))
 	}
-	return core.Verdictf(reasonChangePending, "%s; the next change goes to the affected machines first", Describe(findings))
+	return core.Verdictf(reasonChangePending, "%s; the next change goes to the affected machines first", Describe(findings)).
+		With(pendingRemedies(d, name)...)
+}
+
+// pendingRemedies say how a change that waits in Git reaches a machine.
+func pendingRemedies(d *steps.Decision, name string) []remedy.Remedy {
+	manual := d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
+	if manual && d.In.Seen[name].Config.NeedsReboot {
+		return []remedy.Remedy{remedy.Run("ichor node reboot %s", name).As("reboot it with that change")}
+	}
+	return []remedy.Remedy{remedy.Do("wait for that change"), remedy.Apply.When("if there is no agent")}
 }
 
 // hasFailed reports whether a finding fails the commit once nothing is left that may repair it.
@@ -110,6 +121,10 @@ func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) di
 }
 
 func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+	if m := d.In.Cluster.Machine(name); m != nil && lacks(d, m, ConfigPart) {
+		return diag.New("the change is reverted in Git, but "+name+" has yet to get that").
+			With(pendingRemedies(d, name)...)
+	}
 	repair := remedy.Do("repair that")
 	if seen := d.In.Seen[name]; older(seen.Config.Installer.Version, seen.TalosVersion) {
 		repair = remedy.Run("ichor node upgrade %s --allow-downgrade", name)
