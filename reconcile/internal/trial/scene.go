@@ -173,17 +173,14 @@ func runsPods(d *steps.Decision, name string) bool {
 	return seen.Stage == "running" && node.Ready == kube.Yes
 }
 
-// lostRoom reports whether something other than the change has taken room for pods away since the baseline.
+// lostRoom reports whether a Node that Ichor is not changing now has stopped taking pods since the baseline.
 func lostRoom(t *statefile.Trial, places map[string]regression.Place) bool {
 	lost := len(places) < t.Nodes
 	for _, place := range places {
 		if place.Relabeled {
 			return false // That is the likelier reason why a pod fits nowhere.
 		}
-		if !absent(place.Node) || slices.Contains(t.Absent, place.Name) {
-			continue
-		}
-		if place.Standing != regression.Changing && place.CordonedBy == "" {
+		if absent(place.Node) && place.Standing != regression.Changing && !slices.Contains(t.Absent, place.Name) {
 			lost = true
 		}
 	}
