@@ -82,6 +82,8 @@ type OwnerBaseline struct {
 	Failing int `json:"failing,omitempty"`
 	// Crashing counts the failing pods that were in a crash loop.
 	Crashing int `json:"crashing,omitempty"`
+	// WrittenOff counts the pods that were taken out of Ready because they failed before their machine changed.
+	WrittenOff int `json:"writtenOff,omitempty"`
 	// Drained is set once Ichor has begun to drain a machine with one of the pods of an operator's object.
 	Drained bool `json:"drained,omitempty"`
 	// Cordoned counts the pods on the drained machines that a user had cordoned. They cannot return there.

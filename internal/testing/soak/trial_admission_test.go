@@ -55,14 +55,14 @@ func TestTrial_RevertOfBothCommitsReachesWaitingMachines(t *testing.T) {
 	}, onTrial, unreported, func(s *scenario) { s.cluster.dedicated = false })
 }
 
-func TestTrial_RemedyNamesTheHeldCommit(t *testing.T) {
+func TestTrial_CauseNamesTheHeldCommit(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
 		held := s.w.git.Tip()
 		s.requireRegressed()
 		s.pushLive()
-		require.Contains(t, s.requireRegressed(), "revert the held commit "+held[:12])
+		require.Contains(t, s.requireRegressed(), "the earlier commit "+held[:12])
 	}, onTrial, unreported)
 }
 

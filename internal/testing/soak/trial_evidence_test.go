@@ -188,3 +188,28 @@ func TestTrial_ScaleDownDoesNotRepairRefusedPods(t *testing.T) {
 		s.requireSuccessWith(web)
 	}, unreported)
 }
+
+// A change of the control plane breaks one pod on a worker. That holds nothing, so the outcome must name the pod.
+func TestTrial_OutcomeNamesAnExcusedPod(t *testing.T) {
+	t.Parallel()
+	const setting = "vm.swappiness"
+	for name, machines := range map[string][]string{"unchanged": {"cp-1"}, "changed later": {"cp-1", "w-1", "w-2"}} {
+		t.Run(name, func(t *testing.T) {
+			tryChange(t, 2, func(s *scenario) {
+				web := s.startWeb(2)
+				s.sleep(time.Minute)
+				s.eachSecond(func() {
+					web.FailWhere(func(_ int, on *model.Machine, _ time.Duration) bool {
+						return on.Name == "w-2" && s.machine("cp-1").Active.Has(setting)
+					})
+				})
+				s.patchOnly(sysctl(setting), machines...)
+				s.push("a setting")
+				require.Regexp(t, `fewer working pods .* Deployment shop/web is not ready on w-2`, s.requireVerdict(statefile.ResultSuccess, ""))
+
+				s.commit("")
+				require.NotContains(t, s.requireVerdict(statefile.ResultSuccess, ""), "fewer working pods")
+			})
+		})
+	}
+}

@@ -26,6 +26,7 @@ const (
 	WorkloadsRegressed      = "WorkloadsRegressed"
 	WorkloadsUnchecked      = "WorkloadsUnchecked"
 	FailingPodsVanished     = "FailingPodsVanished"
+	FailingPodExcused       = "FailingPodExcused"
 )
 
 // RegistryProbe is the component of a pull that only tests a registry.

@@ -68,6 +68,7 @@ func (s Scene) Improve(b statefile.OwnerBaseline) statefile.OwnerBaseline {
 	owner := s.Owners[RefOf(b)]
 	working := s.provenReady(b)
 	if working > b.Ready && owner.Desired-working < b.Failing {
+		b.WrittenOff = max(b.WrittenOff-(working-b.Ready), 0)
 		b.Ready = working
 		b.Failing = max(owner.Desired-working, 0)
 		b.Crashing = min(b.Crashing, b.Failing)
@@ -89,11 +90,33 @@ func (s Scene) WriteOff(b statefile.OwnerBaseline, nodes []string) statefile.Own
 		}
 	}
 	now := s.OwnerBaseline(ref)
+	worked := b.Ready + b.WrittenOff
 	b.Ready = max(b.Ready, s.provenReady(b))
 	if failing > 0 {
 		b.Failing = max(min(b.Failing+failing, now.Failing), b.Crashing)
 		b.Crashing = max(min(now.Crashing, b.Failing), b.Crashing)
 		b.Ready = min(b.Ready, max(s.Owners[ref].Desired-b.Failing, 0))
 	}
+	b.WrittenOff = max(worked-b.Ready, 0)
 	return b
+}
+
+// Excused describes, by machine, the failing pods of an owner that has fewer working ones than before the change.
+// It leaves out the machines that are down or accepted, which have their own status.
+func (s Scene) Excused(b statefile.OwnerBaseline) map[string]string {
+	owner := s.Owners[RefOf(b)]
+	working := s.working(owner)
+	fewerWork := working < b.Ready+b.WrittenOff
+	moreFail := owner.Desired-working > b.Failing-b.WrittenOff
+	if !fewerWork || !moreFail || s.Ignores(b.Name) {
+		return nil
+	}
+	excused := map[string]string{}
+	for _, pod := range owner.Unready {
+		machine := s.Places[pod.Node].Machine
+		if machine != "" && !pod.Leaving && !s.works(pod) && !s.onLostNode(pod) {
+			excused[machine] = describe(pod)
+		}
+	}
+	return excused
 }

@@ -91,7 +91,7 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	changing := deferred.Result != "" || c.Rollout != nil || c.Upgrade != nil || slices.ContainsFunc(c.Machines, MachineStatus.outOfSync)
 	switch last := c.Sync.LastSuccessful; {
 	case !c.stale() && !changing && (c.Ready || last != nil && last.Hash == c.Revision.Applied): // A later fault is one of health.
-		return outcome(statefile.ResultSuccess, "", c.vanishedPods())
+		return outcome(statefile.ResultSuccess, "", c.doubtfulPods())
 	case c.Ready:
 		return c.wait()
 	}
@@ -102,12 +102,14 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	return pending
 }
 
-// vanishedPods returns what a success leaves in doubt, or "".
-func (c *ClusterStatus) vanishedPods() string {
+// doubtfulPods returns what a success leaves in doubt, or "".
+func (c *ClusterStatus) doubtfulPods() string {
 	var messages []string
 	for _, m := range c.Machines {
-		if condition := m.condition(core.FailingPodsVanished); condition != nil {
-			messages = append(messages, condition.Message)
+		for _, kind := range []string{core.FailingPodsVanished, core.FailingPodExcused} {
+			if condition := m.condition(kind); condition != nil {
+				messages = append(messages, condition.Message)
+			}
 		}
 	}
 	return plural.List(messages, 3)

@@ -81,6 +81,9 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 			return scene, false
 		}
 		startBaseline(t, scene)
+		for _, memory := range d.Next.Machines {
+			dropDoubts(memory)
+		}
 	}
 	countAccepted(t, scene, machines)
 	dropReplaced(t, scene)

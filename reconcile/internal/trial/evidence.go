@@ -137,3 +137,23 @@ func noteVanished(d *steps.Decision, t *statefile.Trial, scene regression.Scene,
 		core.RaiseCondition(d.In, d.Next.Machines[f.Machine], core.FailingPodsVanished, message)
 	}
 }
+
+// noteExcused marks the machines on which a pod still fails at the end of a change, although that holds nothing.
+func noteExcused(d *steps.Decision, t *statefile.Trial) {
+	scene := sceneOf(d, t)
+	for _, b := range t.Baseline {
+		if scene.Worse[regression.RefOf(b)] {
+			continue // Its finding is reported.
+		}
+		for name, pod := range scene.Excused(b) {
+			message := diag.Newf("a workload had fewer working pods at the end of the change than before: %s", pod)
+			core.RaiseCondition(d.In, d.Next.Machines[name], core.FailingPodExcused, message)
+		}
+	}
+}
+
+// dropDoubts forgets what the previous change left in doubt, so that no later outcome repeats it.
+func dropDoubts(memory *statefile.MachineState) {
+	core.DropCondition(memory, core.FailingPodsVanished)
+	core.DropCondition(memory, core.FailingPodExcused)
+}

@@ -29,7 +29,7 @@ func report(d *steps.Decision) {
 		outdated := d.In.Previous() != nil && len(d.Plan.Actions) == 0 && !steps.BeingChanged(d.Next, name)
 		if outdated || memory.Removed {
 			core.DropCondition(memory, core.WorkloadsUnchecked)
-			core.DropCondition(memory, core.FailingPodsVanished)
+			dropDoubts(memory)
 		}
 		v := regressionOf(d, name)
 		if v.None() {
@@ -104,20 +104,20 @@ func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {
 }
 
 func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
-	revert := remedy.Revert
-	if held := commitHeldBy(d.Next.Trial, findings[0]); held != "" && held != d.In.Cluster.Commit {
-		revert = remedy.Edit("revert the held commit %.12s", held)
-	}
 	if _, responds := d.In.Observed(name); !responds {
 		return diag.New(name+" is unreachable, and holds the other machines").
-			With(remedy.Do("start it"), remedy.Edit("pause it"), revert)
+			With(remedy.Do("start it"), remedy.Edit("pause it"), remedy.Revert)
 	}
-	message := "the change goes no further until that recovers"
+	change := "the change"
+	if held := commitHeldBy(d.Next.Trial, findings[0]); held != "" && held != d.In.Cluster.Commit {
+		change = fmt.Sprintf("the earlier commit %.12s", held)
+	}
+	message := change + " goes no further until that recovers"
 	if f := findings[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
-		message = "the change goes no further until such a pod works on " + name
+		message = change + " goes no further until such a pod works on " + name
 	}
 	return diag.New(message).
-		With(revert, remedy.Correct, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
+		With(remedy.Revert, remedy.Correct, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
 }
 
 func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {

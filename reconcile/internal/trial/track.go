@@ -101,9 +101,13 @@ func advance(d *steps.Decision, t *statefile.Trial) {
 		noWorse:    noWorse(d, t),
 		unfinished: unfinished(d),
 	}
+	wasOpen := t.Phase != statefile.TrialClosed
 	setPhase(d, t, nextTrialPhase(t.Phase, facts))
 	if t.Phase != statefile.TrialClosed {
 		return
+	}
+	if wasOpen && facts.noWorse {
+		noteExcused(d, t)
 	}
 	keepOnlyReverted(t)
 	if !facts.unfinished && !d.Next.Manifests.Pending() {
