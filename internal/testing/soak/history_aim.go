@@ -66,6 +66,10 @@ func (r *run) aim() bool {
 	for _, e := range r.given.Interruptions {
 		r.interrupt(c, m, e)
 	}
+	if r.features.busy && r.oneIn(3, "DaemonSet update") {
+		r.w.befell("DaemonSet update")
+		r.locked(func() { m.UpdateAgent(30 * time.Second) })
+	}
 	if !r.oneIn(3, "interruptions stay") {
 		r.sleep(r.seconds("interruptions end after", 0, 300) * r.pace())
 		r.endInterruptions()

@@ -83,12 +83,14 @@ func (e event) name() string {
 }
 
 // drawEvents lets the events of the seed happen. It returns how many the seed has.
-func (r *run) drawEvents(only []int) int {
+func (r *run) drawEvents(options Options) int {
 	count := 12 + r.lot.IntN(20)
 	switch {
 	case r.events != nil:
 	case r.features.calm: // Each aimed event is a small history.
 		count /= 8
+	case options.Small:
+		count /= 3
 	default:
 		count /= 2
 	}
@@ -102,7 +104,7 @@ func (r *run) drawEvents(only []int) int {
 			after += r.record.Events[first].After
 			r.record.Events = r.record.Events[:first]
 		}
-		if only == nil || slices.Contains(only, n) {
+		if options.Only == nil || slices.Contains(options.Only, n) {
 			r.w.say("event %d", n)
 			r.step()
 		}

@@ -202,7 +202,11 @@ func (r *run) commitHarm(c *wantedCluster, patch string) {
 // hurtWorkloads commits a config or a release with which machines are healthy, but their pods are not.
 func (r *run) hurtWorkloads(c *wantedCluster) {
 	hurt := r.oneOf("hurt", model.Hurts...)
-	switch r.oneOf("by", "sysctl", "file", "Talos", "controller manager", "mirror", "label") {
+	switch r.oneOf("by", "sysctl", "file", "Talos", "controller manager", "mirror", "label", "no room", "refused pods") {
+	case "no room":
+		r.commitHarm(c, harmfulFile(model.SettingNoRoom))
+	case "refused pods":
+		r.refusePods(c)
 	case "label":
 		r.mislabelWorkers(c)
 	case "mirror":
@@ -214,13 +218,29 @@ func (r *run) hurtWorkloads(c *wantedCluster) {
 	case "sysctl":
 		r.commitHarm(c, "machine: {sysctls: {"+hurt+": '1'}}\n")
 	case "file":
-		r.commitHarm(c, "machine: {files: [{path: /var/hurt, op: create, permissions: 0o644, content: '"+hurt+": 1'}]}\n")
+		r.commitHarm(c, harmfulFile(hurt))
 	default:
 		r.raiseTalos(c)
 		r.w.say("Talos %s has the fault %s", c.declared().talos, hurt)
 		r.locked(func() { c.c.HurtingImages[c.declared().talos] = hurt })
 	}
 	r.w.befell("hurt workloads")
+}
+
+// harmfulFile returns a patch that brings a setting with a reboot.
+func harmfulFile(setting string) string {
+	return "machine: {files: [{path: /var/hurt, op: create, permissions: 0o644, content: '" + setting + ": 1'}]}\n"
+}
+
+// refusePods makes the API servers refuse new pods. That shows on the workers, which the same commit reboots.
+func (r *run) refusePods(c *wantedCluster) {
+	patch := "cluster: {apiServer: {extraArgs: {" + model.FlagRefusesPods + ": '1'}}}\n"
+	if c.reference {
+		patch = "apiVersion: v1alpha1\nkind: KubeAPIServerConfig\nextraArgs: {" + model.FlagRefusesPods + ": '1'}\n"
+	}
+	c.harmful = harmful{patch: patch, pool: c.approved(schema.RoleControlPlane)}
+	c.reboot++
+	r.push("the API servers of " + c.c.Name + " refuse new pods, and the machines reboot")
 }
 
 // mislabelWorkers commits a mistyped label together with a file, whose reboots displace the pods that select the label.

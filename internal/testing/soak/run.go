@@ -119,7 +119,7 @@ type Options struct {
 	FaultFree bool
 	// Observe lets the events happen in observe mode, which ends before the clusters must converge.
 	Observe bool
-	// Small shrinks the first cluster and leaves out the lasting faults, which saves about a third of the CPU.
+	// Small saves CPU with a smaller cluster, fewer events, no lasting faults, and a second cluster only for a promotion.
 	Small bool
 	// Replay, if set, replaces the generator and all of the options above.
 	Replay *Record
@@ -181,7 +181,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	if r.replay != nil {
 		steps = r.replayEvents()
 	} else {
-		steps = r.drawEvents(options.Only)
+		steps = r.drawEvents(options)
 	}
 	takeControl()
 	r.lot = lotOf(seed, steps+1)
@@ -271,7 +271,7 @@ func lotOf(seed uint64, event int) *rand.Rand {
 // build makes the machines, the fleet that wants them, and the hosts of the agents.
 func (r *run) build(small bool) {
 	clusters, agents := 1, 1
-	if r.oneIn(5, "second cluster") || r.features.promotion {
+	if r.choose.flag("second cluster", r.lot.IntN(5) == 0 && !small) || r.features.promotion {
 		clusters = 2
 	}
 	switch n := r.lot.IntN(20); {
