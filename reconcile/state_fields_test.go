@@ -78,7 +78,7 @@ var unredacted = map[string]string{
 	"Trial":            "Phase Absent Commit Last Sync Pulled",
 	"TrialMachine":     "Phase Commit BootID Placement Missed",
 	"OwnerBaseline":    "Kind Name Template",
-	"Part":             "Kind Component From To Previous Lines Revert",
+	"Part":             "Kind Component From To Previous Commit Lines Revert",
 	"Pull":             "Registry Image Spare Proof",
 	"Finding":          "Machine Kind Name Symptom Pods On Phase Commit",
 	"Suspect":          "Declared Corrections",

@@ -135,8 +135,10 @@ type Part struct {
 	// From and To are images for a version, and digests otherwise. From is absent if it is not known.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
-	// Previous is what the machine ran when To was sent, if an earlier part had replaced From.
+	// Previous is no longer used.
 	Previous string `json:"previous,omitempty"`
+	// Commit is the latest one for which Ichor has planned a call with To.
+	Commit string `json:"commit,omitempty"`
 	// Lines has a digest of each line that one config adds or removes, unless there are many.
 	Lines string `json:"lines,omitempty"`
 	// Revert is set only in a Finding.

@@ -140,14 +140,14 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 		return
 	}
 	for _, part := range partsOf(d, a) {
-		earlier := xslices.Find(m.Parts, func(p statefile.Part) bool { return p.Kind == part.Kind && p.Component == part.Component })
+		earlier := sentPart(t, a.Machine, part)
 		if earlier == nil {
 			m.Parts = append(m.Parts, part)
 		} else if earlier.To != part.To {
 			earlier.To = part.To // Either change may cause a late fault, so a revert must undo both.
-			earlier.Previous = part.From
 			earlier.Lines = addLines(earlier.Lines, part.Lines)
 		}
+		sentPart(t, a.Machine, part).Commit = d.In.Cluster.Commit
 		recordCommit(d, t)
 		recordReceipt(t, a.Machine, part)
 		m.PassedAt = time.Time{}

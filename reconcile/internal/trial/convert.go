@@ -100,7 +100,8 @@ func convertSuspects(d *steps.Decision, t *statefile.Trial) {
 		t.Sent = append(t.Sent, surveyCommit(d, commit))
 	}
 	for name, m := range t.Machines {
-		for _, part := range m.Parts {
+		for n, part := range m.Parts {
+			m.Parts[n].Commit = m.Commit
 			if len(m.Missed[part.Kind]) == 0 {
 				recordReceipt(t, name, part)
 			}

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // A machine always gets all that Git declares for it, so a newer commit carries a held change along.
@@ -120,6 +121,15 @@ func forgetCommits(t *statefile.Trial) {
 	})
 }
 
+// sentPart returns the record of a part that a machine was sent, or nil.
+func sentPart(t *statefile.Trial, name string, part statefile.Part) *statefile.Part {
+	m := t.Machines[name]
+	if m == nil {
+		return nil
+	}
+	return xslices.Find(m.Parts, func(p statefile.Part) bool { return nameOf(p) == nameOf(part) })
+}
+
 // awaits reports whether sending a part to a machine would bring it the change of a commit.
 func awaits(d *steps.Decision, t *statefile.Trial, commit, name string, part statefile.Part) bool {
 	sent := sentCommit(t, commit)
@@ -130,30 +140,46 @@ func awaits(d *steps.Decision, t *statefile.Trial, commit, name string, part sta
 	case statefile.PartConfig:
 		return awaitsConfig(d, t, sent, name)
 	case statefile.PartTalos: // The image boots with the config in Git.
-		return slices.Contains(sent.Awaiting[nameOf(part)], name) || awaitsConfig(d, t, sent, name)
+		return outstanding(d, t, sent, name, part) || awaitsConfig(d, t, sent, name)
 	}
-	return slices.Contains(sent.Awaiting[nameOf(part)], name)
+	return outstanding(d, t, sent, name, part)
+}
+
+// outstanding reports whether a commit's part has not been sent to a machine, or has not arrived there.
+func outstanding(d *steps.Decision, t *statefile.Trial, sent *statefile.SentCommit, name string, part statefile.Part) bool {
+	if slices.Contains(sent.Awaiting[nameOf(part)], name) {
+		return true
+	}
+	p := sentPart(t, name, part)
+	return p != nil && p.Commit == sent.Commit && !arrived(d, d.In.Cluster.Machine(name), *p)
+}
+
+// arrived is false for a part whose call has failed or was undone.
+func arrived(d *steps.Decision, m *schema.TalosMachine, p statefile.Part) bool {
+	seen := d.In.Seen[m.Metadata.Name]
+	switch p.Kind {
+	case statefile.PartConfig:
+		return p.To == seen.Config.ActiveSettings
+	case statefile.PartKubernetes:
+		running := seen.Config.Images.Of(talos.Component(p.Component))
+		return !older(talos.ReleaseOf(running), talos.ReleaseOf(p.To))
+	case statefile.PartTalos:
+		stillRequested := p.To == seen.Config.Installer.Image && lacks(d, m, p) // Only its extensions may differ.
+		return !stillRequested && !older(seen.TalosVersion, talos.ReleaseOf(p.To))
+	}
+	digest, _ := declared(d, m, p.Kind)
+	return p.To != digest || !lacks(d, m, p)
 }
 
 // awaitsConfig is false once Git leaves alone every setting that the commit changed, or declares the
 // config that the machine had before the trial.
 func awaitsConfig(d *steps.Decision, t *statefile.Trial, sent *statefile.SentCommit, name string) bool {
 	view := d.In.Seen[name].Config
-	awaiting := slices.Contains(sent.Awaiting[nameOf(ConfigPart)], name)
-	if m := t.Machines[name]; m != nil {
-		for _, p := range m.Parts {
-			if p.Kind != statefile.PartConfig {
-				continue
-			}
-			if p.From == view.WantedSettings {
-				return false
-			}
-			if p.To != view.ActiveSettings && cmp.Or(p.Previous, p.From) == view.ActiveSettings {
-				awaiting = true // It was sent, but has not arrived.
-			}
-		}
+	p := sentPart(t, name, ConfigPart)
+	if p != nil && p.From == view.WantedSettings {
+		return false
 	}
-	if !awaiting {
+	if !outstanding(d, t, sent, name, ConfigPart) {
 		return false
 	}
 	pending := settingsOf(view.Diff)

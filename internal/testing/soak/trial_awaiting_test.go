@@ -1,0 +1,39 @@
+package soak
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+)
+
+// The tests in this file check which machines count as awaiting a held change.
+
+// holdAfterFailedInstall lets the installs on w-2 fail, until a late fault of the upgrade on w-1 is held.
+func (s *scenario) holdAfterFailedInstall() {
+	s.t.Helper()
+	s.startWeb(2)
+	s.startWorkload(model.Workload{Name: "pinned", Pinned: "w-1"}, 1)
+	var repair func()
+	s.locked(func() {
+		repair = s.machine("w-2").Inject(model.Fault{Method: "Install", Kind: model.Fail, Text: "busy"})
+	})
+	s.hurtingUpgrade(model.SettingFailsLate)
+	s.awaitCluster("^InstallFailed")
+	s.showFault()
+	s.awaitCluster("^WorkloadsRegressed")
+	s.locked(repair)
+}
+
+func TestTrial_FailedInstallLeavesTheMachineProtected(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.holdAfterFailedInstall()
+		s.locked(func() { s.cluster.c.HurtingImages["v1.13.8"] = model.SettingFailsLate })
+		s.bump("v1.13.8", "v1.36.2")
+		s.sleep(4 * trialRest)
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.hurtMachines())
+		s.bump("v1.13.9", "v1.36.2")
+		s.awaitUpgraded()
+	}, withHiddenFault, unreported)
+}
