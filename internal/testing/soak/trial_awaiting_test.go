@@ -37,3 +37,12 @@ func TestTrial_FailedInstallLeavesTheMachineProtected(t *testing.T) {
 		s.awaitUpgraded()
 	}, withHiddenFault, unreported)
 }
+
+func TestTrial_SignedRetryOfAFailedInstallIsHeld(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.holdAfterFailedInstall()
+		s.signUpgrade(s.cluster, "w-2", "")
+		s.sleep(trialRest)
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.hurtMachines())
+	}, withHiddenFault, unreported)
+}

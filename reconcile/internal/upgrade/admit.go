@@ -23,7 +23,7 @@ func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed
 	if step == admit.SignedTalos {
 		r.Refusal = func() diag.Message { return signedObjection(d, m, signed) }
 	}
-	if signed != nil && hasStarted(d.Next, name, signed) {
+	if signed != nil && hasStarted(d.Next, name, signed) && !hasFailedInstall(d.Next, name) {
 		r.Exceptions = append(r.Exceptions, admit.Started)
 	}
 	return admit.Ask(d, r)
