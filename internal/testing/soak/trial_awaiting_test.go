@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
 )
 
 // The tests in this file check which machines count as awaiting a held change.
@@ -45,4 +46,22 @@ func TestTrial_SignedRetryOfAFailedInstallIsHeld(t *testing.T) {
 		s.sleep(trialRest)
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.hurtMachines())
 	}, withHiddenFault, unreported)
+}
+
+func TestTrial_SignedUpgradeWithoutARequestIsHeld(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.hurtingUpgrade(model.SettingLosesDevice)
+		s.requireApplied(statefile.ResultPending, "UpgradePending")
+		s.editState(func(state *statefile.State) { // As for machines that were adopted behind Git.
+			for _, m := range state.Machines {
+				m.Upgrade = nil
+			}
+		})
+		for _, name := range []string{"cp-1", "w-1"} {
+			s.signUpgrade(s.cluster, name, "")
+			s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		}
+		require.Equal(s.t, []string{"cp-1"}, s.hurtMachines())
+	}, withoutAgent, manualReboots)
 }

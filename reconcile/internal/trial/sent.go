@@ -80,10 +80,12 @@ func surveyCommit(d *steps.Decision, commit string) statefile.SentCommit {
 			continue
 		}
 		for _, part := range machineParts {
-			if lacks(d, m, part) {
+			// An operation can install a newer release that no commit has requested.
+			behind := part == TalosPart && older(d.In.Seen[name].TalosVersion, view.Installer.Version)
+			if behind || lacks(d, m, part) {
 				awaiting[nameOf(part)] = append(awaiting[nameOf(part)], name)
-				changesManifests = changesManifests || isVersion(part)
 			}
+			changesManifests = changesManifests || isVersion(part) && lacks(d, m, part)
 		}
 		settings = append(settings, settingsOf(view.Diff)...)
 		changesManifests = changesManifests || view.Synced != ""
