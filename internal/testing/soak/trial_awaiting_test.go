@@ -2,6 +2,7 @@ package soak
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -64,4 +65,23 @@ func TestTrial_SignedUpgradeWithoutARequestIsHeld(t *testing.T) {
 		}
 		require.Equal(s.t, []string{"cp-1"}, s.hurtMachines())
 	}, withoutAgent, manualReboots)
+}
+
+func TestTrial_ConvertedHoldProtectsAnUnreachableMachine(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.commitToWorkers(sysctl(model.SettingLosesDevice))
+		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		s.editState(func(state *statefile.State) { state.Trial.Sent = nil }) // As an earlier release stored it.
+		s.power(false, "w-2")
+		s.apply(nil)
+		s.power(true, "w-2")
+		s.sleep(5 * time.Minute)
+		s.pushLive()
+		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+
+		s.commitToWorkers(sysctl("vm.swappiness"))
+		s.requireApplied(statefile.ResultSuccess, "")
+	}, withoutAgent)
 }

@@ -95,9 +95,13 @@ func convertSuspects(d *steps.Decision, t *statefile.Trial) {
 		commits = append(commits, f.Commit)
 		t.Findings[n].Amended = false
 	}
+	var begun []statefile.Part
+	for _, m := range t.Machines {
+		begun = append(begun, m.Parts...)
+	}
 	slices.Sort(commits)
 	for _, commit := range slices.Compact(commits) {
-		t.Sent = append(t.Sent, surveyCommit(d, commit))
+		t.Sent = append(t.Sent, surveyCommit(d, commit, begun))
 	}
 	for name, m := range t.Machines {
 		for n, part := range m.Parts {

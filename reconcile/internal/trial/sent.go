@@ -52,7 +52,7 @@ func recordCommit(d *steps.Decision, t *statefile.Trial) {
 	}
 	t.Commit = d.In.Cluster.Commit
 	if sentCommit(t, t.Commit) == nil {
-		t.Sent = append(t.Sent, surveyCommit(d, t.Commit))
+		t.Sent = append(t.Sent, surveyCommit(d, t.Commit, nil))
 	}
 }
 
@@ -68,8 +68,12 @@ func sentCommit(t *statefile.Trial, commit string) *statefile.SentCommit {
 	return xslices.Find(t.Sent, func(c statefile.SentCommit) bool { return c.Commit == commit })
 }
 
-func surveyCommit(d *steps.Decision, commit string) statefile.SentCommit {
+// surveyCommit records what the machines lack. begun has the parts that some machines already have.
+func surveyCommit(d *steps.Decision, commit string, begun []statefile.Part) statefile.SentCommit {
 	awaiting := map[string][]string{}
+	for _, part := range begun {
+		awaiting[nameOf(part)] = nil
+	}
 	var settings, unseen []string
 	changesManifests := d.Next.Manifests.Pending()
 	for _, m := range d.In.Cluster.Machines {
