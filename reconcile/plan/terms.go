@@ -95,6 +95,7 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 	if c.options.Look.Foreground != nil {
 		c.describeUncertain(in, f.End.Next)
 		c.describeDifference(in, f)
+		c.describeSplitBoots(in)
 		c.describeLiveChanges(in, f)
 		c.describeRefused(in, f)
 		c.noteRollbacks()

@@ -5,8 +5,10 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -118,6 +120,30 @@ func (c *clusterPlan) describeDifference(in reconcile.Input, f reconcile.Forecas
 	c.noteUnreached("change the config of %[1]s and reboot %[1]s", reboots)
 	c.noteUnreached("upgrade Kubernetes on %s", upgrades)
 	c.noteUnreached("change the config of %s", configs)
+}
+
+// describeSplitBoots permits a second reboot where the steps boot a config together with a new image.
+// A hold can let the config pass while the image waits, and the forecast cannot know when it ends.
+func (c *clusterPlan) describeSplitBoots(in reconcile.Input) {
+	if len(trial.Holding(in.State.Trial)) == 0 {
+		return
+	}
+	for _, m := range in.Cluster.Machines {
+		name := m.Metadata.Name
+		view := in.Seen[name].Config
+		if view.Active == view.Wanted || !view.NeedsReboot {
+			continue
+		}
+		if c.listed(contract.Install, name) > 0 && c.listed(contract.Reboot, name) == 1 {
+			c.permit("if its config passes the hold before its upgrade", name, contract.Reboot)
+		}
+	}
+}
+
+// listed counts a machine's disruptions of one kind, apart from those of operations.
+func (c *clusterPlan) listed(kind contract.Kind, machine string) int {
+	disruption := contract.Disruption{Kind: kind, Machine: machine}
+	return len(xslices.Filter(c.out.Terms.Disruptions, func(d contract.Disruption) bool { return d == disruption }))
 }
 
 // noteUnreached names every machine, because the note is part of the contract.
