@@ -139,7 +139,7 @@ type Part struct {
 	Previous string `json:"previous,omitempty"`
 	// Commit is the latest one for which Ichor has planned a call with To.
 	Commit string `json:"commit,omitempty"`
-	// Lines has a digest of each line that one config adds or removes, unless there are many.
+	// Lines has a digest of each setting that the configs have changed, in the order of those configs, unless there are many.
 	Lines string `json:"lines,omitempty"`
 	// Revert is set only in a Finding.
 	Revert RevertPhase `json:"revert,omitempty"`

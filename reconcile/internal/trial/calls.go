@@ -145,7 +145,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 			m.Parts = append(m.Parts, part)
 		} else if earlier.To != part.To {
 			earlier.To = part.To // Either change may cause a late fault, so a revert must undo both.
-			earlier.Lines = addLines(earlier.Lines, part.Lines)
+			earlier.Lines = addSettings(earlier.Lines, part.Lines)
 		}
 		sentPart(t, a.Machine, part).Commit = d.In.Cluster.Commit
 		recordCommit(d, t)
@@ -163,7 +163,7 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 func partsOf(d *steps.Decision, a core.Action) (parts []statefile.Part) {
 	seen := d.In.Seen[a.Machine]
 	config := statefile.Part{Kind: statefile.PartConfig, From: seen.Config.ActiveSettings, To: seen.Config.WantedSettings}
-	config.Lines = joinDigests(linesOf(seen.Config.Diff))
+	config.Lines = joinDigests(settingsOf(seen.Config.Diff))
 	switch a.Kind {
 	case core.ActTry:
 		if !seen.Config.OnlyInstaller {

@@ -1,8 +1,11 @@
 package trial
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
-// maxDigests bounds the lines or settings that the record keeps of one change.
+// maxDigests bounds the settings that the record keeps of one change.
 const maxDigests = 128
 
 // changedLines returns the added and removed lines of a redacted diff, with their signs.
@@ -16,27 +19,16 @@ func changedLines(diff string) (lines []string) {
 	return lines
 }
 
-// linesOf returns the sign and a digest of each changed line.
-func linesOf(diff string) (digests []string) {
-	for _, line := range changedLines(diff) {
-		digests = append(digests, line[:1]+shortDigest(line[1:])[:6])
-	}
-	return digests
-}
-
-// addLines returns the value of Part.Lines after a further change. A line that it takes back is dropped.
-func addLines(earlier, later string) string {
+// addSettings returns the value of Part.Lines after a further change. What is not known stays so.
+func addSettings(earlier, later string) string {
 	if earlier == "" || later == "" {
 		return ""
 	}
-	opposite := strings.NewReplacer("+", "-", "-", "+")
-	kept := without(strings.Fields(earlier), strings.Fields(opposite.Replace(later)))
-	added := without(strings.Fields(later), strings.Fields(opposite.Replace(earlier)))
-	return joinDigests(append(kept, added...))
+	return joinDigests(strings.Fields(earlier + " " + later))
 }
 
 // settingsOf returns a digest of the key of each changed value. All values without a key, such as
-// the items of a list, count as one setting.
+// the items of a list, count as one setting. Values cannot be compared, because a diff hides many of them.
 func settingsOf(diff string) (digests []string) {
 	for _, line := range changedLines(diff) {
 		text := strings.TrimLeft(strings.TrimSpace(line[1:]), "- ")
@@ -49,7 +41,8 @@ func settingsOf(diff string) (digests []string) {
 		}
 		digests = append(digests, shortDigest(key)[:6])
 	}
-	return digests
+	slices.Sort(digests)
+	return slices.Compact(digests)
 }
 
 // joinDigests returns the stored form of a list, which is empty if the list is too long to keep.

@@ -75,7 +75,7 @@ func movesPods(kind string) bool {
 }
 
 // superseded reports whether a finding's machine runs a newer config or version, and is therefore judged by what is
-// true now. A live change that leaves in place all that the machine failed with does not count.
+// true now. A live change that leaves alone every setting that the machine failed with does not count.
 func superseded(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
 	m := t.Machines[f.Machine]
 	node, _ := core.NodeOf(d.In, f.Machine)
@@ -95,15 +95,13 @@ func superseded(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool
 	return false
 }
 
-// replaces reports whether a newer part has taken back anything of an earlier one.
+// replaces reports whether a machine's part has changed a setting again since it was the earlier one.
 func replaces(sent, earlier statefile.Part) bool {
 	if sent.Kind != statefile.PartConfig || sent.To == earlier.From {
 		return true
 	}
-	if sent.Lines == "" {
-		return false // Its lines are not known.
-	}
-	return len(without(strings.Fields(earlier.Lines), strings.Fields(sent.Lines))) > 0
+	since, known := strings.CutPrefix(sent.Lines, earlier.Lines)
+	return known && core.ContainsAny(strings.Fields(since), strings.Fields(earlier.Lines))
 }
 
 // forgetEndedPods stops counting the pods that a kubelet ended under a config that has been superseded.

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
 )
 
 func TestAdmits(t *testing.T) {
@@ -34,7 +36,17 @@ func TestSettingsOf(t *testing.T) {
 	require.Equal(t, settingsOf("+  - 10.50.0.0/24\n"), settingsOf("+  - 10.51.0.0/24\n"), "another item")
 }
 
-func TestAddLines(t *testing.T) {
-	require.Equal(t, "+a +c", addLines("+a +b", "-b +c"))
-	require.Empty(t, addLines("", "+c"), "what is not known stays so")
+func TestReplaces(t *testing.T) {
+	failed := statefile.Part{Kind: statefile.PartConfig, From: "a", To: "b", Lines: joinDigests(settingsOf("+    memory: 22Gi\n"))}
+	for diff, want := range map[string]bool{
+		"-    memory: (hidden 4)\n+    memory: 1Gi\n": true,
+		"-    memory: (hidden 4)\n":                   true,
+		"+    cpu: 1\n":                               false,
+		"":                                            false,
+	} {
+		sent := failed
+		sent.To = "c"
+		sent.Lines = addSettings(failed.Lines, joinDigests(settingsOf(diff)))
+		require.Equal(t, want, replaces(sent, failed), diff)
+	}
 }

@@ -122,7 +122,7 @@ func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) di
 
 func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
 	if m := d.In.Cluster.Machine(name); m != nil && lacks(d, m, ConfigPart) {
-		return diag.New("the change is reverted in Git, but "+name+" has yet to get that").
+		return diag.New("the change is reverted in Git, but " + name + " has yet to get that").
 			With(pendingRemedies(d, name)...)
 	}
 	repair := remedy.Do("repair that")
