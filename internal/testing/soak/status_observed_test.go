@@ -76,6 +76,33 @@ func TestStatus_ReaderReportsNoDecisionOfItsOwn(t *testing.T) {
 	}, withoutAgent)
 }
 
+func TestStatus_AbandonedRebootExplainsNoOutage(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		var boot string
+		s.locked(func() { boot = s.machine("w-1").BootID() })
+		changeWithReboot(s)
+		s.apply(func(p *process) {
+			go func() {
+				s.until(time.Hour, func() (rebooted bool) {
+					s.locked(func() { rebooted = s.machine("w-1").BootID() != boot })
+					return rebooted
+				})
+				p.kill("during the reboot")
+			}()
+		})
+		s.power(false, "w-1")
+		c, _ := s.readObserving()
+		require.Equal(t, "Healthy", c.Health.Status, c.Health.Message)
+
+		s.sleep(21 * time.Minute)
+		c, _ = s.readObserving()
+		require.Equal(t, "Degraded", c.Health.Status, c.Health.Message)
+		require.Contains(t, c.Health.Message, "not healthy: w-1")
+	}, withoutAgent)
+}
+
 func TestStatus_ReaderStartsNoRollout(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {

@@ -53,7 +53,7 @@ var disruptive = append([]ActionKind{ActRemoveMember}, EndsBoot...)
 const reportDelay = 30 * time.Second
 
 // PlannedDowntime derives the downtime from the calls that were sent. Work that has not sent one,
-// has stopped or is paused explains nothing.
+// has stopped, is paused or was abandoned explains nothing.
 func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	d := Downtime{state: s, now: now}
 	if op := ShuttingDown(s); op != nil {
@@ -64,7 +64,9 @@ func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 			d.addNodeShutdown(op)
 		}
 	}
-	if !paused {
+	// Work has a timeout, but only a process that continues it stores that.
+	abandoned := !s.Latest.IsZero() && now.Sub(s.Latest) > DefaultTiming().Return
+	if !paused && !abandoned {
 		d.addRunningWork()
 	}
 	members, interrupted := 0, false

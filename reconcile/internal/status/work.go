@@ -47,6 +47,8 @@ func workOf(f statefile.Flight) Work {
 		work.Step = "draining"
 	case core.UpgradeInstall, core.UpgradeInstalling:
 		work.Step = "installing Talos " + f.Node.Version
+	case core.UpgradeInstalled:
+		work.Step = "waiting to reboot into Talos " + f.Node.Version
 	case core.UpgradeUncordon:
 		work.Step = "uncordoning"
 	}
