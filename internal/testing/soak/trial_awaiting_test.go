@@ -85,3 +85,23 @@ func TestTrial_ConvertedHoldProtectsAnUnreachableMachine(t *testing.T) {
 		s.requireApplied(statefile.ResultSuccess, "")
 	}, withoutAgent)
 }
+
+func TestTrial_RefusedKubeletIsNotRetriedDuringAHold(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.startWeb(2)
+		var repair func()
+		s.locked(func() {
+			repair = s.machine("w-2").Inject(model.Fault{Method: "ApplyConfiguration", Kind: model.Fail, Text: "busy"})
+		})
+		s.hurtingKubelet(model.SettingFailsLate)
+		s.awaitCluster("^UpgradeStopped")
+		s.showFault()
+		s.awaitCluster("^WorkloadsRegressed")
+		s.locked(repair)
+		s.pushLive()
+		s.sleep(3 * trialRest)
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.hurtMachines())
+		s.bump("v1.13.6", "v1.36.4")
+		s.awaitUpgraded()
+	}, withHiddenFault, unreported)
+}

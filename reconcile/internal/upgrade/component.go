@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -91,6 +92,10 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	}
 	revertIfSuperseded(d, c, seen)
 	phase := stepPhaseOf(d, c, seen)
+	if phase == settingImages && wasRefused(c, seen) && len(trial.Holding(d.Next.Trial)) > 0 {
+		setComponent(d.Next, c.Machine, nil) // The machine is unchanged, so it needs a new admission.
+		return steps.Result{}
+	}
 	if phase == settingImages {
 		return setImages(d, c, seen)
 	}
@@ -109,6 +114,14 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 		return working("%s (%s)", describeStep(c), missing)
 	}
 	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Diagnose()}}
+}
+
+// wasRefused reports whether a step has used up its attempts, and its machine has none of its images.
+func wasRefused(c *statefile.ComponentUpgrade, seen core.Seen) bool {
+	if c.Failures < maxFailures || c.To == c.From {
+		return false
+	}
+	return !slices.ContainsFunc(core.ImageChanges(c), func(i core.ImageChange) bool { return seen.Config.Images.Of(i.Component) == i.To })
 }
 
 func setImages(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.Seen) steps.Result {
