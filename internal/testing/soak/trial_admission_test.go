@@ -95,6 +95,21 @@ func TestTrial_NewerCommitStopsAtItsOwnDamage(t *testing.T) {
 	}, inWavesOf(3), unreported)
 }
 
+// Another config reaches the waiting workers while the held setting is withdrawn from them.
+func TestTrial_WithdrawnSettingIsHeldWhenItReturns(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingLosesDevice))
+		s.requireRegressed()
+		clear(s.fleet.bad)
+		s.patchOnly(sysctl(model.SettingLosesDevice), "w-1")
+		s.pushLive()
+		s.requireRegressed()
+		s.commitToWorkers(sysctl(model.SettingLosesDevice))
+		s.requireRegressed()
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+	}, unreported)
+}
+
 // The commit that stops mounts succeeds, because no pod starts. Its repair then moves a pod to a machine that still has it.
 func TestTrial_RepairReachesTheMachineWithAnOlderFault(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {

@@ -107,7 +107,7 @@ func convertSuspects(d *steps.Decision, t *statefile.Trial) {
 		for n, part := range m.Parts {
 			m.Parts[n].Commit = m.Commit
 			if len(m.Missed[part.Kind]) == 0 {
-				recordReceipt(t, name, part)
+				recordReceipt(t, name, statefile.Part{Kind: part.Kind, Component: part.Component})
 			}
 		}
 		m.Missed = nil

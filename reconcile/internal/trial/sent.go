@@ -108,10 +108,10 @@ func surveyCommit(d *steps.Decision, commit string, begun []statefile.Part) stat
 	return sent
 }
 
-// recordReceipt notes that a machine no longer awaits a part.
+// recordReceipt notes that a machine no longer awaits a part from the commits whose change that part carries.
 func recordReceipt(t *statefile.Trial, name string, part statefile.Part) {
 	for _, sent := range t.Sent {
-		if names, awaited := sent.Awaiting[nameOf(part)]; awaited {
+		if names, awaited := sent.Awaiting[nameOf(part)]; awaited && mayOverlap(part.Lines, sent.Settings) {
 			sent.Awaiting[nameOf(part)] = xslices.Filter(names, func(other string) bool { return other != name })
 		}
 	}
