@@ -80,8 +80,10 @@ func TrackProofs(d *steps.Decision) {
 		}
 		seen, _ := d.In.Observed(name)
 		view, flight := seen.Config, core.FlightOf(d.Next, name)
+		// New keys are tested by a second boot, which happens only while Git declares their config.
+		bootsAgain := view.Active == u.Digest && view.Wanted == u.Digest && core.AwaitsKeyBoot(memory)
 		switch {
-		case view.Active == "", flight.Rollout != nil, flight.Rollback != nil, view.Active == u.Digest && core.AwaitsKeyBoot(memory):
+		case view.Active == "", flight.Rollout != nil, flight.Rollback != nil, bootsAgain:
 		case d.Next.Rotation != nil && memory.StagedDigest == "" && core.Unhealthy(d.In, d.Next, name) != "":
 			memory.Unproved = &statefile.UnprovedChange{Digest: view.Active} // A rotation changes only the CAs.
 		case view.Active != u.Digest:
