@@ -22,7 +22,9 @@ func Suspend(d *steps.Decision) {
 		case f.Node == nil && (excluded || componentSettled(d, f.Component)):
 			setComponent(d.Next, f.Machine(), nil)
 		case f.Node == nil:
-		case excluded || n.settled():
+		case excluded:
+			n.setAside()
+		case n.settled():
 			n.end()
 		default:
 			n.releaseCordon()
