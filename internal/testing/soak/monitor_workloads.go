@@ -35,7 +35,7 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 		t.hurtingVersion = ""
 	}
 	hurtsPlugins := hurt == model.SettingCrashesPods || hurt == model.SettingLosesDevice || hurt == model.SettingLosesDriver
-	visible := hurtsPlugins && m.PluginsReady() && observable && m.BeforeTry == nil && machineSymptom(m).cause == ""
+	visible := hurtsPlugins && m.PluginsReady() && observable && machineSymptom(m).cause == ""
 	switch {
 	case !visible || v.applied == nil || slices.Contains(v.applied.paused, m.Name) || !v.approved(m):
 		t.shownSince = time.Time{}
@@ -52,7 +52,8 @@ func (v *clusterReports) hurtByCommit(d *declaration, m *model.Machine, before t
 	for _, other := range v.c.Machines {
 		since := v.track(other).shownSince
 		declared := other.Active.Has(other.Hurt()) && strings.Contains(d.text, other.Hurt()+":") || v.c.HurtingImages[d.versions.talos] != "" && other.Version == d.versions.talos
-		if other != m && !since.IsZero() && since.Before(before) && declared && !strings.Contains(d.text, "workloads:") {
+		confirmed := other.BeforeTry == nil // A try may still be rolled back.
+		if other != m && confirmed && !since.IsZero() && since.Before(before) && declared && !strings.Contains(d.text, "workloads:") {
 			return other
 		}
 	}
