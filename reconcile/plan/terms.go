@@ -107,10 +107,12 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 // describeUncertain lists the disruptions that a run may need although the forecast does not show them.
 func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State) {
 	for _, f := range core.Rollouts(in.State) {
-		if name := f.Machine(); !slices.Contains(c.out.Terms.Changing, name) && (f.Rollback != nil || f.Rollout.Stopped == "") {
-			c.out.Terms.Changing = append(c.out.Terms.Changing, name)
-			c.note("%s is in the middle of a config change; if that fails, it is rolled back, which may reboot it", name)
+		name := f.Machine()
+		if f.Rollback == nil && f.Rollout.Stopped != "" || c.listed(contract.Reboot, name) > 0 {
+			continue
 		}
+		c.out.Terms.Changing = append(c.out.Terms.Changing, name)
+		c.note("%s is in the middle of a config change; if that fails, it is rolled back, which may reboot it", name)
 	}
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
