@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
+	"ichor.maesh.dev/internal/testing/cienv"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -22,6 +23,7 @@ func TestMain(m *testing.M) {
 	// Commands that tests start inherit this environment, and must not find the developer's config.
 	if strings.Contains(filepath.Base(os.Args[0]), ".test") {
 		_ = os.Setenv("ICHOR_CONFIG", "none")
+		cienv.Clear()
 	}
 	generateBundle = generateQuickBundle
 	testscript.Main(m, map[string]func(){

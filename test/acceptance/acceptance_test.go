@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/cienv"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 )
 
@@ -20,6 +21,7 @@ const callTimeout = 30 * time.Second
 
 func TestMain(m *testing.M) {
 	s3gateway.RunIfChild()
+	cienv.Clear()
 	os.Exit(m.Run())
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"ichor.maesh.dev/internal/testing/cienv"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/tier"
 )
@@ -17,6 +18,7 @@ var program string
 
 func TestMain(m *testing.M) {
 	s3gateway.RunIfChild()
+	cienv.Clear()
 	os.Exit(buildAndRun(m))
 }
 

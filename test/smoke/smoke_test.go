@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
+
+	"ichor.maesh.dev/internal/testing/cienv"
 )
 
 // ichor returns the program that Make has built, or builds it.
@@ -36,8 +38,9 @@ func newHome(t *testing.T) (string, []string) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(home, ".ssh", "id_ed25519"), pem.EncodeToMemory(key), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(home, ".gitconfig"), []byte("[user]\nname = Test\nemail = test@example.com\n"), 0o600))
+	cienv.Clear()
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "ICHOR_") || strings.HasPrefix(v, "XDG_") || strings.HasPrefix(v, "GITHUB_") || strings.HasPrefix(v, "SSH_")
+		return strings.HasPrefix(v, "ICHOR_") || strings.HasPrefix(v, "XDG_") || strings.HasPrefix(v, "SSH_")
 	})
 	return home, append(env, "HOME="+home, "USERPROFILE="+home, "AppData="+filepath.Join(home, "Roaming"), "LocalAppData="+filepath.Join(home, "Local"))
 }

@@ -9,6 +9,8 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+
+	"ichor.maesh.dev/internal/testing/cienv"
 )
 
 // Exit codes: 0 every part was seen to work, 1 a part failed (and is named), 2 its flags make no sense.
@@ -31,6 +33,7 @@ func main() {
 		}
 	}
 	_ = os.Setenv("ICHOR_CONFIG", "none")
+	cienv.Clear()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
