@@ -51,6 +51,8 @@ jobs:
         go-version: "1.26"
         check-latest: true
         cache: false
+    # This fills the build cache, so that the build does not count against the time limit of the test.
+    - run: go build ./cmd/ichor
     - run: go test ./test/smoke ./internal/file/fileurl
 
   race:
@@ -76,6 +78,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
       with:
-        go-version: stable # Releases are built with it.
+        go-version: "1.26" # Releases are built with it.
+        check-latest: true
         cache: false
     - run: make vulncheck
