@@ -39,7 +39,9 @@ func (w *World) announced(p *process, c *cluster, call model.Call) {
 	if plan == nil || pattern == "" {
 		return
 	}
-	w.monitor.reports.checked["call of an apply against its plan"]++
+	if reports := w.monitor.reports; reports != nil {
+		reports.checked["call of an apply against its plan"]++
+	}
 	listed, made := plan.count(pattern, name), 1
 	if call.Method == "Reboot" {
 		if w.rollsBack(c, name) && plan.count(`rolled back, which may reboot`, "") > 0 && plan.count(`MACHINE`, name) > 0 ||

@@ -28,7 +28,9 @@ func TestTrial_RevertOnAnotherRolePassesTheHold(t *testing.T) {
 				s.requireVerdict(statefile.ResultSuccess, "")
 				s.patchOnly(fileWith("valid"), s.workerNames()...)
 				s.push("a file for the workers")
-				require.Contains(t, s.requireRegressed(), model.Refusal)
+				message := s.requireRegressed()
+				require.Contains(t, message, model.Refusal)
+				require.Contains(t, message, "revert an older commit")
 				require.Equal(t, []string{"w-1"}, s.having("valid"))
 
 				delete(s.fleet.bad, controlPlanePatch)

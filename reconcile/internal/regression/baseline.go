@@ -113,8 +113,11 @@ func (s Scene) Excused(b statefile.OwnerBaseline) map[string]string {
 	}
 	excused := map[string]string{}
 	for _, pod := range owner.Unready {
+		if pod.Leaving || s.works(pod) {
+			continue
+		}
 		machine := s.Places[pod.Node].Machine
-		if machine != "" && !pod.Leaving && !s.works(pod) && !s.onLostNode(pod) {
+		if machine != "" && !s.onLostNode(pod) {
 			excused[machine] = describe(pod)
 		}
 	}

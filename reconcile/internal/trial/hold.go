@@ -59,7 +59,8 @@ func Passes(d *steps.Decision, name string, part statefile.Part) bool {
 		return false
 	}
 	m := t.Machines[name]
-	if m != nil && m.Phase == statefile.MachineChanging && m.PassedHold && steps.BeingChanged(d.Next, name) {
+	passed := m != nil && m.Phase == statefile.MachineChanging && m.PassedHold
+	if passed && steps.BeingChanged(d.Next, name) {
 		return true // Its own drain hides the failures that have let it pass.
 	}
 	holds := Holding(t)

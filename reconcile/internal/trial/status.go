@@ -116,8 +116,12 @@ func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) di
 	if f := findings[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
 		message = change + " goes no further until such a pod works on " + name
 	}
-	return diag.New(message).
-		With(remedy.Revert, remedy.Correct, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
+	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
+	if hasNoNode(findings[0]) { // A drain is the first thing that asks for new pods.
+		remedies = append(remedies, remedy.Edit("revert an older commit").When("if that keeps new pods from starting"))
+	}
+	remedies = append(remedies, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
+	return diag.New(message).With(remedies...)
 }
 
 func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
