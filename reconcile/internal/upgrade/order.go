@@ -20,7 +20,8 @@ import (
 
 // The order of a Talos upgrade.
 const (
-	affectedTurn           = iota // it holds all others, and the upgrade may repair it
+	installedTurn          = iota // it has the image on its disk, which no other machine may get untested
+	affectedTurn                  // it holds all others, and the upgrade may repair it
 	canaryControlPlaneTurn        // the others cannot stage a config until it has proved its own
 	followerTurn
 	leaderTurn // late, so that etcd holds one election
@@ -66,14 +67,15 @@ func awaited(d *steps.Decision, m *schema.TalosMachine, memory *statefile.Machin
 func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 	controlPlane := core.IsControlPlane(m)
 	agent := m.Metadata.Name == d.Next.AgentOn
-	// A canary already has an untested change on its disk: a staged config, or an install.
-	isCanary := canary.Is(d.Next, m.Metadata.Name) || awaitsBoot(d.Next.Machines[m.Metadata.Name])
+	isCanary := canary.Is(d.Next, m.Metadata.Name)
 	strands := trial.WouldStrand(d.Next.Trial, m.Metadata.Name)
 	switch {
 	case strands && controlPlane:
 		return strandingControlPlaneTurn
 	case strands:
 		return strandingWorkerTurn
+	case awaitsBoot(d.Next.Machines[m.Metadata.Name]) && core.RunsReady(seen):
+		return installedTurn
 	case core.Affected(d.Next, m.Metadata.Name):
 		return affectedTurn
 	case handover.HasLastManager(d.Next, m.Metadata.Name):
