@@ -106,7 +106,7 @@ func advance(d *steps.Decision, t *statefile.Trial) {
 	if t.Phase != statefile.TrialClosed {
 		return
 	}
-	if wasOpen && facts.noWorse {
+	if wasOpen {
 		noteExcused(d, t)
 	}
 	keepOnlyReverted(t)
