@@ -28,10 +28,10 @@ type difference struct {
 // because no other starts.
 func differenceOf(s *statefile.State, name string, seen core.Seen) (d difference) {
 	memory, view := s.Machines[name], seen.Config
-	if memory == nil || !memory.Managed || memory.Removed {
+	if memory == nil || !memory.Managed || memory.Removed || seen.Mode != talos.ModeConfigured {
 		return d
 	}
-	if seen.Mode != talos.ModeConfigured || view.Active == "" || view.Wanted == "" {
+	if view.Active == "" || view.Wanted == "" {
 		return d
 	}
 	requested := memory.Upgrade != nil || core.FlightOf(s, name).Node != nil
