@@ -94,7 +94,7 @@ func DisplayLocation(location string) string {
 	return fmt.Sprintf("s3://%s (on %s)", strings.TrimSuffix(path, "/"), server)
 }
 
-// sealedKey is an object's key as its seal covers it: with the prefix, so that an index can't be put under another one.
+// sealedKey is an object's key as its MAC covers it. Earlier releases require the prefix to match.
 func (d *Destination) sealedKey(key string) string {
 	if d.prefix == "" {
 		return key
@@ -238,8 +238,9 @@ func (d *Destination) lookAtMarker(ctx context.Context, c *Contents) error {
 	}
 	content, err := d.Marker().Read(ctx)
 	var forged *statefile.StateForgedError
+	var moved *movedMarkerError
 	switch {
-	case errors.As(err, &forged), errors.Is(err, statefile.ErrNewerSchema):
+	case errors.As(err, &forged), errors.As(err, &moved), errors.Is(err, statefile.ErrNewerSchema):
 		return nil
 	case err != nil:
 		return err

@@ -143,8 +143,9 @@ func TestASnapshotIsStoredListedAndVerified(t *testing.T) {
 	_, err = other.Contents(t.Context())
 	require.ErrorAs(t, err, &forged, "its seal is of another bundle")
 	moved := backup.NewDestination(bucketAt(t, server, "prod"), "elsewhere", prod.owner(t))
-	_, err = moved.Contents(t.Context())
-	require.ErrorAs(t, err, &forged, "an index serves under its own prefix only")
+	contents, err = moved.Contents(t.Context())
+	require.NoError(t, err, "the index is authentic under any prefix")
+	require.Len(t, contents.Snapshots, 2)
 }
 
 func TestANameThatIsNotAfterTheNewestIsRefused(t *testing.T) {

@@ -116,7 +116,7 @@ func FilesEvidenceIn(ctx context.Context, store statefile.Store, dir string, sea
 	return clustercopy.Evidence{Record: record, NewestSnapshot: newest}, err
 }
 
-// newestIndexed accepts an index that was written under any prefix, because a rescued directory may have another name.
+// newestIndexed returns the name of the newest snapshot in the index of a directory, or "".
 func newestIndexed(ctx context.Context, store statefile.Store, dir string, sealer *statefile.Sealer) (string, error) {
 	object, err := store.Get(ctx, path.Join(dir, indexKey), "")
 	if errors.Is(err, statefile.ErrNotFound) {
@@ -125,11 +125,7 @@ func newestIndexed(ctx context.Context, store statefile.Store, dir string, seale
 	if err != nil {
 		return "", err
 	}
-	var written struct {
-		Key string `json:"key"`
-	}
-	_ = json.Unmarshal(object.Data, &written) // DecodeRecord reports invalid JSON.
-	record, err := statefile.DecodeRecord(sealer, path.Join(path.Dir(written.Key), indexKey), object.Data)
+	record, err := decodeMovable(sealer, indexKey, object.Data)
 	if err != nil {
 		return "", err
 	}

@@ -77,7 +77,7 @@ func (d *Destination) readIndex(ctx context.Context) (*indexAt, error) {
 	if err != nil {
 		return nil, err
 	}
-	record, err := statefile.DecodeRecord(d.sealer, d.sealedKey(indexKey), object.Data)
+	record, err := decodeMovable(d.sealer, indexKey, object.Data)
 	if err != nil {
 		return nil, err
 	}
@@ -96,6 +96,9 @@ func (d *Destination) readIndex(ctx context.Context) (*indexAt, error) {
 // conditional read.
 func (d *Destination) IndexChanged(ctx context.Context, etag string) bool {
 	object, err := d.objects.Get(ctx, indexKey, etag)
+	if errors.Is(err, statefile.ErrNotFound) {
+		return etag != ""
+	}
 	return err == nil && object.ETag != etag
 }
 

@@ -63,6 +63,10 @@ func (m *Marker) load(ctx context.Context) (err error) {
 	if m.logged = err == nil && m.record != nil && string(m.record.Content) == logPointer; m.logged {
 		m.record, err = m.readLog(ctx)
 	}
+	// A copy of an unfinished marker would let a second process drive the same restore.
+	if err == nil && m.record != nil && prefixOf(m.record.Key) != m.prefix && !ended(m.record.Content) {
+		return &movedMarkerError{from: prefixOf(m.record.Key)}
+	}
 	return err
 }
 
@@ -75,7 +79,7 @@ func (m *Marker) readRecord(ctx context.Context, key string) (record *statefile.
 	if err != nil {
 		return nil, "", err
 	}
-	record, err = statefile.DecodeRecord(m.sealer, m.prefix+key, object.Data)
+	record, err = decodeMovable(m.sealer, key, object.Data)
 	return record, object.ETag, err
 }
 
