@@ -53,7 +53,7 @@ func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (
 	if b.url == "" {
 		return nil
 	}
-	document := scaffold.Backup{Cluster: f.cluster, Schedule: b.schedule, Drill: f.observe, Endpoint: cmp.Or(b.endpoint, state.endpoint),
+	document := scaffold.Backup{Cluster: f.cluster, Schedule: b.schedule, Endpoint: cmp.Or(b.endpoint, state.endpoint),
 		Region: cmp.Or(b.region, state.region), Bucket: b.where.Bucket, Prefix: cmp.Or(b.where.Prefix, f.cluster)}
 	if root := b.where.Folder; root != "" {
 		if where, _ := statefile.ParseStoreURL(state.url); where.Folder != "" && (within(root, where.Folder) || within(where.Folder, root)) {

@@ -7,9 +7,8 @@ const BackupCredentials = "s3.age"
 type Backup struct {
 	Cluster, Schedule                            string
 	Endpoint, Region, Addressing, Bucket, Prefix string
-	// Directory replaces the bucket. Drill adds a daily restore drill.
+	// Directory replaces the bucket.
 	Directory string
-	Drill     bool
 }
 
 // YAML returns backup.yaml.
