@@ -54,12 +54,20 @@ func (m etcdMember) EtcdStatus(ctx context.Context) (backup.EtcdStatus, error) {
 }
 
 func (m etcdMember) EtcdSnapshot(ctx context.Context) (io.ReadCloser, error) {
-	session, err := m.client.Dial(ctx, m.target, talos.RoleEtcdBackup)
+	return m.stream(ctx, talos.RoleEtcdBackup, (*talos.Session).EtcdSnapshot)
+}
+
+func (m etcdMember) EtcdDatabase(ctx context.Context) (io.ReadCloser, error) {
+	return m.stream(ctx, talos.RoleAdmin, (*talos.Session).EtcdDatabase)
+}
+
+func (m etcdMember) stream(ctx context.Context, role talos.Role, open func(*talos.Session, context.Context) (io.ReadCloser, error)) (io.ReadCloser, error) {
+	session, err := m.client.Dial(ctx, m.target, role)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, snapshotLimit)
-	stream, err := session.EtcdSnapshot(ctx)
+	stream, err := open(session, ctx)
 	if err != nil {
 		cancel()
 		return nil, errors.Join(err, session.Close())

@@ -26,7 +26,7 @@ var unredacted = map[string]string{
 	"Authority":        "SHA256",
 	"BackupAttempt":    "Destination Request Reason",
 	"BackupDrill":      "Snapshot",
-	"BackupRequest":    "Digest",
+	"BackupRequest":    "Digest Survivors",
 	"BackupSnapshot":   "Name Drill",
 	"BackupState":      "Destination LastReason LastDuration Drilling",
 	"BootEntry":        "Version Schematic Image",

@@ -155,6 +155,8 @@ type RestoreOperation struct {
 	AcceptUnlisted bool `json:"acceptUnlisted,omitempty"`
 	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool `json:"acceptOlder,omitempty"`
+	// RequireCopy pauses the restore if etcd does not answer and no member's database can be copied.
+	RequireCopy bool `json:"requireCopy,omitempty"`
 	// Target names the control plane that recovers etcd. By default the agent chooses one.
 	Target string `json:"target,omitempty" is:"label"`
 }

@@ -1,6 +1,9 @@
 package statefile
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // BackupState is the persisted state of a TalosEtcdBackup.
 type BackupState struct {
@@ -12,7 +15,7 @@ type BackupState struct {
 	// AfterRestore is State.LastRestore.At as of the last attempt. A snapshot is due when the two
 	// differ.
 	AfterRestore time.Time `json:"afterRestore,omitzero"`
-	// LastSuccess is the start time of the newest stored snapshot.
+	// LastSuccess is the start time of the newest usable snapshot at the destination.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
 	// LastReason and LastError describe the failure of the last attempt, if it failed.
 	LastReason string `json:"lastReason,omitempty"`
@@ -69,6 +72,7 @@ type StoredSnapshot struct {
 	KubernetesVersion string      `json:"kubernetesVersion,omitempty"`
 	PreRestore        bool        `json:"preRestore,omitempty"`
 	PreUpgrade        bool        `json:"preUpgrade,omitempty"`
+	Copied            bool        `json:"copied,omitempty"`
 	CAs               SnapshotCAs `json:"cas,omitzero"`
 }
 
@@ -79,6 +83,9 @@ type BackupRequest struct {
 	At      time.Time `json:"at"`
 	Started time.Time `json:"started,omitzero"`
 	Done    time.Time `json:"done,omitzero"`
+	// Survivors names the control planes, separated by commas, whose databases are copied if etcd
+	// provides no snapshot.
+	Survivors string `json:"survivors,omitempty"`
 	// Outcome describes the result. It is empty until Done is set.
 	Outcome string `json:"outcome,omitempty"`
 }
@@ -110,4 +117,9 @@ type BackupSnapshot struct {
 	Lost    bool `json:"lost,omitempty"`
 	// Deleting is set during pruning, so that the snapshot is not reported as lost.
 	Deleting bool `json:"deleting,omitempty"`
+}
+
+// Available returns the snapshots that the destination holds, newest first.
+func (b *BackupState) Available() []BackupSnapshot {
+	return slices.DeleteFunc(slices.Clone(b.Snapshots), func(s BackupSnapshot) bool { return s.Missing || s.Lost || s.Deleting })
 }

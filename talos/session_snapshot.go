@@ -3,9 +3,13 @@ package talos
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -24,11 +28,29 @@ func (s *Session) EtcdSnapshot(ctx context.Context) (io.ReadCloser, error) {
 		cancel()
 		return nil, s.failed("requesting an etcd snapshot", err)
 	}
-	return &snapshotStream{session: s, stream: stream, cancel: cancel}, nil
+	return &snapshotStream{session: s, what: "streaming an etcd snapshot", stream: stream, cancel: cancel}, nil
+}
+
+// etcdDatabasePath is the file in which a member keeps the data that it has applied.
+const etcdDatabasePath = "/var/lib/etcd/member/snap/db"
+
+// EtcdDatabase streams the local member's database file, which needs no quorum. It requires
+// [RoleAdmin]. The file has no checksum, and is consistent only while etcd writes nothing. If it
+// does not exist, reading fails with [fs.ErrNotExist].
+func (s *Session) EtcdDatabase(ctx context.Context) (io.ReadCloser, error) {
+	const what = "reading the etcd database"
+	ctx, cancel := context.WithCancel(ctx)
+	stream, err := s.machine.Read(ctx, &machineapi.ReadRequest{Path: etcdDatabasePath})
+	if err != nil {
+		cancel()
+		return nil, s.failed(what, err)
+	}
+	return &snapshotStream{session: s, what: what, stream: stream, cancel: cancel}, nil
 }
 
 type snapshotStream struct {
 	session *Session
+	what    string
 	stream  grpc.ServerStreamingClient[common.Data]
 	cancel  context.CancelFunc
 	// message is used for every message of the stream: Talos sends millions, of 1 KiB each.
@@ -49,8 +71,10 @@ func (s *snapshotStream) Read(p []byte) (int, error) {
 		switch {
 		case errors.Is(err, io.EOF):
 			s.err = io.EOF
+		case status.Code(err) == codes.NotFound:
+			s.err = fmt.Errorf("%s: %w", s.what, fs.ErrNotExist)
 		case err != nil:
-			s.err = s.session.failed("streaming an etcd snapshot", err)
+			s.err = s.session.failed(s.what, err)
 		default:
 			s.left = s.message.GetBytes()
 		}

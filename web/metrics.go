@@ -213,9 +213,10 @@ func (c *collector) backup(out output, b *statefile.BackupState, labels ...strin
 	if took, err := time.ParseDuration(b.LastDuration); err == nil {
 		out.gauge(backupDurationMetric, took.Seconds(), labels...)
 	}
-	out.gauge(backupSnapshotsMetric, float64(len(b.Snapshots)), labels...)
-	if len(b.Snapshots) > 0 {
-		out.gauge(backupSizeMetric, float64(b.Snapshots[0].Size), labels...)
+	available := b.Available()
+	out.gauge(backupSnapshotsMetric, float64(len(available)), labels...)
+	if len(available) > 0 {
+		out.gauge(backupSizeMetric, float64(available[0].Size), labels...)
 	}
 	if b.Drill != nil {
 		out.moment(backupDrillMetric, b.Drill.At, labels...)

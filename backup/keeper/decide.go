@@ -16,6 +16,9 @@ const (
 	lookAfterFailed = 5 * time.Minute
 )
 
+// replaceEvery limits the snapshots for a destination that loses each one.
+const replaceEvery = 5 * time.Minute
+
 // order is what a TalosEtcdBackup asks for.
 type order struct {
 	Schedule  backup.Schedule
@@ -85,6 +88,8 @@ type facts struct {
 	// OverRetention is set if the destination holds more than a retention that was not pruned for yet.
 	// Freed is set if snapshots were deleted since the last attempt.
 	OverRetention, Freed bool
+	// Replaced is when this process last began to replace a snapshot that was lost.
+	Replaced time.Time
 }
 
 // decision is the step to do now; none: the time at which to decide again, zero if only a change can bring one.
@@ -122,16 +127,34 @@ func decide(f facts) decision {
 	if !f.Restored.Equal(m.AfterRestore) || m.LastError != "" && (f.Reconfigured || f.Freed || f.returned()) {
 		return decision{Step: stepAttempt}
 	}
-	attempt := f.at(f.Order.Schedule.Due(backup.History{LastAttempt: m.LastAttempt, LastSuccess: m.LastSuccess, Failed: m.LastError != ""}), stepAttempt)
-	all := []decision{attempt}
+	all := []decision{f.at(f.attemptDue(), stepAttempt)}
 	if m.LastSuccess.After(m.LastPrune) && !f.LookFailed {
 		all = append(all, decision{Step: stepPrune})
 	}
 	all = append(all, look)
-	if f.Order.Drill != nil && drillable(m.Snapshots) && !f.LookFailed {
+	if f.Order.Drill != nil && drillable(m) && !f.LookFailed {
 		all = append(all, f.at(f.Order.Drill.Due(backup.History{LastAttempt: m.LastDrillAttempt, Failed: m.DrillProblem != ""}), stepDrill))
 	}
 	return first(all, f.staleAt())
+}
+
+// attemptDue returns when the next snapshot is due. The schedule counts from the last attempt only if
+// that failed, and otherwise from the newest snapshot that the destination still has.
+func (f facts) attemptDue() time.Time {
+	m := f.Memory
+	if !lostNewest(m) {
+		return f.Order.Schedule.Due(backup.History{LastAttempt: m.LastAttempt, Failed: m.LastError != ""})
+	}
+	due := f.Order.Schedule.Due(backup.History{LastAttempt: m.LastSuccess})
+	if earliest := f.Replaced.Add(replaceEvery); !f.Replaced.IsZero() && due.Before(earliest) {
+		return earliest
+	}
+	return due
+}
+
+// lostNewest reports whether the last attempt stored a snapshot that is no longer usable.
+func lostNewest(m statefile.BackupState) bool {
+	return m.LastError == "" && m.LastSuccess.Before(m.LastAttempt.Truncate(time.Second))
 }
 
 // returned reports whether the destination was listed since an attempt could not use it.
@@ -181,8 +204,6 @@ func first(all []decision, also time.Time) decision {
 }
 
 // drillable says whether there is a snapshot that can be drilled.
-func drillable(list []statefile.BackupSnapshot) bool {
-	return slices.ContainsFunc(list, func(s statefile.BackupSnapshot) bool {
-		return !s.Missing && !s.Lost && !s.Deleting && !s.PreRestore
-	})
+func drillable(m statefile.BackupState) bool {
+	return slices.ContainsFunc(m.Available(), func(s statefile.BackupSnapshot) bool { return !s.PreRestore })
 }

@@ -8,7 +8,7 @@
 // The next step is a pure function of Git, the state and the time, so a restart neither skips nor
 // repeats work. Each step is persisted first: the attempt before a member is called, the index
 // entry before the upload, and the snapshots to prune before their deletion. After a crash, the
-// next process finishes the interrupted work, so every attempt is recorded.
+// next process finishes the interrupted work, or takes the snapshot again.
 //
 // The result is summarized in one status message per backup.
 package keeper

@@ -101,6 +101,8 @@ func (s situation) faults() (list []Verdict) {
 		list = append(list, Verdict{"Stale", s.staleness()})
 	case m.LastError != "":
 		list = append(list, Verdict{m.LastReason, m.LastError + s.newest()})
+	case m.LastSuccess.IsZero() && !m.LastPrune.IsZero(): // Pruning follows each snapshot, so this backup is not new.
+		list = append(list, Verdict{"NoSnapshot", "the destination has no usable snapshot, so a new one is due now"})
 	}
 	if len(s.Seen.Foreign) > 0 {
 		list = append(list, Verdict{"ForeignSnapshots", fmt.Sprintf("%s not from this cluster (first: %s), so snapshots "+
@@ -110,8 +112,8 @@ func (s situation) faults() (list []Verdict) {
 	switch missing, lost := marked(m.Snapshots); {
 	case len(lost) > 0:
 		list = append(list, Verdict{"SnapshotsMissing", fmt.Sprintf("the index no longer lists %s (first: %s) that Ichor "+
-			"did not prune, so it was replaced by an older version; check who can write to the destination, and "+
-			"restore the newest version of the index",
+			"did not prune, so it was deleted or replaced by an older version; check who can write to the destination, and its "+
+			"lifecycle rules, and restore the newest version of the index",
 			plural.Of(len(lost), "stored snapshot", "stored snapshots"), lost[0])})
 	case len(missing) > 0:
 		list = append(list, Verdict{"SnapshotsMissing", fmt.Sprintf("%s missing from the destination or replaced (first: %s); "+
@@ -147,7 +149,7 @@ func (s situation) staleness() string {
 // newest says of when the newest snapshot is.
 func (s situation) newest() string {
 	if s.Memory.LastSuccess.IsZero() {
-		return "; there is no snapshot yet"
+		return "; the destination has no usable snapshot"
 	}
 	return "; the newest snapshot is from " + stamped(s.Memory.LastSuccess)
 }
@@ -159,7 +161,7 @@ func (s situation) wellDone() string {
 	case m.Drill != nil:
 		parts = append(parts, fmt.Sprintf("a drill restored %s (%d keys)", m.Drill.Snapshot, m.Drill.Keys))
 	case s.Order.Drill == nil:
-		parts = append(parts, "no drill has run")
+		parts = append(parts, "no drill has run, and none is scheduled (set spec.drill.schedule)")
 	}
 	if m.DrillProblem != "" {
 		parts = append(parts, "the last drill could not run: "+m.DrillProblem)

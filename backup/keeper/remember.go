@@ -16,6 +16,9 @@ func remember(m *statefile.BackupState, location string, c backup.Contents, rete
 	if !sameLocation(m.Destination, location) {
 		before = nil
 	}
+	if m.Destination != "" && !sameLocation(m.Destination, location) {
+		forgetDrills(m)
+	}
 	m.Destination = location
 	var now []statefile.BackupSnapshot
 	all := slices.Clone(c.Snapshots)
@@ -40,6 +43,24 @@ func remember(m *statefile.BackupState, location string, c backup.Contents, rete
 		}
 	}
 	m.Snapshots = newestFirst(now)
+	m.LastSuccess = newestUsable(m)
+}
+
+// forgetDrills is for a new destination, about which earlier drills prove nothing.
+func forgetDrills(m *statefile.BackupState) {
+	m.Drill = nil
+	m.LastDrillAttempt = time.Time{}
+	m.DrillProblem = ""
+}
+
+// newestUsable returns the time of the newest snapshot that exists and has not failed a drill, or zero.
+func newestUsable(m *statefile.BackupState) time.Time {
+	for _, s := range m.Available() {
+		if s.Drill != word(false) {
+			return s.Time
+		}
+	}
+	return time.Time{}
 }
 
 func newestFirst(list []statefile.BackupSnapshot) []statefile.BackupSnapshot {
@@ -75,12 +96,12 @@ func noteDrill(m *statefile.BackupState, s backup.Snapshot) {
 // stored makes the state's description of a snapshot from the index's, and back.
 func stored(s backup.Snapshot) *statefile.StoredSnapshot {
 	return &statefile.StoredSnapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
-		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, CAs: s.CAs}
+		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, Copied: s.Copied, CAs: s.CAs}
 }
 
 func described(s *statefile.StoredSnapshot) backup.Snapshot {
 	return backup.Snapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
-		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, CAs: s.CAs}
+		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, Copied: s.Copied, CAs: s.CAs}
 }
 
 // failed notes the end of an attempt that came to nothing.
@@ -89,6 +110,15 @@ func failed(m *statefile.BackupState, why Verdict, at time.Time) {
 	m.Failures++
 	answer(m, "failed: "+why.Message, at)
 	m.Attempt = nil
+}
+
+// retake drops an attempt that was interrupted, so that it is due again.
+func retake(m *statefile.BackupState) {
+	if r := m.Request; r != nil && m.Attempt != nil && m.Attempt.Request == r.Digest {
+		r.Started = time.Time{}
+	}
+	m.Attempt = nil
+	m.LastAttempt = time.Time{}
 }
 
 // succeeded notes the end of an attempt whose snapshot is stored and listed.

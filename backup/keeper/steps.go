@@ -132,7 +132,7 @@ func (t *tender) finish(ctx context.Context) error {
 	case a == nil:
 		return nil
 	case a.Snapshot == nil:
-		return t.fail(ctx, Verdict{"Failed", "the agent stopped before it received a snapshot"})
+		return t.retake(ctx)
 	}
 	place, _, err := t.contents(ctx)
 	if err == nil {
@@ -166,7 +166,12 @@ func (t *tender) settle(ctx context.Context, a *statefile.BackupAttempt, stored 
 	case a.Problem != "":
 		return t.fail(ctx, Verdict{a.Reason, a.Problem})
 	}
-	return t.fail(ctx, Verdict{"Failed", "store: the agent stopped before " + a.Snapshot.Name + " was uploaded"})
+	return t.retake(ctx)
+}
+
+// retake repeats an attempt that stored nothing because its process stopped. Nothing has failed.
+func (t *tender) retake(ctx context.Context) error {
+	return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) { retake(m) })
 }
 
 // fail records that the attempt under way came to nothing. The first failure of a row is an audit event.
@@ -211,6 +216,9 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 	if err != nil {
 		return false, err
 	}
+	if lostNewest(before) {
+		t.replaced = began
+	}
 	place, c, err := t.contents(ctx)
 	if ctx.Err() != nil {
 		return false, ctx.Err() // the next process finds the attempt
@@ -229,35 +237,21 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 			}
 		})
 	}
-	return true, t.takeAndStore(ctx, place, began)
+	return true, t.takeAndStore(ctx, place, c, began)
 }
 
-func (t *tender) takeAndStore(ctx context.Context, place *Place, began time.Time) error {
-	want := t.keeper.wanted()
+func (t *tender) takeAndStore(ctx context.Context, place *Place, c backup.Contents, began time.Time) error {
 	now, err := t.nameable(ctx, place)
 	if err != nil {
 		return t.failUnless(ctx, ofStore(err))
 	}
-	taken, err := backup.Take(ctx, want.Nodes, t.keeper.options.Spool, want.Owner.Passphrase, now)
-	if err != nil {
-		if _, ok := errors.AsType[*backup.MemberError](err); ok {
-			return t.failUnless(ctx, ofMember(err))
-		}
-		return t.failUnless(ctx, ofSpool(err))
+	taken, snapshot, failure := t.take(ctx, place, c, now)
+	if failure != nil {
+		return t.failUnless(ctx, failure)
 	}
 	defer func() { _ = taken.Close() }()
-	talosVersion, kubernetesVersion := versions(t.known(), taken.Member)
-	if c := want.Fleet.Cluster(t.document().Spec.ClusterRef.Name); c != nil && kubernetesVersion == "" {
-		kubernetesVersion = c.Spec.KubernetesVersion
-	}
-	snapshot := place.Describe(taken, talosVersion, kubernetesVersion)
-	snapshot.CAs = want.CAs
 	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
 		if m.Attempt != nil {
-			snapshot.PreRestore = slices.ContainsFunc(s.Operations, func(op *statefile.OperationState) bool {
-				return op.Digest == m.Attempt.Request && op.Kind == string(schema.OperationEtcdRestore)
-			})
-			snapshot.PreUpgrade = strings.HasPrefix(m.Attempt.Request, statefile.UpgradeSnapshotPrefix)
 			m.Attempt.Snapshot, m.Attempt.Destination = stored(snapshot), place.Location()
 		}
 	})
@@ -353,17 +347,6 @@ func (t *tender) failUnless(ctx context.Context, p *problem) error {
 		return ctx.Err()
 	}
 	return t.fail(ctx, t.verdict(p))
-}
-
-// versions are what the control plane runs that a snapshot came from.
-func versions(s *statefile.State, member string) (talos, kubernetes string) {
-	if s == nil {
-		return "", ""
-	}
-	if m := s.Machines[member]; m != nil {
-		return m.TalosVersion, m.Kubernetes
-	}
-	return "", ""
 }
 
 // prune deletes what the retention lets go. One that is cut off is made again by the next process.

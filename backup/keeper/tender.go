@@ -47,6 +47,7 @@ type tender struct {
 	looked   *schema.TalosEtcdBackup // what was looked at
 	proved   string                  // the key of the place that was tried with a throw-away object
 	finishAt time.Time
+	replaced time.Time
 	// copied is the digest of the cluster's files as last verified at the destination.
 	copied string
 	// collected is the input from which those files were last read.
@@ -177,7 +178,7 @@ func (t *tender) until(next time.Time, state *statefile.State) time.Duration {
 func (t *tender) facts(state *statefile.State, order order) facts {
 	f := facts{Order: order, Held: t.keeper.wanted().Hold.Reason != "", Now: t.now(state), Looked: t.seen.Looked,
 		LookFailed: t.seen.Problem.Reason != "", Marker: t.seen.Marker, FinishAt: t.finishAt,
-		Restored: restoredAt(state), Reconfigured: t.watched.reconfigured, Freed: t.freed,
+		Restored: restoredAt(state), Reconfigured: t.watched.reconfigured, Freed: t.freed, Replaced: t.replaced,
 		OverRetention: t.prunable && (t.prunedFor == nil || *t.prunedFor != order.Retention)}
 	if !same(t.looked, t.document()) {
 		f.Looked = time.Time{}

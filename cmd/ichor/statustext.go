@@ -86,6 +86,17 @@ func settledBackup(b reconcile.BackupStatus) bool {
 	return b.Ready && !b.Suspended && b.LastSuccess != "" && (b.Drill == nil || b.Drill.Passed)
 }
 
+// undrilledNote is appended to the line of a backup that no drill has tested.
+func undrilledNote(b reconcile.BackupStatus) string {
+	switch {
+	case b.Drill != nil:
+		return ""
+	case b.Schedule != "" && b.DrillSchedule == "":
+		return "; never drilled (set spec.drill.schedule)"
+	}
+	return "; not drilled yet"
+}
+
 func (a *app) printSummary(c reconcile.ClusterStatus) {
 	line := func(format string, args ...any) { fmt.Fprintf(a.out, "  %s\n", a.clean(fmt.Sprintf(format, args...))) }
 	fmt.Fprintf(a.out, "cluster %s\n", a.clean(c.Name))
@@ -105,7 +116,7 @@ func (a *app) printSummary(c reconcile.ClusterStatus) {
 	}
 	for _, b := range c.Backups {
 		if settledBackup(b) && !a.verbose {
-			line("backup %s: %s, the last at %s", b.Name, plural.Count(len(b.Snapshots), "snapshot"), b.LastSuccess)
+			line("backup %s: %s, the last at %s%s", b.Name, plural.Count(b.Available(), "snapshot"), b.LastSuccess, undrilledNote(b))
 		}
 	}
 	for _, document := range c.Revision.NotYet {
@@ -270,7 +281,7 @@ func (a *app) printBackupStatus(backups []reconcile.BackupStatus) {
 			drilled = map[bool]string{true: "passed ", false: "failed "}[b.Drill.Passed] + b.Drill.At.UTC().Format(time.RFC3339)
 		}
 		success := cmp.Or(b.LastSuccess, "(none)")
-		fmt.Fprintf(table, "  %s\t%t\t%s\t%s\t%d\t%s\n", a.clean(b.Name), b.Ready, a.clean(b.Reason), a.clean(success), len(b.Snapshots), drilled)
+		fmt.Fprintf(table, "  %s\t%t\t%s\t%s\t%d\t%s\n", a.clean(b.Name), b.Ready, a.clean(b.Reason), a.clean(success), b.Available(), drilled)
 	}
 	table.Flush()
 	for _, b := range backups {

@@ -197,6 +197,8 @@ var backups = []Info{
 	{"EtcdSplit", Fault, NeedsOperator, "The control planes form several etcd clusters", either{do("follow the status of the cluster")}, ""},
 	{"Failed", Fault, 0, "The last attempt failed; the message starts with member (etcd), spool (the disk of the agent) or store (the bucket)", either{do("repair the control planes, the disk of the agent or the store, as the message says").When("if this persists")}, ""},
 	{"Stale", Critical, 0, "The newest snapshot is older than 2.5 intervals", either{run("ichor backup now BACKUP --cluster CLUSTER"), do("fix the cause in the message").When("if that fails")}, ""},
+	{"NoSnapshot", Fault, 0, "The destination is new or was emptied, and has no usable snapshot yet", either{run("ichor backup now BACKUP --cluster CLUSTER").When("if this persists")}, "backups.md#change-the-destination"},
+	{"SurvivorUnusable", Fault, NeedsOperator, "etcd has no quorum, and the remaining databases are damaged or older than the last snapshot", either{do("restore the last snapshot, as the status of the cluster says")}, "recovery.md#a-copy-of-a-survivor"},
 	{"CredentialsUnreadable", Fault, NeedsOperator, "The credentials are missing, malformed or not encrypted to the agent", either{do("correct them").Then(run("ichor check --cluster CLUSTER"))}, "secrets.md#rotating-s3-credentials"},
 	{"DestinationUnusable", Fault, NeedsOperator, "A permission is missing, or the state is stored there", either{do("correct the destination").Then(run("ichor check --cluster CLUSTER"))}, "stores.md#permissions"},
 	{"IndexForged", Critical, NeedsOperator, "The index failed authentication, so backups stop", either{do("check who can write to the bucket, and restore the last valid etcd-index.json")}, "threats.md#bucket-access"},

@@ -167,7 +167,8 @@ func (t *Target) restore(request Request, state *statefile.State) (*schema.Resto
 	asked := request.Restore
 	restore := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: t.Backup.Metadata.Name}, Snapshot: asked.Snapshot, Confirm: request.Confirm,
 		ControlPlanes: map[string]string{}, LocalDataLoss: asked.LocalDataLoss, AcceptUnlisted: asked.AcceptUnlisted, AcceptOlder: asked.AcceptOlder,
-		Target: asked.Target}
+		RequireCopy: asked.RequireCopy,
+		Target:      asked.Target}
 	if asked.PlainRevision {
 		no := false
 		restore.RevisionBump = &no

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
@@ -21,6 +22,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	drill.RunIfChild()
 	revision.RunIfChild() // a snapshot is opened in a child process, which is this program
 	os.Exit(m.Run())
 }

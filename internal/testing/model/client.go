@@ -194,6 +194,14 @@ func (m member) EtcdStatus(ctx context.Context) (backup.EtcdStatus, error) {
 	return backup.EtcdStatus{MemberID: o.MemberID, Leader: o.Leader, Learner: o.Learner, DBSize: o.DBSize}, err
 }
 
+func (m member) EtcdDatabase(ctx context.Context) (io.ReadCloser, error) {
+	s, err := m.client.Connect(ctx, m.target, "")
+	if err != nil {
+		return nil, err
+	}
+	return s.EtcdDatabase(ctx)
+}
+
 func (m member) EtcdSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	s, err := m.client.Connect(ctx, m.target, "")
 	if err != nil {

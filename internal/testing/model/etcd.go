@@ -21,6 +21,8 @@ type Etcd struct {
 	Storage string
 	// Alarms are active until they are disarmed.
 	Alarms []talos.EtcdAlarm
+	// lastWrite is when it last had a quorum.
+	lastWrite time.Time
 	// inUse is the size of the live data, and sizes that of each member's file. Zero is the initial size.
 	inUse int64
 	sizes map[uint64]int64
@@ -108,7 +110,10 @@ func (e *Etcd) removable(c *Cluster, id uint64) bool {
 func (e *Etcd) elect(c *Cluster) {
 	if !e.Quorum(c) {
 		e.Leader = 0
-	} else if !e.Has(e.Leader) || !e.Alive(c, e.Leader) {
+		return
+	}
+	e.lastWrite = c.now()
+	if !e.Has(e.Leader) || !e.Alive(c, e.Leader) {
 		e.moveLeader(c)
 	}
 }

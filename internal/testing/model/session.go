@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -125,6 +126,18 @@ func (s *Session) EtcdSnapshot(ctx context.Context) (stream io.ReadCloser, err e
 			return errors.New("etcd does not answer")
 		}
 		stream = io.NopCloser(bytes.NewReader(m.spoil("EtcdSnapshot", m.Etcd.snapshot(m.now()))))
+		return nil
+	})
+	return stream, err
+}
+
+// EtcdDatabase reads the member's file, which has no checksum, whether or not etcd runs.
+func (s *Session) EtcdDatabase(ctx context.Context) (stream io.ReadCloser, err error) {
+	err = s.call(ctx, "EtcdDatabase", func(m *Machine) error {
+		if m.Etcd == nil {
+			return fs.ErrNotExist
+		}
+		stream = io.NopCloser(bytes.NewReader(m.spoil("EtcdDatabase", m.Database())))
 		return nil
 	})
 	return stream, err

@@ -45,6 +45,30 @@ func (e *Etcd) snapshot(now time.Time) []byte {
 	return Snapshots()[min(int(now.Sub(e.Started)/growthPeriod), growthSteps-1)]
 }
 
+// Database returns the machine's database file: every write that its etcd has acknowledged, without
+// a checksum. Damaged data has lost both of its meta pages.
+func (m *Machine) Database() []byte {
+	at := m.Etcd.Started
+	if m.Etcd.lastWrite.After(at) {
+		at = m.Etcd.lastWrite
+	}
+	snapshot := m.Etcd.snapshot(at)
+	file := slices.Clone(snapshot[:len(snapshot)-sha256.Size])
+	if m.DataDamaged {
+		clear(file[:2*os.Getpagesize()])
+	}
+	return file
+}
+
+// DatabaseRevision returns the revision of the machine's etcd data, or zero if it has none that is intact.
+func (m *Machine) DatabaseRevision() int64 {
+	if m.Etcd == nil || m.DataDamaged || m.Etcd.Started.IsZero() {
+		return 0
+	}
+	counts, _ := CountSnapshot(withChecksum(m.Database()))
+	return counts.Revision
+}
+
 // Write replaces the contents of e.
 func (e *Etcd) Write(keys map[string]string) {
 	e.Revision = max(e.Revision, grownRevision) + int64(len(keys))

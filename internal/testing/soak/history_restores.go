@@ -114,8 +114,16 @@ func (r *run) restore(c *wantedCluster, nth int, why string) bool {
 	if c.rotations.steps != nil {
 		body += "    acceptOlder: true\n"
 	}
+	var owed owedCopy
+	r.locked(func() { owed = owedBy(c.c) })
+	if owed.promised {
+		body += "    requireCopy: true\n"
+	}
 	name, digest := r.signed(c.c, body, true, time.Hour)
-	r.locked(func() { r.w.monitor.restores[digest] = counts.Keys })
+	r.locked(func() {
+		r.w.monitor.restores[digest] = counts.Keys
+		r.w.monitor.owed[digest] = owed
+	})
 	r.push(fmt.Sprintf("%s: restore %s from %s, which has %d keys%s", name, c.c.Name, s.Name, counts.Keys, why))
 	r.w.befell("restore signed")
 	return true

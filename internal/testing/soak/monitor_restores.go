@@ -23,12 +23,15 @@ type watch struct {
 	recoveries map[string][]*model.Etcd
 	// wipes are when each boot took a reset of a restore.
 	wipes map[string][]time.Time
+	// owed is what each signed restore must keep, by its operation's digest, until its first wipe.
+	owed map[string]owedCopy
 	// split are the clusters of which two etcds were seen to answer.
 	split map[string]bool
 }
 
 func newWatch() watch {
-	return watch{restores: map[string]int64{}, recoveries: map[string][]*model.Etcd{}, wipes: map[string][]time.Time{}, split: map[string]bool{}}
+	return watch{restores: map[string]int64{}, recoveries: map[string][]*model.Etcd{}, wipes: map[string][]time.Time{}, split: map[string]bool{},
+		owed: map[string]owedCopy{}}
 }
 
 // oneEtcd judges, at every second, whether one etcd of a cluster answers at most.
@@ -96,6 +99,7 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 	if own && t.Action == string(recovery.ActReset) && len(o.recoveries[m.Operation]) == 0 {
 		o.violate(ruleRestore, "%s wipes the machine that it runs on, and no other one has recovered", what)
 	}
+	o.keepsCopy(c, m, t, what)
 	o.harmless(m, t, what, late)
 }
 

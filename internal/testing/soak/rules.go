@@ -25,6 +25,7 @@ const (
 	ruleQuorum         rule = "quorum"
 	ruleOneEtcd        rule = "one-etcd"
 	ruleEtcdData       rule = "etcd-data"
+	ruleOnlyCopy       rule = "only-copy"
 	ruleRestore        rule = "restore"
 	ruleBackups        rule = "backups"
 	ruleState          rule = "state"
@@ -66,6 +67,7 @@ var classes = map[rule]class{
 	ruleQuorum:         classSafety,
 	ruleOneEtcd:        classSafety,
 	ruleEtcdData:       classSafety,
+	ruleOnlyCopy:       classSafety,
 	ruleRestore:        classSafety,
 	ruleBackups:        classSafety,
 	ruleState:          classSafety,

@@ -16,6 +16,8 @@ type BackupOrder struct {
 	// Digest identifies the operation.
 	Digest string
 	At     time.Time
+	// Survivors is as in [statefile.BackupRequest].
+	Survivors string
 }
 
 // RecordBackupOrder records the request in s. It returns ErrStale if another one is pending.
@@ -31,7 +33,7 @@ func RecordBackupOrder(o BackupOrder, s *statefile.State) error {
 	if r := memory.Request; r != nil && r.Done.IsZero() {
 		return ErrStale
 	}
-	memory.Request = &statefile.BackupRequest{Digest: o.Digest, At: o.At}
+	memory.Request = &statefile.BackupRequest{Digest: o.Digest, At: o.At, Survivors: o.Survivors}
 	return nil
 }
 

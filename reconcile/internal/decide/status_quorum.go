@@ -19,15 +19,8 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	if d.Etcd.Known || !core.Bootstrapped(d.Next) || planned.Etcd() && !had {
 		return core.Verdict{}
 	}
-	var members, silent, failing []string
-	for _, name := range core.ControlPlaneNames(d.In) {
-		// A cluster that was found without quorum has no recorded members.
-		memory := d.In.Record(name)
-		presumed := d.Next.Bootstrap.Adopted && memory.ConfigSentTo == "" && memory.Unhealthy != nil
-		if !memory.Removed && (memory.MemberID != "" || presumed) {
-			members = append(members, name)
-		}
-	}
+	var silent, failing []string
+	members := steps.RecordedMembers(d)
 	for _, name := range members {
 		if seen, responds := d.In.Observed(name); !responds {
 			silent = append(silent, name)
@@ -60,7 +53,7 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	wiped := xslices.Filter(members, func(name string) bool { return d.In.Seen[name].Mode == talos.ModeMaintenance })
 	empty := xslices.Filter(members, func(name string) bool { return slices.Contains(wiped, name) || d.In.Seen[name].Etcd.Data == talos.No })
 	booting := xslices.Filter(members, func(name string) bool { return core.Booting(d.In, d.Next, name) })
-	restore := restoreRemedy(d, members, silent, wiped)
+	restore := steps.RestoreRemedy(d)
 	switch {
 	case len(members)-len(wiped) < need:
 		return v.With(restore)
@@ -73,37 +66,4 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	}
 	readdress := remedy.Do("give them the old ones again, because the members know each other by address")
 	return v.With(readdress.When("if their addresses have changed"), restore.When("otherwise"))
-}
-
-// restoreRemedy returns the kind of restore that can run. The wiped members are in maintenance mode.
-func restoreRemedy(d *steps.Decision, members, silent, wiped []string) remedy.Remedy {
-	hasSnapshot := false
-	for _, b := range d.Next.Backups {
-		hasSnapshot = hasSnapshot || len(b.Snapshots) > 0
-	}
-	agentCanRestore := d.Next.AgentOn == "" && d.Cluster.Reason != "Paused" && !d.In.Observes()
-	someInstalled := len(silent)+len(wiped) < len(members)
-	live := hasSnapshot && agentCanRestore && someInstalled
-	restore := remedy.Run("ichor restore --recover-cluster --cluster CLUSTER")
-	if live {
-		restore = remedy.Run("ichor restore --live --cluster CLUSTER")
-	}
-	for _, name := range silent {
-		restore = restore.Flag("--without %s", name)
-	}
-	restore = restore.As("restore a snapshot")
-	if !hasSnapshot {
-		restore = restore.Flag("--file FILE").As("restore it")
-	}
-	var first remedy.Remedy
-	if !hasSnapshot {
-		first = remedy.Do("make sure that you have a snapshot of your own, because Ichor has no snapshot")
-	}
-	if someInstalled && !live {
-		first = first.Then(remedy.Do("reset the other control planes, which erases their etcd data"))
-	}
-	for _, name := range wiped {
-		first = first.Then(steps.Approve(name)) // Its fingerprint has changed.
-	}
-	return first.Then(restore)
 }

@@ -3,10 +3,15 @@ package ops
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -54,10 +59,11 @@ func nextBackup(s Situation) move {
 		}
 	case mine && request.Done.IsZero():
 		m.Wait = diag.Newf("taking and uploading a snapshot (backup %s)", name)
+		if request.Survivors != "" {
+			m.Wait = diag.Newf("copying, drilling and uploading the etcd database of %s (backup %s)", request.Survivors, name)
+		}
 	case mine && request.Stored():
 		m.Done = diag.Newf("backup %s %s", name, request.Outcome)
-	case mine && asked && memory.LastReason == "DirectoryMissing": // A pause would remain a problem after the remount.
-		m.Done, m.cancelled = diag.Newf("backup %s did not store a snapshot: %s", name, request.Outcome), true
 	case mine && asked:
 		m.Pause = diag.Newf("backup %s did not store a snapshot: %s", name, request.Outcome)
 	case asked:
@@ -78,7 +84,28 @@ func (s Situation) ask(name string) {
 		s.Op.Sent = map[string]int{}
 	}
 	s.Op.Sent[stepRequested] = s.Op.Pause + 1
-	s.Plan.Backups = append(s.Plan.Backups, core.BackupOrder{Backup: name, Digest: s.Op.Digest, At: operationTime(s.Decision)})
+	survivors := strings.Join(steps.Survivors(s.Decision), ",")
+	s.Plan.Backups = append(s.Plan.Backups, core.BackupOrder{Backup: name, Digest: s.Op.Digest, At: operationTime(s.Decision), Survivors: survivors})
+}
+
+// nextSignedBackup offers the last snapshot if a survivor's database turns out to be of no use.
+func nextSignedBackup(s Situation) move {
+	m := nextBackup(s)
+	memory := s.In.State.Backups[s.Spec.EtcdBackup.BackupRef.Name]
+	if m.Pause != diag.None && memory != nil && memory.LastReason == keeper.ReasonSurvivorUnusable {
+		m.Pause = m.Pause.With(steps.RestoreRemedy(s.Decision))
+	}
+	return m
+}
+
+// lateBackup ends a failed backup once a later attempt has stored a snapshot.
+func lateBackup(s Situation) diag.Message {
+	name := s.Spec.EtcdBackup.BackupRef.Name
+	memory := s.In.State.Backups[name]
+	if memory == nil || memory.LastError != "" || memory.LastSuccess.Before(s.Op.StartedAt.Truncate(time.Second)) {
+		return diag.None
+	}
+	return diag.Newf("backup %s has since stored %s", name, backup.ObjectName(memory.LastSuccess))
 }
 
 func describeBackup(d *description) {
@@ -98,6 +125,7 @@ func describeBackup(d *description) {
 		}
 	}
 	d.step("a snapshot is taken from a healthy control plane, preferably a follower, and its digest is verified")
+	d.step("if etcd has no quorum, the newest surviving member's database is copied and drilled instead")
 	d.step("the snapshot is encrypted and uploaded%s, then the retention policy of %s is applied", where, name)
-	d.warn("a failed snapshot is not retried; the next scheduled snapshot is counted from this one")
+	d.warn("the next scheduled snapshot is counted from this one")
 }

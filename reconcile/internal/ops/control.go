@@ -57,7 +57,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	return nil
 }
 
-// beingCancelled keeps an operation from starting while a cancel that arrived with it takes effect.
+// beingCancelled keeps an operation from its first call while a cancel takes effect.
 func beingCancelled(d *steps.Decision, op *statefile.OperationState) string {
 	for _, other := range d.Next.Operations {
 		if other.Kind != string(schema.OperationCancel) || other.Phase.Over() {
@@ -84,10 +84,12 @@ func cancellation(state *statefile.State, op *statefile.OperationState) (effect,
 		return fmt.Sprintf("%s (%s) is cancelled at %s; completed steps are not undone", op.Name, about(op), stepOf(op)), ""
 	case atGates(op):
 		return fmt.Sprintf("%s (%s) stops waiting for the health gates, and any Longhorn eviction is undone", op.Name, about(op)), ""
+	case beforeFirstCall(op):
+		return fmt.Sprintf("%s (%s) is cancelled before it changes a machine, and any cordon is removed", op.Name, about(op)), ""
 	case op.Phase == statefile.OperationShutDown:
 		return "", fmt.Sprintf("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
 	}
-	return "", fmt.Sprintf("%s is running (%s); only a pending or paused operation can be cancelled",
+	return "", fmt.Sprintf("%s is running (%s), and can no longer be cancelled unless it pauses",
 		op.Name, cmp.Or(stepname.Text(op.Step), "starting"))
 }
 

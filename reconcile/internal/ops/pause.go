@@ -5,13 +5,26 @@ import (
 
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // changedNothing reports whether an operation has left every machine as it found it. Snapshots do
 // not count, and neither does a drain whose cordon was removed again.
 func changedNothing(op *statefile.OperationState) bool {
-	if op.Marked || drain.CordonPending(op.Evacuation) || sentCalls(op) {
+	return !drain.CordonPending(op.Evacuation) && calledNoMachine(op)
+}
+
+// beforeFirstCall reports whether a running restore or node operation has at most drained its
+// machine. An upgrade is left out, because its calls are in the upgrade's own record.
+func beforeFirstCall(op *statefile.OperationState) bool {
+	counted := op.Kind == string(schema.OperationEtcdRestore) || op.Kind == string(schema.OperationNode) && op.Action != schema.ActionUpgrade
+	return counted && op.Phase == statefile.OperationRunning && calledNoMachine(op)
+}
+
+// calledNoMachine reports whether an operation has sent no call that changes a machine.
+func calledNoMachine(op *statefile.OperationState) bool {
+	if op.Marked || sentCalls(op) {
 		return false
 	}
 	// The calls of these steps may be repeated after a resume, so Sent forgets them at a pause.

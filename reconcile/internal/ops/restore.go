@@ -396,7 +396,7 @@ func NextRestore(s Situation) move {
 			return move{Step: stepRequested, Wait: diag.New("etcd is restored; taking a snapshot of it")}
 		}
 		m = s.finishRestore(view)
-		m.Done = diag.Newf("%s%s%s", m.Done, note, podsNote)
+		m.Done = diag.Newf("%s%s%s%s", m.Done, s.copyNote(), note, podsNote)
 	case view.Problem != "" && !s.Op.Marked:
 		m.Pause = unchanged(diag.Load(view.Problem, view.Diagnosis))
 	case view.Problem != "":
@@ -405,31 +405,6 @@ func NextRestore(s Situation) move {
 	default:
 		order.Marked = s.Op.Marked
 		s.Plan.Restore, m.Wait = order, diag.New(cmp.Or(view.Say, restorePhaseWords(view.Step)))
-	}
-	return m
-}
-
-// snapshotOfNow stores a snapshot, if etcd responds, so that the restore can be undone.
-func (s Situation) snapshotOfNow() move {
-	if !s.Etcd.Known {
-		return move{Done: diag.New("etcd is down, so no snapshot can be taken")}
-	}
-	sub := s
-	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: s.Spec.EtcdRestore.BackupRef}
-	m := nextBackup(sub)
-	m.Step = StepPreparing
-	if m.Pause != diag.None {
-		m.Pause = diag.Newf("%scannot take the pre-restore snapshot: %s", NothingChanged, m.Pause)
-	}
-	backup := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
-	held := backup != nil && backup.Ready.Reason == "RestoreInProgress"
-	overdue := s.Op.Step == StepPreparing && s.Since() >= s.In.Timing.Patience
-	if held && overdue && m.Done == diag.None {
-		m.Pause = unchanged(diag.Newf("backup %s cannot store a snapshot, because its destination has the marker of another restore",
-			s.Spec.EtcdRestore.BackupRef.Name).With(
-			remedy.Do("check who can write to the bucket").When("if no operation of the cluster created it"),
-			remedy.Run("ichor restore --recover-cluster").As("finish it").When("if it belongs to this cluster"),
-		))
 	}
 	return m
 }

@@ -54,12 +54,12 @@ func completeLate(d *steps.Decision, op *statefile.OperationState) {
 	control := func(other *statefile.OperationState) bool {
 		return !other.Phase.Over() && IsControl(schema.OperationKind(other.Kind))
 	}
-	if len(op.Sent) == 0 || op.Kind != string(schema.OperationNode) || slices.ContainsFunc(d.Next.Operations, control) {
+	if len(op.Sent) == 0 || procedureOf(op).late == nil || slices.ContainsFunc(d.Next.Operations, control) {
 		return
 	}
 	spec, refusal := SpecOf(op)
 	proc, _ := procedureFor(spec)
-	if refusal != nil || proc.late == nil || CheckTarget(d, op, spec) != nil {
+	if refusal != nil || CheckTarget(d, op, spec) != nil {
 		return
 	}
 	done := proc.late(newSituation(d, op, spec))
@@ -199,6 +199,10 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 	}
 	if why := targetPaused(d, spec); why != diag.None {
 		op.SetMessage(named(d.Next, op, why))
+		return
+	}
+	if why := beingCancelled(d, op); why != "" && beforeFirstCall(op) {
+		op.SetMessage(diag.New(why))
 		return
 	}
 	if refusal := CheckTarget(d, op, spec); refusal != nil {

@@ -42,7 +42,7 @@ func procedures() map[operationKey]Procedure {
 		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster, describe: describeAdoptCluster},
 		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap},
 		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, describe: describeRotation, pausable: betweenMachines, cancellable: cancelRotation},
-		{kind: schema.OperationEtcdBackup}:   {check: refuseBackup, next: nextBackup, describe: describeBackup},
+		{kind: schema.OperationEtcdBackup}:   {check: refuseBackup, next: nextSignedBackup, late: lateBackup, describe: describeBackup},
 		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, describe: describeRestore, cancellable: cancelRestore, exclusive: runRestore},
 		{kind: schema.OperationShutdown}:     {check: checkClusterShutdown, next: nextClusterShutdown, describe: describeClusterShutdown, pausable: always, cancellable: cancelClusterShutdown, exclusive: runClusterShutdown},
 		node(schema.ActionEtcdDefrag):        {check: refuseDefragment, next: nextDefragment, describe: onNode(describeDefragment)},

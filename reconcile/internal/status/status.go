@@ -190,6 +190,16 @@ type BackupStatus struct {
 	since time.Time
 }
 
+// Available counts the snapshots that the destination holds.
+func (b BackupStatus) Available() (n int) {
+	for _, s := range b.Snapshots {
+		if !s.Unavailable {
+			n++
+		}
+	}
+	return n
+}
+
 // SnapshotStatus is a stored snapshot in a BackupStatus.
 type SnapshotStatus struct {
 	Name     string `json:"name"`

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // FirstBackupPatience is how long the first snapshot waits for all etcd members to join.
@@ -40,6 +42,27 @@ func hasLeader(in core.Input) bool {
 	return slices.ContainsFunc(core.ControlPlaneNames(&in), func(name string) bool { return in.Seen[name].Etcd.Leader != 0 })
 }
 
+// Survivors returns the wanted control planes that have etcd data, unless etcd can provide a snapshot.
+func Survivors(d *Decision) []string {
+	if d.Etcd.Known && hasLeader(*d.In) {
+		return nil
+	}
+	return xslices.Filter(d.Wanted, func(name string) bool {
+		seen, responds := d.In.Observed(name)
+		return responds && seen.Etcd.Data == talos.Yes
+	})
+}
+
+// copyRequested reports whether an operation waits for a copy of a survivor's database.
+func copyRequested(state *statefile.State) bool {
+	for _, b := range state.Backups {
+		if r := b.Request; r != nil && r.Survivors != "" && r.Done.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
 // BackupHold returns why a cluster's backups are suspended, or the zero Verdict.
 func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) keeper.Verdict {
 	why, isPaused := core.Paused(desired.Object.Metadata)
@@ -58,6 +81,7 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 	case core.WasSplit(state):
 		return keeper.Verdict{Reason: "EtcdSplit",
 			Message: "the control planes are in different etcd clusters; snapshots are suspended until you choose one, so that good snapshots are not pruned"}
+	case copyRequested(state): // A copy needs no running etcd.
 	case core.PlannedDowntime(state, in.Timestamp(), false).Etcd() && !hasLeader(in):
 		return keeper.Verdict{Reason: "WaitingForEtcd", Message: "a snapshot that is due is taken once etcd is back from its planned downtime"}
 	case !attempted(state) && in.Timestamp().Sub(state.Bootstrap.Done) < FirstBackupPatience:

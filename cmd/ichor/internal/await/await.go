@@ -177,7 +177,7 @@ func (g *Goal) head(c *reconcile.ClusterStatus) (commit string, inCheckout bool)
 // pendingBackup describes the first backup that has no snapshot.
 func pendingBackup(c *reconcile.ClusterStatus) string {
 	for _, b := range c.Backups {
-		if len(b.Snapshots) == 0 && b.Reason != "Suspended" {
+		if b.Available() == 0 && b.Reason != "Suspended" {
 			return fmt.Sprintf("backup %s: %s", b.Name, b.Message)
 		}
 	}

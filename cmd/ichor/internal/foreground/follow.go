@@ -47,7 +47,13 @@ func (c Console) Follow(ctx context.Context, look runop.Look, cluster, name, dig
 	case err != nil && ctx.Err() == nil:
 		return context.Cause(waiting)
 	case err != nil:
-		return failure.New(fmt.Errorf("stopped following %s; that does not cancel it", name), "to follow it again, run 'ichor operation get "+name+" --follow'")
+		hint := "to follow it again, run 'ichor operation get " + name + " --follow'"
+		for _, open := range openOperations(last.Operations, []signedOperation{{name, digest}}) {
+			if open.Name == name {
+				hint += "; " + howToCancel(open)
+			}
+		}
+		return failure.New(fmt.Errorf("stopped following %s; that does not cancel it", name), hint)
 	}
 	return endOfOperation(last, *op, nil, "")
 }

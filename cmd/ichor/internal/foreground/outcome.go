@@ -96,15 +96,21 @@ func (r *Runner) printStatus(c reconcile.ClusterStatus) {
 
 // interrupted ends a run after Ctrl-C or its timeout.
 func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error {
+	var known []reconcile.OperationStatus
 	for _, cluster := range report.Clusters {
 		if !cluster.Blocked && cluster.State != nil {
-			r.printStatus(cluster.Status(r.Clock.Now()))
+			c := cluster.Status(r.Clock.Now())
+			r.printStatus(c)
 			r.warnUnfinished(cluster.State)
+			known = append(known, c.Operations...)
 		}
 	}
 	cause := "interrupted"
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		cause = fmt.Sprintf("--timeout %s passed", r.Timeout)
+	}
+	if open := openOperations(known, r.operations); len(open) > 0 {
+		return interruptedOperations(cause, open)
 	}
 	return &WaitError{Err: fmt.Errorf("%s before the work had an outcome", cause), Hint: "'ichor apply' or an agent continues from here"}
 }

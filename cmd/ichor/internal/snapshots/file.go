@@ -21,7 +21,7 @@ import (
 // File is a local snapshot on its way to a bucket: [File.Prepare], then [File.Upload]. The caller
 // must close it.
 type File struct {
-	// Path is a snapshot from etcd or Talos, or one that this cluster's agent encrypted.
+	// Path is a snapshot from etcd or Talos, one that this cluster's agent encrypted, or a member's database file.
 	Path string
 	// TakenAt gives the snapshot its name.
 	TakenAt  time.Time
@@ -49,9 +49,9 @@ type File struct {
 func (f *File) Prepare(ctx context.Context, destination *backup.Opened, bundle *talos.Bundle, passphrase backup.Passphrase) error {
 	f.destination, f.passphrase, f.Name = destination, passphrase, backup.ObjectName(f.TakenAt)
 	plainSum, err := f.read(ctx, bundle)
-	if _, bad := errors.AsType[*revision.BadError](err); bad || backup.Bad(err) {
+	if _, bad := errors.AsType[*revision.BadError](err); bad || corrupt(err) {
 		return failure.Refuse(fmt.Errorf("%s: %w; nothing was uploaded", f.Path, err),
-			"use an intact snapshot of this cluster; a copy of etcd's data file has no checksum and cannot be verified")
+			"use an intact snapshot of this cluster, or a copy of a stopped member's database file")
 	}
 	if err != nil {
 		return err
@@ -74,6 +74,9 @@ func (f *File) read(ctx context.Context, bundle *talos.Bundle) (plainSum []byte,
 	}
 	if err != nil {
 		return nil, failure.New(err, "set --spool to another directory")
+	}
+	if err := drillIfBare(ctx, f.Path, spool); err != nil {
+		return nil, err
 	}
 	wasPlain := unencrypted(f.Path)
 	if err := f.spoolEncrypted(wasPlain); err != nil {
@@ -114,7 +117,7 @@ func (f *File) spoolEncrypted(encrypt bool) error {
 		}
 		to, finish = encrypting, encrypting.Close
 	}
-	_, err = io.Copy(to, from)
+	_, err = io.Copy(to, asSnapshot(f.Path, from))
 	if err = errors.Join(err, finish()); err != nil {
 		return fmt.Errorf("copying %s to the spool directory: %w", f.Path, err)
 	}

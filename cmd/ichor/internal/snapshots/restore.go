@@ -65,7 +65,10 @@ func (s *Source) Prepare(ctx context.Context, name string, spool *backup.Spool, 
 		return nil, err
 	}
 	defer r.Close()
-	var plain io.Reader = r.Checked
+	if err := drillIfBare(ctx, s.File, spool); err != nil {
+		return nil, s.Fail(fmt.Errorf("%s: %w", r.Name, err))
+	}
+	plain := asSnapshot(s.File, r.Checked)
 	if s.File == "" || !unencrypted(s.File) {
 		if plain, err = r.Decrypt(); err != nil {
 			return nil, s.Fail(err)

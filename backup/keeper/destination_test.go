@@ -1,0 +1,143 @@
+package keeper_test
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/statefile"
+)
+
+// daily returns a backup that has its first snapshot, and whose schedule is not due during a test.
+func (h *host) daily(t *testing.T, data []byte) *kept {
+	k := h.keep(t, "prod", streaming{data})
+	k.want.Backups[0].Spec.Schedule = "0 0 * * *"
+	k.keeper.Once(t.Context(), k.want)
+	require.Len(t, k.memory().Snapshots, 1)
+	h.clock.Step(2 * time.Minute)
+	return k
+}
+
+func (h *host) objects(t *testing.T, prefix string) *statefile.Bucket {
+	bucket, err := statefile.OpenBucket(t.Context(), statefile.S3Config{Endpoint: h.server.Endpoint, Region: s3gateway.Region, Bucket: "backups", Prefix: prefix,
+		Credentials: &statefile.S3Credentials{AccessKeyID: access, SecretAccessKey: secret}})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = bucket.Close() })
+	return bucket
+}
+
+func (h *host) copyObjects(t *testing.T, from, to string) {
+	source, target := h.objects(t, from), h.objects(t, to)
+	require.NoError(t, source.List(t.Context(), "", "", func(o statefile.ObjectInfo) error {
+		object, err := source.Get(t.Context(), o.Key, "")
+		if err == nil {
+			_, err = target.Put(t.Context(), o.Key, object.Data, statefile.If{})
+		}
+		return err
+	}))
+}
+
+func (h *host) empty(t *testing.T, prefix string) {
+	bucket := h.objects(t, prefix)
+	require.NoError(t, bucket.List(t.Context(), "", "", func(o statefile.ObjectInfo) error { return bucket.Delete(t.Context(), o.Key) }))
+}
+
+// moveTo changes the prefix, as a commit would.
+func (k *kept) moveTo(prefix string) {
+	document, s3 := *k.want.Backups[0], *k.want.Backups[0].Spec.Destination.S3
+	s3.Prefix = prefix
+	document.Spec.Destination.S3 = &s3
+	k.want.Backups[0] = &document
+}
+
+// watching is a control plane that calls a function before it streams its snapshot.
+type watching struct {
+	streaming
+	before func()
+}
+
+func (w watching) EtcdSnapshot(context.Context) (io.ReadCloser, error) {
+	w.before()
+	return io.NopCloser(bytes.NewReader(w.data)), nil
+}
+
+func TestDestination_NewOneGetsASnapshotAtOnce(t *testing.T) {
+	h, data := newHost(t)
+	k := h.daily(t, data)
+	var meanwhile statefile.BackupState
+	k.want.Nodes[0] = watching{streaming{data}, func() { meanwhile = k.memory() }}
+	k.moveTo("new")
+	k.keeper.Once(t.Context(), k.want)
+
+	require.Equal(t, "NoSnapshot", meanwhile.Ready.Reason)
+	require.True(t, meanwhile.LastSuccess.IsZero())
+	m := k.memory()
+	require.Equal(t, "Succeeded", m.Ready.Reason)
+	require.Equal(t, h.clock.Now(), m.LastSuccess)
+	require.Len(t, m.Snapshots, 1)
+}
+
+func TestDestination_EmptiedOneGetsASnapshotAndCountsOnlyThat(t *testing.T) {
+	h, data := newHost(t)
+	k := h.daily(t, data)
+	h.empty(t, "prod")
+	k.keeper.Once(t.Context(), k.want)
+	m := k.memory()
+	require.Len(t, m.Available(), 1)
+	require.Equal(t, h.clock.Now(), m.LastSuccess)
+	require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
+
+	// A destination that keeps nothing gets a snapshot only every five minutes.
+	h.clock.Step(2 * time.Minute)
+	h.empty(t, "prod")
+	k.keeper.Once(t.Context(), k.want)
+	require.Equal(t, "NoSnapshot", k.memory().Ready.Reason)
+	h.clock.Step(3 * time.Minute)
+	k.keeper.Once(t.Context(), k.want)
+	require.Equal(t, h.clock.Now(), k.memory().LastSuccess)
+}
+
+func TestDestination_MovedOneContinues(t *testing.T) {
+	h, data := newHost(t)
+	k := h.daily(t, data)
+	first := k.memory().Snapshots[0].Name
+	h.copyObjects(t, "prod", "moved")
+	k.moveTo("moved")
+	k.keeper.Once(t.Context(), k.want)
+	m := k.memory()
+	require.Equal(t, "Succeeded", m.Ready.Reason, m.Ready.Message)
+	require.Equal(t, first, m.Available()[0].Name)
+
+	h.clock.Step(24 * time.Hour)
+	k.keeper.Once(t.Context(), k.want)
+	m = k.memory()
+	require.Len(t, m.Available(), 2)
+
+	// The index of the earlier prefix is an older one, and is noticed like any other.
+	h.clock.Step(2 * time.Minute)
+	h.copyObjects(t, "prod", "moved")
+	k.keeper.Once(t.Context(), k.want)
+	require.Equal(t, "SnapshotsMissing", k.memory().Ready.Reason)
+}
+
+func TestKeeper_RetakesAnInterruptedSnapshot(t *testing.T) {
+	h, data := newHost(t)
+	k := h.daily(t, data)
+	require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
+		m := s.Backups["hourly"]
+		m.LastAttempt = h.clock.Now()
+		m.Request = &statefile.BackupRequest{Digest: "d1", Started: h.clock.Now()}
+		m.Attempt = &statefile.BackupAttempt{At: h.clock.Now(), Request: "d1"}
+		return nil
+	}))
+	k.keeper.Once(t.Context(), k.want)
+	m := k.memory()
+	require.True(t, m.Request.Stored(), m.Request.Outcome)
+	require.Zero(t, m.Failures)
+	require.Len(t, m.Snapshots, 2)
+}

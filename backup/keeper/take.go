@@ -1,0 +1,111 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/survivor"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// ReasonSurvivorUnusable is the reason of an attempt that found no database worth restoring.
+const ReasonSurvivorUnusable = "SurvivorUnusable"
+
+// take returns the snapshot for the attempt in progress, and its index entry. If etcd provides none
+// and the request names survivors, it copies the newest one's database.
+func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now forward) (*backup.Taken, backup.Snapshot, *problem) {
+	want := t.keeper.wanted()
+	taken, err := backup.Take(ctx, want.Nodes, t.keeper.options.Spool, want.Owner.Passphrase, now)
+	if err == nil {
+		return taken, t.describe(place, taken), nil
+	}
+	if _, silent := errors.AsType[*backup.MemberError](err); !silent {
+		return nil, backup.Snapshot{}, ofSpool(err)
+	}
+	names := t.request().Survivors
+	if names == "" {
+		return nil, backup.Snapshot{}, ofMember(err)
+	}
+	copied, failure := t.copySurvivor(ctx, strings.Split(names, ","), now)
+	if failure != nil {
+		return nil, backup.Snapshot{}, failure
+	}
+	entry := copied.Mark(t.describe(place, copied.Taken))
+	if failure := refuseOlder(entry, c); failure != nil {
+		_ = copied.Close()
+		return nil, backup.Snapshot{}, failure
+	}
+	return copied.Taken, entry, nil
+}
+
+func (t *tender) copySurvivor(ctx context.Context, names []string, now forward) (*survivor.Copy, *problem) {
+	want, options := t.keeper.wanted(), t.keeper.options
+	var nodes []backup.Node
+	for _, name := range names {
+		at := slices.IndexFunc(want.Nodes, func(node backup.Node) bool { return node.Name() == name })
+		if at < 0 {
+			return nil, &problem{"Failed", fmt.Errorf("member: %s is no longer an approved control plane", name)}
+		}
+		nodes = append(nodes, want.Nodes[at])
+	}
+	copier := survivor.Copier{Spool: options.Spool, Passphrase: want.Owner.Passphrase, Clock: now, Drill: options.Drill}
+	copied, err := copier.Newest(ctx, nodes)
+	if errors.Is(err, survivor.ErrDamaged) {
+		return nil, &problem{ReasonSurvivorUnusable, err}
+	}
+	if err != nil {
+		return nil, &problem{"Failed", fmt.Errorf("member: %w", err)}
+	}
+	return copied, nil
+}
+
+// refuseOlder keeps a member that has long been down from supplying the default snapshot.
+func refuseOlder(copied backup.Snapshot, c backup.Contents) *problem {
+	newest, err := c.Find("")
+	if err != nil || copied.PreRestore || copied.Revision >= newest.Revision {
+		return nil
+	}
+	return &problem{ReasonSurvivorUnusable, fmt.Errorf("the database of %s (revision %d) is older than snapshot %s (revision %d)",
+		copied.Member, copied.Revision, newest.Name, newest.Revision)}
+}
+
+// request returns the request that the attempt in progress serves, or the zero value.
+func (t *tender) request() statefile.BackupRequest {
+	m := t.memory()
+	if m.Request == nil || m.Attempt == nil || m.Attempt.Request != m.Request.Digest {
+		return statefile.BackupRequest{}
+	}
+	return *m.Request
+}
+
+// describe returns the index entry of the attempt's snapshot.
+func (t *tender) describe(place *Place, taken *backup.Taken) backup.Snapshot {
+	want, state, request := t.keeper.wanted(), t.known(), t.request()
+	talosVersion, kubernetesVersion := versions(state, taken.Member)
+	if c := want.Fleet.Cluster(t.document().Spec.ClusterRef.Name); c != nil && kubernetesVersion == "" {
+		kubernetesVersion = c.Spec.KubernetesVersion
+	}
+	snapshot := place.Describe(taken, talosVersion, kubernetesVersion)
+	snapshot.CAs = want.CAs
+	snapshot.PreUpgrade = strings.HasPrefix(request.Digest, statefile.UpgradeSnapshotPrefix)
+	snapshot.PreRestore = state != nil && slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
+		return op.Digest == request.Digest && op.Kind == string(schema.OperationEtcdRestore)
+	})
+	return snapshot
+}
+
+// versions are what the control plane runs that a snapshot came from.
+func versions(s *statefile.State, member string) (talos, kubernetes string) {
+	if s == nil {
+		return "", ""
+	}
+	if m := s.Machines[member]; m != nil {
+		return m.TalosVersion, m.Kubernetes
+	}
+	return "", ""
+}

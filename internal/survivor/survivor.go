@@ -1,0 +1,144 @@
+// Package survivor saves the data of an etcd that has lost its quorum, and so streams no snapshot.
+//
+// It copies a member's database file, and appends the checksum that etcd would have added. The
+// result has the format of every other snapshot. That checksum proves nothing about the file, so a
+// copy counts only after a drill.
+package survivor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/drill"
+)
+
+// Database is a [backup.Node] that can read its member's database file.
+type Database interface {
+	// EtcdDatabase streams the file. If there is none, the error is [fs.ErrNotExist].
+	EtcdDatabase(ctx context.Context) (io.ReadCloser, error)
+}
+
+// Copier holds what a copy needs.
+type Copier struct {
+	Spool      *backup.Spool
+	Passphrase backup.Passphrase
+	Clock      clock.WithDelayedExecution
+	// Drill is usually [drill.Run].
+	Drill func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (drill.Counts, error)
+}
+
+// Copy is an encrypted database that has passed its drill. The caller must close it.
+type Copy struct {
+	*backup.Taken
+	drill backup.DrillResult
+}
+
+// Mark returns the index entry of the copy, given that of its [backup.Taken].
+func (c *Copy) Mark(entry backup.Snapshot) backup.Snapshot {
+	entry.Copied = true
+	entry.Drill = new(c.drill)
+	return entry
+}
+
+// ErrDamaged means that no member has a database that etcd can restore.
+var ErrDamaged = errors.New("no intact etcd database is left")
+
+var errIncomplete = errors.New("its database file is missing or incomplete")
+
+// statusTimeout bounds the question whether a member has a leader.
+const statusTimeout = 15 * time.Second
+
+// Newest copies the database of each node, and returns the intact one with the highest revision.
+// A node that cannot be read is an error, because it may have the newest data.
+func (c Copier) Newest(ctx context.Context, nodes []backup.Node) (*Copy, error) {
+	newest, err := c.newestOf(ctx, nodes)
+	if err == nil {
+		err = requireStopped(ctx, nodes)
+	}
+	if err != nil && newest != nil {
+		_ = newest.Close()
+		newest = nil
+	}
+	return newest, err
+}
+
+// newestOf also returns the best copy so far with an error.
+func (c Copier) newestOf(ctx context.Context, nodes []backup.Node) (newest *Copy, _ error) {
+	var damage []string
+	for _, node := range nodes {
+		copied, err := c.copyOne(ctx, node)
+		switch {
+		case isDamage(err):
+			damage = append(damage, fmt.Sprintf("%s: %v", node.Name(), err))
+		case err != nil:
+			return newest, fmt.Errorf("cannot copy the etcd database of %s: %w", node.Name(), err)
+		case newest == nil:
+			newest = copied
+		case copied.Revision > newest.Revision:
+			_ = newest.Close()
+			newest = copied
+		default:
+			_ = copied.Close()
+		}
+	}
+	if newest == nil {
+		return nil, fmt.Errorf("%w (%s)", ErrDamaged, strings.Join(damage, "; "))
+	}
+	return newest, nil
+}
+
+func (c Copier) copyOne(ctx context.Context, node backup.Node) (*Copy, error) {
+	taken, err := backup.Take(ctx, []backup.Node{fileSource{node}}, c.Spool, c.Passphrase, c.Clock)
+	if failed, is := errors.AsType[*backup.MemberError](err); is {
+		err = errors.Join(failed.Unwrap()...)
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backup.ErrTorn) {
+			err = errIncomplete
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	counts, err := c.drill(ctx, taken)
+	if err != nil {
+		_ = taken.Close()
+		return nil, fmt.Errorf("its drill failed: %w", err)
+	}
+	result := backup.DrillResult{At: c.Clock.Now().UTC(), Passed: true, Revision: counts.Revision, Keys: counts.Keys, Resources: counts.Resources}
+	return &Copy{Taken: taken, drill: result}, nil
+}
+
+func (c Copier) drill(ctx context.Context, taken *backup.Taken) (drill.Counts, error) {
+	plain, err := backup.OpenChecked(taken.Sealed(), c.Passphrase)
+	if err != nil {
+		return drill.Counts{}, err
+	}
+	return c.Drill(ctx, plain, taken.Size, c.Spool)
+}
+
+// isDamage reports whether err shows that a database is unusable. Other errors leave that unknown.
+func isDamage(err error) bool {
+	_, failed := errors.AsType[*drill.FailedError](err)
+	return failed || backup.Bad(err) || errors.Is(err, errIncomplete)
+}
+
+// requireStopped fails if etcd accepts writes again, because a file that changes while it is read
+// can pass a drill with pages of different ages.
+func requireStopped(ctx context.Context, nodes []backup.Node) error {
+	for _, node := range nodes {
+		bounded, cancel := context.WithTimeout(ctx, statusTimeout)
+		status, err := node.EtcdStatus(bounded)
+		cancel()
+		if err == nil && status.Leader != 0 {
+			return fmt.Errorf("etcd on %s has a leader again, so its database may have changed during the copy", node.Name())
+		}
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,154 @@
+package soak
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+const lateKey = "/registry/configmaps/default/late"
+
+// loseMajority writes a key after the first snapshot, and then erases etcd's data on all but cp-1.
+func (s *scenario) loseMajority() {
+	s.awaitFirstSnapshot()
+	s.locked(func() {
+		s.machine("cp-1").Etcd.Write(map[string]string{lateKey: "written"})
+		for _, name := range []string{"cp-2", "cp-3"} {
+			s.machine(name).WipeEtcd()
+			s.machine(name).PowerCycle()
+		}
+	})
+	s.await("the advice to restore", func(state *statefile.State) bool {
+		for _, r := range state.Ready.Diagnose().Remedies() {
+			if r.Runs("ichor", "restore") {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func (s *scenario) hasLateKey() (found bool) {
+	s.locked(func() {
+		keys, err := s.machine("cp-1").Etcd.Read(lateKey)
+		require.NoError(s.t, err)
+		found = len(keys) == 1
+	})
+	return found
+}
+
+// preRestore returns the position of the oldest pre-restore snapshot among the listed ones, and its entry.
+func (s *scenario) preRestore() (int, backup.Snapshot) {
+	_, listed := s.listed(s.cluster.c)
+	for n := len(listed) - 1; n >= 0; n-- {
+		if listed[n].PreRestore {
+			return n, listed[n]
+		}
+	}
+	require.Fail(s.t, "there is no pre-restore snapshot")
+	return 0, backup.Snapshot{}
+}
+
+func TestSurvivor_BackupThenRestoreLosesNothing(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.loseMajority()
+		require.Regexp(s.t, `database of cp-1.*'ichor backup now --cluster prod'.*'ichor restore --live --cluster prod'`, s.shownRemedies())
+		s.signBackup()
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.awaitOperation("op-2", statefile.OperationCompleted)
+		require.True(s.t, s.hasLateKey())
+	}, withBackups)
+}
+
+func TestSurvivor_RestoreWithoutQuorumCanBeUndone(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.loseMajority()
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		done := s.awaitOperation("op-1", statefile.OperationCompleted)
+		require.False(s.t, s.hasLateKey())
+		nth, kept := s.preRestore()
+		require.True(s.t, kept.Copied)
+		require.True(s.t, kept.Drill.Passed)
+		require.Contains(s.t, done.Message, "the replaced database was stored as "+kept.Name)
+
+		s.awaitReady()
+		require.True(s.t, s.restore(s.cluster, nth, ""))
+		s.awaitOperation("op-2", statefile.OperationCompleted)
+		require.True(s.t, s.hasLateKey())
+	}, withBackups)
+}
+
+func TestSurvivor_DamagedDatabaseIsRefused(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.loseMajority()
+		s.locked(func() { s.machine("cp-1").DataDamaged = true })
+		s.signBackup()
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Regexp(s.t, `no intact etcd database.*'ichor restore --live --cluster prod --accept-no-copy'`, paused.FailureReason)
+		_, listed := s.listed(s.cluster.c)
+		require.False(s.t, listed[0].Copied)
+
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		require.Contains(s.t, s.awaitOperation("op-2", statefile.OperationCompleted).Message, "the replaced database was not kept")
+		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationCompleted).Message, "has since stored")
+	}, withBackups)
+}
+
+func TestSurvivor_PromisedCopyThatFailsPausesTheRestore(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.loseMajority()
+		s.locked(func() {
+			s.machine("cp-1").Inject(model.Fault{Method: "EtcdDatabase", Kind: model.Fail, Code: codes.Unknown, Text: "input/output error"})
+		})
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Regexp(s.t, `nothing was changed.*input/output error.*--accept-no-copy`, paused.FailureReason)
+		s.sleep(10 * time.Minute)
+		s.locked(func() { require.Zero(s.t, s.w.calls["Reset"]) })
+	}, withBackups)
+}
+
+// killBeforeMarker kills the process after its nth write to the state or the backups, up to the marker's.
+func killBeforeMarker(p *process, n int) {
+	var count func(string)
+	count = func(point string) {
+		if strings.HasPrefix(point, "after put prod/") {
+			n--
+		}
+		if n == 0 {
+			p.kill(point)
+		} else if point != "after put prod/"+backup.MarkerKey {
+			p.after(1, count)
+		}
+	}
+	p.after(1, count)
+}
+
+func TestSurvivor_AgentKilled(t *testing.T) {
+	t.Parallel()
+	atEachPoint(t, "copying a survivor's database before a restore", 4, func(t *testing.T, point int) (killed bool) {
+		play(t, 3, 0, func(s *scenario) {
+			s.loseMajority()
+			first := s.hosts[0].process
+			require.True(s.t, s.restore(s.cluster, 0, ""))
+			s.locked(func() { killBeforeMarker(first, point) })
+			s.awaitOperation("op-1", statefile.OperationCompleted)
+			_, kept := s.preRestore()
+			require.True(s.t, kept.Copied)
+			killed = first.isDead()
+		}, withBackups)
+		return killed
+	})
+}

@@ -1,0 +1,101 @@
+package ops
+
+import (
+	"cmp"
+	"fmt"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// snapshotOfNow stores the data that the restore replaces, so that it can be undone: a snapshot if
+// etcd responds, and otherwise a copy of a survivor's database.
+func (s Situation) snapshotOfNow() move {
+	if s.Etcd.Known {
+		return s.storePreRestore()
+	}
+	if len(steps.Survivors(s.Decision)) == 0 {
+		return move{Done: diag.New("no control plane has etcd data to keep")}
+	}
+	if r := s.preRestoreRequest(); r != nil && r.Survivors == "" && !r.Done.IsZero() && !r.Stored() {
+		s.ask(s.Spec.EtcdRestore.BackupRef.Name)
+		return move{Step: StepPreparing, Wait: diag.New("etcd stopped before it provided a snapshot; requesting a copy of its database")}
+	}
+	m := s.storePreRestore()
+	if m.Pause == diag.None {
+		return m
+	}
+	if !s.Spec.EtcdRestore.RequireCopy {
+		return move{Done: m.Pause} // The signer has accepted that there may be no copy.
+	}
+	m.Pause = m.Pause.With(
+		remedy.Do("fix the cause").Then(remedy.Resume),
+		remedy.Cancel.Then(withoutCopy(s.Spec.EtcdRestore)).When("to lose that data"),
+	)
+	return m
+}
+
+// storePreRestore requests the pre-restore snapshot, and waits for it.
+func (s Situation) storePreRestore() move {
+	name := s.Spec.EtcdRestore.BackupRef.Name
+	s.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: s.Spec.EtcdRestore.BackupRef}
+	m := nextBackup(s)
+	m.Step = StepPreparing
+	if m.Pause != diag.None {
+		m.Pause = diag.Newf("%scannot take the pre-restore snapshot: %s", NothingChanged, m.Pause)
+	}
+	overdue := s.Op.Step == StepPreparing && s.Since() >= s.In.Timing.Patience
+	if !overdue || m.Done != diag.None {
+		return m
+	}
+	if backup := s.Next.Backups[name]; backup != nil && backup.Ready.Reason == "RestoreInProgress" {
+		m.Pause = unchanged(diag.Newf("backup %s cannot store a snapshot, because its destination has the marker of another restore", name).With(
+			remedy.Do("check who can write to the bucket").When("if no operation of the cluster created it"),
+			remedy.Run("ichor restore --recover-cluster").As("finish it").When("if it belongs to this cluster"),
+		))
+	} else if hold := steps.BackupHold(s.In.Cluster, s.Next, *s.In); hold.Reason != "" && !s.Etcd.Known {
+		m.Pause = unchanged(diag.Newf("backup %s cannot store a copy of the etcd database: %s", name, hold.Message))
+	}
+	return m
+}
+
+// withoutCopy returns the command that signs the same restore without requiring a copy.
+func withoutCopy(spec *schema.RestoreOperation) remedy.Remedy {
+	command := remedy.Run("ichor restore --live --cluster CLUSTER --backup %s --snapshot %s --accept-no-copy", spec.BackupRef.Name, spec.Snapshot.Name)
+	for _, name := range slices.Sorted(maps.Keys(spec.Without)) {
+		command = command.Flag("--without %s", name)
+	}
+	if spec.AcceptOlder {
+		command = command.Flag("--accept-older")
+	}
+	if spec.AcceptUnlisted {
+		command = command.Flag("--accept-unlisted")
+	}
+	return command
+}
+
+// preRestoreRequest returns the restore's request to its backup, or nil.
+func (s Situation) preRestoreRequest() *statefile.BackupRequest {
+	memory := s.In.State.Backups[s.Spec.EtcdRestore.BackupRef.Name]
+	if memory == nil || memory.Request == nil || memory.Request.Digest != s.Op.Digest {
+		return nil
+	}
+	return memory.Request
+}
+
+// copyNote tells at the end of a restore what became of the copy of a survivor's database.
+func (s Situation) copyNote() string {
+	switch r := s.preRestoreRequest(); {
+	case r == nil || r.Survivors == "":
+		return ""
+	case r.Stored():
+		return "; the replaced database was " + strings.Replace(r.Outcome, "stored", "stored as", 1)
+	default:
+		return fmt.Sprintf("; the replaced database was not kept (%s)", cmp.Or(r.Outcome, "its backup could not start"))
+	}
+}
