@@ -74,6 +74,9 @@ type ResetRequest struct {
 	Partitions []string
 	// WholeDisk erases the whole system disk instead of Partitions. It is refused if Talos would erase another disk too.
 	WholeDisk bool
+	// ForEtcd is set if the purpose is to delete etcd's data. If that has its own partition, only that
+	// is wiped, instead of Partitions.
+	ForEtcd bool
 	// Graceful makes a control plane leave etcd first. If that fails, nothing is wiped and no error
 	// is reported.
 	Graceful bool

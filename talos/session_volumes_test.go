@@ -33,3 +33,19 @@ func TestEtcdData_UnknownUntilDedicatedVolumeIsMounted(t *testing.T) {
 		require.Equal(t, No, data(), id)
 	}
 }
+
+func TestReset_ForEtcdWipesOnlyItsPartition(t *testing.T) {
+	for dedicated, want := range map[string][]string{"ETCD": {"ETCD"}, "CRI": {"CRI", "EPHEMERAL"}} {
+		n := configuredNode(t)
+		volume := block.NewVolumeStatus(block.NamespaceName, dedicated)
+		volume.TypedSpec().Type, volume.TypedSpec().Location = block.VolumeTypePartition, "/dev/vda7"
+		n.put(volume)
+		require.NoError(t, dialed(t, n, RoleAdmin).Reset(soon(t), ResetRequest{Partitions: []string{"EPHEMERAL"}, ForEtcd: true, Reboot: true}))
+		var labels []string
+		for _, partition := range n.lastReset.GetSystemPartitionsToWipe() {
+			labels = append(labels, partition.GetLabel())
+		}
+		require.Equal(t, want, labels)
+		require.Equal(t, want[len(want)-1], Installation{Dedicated: dedicated + ", LOG"}.EtcdPartition())
+	}
+}

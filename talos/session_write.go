@@ -9,6 +9,7 @@ import (
 	"time"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -148,6 +149,9 @@ func (s *Session) Reset(ctx context.Context, request ResetRequest) error {
 			return s.failed(doing, fmt.Errorf("cannot read which volumes have dedicated partitions: %w: %w", err, ErrNotSent))
 		}
 		labels = append(dedicated, labels...) // ETCD is first, because Talos stops at the first failure.
+		if request.ForEtcd && slices.Contains(dedicated, constants.EtcdDataVolumeID) {
+			labels = []string{constants.EtcdDataVolumeID}
+		}
 	}
 	for _, label := range labels {
 		message.SystemPartitionsToWipe = append(message.SystemPartitionsToWipe, &machineapi.ResetPartitionSpec{Label: label, Wipe: true})
