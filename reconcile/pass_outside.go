@@ -59,14 +59,20 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	}
 	probe.Wait()
 	e := &w.kube.endpoint
+	api := w.kube.api
 	if !direct && e.problem == "" {
-		nodes = w.readNodes(ctx, e.api, in)
+		api = e.api
+		nodes = w.readNodes(ctx, api, in)
 	}
 	now := w.agent.clocks.Now()
-	return &core.Outside{
+	outside := &core.Outside{
 		Nodes: nodes, Renewed: w.kube.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered,
 		EndpointDown: e.problem != "" && e.expected && now.Passed(e.failing) >= w.agent.timing.Quiet,
 	}
+	if nodes.Problem == "" {
+		outside.Storage = w.observeStorage(ctx, api)
+	}
+	return outside
 }
 
 // probeEndpoint makes a read through the endpoint that only a working API server can answer.

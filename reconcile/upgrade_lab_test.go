@@ -202,14 +202,18 @@ func testContract114(t *testing.T) {
 	}
 
 	m := l.moment()
-	l.restores("restore", m, accepting)
+	l.restores("restore", m, "") // No local data is lost, so none must be accepted.
 	l.cameBack(l.agent(whole("restore")), "restore", m)
 	l.push("remove", "ichor-override@prod", fleettest.NodeAction("w-1", l.uuid("w-1"), "remove")+"    confirm: w-1\n    then: reboot\n")
 	require.Equal(t, statefile.OperationCompleted, l.operation(l.agent(stands("remove")), "remove").Phase)
 	require.Len(t, l.accepted("Reset"), 2, "the last member of the old etcd, and the worker")
 	for name := range l.accepted("Reset") {
 		for _, volume := range dedicated {
-			require.NoFileExists(t, marker(l.farm.Node(name), volume))
+			if name == "w-1" || volume == "ETCD" {
+				require.NoFileExists(t, marker(l.farm.Node(name), volume))
+			} else {
+				require.FileExists(t, marker(l.farm.Node(name), volume), "a restore wipes only ETCD")
+			}
 		}
 	}
 }

@@ -98,6 +98,7 @@ type worker struct {
 		drains   map[string]*kube.Drain
 		endpoint endpointProbe
 		leases   nodeLeases
+		storage  storageSurvey
 	}
 
 	// opFiles are the operation files of the newest revision, and inbox those delivered without Git.

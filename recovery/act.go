@@ -234,7 +234,7 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 		}
 		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: config.Bytes, Mode: talos.ApplyNoReboot})
 	case ActReset:
-		return s.Reset(ctx, talos.ResetRequest{Partitions: []string{"EPHEMERAL"}, Reboot: true})
+		return s.Reset(ctx, talos.ResetRequest{Partitions: []string{"EPHEMERAL"}, ForEtcd: true, Reboot: true})
 	case ActReboot:
 		return s.Reboot(ctx, talos.RebootDefault)
 	case ActRestart:

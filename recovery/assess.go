@@ -175,8 +175,11 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 	case seen.Etcd.Data == talos.Unknown:
 		later("cannot tell whether %s has etcd data: %s", where, cmp.Or(seen.Problem, "it is booting"))
 	case slices.Contains(a.Wipe, m.Name):
-		p.Lines = append(p.Lines, where+" will be WIPED: its EPHEMERAL partition is erased, including etcd data and "+
-			"pods' local data")
+		erased := "its EPHEMERAL partition is erased, including etcd data and pods' local data"
+		if seen.Installation.EtcdHasPartition() {
+			erased = "its ETCD partition is erased, and pods' local data is kept"
+		}
+		p.Lines = append(p.Lines, where+" will be WIPED: "+erased)
 		if len(seen.Etcd.Members) > 0 {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("etcd on %s still responds, with %s; take a snapshot before "+
 				"it is wiped", where,

@@ -27,7 +27,7 @@ const (
 	ActConfig ActionKind = "first-config"
 	// ActLeave removes a machine from the old etcd, which deletes only its etcd data.
 	ActLeave ActionKind = "leave"
-	// ActReset wipes a machine's EPHEMERAL and reboots it.
+	// ActReset wipes the partition with a machine's etcd data and reboots it.
 	ActReset ActionKind = "reset-ephemeral"
 	// ActUpload sends the snapshot to the target, and ActRecover starts etcd from it.
 	ActUpload  ActionKind = "upload"
@@ -438,7 +438,7 @@ func (d *decision) reset(name, reason, why string, most int) nextStep {
 			return stop("%s rejected the reset: %s", name, last.Message)
 		case neverSent(last) && d.since(last) >= d.Timing.Retry:
 		case d.certainly(last) < d.Timing.Again:
-			return wait("waiting for %s to wipe its EPHEMERAL partition and reboot", name)
+			return wait("waiting for %s to wipe its %s partition and reboot", name, seen.Installation.EtcdPartition())
 		}
 	}
 	if last.Attempt >= most && !d.earlier(last) {

@@ -133,8 +133,8 @@ func (d *decision) straggler(name string) nextStep {
 	}
 	step := d.reset(name, "straggler", fmt.Sprintf("wiping %s, which has data from another etcd (member %s)", name, hexID(seen.Etcd.MemberID)), maxResets)
 	if step.Action != nil && d.m.Phase == PhaseCancelling {
-		step.Action.Note = fmt.Sprintf("%s had been removed from etcd but kept its data, so its EPHEMERAL partition "+
-			"was wiped to let it rejoin", name)
+		step.Action.Note = fmt.Sprintf("%s had been removed from etcd but kept its data, so its %s partition "+
+			"was wiped to let it rejoin", name, seen.Installation.EtcdPartition())
 	}
 	return step
 }

@@ -112,7 +112,8 @@ func (d *decision) leave(name string, members []talos.EtcdMember) nextStep {
 		why := diag.New(cmp.Or(last.Message, "no reason given"))
 		if !member { // Talos deletes the data only as part of a leave, which needs a working member.
 			why = diag.Newf("%s%s", why, diag.New("; its member was removed").
-				With(remedy.Run("talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL", d.m.host(name)).As("first delete its data")))
+				With(remedy.Run("talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe %s", d.m.host(name), seen.Installation.EtcdPartition()).
+					As("first delete its data")))
 		}
 		return stop("%s did not leave etcd after %d attempts: %s", name, last.Attempt, why)
 	}

@@ -45,7 +45,8 @@ func (d *decoder) has(field string) bool {
 
 // checkMeta refuses annotations in Ichor's own domain that Ichor doesn't know, and a pause without a reason.
 func (d *decoder) checkMeta(meta ObjectMeta) {
-	known := []string{AnnotationPaused, AnnotationAllowDelete, AnnotationAcknowledged, AnnotationNetworksOverlap, AnnotationAllowChange, AnnotationAllowUntested}
+	known := []string{AnnotationPaused, AnnotationAllowDelete, AnnotationAcknowledged, AnnotationNetworksOverlap, AnnotationAllowChange, AnnotationAllowUntested,
+		AnnotationUngatedStorage}
 	for _, name := range slices.Sorted(maps.Keys(meta.Annotations)) {
 		at := join("metadata.annotations", name)
 		switch {

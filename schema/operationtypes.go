@@ -88,9 +88,10 @@ quota, as 'ichor status' describes: the operation does not run while a member is
 	Kind: OperationNode, Action: ActionEtcdRejoin, Body: "node", Target: TargetMachine, ControlPlane: true, Confirm: TargetMachine, Override: true,
 	Options: []OperationOption{optionSkipDrain, optionSkipGates},
 	Short:   "Wipe the old etcd data of a control plane, so that it joins again",
-	Long: `Repairs a control plane whose etcd member was removed, or is the only corrupt one. It drains the
-machine and wipes EPHEMERAL, including local volumes. You must type the machine's name.`,
-	summary: summaryOf("wipes EPHEMERAL on %s, so that it joins etcd as a new member"),
+	Long: `Repairs a control plane whose etcd member was removed, crashes, hangs, or is the only corrupt one. It
+drains the machine and wipes EPHEMERAL, including local volumes, or only ETCD if etcd has its own
+partition. You must type the machine's name.`,
+	summary: summaryOf("wipes the partition with etcd's data on %s, so that it joins etcd as a new member"),
 }, {
 	Kind: OperationNode, Action: ActionRemove, Body: "node", Target: TargetMachine, Confirm: TargetMachine, Override: true,
 	Options: []OperationOption{

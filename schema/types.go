@@ -33,6 +33,9 @@ const (
 	// AnnotationAllowUntested, on a cluster, allows the Talos minor version after the newest supported
 	// one. Its value is that version, such as v1.15.
 	AnnotationAllowUntested = "ichor.maesh.dev/allow-untested"
+	// AnnotationUngatedStorage, on a cluster, ends the notice that Longhorn or Ceph has no gate. Its
+	// value is the reason.
+	AnnotationUngatedStorage = "ichor.maesh.dev/ungated-storage"
 	// AnnotationDomain is where only the annotations named here are known: a misspelt one is refused, since a pause that
 	// doesn't pause is worse than none.
 	AnnotationDomain = "ichor.maesh.dev/"

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/internal/childprocess"
 	"ichor.maesh.dev/backup/keyspace"
+	"ichor.maesh.dev/internal/storage"
 )
 
 // room is what the two files of a rewriting take on disk beside their size, in bytes.
@@ -25,6 +26,8 @@ type Contents struct {
 	Compacted int64 `json:"compacted,omitempty"`
 	// StorageVersion is the oldest etcd that can read it, such as 3.6.0. etcd 3.5 records none.
 	StorageVersion string `json:"storageVersion,omitempty"`
+	// Storage is where the cluster kept data on its Nodes. Only [Look] and Prepared.Before have it.
+	Storage storage.Inventory `json:"storage,omitzero"`
 }
 
 // BadError reports an invalid snapshot. Other errors leave its validity unknown.
@@ -35,7 +38,7 @@ func (e *BadError) Error() string { return "cannot use the snapshot: " + e.Probl
 // Look verifies the trailer and keyspace of a snapshot file and counts its contents. It fails with
 // a [*BadError], a local error or a context error.
 func Look(ctx context.Context, path string) (Contents, error) {
-	return run(ctx, order{From: path})
+	return run(ctx, order{From: path, Inventory: true})
 }
 
 // LookUpTo is like [Look] but ignores writes after revision upTo. If [Contents.Compacted] is above

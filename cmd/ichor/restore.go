@@ -23,6 +23,7 @@ type restoreFlags struct {
 	recover, live bool
 	trusted       []string
 	confirm       string
+	localDataLoss string
 	timeScale     float64
 }
 
@@ -81,6 +82,7 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 	flags.BoolVar(&f.options.CustomEncryption, "custom-encryption", false, customEncryptionHelp)
 	flags.StringArrayVar(&f.options.Without, "without", nil, "skip a control plane that is permanently off (may be repeated)")
 	flags.StringArrayVar(&f.options.Wipe, "wipe", nil, "allow erasing this control plane's etcd data and local pod data (may be repeated)")
+	flags.StringVar(&f.localDataLoss, "local-data-loss", "", "set to accepted to allow erasing local pod data on control planes")
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,
 		"CIDR in which new machines are configured without a fingerprint (may be repeated)")
 	flags.BoolVar(&f.options.BumpRevision, "revision-bump", true, "raise the etcd revision so that running clients reload their data")

@@ -14,7 +14,7 @@ import (
 func TestACancelledRestoreThatTheCommandEndedIsNotCalledARecovery(t *testing.T) {
 	var out bytes.Buffer
 	r := &recoveryReport{Recovery: &disaster.Recovery{Name: "prod"}, source: &snapshots.Source{}, out: &out}
-	require.NoError(t, r.result(disaster.Resume, &recovery.Marker{Phase: recovery.PhaseDone, Cancelled: true,
+	require.NoError(t, r.result(&disaster.Proposal{Action: disaster.Resume}, &recovery.Marker{Phase: recovery.PhaseDone, Cancelled: true,
 		Snapshot: recovery.Snapshot{Name: "etcd-20261129T100000Z.snapshot.age"}, Notes: []string{"cp-3 was the last"}}))
 	require.Contains(t, out.String(), "prod was not restored: finished cancelling the restore from etcd-20261129T100000Z.snapshot.age\ncp-3 was the last\n")
 	require.NotContains(t, out.String(), "Recovered")

@@ -32,11 +32,27 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 	}
 	defer proposal.Close()
 	report := &recoveryReport{Recovery: r, source: f.source, out: a.out}
+	unaccepted := proposal.Loss.NeedsAcceptance() && f.localDataLoss == ""
+	refusal := answerNo(errors.New(proposal.Loss.Refusal()+"; nothing was changed"), "to accept this, add --local-data-loss accepted")
 	if r.DryRun {
-		return report.dryRun(proposal)
+		if err := report.dryRun(proposal); err != nil || !unaccepted {
+			return err
+		}
+		return refusal
 	}
 	if proposal.Action == disaster.Start {
 		report.plan(a.err, proposal)
+	} else {
+		report.destroys(a.err, proposal.Loss)
+		report.erases(a.err, proposal.Loss)
+	}
+	if unaccepted && !a.interactive {
+		return refusal
+	}
+	if unaccepted {
+		if err := a.askLocalDataLoss(ctx, "nothing was changed"); err != nil {
+			return err
+		}
 	}
 	if proposal.Action != disaster.ReleaseLock {
 		if f.state.url == "" {
@@ -58,7 +74,7 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 	if err != nil {
 		return err
 	}
-	return report.result(proposal.Action, ended)
+	return report.result(proposal, ended)
 }
 
 // complete validates the flags, loads the source and sets the remaining options.
@@ -66,6 +82,9 @@ func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 	o := &f.options
 	if f.File != "" && cmd.Flags().Changed("snapshot") {
 		return usageError(errors.New("--file and --snapshot are mutually exclusive"), "use only one of them")
+	}
+	if f.localDataLoss != "" && f.localDataLoss != "accepted" {
+		return usageError(fmt.Errorf("invalid --local-data-loss %q", f.localDataLoss), "use --local-data-loss accepted, or omit the flag")
 	}
 	if o.MinRevision < 0 || o.MinRevision > 0 && !o.BumpRevision {
 		return usageError(errors.New("--min-revision must be positive, and cannot be combined with --revision-bump=false"), "correct or omit the flag")
@@ -89,7 +108,7 @@ func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 
 // resumeCommand omits the flags that the marker records, and the confirmation.
 func resumeCommand(cmd *cobra.Command) string {
-	return commandLine(cmd, "confirm", "wipe", "snapshot", "target")
+	return commandLine(cmd, "confirm", "wipe", "local-data-loss", "snapshot", "target")
 }
 
 func (f *restoreFlags) defaultDirs() error {

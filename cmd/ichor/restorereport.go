@@ -3,12 +3,14 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/disaster"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+	"ichor.maesh.dev/internal/storage"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/recovery"
 )
@@ -22,6 +24,7 @@ type recoveryReport struct {
 
 func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 	plan, ready := p.Plan, p.Snapshot
+	r.destroys(w, p.Loss)
 	fmt.Fprintf(w, "\nRecover %s from %s: %d keys, revision %d", r.clean(r.Name), r.clean(ready.Name), ready.Before.Keys, ready.Before.Revision)
 	if at, ok := backup.ParseName(ready.Name); ok {
 		fmt.Fprintf(w, ", taken %s ago", r.Clock.Since(at).Round(time.Minute))
@@ -46,10 +49,27 @@ func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 	for _, line := range plan.Lines {
 		fmt.Fprintf(w, "  %s\n", r.clean(line))
 	}
+	r.erases(w, p.Loss)
 	for _, line := range plan.Warnings {
 		fmt.Fprintf(w, "  WARNING: %s\n", r.clean(line))
 	}
 	fmt.Fprintln(w)
+}
+
+// destroys prints the loss that leads a plan.
+func (r *recoveryReport) destroys(w io.Writer, loss storage.Loss) {
+	for _, line := range loss.Final {
+		fmt.Fprintf(w, "\nDESTROYS PERMANENTLY %s\n", r.clean(line))
+	}
+}
+
+func (r *recoveryReport) erases(w io.Writer, loss storage.Loss) {
+	for _, line := range slices.Concat(loss.Erased, loss.Unknown) {
+		fmt.Fprintf(w, "  data loss %s\n", r.clean(line))
+	}
+	for _, line := range loss.Repairs {
+		fmt.Fprintf(w, "  %s\n", r.clean(line))
+	}
 }
 
 func (r *recoveryReport) dryRun(p *disaster.Proposal) error {
@@ -57,10 +77,12 @@ func (r *recoveryReport) dryRun(p *disaster.Proposal) error {
 	case disaster.Start:
 		r.plan(r.out, p)
 	case disaster.Resume:
+		r.destroys(r.out, p.Loss)
 		fmt.Fprintf(r.out, "Resume the recovery of %s from %s on %s at phase %s\n", r.Name, r.clean(m.Snapshot.Name), r.clean(m.Target), m.Phase)
 		if len(m.Wipe) > 0 {
 			fmt.Fprintf(r.out, "  will be WIPED if they still have the old etcd data: %s\n", r.clean(strings.Join(m.Wipe, ", ")))
 		}
+		r.erases(r.out, p.Loss)
 	case disaster.ReleaseLock:
 		fmt.Fprintf(r.out, "The recovery of %s has already finished; only its lock would be released\n", r.Name)
 	}
@@ -68,8 +90,8 @@ func (r *recoveryReport) dryRun(p *disaster.Proposal) error {
 	return err
 }
 
-func (r *recoveryReport) result(action disaster.Action, ended *recovery.Marker) error {
-	if action == disaster.ReleaseLock {
+func (r *recoveryReport) result(p *disaster.Proposal, ended *recovery.Marker) error {
+	if p.Action == disaster.ReleaseLock {
 		what := "was already recovered"
 		if ended.Recovered == nil {
 			what = "was already returned to its old etcd by a cancellation"
@@ -87,7 +109,7 @@ func (r *recoveryReport) result(action disaster.Action, ended *recovery.Marker) 
 		fmt.Fprintf(r.out, "The Kubernetes API is ready; restarted %s and %s\n",
 			plural.Count(len(ended.Survivors.Kubelets), "kubelet"), plural.Count(len(ended.Survivors.Pods), "network pod"))
 	}
-	for _, note := range ended.Notes {
+	for _, note := range slices.Concat(ended.Notes, p.Loss.Repairs) {
 		fmt.Fprintf(r.out, "%s\n", r.clean(note))
 	}
 	for _, name := range r.Without {

@@ -173,6 +173,7 @@ func (r *runOpRun) showPlan() error {
 		}
 	}
 	fmt.Fprintf(to, "  fleet: %s\n", r.clean(r.workspace.ReadAt))
+	r.list(to, "DESTROYS PERMANENTLY:", r.Plan.Destroys, false)
 	r.list(to, "Restores:", r.Plan.Restores, false)
 	r.list(to, "Steps:", r.Plan.Steps, true)
 	r.list(to, "Data loss:", r.Plan.Lost, false)
@@ -229,7 +230,7 @@ func (r *runOpRun) goal() string {
 // ask wants a yes, or the name that must be typed.
 func (r *runOpRun) ask(ctx context.Context) error {
 	if r.ConfirmLocalDataLoss {
-		if err := r.askLocalDataLoss(ctx); err != nil {
+		if err := r.askLocalDataLoss(ctx, "nothing was signed"); err != nil {
 			return err
 		}
 	}

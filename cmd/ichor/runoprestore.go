@@ -131,16 +131,14 @@ func (r *runOpRun) recoverFlags() string {
 }
 
 // askLocalDataLoss has it typed that what pods keep on control planes may be lost.
-func (r *runOpRun) askLocalDataLoss(ctx context.Context) error {
-	fmt.Fprintf(r.err, "Pods may run on the control planes of %s. Their local data on the wiped nodes will be erased "+
-		"(see \"Data loss\" above).\nType accepted to continue: ", r.clean(r.Draft.Target.Cluster.Name()))
-	answer, err := r.readLine(ctx)
+func (a *app) askLocalDataLoss(ctx context.Context, outcome string) error {
+	fmt.Fprint(a.err, "The local data of pods on the wiped control planes will be erased, as listed above.\nType accepted to continue: ")
+	answer, err := a.readLine(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return cannot(fmt.Errorf("nothing was signed: %w", err), "")
+		return cannot(fmt.Errorf("%s: %w", outcome, err), "")
 	}
 	if answer != "accepted" {
-		return answerNo(errors.New("local data loss was not accepted; nothing was signed"), "move the data first; a live restore "+
-			"cannot preserve it")
+		return answerNo(errors.New("local data loss was not accepted; "+outcome), "move the data first; a restore cannot preserve it")
 	}
 	return nil
 }

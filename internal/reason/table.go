@@ -162,6 +162,8 @@ var conditions = []Info{
 	{"NotInEffect", Notice, 0, "Talos accepted a change that it does not act on", either{do("apply it as the message says")}, "rollouts.md#when-a-change-takes-effect"},
 	{"KubeProxyRules", Notice, 0, "The packet rules of the removed kube-proxy remain", either{do("wait for the next reboot"), run("ichor node reboot MACHINE --cluster CLUSTER")}, "kube-proxy.md"},
 	{"StaleNode", Notice, NeedsOperator, "The Node of an earlier hostname still exists", either{do("delete the Node once no volume needs it")}, "machines.md#changing-a-hostname"},
+	{"StorageUngated", Warning, NeedsOperator, "Reboots do not wait for Longhorn or Ceph", either{edit("declare its gate in spec.rollout.storage, or set the annotation ichor.maesh.dev/ungated-storage")}, "gates.md#storage-without-a-gate"},
+	{"LonghornDiskChanged", Warning, NeedsOperator, "Longhorn does not use a disk whose file system has changed", either{do("if the disk was wiped, remove it in Longhorn and add it again")}, "wipes.md#give-longhorn-its-disk-back"},
 	{"NodePressure", Warning, Degrades, "The Node is short of disk space, memory or process IDs", either{do("free that resource"), run("ichor node describe MACHINE --cluster CLUSTER").When("to see the Node")}, "guides/sick-node.md"},
 	{"NodesOutsideGit", Notice, 0, "Some Nodes match no machine in Git", either{edit("declare and adopt them, unless an autoscaler owns them")}, "machines.md#nodes-outside-git"},
 	{"ReadyzUnreachable", Notice, 0, "The agent cannot check the API server", either{do("allow the agent through the firewall")}, "rollouts.md#what-the-agent-cannot-reach"},

@@ -79,7 +79,10 @@ func (s *Session) Reset(ctx context.Context, request talos.ResetRequest) error {
 			return
 		}
 		m.WipeEtcd()
-		clear(m.stored)
+		if !request.ForEtcd || !m.EtcdPartition {
+			clear(m.stored)
+			m.Cluster.Storage.wipe(m.Name)
+		}
 		if state {
 			m.Persistent = m.UserData
 			m.Wiped++

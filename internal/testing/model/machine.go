@@ -100,6 +100,8 @@ type Machine struct {
 	Partitioned bool
 	// Unmet is a failing Talos readiness check that does not affect pods.
 	Unmet string
+	// EtcdPartition gives etcd's data a partition of its own.
+	EtcdPartition bool
 	// DataDamaged keeps etcd from starting, until its data is wiped.
 	DataDamaged bool
 	// DataUnreadable hides whether the machine holds etcd data, until it reboots.

@@ -72,5 +72,8 @@ func (m *Machine) bootImage() talos.Installation {
 func (m *Machine) installation() talos.Installation {
 	on := m.bootImage()
 	on.Cmdline = "talos.platform=" + on.Platform + " " + m.KernelArgs
+	if m.EtcdPartition {
+		on.Dedicated = "ETCD"
+	}
 	return on
 }

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"ichor.maesh.dev/internal/storage"
 	"ichor.maesh.dev/kube"
 )
 
@@ -36,6 +37,8 @@ type Storage struct {
 // StorageNode is a Longhorn Node.
 type StorageNode struct {
 	AllowScheduling, EvictionRequested, HasReplica bool
+	// DiskChanged is set by a wipe of EPHEMERAL. Longhorn rebuilds nothing there until the disk is added again.
+	DiskChanged bool
 
 	version           int
 	syncedAt, movedAt time.Time
@@ -52,7 +55,7 @@ func (s *Storage) tick(c *Cluster) {
 		if n == nil || !n.HasReplica {
 			continue
 		}
-		if !m.Powered || m.Stage != StageRunning {
+		if !m.Powered || m.Stage != StageRunning || n.DiskChanged {
 			n.syncedAt = now.Add(RebuildTime)
 		}
 		if now.Before(n.syncedAt) {
@@ -82,14 +85,16 @@ func (s *Storage) health(good, bad string) string {
 }
 
 // documents returns the objects of a kind as YAML.
-func (s *Storage) documents(kind string) (documents []string) {
+func (s *Storage) documents(kind string, now time.Time) (documents []string) {
 	switch {
 	case s.Objects[kind] != "":
 		return []string{s.Objects[kind]}
 	case kind == "Volume":
 		return []string{fmt.Sprintf("{metadata: {name: data}, status: {state: attached, robustness: %s}}", s.health("healthy", "degraded"))}
 	case kind == "CephCluster":
-		return []string{fmt.Sprintf("status: {ceph: {health: %q, lastChecked: %q}}", s.cephHealth, s.cephChecked.Format(time.RFC3339))}
+		return []string{fmt.Sprintf("{metadata: {namespace: rook-ceph}, status: {ceph: {health: %q, lastChecked: %q}}}", s.cephHealth, s.cephChecked.Format(time.RFC3339))}
+	case kind == "Replica":
+		return s.replicas(now)
 	case kind != "Node":
 		return nil
 	}
@@ -98,19 +103,60 @@ func (s *Storage) documents(kind string) (documents []string) {
 		if n.HasReplica {
 			replicas = "data-r: 1"
 		}
+		ready := "{type: Ready, status: 'True'}"
+		if n.DiskChanged {
+			ready = "{type: Ready, status: 'False', reason: DiskFilesystemChanged}"
+		}
 		documents = append(documents, fmt.Sprintf(`
-metadata: {name: %s, uid: longhorn-%[1]s, resourceVersion: "%d"}
-spec: {allowScheduling: %t, evictionRequested: %t, disks: {main: {}}}
-status: {diskStatus: {main: {scheduledReplica: {%s}}}}`, name, n.version, n.AllowScheduling, n.EvictionRequested, replicas))
+metadata: {name: %s, namespace: longhorn-system, uid: longhorn-%[1]s, resourceVersion: "%d"}
+spec: {allowScheduling: %t, evictionRequested: %t, disks: {main: {path: /var/lib/longhorn}}}
+status: {diskStatus: {main: {scheduledReplica: {%s}, conditions: [%s]}}}`, name, n.version, n.AllowScheduling, n.EvictionRequested, replicas, ready))
 	}
 	return documents
 }
 
+func (s *Storage) replicas(now time.Time) (documents []string) {
+	for name, n := range s.Nodes {
+		if !n.HasReplica {
+			continue
+		}
+		failedAt := ""
+		if now.Before(n.syncedAt) {
+			failedAt = "recently"
+		}
+		documents = append(documents, fmt.Sprintf(`
+metadata: {name: data-r}
+spec: {volumeName: data, nodeID: %s, diskPath: /var/lib/longhorn, healthyAt: earlier, failedAt: %q}`, name, failedAt))
+	}
+	return documents
+}
+
+// wipe erases the Longhorn disk of a machine, which is on EPHEMERAL.
+func (s *Storage) wipe(name string) {
+	if n := s.Nodes[name]; n != nil {
+		n.DiskChanged = true
+	}
+}
+
+// lacksSystem reports whether a query searches all namespaces for a storage system that is not
+// installed. The answer takes no request, so that it does not use up a test's faults.
+func (k Kubernetes) lacksSystem(q kube.Query) bool {
+	if q.Namespace != "" || q.APIVersion != storage.LonghornAPI && q.APIVersion != storage.RookAPI {
+		return false
+	}
+	k.Cluster.Lock()
+	defer k.Cluster.Unlock()
+	return k.Cluster.Storage.Nodes == nil
+}
+
 // Objects selects by kind alone.
 func (k Kubernetes) Objects(ctx context.Context, q kube.Query) (objects []unstructured.Unstructured, err error) {
+	if k.lacksSystem(q) {
+		return nil, kube.ErrNotFound
+	}
 	err = k.call(ctx, "Objects", func() error {
 		k.Cluster.Storage.Reads++
-		for _, document := range k.Cluster.Storage.documents(q.Kind) {
+		for _, document := range k.Cluster.Storage.documents(q.Kind, k.Cluster.now()) {
 			var object unstructured.Unstructured
 			if err := yaml.Unmarshal([]byte(document), &object.Object); err != nil {
 				return err

@@ -154,18 +154,47 @@ func TestRejoin_SparesAnEtcdThatPullsItsImage(t *testing.T) {
 	}, unreported)
 }
 
-func TestRejoin_PausesIfEtcdHangs(t *testing.T) {
+func TestRejoin_RepairsAMemberThatHangs(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.hang("etcd", "cp-3")
-		s.sleep(5 * time.Minute)
+		s.sleep(15 * time.Minute)
 		name := s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n")
-		s.sleep(25 * time.Minute)
-		op := s.operationNamed(name)
-		s.control(s.cluster, op, false, "")
-		s.awaitOperation(name, statefile.OperationCancelled)
-		s.awaitOperation(s.typed("ichor node reboot cp-3"), statefile.OperationCompleted)
-		require.Equal(s.t, statefile.OperationPaused, op.Phase)
+		s.sleep(9 * time.Minute)
+		require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
+		s.requireRejoined(name, "cp-3")
+	})
+}
+
+func TestRejoin_KeepsAHungMemberIfAnotherIsDown(t *testing.T) {
+	t.Parallel()
+	play(t, 5, 0, func(s *scenario) {
+		s.hang("etcd", "cp-2", "cp-3")
+		s.awaitOperation(s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), statefile.OperationPaused)
+		require.Empty(t, s.journal("remove-member", "reset-ephemeral"))
+	})
+}
+
+func TestRejoin_AgentKilledWhileTheMemberHangs(t *testing.T) {
+	t.Parallel()
+	atEachPoint(t, "the rejoin of a member that hangs", 2, func(t *testing.T, n int) (killed bool) {
+		play(t, 3, 0, func(s *scenario) {
+			s.hang("etcd", "cp-3")
+			rejoin, first := s.signAction(schema.ActionEtcdRejoin, "cp-3", "    confirm: cp-3\n"), s.hosts[0].process
+			s.sleep(9 * time.Minute)
+			killAtEffect(first, n)
+			if op := s.awaitCompletedOrPaused(rejoin); op.Phase == statefile.OperationPaused {
+				require.Contains(t, op.Message, "then sign a new one with 'ichor etcd rejoin cp-3'")
+				s.control(s.cluster, op, false, "")
+				s.awaitOperation(rejoin, statefile.OperationCancelled)
+				rejoin = s.follow("etcd rejoin cp-3")
+			}
+			s.requireRejoined(rejoin, "cp-3")
+			killed = first.isDead()
+			first.after(0, nil)
+			require.True(t, killed || n > 4, "the crash points were not reached")
+		})
+		return killed
 	})
 }
 

@@ -105,7 +105,7 @@ func bootstrapFailure(in *core.Input, intent statefile.Intent) diag.Message {
 	case etcd.Data == talos.Yes && fails:
 		return diag.Newf("it has etcd data, but etcd does not respond, and its service is %s", describeService(etcd)).With(
 			logs.Then(remedy.Run("talosctl -n %s reboot", host)),
-			core.EraseEtcdData(host).As("let Ichor bootstrap again by erasing the data").
+			core.EraseEtcdData(host, seen).As("let Ichor bootstrap again by erasing the data").
 				When("if etcd still does not respond and the cluster was never used"),
 		)
 	case etcd.Data == talos.No && etcd.CrashLooping():

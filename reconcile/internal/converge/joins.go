@@ -112,8 +112,7 @@ func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 	return first
 }
 
-// repairByReset wipes EPHEMERAL on the machine of a removed member that still has the member's
-// data.
+// repairByReset wipes the machine of a removed member that still has the member's data.
 func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, says map[string]core.Verdict, mendable func(string) bool) *core.Action {
 	var first *core.Action
 	for _, key := range joinKeys(next) {
@@ -131,7 +130,8 @@ func repairByReset(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 			says[join.Machine] = stuck
 			continue
 		}
-		says[join.Machine] = core.Verdictf("JoinStuck", "%s has the data of removed etcd member %s; wiping EPHEMERAL so that it can rejoin", join.Machine, key)
+		says[join.Machine] = core.Verdictf("JoinStuck", "%s has the data of removed etcd member %s; wiping %s so that it can rejoin",
+			join.Machine, key, seen.Installation.EtcdPartition())
 		if first == nil && mendable(join.Machine) {
 			first = WipeAction(join.Machine, seen, fmt.Sprintf("%s still has the data of removed etcd member %s", join.Machine, key))
 			first.Member, _ = core.MemberKey(key)

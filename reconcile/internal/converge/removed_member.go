@@ -124,14 +124,28 @@ func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, s
 		return diag.Newf("cannot read whether %s has etcd data", name)
 	case !holds && !core.MemberWasRemoved(d.Next.Machines[name]):
 		return diag.Newf("Ichor did not see %s leave the running etcd, so its data may be the only copy of another one", name).
-			With(core.EraseEtcdData(core.Host(d.In.Endpoint(name))).When("if you do not need it"))
+			With(core.EraseEtcdData(core.Host(d.In.Endpoint(name)), seen).When("if you do not need it"))
 	}
 	return diag.None
 }
 
-// memberKeepsFailing reports whether a voter's etcd has exited on a machine that has failed for too long to be starting.
+// memberKeepsFailing reports whether a voter's etcd crashes or hangs on a machine that has failed for too long to be starting.
 func memberKeepsFailing(d *steps.Decision, name string) bool {
-	return memberCrashes(d, name) && core.NeedsRepair(d.In, d.Next, name)
+	return memberCrashes(d, name) && core.NeedsRepair(d.In, d.Next, name) || memberHangs(d, name)
+}
+
+// memberHangs reports whether a voter's etcd still runs without working after a rejoin has waited for
+// it. The machine's failure alone is not enough: it may be the kubelet's, and etcd may have just started.
+func memberHangs(d *steps.Decision, name string) bool {
+	seen, _ := d.In.Observed(name)
+	if !spareVoter(d, name) || d.Etcd.Joined[name] || seen.Etcd.Service != "Running" || seen.Etcd.ServiceHealthy != talos.No {
+		return false
+	}
+	op, limit := rejoining(d.Next, name), d.In.Timing.ComeBack
+	if op == nil || op.AcceptedAt.IsZero() {
+		return false
+	}
+	return d.In.State.Time(d.In.Now).Sub(op.AcceptedAt) >= limit && core.FailingFor(d.In, d.Next, name, limit)
 }
 
 func memberCrashes(d *steps.Decision, name string) bool {
@@ -152,8 +166,9 @@ func RejoinWaits(d *steps.Decision, name string) diag.Message {
 	if memberKeepsFailing(d, name) {
 		return diag.None
 	}
-	return diag.Newf("etcd on %s may still start, so its data is kept until it crashes after %s of failure", name, d.In.Timing.Patience).
-		With(remedy.Cancel.Then(remedy.Run("ichor node reboot %s", name)).When("if it hangs"))
+	return diag.Newf("etcd on %s may still start, so its data is kept until it crashes after %s of failure, or has run unhealthy for %s",
+		name, d.In.Timing.Patience, d.In.Timing.ComeBack).
+		With(remedy.Cancel.Then(remedy.Run("ichor node reboot %s", name)).When("to try a reboot instead"))
 }
 
 // RejoinRemedy returns the remedy for a member whose etcd does not start, and whose data can be replaced.
@@ -165,7 +180,8 @@ func RejoinRemedy(d *steps.Decision, name string) remedy.Remedy {
 	if !memberCrashes(d, name) || refuseRejoin(d, name, memberCrashes) != diag.None {
 		return remedy.Remedy{}
 	}
-	return remedy.Run("ichor etcd rejoin %s", name).As("wipe its EPHEMERAL partition").When("if the log shows damaged or outdated data")
+	return remedy.Run("ichor etcd rejoin %s", name).As("wipe its %s partition", d.In.Seen[name].Installation.EtcdPartition()).
+		When("if the log shows damaged or outdated data")
 }
 
 // RemovedMember returns the status of a control plane that has etcd data but no member, unless
@@ -197,7 +213,7 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 		return core.Verdictf("MemberRemoved", "%s; %s", message, refusal)
 	}
 	return core.Verdictf("MemberRemoved", "%s", message).
-		With(remedy.Run("ichor etcd rejoin %s", name).When("to wipe its EPHEMERAL partition and let it join again"))
+		With(remedy.Run("ichor etcd rejoin %s", name).When("to wipe its %s partition and let it join again", seen.Installation.EtcdPartition()))
 }
 
 // reportRemovedMembers replaces the status of work that waits for such a machine in vain.

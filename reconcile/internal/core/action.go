@@ -32,7 +32,7 @@ const (
 	ActBootstrap ActionKind = "bootstrap"
 	// ActRemoveMember takes a member out of etcd by its ID.
 	ActRemoveMember ActionKind = "remove-member"
-	// ActReset wipes a machine's EPHEMERAL and reboots it.
+	// ActReset wipes the partition with a machine's etcd data and reboots it.
 	ActReset ActionKind = "reset-ephemeral"
 	// ActReboot reboots a machine.
 	ActReboot ActionKind = "reboot"

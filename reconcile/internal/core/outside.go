@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/storage/live"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -25,6 +26,8 @@ type Outside struct {
 	// EndpointAnswered reports that it has answered this agent, so that a missing route explains no
 	// problem. EndpointDown reports that it has failed for the quiet period, after it or its predecessor worked.
 	EndpointAnswered, EndpointDown bool
+	// Storage is nil if the storage systems are not known. It can be minutes old.
+	Storage *live.Systems
 }
 
 // outsideView is what a machine's observation gains from [Input.SetOutside].

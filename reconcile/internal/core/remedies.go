@@ -73,8 +73,8 @@ func Inspect(in *Input, name string) remedy.Remedy {
 }
 
 // EraseEtcdData is for data that Ichor cannot prove to be dispensable.
-func EraseEtcdData(host string) remedy.Remedy {
-	return remedy.Run("talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe EPHEMERAL", host)
+func EraseEtcdData(host string, seen Seen) remedy.Remedy {
+	return remedy.Run("talosctl -n %s reset --graceful=false --reboot --system-labels-to-wipe %s", host, seen.Installation.EtcdPartition())
 }
 
 // RaiseQuota about doubles etcd's quota, to a whole number of GiB.

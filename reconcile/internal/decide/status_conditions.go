@@ -96,6 +96,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if memory.Kernel == nil && (seen.Kernel != nil || seen.UUID == "") { // During a change, they are among its problems.
 		set(conditionSettingFailed, diag.New(strings.Join(core.FailedSettings(d.In, seen), "; ")))
 	}
+	updateStorageConditions(d, m, set)
 	set(conditionKeyNotEnrolled, diag.New(strings.Join(core.KeyFailures(seen), "; ")))
 	if _, registered := core.NodeOf(d.In, m.Metadata.Name); registered || seen.UUID == "" {
 		set(conditionStaleNode, staleNodes(d.In.Kubernetes, seen.UUID))

@@ -261,5 +261,8 @@ func sendConfig(ctx context.Context, d delivery) error {
 }
 
 func sendReset(ctx context.Context, d delivery) error {
-	return d.session.Reset(ctx, talos.ResetRequest{Partitions: PartitionLabels(d.spec.Partitions), WholeDisk: d.Action.WholeDisk, Reboot: !d.Action.PowerOff})
+	return d.session.Reset(ctx, talos.ResetRequest{
+		Partitions: PartitionLabels(d.spec.Partitions), ForEtcd: d.Action.Kind == core.ActReset,
+		WholeDisk: d.Action.WholeDisk, Reboot: !d.Action.PowerOff,
+	})
 }

@@ -12,12 +12,20 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"ichor.maesh.dev/internal/storage"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 )
 
 type cephCluster struct {
+	Spec struct {
+		HealthCheck struct {
+			Mutes map[string]struct {
+				Policy string `json:"policy"`
+			} `json:"muteHealthWarning"`
+		} `json:"healthCheck"`
+	} `json:"spec"`
 	Status struct {
 		Ceph struct {
 			Health      string         `json:"health"`
@@ -29,7 +37,7 @@ type cephCluster struct {
 
 func (o observer) ceph(ctx context.Context, spec schema.RookCephSpec, osds bool) Result {
 	namespace := spec.NamespaceOrDefault()
-	clusters, err := list[cephCluster](ctx, o, kube.Query{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Namespace: namespace})
+	clusters, err := list[cephCluster](ctx, o, kube.Query{APIVersion: storage.RookAPI, Kind: "CephCluster", Namespace: namespace})
 	if err == nil && osds {
 		err = o.readOSDs(ctx, namespace)
 	}
@@ -45,7 +53,10 @@ func (o observer) ceph(ctx context.Context, spec schema.RookCephSpec, osds bool)
 		return closed("Rook has not reported Ceph's health")
 	}
 	checks := slices.Collect(maps.Keys(status.Details))
-	blocks := func(check string) bool { return !slices.Contains(spec.Ignore, check) }
+	// Rook lists muted warnings too.
+	blocks := func(check string) bool {
+		return !slices.Contains(spec.Ignore, check) && clusters[0].Spec.HealthCheck.Mutes[check].Policy != "mute"
+	}
 	r := closed("Ceph reports %s (%s)", cmp.Or(status.Health, "no health"), cmp.Or(summarize(checks), "no details"))
 	if status.Health == "HEALTH_OK" || status.Health == "HEALTH_WARN" && len(checks) > 0 && !slices.ContainsFunc(checks, blocks) {
 		r = Result{Open: true}

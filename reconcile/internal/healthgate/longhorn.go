@@ -11,11 +11,12 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"ichor.maesh.dev/internal/storage"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 )
 
-const longhornAPI = "longhorn.io/v1beta2"
+const longhornAPI = storage.LonghornAPI
 
 // longhornHold lets the volumes of the previous machine attach again and report their health.
 const longhornHold = 30 * time.Second
@@ -86,6 +87,8 @@ type longhornVolume struct {
 	Status            struct {
 		State      string `json:"state"`
 		Robustness string `json:"robustness"`
+		// Node is where the volume is attached.
+		Node string `json:"currentNodeID"`
 	} `json:"status"`
 }
 
@@ -114,6 +117,12 @@ func (o observer) longhorn(ctx context.Context, namespace string) Result {
 	if err != nil {
 		return failed(err)
 	}
+	o.volumes = volumes
+	o.longhornRead = true
+	return volumeHealth(volumes)
+}
+
+func volumeHealth(volumes []longhornVolume) Result {
 	var unhealthy []string
 	for _, v := range volumes {
 		// A detached volume reports no health, unless it is faulted.

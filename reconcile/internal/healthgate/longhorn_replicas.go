@@ -16,10 +16,13 @@ type longhornReplica struct {
 	Spec              struct {
 		Node      string `json:"nodeID"`
 		Volume    string `json:"volumeName"`
+		DiskPath  string `json:"diskPath"`
 		HealthyAt string `json:"healthyAt"`
 		FailedAt  string `json:"failedAt"`
 	} `json:"spec"`
 }
+
+func (r longhornReplica) healthy() bool { return r.Spec.HealthyAt != "" && r.Spec.FailedAt == "" }
 
 type longhornSetting struct {
 	Value string `json:"value"`
@@ -27,8 +30,10 @@ type longhornSetting struct {
 
 const (
 	drainPolicy = "node-drain-policy"
-	// blockLastReplica is its default. The other values permit the drain or move the replica.
+	// blockLastReplica is its default, and allowIfStopped blocks only while that replica runs. The
+	// other values permit the drain or move the replica.
 	blockLastReplica = "block-if-contains-last-replica"
+	allowIfStopped   = "allow-if-replica-is-stopped"
 )
 
 // listIfServed is list for kinds that not every Longhorn release has.
@@ -58,8 +63,11 @@ func (o observer) readLonghornData(ctx context.Context, namespace string) error 
 	for _, r := range slices.Concat(replicas, shards) {
 		o.longhornData[r.Spec.Node] = append(o.longhornData[r.Spec.Node], r.Name)
 	}
-	if len(settings) == 0 || settings[0].Value == blockLastReplica {
-		o.lastReplicas = lastReplicas(replicas)
+	o.replicas = replicas
+	o.shards = shards
+	o.drainPolicy = blockLastReplica
+	if len(settings) > 0 {
+		o.drainPolicy = settings[0].Value
 	}
 	return nil
 }
@@ -68,7 +76,7 @@ func (o observer) readLonghornData(ctx context.Context, namespace string) error 
 func lastReplicas(replicas []longhornReplica) map[string][]string {
 	nodes := map[string][]string{}
 	for _, r := range replicas {
-		if s := r.Spec; s.HealthyAt != "" && s.FailedAt == "" && !slices.Contains(nodes[s.Volume], s.Node) {
+		if s := r.Spec; r.healthy() && !slices.Contains(nodes[s.Volume], s.Node) {
 			nodes[s.Volume] = append(nodes[s.Volume], s.Node)
 		}
 	}
@@ -81,12 +89,24 @@ func lastReplicas(replicas []longhornReplica) map[string][]string {
 	return last
 }
 
-// LonghornDrain returns the result of the Longhorn gate for a node that is drained without an
+// LonghornDrain narrows a result of the Longhorn gate for a node that is drained without an
 // eviction. It is closed if Longhorn would block that drain after the workloads have left.
-func (v *View) LonghornDrain(node string) Result {
-	if volumes := v.lastReplicas[node]; v.Results[Longhorn].Open && len(volumes) > 0 {
-		return closed("%s holds the last replica of %s, so Longhorn would block the drain; add a replica, or set Longhorn's %s to allow-if-replica-is-stopped",
-			node, summarize(slices.Clone(volumes)), drainPolicy)
+func (v *View) LonghornDrain(gate Result, node string) Result {
+	volumes := slices.DeleteFunc(lastReplicas(v.replicas)[node], func(volume string) bool { return !v.blocksDrain(volume, node) })
+	if !gate.Open || len(volumes) == 0 {
+		return gate
 	}
-	return v.Results[Longhorn]
+	return closed("%s holds the last replica of %s, so Longhorn would block the drain; add a replica, "+
+		"or set Longhorn's %s to always-allow, which takes the volume down with the node", node, summarize(volumes), drainPolicy)
+}
+
+// blocksDrain reports whether the drain policy protects a volume's last replica on a node.
+func (v *View) blocksDrain(volume, node string) bool {
+	if v.drainPolicy != allowIfStopped {
+		return v.drainPolicy == blockLastReplica
+	}
+	// The drain does not stop a replica that serves a pod on another node.
+	return slices.ContainsFunc(v.volumes, func(one longhornVolume) bool {
+		return one.Name == volume && one.Status.Node != "" && one.Status.Node != node
+	})
 }

@@ -37,8 +37,13 @@ type View struct {
 	OSDProblem string
 
 	portableOSDs map[string]bool
-	// longhornData lists replicas and shards by node, and lastReplicas the volumes that block its drain.
-	longhornData, lastReplicas map[string][]string
+	// longhornData lists the names of replicas and shards by node.
+	longhornData map[string][]string
+	// The other fields are complete if longhornRead is set.
+	longhornRead     bool
+	volumes          []longhornVolume
+	replicas, shards []longhornReplica
+	drainPolicy      string
 }
 
 // HoldsData reports whether a node has Longhorn replicas, shards or Ceph OSDs.

@@ -116,3 +116,11 @@ func TestLastReplicas(t *testing.T) {
 	}
 	require.Equal(t, map[string][]string{"w-1": {"single"}, "w-2": {"degraded"}, "w-3": {"colocated"}}, lastReplicas(replicas))
 }
+
+func TestCeph_MutedWarningsDoNotBlock(t *testing.T) {
+	for policy, want := range map[string]string{"mute": "^open", "unmute": "^closed: .*MON_DISK_LOW"} {
+		cluster := "spec: {healthCheck: {muteHealthWarning: {MON_DISK_LOW: {policy: " + policy + "}}}}\n" +
+			"status: {ceph: {lastChecked: '2026-01-01T00:00:00Z', health: HEALTH_WARN, details: {RECENT_CRASH: {}, MON_DISK_LOW: {}}}}"
+		require.Regexp(t, want, describe(observe(t, bothSystems, "CephCluster", cluster).Results[Ceph]), policy)
+	}
+}

@@ -40,6 +40,13 @@ type OperationPlan struct {
 	Lost     []string `json:"lost,omitempty"`
 	WayOut   string   `json:"wayOut,omitempty"`
 
+	// Destroys names the storage that cannot be rebuilt afterwards. It is shown first.
+	Destroys []string `json:"destroys,omitempty"`
+	// Wipes are the machines that a restore is expected to wipe, if that is known.
+	Wipes []string `json:"-"`
+	// AsksLocalDataLoss is set if a blocker asks to accept the loss of local data.
+	AsksLocalDataLoss bool `json:"-"`
+
 	// refusals are the first of Blockers, as data. Callers may append further blockers.
 	refusals []diag.Message
 }

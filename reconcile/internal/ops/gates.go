@@ -38,6 +38,7 @@ func (d *description) gates(name string) {
 	if accepts && d.state != nil && trial.Acceptable(d.state.Trial, name) {
 		d.warn("the workloads of %s are accepted as they are, and the change continues to the next machine", name)
 	}
+	d.ungatedStorage()
 	names := healthgate.Names(spec)
 	if names == "" {
 		return
@@ -47,10 +48,29 @@ func (d *description) gates(name string) {
 		return
 	}
 	d.step("it waits for the health gates (%s), and pauses if one times out", names)
-	if healthgate.Evicts(spec, removal || d.spec.Node.Action == schema.ActionEtcdRejoin) {
+	if healthgate.Evicts(spec, removal) {
 		d.step("Longhorn moves its replicas off %s, within %s", name, core.FormatDuration(spec.Storage.Limit()))
+	} else if d.spec.Node.Action == schema.ActionEtcdRejoin && healthgate.Evicts(spec, true) {
+		d.step("if the wipe would erase a volume's last replica, Longhorn first moves it off %s, within %s", name, core.FormatDuration(spec.Storage.Limit()))
 	}
 	if removal && spec.Storage != nil && spec.Storage.RookCeph != nil {
 		d.warn("the removal pauses if %s has Ceph OSDs; remove them with Rook first", name)
+	}
+}
+
+// ungatedStorage repeats the status's notice about a storage system without a gate.
+func (d *description) ungatedStorage() {
+	if d.state == nil {
+		return
+	}
+	for _, name := range d.controlPlanes() {
+		memory := d.state.Machines[name]
+		if memory == nil {
+			continue
+		}
+		if notice := core.FindCondition(memory, core.ConditionStorageUngated); notice != nil {
+			d.warn("%s", notice.Diagnose())
+			return
+		}
 	}
 }

@@ -27,7 +27,7 @@ func refuseRejoin(s Situation) (refuse, wait diag.Message) {
 	return converge.RefuseRejoin(s.Decision, m.Metadata.Name), diag.None
 }
 
-// nextRejoin drains the machine, removes its member if that is corrupt or failing, wipes EPHEMERAL once, and
+// nextRejoin drains the machine, removes its member if that is corrupt or failing, wipes its data once, and
 // waits for the new member. Talos joins by itself when it finds no data.
 func nextRejoin(s Situation) move {
 	name := s.Spec.Node.MachineRef.Name
@@ -89,7 +89,7 @@ func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
 
 func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
-	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd, is its only corrupt member, or keeps crashing", name)
+	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd, is its only corrupt member, keeps crashing, or hangs for 10 minutes", name)
 	d.evacuates(name)
 	switch {
 	case d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].MemberID == "":
@@ -97,11 +97,11 @@ func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOper
 		d.step("the member is removed from etcd")
 		d.warn("%s will copy the data of the leader; take a snapshot first", name)
 	case core.RecordedDown(d.state, name):
-		d.step("the member is removed from etcd, but only if its etcd crashes")
+		d.step("the member is removed from etcd, but only if its etcd crashes or hangs")
 	default:
 		d.block("%s is an etcd member (%s), so its data is not wiped", name, d.state.Machines[name].MemberID)
 	}
-	d.step("EPHEMERAL on %s is wiped once, and the machine reboots with its config", name)
+	d.step("EPHEMERAL on %s is wiped once, or only ETCD if etcd has its own partition, and the machine reboots with its config", name)
 	d.step("it has 20 minutes to join etcd as a new member; Ichor then removes any cordon that it set")
-	d.warn("everything on EPHEMERAL of %s is lost: its etcd data, images, logs and local volumes under /var", name)
+	d.warn("unless etcd has its own partition, everything on EPHEMERAL of %s is lost: its etcd data, images, logs and local volumes under /var", name)
 }

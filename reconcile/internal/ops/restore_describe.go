@@ -260,8 +260,8 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 		left := slices.DeleteFunc(slices.Clone(forecast.Machines), func(name string) bool { return name == forecast.Holder })
 		back := slices.DeleteFunc(slices.Clone(left), func(name string) bool { return name == forecast.Target })
 		d.step("etcd is healthy with %d members, so only one machine is wiped: %s etcd one at a time, losing only etcd data", len(forecast.Machines), goOrGoes(left))
-		d.step("a minute later, once their API servers have stopped, %s is reset, which wipes EPHEMERAL and the last copy of the old etcd; "+
-			"until then, a cancellation rejoins the others", forecast.Holder)
+		d.step("a minute later, once their API servers have stopped, %s is reset, which wipes %s and the last copy of the old etcd; "+
+			"until then, a cancellation rejoins the others", forecast.Holder, d.partitions(forecast.Holder))
 		d.step("%s recovers etcd from the snapshot, %s; the result is verified against the snapshot", forecast.Target, raised)
 		if len(back) > 0 {
 			d.warn("the control planes' roles follow etcd's current leader; an election before the restore starts can change them")
@@ -270,7 +270,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 			d.step("%s joins etcd", forecast.Holder)
 		}
 	default:
-		d.step("all control planes are wiped, because %s: %s reset (EPHEMERAL)", forecast.Full, isOrAreList(forecast.Machines))
+		d.step("all control planes are wiped, because %s: %s reset (%s)", forecast.Full, isOrAreList(forecast.Machines), d.partitions(forecast.Machines...))
 		d.step("%s recovers etcd from the snapshot, %s; the result is verified against the snapshot", forecast.Target, raised)
 		if len(forecast.Machines) > 1 {
 			d.step("the other control planes join one at a time")
@@ -308,15 +308,19 @@ func (d *description) restoreLoses(restore schema.RestoreOperation, forecast *re
 	say("everything written to the Kubernetes API of %s %s; objects deleted since then reappear", d.cluster.Name(), since)
 	wiped := "on the wiped control planes (one if etcd is healthy, otherwise all)"
 	if forecast != nil && len(forecast.Wiped) > 0 {
-		wiped = "on " + strings.Join(forecast.Wiped, ", ")
+		d.plan.Wipes = forecast.Wiped
+		wiped = "on " + strings.Join(slices.DeleteFunc(slices.Clone(forecast.Wiped), func(name string) bool { return d.keepsPodData([]string{name}) }), ", ")
 	}
 	takes := d.cluster.Object.Spec.ControlPlanesSchedulable()
-	if takes {
+	switch {
+	case d.keepsPodData(d.plan.Wipes):
+	case takes:
 		say("pod data %s: local and hostPath volumes, emptyDirs, images and logs (EPHEMERAL); workers are not wiped", wiped)
-	} else {
+	default:
 		say("images, logs and static pod data %s (EPHEMERAL); workers are not wiped", wiped)
 	}
-	if takes && restore.LocalDataLoss != localDataLossAccepted {
+	if takes && restore.LocalDataLoss != localDataLossAccepted && !d.keepsPodData(slices.Collect(maps.Keys(restore.ControlPlanes))) {
+		d.plan.AsksLocalDataLoss = true
 		d.block("the control planes of %s are schedulable, so local volumes on them may be erased; accept this with --local-data-loss accepted",
 			d.cluster.Name())
 	}

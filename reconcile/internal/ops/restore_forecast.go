@@ -17,7 +17,7 @@ import (
 type restoreForecast struct {
 	// Target and Holder are as in core.RestoreOrder. Full is why all are wiped, if they are.
 	Target, Holder, Full string
-	// Machines are the control planes to restore. Wiped are those that lose EPHEMERAL.
+	// Machines are the control planes to restore. Wiped are those that are reset.
 	Machines, Wiped []string
 	// Refuse is why the restore would not start, if anything.
 	Refuse   diag.Message

@@ -24,7 +24,7 @@ const (
 	ForReboot Purpose = iota // Includes Talos upgrades. It may repair the machine.
 	ForShutdown
 	ForRemoval
-	ForWipe      // EPHEMERAL is wiped, and the machine comes back.
+	ForWipe      // etcd's partition is wiped, and the machine comes back.
 	ForComponent // A Kubernetes component restarts, and the machine stays up.
 )
 
@@ -68,17 +68,20 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	}
 	var statuses []statefile.GateStatus
 	drains := r.Purpose != ForComponent && !repair
-	evicts := healthgate.Evicts(spec, r.Purpose == ForRemoval || r.Purpose == ForWipe)
+	evicts, evicted := w.eviction(spec, r.Purpose)
 	drainsWithReplicas := drains && !evicts && !r.SkipDrain
 	for _, gate := range gates {
 		result := d.In.Gates.View.Results[gate.Name]
+		if gate.Name == healthgate.Longhorn && r.Purpose == ForWipe {
+			result = d.In.Gates.View.LonghornRejoin(w.node().Name)
+		}
 		if gate.Name == healthgate.Longhorn && drainsWithReplicas && podsCanMove(d.In, machine) {
-			result = d.In.Gates.View.LonghornDrain(w.node().Name)
+			result = d.In.Gates.View.LonghornDrain(result, w.node().Name)
 		}
 		statuses = append(statuses, w.track(gate, result))
 	}
 	if drains && evicts {
-		statuses = w.evict(*spec.Storage, statuses)
+		statuses = w.evict(*spec.Storage, evicted, statuses)
 	} else {
 		w.Evicting = false
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/storage/live"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
@@ -11,9 +12,25 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
+// eviction reports whether Longhorn must move replicas off the machine, and returns the test for the
+// end of that. A machine that rejoins etcd keeps its place in Longhorn, so only last replicas must
+// leave it: the others may have nowhere to go.
+func (w gateWait) eviction(spec schema.RolloutSpec, purpose Purpose) (needed bool, done func(healthgate.LonghornNode) healthgate.Result) {
+	view := w.In.Gates.View
+	if healthgate.Evicts(spec, purpose == ForRemoval) {
+		return true, view.Evicted
+	}
+	if purpose != ForWipe || !healthgate.Evicts(spec, true) {
+		return false, nil
+	}
+	seen, _ := w.In.Observed(w.Machine)
+	endangered := view.Endangered(w.node().Name, live.EtcdWipe(w.Machine, seen.Observation))
+	return !endangered.Open, func(healthgate.LonghornNode) healthgate.Result { return endangered }
+}
+
 // evict adds the eviction of Longhorn's replicas to the other gates. It starts once they have
 // passed, and stops if one times out. It only records the need; SyncEvictions makes the calls.
-func (w gateWait) evict(storage schema.StorageSpec, others []statefile.GateStatus) []statefile.GateStatus {
+func (w gateWait) evict(storage schema.StorageSpec, done func(healthgate.LonghornNode) healthgate.Result, others []statefile.GateStatus) []statefile.GateStatus {
 	last, worst := w.status(healthgate.Eviction), worstGate(others)
 	if started := w.Evicting || last.Blocked; worst.Blocked || worst.Message != "" && !started {
 		w.Evicting = false
@@ -29,7 +46,7 @@ func (w gateWait) evict(storage schema.StorageSpec, others []statefile.GateStatu
 		w.Evicting = false
 		return others
 	}
-	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: storage.Limit()}, w.In.Gates.View.Evicted(node))
+	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: storage.Limit()}, done(node))
 	// After a timeout, the eviction is undone for the same length of time and then retried.
 	w.Evicting = !g.Blocked || w.age(g.Since)/storage.Limit()%2 == 0
 	recorded := slices.ContainsFunc(w.Next.Evictions, func(e statefile.ReplicaEviction) bool { return e.UID == string(node.UID) })

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/restorecheck"
 	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/storage"
 	"ichor.maesh.dev/recovery"
 )
 
@@ -44,6 +45,8 @@ type Proposal struct {
 	// Plan and Listed, the stored snapshots from newest to oldest, are set for Start.
 	Plan   recovery.Plan
 	Listed []backup.Snapshot
+	// Loss is what the wipes that this run allows would destroy besides etcd's data.
+	Loss storage.Loss
 
 	spool *backup.Spool
 	// abandonedPin is the snapshot copy of the recovery that StartOver replaces.
@@ -106,7 +109,7 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 	if found.Problem != "" {
 		r.source.Noticef("  the last run stopped: %s", found.Problem)
 	}
-	target := found.Target
+	target, allowed := found.Target, len(found.Wipe)
 	if err := r.adjust(found); err != nil {
 		return nil, err
 	}
@@ -138,7 +141,11 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 			return nil, failure.Refuse(err, "to use another snapshot, add --start-over")
 		}
 	}
-	return &Proposal{Action: Resume, Marker: found, Snapshot: ready, spool: spool}, nil
+	p := &Proposal{Action: Resume, Marker: found, Snapshot: ready, spool: spool}
+	if len(found.Wipe) > allowed { // The earlier wipes were accepted when they were added.
+		p.Loss = r.loss(ctx, found.Machines, found.Wipe, ready)
+	}
+	return p, nil
 }
 
 // recheckEtcd repeats the etcd version check, because machines may have been reinstalled since the
@@ -236,6 +243,7 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 	}
 	m.Snapshot.Raise(ready.After.Revision, known.LastRestore)
 	p := &Proposal{Action: Start, Marker: m, Plan: plan, Snapshot: ready, Listed: r.marker.snapshots, spool: spool}
+	p.Loss = r.loss(ctx, plan.Machines, r.Wipe, ready)
 	if before != nil {
 		m.Driver.Epoch = before.Driver.Epoch
 	}

@@ -79,8 +79,9 @@ func tidy(node *yaml.Node, path string, comments map[string]string) {
 		if at == ".spec.id" {
 			value.Style = yaml.DoubleQuotedStyle // Hex digits can look like a number.
 		}
-		unset := at == ".spec.rollout" || at == ".spec.uuid" && value.Value == ""
-		if !unset && (value.Kind == yaml.ScalarNode || len(value.Content) > 0 || strings.HasPrefix(at, ".spec.values.")) {
+		unset := path == ".spec.rollout" && key.Value != "storage" || at == ".spec.uuid" && value.Value == ""
+		meaningfulIfEmpty := strings.HasPrefix(at, ".spec.values.") || path == ".spec.rollout.storage"
+		if !unset && (value.Kind == yaml.ScalarNode || len(value.Content) > 0 || meaningfulIfEmpty) {
 			kept = append(kept, pair...)
 		}
 	}

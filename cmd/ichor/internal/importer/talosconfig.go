@@ -49,7 +49,11 @@ func ReadCluster(ctx context.Context, options ClusterOptions) (*Source, error) {
 	}
 	client := talos.NewClient(source.Bundle, talos.ClientOptions{ReadOnly: true})
 	defer client.Close()
-	return source, source.discover(ctx, client, seed, addresses, len(options.Nodes) > 0)
+	if err := source.discover(ctx, client, seed, addresses, len(options.Nodes) > 0); err != nil {
+		return source, err
+	}
+	source.findStorage(ctx)
+	return source, nil
 }
 
 // parseTalosconfig omits the causes of its errors, because they may quote a key.

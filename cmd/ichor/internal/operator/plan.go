@@ -73,6 +73,9 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 		State: func(context.Context) (statefile.Store, error) { return s.config.Store, nil },
 		Warn:  func(message string) { p.notes = append(p.notes, message) },
 	}
+	if choice.Request.Type().Override { // The plans of wipes name the volumes that they erase.
+		sources.OpenKubernetes = reconcile.OpenKubernetes(s.config.Clock.Now)
+	}
 	if p.route.NoAgent && !p.route.Running {
 		sources.Observe = s.config.Foreground.Observe
 	}
@@ -134,7 +137,7 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 func checksOf(p *submit.Proposal) (checks []ui.Check) {
 	if p.ConfirmLocalDataLoss {
 		checks = append(checks, ui.Check{Name: "local-data-loss", Label: "Erase local pod data on the control planes",
-			Help: "Local volumes, hostPath and emptyDir data on the wiped control planes cannot be recovered."})
+			Help: "Local volumes, storage replicas, hostPath and emptyDir data on the wiped control planes cannot be recovered."})
 	}
 	if p.Draft.Override {
 		checks = append(checks, ui.Check{Name: "override", Label: "Sign as an override",

@@ -50,7 +50,8 @@ type Sources struct {
 	PreferApplied bool
 	// Runner decides the commands in the remedies of a blocked plan.
 	Runner remedy.Runner
-	// OpenKubernetes, if set, lets the plan name the disruption budgets that block its drain.
+	// OpenKubernetes, if set, lets the plan name the disruption budgets that block its drain, and
+	// the volumes that it wipes.
 	OpenKubernetes func(*talos.Bundle, []string) (reconcile.Kubernetes, error)
 }
 
@@ -107,6 +108,8 @@ type preparer struct {
 	// disks is what the machine's disks add to the plan of a reclaim or a removal.
 	disks reconcile.OperationPlan
 
+	wipes wipeFacts
+
 	// For restores only.
 	known      *reconcile.RestoreKnown
 	passphrase backup.Passphrase
@@ -148,7 +151,9 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 		if err := p.prepareRestore(ctx); err != nil {
 			return nil, err
 		}
-		if request.ProposeLocalDataLoss && request.Restore.LocalDataLoss == "" && target.Cluster.Object.Spec.ControlPlanesSchedulable() {
+		p.prepareRestoreWipes(ctx)
+		needed := p.wipes.needsAcceptance(target.Cluster.Object.Spec.ControlPlanesSchedulable())
+		if request.ProposeLocalDataLoss && request.Restore.LocalDataLoss == "" && needed {
 			p.request.Restore.LocalDataLoss, proposal.ConfirmLocalDataLoss = "accepted", true
 		}
 	}
@@ -164,6 +169,11 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 		}
 	case schema.ActionRemove:
 		p.prepareRemoval()
+		if !request.Gone {
+			p.prepareNodeWipe(ctx)
+		}
+	case schema.ActionEtcdRejoin:
+		p.prepareNodeWipe(ctx)
 	}
 	taken, err := p.taken(ctx)
 	if err != nil {
@@ -204,6 +214,11 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 	plan.Render(remedy.Renderer{Cluster: draft.Target.Cluster.Name(), Runner: p.Runner})
 	plan.Lost = append(plan.Lost, p.disks.Lost...)
 	plan.Warnings, plan.Blockers = append(plan.Warnings, p.disks.Warnings...), append(plan.Blockers, p.disks.Blockers...)
+	if restore := draft.Operation.Spec.EtcdRestore; restore != nil {
+		p.wipes.describeRestore(&plan, restore.LocalDataLoss != "")
+	} else {
+		p.wipes.describeNode(&plan, p.request.Action == schema.ActionEtcdRejoin)
+	}
 	if p.store != nil {
 		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, access.StoreHost(p.store))...)
 	}
@@ -213,7 +228,7 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 	if why := ignoredDelivery(p.state, p.request.Destination); why != "" {
 		plan.Blockers = append(plan.Blockers, why)
 	}
-	for _, lines := range [][]string{plan.Steps, plan.Restores, plan.Lost, plan.Warnings, plan.Blockers} {
+	for _, lines := range [][]string{plan.Destroys, plan.Steps, plan.Restores, plan.Lost, plan.Warnings, plan.Blockers} {
 		for n := range lines {
 			lines[n] = p.Scrubber.Text(lines[n])
 		}

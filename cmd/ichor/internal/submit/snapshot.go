@@ -57,6 +57,7 @@ func (p *preparer) useFile(file *snapshots.File) {
 	p.request.Restore.AcceptUnlisted = file.Listed == nil
 	p.known.Snapshot, p.known.File = file.Listed, file.Path
 	p.known.Opened, p.known.StorageVersion, p.known.NotOpened = &file.Contents.Counts, file.Contents.StorageVersion, ""
+	p.wipes.inventory = file.Contents.Storage
 }
 
 // withoutBucket tolerates an unreadable bucket if the request includes the snapshot's digest.
@@ -198,6 +199,7 @@ func (p *preparer) verifySnapshot(ctx context.Context, destination *backup.Opene
 	switch {
 	case err == nil:
 		p.known.Opened, p.known.StorageVersion, p.known.NotOpened = &contents.Counts, contents.StorageVersion, ""
+		p.wipes.inventory = contents.Storage
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
