@@ -333,8 +333,9 @@ func (e *ClockBehindError) Error() string {
 
 // Describe returns the index entry for t, so that the caller can persist it before the upload.
 func (d *Destination) Describe(t *Taken, talosVersion, kubernetesVersion string) Snapshot {
-	return Snapshot{Name: ObjectName(t.At), Time: t.At.UTC().Truncate(time.Second), SHA256: t.SHA256, SealedSize: t.SealedSize, Size: t.Size, Revision: t.Revision,
-		Member: t.Member, TalosVersion: talosVersion, KubernetesVersion: kubernetesVersion}
+	entry := t.Entry()
+	entry.TalosVersion, entry.KubernetesVersion = talosVersion, kubernetesVersion
+	return entry
 }
 
 // CheckName returns a [*ClockBehindError] if name does not sort after the newest snapshot.

@@ -52,6 +52,12 @@ type Taken struct {
 // Sealed returns a reader of the encrypted snapshot. It may be called repeatedly until Close.
 func (t *Taken) Sealed() *io.SectionReader { return t.sums.Attach(t.file) }
 
+// Entry returns the snapshot's index entry, without versions.
+func (t *Taken) Entry() Snapshot {
+	return Snapshot{Name: ObjectName(t.At), Time: t.At.UTC().Truncate(time.Second), SHA256: t.SHA256, SealedSize: t.SealedSize, Size: t.Size,
+		Revision: t.Revision, Member: t.Member}
+}
+
 // Close discards the encrypted snapshot.
 func (t *Taken) Close() error { return t.file.Close() }
 

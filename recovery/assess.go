@@ -181,8 +181,7 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 		}
 		p.Lines = append(p.Lines, where+" will be WIPED: "+erased)
 		if len(seen.Etcd.Members) > 0 {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("etcd on %s still responds, with %s; take a snapshot before "+
-				"it is wiped", where,
+			p.Warnings = append(p.Warnings, fmt.Sprintf("etcd on %s still responds, with %s", where,
 				plural.Of(len(seen.Etcd.Members), "member", "members")))
 		}
 	default:

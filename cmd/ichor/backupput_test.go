@@ -99,6 +99,11 @@ func TestBackupPut(t *testing.T) {
 	_, stderr = succeeds(put(model.NewSnapshot(map[string]string{"/registry/a": "b"}, 5), "--taken-at", "2026-11-26T10:00:00Z")...)
 	require.Contains(t, stderr, "cannot verify that")
 
+	// A member's database file becomes the snapshot that etcd would have streamed.
+	stdout, _ = succeeds(put(own[:len(own)-32], "-o", "json")...)
+	require.NoError(t, json.Unmarshal([]byte(stdout), &second))
+	require.Equal(t, first, second)
+
 	// A copy of a lost snapshot matches its index entry again.
 	saved := filepath.Join(s.dir, s.newer)
 	require.NoError(t, os.Rename(filepath.Join(s.objects, s.newer), saved))

@@ -40,7 +40,7 @@ it to the end. With --file, it first uploads the file, like 'ichor backup put'.
 
 Use --recover-cluster if etcd is lost. It needs the secrets bundle, a snapshot and the control
 planes, but no agent, Kubernetes API or state. A control plane with etcd data is refused unless
---wipe names it. If interrupted, run the same command again to resume.`,
+--wipe names it; that data is copied first. If interrupted, run the same command again to resume.`,
 		Example: `  ichor restore --live --cluster prod --state s3://ichor/prod --age-identity key.txt
   ichor restore --live --cluster prod --snapshot etcd-20261129T100000Z.snapshot.age --age-identity key.txt --dry-run
   ichor restore --live --cluster prod --state s3://ichor/prod --age-identity key.txt \
@@ -88,6 +88,8 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 	flags.BoolVar(&f.options.BumpRevision, "revision-bump", true, "raise the etcd revision so that running clients reload their data")
 	flags.Int64Var(&f.options.MinRevision, "min-revision", 0, "start etcd above this revision, if no state or backup records it")
 	flags.BoolVar(&f.options.AcceptOlder, "accept-older", false, "allow a snapshot from before a CA rotation, or over one Kubernetes minor version old")
+	flags.BoolVar(&f.options.FromSurvivor, "from-survivor", false, "restore the newest etcd database among the --wipe machines instead of a snapshot")
+	flags.BoolVar(&f.options.AcceptNoCopy, "accept-no-copy", false, acceptNoCopyHelp)
 	flags.BoolVar(&f.options.DryRun, "dry-run", false, "print the plan and change nothing; exit 1 if it is blocked")
 	flags.BoolVar(&f.options.StartOver, "start-over", false, "abandon the recovery in progress and start a new one")
 	flags.StringVar(&f.options.SpoolDir, "spool", "", "private directory with space for three times the snapshot (default: in the cache directory)")

@@ -18,7 +18,7 @@ const (
 )
 
 // recoverOnly lists the flags that --live rejects.
-var recoverOnly = []string{"wipe", "control-plane", "trust-maintenance-network", "start-over", "min-revision", "work", "bundle", "from", "s3-endpoint", "s3-region", "s3-ca", "s3-addressing"}
+var recoverOnly = []string{"wipe", "from-survivor", "control-plane", "trust-maintenance-network", "start-over", "min-revision", "work", "bundle", "from", "s3-endpoint", "s3-region", "s3-ca", "s3-addressing"}
 
 // liveRestore is `ichor restore --live`: run-op etcd-restore under the name that a person looks for, which is followed to its end. Its flags
 // are those of run-op; where restore has one of the same name, that one's value is taken over.

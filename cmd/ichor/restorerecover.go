@@ -45,6 +45,7 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 	} else {
 		report.destroys(a.err, proposal.Loss)
 		report.erases(a.err, proposal.Loss)
+		report.keeps(a.err, proposal)
 	}
 	if unaccepted && !a.interactive {
 		return refusal
@@ -86,6 +87,10 @@ func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 	if f.localDataLoss != "" && f.localDataLoss != "accepted" {
 		return usageError(fmt.Errorf("invalid --local-data-loss %q", f.localDataLoss), "use --local-data-loss accepted, or omit the flag")
 	}
+	if o.FromSurvivor && (f.File != "" || cmd.Flags().Changed("snapshot")) {
+		return usageError(errors.New("--from-survivor cannot be combined with --file or --snapshot"), "use only one of them")
+	}
+	f.OptionalBackup = o.FromSurvivor
 	if o.MinRevision < 0 || o.MinRevision > 0 && !o.BumpRevision {
 		return usageError(errors.New("--min-revision must be positive, and cannot be combined with --revision-bump=false"), "correct or omit the flag")
 	}
@@ -103,12 +108,18 @@ func (f *restoreFlags) complete(a *app, cmd *cobra.Command) (err error) {
 	o.Clock, o.Timing = a.clock, recovery.DefaultTiming().Scaled(f.timeScale)
 	o.Progress = func(line string) { fmt.Fprintln(a.err, a.clock.Now().UTC().Format("15:04:05"), line) }
 	o.RetryCommand, o.ResumeCommand = commandLine(cmd), resumeCommand(cmd)
+	o.SnapshotCommand = commandLine(cmd, "from-survivor")
+	o.SurvivorCommand = commandLine(cmd, "snapshot", "file", "dry-run") + " --from-survivor"
+	if o.StartOver {
+		o.SnapshotCommand += " --start-over"
+		o.SurvivorCommand += " --start-over"
+	}
 	return f.defaultDirs()
 }
 
 // resumeCommand omits the flags that the marker records, and the confirmation.
 func resumeCommand(cmd *cobra.Command) string {
-	return commandLine(cmd, "confirm", "wipe", "local-data-loss", "snapshot", "target")
+	return commandLine(cmd, "confirm", "wipe", "local-data-loss", "snapshot", "from-survivor", "target")
 }
 
 func (f *restoreFlags) defaultDirs() error {

@@ -25,11 +25,20 @@ type recoveryReport struct {
 func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 	plan, ready := p.Plan, p.Snapshot
 	r.destroys(w, p.Loss)
+	if kept := p.Replaced.Entry; kept != nil && kept.Revision > ready.Before.Revision && !r.FromSurvivor {
+		fmt.Fprintf(w, "\n%s has newer data (revision %d) than this snapshot. To lose none of it, run instead:\n  %s\n",
+			r.clean(kept.Member), kept.Revision, r.clean(r.SurvivorCommand))
+	}
 	fmt.Fprintf(w, "\nRecover %s from %s: %d keys, revision %d", r.clean(r.Name), r.clean(ready.Name), ready.Before.Keys, ready.Before.Revision)
 	if at, ok := backup.ParseName(ready.Name); ok {
 		fmt.Fprintf(w, ", taken %s ago", r.Clock.Since(at).Round(time.Minute))
 	}
-	fmt.Fprintln(w, "\n  all Kubernetes changes since the snapshot will be lost")
+	if r.FromSurvivor {
+		fmt.Fprintf(w, "\n  this is the database of %s, with every write that it has applied\n", r.clean(ready.Listed.Member))
+	} else {
+		fmt.Fprintln(w, "\n  all Kubernetes changes since the snapshot will be lost")
+	}
+	r.keeps(w, p)
 	if ready.After.Revision != ready.Before.Revision {
 		fmt.Fprintf(w, "  the etcd revision will be raised to %d, so running clients reload their data\n", ready.After.Revision)
 	} else {
@@ -43,7 +52,7 @@ func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 			fmt.Fprintf(w, "  skipped the newer pre-restore snapshot %s; use --snapshot to select it\n", s.Name)
 		}
 	}
-	if r.source.File == "" && !r.ReadOnly() {
+	if r.source.HasDestination() && !r.ReadOnly() {
 		plan.Lines = append(plan.Lines, "store a snapshot of the recovered etcd")
 	}
 	for _, line := range plan.Lines {
@@ -54,6 +63,16 @@ func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 		fmt.Fprintf(w, "  WARNING: %s\n", r.clean(line))
 	}
 	fmt.Fprintln(w)
+}
+
+// keeps prints what becomes of the etcd data that is wiped.
+func (r *recoveryReport) keeps(w io.Writer, p *disaster.Proposal) {
+	if kept := p.Replaced.Entry; kept != nil {
+		fmt.Fprintf(w, "  before any wipe, the etcd data of %s is stored, encrypted, as %s\n", r.clean(kept.Member), kept.Name)
+	}
+	if why := p.Replaced.Lost; why != "" {
+		fmt.Fprintf(w, "  data loss: the wiped etcd data has no copy, so this cannot be undone: %s\n", r.clean(why))
+	}
 }
 
 // destroys prints the loss that leads a plan.
@@ -83,6 +102,7 @@ func (r *recoveryReport) dryRun(p *disaster.Proposal) error {
 			fmt.Fprintf(r.out, "  will be WIPED if they still have the old etcd data: %s\n", r.clean(strings.Join(m.Wipe, ", ")))
 		}
 		r.erases(r.out, p.Loss)
+		r.keeps(r.out, p)
 	case disaster.ReleaseLock:
 		fmt.Fprintf(r.out, "The recovery of %s has already finished; only its lock would be released\n", r.Name)
 	}

@@ -20,6 +20,8 @@ import (
 
 const targetHelp = "control plane that recovers etcd from the snapshot (default: chosen by Ichor)"
 
+const acceptNoCopyHelp = "wipe etcd data even if no copy of it can be made"
+
 // restoreOpFlags are the flags of an etcd-restore beside those of every run-op.
 type restoreOpFlags struct {
 	snapshot, digest, localDataLoss, keyFile, spool    string
@@ -27,6 +29,7 @@ type restoreOpFlags struct {
 	file                                               snapshotFileFlags
 	without                                            []string
 	bump, acceptUnlisted, acceptOlder, noFetch, noLook bool
+	acceptNoCopy                                       bool
 	timeScale                                          float64
 }
 
@@ -42,6 +45,7 @@ func (f *restoreOpFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.bump, "revision-bump", true, "raise the etcd revision so that running clients reload their data")
 	flags.BoolVar(&f.acceptUnlisted, "accept-unlisted", false, "allow a snapshot that is not in the backup index")
 	flags.BoolVar(&f.acceptOlder, "accept-older", false, "allow a snapshot from before a CA rotation, or over one Kubernetes minor version old")
+	flags.BoolVar(&f.acceptNoCopy, "accept-no-copy", false, acceptNoCopyHelp)
 	flags.BoolVar(&f.noFetch, "no-fetch", false, "do not download the snapshot for the plan; the agent still verifies it")
 	flags.BoolVar(&f.noLook, "no-look", false, "do not probe the control planes for the plan; the agent still does")
 	flags.StringVar(&f.keyFile, "s3-credentials", "", "plain or encrypted file with accessKeyID and secretAccessKey, instead of the backup's")
@@ -80,7 +84,7 @@ func (f *restoreOpFlags) request() runop.RestoreRequest {
 func (r *runOpRun) restoreSources() submit.RestoreSources {
 	f := r.f.restore
 	sources := submit.RestoreSources{
-		CredentialsFile: f.keyFile, BackupRoot: f.backupRoot, SkipFetch: f.noFetch, SkipObserve: f.noLook,
+		CredentialsFile: f.keyFile, BackupRoot: f.backupRoot, SkipFetch: f.noFetch, SkipObserve: f.noLook, AcceptNoCopy: f.acceptNoCopy,
 		RecoverFlags: r.recoverFlags(), Progress: r.progress, File: r.file,
 	}
 	sources.SpoolDir, _ = spoolDir(f.spool) // Without one, the plan says that the snapshot was not inspected.

@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/internal/testing/etcdfile"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/backup/drill"
 )
 
 // takeEnv makes this program take a snapshot from a file, sealing it into a folder, and end: "FILE\nBUNDLE\nFOLDER\nSEALED".
@@ -26,7 +27,15 @@ const takeEnv = "ICHOR_BENCH_TAKE"
 
 func TestMain(m *testing.M) {
 	_ = os.Setenv("ICHOR_CONFIG", "none")
+	drill.RunIfChild()
 	revision.RunIfChild()
+	if order := os.Getenv(copyEnv); order != "" {
+		if err := copyAlone(strings.Split(order, "\n")); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		os.Exit(0)
+	}
 	if order := os.Getenv(uploadEnv); order != "" {
 		if err := uploadAlone(strings.Split(order, "\n")); err != nil {
 			fmt.Fprintln(os.Stderr, err)

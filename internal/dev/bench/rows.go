@@ -112,6 +112,8 @@ var rows = []row{
 		time: figure{"SnapshotMemory/encrypt", cpu}, memory: anonymous},
 	{title: "Drill a 2 GiB snapshot", jobs: once(here, "SnapshotMemory"),
 		time: figure{"SnapshotMemory/drill", cpu}, memory: anonymous},
+	{title: "Copy and drill a survivor's 2 GiB database", jobs: once(here, "SurvivorMemory"),
+		time: figure{"SurvivorMemory", cpu}, memory: anonymous},
 	{title: "Agent with the largest manifests and patches, during a backup", jobs: []job{{e2ePkg, "^(Test|Benchmark)AgentMemory$", "1x"}},
 		time: figure{"AgentMemory/agent", wall}, memory: "MiB", byMemory: true,
 		peer: figure{"AgentMemory/limit", wall}, peerTitle: "The chart's limit", target: 1},

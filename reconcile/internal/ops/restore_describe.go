@@ -66,9 +66,11 @@ func DescribeRestore(cluster core.Cluster, state *statefile.State, op *schema.Ta
 func describeRestore(d *description) {
 	restore := *d.spec.EtcdRestore
 	forecast := d.forecastRestore(restore)
+	d.offerSurvivor(restore, forecast)
 	d.restores(restore)
 	d.restoreSteps(restore, forecast)
 	d.restoreLoses(restore, forecast)
+	d.losesSurvivor(restore, forecast)
 	if forecast != nil && forecast.Refuse != diag.None {
 		d.refuse(forecast.Refuse)
 	}
@@ -185,6 +187,9 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		}
 	} else {
 		say("%s; %s; etcd revision %d; taken from %s", line, bytesize.Text(s.Size), s.Revision, cmp.Or(s.Member, "a control plane"))
+		if s.Copied {
+			say("it is a copy of that member's database, so it lacks no write of that member unless etcd has had a quorum since")
+		}
 		if s.PreRestore {
 			d.warn("%s", s.PreRestoreWarning())
 		}
@@ -242,8 +247,8 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 	if !restore.BumpsRevision() {
 		raised = "with its revision unchanged"
 	}
-	d.step("snapshot %s is downloaded, decrypted and verified against its signed digest before anything changes; "+
-		"if etcd responds, a pre-restore snapshot is stored so that the restore can be undone", restore.Snapshot.Name)
+	d.step("snapshot %s is downloaded, decrypted and verified against its signed digest before anything changes; %s",
+		restore.Snapshot.Name, keepsReplaced(restore, forecast))
 	switch {
 	case forecast == nil:
 		d.step("the old etcd data is removed: if etcd is healthy with two or more members, "+

@@ -19,6 +19,8 @@ type restoreForecast struct {
 	Target, Holder, Full string
 	// Machines are the control planes to restore. Wiped are those that are reset.
 	Machines, Wiped []string
+	// Survivors have etcd data, while etcd does not answer.
+	Survivors []string
 	// Refuse is why the restore would not start, if anything.
 	Refuse   diag.Message
 	releases restorecheck.Nodes
@@ -33,6 +35,9 @@ func ForecastRestore(in core.Input, spec schema.RestoreOperation, previous *reco
 	s := Situation{Decision: d, Op: &statefile.OperationState{}, Spec: schema.OperationSpec{EtcdRestore: &spec}}
 	refusal := s.RefuseRestore()
 	forecast := restoreForecast{Refuse: refusal.WithCause(strings.TrimPrefix(refusal.Cause(), NothingChanged))}
+	if !d.Etcd.Known {
+		forecast.Survivors = steps.Survivors(d)
+	}
 	way, why := s.Way()
 	if why != diag.None {
 		return forecast

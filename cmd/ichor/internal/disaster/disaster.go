@@ -46,13 +46,19 @@ type Options struct {
 	SpoolDir, WorkDir               string
 	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool
+	// FromSurvivor restores the newest database among the machines in Wipe instead of a snapshot.
+	FromSurvivor bool
+	// AcceptNoCopy wipes etcd data even if it cannot be read.
+	AcceptNoCopy bool
 	// OpenState is nil if the state is lost.
 	OpenState func(context.Context) (statefile.Store, error)
-	// RetryCommand and ResumeCommand are quoted in hints.
-	RetryCommand, ResumeCommand string
-	Progress                    func(string)
-	Clock                       clock.WithTickerAndDelayedExecution
-	Timing                      recovery.Timing
+	// RetryCommand and ResumeCommand are quoted in hints. SurvivorCommand and SnapshotCommand are the
+	// first with and without --from-survivor.
+	RetryCommand, ResumeCommand      string
+	SurvivorCommand, SnapshotCommand string
+	Progress                         func(string)
+	Clock                            clock.WithTickerAndDelayedExecution
+	Timing                           recovery.Timing
 }
 
 // Recovery is one attempt to recover a cluster.
@@ -193,7 +199,7 @@ type markerStore struct {
 }
 
 func (r *Recovery) openMarker(ctx context.Context) (*markerStore, error) {
-	if r.source.File != "" {
+	if !r.source.HasDestination() {
 		folder, err := statefile.OpenFolder(r.WorkDir, statefile.FolderOptions{})
 		if err != nil {
 			return nil, failure.New(err, "set --work to another directory")

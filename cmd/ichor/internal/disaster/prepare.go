@@ -47,14 +47,17 @@ type Proposal struct {
 	Listed []backup.Snapshot
 	// Loss is what the wipes that this run allows would destroy besides etcd's data.
 	Loss storage.Loss
+	// Replaced is the etcd data that those wipes erase.
+	Replaced Replaced
 
 	spool *backup.Spool
 	// abandonedPin is the snapshot copy of the recovery that StartOver replaces.
 	abandonedPin string
 }
 
-// Close deletes the decrypted snapshot.
+// Close deletes the decrypted snapshot, and the spooled copy of the replaced data.
 func (p *Proposal) Close() {
+	p.Replaced.close()
 	if p.Snapshot != nil {
 		_ = p.Snapshot.Close()
 	}
@@ -144,6 +147,10 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 	p := &Proposal{Action: Resume, Marker: found, Snapshot: ready, spool: spool}
 	if len(found.Wipe) > allowed { // The earlier wipes were accepted when they were added.
 		p.Loss = r.loss(ctx, found.Machines, found.Wipe, ready)
+		if p.Replaced, err = r.copyReplaced(ctx, found.Machines, found.Wipe[allowed:], spool); err != nil {
+			p.Close()
+			return nil, err
+		}
 	}
 	return p, nil
 }
@@ -211,38 +218,19 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 		return nil, failure.Refuse(fmt.Errorf("cannot start the recovery; nothing was changed: %s", strings.Join(plan.Blockers, "; ")), r.blockedHint(plan))
 	}
 	known := r.revisions(ctx, state, before)
-	ready, err := r.source.Prepare(ctx, r.Snapshot, spool, func(own int64) (int64, error) {
-		if !r.BumpRevision {
-			return 0, nil
-		}
-		known.Snapshot = own
-		return revision.Target(known.Known)
-	})
-	if err != nil {
+	p := &Proposal{Action: Start, Plan: plan, Listed: r.marker.snapshots, spool: spool}
+	if err := r.prepareData(ctx, p, known.Known); err != nil {
+		p.Close()
 		return nil, err
 	}
-	if !r.CustomEncryption {
-		if err := r.source.CheckFile(ctx, ready); err != nil {
-			_ = ready.Close()
-			return nil, err
-		}
-	}
-	if err := plan.Releases.Check(restorecheck.SnapshotOf(ready.Before, ready.Listed), r.AcceptOlder); err != nil {
-		_ = ready.Close()
-		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see each "+
-			"snapshot's versions")
-	}
-	if err := restorecheck.CheckRotation(cainfo.Of(r.source.Bundle), ready.Name, ready.Listed, r.AcceptOlder); err != nil {
-		_ = ready.Close()
-		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see the snapshots")
-	}
+	ready := p.Snapshot
 	m := &recovery.Marker{
 		Cluster:  recovery.Cluster{Name: r.Name, ID: r.source.Owner.ClusterID},
 		Snapshot: recovery.Snapshot{Name: ready.Name, SHA256: ready.Digest, Revision: ready.Before.Revision, Keys: ready.Before.Keys},
 		Machines: plan.Machines, Target: plan.Target, Wipe: r.Wipe, Workers: r.workers,
 	}
 	m.Snapshot.Raise(ready.After.Revision, known.LastRestore)
-	p := &Proposal{Action: Start, Marker: m, Plan: plan, Snapshot: ready, Listed: r.marker.snapshots, spool: spool}
+	p.Marker = m
 	p.Loss = r.loss(ctx, plan.Machines, r.Wipe, ready)
 	if before != nil {
 		m.Driver.Epoch = before.Driver.Epoch
@@ -251,6 +239,48 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 		m.ID, p.abandonedPin = before.ID, before.Pinned // It holds the lock.
 	}
 	return p, nil
+}
+
+// prepareData copies the data that the recovery replaces, and prepares and checks the data that it restores.
+func (r *Recovery) prepareData(ctx context.Context, p *Proposal, known revision.Known) (err error) {
+	if p.Replaced, err = r.copyReplaced(ctx, p.Plan.Machines, r.Wipe, p.spool); err != nil {
+		return err
+	}
+	if kept := p.Replaced.Entry; kept != nil {
+		known.NewestListed = max(known.NewestListed, kept.Revision)
+	}
+	raise := func(own int64) (int64, error) {
+		if !r.BumpRevision {
+			return 0, nil
+		}
+		known.Snapshot = own
+		return revision.Target(known)
+	}
+	if r.FromSurvivor {
+		p.Snapshot, err = r.prepareSurvivor(ctx, p.Replaced, p.spool, raise)
+	} else {
+		p.Snapshot, err = r.source.Prepare(ctx, r.Snapshot, p.spool, raise)
+	}
+	if err != nil {
+		return err
+	}
+	return r.checkSnapshot(ctx, p.Snapshot, p.Plan)
+}
+
+// checkSnapshot refuses a snapshot of another cluster, or one that the machines cannot run.
+func (r *Recovery) checkSnapshot(ctx context.Context, ready *snapshots.Prepared, plan recovery.Plan) error {
+	if !r.CustomEncryption {
+		if err := r.source.CheckFile(ctx, ready); err != nil {
+			return err
+		}
+	}
+	if err := plan.Releases.Check(restorecheck.SnapshotOf(ready.Before, ready.Listed), r.AcceptOlder); err != nil {
+		return failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see each snapshot's versions")
+	}
+	if err := restorecheck.CheckRotation(cainfo.Of(r.source.Bundle), ready.Name, ready.Listed, r.AcceptOlder); err != nil {
+		return failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see the snapshots")
+	}
+	return nil
 }
 
 // assess observes the machines until it can plan.

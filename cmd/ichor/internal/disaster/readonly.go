@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -130,16 +129,7 @@ func (r *Recovery) pinLocally(ctx context.Context, ready *snapshots.Prepared, pi
 		return err
 	}
 	defer func() { _ = encrypted.Close() }()
-	file, err := os.CreateTemp(r.WorkDir, ".copy-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(file.Name()) }()
-	_, err = io.Copy(file, encrypted)
-	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	return os.Rename(file.Name(), filepath.Join(r.WorkDir, pinned))
+	return r.saveInWorkDir(pinned, encrypted)
 }
 
 func (r *Recovery) openLocalPin(ctx context.Context, found *recovery.Marker, spool *backup.Spool, raised func(int64) (int64, error)) (*snapshots.Prepared, error) {

@@ -6,12 +6,9 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/cainfo"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // Run carries out a proposal and returns the final marker.
@@ -22,6 +19,9 @@ func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, erro
 			return nil, r.stateError(err)
 		}
 		return m, nil
+	}
+	if err := r.storeReplaced(ctx, p); err != nil {
+		return nil, err
 	}
 	if err := r.pin(ctx, m, p.Snapshot, p.spool); err != nil {
 		return nil, err
@@ -113,16 +113,11 @@ func (r *Recovery) snapshotAfter(ctx context.Context, ended *recovery.Marker, sp
 }
 
 func (r *Recovery) storeSnapshot(ctx context.Context, machines []recovery.Machine, spool *backup.Spool) (string, error) {
-	var members []backup.Node
-	for _, m := range machines {
-		members = append(members, reconcile.TalosNodes(r.client).Member(talos.Target{Name: m.Name, Endpoint: m.Endpoint, ControlPlane: true}))
-	}
-	taken, err := backup.Take(ctx, members, spool, r.source.Owner.Passphrase, r.Clock)
+	taken, err := backup.Take(ctx, r.members(machines), spool, r.source.Owner.Passphrase, r.Clock)
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = taken.Close() }()
-	snapshot := r.marker.destination.Describe(taken, "", "")
-	snapshot.CAs = cainfo.Of(r.source.Bundle).ForSnapshot()
+	snapshot := r.describe(taken)
 	return snapshot.Name, r.marker.destination.Store(ctx, snapshot, taken)
 }

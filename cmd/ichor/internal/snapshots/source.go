@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/backup"
@@ -36,6 +37,8 @@ type Options struct {
 	From, Endpoint, Region, CA, Addressing string
 	// File is a local snapshot to use instead of a bucket.
 	File string
+	// OptionalBackup permits a cluster without a TalosEtcdBackup.
+	OptionalBackup bool
 
 	// Notice receives warnings. Progress wraps each download. Both are required.
 	Notice   func(string)
@@ -74,10 +77,22 @@ func (s *Source) load() (err error) {
 	if err := s.loadOwner(); err != nil {
 		return err
 	}
-	if s.File != "" {
+	if !s.HasDestination() {
 		return nil
 	}
 	return s.loadBucket()
+}
+
+// HasDestination reports whether the source is a bucket or a directory.
+func (s *Source) HasDestination() bool {
+	if s.File != "" {
+		return false
+	}
+	if s.From != "" || !s.OptionalBackup {
+		return true
+	}
+	cluster, err := s.FindCluster()
+	return err == nil && slices.ContainsFunc(s.Fleet.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Spec.ClusterRef.Name == cluster.Metadata.Name })
 }
 
 // loadOwner decrypts the bundle and derives the backup keys.

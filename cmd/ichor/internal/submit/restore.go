@@ -40,6 +40,8 @@ type RestoreSources struct {
 	// SkipFetch skips inspecting the snapshot, and SkipObserve skips contacting the control planes.
 	// The agent does both regardless.
 	SkipFetch, SkipObserve bool
+	// AcceptNoCopy lets the restore continue if a survivor's database cannot be copied.
+	AcceptNoCopy bool
 	// RecoverFlags are appended to the recovery command in the plan.
 	RecoverFlags string
 	// Choose selects among several snapshots, newest first, if the request names none. The default
@@ -76,7 +78,20 @@ func (p *preparer) prepareRestore(ctx context.Context) error {
 		p.known.Mark = statefile.LocationHash(p.store)
 	}
 	p.checkStoreLocations()
+	p.request.Restore.RequireCopy = p.onlyDatabasesSurvive() && !p.Restore.AcceptNoCopy && !p.target.Backup.Spec.Suspend
 	return nil
+}
+
+// onlyDatabasesSurvive reports whether a control plane has etcd data while no member answers.
+func (p *preparer) onlyDatabasesSurvive() bool {
+	survives := false
+	for _, seen := range p.known.Seen {
+		if seen.Etcd.Members != nil {
+			return false
+		}
+		survives = survives || seen.Etcd.Data == talos.Yes
+	}
+	return survives
 }
 
 // openSecrets decrypts the cluster's secrets bundle and registers it for redaction.
