@@ -54,6 +54,7 @@ func TestShutdown_OrderAndRest(t *testing.T) {
 	play(t, 3, 3, func(s *scenario) {
 		s.storage(func(st *model.Storage) {
 			st.Nodes = map[string]*model.StorageNode{"w-1": {HasReplica: true}, "w-2": {}}
+			st.Objects = map[string]string{"Setting": "value: always-allow"} // w-1 reboots with the last replica.
 		})
 		s.declare("storage: {longhorn: {}}")
 		s.awaitReady()

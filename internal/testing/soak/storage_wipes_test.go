@@ -109,7 +109,7 @@ func TestStorage_NoticeWithoutAGate(t *testing.T) {
 		s.await("the notice", func(state *statefile.State) bool { return notice(state) != "" })
 		require.Regexp(t, `runs Ceph without a gate.*spec.rollout.storage.rookCeph: \{\}`, notice(s.state()))
 		require.True(t, s.state().Ready.Status)
-		require.Contains(t, s.expectNotices(time.Hour, ".*do not wait for Longhorn or Ceph"), "spec.rollout.storage.rookCeph")
+		require.Contains(t, s.expectNotices(time.Hour, ".*do not wait for Longhorn or Ceph.*"), "spec.rollout.storage.rookCeph")
 		require.NotContains(t, s.liveNotes(), "without a gate", "nothing reboots")
 		s.cluster.reboot++
 		require.Contains(t, s.liveNotes(), "runs Ceph without a gate")
