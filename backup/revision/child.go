@@ -34,8 +34,6 @@ type order struct {
 	Target int64  `json:"target,omitempty"`
 	// UpTo counts only what was there at that revision; zero counts all.
 	UpTo int64 `json:"upTo,omitempty"`
-	// Inventory requests Contents.Storage.
-	Inventory bool `json:"inventory,omitempty"`
 }
 
 // RunIfChild runs the requested task and exits if this package started the process as a child.
@@ -70,7 +68,7 @@ func do(todo order) (Contents, error) {
 	if err != nil {
 		return Contents{}, err
 	}
-	before, err := countFile(todo.From, todo.UpTo, todo.Inventory)
+	before, err := countFile(todo.From, todo.UpTo)
 	if err != nil {
 		return Contents{}, err
 	}
@@ -81,7 +79,7 @@ func do(todo order) (Contents, error) {
 	if err := raise(todo.To, todo.Target); err != nil {
 		return Contents{}, err
 	}
-	after, err := countFile(todo.To, 0, false)
+	after, err := countFile(todo.To, 0)
 	if err != nil {
 		return Contents{}, fmt.Errorf("after its revision was raised: %w", err)
 	}
@@ -125,7 +123,7 @@ func readChecked(path string, copied *os.File) (int64, error) {
 	return info.Size(), nil
 }
 
-func countFile(path string, upTo int64, inventory bool) (contents Contents, err error) {
+func countFile(path string, upTo int64) (contents Contents, err error) {
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return contents, fmt.Errorf("opening its database: %w", err)
@@ -143,7 +141,7 @@ func countFile(path string, upTo int64, inventory bool) (contents Contents, err 
 			return nil
 		})
 	}
-	if err == nil && inventory {
+	if err == nil && upTo == math.MaxInt64 {
 		contents.Storage = inventoryOf(db, contents.Nodes)
 	}
 	return contents, errors.Join(err, db.Close())

@@ -26,7 +26,7 @@ type Contents struct {
 	Compacted int64 `json:"compacted,omitempty"`
 	// StorageVersion is the oldest etcd that can read it, such as 3.6.0. etcd 3.5 records none.
 	StorageVersion string `json:"storageVersion,omitempty"`
-	// Storage is where the cluster kept data on its Nodes. Only [Look] and Prepared.Before have it.
+	// Storage is where the cluster kept data on its Nodes. [LookUpTo] omits it.
 	Storage storage.Inventory `json:"storage,omitzero"`
 }
 
@@ -38,7 +38,7 @@ func (e *BadError) Error() string { return "cannot use the snapshot: " + e.Probl
 // Look verifies the trailer and keyspace of a snapshot file and counts its contents. It fails with
 // a [*BadError], a local error or a context error.
 func Look(ctx context.Context, path string) (Contents, error) {
-	return run(ctx, order{From: path, Inventory: true})
+	return run(ctx, order{From: path})
 }
 
 // LookUpTo is like [Look] but ignores writes after revision upTo. If [Contents.Compacted] is above
