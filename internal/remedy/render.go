@@ -79,7 +79,7 @@ func (c Renderer) flags(s Step) (flags []string) {
 		flags = append(flags, "--cluster", argument(c.Cluster))
 	}
 	// A live restore always follows its operation.
-	if c.Runner == NoAgent && s.Signs() && !s.Runs("ichor", "restore") {
+	if c.Runner == NoAgent && s.Signs() && !s.Runs("ichor", "restore") && !slices.Contains(s.Command, "--follow") {
 		flags = append(flags, "--follow")
 	}
 	return flags

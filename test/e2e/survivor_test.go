@@ -41,7 +41,7 @@ func (l laptop) emptyTwo() {
 	l.destroyTwo()
 	l.farm.Node("cp-2").PowerOn()
 	l.farm.Node("cp-3").PowerOn()
-	l.run(0, `cd fleet; until ichor status | grep -q 'ichor restore' && ! ichor status | grep -q -e --without; do sleep 1; done`)
+	l.run(0, `cd fleet; until ichor status | grep 'ichor restore' | grep -qv -e --without; do sleep 1; done`)
 }
 
 // restoreRemedy waits until the status advises a restore, and returns the commands of that remedy.
@@ -99,7 +99,7 @@ func TestLong_Survivor_WithoutAnAgent(t *testing.T) {
 	etcd.put("/registry/second")
 	l.destroyTwo()
 	commands := l.restoreRemedy()
-	require.Equal(t, []string{"ichor backup now --cluster prod", "ichor restore --live --cluster prod --without cp-2 --without cp-3"}, commands)
+	require.Equal(t, []string{"ichor backup now --cluster prod --follow", "ichor restore --live --cluster prod --without cp-2 --without cp-3"}, commands)
 	l.confirm(commands[0])
 	t.Log(l.run(0, "cd fleet; "+commands[1]+" --confirm prod --local-data-loss accepted"))
 	require.True(t, etcd.has("/registry/second"))
@@ -147,7 +147,7 @@ func TestLong_Survivor_DamagedOneIsRefused(t *testing.T) {
 	require.NoError(t, os.WriteFile(database, []byte(damaged), 0o600))
 	node.PowerOn()
 
-	block := endingOf(t, l.run(1, "cd fleet; "+l.restoreRemedy()[0]+" --yes --follow"))
+	block := endingOf(t, l.run(1, "cd fleet; "+l.restoreRemedy()[0]+" --yes"))
 	require.Contains(t, block, "its drill failed")
 	commands := firstRemedyIn(block)
 	last := commands[len(commands)-1]

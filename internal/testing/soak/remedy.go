@@ -84,6 +84,7 @@ func parseCommand(command string) (runop.Request, error) {
 	flags := pflag.NewFlagSet(command, pflag.ContinueOnError)
 	flags.StringVar(&request.Cluster, "cluster", "", "")
 	flags.StringVar(&request.Confirm, "confirm", "", "")
+	flags.Bool("follow", false, "")
 	if request.Kind == schema.OperationEtcdRestore {
 		flags.StringArrayVar(&request.Restore.Without, "without", nil, "")
 		flags.StringVar(&request.Target, "backup", "", "")

@@ -60,7 +60,7 @@ func TestSurvivor_BackupThenRestoreLosesNothing(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.loseMajority()
-		require.Regexp(s.t, `database of cp-1.*'ichor backup now --cluster prod'.*'ichor restore --live --cluster prod`, s.shownRemedies())
+		require.Regexp(s.t, `database of cp-1.*'ichor backup now --cluster prod --follow'.*'ichor restore --live --cluster prod`, s.shownRemedies())
 		s.signBackup()
 		s.awaitOperation("op-1", statefile.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))

@@ -58,7 +58,8 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	case len(members)-len(wiped) < need:
 		return v.With(restore)
 	case len(booting) > 0:
-		return v.With(remedy.Do("wait for the boot of %s", plural.List(booting, 7)))
+		// Without an agent, nothing has recorded how long the boot has lasted.
+		return v.With(remedy.Do("wait for the boot of %s", plural.List(booting, 7)), restore.When("if etcd does not return"))
 	case len(members)-len(empty) < need:
 		return v.With(restore)
 	case len(silent) > 0:

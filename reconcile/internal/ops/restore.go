@@ -219,7 +219,7 @@ func (s Situation) unsettled() diag.Message {
 	if _, why := s.defaultWay(); why != diag.None {
 		return diag.None // Refused regardless of etcd's health.
 	}
-	if healthy, why := s.Etcd.Healthy(s.Wanted); !healthy && len(s.Wanted) > 1 && len(spec.Without) == 0 {
+	if healthy, why := s.Etcd.Healthy(s.Wanted); !healthy && len(s.Wanted) > 1 && len(spec.Without) == 0 && !s.copyRequested() {
 		return diag.Newf("etcd is not healthy (%s)", why)
 	}
 	return diag.None

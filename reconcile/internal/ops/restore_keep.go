@@ -88,6 +88,12 @@ func (s Situation) preRestoreRequest() *statefile.BackupRequest {
 	return memory.Request
 }
 
+// copyRequested reports whether the restore has stopped waiting for etcd since its last resume.
+func (s Situation) copyRequested() bool {
+	r := s.preRestoreRequest()
+	return r != nil && r.Survivors != "" && s.Op.Sent[stepRequested] > s.Op.Pause
+}
+
 // copyNote tells at the end of a restore what became of the copy of a survivor's database.
 func (s Situation) copyNote() string {
 	switch r := s.preRestoreRequest(); {

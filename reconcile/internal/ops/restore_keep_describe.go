@@ -22,7 +22,7 @@ func (d *description) offerSurvivor(restore schema.RestoreOperation, forecast *r
 		return
 	}
 	d.plan.Restores = append(d.plan.Restores, fmt.Sprintf("the database of %s may be newer than this snapshot; to lose none of it, "+
-		"first run 'ichor backup now %s --cluster %s', and then restore the newest snapshot", plural.List(forecast.Survivors, 7), name, d.cluster.Name()))
+		"first run 'ichor backup now %s --cluster %s --follow', and then restore the newest snapshot", plural.List(forecast.Survivors, 7), name, d.cluster.Name()))
 }
 
 func (d *description) backupIsSuspended(restore schema.RestoreOperation) bool {

@@ -72,6 +72,13 @@ func TestARestoreThatMustNotBeginSaysWhyAndThatNothingWasChanged(t *testing.T) {
 	}
 }
 
+// storeRequested completes the snapshot that the plan requests.
+func storeRequested(s ops.Situation) {
+	order := s.Plan.Backups[0]
+	request := &statefile.BackupRequest{Digest: order.Digest, Survivors: order.Survivors, Done: s.In.Now, Outcome: statefile.StoredOutcome("a snapshot")}
+	s.In.State.Backups = map[string]*statefile.BackupState{order.Backup: {Request: request}}
+}
+
 // configured adds a control plane that is not approved any more, got its config, and holds no data.
 func configured(s ops.Situation, name string) {
 	m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: name}}
@@ -407,6 +414,10 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 				return
 			}
 			require.Empty(t, m.Pause.String())
+			require.Nil(t, s.Plan.Restore, "the survivors are copied first")
+			require.NotEmpty(t, s.Plan.Backups[0].Survivors)
+			storeRequested(s)
+			ops.NextRestore(s)
 			require.Len(t, s.Plan.Restore.Machines, test.on)
 			require.Empty(t, s.Plan.Restore.Holder)
 		})
@@ -500,7 +511,7 @@ func TestWhenARestoreCanBeCancelled(t *testing.T) {
 		"paused, the first wipe being begun":  {op: statefile.OperationState{Phase: statefile.OperationPaused, Marked: true}, says: "etcd has not recovered yet; let it continue"},
 		"it is cancelled already":             {op: statefile.OperationState{Phase: statefile.OperationRunning, Marked: true, Undo: "rejoin", Cancelling: true}, says: "is already being cancelled"},
 		"it is cancelled already, and paused": {op: statefile.OperationState{Phase: statefile.OperationPaused, Marked: true, Undo: "rejoin", Cancelling: true}, says: "resume it to finish the cancellation"},
-		"it runs and has no marker yet":       {op: statefile.OperationState{Phase: statefile.OperationRunning}, says: "only a pending or paused operation can be cancelled"},
+		"it may have written its marker":      {op: statefile.OperationState{Phase: statefile.OperationRunning, Sent: map[string]int{ops.SentRestore: 1}}, says: "can no longer be cancelled"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := decidetest.Restorable()

@@ -92,6 +92,7 @@ func (s restoreSource) live(first remedy.Remedy) (before, restore remedy.Remedy)
 		restore = restore.Flag("--backup %s", s.backup)
 		save = remedy.Run("ichor backup now %s --cluster CLUSTER", s.backup)
 	}
+	save = save.Flag("--follow") // The restore takes the newest snapshot, so it must not start earlier.
 	if s.unusable {
 		restore = restore.Flag("--accept-no-copy")
 	}
