@@ -134,6 +134,7 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 		}
 		if b.Request != nil {
 			redact(&b.Request.Outcome)
+			redact(&b.Request.Unread)
 		}
 		if b.Drill != nil {
 			redact(&b.Drill.Problem)

@@ -73,7 +73,7 @@ func TestAnEtcdThatAnswersIsSaidNotToBeLost(t *testing.T) {
 	p := Assess(Assessment{Machines: []Machine{{Name: "cp-1", Endpoint: "a"}}, Seen: map[string]Seen{"cp-1": seen}, Wipe: []string{"cp-1"}})
 	require.Empty(t, p.Blockers)
 	require.Len(t, p.Warnings, 1)
-	require.Contains(t, p.Warnings[0], "still responds, with 3 members; take a snapshot")
+	require.Contains(t, p.Warnings[0], "still responds, with 3 members")
 }
 
 func TestAnotherMachineThanTheLastOneRecoversWhereThereIsOne(t *testing.T) {

@@ -155,8 +155,10 @@ type RestoreOperation struct {
 	AcceptUnlisted bool `json:"acceptUnlisted,omitempty"`
 	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool `json:"acceptOlder,omitempty"`
-	// RequireCopy pauses the restore if etcd does not answer and no member's database can be copied.
+	// RequireCopy pauses the restore if etcd does not answer and every member's database is damaged.
 	RequireCopy bool `json:"requireCopy,omitempty"`
+	// AcceptNoCopy lets the restore continue if etcd does not answer and a member's database cannot be copied.
+	AcceptNoCopy bool `json:"acceptNoCopy,omitempty"`
 	// Target names the control plane that recovers etcd. By default the agent chooses one.
 	Target string `json:"target,omitempty" is:"label"`
 }

@@ -122,8 +122,8 @@ func summarizeRestore(s OperationSpec) string {
 	if restore.RevisionBump != nil && !*restore.RevisionBump {
 		text += "; revisions are not bumped, so clients may see them go back"
 	}
-	if restore.RequireCopy {
-		text += "; it wipes nothing without a copy of the data that it replaces"
+	if restore.AcceptNoCopy {
+		text += "; etcd's data may be wiped without a copy"
 	}
 	if restore.AcceptUnlisted {
 		text += "; the snapshot need not be listed in the index"

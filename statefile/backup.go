@@ -52,6 +52,8 @@ type BackupAttempt struct {
 	Destination string `json:"destination,omitempty"`
 	// Request is the digest of the request that triggered the attempt.
 	Request string `json:"request,omitempty"`
+	// Retake is set if the attempt repeats one that was interrupted.
+	Retake bool `json:"retake,omitempty"`
 	// Snapshot describes the object to store. It is persisted before the upload.
 	Snapshot *StoredSnapshot `json:"snapshot,omitempty"`
 	// Problem is an upload error that left it unknown whether the snapshot was stored.
@@ -86,6 +88,10 @@ type BackupRequest struct {
 	// Survivors names the control planes, separated by commas, whose databases are copied if etcd
 	// provides no snapshot.
 	Survivors string `json:"survivors,omitempty"`
+	// Unread describes the survivors that could not be copied, although another one was.
+	Unread string `json:"unread,omitempty"`
+	// Unusable is set if every survivor's database was damaged, or older than the last snapshot.
+	Unusable bool `json:"unusable,omitempty"`
 	// Outcome describes the result. It is empty until Done is set.
 	Outcome string `json:"outcome,omitempty"`
 }
@@ -122,4 +128,10 @@ type BackupSnapshot struct {
 // Available returns the snapshots that the destination holds, newest first.
 func (b *BackupState) Available() []BackupSnapshot {
 	return slices.DeleteFunc(slices.Clone(b.Snapshots), func(s BackupSnapshot) bool { return s.Missing || s.Lost || s.Deleting })
+}
+
+// SurvivorsUnusable reports whether the last request found no database worth restoring, and no
+// snapshot has been stored since. b may be nil.
+func (b *BackupState) SurvivorsUnusable() bool {
+	return b != nil && b.Request != nil && b.Request.Unusable && !b.LastSuccess.After(b.Request.Started)
 }

@@ -141,3 +141,36 @@ func TestKeeper_RetakesAnInterruptedSnapshot(t *testing.T) {
 	require.Zero(t, m.Failures)
 	require.Len(t, m.Snapshots, 2)
 }
+
+func TestKeeper_FailsASnapshotThatIsInterruptedTwice(t *testing.T) {
+	h, data := newHost(t)
+	k := h.daily(t, data)
+	var second statefile.BackupAttempt
+	k.want.Nodes[0] = watching{streaming{data}, func() { second = *k.memory().Attempt }}
+	leave := func(a statefile.BackupAttempt) {
+		require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
+			s.Backups["hourly"].Attempt = &a
+			return nil
+		}))
+		k.keeper.Once(t.Context(), k.want)
+	}
+	leave(statefile.BackupAttempt{At: h.clock.Now()})
+	require.Empty(t, k.memory().LastError)
+	leave(second)
+	require.Contains(t, k.memory().LastError, "stopped twice")
+}
+
+func TestDestination_UnusableNewOneShowsNoOldSnapshots(t *testing.T) {
+	h, data := newHost(t)
+	k := h.daily(t, data)
+	h.typo = "wrong"
+	k.moveTo("prod")
+	k.want.Backups[0].Spec.Schedule = "0 1 * * *"
+	k.keeper.Once(t.Context(), k.want)
+	require.False(t, k.memory().Ready.Status)
+	require.Len(t, k.memory().Snapshots, 1, "the same destination only cannot be read")
+
+	k.moveTo("new")
+	k.keeper.Once(t.Context(), k.want)
+	require.Empty(t, k.memory().Snapshots)
+}

@@ -1,24 +1,23 @@
 package keeper
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // remember puts what a destination was seen to hold into the memory. A snapshot that is remembered, and that the index doesn't list
 // although nothing pruned it, is kept as lost until the retention would have let it go.
 func remember(m *statefile.BackupState, location string, c backup.Contents, retention backup.Retention, guard backup.Guard) {
-	before := m.Snapshots
-	if !sameLocation(m.Destination, location) {
-		before = nil
-	}
 	if m.Destination != "" && !sameLocation(m.Destination, location) {
-		forgetDrills(m)
+		forgetDestination(m)
 	}
+	before := m.Snapshots
 	m.Destination = location
 	var now []statefile.BackupSnapshot
 	all := slices.Clone(c.Snapshots)
@@ -46,8 +45,20 @@ func remember(m *statefile.BackupState, location string, c backup.Contents, rete
 	m.LastSuccess = newestUsable(m)
 }
 
-// forgetDrills is for a new destination, about which earlier drills prove nothing.
-func forgetDrills(m *statefile.BackupState) {
+// movedFrom reports whether a destination in Git has another path than a recorded location. It needs no access to either.
+func movedFrom(d schema.BackupDestination, location string) bool {
+	want := d.Directory
+	if d.S3 != nil {
+		want = path.Join(d.S3.Bucket, d.S3.Prefix)
+	}
+	return location != "" && !strings.HasSuffix(strings.TrimSuffix(location, "/"), path.Join("/", want))
+}
+
+// forgetDestination drops what is known of a destination that the backup no longer uses.
+func forgetDestination(m *statefile.BackupState) {
+	m.Destination = ""
+	m.Snapshots = nil
+	m.LastSuccess = time.Time{}
 	m.Drill = nil
 	m.LastDrillAttempt = time.Time{}
 	m.DrillProblem = ""
@@ -108,17 +119,21 @@ func described(s *statefile.StoredSnapshot) backup.Snapshot {
 func failed(m *statefile.BackupState, why Verdict, at time.Time) {
 	m.LastReason, m.LastError = why.Reason, why.Message
 	m.Failures++
+	if r := servedRequest(m); r != nil {
+		r.Unusable = why.Reason == reasonSurvivorUnusable
+	}
 	answer(m, "failed: "+why.Message, at)
 	m.Attempt = nil
 }
 
 // retake drops an attempt that was interrupted, so that it is due again.
 func retake(m *statefile.BackupState) {
-	if r := m.Request; r != nil && m.Attempt != nil && m.Attempt.Request == r.Digest {
+	if r := servedRequest(m); r != nil {
 		r.Started = time.Time{}
 	}
 	m.Attempt = nil
 	m.LastAttempt = time.Time{}
+	m.AfterRestore = time.Time{}
 }
 
 // succeeded notes the end of an attempt whose snapshot is stored and listed.
@@ -136,7 +151,15 @@ func succeeded(m *statefile.BackupState, snapshot backup.Snapshot, at time.Time)
 
 // answer ends the request that the attempt was made for.
 func answer(m *statefile.BackupState, outcome string, at time.Time) {
-	if r := m.Request; r != nil && m.Attempt != nil && m.Attempt.Request == r.Digest {
+	if r := servedRequest(m); r != nil {
 		r.Done, r.Outcome = at, outcome
 	}
+}
+
+// servedRequest returns the request that the attempt in progress was made for, or nil.
+func servedRequest(m *statefile.BackupState) *statefile.BackupRequest {
+	if m.Request == nil || m.Attempt == nil || m.Attempt.Request != m.Request.Digest {
+		return nil
+	}
+	return m.Request
 }

@@ -97,7 +97,11 @@ func (t *tender) look(ctx context.Context, order order) error {
 	}
 	t.saw(t.time(), c, err)
 	if err != nil {
-		return t.write(ctx, nil)
+		return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
+			if movedFrom(t.document().Spec.Destination, m.Destination) {
+				forgetDestination(m)
+			}
+		})
 	}
 	defer func() { _ = place.Close() }()
 	doomed, _ := backup.Prune(c.Snapshots, order.Retention, t.guard())
@@ -132,7 +136,7 @@ func (t *tender) finish(ctx context.Context) error {
 	case a == nil:
 		return nil
 	case a.Snapshot == nil:
-		return t.retake(ctx)
+		return t.retake(ctx, a)
 	}
 	place, _, err := t.contents(ctx)
 	if err == nil {
@@ -166,11 +170,16 @@ func (t *tender) settle(ctx context.Context, a *statefile.BackupAttempt, stored 
 	case a.Problem != "":
 		return t.fail(ctx, Verdict{a.Reason, a.Problem})
 	}
-	return t.retake(ctx)
+	return t.retake(ctx, a)
 }
 
-// retake repeats an attempt that stored nothing because its process stopped. Nothing has failed.
-func (t *tender) retake(ctx context.Context) error {
+// retake repeats an attempt that stored nothing because its process stopped. It does so once,
+// because the snapshot itself may be what stops the process.
+func (t *tender) retake(ctx context.Context, a *statefile.BackupAttempt) error {
+	if a.Retake {
+		return t.fail(ctx, Verdict{"Failed", "Ichor stopped twice before it had stored the snapshot; unless you stopped it, check its memory and the space in its spool"})
+	}
+	t.retaking = true
 	return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) { retake(m) })
 }
 
@@ -208,7 +217,7 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
 		began = t.now(s)
 		m.LastAttempt, m.AfterRestore = began, restoredAt(s)
-		m.Attempt = &statefile.BackupAttempt{At: began, Writer: s.Writer}
+		m.Attempt = &statefile.BackupAttempt{At: began, Writer: s.Writer, Retake: t.retaking}
 		if requested && m.Request != nil {
 			m.Attempt.Request, m.Request.Started = m.Request.Digest, began
 		}
@@ -216,6 +225,7 @@ func (t *tender) attempt(ctx context.Context, requested bool) (again bool, err e
 	if err != nil {
 		return false, err
 	}
+	t.retaking = false
 	if lostNewest(before) {
 		t.replaced = began
 	}
@@ -245,20 +255,24 @@ func (t *tender) takeAndStore(ctx context.Context, place *Place, c backup.Conten
 	if err != nil {
 		return t.failUnless(ctx, ofStore(err))
 	}
-	taken, snapshot, failure := t.take(ctx, place, c, now)
+	taken, failure := t.take(ctx, place, c, now)
 	if failure != nil {
 		return t.failUnless(ctx, failure)
 	}
 	defer func() { _ = taken.Close() }()
+	snapshot := taken.entry
 	err = t.write(ctx, func(s *statefile.State, m *statefile.BackupState) {
 		if m.Attempt != nil {
 			m.Attempt.Snapshot, m.Attempt.Destination = stored(snapshot), place.Location()
+		}
+		if r := servedRequest(m); r != nil {
+			r.Unread = taken.unread
 		}
 	})
 	if err != nil {
 		return err
 	}
-	if err := place.Store(ctx, snapshot, taken); err != nil {
+	if err := place.Store(ctx, snapshot, taken.Taken); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -13,34 +13,48 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// ReasonSurvivorUnusable is the reason of an attempt that found no database worth restoring.
-const ReasonSurvivorUnusable = "SurvivorUnusable"
+// reasonSurvivorUnusable is the reason of an attempt that found no database worth restoring.
+const reasonSurvivorUnusable = "SurvivorUnusable"
 
-// take returns the snapshot for the attempt in progress, and its index entry. If etcd provides none
+// result is the snapshot of an attempt.
+type result struct {
+	*backup.Taken
+	entry backup.Snapshot
+	// unread is as in [statefile.BackupRequest].
+	unread string
+}
+
+// take returns the snapshot for the attempt in progress. If etcd provides none
 // and the request names survivors, it copies the newest one's database.
-func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now forward) (*backup.Taken, backup.Snapshot, *problem) {
+func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now forward) (*result, *problem) {
 	want := t.keeper.wanted()
 	taken, err := backup.Take(ctx, want.Nodes, t.keeper.options.Spool, want.Owner.Passphrase, now)
 	if err == nil {
-		return taken, t.describe(place, taken), nil
+		return &result{Taken: taken, entry: t.describe(place, taken)}, nil
 	}
 	if _, silent := errors.AsType[*backup.MemberError](err); !silent {
-		return nil, backup.Snapshot{}, ofSpool(err)
+		return nil, ofSpool(err)
 	}
 	names := t.request().Survivors
 	if names == "" {
-		return nil, backup.Snapshot{}, ofMember(err)
+		return nil, ofMember(err)
 	}
 	copied, failure := t.copySurvivor(ctx, strings.Split(names, ","), now)
 	if failure != nil {
-		return nil, backup.Snapshot{}, failure
+		return nil, failure
 	}
 	entry := copied.Mark(t.describe(place, copied.Taken))
 	if failure := refuseOlder(entry, c); failure != nil {
 		_ = copied.Close()
-		return nil, backup.Snapshot{}, failure
+		if copied.Unread != "" { // That member may still have newer data.
+			failure = &problem{"Failed", fmt.Errorf("member: %s; %w", copied.Unread, failure)}
+		}
+		return nil, failure
 	}
-	return copied.Taken, entry, nil
+	if copied.Damaged != "" {
+		t.log.Warn("skipped damaged etcd databases", "problem", t.keeper.options.Scrubber.Text(copied.Damaged))
+	}
+	return &result{Taken: copied.Taken, entry: entry, unread: t.verdict(&problem{err: errors.New(copied.Unread)}).Message}, nil
 }
 
 func (t *tender) copySurvivor(ctx context.Context, names []string, now forward) (*survivor.Copy, *problem) {
@@ -56,7 +70,7 @@ func (t *tender) copySurvivor(ctx context.Context, names []string, now forward) 
 	copier := survivor.Copier{Spool: options.Spool, Passphrase: want.Owner.Passphrase, Clock: now, Drill: options.Drill}
 	copied, err := copier.Newest(ctx, nodes)
 	if errors.Is(err, survivor.ErrDamaged) {
-		return nil, &problem{ReasonSurvivorUnusable, err}
+		return nil, &problem{reasonSurvivorUnusable, err}
 	}
 	if err != nil {
 		return nil, &problem{"Failed", fmt.Errorf("member: %w", err)}
@@ -70,17 +84,16 @@ func refuseOlder(copied backup.Snapshot, c backup.Contents) *problem {
 	if err != nil || copied.PreRestore || copied.Revision >= newest.Revision {
 		return nil
 	}
-	return &problem{ReasonSurvivorUnusable, fmt.Errorf("the database of %s (revision %d) is older than snapshot %s (revision %d)",
+	return &problem{reasonSurvivorUnusable, fmt.Errorf("the database of %s (revision %d) is older than snapshot %s (revision %d)",
 		copied.Member, copied.Revision, newest.Name, newest.Revision)}
 }
 
 // request returns the request that the attempt in progress serves, or the zero value.
 func (t *tender) request() statefile.BackupRequest {
-	m := t.memory()
-	if m.Request == nil || m.Attempt == nil || m.Attempt.Request != m.Request.Digest {
-		return statefile.BackupRequest{}
+	if r := servedRequest(new(t.memory())); r != nil {
+		return *r
 	}
-	return *m.Request
+	return statefile.BackupRequest{}
 }
 
 // describe returns the index entry of the attempt's snapshot.
@@ -94,7 +107,7 @@ func (t *tender) describe(place *Place, taken *backup.Taken) backup.Snapshot {
 	snapshot.CAs = want.CAs
 	snapshot.PreUpgrade = strings.HasPrefix(request.Digest, statefile.UpgradeSnapshotPrefix)
 	snapshot.PreRestore = state != nil && slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
-		return op.Digest == request.Digest && op.Kind == string(schema.OperationEtcdRestore)
+		return op.Digest == request.Digest && op.Kind == string(schema.OperationEtcdRestore) && !op.Marked
 	})
 	return snapshot
 }

@@ -47,7 +47,9 @@ type tender struct {
 	looked   *schema.TalosEtcdBackup // what was looked at
 	proved   string                  // the key of the place that was tried with a throw-away object
 	finishAt time.Time
+	// replaced is as in facts. retaking is set if the next attempt repeats an interrupted one.
 	replaced time.Time
+	retaking bool
 	// copied is the digest of the cluster's files as last verified at the destination.
 	copied string
 	// collected is the input from which those files were last read.

@@ -71,7 +71,7 @@ func (r *recoveryReport) keeps(w io.Writer, p *disaster.Proposal) {
 		fmt.Fprintf(w, "  before any wipe, the etcd data of %s is stored, encrypted, as %s\n", r.clean(kept.Member), kept.Name)
 	}
 	if why := p.Replaced.Lost; why != "" {
-		fmt.Fprintf(w, "  data loss: the wiped etcd data has no copy, so this cannot be undone: %s\n", r.clean(why))
+		fmt.Fprintf(w, "  data loss: this etcd data is wiped without a copy: %s\n", r.clean(why))
 	}
 }
 

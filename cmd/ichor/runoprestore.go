@@ -77,14 +77,14 @@ func (f *restoreOpFlags) request() runop.RestoreRequest {
 	return runop.RestoreRequest{
 		Snapshot: schema.SnapshotRef{Name: f.snapshot, SHA256: f.digest},
 		Without:  f.without, LocalDataLoss: f.localDataLoss, PlainRevision: !f.bump, AcceptUnlisted: f.acceptUnlisted, AcceptOlder: f.acceptOlder,
-		Target: f.target,
+		Target: f.target, AcceptNoCopy: f.acceptNoCopy,
 	}
 }
 
 func (r *runOpRun) restoreSources() submit.RestoreSources {
 	f := r.f.restore
 	sources := submit.RestoreSources{
-		CredentialsFile: f.keyFile, BackupRoot: f.backupRoot, SkipFetch: f.noFetch, SkipObserve: f.noLook, AcceptNoCopy: f.acceptNoCopy,
+		CredentialsFile: f.keyFile, BackupRoot: f.backupRoot, SkipFetch: f.noFetch, SkipObserve: f.noLook,
 		RecoverFlags: r.recoverFlags(), Progress: r.progress, File: r.file,
 	}
 	sources.SpoolDir, _ = spoolDir(f.spool) // Without one, the plan says that the snapshot was not inspected.

@@ -38,6 +38,10 @@ type Copier struct {
 // Copy is an encrypted database that has passed its drill. The caller must close it.
 type Copy struct {
 	*backup.Taken
+	// Unread names the members that could not be copied, and so may have newer data. Damaged names
+	// those whose database is unusable.
+	Unread, Damaged string
+
 	drill backup.DrillResult
 }
 
@@ -57,42 +61,44 @@ var errIncomplete = errors.New("its database file is missing or incomplete")
 const statusTimeout = 15 * time.Second
 
 // Newest copies the database of each node, and returns the intact one with the highest revision.
-// A node that cannot be read is an error, because it may have the newest data.
 func (c Copier) Newest(ctx context.Context, nodes []backup.Node) (*Copy, error) {
-	newest, err := c.newestOf(ctx, nodes)
-	if err == nil {
-		err = requireStopped(ctx, nodes)
-	}
-	if err != nil && newest != nil {
-		_ = newest.Close()
-		newest = nil
-	}
-	return newest, err
-}
-
-// newestOf also returns the best copy so far with an error.
-func (c Copier) newestOf(ctx context.Context, nodes []backup.Node) (newest *Copy, _ error) {
-	var damage []string
+	var newest *Copy
+	var damaged, unread []string
 	for _, node := range nodes {
 		copied, err := c.copyOne(ctx, node)
 		switch {
 		case isDamage(err):
-			damage = append(damage, fmt.Sprintf("%s: %v", node.Name(), err))
+			damaged = append(damaged, fmt.Sprintf("%s: %v", node.Name(), err))
 		case err != nil:
-			return newest, fmt.Errorf("cannot copy the etcd database of %s: %w", node.Name(), err)
-		case newest == nil:
-			newest = copied
-		case copied.Revision > newest.Revision:
-			_ = newest.Close()
-			newest = copied
+			unread = append(unread, fmt.Sprintf("cannot copy the etcd database of %s: %v", node.Name(), err))
 		default:
-			_ = copied.Close()
+			newest = newer(newest, copied)
 		}
 	}
-	if newest == nil {
-		return nil, fmt.Errorf("%w (%s)", ErrDamaged, strings.Join(damage, "; "))
+	if newest == nil && len(unread) > 0 {
+		return nil, errors.New(strings.Join(append(unread, damaged...), "; "))
 	}
+	if newest == nil {
+		return nil, fmt.Errorf("%w (%s)", ErrDamaged, strings.Join(damaged, "; "))
+	}
+	if err := requireStopped(ctx, nodes); err != nil {
+		_ = newest.Close()
+		return nil, err
+	}
+	newest.Unread, newest.Damaged = strings.Join(unread, "; "), strings.Join(damaged, "; ")
 	return newest, nil
+}
+
+// newer returns the copy with the higher revision, and closes the other. best may be nil.
+func newer(best, next *Copy) *Copy {
+	if best == nil {
+		return next
+	}
+	if next.Revision > best.Revision {
+		best, next = next, best
+	}
+	_ = next.Close()
+	return best
 }
 
 func (c Copier) copyOne(ctx context.Context, node backup.Node) (*Copy, error) {

@@ -85,11 +85,14 @@ func TestNewest_ReturnsTheNewestIntactDatabaseAsASnapshot(t *testing.T) {
 		member{name: "cp-2", file: newer},
 		member{name: "cp-3", file: withBadEntry(t, newest)},
 		member{name: "cp-4", file: old},
+		member{name: "cp-5", err: errors.New("input/output error")},
 	})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, copied.Close()) }()
 
 	require.Equal(t, "cp-2", copied.Member)
+	require.Contains(t, copied.Damaged, "cp-3: its drill failed")
+	require.Contains(t, copied.Unread, "cp-5: input/output error")
 	require.EqualValues(t, 200, copied.Mark(backup.Snapshot{}).Drill.Keys)
 	plain, err := backup.Open(copied.Sealed(), c.Passphrase)
 	require.NoError(t, err)
@@ -119,7 +122,7 @@ func TestNewest_UnknownIsNeitherACopyNorDamage(t *testing.T) {
 		"database of cp-2: connection reset": {name: "cp-2", err: errors.New("connection reset")},
 		"cp-2 has a leader again":            {name: "cp-2", file: file, leader: 1},
 	} {
-		_, err := newCopier(t).Newest(t.Context(), []backup.Node{member{name: "cp-1", file: file}, other})
+		_, err := newCopier(t).Newest(t.Context(), []backup.Node{member{name: "cp-1"}, other})
 		require.ErrorContains(t, err, want)
 		require.NotErrorIs(t, err, survivor.ErrDamaged)
 	}

@@ -167,8 +167,8 @@ func (t *Target) restore(request Request, state *statefile.State) (*schema.Resto
 	asked := request.Restore
 	restore := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: t.Backup.Metadata.Name}, Snapshot: asked.Snapshot, Confirm: request.Confirm,
 		ControlPlanes: map[string]string{}, LocalDataLoss: asked.LocalDataLoss, AcceptUnlisted: asked.AcceptUnlisted, AcceptOlder: asked.AcceptOlder,
-		RequireCopy: asked.RequireCopy,
-		Target:      asked.Target}
+		RequireCopy: asked.RequireCopy, AcceptNoCopy: asked.AcceptNoCopy,
+		Target: asked.Target}
 	if asked.PlainRevision {
 		no := false
 		restore.RevisionBump = &no

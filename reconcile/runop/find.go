@@ -77,8 +77,8 @@ type RestoreRequest struct {
 	AcceptUnlisted bool
 	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool
-	// RequireCopy pauses the restore if etcd does not answer and no member's database can be copied.
-	RequireCopy bool
+	// RequireCopy and AcceptNoCopy are as in [schema.RestoreOperation].
+	RequireCopy, AcceptNoCopy bool
 	// Target is the control plane that recovers etcd, or "" for any.
 	Target string
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/internal/testing/talossim"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 // newThree returns a laptop that has brought up three control planes, and has their first snapshot.
@@ -168,7 +168,7 @@ func TestLaptop_InterruptedRestoreIsNamed(t *testing.T) {
 		restore := l.startProcess("restore", strings.Fields(restoreNow + " --repo " + l.path("fleet"))[1:], l.env)
 		l.run(0, `until grep -qs '"attempt"' $(find . -name state.json); do sleep 0.2; done`)
 		restore.stop(syscall.SIGINT)
-		hint := regexp.MustCompile(`(?s)still to run: operation (\S+) \(a restore.*'ichor apply'.*'ichor operation cancel (\S+)'`).FindStringSubmatch(restore.log.String())
+		hint := regexp.MustCompile(`(?s)still to run: operation (\S+) \(a restore.*'ichor apply'.*'ichor operation cancel (\S+) --follow'`).FindStringSubmatch(restore.log.String())
 		require.NotNil(t, hint, restore.log.String())
 		require.Equal(t, hint[1], hint[2])
 		return hint[1]

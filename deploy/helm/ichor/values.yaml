@@ -56,7 +56,7 @@ resources:
     # In Mi or Gi. GOMEMLIMIT is derived from it.
     memory: 256Mi
 
-# Disk space for snapshots in transit: at least twice the largest snapshot.
+# Disk space for snapshots in transit: at least twice the largest snapshot, and four times to copy a survivor.
 spool:
   size: 10Gi
   # Use an ephemeral volume of this class instead of an emptyDir.

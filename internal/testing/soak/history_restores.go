@@ -79,6 +79,11 @@ func (r *run) signRestore() bool {
 
 // restore signs a restore of the nth newest snapshot there is.
 func (r *run) restore(c *wantedCluster, nth int, why string) bool {
+	return r.restoreWaiving(c, nth, why, false)
+}
+
+// restoreWaiving is restore, for a signer who may give up the copy of the replaced data.
+func (r *run) restoreWaiving(c *wantedCluster, nth int, why string, waive bool) bool {
 	d, snapshots := r.listed(c.c)
 	if len(snapshots) == 0 {
 		return false
@@ -116,7 +121,10 @@ func (r *run) restore(c *wantedCluster, nth int, why string) bool {
 	}
 	var owed owedCopy
 	r.locked(func() { owed = owedBy(c.c) })
-	if owed.promised {
+	owed.waived = waive
+	if waive {
+		body += "    acceptNoCopy: true\n"
+	} else if owed.promised {
 		body += "    requireCopy: true\n"
 	}
 	name, digest := r.signed(c.c, body, true, time.Hour)

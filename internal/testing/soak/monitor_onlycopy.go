@@ -13,8 +13,8 @@ import (
 type owedCopy struct {
 	etcd     *model.Etcd
 	revision int64
-	// promised is set if the signer required a copy even without a quorum.
-	promised bool
+	// promised is set if etcd had no quorum, so that the plan promised a copy. waived is set if the signer gave it up.
+	promised, waived bool
 }
 
 // owedBy returns what a restore that is signed now must keep. As in its plan, a copy is promised if
@@ -37,10 +37,7 @@ func (o *monitor) keepsCopy(c *cluster, m *recovery.Marker, t taken, what string
 		return
 	}
 	delete(o.owed, m.Operation)
-	if !owed.promised && !owed.etcd.Quorum(c.Cluster) {
-		return // The signer was told that a restore without a quorum may keep nothing.
-	}
-	if stored := o.storedRevision(c); stored < owed.revision {
+	if stored := o.storedRevision(c); stored < owed.revision && !owed.waived {
 		o.violate(ruleOnlyCopy, "%s erases revision %d, and the bucket has only %d", what, owed.revision, stored)
 	}
 }

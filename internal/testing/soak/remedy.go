@@ -90,7 +90,7 @@ func parseCommand(command string) (runop.Request, error) {
 		flags.StringVar(&request.Target, "backup", "", "")
 		flags.StringVar(&request.Restore.Snapshot.Name, "snapshot", "", "")
 		flags.BoolVar(&request.Restore.AcceptOlder, "accept-older", false, "")
-		flags.Bool("accept-no-copy", false, "")
+		flags.BoolVar(&request.Restore.AcceptNoCopy, "accept-no-copy", false, "")
 	}
 	for _, option := range types[n].Options {
 		name := strings.ToLower(capital.ReplaceAllString(option.Field, "-$0"))

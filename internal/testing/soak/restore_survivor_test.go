@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,9 +16,8 @@ import (
 
 const lateKey = "/registry/configmaps/default/late"
 
-// loseMajority writes a key after the first snapshot, and then erases etcd's data on all but cp-1.
-func (s *scenario) loseMajority() {
-	s.awaitFirstSnapshot()
+// eraseMajority writes a key, and then erases etcd's data on all but cp-1.
+func (s *scenario) eraseMajority() {
 	s.locked(func() {
 		s.machine("cp-1").Etcd.Write(map[string]string{lateKey: "written"})
 		for _, name := range []string{"cp-2", "cp-3"} {
@@ -25,6 +25,12 @@ func (s *scenario) loseMajority() {
 			s.machine(name).PowerCycle()
 		}
 	})
+}
+
+// loseMajority does that after the first snapshot, and waits until the status has noticed.
+func (s *scenario) loseMajority() {
+	s.awaitFirstSnapshot()
+	s.eraseMajority()
 	s.await("the advice to restore", func(state *statefile.State) bool {
 		for _, r := range state.Ready.Diagnose().Remedies() {
 			if r.Runs("ichor", "restore") {
@@ -98,10 +104,71 @@ func TestSurvivor_DamagedDatabaseIsRefused(t *testing.T) {
 		require.Regexp(s.t, `no intact etcd database.*'ichor restore --live --cluster prod --accept-no-copy'`, paused.FailureReason)
 		_, listed := s.listed(s.cluster.c)
 		require.False(s.t, listed[0].Copied)
+		s.sleep(20 * time.Minute)
+		require.NotContains(s.t, s.state().Ready.Message, "backup now", "scheduled attempts have failed meanwhile")
 
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		require.Contains(s.t, s.awaitOperation("op-2", statefile.OperationCompleted).Message, "the replaced database was not kept")
 		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationCompleted).Message, "has since stored")
+	}, withBackups)
+}
+
+func TestSurvivor_QuorumLostAfterTheSigningStillNeedsACopy(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.locked(func() {
+			s.machine("cp-1").Inject(model.Fault{Method: "EtcdDatabase", Kind: model.Fail, Times: 1, Code: codes.Unavailable, Text: "connection reset"})
+		})
+		s.eraseMajority()
+		s.control(s.cluster, s.awaitOperation("op-1", statefile.OperationPaused), true, "")
+		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationCompleted).Message, "the replaced database was stored")
+	}, withBackups)
+}
+
+func TestSurvivor_UnreadableOneDoesNotCostTheCopyOfAnother(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.locked(func() {
+			s.machine("cp-3").WipeEtcd()
+			s.machine("cp-3").PowerCycle()
+			s.machine("cp-2").Inject(model.Fault{Method: "EtcdDatabase", Kind: model.Fail, Code: codes.Unknown, Text: "input/output error"})
+		})
+		s.damageEtcd("cp-2")
+		s.sleep(15 * time.Minute)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Regexp(s.t, `may not be the newest data.*cp-2.*input/output error`, paused.FailureReason)
+		s.control(s.cluster, paused, false, "")
+		s.awaitOperation("op-1", statefile.OperationCancelled)
+		require.True(s.t, s.restoreWaiving(s.cluster, 1, "", true))
+		require.Contains(s.t, s.awaitOperation("op-3", statefile.OperationCompleted).Message, "the replaced database was stored")
+	}, withBackups)
+}
+
+func TestRestore_ResumeTakesANewPreRestoreSnapshot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		_, listed := s.listed(s.cluster.c)
+		key := "prod/" + listed[0].Name
+		object, err := s.w.bucket.Get(s.t.Context(), key, "")
+		require.NoError(s.t, err)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.w.bucket.Tamper(key, []byte("unreadable for now"))
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		s.w.bucket.Tamper(key, object.Data)
+		var written int64
+		s.locked(func() {
+			s.machine("cp-1").Etcd.Write(map[string]string{lateKey: "written"})
+			written = s.machine("cp-1").DatabaseRevision()
+		})
+		s.control(s.cluster, paused, true, "")
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+		_, listed = s.listed(s.cluster.c)
+		require.True(s.t, slices.ContainsFunc(listed, func(one backup.Snapshot) bool { return one.PreRestore && one.Revision == written }))
 	}, withBackups)
 }
 
@@ -124,12 +191,12 @@ func TestSurvivor_PromisedCopyThatFailsPausesTheRestore(t *testing.T) {
 func killBeforeMarker(p *process, n int) {
 	var count func(string)
 	count = func(point string) {
-		if strings.HasPrefix(point, "after put prod/") {
+		if strings.HasPrefix(point, "after put ") && !strings.Contains(point, "leases/") {
 			n--
 		}
 		if n == 0 {
 			p.kill(point)
-		} else if point != "after put prod/"+backup.MarkerKey {
+		} else if point != "after put "+backup.MarkerKey {
 			p.after(1, count)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -62,8 +61,11 @@ func nextBackup(s Situation) move {
 		if request.Survivors != "" {
 			m.Wait = diag.Newf("copying, drilling and uploading the etcd database of %s (backup %s)", request.Survivors, name)
 		}
-	case mine && request.Stored():
+	case mine && asked && request.Stored():
 		m.Done = diag.Newf("backup %s %s", name, request.Outcome)
+		if request.Unread != "" {
+			m.Done = diag.Newf("%s, which may not be the newest data: %s", m.Done, request.Unread)
+		}
 	case mine && asked:
 		m.Pause = diag.Newf("backup %s did not store a snapshot: %s", name, request.Outcome)
 	case asked:
@@ -92,7 +94,7 @@ func (s Situation) ask(name string) {
 func nextSignedBackup(s Situation) move {
 	m := nextBackup(s)
 	memory := s.In.State.Backups[s.Spec.EtcdBackup.BackupRef.Name]
-	if m.Pause != diag.None && memory != nil && memory.LastReason == keeper.ReasonSurvivorUnusable {
+	if m.Pause != diag.None && memory.SurvivorsUnusable() {
 		m.Pause = m.Pause.With(steps.RestoreRemedy(s.Decision))
 	}
 	return m

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -137,6 +138,10 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 	}
 	if spec.Cancel != nil {
 		finish(d, other, statefile.OperationCancelled, diag.Newf("cancelled by %s", op.Name))
+		if drain.CordonPending(other.Evacuation) { // A foreground run waits only for the cordons in this list.
+			d.Next.Cordons = append(d.Next.Cordons, statefile.LeftCordon{Machine: other.Target, Evacuation: *other.Evacuation})
+			other.Evacuation = nil
+		}
 		finish(d, op, statefile.OperationCompleted, diag.Newf("cancelled %s", other.Name))
 		return
 	}

@@ -1,43 +1,64 @@
 package ops
 
 import (
-	"cmp"
 	"fmt"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"maps"
 	"slices"
-	"strings"
 )
 
 // snapshotOfNow stores the data that the restore replaces, so that it can be undone: a snapshot if
 // etcd responds, and otherwise a copy of a survivor's database.
 func (s Situation) snapshotOfNow() move {
-	if s.Etcd.Known {
+	switch {
+	case pastMarker(s.Op): // The restore's own marker would hold a request.
+		return move{Done: diag.New("the restore has begun")}
+	case s.Etcd.Known:
 		return s.storePreRestore()
-	}
-	if len(steps.Survivors(s.Decision)) == 0 {
+	case len(steps.Survivors(s.Decision)) == 0:
 		return move{Done: diag.New("no control plane has etcd data to keep")}
+	case s.backupIsSuspended() && !s.Spec.EtcdRestore.RequireCopy:
+		return move{Done: diag.New("the backup is suspended")}
 	}
-	if r := s.preRestoreRequest(); r != nil && r.Survivors == "" && !r.Done.IsZero() && !r.Stored() {
-		s.ask(s.Spec.EtcdRestore.BackupRef.Name)
+	return s.copySurvivor()
+}
+
+// copySurvivor pauses the restore if its copy is missing or incomplete, unless the signer allows that.
+func (s Situation) copySurvivor() move {
+	spec, request := s.Spec.EtcdRestore, s.preRestoreRequest()
+	if request != nil && request.Survivors == "" && !request.Done.IsZero() && !request.Stored() {
+		s.ask(spec.BackupRef.Name)
 		return move{Step: StepPreparing, Wait: diag.New("etcd stopped before it provided a snapshot; requesting a copy of its database")}
 	}
 	m := s.storePreRestore()
+	if m.Done != diag.None && request.Unread != "" {
+		m = move{Step: StepPreparing, Pause: unchanged(m.Done)}
+	}
 	if m.Pause == diag.None {
 		return m
 	}
-	if !s.Spec.EtcdRestore.RequireCopy {
-		return move{Done: m.Pause} // The signer has accepted that there may be no copy.
+	nothingIntact := request != nil && request.Unusable
+	if spec.AcceptNoCopy || nothingIntact && !spec.RequireCopy {
+		return move{Done: m.Pause}
 	}
 	m.Pause = m.Pause.With(
 		remedy.Do("fix the cause").Then(remedy.Resume),
-		remedy.Cancel.Then(withoutCopy(s.Spec.EtcdRestore)).When("to lose that data"),
+		remedy.Cancel.Then(withoutCopy(spec)).When("to lose that data"),
 	)
 	return m
+}
+
+func (s Situation) backupIsSuspended() bool {
+	return isSuspended(s.In.Cluster, s.Spec.EtcdRestore.BackupRef.Name)
+}
+
+func isSuspended(cluster core.Cluster, backup string) bool {
+	return slices.ContainsFunc(cluster.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == backup && b.Spec.Suspend })
 }
 
 // storePreRestore requests the pre-restore snapshot, and waits for it.
@@ -96,12 +117,18 @@ func (s Situation) copyRequested() bool {
 
 // copyNote tells at the end of a restore what became of the copy of a survivor's database.
 func (s Situation) copyNote() string {
-	switch r := s.preRestoreRequest(); {
-	case r == nil || r.Survivors == "":
+	r := s.preRestoreRequest()
+	if r == nil || r.Survivors == "" {
 		return ""
-	case r.Stored():
-		return "; the replaced database was " + strings.Replace(r.Outcome, "stored", "stored as", 1)
-	default:
-		return fmt.Sprintf("; the replaced database was not kept (%s)", cmp.Or(r.Outcome, "its backup could not start"))
 	}
+	for _, snapshot := range s.In.State.Backups[s.Spec.EtcdRestore.BackupRef.Name].Available() {
+		if snapshot.PreRestore && r.Outcome == statefile.StoredOutcome(snapshot.Name) {
+			return "; the replaced database was stored as " + snapshot.Name
+		}
+	}
+	why := "its backup did not start in time"
+	if !r.Done.IsZero() && !r.Stored() {
+		why = r.Outcome
+	}
+	return fmt.Sprintf("; the replaced database was not kept (%s)", why)
 }

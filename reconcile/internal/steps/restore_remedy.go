@@ -1,7 +1,9 @@
 package steps
 
 import (
-	"ichor.maesh.dev/backup/keeper"
+	"maps"
+	"slices"
+
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
@@ -56,7 +58,7 @@ type restoreSource struct {
 	// survivors have etcd data, and unusable is set if the last attempt found none of it worth restoring.
 	survivors []string
 	unusable  bool
-	// backup is the name of a backup that takes snapshots, or "". It must be given if there are several.
+	// backup names the one that gets the copy or has the snapshot, or is "". It must be given if there are several.
 	backup      string
 	several     bool
 	hasSnapshot bool
@@ -68,8 +70,13 @@ func restoreSourceOf(d *Decision) restoreSource {
 		source.backup = b.Metadata.Name
 	}
 	for _, b := range d.Next.Backups {
-		source.hasSnapshot = source.hasSnapshot || len(b.Available()) > 0
-		source.unusable = source.unusable || b.LastReason == keeper.ReasonSurvivorUnusable
+		source.unusable = source.unusable || b.SurvivorsUnusable()
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.Next.Backups)) {
+		if len(d.Next.Backups[name].Available()) > 0 && !source.fromSurvivor() {
+			source.backup, source.hasSnapshot = name, true
+			break
+		}
 	}
 	return source
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
@@ -26,7 +27,7 @@ import (
 type Replaced struct {
 	// Entry describes the copy that is stored before the first wipe, or is nil.
 	Entry *backup.Snapshot
-	// Lost is why there is data, but no copy of it.
+	// Lost describes the data of which there is no copy.
 	Lost string
 
 	taken *backup.Taken
@@ -54,14 +55,18 @@ func (r *Recovery) copyReplaced(ctx context.Context, machines []recovery.Machine
 	case err == nil:
 		return kept, nil
 	case ctx.Err() != nil:
+		kept.close()
 		return Replaced{}, ctx.Err()
 	case errors.Is(err, survivor.ErrDamaged), r.AcceptNoCopy:
-		return Replaced{Lost: err.Error()}, nil
+		kept.Lost = strings.TrimPrefix(kept.Lost+"; "+err.Error(), "; ")
+		return kept, nil
 	}
+	kept.close()
 	return Replaced{}, failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "fix the cause and run the command again or, to lose that data, add --accept-no-copy")
 }
 
-// snapshotOrCopy takes a snapshot if etcd provides one, and otherwise copies the newest database.
+// snapshotOrCopy takes a snapshot if etcd provides one, and otherwise copies the newest database. It
+// returns both a copy and an error if only some members could be read.
 func (r *Recovery) snapshotOrCopy(ctx context.Context, members []backup.Node, spool *backup.Spool) (Replaced, error) {
 	taken, err := backup.Take(ctx, members, spool, r.source.Owner.Passphrase, r.Clock)
 	if err == nil {
@@ -75,7 +80,11 @@ func (r *Recovery) snapshotOrCopy(ctx context.Context, members []backup.Node, sp
 	if err != nil {
 		return Replaced{}, err
 	}
-	return Replaced{Entry: new(copied.Mark(r.describe(copied.Taken))), taken: copied.Taken}, nil
+	kept := Replaced{Entry: new(copied.Mark(r.describe(copied.Taken))), Lost: copied.Damaged, taken: copied.Taken}
+	if copied.Unread != "" {
+		return kept, errors.New(copied.Unread)
+	}
+	return kept, nil
 }
 
 func (r *Recovery) members(machines []recovery.Machine) (members []backup.Node) {
@@ -97,7 +106,7 @@ func (r *Recovery) prepareSurvivor(ctx context.Context, kept Replaced, spool *ba
 	fromSnapshot := "to restore the last snapshot instead, run: " + r.SnapshotCommand
 	newest, noSnapshot := backup.Contents{Snapshots: r.marker.snapshots}.Find("")
 	switch {
-	case kept.Lost != "":
+	case kept.Entry == nil && kept.Lost != "":
 		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %s", kept.Lost), fromSnapshot)
 	case kept.Entry == nil:
 		return nil, failure.Refuse(errors.New("nothing was changed: no control plane has etcd data"), fromSnapshot)
@@ -160,4 +169,17 @@ func (r *Recovery) saveInWorkDir(name string, content io.Reader) error {
 		return err
 	}
 	return os.Rename(file.Name(), filepath.Join(r.WorkDir, name))
+}
+
+// resumesSurvivor fails unless the recovery in progress is the one that --from-survivor began here.
+func (r *Recovery) resumesSurvivor(found *recovery.Marker) error {
+	if slices.ContainsFunc(r.marker.snapshots, func(s backup.Snapshot) bool { return s.Name == found.Snapshot.Name && s.Copied }) {
+		return nil
+	}
+	resume := r.ResumeCommand
+	saved := filepath.Join(r.WorkDir, found.Snapshot.Name)
+	if _, err := os.Stat(saved); err == nil {
+		resume += " --file " + remedy.Quote(saved)
+	}
+	return failure.Refuse(fmt.Errorf("a recovery from %s is in progress", found.Snapshot.Name), "resume with: "+resume)
 }

@@ -105,6 +105,11 @@ func (r *Recovery) prepareResume(ctx context.Context, found *recovery.Marker) (*
 	case r.Target != "" && (r.Target != found.Target || slices.Contains(r.Without, r.Target)):
 		return nil, failure.Refuse(fmt.Errorf("the recovery in progress has the target %s", found.Target), "omit --target to resume it, or add --start-over")
 	}
+	if r.FromSurvivor {
+		if err := r.resumesSurvivor(found); err != nil {
+			return nil, err
+		}
+	}
 	if !r.DryRun {
 		r.source.Noticef("Resuming the recovery of %s from %s, started at %s (%s)", r.Name, found.Snapshot.Name,
 			found.Began.Format(time.RFC3339), found.Phase)

@@ -50,5 +50,5 @@ func howToCancel(op reconcile.OperationStatus) string {
 	if !op.Cancellable {
 		return op.Name + " cannot be cancelled at this step"
 	}
-	return fmt.Sprintf("to cancel, run 'ichor operation cancel %s'", op.Name)
+	return fmt.Sprintf("to cancel, run 'ichor operation cancel %s --follow'", op.Name)
 }

@@ -51,6 +51,9 @@ func (r *Runner) RunOperation(ctx context.Context, planned *OperationPlan, recei
 	if holder != "" {
 		return ErrAgentStarted
 	}
+	if _, named := errors.AsType[*WaitError](err); err != nil && ctx.Err() != nil && !named && len(r.operations) == 1 {
+		return interruptedOperations("interrupted", openOperations(nil, r.operations))
+	}
 	return err
 }
 

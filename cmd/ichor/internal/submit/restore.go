@@ -40,8 +40,6 @@ type RestoreSources struct {
 	// SkipFetch skips inspecting the snapshot, and SkipObserve skips contacting the control planes.
 	// The agent does both regardless.
 	SkipFetch, SkipObserve bool
-	// AcceptNoCopy lets the restore continue if a survivor's database cannot be copied.
-	AcceptNoCopy bool
 	// RecoverFlags are appended to the recovery command in the plan.
 	RecoverFlags string
 	// Choose selects among several snapshots, newest first, if the request names none. The default
@@ -78,12 +76,16 @@ func (p *preparer) prepareRestore(ctx context.Context) error {
 		p.known.Mark = statefile.LocationHash(p.store)
 	}
 	p.checkStoreLocations()
-	p.request.Restore.RequireCopy = p.onlyDatabasesSurvive() && !p.Restore.AcceptNoCopy && !p.target.Backup.Spec.Suspend
+	p.request.Restore.RequireCopy = p.promisesCopy()
 	return nil
 }
 
-// onlyDatabasesSurvive reports whether a control plane has etcd data while no member answers.
-func (p *preparer) onlyDatabasesSurvive() bool {
+// promisesCopy reports whether no member answers, and one has data that can be expected to be copied.
+func (p *preparer) promisesCopy() bool {
+	b := p.target.Backup
+	if p.request.Restore.AcceptNoCopy || b.Spec.Suspend || p.state != nil && p.state.Backups[b.Metadata.Name].SurvivorsUnusable() {
+		return false
+	}
 	survives := false
 	for _, seen := range p.known.Seen {
 		if seen.Etcd.Members != nil {
