@@ -25,7 +25,9 @@ func remember(m *statefile.BackupState, location string, c backup.Contents, rete
 	for _, s := range c.Snapshots {
 		listed[s.Name] = true
 		now = append(now, entry(s))
-		noteDrill(m, s)
+		if !s.Missing {
+			noteDrill(m, s)
+		}
 	}
 	var lost []statefile.BackupSnapshot
 	for _, s := range before {
@@ -43,6 +45,9 @@ func remember(m *statefile.BackupState, location string, c backup.Contents, rete
 	}
 	m.Snapshots = newestFirst(now)
 	m.LastSuccess = newestUsable(m)
+	if len(m.Available()) == 0 {
+		forgetDrills(m)
+	}
 }
 
 // movedFrom reports whether a destination in Git has another path than a recorded location. It needs no access to either.
@@ -59,6 +64,11 @@ func forgetDestination(m *statefile.BackupState) {
 	m.Destination = ""
 	m.Snapshots = nil
 	m.LastSuccess = time.Time{}
+	forgetDrills(m)
+}
+
+// forgetDrills makes a drill due, because earlier ones prove nothing about the next snapshot's destination.
+func forgetDrills(m *statefile.BackupState) {
 	m.Drill = nil
 	m.LastDrillAttempt = time.Time{}
 	m.DrillProblem = ""

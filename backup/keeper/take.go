@@ -80,8 +80,8 @@ func (t *tender) copySurvivor(ctx context.Context, names []string, now forward) 
 
 // refuseOlder keeps a member that has long been down from supplying the default snapshot.
 func refuseOlder(copied backup.Snapshot, c backup.Contents) *problem {
-	newest, err := c.Find("")
-	if err != nil || copied.PreRestore || copied.Revision >= newest.Revision {
+	newest, _ := c.Find("") // Without a snapshot, its revision is zero.
+	if copied.PreRestore || copied.Revision >= newest.Revision {
 		return nil
 	}
 	return &problem{reasonSurvivorUnusable, fmt.Errorf("the database of %s (revision %d) is older than snapshot %s (revision %d)",

@@ -175,8 +175,9 @@ func TestLaptop_InterruptedRestoreIsNamed(t *testing.T) {
 	}
 
 	name := interrupt()
-	require.Contains(t, l.run(0, "cd fleet; ichor operation cancel "+name+" --yes --follow"), "cancelled "+name)
-	l.run(0, "cd fleet; ichor apply --yes")
+	out := l.run(0, "cd fleet; ichor operation cancel "+name+" --yes; ichor apply --yes")
+	require.Contains(t, out, "operation "+name+" does not run (Cancelled)")
+	require.NotContains(t, out, "DATA LOSS")
 	require.Equal(t, before, l.changes())
 
 	name = interrupt()

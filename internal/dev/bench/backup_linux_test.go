@@ -15,11 +15,11 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/internal/testing/etcdfile"
 	"ichor.maesh.dev/talos"
-	"ichor.maesh.dev/backup/drill"
 )
 
 // takeEnv makes this program take a snapshot from a file, sealing it into a folder, and end: "FILE\nBUNDLE\nFOLDER\nSEALED".

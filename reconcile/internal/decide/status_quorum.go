@@ -50,6 +50,9 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		v.Message = diag.Newf("%s; operation %s is restoring it", v.Message, op.Name)
 		return v.With(remedy.Do("let the restore finish"))
 	}
+	if d.Cluster.Reason == "Locked" {
+		return v.With(remedy.Do("let the recovery that holds the cluster lock finish or, if it was interrupted, run its command again"))
+	}
 	wiped := xslices.Filter(members, func(name string) bool { return d.In.Seen[name].Mode == talos.ModeMaintenance })
 	empty := xslices.Filter(members, func(name string) bool { return slices.Contains(wiped, name) || d.In.Seen[name].Etcd.Data == talos.No })
 	booting := xslices.Filter(members, func(name string) bool { return core.Booting(d.In, d.Next, name) })

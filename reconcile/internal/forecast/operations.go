@@ -35,7 +35,7 @@ func (f *forecaster) followOperations(plan *core.Plan) (advanced bool) {
 		known.Begun[b.Digest], advanced = b.Nonce, true
 	}
 	for _, op := range plan.Next.Operations {
-		if op.Phase != statefile.OperationRunning {
+		if op.Phase != statefile.OperationRunning || ops.AwaitsCancel(plan.Next, op) {
 			continue
 		}
 		if !slices.Contains(f.result.Started, op.Digest) {

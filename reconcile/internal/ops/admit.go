@@ -293,7 +293,7 @@ func checkFile(d *steps.Decision, f core.Submitted) (operation.Admitted, bool, *
 	if refusal != nil {
 		return operation.Admitted{}, false, refusal
 	}
-	if named := namedOperation(d, read.Spec); named != nil {
+	if named := namedOperation(d.Next, read.Spec); named != nil {
 		override = named.Override
 	}
 	// Even without signers, a missing signature gets its own refusal, which is correctable.
@@ -392,7 +392,7 @@ func verify(d *steps.Decision, op *statefile.OperationState, at time.Time) (sche
 		return spec, refusal
 	}
 	override := spec.NeedsOverride()
-	if named := namedOperation(d, spec); named != nil {
+	if named := namedOperation(d.Next, spec); named != nil {
 		override = override || named.Override
 	}
 	signer, refusal := ops.Signers.Verify([]byte(op.Data), []byte(op.Signature), at, operation.Namespaces(spec, override)...)

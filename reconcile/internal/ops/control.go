@@ -17,9 +17,9 @@ import (
 )
 
 // namedOperation returns the accepted operation that a pause, resume or cancel names, or nil.
-func namedOperation(d *steps.Decision, spec schema.OperationSpec) *statefile.OperationState {
+func namedOperation(s *statefile.State, spec schema.OperationSpec) *statefile.OperationState {
 	name, digest := spec.Controlled()
-	if op := core.AcceptedOperation(d.Next, digest); op != nil && op.Name == name {
+	if op := core.AcceptedOperation(s, digest); op != nil && op.Name == name {
 		return op
 	}
 	return nil
@@ -30,7 +30,7 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 	no := func(reason operation.Reason, format string, args ...any) *operation.Refusal {
 		return &operation.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 	}
-	op := namedOperation(d, spec)
+	op := namedOperation(d.Next, spec)
 	switch {
 	case op == nil:
 		return no(refusedOperationUnknown, "%s has no accepted operation %s with that digest", d.In.Cluster.Name(), operation.TargetOf(spec))
@@ -59,16 +59,21 @@ func checkControl(d *steps.Decision, spec schema.OperationSpec) *operation.Refus
 }
 
 // beingCancelled keeps an operation from its first call while a cancel takes effect.
-func beingCancelled(d *steps.Decision, op *statefile.OperationState) string {
-	for _, other := range d.Next.Operations {
+func beingCancelled(s *statefile.State, op *statefile.OperationState) string {
+	for _, other := range s.Operations {
 		if other.Kind != string(schema.OperationCancel) || other.Phase.Over() {
 			continue
 		}
-		if spec, refusal := SpecOf(other); refusal == nil && namedOperation(d, spec) == op {
+		if spec, refusal := SpecOf(other); refusal == nil && namedOperation(s, spec) == op {
 			return "being cancelled by " + other.Name
 		}
 	}
 	return ""
+}
+
+// AwaitsCancel reports whether a running operation makes no call, because a cancel is about to end it.
+func AwaitsCancel(s *statefile.State, op *statefile.OperationState) bool {
+	return beforeFirstCall(op) && beingCancelled(s, op) != ""
 }
 
 // cancellation describes what cancelling an unfinished operation does, or why it is refused.
@@ -105,7 +110,7 @@ func Controls(state *statefile.State, op *statefile.OperationState) (pausable, c
 
 // controlWaits returns why a resume must wait for the cluster lock, or diag.None.
 func controlWaits(d *steps.Decision, spec schema.OperationSpec) diag.Message {
-	op := namedOperation(d, spec)
+	op := namedOperation(d.Next, spec)
 	if spec.Resume == nil || op == nil || !activity.Disruptive(op) {
 		return diag.None
 	}
@@ -126,7 +131,7 @@ func Control(d *steps.Decision, op *statefile.OperationState, spec schema.Operat
 		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 		return
 	}
-	other := namedOperation(d, spec)
+	other := namedOperation(d.Next, spec)
 	if spec.Cancel != nil && other.Marked {
 		other.Cancelling = true
 		if other.Phase == statefile.OperationPaused {

@@ -52,7 +52,7 @@ func pauseRequest(d *steps.Decision, op *statefile.OperationState) *statefile.Op
 		if request.Kind != string(schema.OperationPause) || request.Phase != statefile.OperationPending && request.Phase != statefile.OperationRunning {
 			continue
 		}
-		if spec, refusal := SpecOf(request); refusal == nil && namedOperation(d, spec) == op {
+		if spec, refusal := SpecOf(request); refusal == nil && namedOperation(d.Next, spec) == op {
 			return request
 		}
 	}
@@ -83,7 +83,7 @@ func (s Situation) nextUnlessPaused(proc Procedure) move {
 
 // awaitPause completes a pause once the operation that it names has stopped.
 func awaitPause(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
-	other := namedOperation(d, spec)
+	other := namedOperation(d.Next, spec)
 	if other != nil && other.Phase == statefile.OperationPaused {
 		finish(d, op, statefile.OperationCompleted, diag.Newf("%s is paused at %s", other.Name, stepOf(other)))
 	} else if refusal := checkControl(d, spec); refusal != nil {

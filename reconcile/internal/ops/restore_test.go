@@ -409,6 +409,7 @@ func TestARestoreLeavesNoControlPlaneBehindWithTheOldEtcdsData(t *testing.T) {
 			require.Empty(t, refuse.String(), "etcd gives no list: another look is waited for")
 			s.Op.Step, s.Op.StepSince = ops.StepLooking, s.In.Now.Add(-s.In.Timing.Patience+time.Second)
 			require.NotEmpty(t, ops.NextRestore(s).Wait.String())
+			s.Op.Sent, s.Plan.Backups = nil, nil // That decision is not stored.
 			s.Op.StepSince = s.In.Now.Add(-s.In.Timing.Patience)
 			m := ops.NextRestore(s)
 			if test.says != "" {

@@ -141,7 +141,7 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	if d.In.Unlisted.EndsRun() {
 		return diag.New(core.NextRunContinues)
 	}
-	if why := cmp.Or(diag.New(beingCancelled(d, op)), targetPaused(d, spec)); why != diag.None {
+	if why := cmp.Or(diag.New(beingCancelled(d.Next, op)), targetPaused(d, spec)); why != diag.None {
 		return why
 	}
 	if why, queued := waitsFor(d.Next, op); why != diag.None {
@@ -201,8 +201,8 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 		op.SetMessage(named(d.Next, op, why))
 		return
 	}
-	if why := beingCancelled(d, op); why != "" && beforeFirstCall(op) {
-		op.SetMessage(diag.New(why))
+	if AwaitsCancel(d.Next, op) {
+		op.SetMessage(diag.New(beingCancelled(d.Next, op)))
 		return
 	}
 	if refusal := CheckTarget(d, op, spec); refusal != nil {

@@ -62,6 +62,11 @@ func Unfinished(c reconcile.ClusterStatus, left []string) Stop {
 	return OfProblem(c, reconcile.Problem{Title: "an uncordon is pending", Cause: strings.Join(left, "; "), Remedies: thenApply(c, nil)})
 }
 
+// Locked returns the stop of a run that found another process holding the cluster lock.
+func Locked(c reconcile.ClusterStatus) Stop {
+	return OfProblem(c, reconcile.Problem{Title: "the cluster is locked", Cause: c.Message, Remedies: thenApply(c, reason.Status.Of(c.Reason).Remedies)})
+}
+
 // OfProblem returns the stop for one of a cluster's problems.
 func OfProblem(c reconcile.ClusterStatus, p reconcile.Problem) Stop {
 	return Stop{Cluster: c, Headline: c.Name + ": " + p.Title, Problem: p}

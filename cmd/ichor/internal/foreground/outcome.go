@@ -158,7 +158,7 @@ func applyFailure(c reconcile.ClusterStatus, started time.Time) *explain.Stop {
 	return nil
 }
 
-// applyWait returns the wait of the commit, of an operation or of an uncordon, or nil.
+// applyWait returns the wait of the commit, of an operation, for the lock or for an uncordon, or nil.
 func applyWait(c reconcile.ClusterStatus, s *statefile.State) *explain.Stop {
 	if c.Sync.Result == statefile.ResultPending {
 		return new(explain.PendingCommit(c))
@@ -167,6 +167,9 @@ func applyWait(c reconcile.ClusterStatus, s *statefile.State) *explain.Stop {
 		if op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning) {
 			return new(explain.Operation(c, op))
 		}
+	}
+	if c.Reason == "Locked" {
+		return new(explain.Locked(c))
 	}
 	if len(s.Cordons) > 0 {
 		return new(explain.Unfinished(c, reconcile.Unfinished(s)))
