@@ -21,7 +21,7 @@ const maxInventory = 2 << 20
 // inventoryOf reads where the snapshot's cluster kept data on its Nodes. An object that cannot be
 // read makes the inventory unknown, and never the snapshot unusable.
 func inventoryOf(db *bbolt.DB, nodes []string) storage.Inventory {
-	inv := storage.Inventory{Source: "the snapshot", Nodes: nodes}
+	inv := storage.Inventory{Source: storage.FromSnapshot, Nodes: nodes}
 	if err := db.View(func(tx *bbolt.Tx) error { return addObjects(tx.Bucket(schema.Key.Name()), &inv) }); err != nil {
 		return storage.Unread("%.500s", err)
 	}

@@ -19,6 +19,9 @@ const (
 	RookAPI     = "ceph.rook.io/v1"
 )
 
+// FromSnapshot is the source of an inventory that misses later changes.
+const FromSnapshot = "the snapshot"
+
 // Inventory lists the data that a cluster keeps on its Nodes.
 type Inventory struct {
 	// Source is what was read, such as "the cluster".
@@ -55,6 +58,8 @@ type Replica struct {
 	Location
 	Volume  string `json:"volume"`
 	Healthy bool   `json:"healthy,omitempty"`
+	// DiskID is the UUID of the disk that it was stored on.
+	DiskID string `json:"diskID,omitempty"`
 }
 
 // Disk is a disk of a Longhorn Node.
@@ -62,6 +67,8 @@ type Disk struct {
 	Location
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
+	// UUID is that of its present file system, or "" if Longhorn has recorded none or an earlier one.
+	UUID string `json:"uuid,omitempty"`
 }
 
 // Monitor is a Ceph monitor. It keeps its database at Location, or else in Claim.
@@ -181,10 +188,11 @@ func (inv *Inventory) addMonitor(data []byte) error {
 type longhornObject struct {
 	Metadata struct{ Namespace, Name string }
 	Spec     struct {
-		Disks                              map[string]struct{ Path string }
-		NodeID, DiskPath, VolumeName       string
-		HealthyAt, LastHealthyAt, FailedAt string
+		Disks                                map[string]struct{ Path string }
+		NodeID, DiskID, DiskPath, VolumeName string
+		HealthyAt, LastHealthyAt, FailedAt   string
 	}
+	Status struct{ DiskStatus map[string]DiskStatus }
 }
 
 func (inv *Inventory) addDisks(data []byte) error {
@@ -193,7 +201,11 @@ func (inv *Inventory) addDisks(data []byte) error {
 		return err
 	}
 	for name, disk := range node.Spec.Disks {
-		inv.Disks = append(inv.Disks, Disk{Location{node.Metadata.Name, disk.Path}, node.Metadata.Namespace, name})
+		found := Disk{Location: Location{node.Metadata.Name, disk.Path}, Namespace: node.Metadata.Namespace, Name: name}
+		if status := node.Status.DiskStatus[name]; !status.Changed() {
+			found.UUID = status.UUID
+		}
+		inv.Disks = append(inv.Disks, found)
 	}
 	return nil
 }
@@ -207,7 +219,9 @@ func (inv *Inventory) addReplica(data []byte) error {
 	if spec.HealthyAt == "" && spec.LastHealthyAt == "" {
 		return nil // It has never had a whole copy.
 	}
-	inv.Replicas = append(inv.Replicas, Replica{Location{spec.NodeID, spec.DiskPath}, spec.VolumeName, spec.HealthyAt != "" && spec.FailedAt == ""})
+	inv.Replicas = append(inv.Replicas, Replica{
+		Location: Location{spec.NodeID, spec.DiskPath}, Volume: spec.VolumeName, DiskID: spec.DiskID, Healthy: spec.HealthyAt != "" && spec.FailedAt == "",
+	})
 	return nil
 }
 

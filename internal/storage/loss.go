@@ -70,6 +70,9 @@ func (a *assessment) describe(w Wipe) {
 	case !a.inv.Known():
 		a.unknown(w, "whether it holds local volumes, Longhorn replicas or Ceph monitors (%s)", cmp.Or(a.inv.Unknown, "nothing was read"))
 		return
+	case !a.inv.hasData() && a.inv.Source == FromSnapshot:
+		a.Erased = append(a.Erased, fmt.Sprintf("on %s: any volume, replica or monitor that is newer than the snapshot, which lists none", w.Machine))
+		return
 	case !a.inv.hasData():
 		return
 	case !slices.ContainsFunc(a.inv.Nodes, w.isNode):
@@ -164,7 +167,7 @@ func (a *assessment) lastReplicas() {
 		switch fate := a.fateOf(replica.Location); {
 		case fate == destroyed:
 			loses[replica.Volume] = true
-		case fate != uncounted && replica.Healthy:
+		case fate != uncounted && replica.Healthy && a.inv.hasDiskOf(replica):
 			keeps[replica.Volume] = true
 		}
 	}
@@ -215,6 +218,11 @@ func (inv Inventory) locate(monitor Monitor) (at Location, onNode bool) {
 		}
 	}
 	return Location{}, false
+}
+
+// hasDiskOf is false for a replica whose disk was wiped earlier; see [DiskStatus.Holds].
+func (inv Inventory) hasDiskOf(replica Replica) bool {
+	return replica.DiskID == "" || slices.ContainsFunc(inv.Disks, func(disk Disk) bool { return disk.UUID == replica.DiskID })
 }
 
 func (inv Inventory) hasData() bool {

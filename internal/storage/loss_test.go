@@ -36,7 +36,7 @@ func TestErases(t *testing.T) {
 func threeNodes() Inventory {
 	inv := Inventory{Source: "the cluster", Nodes: []string{"a", "b", "c"}, Claims: map[string]string{"pvc-1": "shop/db"}}
 	for _, node := range inv.Nodes {
-		inv.Replicas = append(inv.Replicas, Replica{Location{node, "/var/lib/longhorn"}, "pvc-1", true})
+		inv.Replicas = append(inv.Replicas, Replica{Location: Location{node, "/var/lib/longhorn"}, Volume: "pvc-1", Healthy: true})
 		inv.Monitors = append(inv.Monitors, Monitor{Location: Location{node, "/var/lib/rook"}, Namespace: "rook-ceph", Name: node})
 	}
 	return inv

@@ -32,19 +32,9 @@ type longhornNode struct {
 		} `json:"disks"`
 	} `json:"spec"`
 	Status struct {
-		Disks map[string]struct {
-			Conditions []diskCondition `json:"conditions"`
-		} `json:"diskStatus"`
+		Disks map[string]storage.DiskStatus `json:"diskStatus"`
 	} `json:"status"`
 }
-
-type diskCondition struct {
-	Type   string `json:"type"`
-	Status string `json:"status"`
-	Reason string `json:"reason"`
-}
-
-var diskChanged = diskCondition{Type: "Ready", Status: "False", Reason: "DiskFilesystemChanged"}
 
 type cephCluster struct {
 	Spec struct {
@@ -69,7 +59,7 @@ func FindSystems(ctx context.Context, api API) (*Systems, error) {
 		}
 		found.Longhorn = cmp.Or(found.Longhorn, printable.Text(object.GetNamespace()))
 		for name, disk := range node.Spec.Disks {
-			if slices.Contains(node.Status.Disks[name].Conditions, diskChanged) {
+			if node.Status.Disks[name].Changed() {
 				at := storage.Location{Node: printable.Text(object.GetName()), Path: printable.Text(disk.Path)}
 				found.Changed = append(found.Changed, storage.Disk{Location: at, Name: printable.Text(name)})
 			}

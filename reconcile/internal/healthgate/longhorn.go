@@ -40,6 +40,7 @@ type LonghornNode struct {
 	} `json:"spec"`
 	Status struct {
 		Disks map[string]*struct {
+			storage.DiskStatus
 			Replicas map[string]any `json:"scheduledReplica"`
 			Images   map[string]any `json:"scheduledBackingImage"`
 		} `json:"diskStatus"`

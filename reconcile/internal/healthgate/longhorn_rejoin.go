@@ -33,9 +33,10 @@ func (v *View) Endangered(node string, wipe storage.Wipe) Result {
 	}
 	erased := func(r longhornReplica) bool { return r.Spec.Node == node && wipe.Erases(r.Spec.DiskPath) != fact.No }
 	var left []string
-	for _, volume := range lastReplicas(v.replicas)[node] {
+	replicas := v.replicasWithDisks()
+	for _, volume := range lastReplicas(replicas)[node] {
 		kept := func(r longhornReplica) bool { return r.Spec.Volume == volume && r.healthy() && !erased(r) }
-		if !slices.ContainsFunc(v.replicas, kept) {
+		if !slices.ContainsFunc(replicas, kept) {
 			left = append(left, volume)
 		}
 	}
@@ -48,4 +49,21 @@ func (v *View) Endangered(node string, wipe storage.Wipe) Result {
 		return closed("%s still holds the only copy of %s, which Longhorn can move only to a node with free space", node, summarize(left))
 	}
 	return Result{Open: true}
+}
+
+// replicasWithDisks omits the replicas whose disk was wiped earlier.
+func (v *View) replicasWithDisks() []longhornReplica {
+	var disks []storage.DiskStatus
+	for _, nodes := range v.LonghornNodes {
+		for _, node := range nodes {
+			for _, disk := range node.Status.Disks {
+				if disk != nil {
+					disks = append(disks, disk.DiskStatus)
+				}
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(v.replicas), func(r longhornReplica) bool {
+		return r.Spec.DiskID != "" && !slices.ContainsFunc(disks, func(disk storage.DiskStatus) bool { return disk.Holds(r.Spec.DiskID) })
+	})
 }

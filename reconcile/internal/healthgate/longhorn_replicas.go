@@ -16,6 +16,7 @@ type longhornReplica struct {
 	Spec              struct {
 		Node      string `json:"nodeID"`
 		Volume    string `json:"volumeName"`
+		DiskID    string `json:"diskID"`
 		DiskPath  string `json:"diskPath"`
 		HealthyAt string `json:"healthyAt"`
 		FailedAt  string `json:"failedAt"`

@@ -155,7 +155,7 @@ func (c *storageCluster) install() {
 		c.apply("v1", "Node", "", node, "")
 		c.longhorn("Node", node, `
 spec: {allowScheduling: true, disks: {default-disk-0806: {path: /var/lib/longhorn/, diskType: filesystem, allowScheduling: true}}}
-status: {diskStatus: {default-disk-0806: {conditions: [{type: Ready, status: "True", reason: ""}]}}}`)
+status: {diskStatus: {default-disk-0806: {diskUUID: 0b6e, conditions: [{type: Ready, status: "True", reason: ""}]}}}`)
 		c.replica("shared", node, "/var/lib/longhorn/", "")
 		c.monitor("rook-ceph-mon-"+id, id, node, "mon_daemon: 'true'")
 	}
@@ -268,7 +268,7 @@ func TestStorage_OnAPIServer(t *testing.T) {
 	t.Run("a wiped disk", func(t *testing.T) {
 		c.longhorn("Node", "cp-3", `
 spec: {disks: {default-disk-0806: {path: /var/lib/longhorn/}}}
-status: {diskStatus: {default-disk-0806: {conditions: [{type: Ready, status: "False", reason: DiskFilesystemChanged, message: other UUID}]}}}`)
+status: {diskStatus: {default-disk-0806: {diskUUID: 0b6e, conditions: [{type: Ready, status: "False", reason: DiskFilesystemChanged, message: other UUID}]}}}`)
 		systems, err := live.FindSystems(t.Context(), c.Client)
 		require.NoError(t, err)
 		require.Len(t, systems.Changed, 1)
