@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/meaning"
 )
@@ -57,6 +58,9 @@ var table = []struct {
 		"declare a new volume and copy the data"},
 	{"volume-backing", false, changesBacking,
 		"%s moves to or from its own partition, which Talos refuses on an installed machine",
+		"remove the machine, then add it again with this setting"},
+	{"etcd-partition-size", false, growsEtcdPartition,
+		"%s grows, but the partition keeps its size, and may not fit on the disk when a restore or a rejoin creates it again",
 		"remove the machine, then add it again with this setting"},
 	{"disk-array", false, changesArray,
 		"the layout of %s changes, but Talos does not rebuild an existing array or logical volume",
@@ -176,6 +180,23 @@ func changesBacking(before, after meaning.Settings) []string {
 		prefix := "VolumeConfig/" + name + ".provisioning."
 		return (len(before.Under(prefix)) > 0) == (len(after.Under(prefix)) > 0)
 	})
+}
+
+func growsEtcdPartition(before, after meaning.Settings) []string {
+	const name = "VolumeConfig/ETCD.provisioning.minSize"
+	if len(before.Under("VolumeConfig/ETCD.provisioning.")) == 0 || byteSize(after.Get(name)) <= byteSize(before.Get(name)) {
+		return nil
+	}
+	return []string{name}
+}
+
+// byteSize returns zero for a size that is not set.
+func byteSize(text string) uint64 {
+	var size block.ByteSize
+	if size.UnmarshalText([]byte(text)) != nil {
+		return 0
+	}
+	return size.Value()
 }
 
 func changesArray(before, after meaning.Settings) []string {

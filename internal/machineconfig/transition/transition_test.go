@@ -82,6 +82,8 @@ func TestFind(t *testing.T) {
 		{data("filesystem: {type: xfs}"), static("canary-1"), "volume-format"},
 		{data("filesystem: {type: xfs}"), data("volumeType: partition"), ""},
 		{"", typed("VolumeConfig", "name: ETCD, provisioning: {maxSize: 8GiB}"), "volume-backing"},
+		{typed("VolumeConfig", "name: ETCD, provisioning: {minSize: 4GiB}"), typed("VolumeConfig", "name: ETCD, provisioning: {minSize: 8GiB}"), "etcd-partition-size"},
+		{typed("VolumeConfig", "name: ETCD, provisioning: {minSize: 8GiB}"), typed("VolumeConfig", "name: ETCD, provisioning: {minSize: 4GiB}"), ""},
 		{typed("RAIDArrayConfig", "name: md, level: raid1, metadata: '1.0'"), typed("RAIDArrayConfig", "name: md, level: raid1, metadata: '1.2'"), "disk-array"},
 		{typed("LVMLogicalVolumeConfig", "name: lv, type: linear"), typed("LVMLogicalVolumeConfig", "name: lv, type: raid1"), "disk-array"},
 		{"", typed("LinkConfig", "name: eth0, mtu: 9000"), "default-dhcp"},
