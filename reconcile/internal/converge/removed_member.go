@@ -145,7 +145,10 @@ func memberHangs(d *steps.Decision, name string) bool {
 	if op == nil || op.AcceptedAt.IsZero() {
 		return false
 	}
-	return d.In.State.Time(d.In.Now).Sub(op.AcceptedAt) >= limit && core.FailingFor(d.In, d.Next, name, limit)
+	// The service's time is by the machine's clock, so the operation's age is required as well.
+	service, _ := talos.ServiceNamed(seen.Services, "etcd")
+	now := d.In.State.Time(d.In.Now)
+	return now.Sub(op.AcceptedAt) >= limit && now.Sub(service.Changed) >= limit
 }
 
 func memberCrashes(d *steps.Decision, name string) bool {
