@@ -90,7 +90,7 @@ type BackupRequest struct {
 	Survivors string `json:"survivors,omitempty"`
 	// Unread describes the survivors that could not be copied, although another one was.
 	Unread string `json:"unread,omitempty"`
-	// Unusable is set if every survivor's database was damaged, or older than the last snapshot.
+	// Unusable is set if every survivor's database was damaged, or older than the last snapshot. The next snapshot clears it.
 	Unusable bool `json:"unusable,omitempty"`
 	// Outcome describes the result. It is empty until Done is set.
 	Outcome string `json:"outcome,omitempty"`
@@ -133,5 +133,5 @@ func (b *BackupState) Available() []BackupSnapshot {
 // SurvivorsUnusable reports whether the last request found no database worth restoring, and no
 // snapshot has been stored since. b may be nil.
 func (b *BackupState) SurvivorsUnusable() bool {
-	return b != nil && b.Request != nil && b.Request.Unusable && !b.LastSuccess.After(b.Request.Started)
+	return b != nil && b.Request != nil && b.Request.Unusable
 }

@@ -168,9 +168,15 @@ func TestDestination_UnusableNewOneShowsNoOldSnapshots(t *testing.T) {
 	k.want.Backups[0].Spec.Schedule = "0 1 * * *"
 	k.keeper.Once(t.Context(), k.want)
 	require.False(t, k.memory().Ready.Status)
-	require.Len(t, k.memory().Snapshots, 1, "the same destination only cannot be read")
+	require.Len(t, new(k.memory()).Available(), 1, "the same destination only cannot be read")
 
 	k.moveTo("new")
 	k.keeper.Once(t.Context(), k.want)
-	require.Empty(t, k.memory().Snapshots)
+	require.Empty(t, new(k.memory()).Available())
+
+	h.typo = ""
+	h.empty(t, "prod")
+	k.moveTo("prod")
+	k.keeper.Once(t.Context(), k.want)
+	require.Equal(t, "SnapshotsMissing", k.memory().Ready.Reason, "the old destination is remembered")
 }

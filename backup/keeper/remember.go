@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -50,13 +51,26 @@ func remember(m *statefile.BackupState, location string, c backup.Contents, rete
 	}
 }
 
-// movedFrom reports whether a destination in Git has another path than a recorded location. It needs no access to either.
+// movedFrom reports whether a destination in Git differs from a recorded location. It needs no access to either.
 func movedFrom(d schema.BackupDestination, location string) bool {
 	want := d.Directory
 	if d.S3 != nil {
 		want = path.Join(d.S3.Bucket, d.S3.Prefix)
+		if server, err := url.Parse(d.S3.Endpoint); err == nil && strings.HasPrefix(location, "s3://") {
+			want = path.Join(strings.ToLower(server.Host), want)
+		}
 	}
 	return location != "" && !strings.HasSuffix(strings.TrimSuffix(location, "/"), path.Join("/", want))
+}
+
+// hideSnapshots is for a new destination that cannot be read. The names stay, so that a loss is
+// still noticed if the backup returns to the old one.
+func hideSnapshots(m *statefile.BackupState) {
+	for n := range m.Snapshots {
+		m.Snapshots[n].Missing = true
+	}
+	m.LastSuccess = time.Time{}
+	forgetDrills(m)
 }
 
 // forgetDestination drops what is known of a destination that the backup no longer uses.
@@ -149,6 +163,9 @@ func retake(m *statefile.BackupState) {
 // succeeded notes the end of an attempt whose snapshot is stored and listed.
 func succeeded(m *statefile.BackupState, snapshot backup.Snapshot, at time.Time) {
 	m.LastReason, m.LastError = "", ""
+	if m.Request != nil {
+		m.Request.Unusable = false
+	}
 	if snapshot.Time.After(m.LastSuccess) {
 		m.LastSuccess = snapshot.Time
 	}

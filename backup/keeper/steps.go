@@ -99,7 +99,7 @@ func (t *tender) look(ctx context.Context, order order) error {
 	if err != nil {
 		return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
 			if movedFrom(t.document().Spec.Destination, m.Destination) {
-				forgetDestination(m)
+				hideSnapshots(m)
 			}
 		})
 	}

@@ -172,6 +172,45 @@ func TestRestore_ResumeTakesANewPreRestoreSnapshot(t *testing.T) {
 	}, withBackups)
 }
 
+func TestRestore_InterruptedBeforeItsMarkerTakesANewPreRestoreSnapshot(t *testing.T) {
+	t.Parallel()
+	for _, point := range []string{"before get " + backup.MarkerKey, "before put " + backup.MarkerKey} {
+		play(t, 1, 0, func(s *scenario) {
+			s.requireApplied(statefile.ResultSuccess, "")
+			require.True(s.t, s.restore(s.cluster, 0, ""))
+			require.Nil(s.t, s.apply(func(p *process) { killAt(p, point) }))
+			require.True(s.t, s.state().Backups[backupName].Request.Stored())
+			s.sleep(30 * time.Minute)
+			var written int64
+			s.locked(func() {
+				s.machine("cp-1").Etcd.Write(map[string]string{lateKey: "written"})
+				written = s.machine("cp-1").DatabaseRevision()
+			})
+			s.apply(nil)
+			require.Equal(s.t, statefile.OperationCompleted, s.operationNamed("op-1").Phase)
+			_, listed := s.listed(s.cluster.c)
+			require.True(s.t, slices.ContainsFunc(listed, func(one backup.Snapshot) bool { return one.PreRestore && one.Revision == written }), point)
+		}, withBackups, withoutAgent)
+	}
+}
+
+func TestRestore_InterruptedAfterItsMarkerFinishesLater(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.eraseMajority()
+		s.sleep(5 * time.Minute)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		require.Nil(s.t, s.apply(func(p *process) { killAt(p, "after put "+backup.MarkerKey) }))
+		_, kept := s.preRestore()
+		s.sleep(30 * time.Minute)
+		s.apply(nil)
+		op := s.operationNamed("op-1")
+		require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+		require.Contains(s.t, op.Message, "the replaced database was stored as "+kept.Name)
+	}, withBackups, withoutAgent)
+}
+
 func TestSurvivor_PromisedCopyThatFailsPausesTheRestore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {

@@ -10,22 +10,40 @@ import (
 	"ichor.maesh.dev/statefile"
 	"maps"
 	"slices"
+	"time"
 )
+
+// preRestoreLife is how long a pre-restore snapshot counts, for a restore that is interrupted before its marker.
+const preRestoreLife = 10 * time.Minute
 
 // snapshotOfNow stores the data that the restore replaces, so that it can be undone: a snapshot if
 // etcd responds, and otherwise a copy of a survivor's database.
 func (s Situation) snapshotOfNow() move {
 	switch {
-	case pastMarker(s.Op): // The restore's own marker would hold a request.
+	case pastMarker(s.Op) && s.backupSeesMarker(): // It holds all requests. The marker says whose it is.
 		return move{Done: diag.New("the restore has begun")}
+	case !s.Etcd.Known && len(steps.Survivors(s.Decision)) == 0:
+		return move{Done: diag.New("no control plane has etcd data to keep")}
+	case !s.Etcd.Known && s.backupIsSuspended() && !s.Spec.EtcdRestore.RequireCopy:
+		return move{Done: diag.New("the backup is suspended")}
+	case s.preRestoreExpired():
+		s.ask(s.Spec.EtcdRestore.BackupRef.Name)
+		return move{Step: StepPreparing, Wait: diag.New("the pre-restore snapshot is no longer current; requesting another")}
 	case s.Etcd.Known:
 		return s.storePreRestore()
-	case len(steps.Survivors(s.Decision)) == 0:
-		return move{Done: diag.New("no control plane has etcd data to keep")}
-	case s.backupIsSuspended() && !s.Spec.EtcdRestore.RequireCopy:
-		return move{Done: diag.New("the backup is suspended")}
 	}
 	return s.copySurvivor()
+}
+
+func (s Situation) backupSeesMarker() bool {
+	backup := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
+	return backup != nil && backup.Ready.Reason == "RestoreInProgress"
+}
+
+// preRestoreExpired reports whether etcd may have accepted many writes since the pre-restore snapshot.
+func (s Situation) preRestoreExpired() bool {
+	r := s.preRestoreRequest()
+	return r != nil && r.Stored() && operationTime(s.Decision).Sub(r.Done) > preRestoreLife
 }
 
 // copySurvivor pauses the restore if its copy is missing or incomplete, unless the signer allows that.
@@ -74,7 +92,7 @@ func (s Situation) storePreRestore() move {
 	if !overdue || m.Done != diag.None {
 		return m
 	}
-	if backup := s.Next.Backups[name]; backup != nil && backup.Ready.Reason == "RestoreInProgress" {
+	if s.backupSeesMarker() {
 		m.Pause = unchanged(diag.Newf("backup %s cannot store a snapshot, because its destination has the marker of another restore", name).With(
 			remedy.Do("check who can write to the bucket").When("if no operation of the cluster created it"),
 			remedy.Run("ichor restore --recover-cluster").As("finish it").When("if it belongs to this cluster"),
@@ -122,7 +140,7 @@ func (s Situation) copyNote() string {
 		return ""
 	}
 	for _, snapshot := range s.In.State.Backups[s.Spec.EtcdRestore.BackupRef.Name].Available() {
-		if snapshot.PreRestore && r.Outcome == statefile.StoredOutcome(snapshot.Name) {
+		if snapshot.PreRestore && !snapshot.Time.Before(s.Op.StartedAt.Truncate(time.Second)) {
 			return "; the replaced database was stored as " + snapshot.Name
 		}
 	}
