@@ -423,7 +423,7 @@ func (o *monitor) undone(cluster string, op *statefile.OperationState, state *st
 			return m.Name + " is not a voter"
 		}
 	case "remove":
-		if m.Etcd != nil && m.Etcd.Has(m.Member) && m.ControlPlane() {
+		if m.Etcd != nil && m.Etcd.Has(m.Member) && m.ControlPlane() && !o.replaced(m) {
 			return m.Name + " is still a member of etcd"
 		}
 		if !m.Dead && m.Configured() {

@@ -156,6 +156,17 @@ func (o *monitor) restored(c *cluster, e *model.Etcd) {
 	}
 }
 
+// replaced reports whether a restore has since replaced the etcd whose data a machine holds.
+func (o *monitor) replaced(m *model.Machine) bool {
+	later := m.Cluster.Etcds[slices.Index(m.Cluster.Etcds, m.Etcd)+1:]
+	for _, recovered := range o.recoveries {
+		if slices.ContainsFunc(recovered, func(e *model.Etcd) bool { return slices.Contains(later, e) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // unrestored says what a restore that is said to be completed has not done.
 func (o *monitor) unrestored(cluster string, op *statefile.OperationState) string {
 	c := o.w.cluster(cluster)
