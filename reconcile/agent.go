@@ -270,7 +270,7 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 		return slices.ContainsFunc(kinds, func(runs func() bool) bool { return runs() })
 	}
 	for ends := a.clock.Now().Add(limit); working() && ctx.Err() == nil && a.clock.Now().Before(ends); {
-		if a.upgrading() {
+		if a.upgrading() || a.restoring() {
 			a.backupsOnce(ctx)
 		}
 		_ = sleep.For(ctx, a.clock, a.timing.Busy)
@@ -378,6 +378,11 @@ func (a *Agent) operating() bool {
 		}
 	}
 	return false
+}
+
+// restoring reports whether a restore runs, which needs the snapshots that it requests from this same run.
+func (a *Agent) restoring() bool {
+	return slices.ContainsFunc(a.Report().Clusters, func(c ClusterReport) bool { return c.State != nil && core.Restoring(c.State) != nil })
 }
 
 // upgrading reports whether an upgrade advanced in the last pass of any cluster.

@@ -101,7 +101,12 @@ var flagsOf = map[string][]string{
 	"--without":         {"ichor restore --live", "ichor restore --recover-cluster"},
 	"--file":            {"ichor restore --recover-cluster"},
 	"--wipe":            {"ichor restore --recover-cluster"},
-	"--accept-older":    {"ichor restore --recover-cluster"},
+	"--accept-older":    {"ichor restore --live", "ichor restore --recover-cluster"},
+	"--accept-unlisted": {"ichor restore --live"},
+	"--accept-no-copy":  {"ichor restore --live"},
+	"--from-survivor":   {"ichor restore --recover-cluster"},
+	"--backup":          {"ichor restore --live", "ichor restore --recover-cluster"},
+	"--follow":          {"ichor backup now"},
 }
 
 // Only a constant can be the template of a command, so the source has every command of every remedy.

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -180,7 +182,7 @@ func TestRestore_InterruptedBeforeItsMarkerTakesANewPreRestoreSnapshot(t *testin
 			require.True(s.t, s.restore(s.cluster, 0, ""))
 			require.Nil(s.t, s.apply(func(p *process) { killAt(p, point) }))
 			require.True(s.t, s.state().Backups[backupName].Request.Stored())
-			s.sleep(30 * time.Minute)
+			s.sleep(30 * time.Second)
 			var written int64
 			s.locked(func() {
 				s.machine("cp-1").Etcd.Write(map[string]string{lateKey: "written"})
@@ -257,4 +259,47 @@ func TestSurvivor_AgentKilled(t *testing.T) {
 		}, withBackups)
 		return killed
 	})
+}
+
+func TestRestore_OnePassTakesItsOwnPreRestoreSnapshot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.w.foreground = func(ctx context.Context, p *process) { _, _ = p.agent.Once(ctx) }
+		<-s.hosts[0].start().done
+		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed("op-1").Phase)
+	}, withBackups, withoutAgent)
+}
+
+func TestSurvivor_RemovedMajorityThatReturnsIsPoweredOff(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		lost := []string{"cp-2", "cp-3"}
+		setDead := func(dead bool) {
+			s.locked(func() {
+				for _, name := range lost {
+					m := s.machine(name)
+					m.Dead = dead
+					m.PowerOff()
+					if !dead {
+						m.PowerOn()
+					}
+				}
+			})
+		}
+		setDead(true)
+		s.sleep(5 * time.Minute)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+		for _, name := range lost {
+			s.awaitOperation(s.signAction(schema.ActionRemove, name, "    gone: true\n"), statefile.OperationCompleted)
+		}
+		s.locked(func() { s.w.monitor.split["prod"] = true }) // The operator starts the second etcd, against the plan's warning.
+		setDead(false)
+		s.await("the split", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdSplit" })
+		require.Contains(s.t, s.shownRemedies(), "power off the removed cp-2, cp-3")
+		require.NotContains(s.t, s.shownRemedies(), "restore one")
+	}, withBackups, unreported)
 }

@@ -13,9 +13,6 @@ import (
 	"time"
 )
 
-// preRestoreLife is how long a pre-restore snapshot counts, for a restore that is interrupted before its marker.
-const preRestoreLife = 10 * time.Minute
-
 // snapshotOfNow stores the data that the restore replaces, so that it can be undone: a snapshot if
 // etcd responds, and otherwise a copy of a survivor's database.
 func (s Situation) snapshotOfNow() move {
@@ -40,10 +37,11 @@ func (s Situation) backupSeesMarker() bool {
 	return backup != nil && backup.Ready.Reason == "RestoreInProgress"
 }
 
-// preRestoreExpired reports whether etcd may have accepted many writes since the pre-restore snapshot.
+// preRestoreExpired reports whether an earlier process took the pre-restore snapshot. etcd may have
+// accepted writes since that one stopped.
 func (s Situation) preRestoreExpired() bool {
 	r := s.preRestoreRequest()
-	return r != nil && r.Stored() && operationTime(s.Decision).Sub(r.Done) > preRestoreLife
+	return r != nil && r.Stored() && r.Done.Before(s.Next.Writer.Since.Truncate(time.Second))
 }
 
 // copySurvivor pauses the restore if its copy is missing or incomplete, unless the signer allows that.
