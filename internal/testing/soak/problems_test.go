@@ -47,8 +47,9 @@ func TestProblems_LostQuorumLeadsAndNamesARestoreThatRuns(t *testing.T) {
 		require.Equal(s.t, "EtcdUnhealthy", c.Reason)
 		remedies, err := printedRemedies(s.state())
 		require.NoError(s.t, err)
-		require.Len(s.t, remedies, 1, "a removal would be blocked")
-		restore := remedies[0]
+		require.Len(s.t, remedies, 2, "a removal would be blocked")
+		require.Equal(s.t, "ichor backup now --cluster prod --follow", remedies[0].command, "the survivor's copy comes first")
+		restore := remedies[1]
 		require.Equal(s.t, "ichor restore --live --cluster prod --without cp-2 --without cp-3", restore.command)
 		require.Contains(s.t, c.Problems[0].Remedy, restore.command)
 
