@@ -122,9 +122,11 @@ func (m *Machine) checkBootstrap() error {
 	switch {
 	case !m.ControlPlane():
 		return failure(codes.Unimplemented, "bootstrap is only available on control plane nodes")
+	case !m.timeInSync():
+		return failure(codes.FailedPrecondition, "time is not in sync yet")
 	case m.Etcd != nil:
 		return failure(codes.AlreadyExists, "etcd data directory is not empty")
-	case m.Service != "Preparing" && m.Service != "Finished" && m.Service != "Failed":
+	case m.Service != "Preparing" && m.Service != "Finished" && m.Service != "Failed" && !m.etcdAwaitsCondition():
 		return refusal("bootstrap is not available yet")
 	}
 	return m.interruptEtcd()

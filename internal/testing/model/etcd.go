@@ -133,6 +133,8 @@ func (m *Machine) PeerURL() string { return "https://" + m.IP + ":2380" }
 
 func (m *Machine) stepEtcd() {
 	switch {
+	case m.etcdAwaitsCondition():
+		m.startEtcdService()
 	case m.Service == "Preparing" && !m.pullEtcd():
 	case m.Service == "Preparing" && m.Etcd == nil && !m.Partitioned:
 		if m.elapsed("join", m.Since, 6*time.Second) && !m.hangs(BeforeJoin) {

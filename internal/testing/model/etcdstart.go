@@ -17,8 +17,7 @@ func (m *Machine) prepareEtcd(start func()) {
 	m.afterPull = start
 	// A scripted clock may not have advanced since the last time.
 	m.serviceLoaded = slices.MaxFunc([]time.Time{m.now(), m.serviceLoaded.Add(time.Nanosecond)}, time.Time.Compare)
-	m.SetEtcdService("Preparing", "running pre state")
-	m.pullEtcd()
+	m.startEtcdService()
 }
 
 // pullEtcd reports whether the preparing etcd service has its image.

@@ -122,6 +122,8 @@ type Machine struct {
 	// Leftovers are the partitions of an earlier installation on the system disk.
 	Leftovers []talos.BlockDevice
 	DataDisks []DataDisk
+	// OnlyTimeServer, if set, is the only time server that the machine can reach.
+	OnlyTimeServer string
 	// ClockOffset shifts the kubelet's start time and heartbeats.
 	ClockOffset time.Duration
 	// Delays overrides the durations that [Machine.Delay] returns.
@@ -258,7 +260,7 @@ func (m *Machine) mounted() bool {
 }
 
 func (m *Machine) startServices() {
-	if m.KubeletStarted.IsZero() && (m.Stage == StageRunning || m.elapsed("kubelet", m.Since, 4*time.Second)) && m.pullLeft(m.Active.Images.Kubelet) == 0 {
+	if m.KubeletStarted.IsZero() && (m.Stage == StageRunning || m.elapsed("kubelet", m.Since, 4*time.Second)) && m.unmetCondition() == "" && m.pullLeft(m.Active.Images.Kubelet) == 0 {
 		m.KubeletStarted = m.now()
 	}
 	switch {
@@ -284,7 +286,7 @@ func (m *Machine) stepBoot() {
 			return
 		}
 	}
-	if m.Stage == StageBooting && m.pullLeft(m.Active.Images.Kubelet) == 0 && m.now().Sub(m.Since) >= m.Delay("booting", 8*time.Second, 30*time.Second) {
+	if m.Stage == StageBooting && m.unmetCondition() == "" && m.pullLeft(m.Active.Images.Kubelet) == 0 && m.now().Sub(m.Since) >= m.Delay("booting", 8*time.Second, 30*time.Second) {
 		m.Stage, m.Since = StageRunning, m.now()
 	}
 }
