@@ -114,7 +114,7 @@ func (m *Machine) etcdDef(e *etcdService) serviceDef {
 		waits: []condition{
 			{"volumes /var/lib, ETCD to be mounted", m.volumes.ephemeralMounted},
 			m.timeSynced(), m.networkReady(),
-			{"etcd spec", func() bool { return m.hostname() != "" }},
+			{"etcd spec", func() bool { return m.hostname() != "" && m.addressUsable() }},
 		},
 		configure: e.configure, pre: e.pre, check: e.check, run: e.run, after: e.after,
 		health: m.etcdHealth, healthDelay: 5 * time.Second, healthEvery: 20 * time.Second, healthTimeout: 15 * time.Second,
