@@ -159,8 +159,8 @@ func changingMachines(in *core.Input) (names []string) {
 			names = append(names, f.Component.Machine)
 		}
 	}
-	if i := in.State.Intent; i != nil && i.Action == string(core.ActBootstrap) {
-		names = append(names, i.Machine)
+	if core.AwaitsEtcd(in.State) {
+		names = append(names, in.State.Bootstrap.Machine)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

@@ -280,12 +280,17 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		}
 		known.Unsafe, known.Diagnosis = diag.Store(locksOut(m.Metadata.Name, change, o, wanted.Config))
 	}
+	known.Unsafe = cmp.Or(known.Unsafe, known.Networks.Refusal) // It comes last, so that accepting it hides no other.
 	return known
 }
 
 func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
 	before, after := meaning.Of(o.Active), meaning.Of(wanted.Config)
-	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), transition.Refusal(c.cluster, before, after))
+	always, withData := transition.Refusals(c.cluster, before, after)
+	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), always)
+	if withData != "" {
+		v.Networks = core.NetworkChange{From: transition.NetworksOf(o.Active), To: transition.NetworksOf(wanted.Config), Refusal: withData}
+	}
 	changes := before.Changes(after)
 	v.ChangesKubernetes = slices.ContainsFunc(changes, meaning.Change.ConfiguresKubernetes)
 	v.OnlyInstallOptions = talos.InstallOptionsOf(o.Active) != wanted.Installer.Options && !slices.ContainsFunc(changes, outsideInstall)

@@ -34,6 +34,9 @@ type State struct {
 	Machines map[string]*MachineState `json:"machines,omitempty"`
 	// Bootstrap is written before the cluster's only Bootstrap call and is never removed.
 	Bootstrap *BootstrapRecord `json:"bootstrap,omitempty"`
+	// InitialNetworks identifies the pod network, service network and DNS domain that etcd starts with.
+	// It is set from a change of those before etcd has data, until every machine has the ones in Git.
+	InitialNetworks string `json:"initialNetworks,omitempty"`
 	// Intent is the mutating call whose outcome has not yet been observed on the node. Only the
 	// Flights have more than one.
 	Intent *Intent `json:"intent,omitempty"`
@@ -261,6 +264,20 @@ type BootstrapRecord struct {
 	Done time.Time `json:"done,omitzero"`
 	// Adopted reports whether etcd already existed when Ichor first observed the cluster.
 	Adopted bool `json:"adopted,omitempty"`
+	// Wait is set from a call that has ended without etcd data until Done.
+	Wait BootstrapWait `json:"wait,omitzero"`
+}
+
+// BootstrapWait follows a machine whose etcd has not started after a bootstrap.
+type BootstrapWait struct {
+	// AcceptedIn is the last boot in which the machine accepted a bootstrap.
+	AcceptedIn string `json:"acceptedIn,omitempty"`
+	// Progress identifies how far the machine has come, and Since is when that last changed.
+	Progress string    `json:"progress"`
+	Since    time.Time `json:"since"`
+	// Refusal is the error of the last call, and Failure that of the etcd service, since then.
+	Refusal string `json:"refusal,omitempty"`
+	Failure string `json:"failure,omitempty"`
 }
 
 // Outcome is the known result of a call.

@@ -92,7 +92,7 @@ func (r renderedMachine) checkNetworks() {
 			r.report("networks", Error, subnets, "Kubernetes accepts one IPv4 and one IPv6 network, but the patch sets %s", strings.Join(subnets, ", "))
 		}
 	}
-	const inside = " is in the pod or service network %s; change one of them"
+	const inside = " is in the pod or service network %s; change it or, until etcd has started, the network"
 	if network := networkOf(hostOf(r.machine.Spec.Endpoint), all); network != "" {
 		r.report("address-in-network", Warning, []string{network}, "the machine's address"+inside, network)
 	}

@@ -608,14 +608,14 @@ spec:
       "%s has more than one service network of the same family (%s); Kubernetes accepts one IPv4 and one IPv6 network, so remove the others"
       .format([self.metadata.name, self.spec.network.serviceSubnets.join(', ')])
 
-  # An endpoint should be outside the pod and service networks. Traffic to those is routed inside the cluster.
+  # An endpoint should be outside the pod and service networks. Talos gives an address in those to neither etcd nor the kubelet.
   - name: address-in-network
     scope: machine
     field: spec.endpoint
     severity: warning
     expr: networkOf(host(self.spec.endpoint), cluster.spec.network.podSubnets + cluster.spec.network.serviceSubnets) == ''
     message: >-
-      "%s has the address %s, which is in %s, a pod or service network of %s; change the address, or spec.network in %s"
+      "%s has the address %s, which is in %s, a pod or service network of %s; change the address or, until etcd has started, spec.network in %s"
       .format([self.metadata.name, host(self.spec.endpoint),
         networkOf(host(self.spec.endpoint), cluster.spec.network.podSubnets + cluster.spec.network.serviceSubnets),
         cluster.metadata.name, file(cluster)])
@@ -625,7 +625,7 @@ spec:
     severity: warning
     expr: networkOf(host(self.spec.endpoint), self.spec.network.podSubnets + self.spec.network.serviceSubnets) == ''
     message: >-
-      "%s has the endpoint %s, which is in its pod or service network %s; change the endpoint, or spec.network"
+      "%s has the endpoint %s, which is in its pod or service network %s; change the endpoint or, until etcd has started, spec.network"
       .format([self.metadata.name, self.spec.endpoint,
         networkOf(host(self.spec.endpoint), self.spec.network.podSubnets + self.spec.network.serviceSubnets)])
 

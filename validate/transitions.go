@@ -37,6 +37,7 @@ func transitions(name string, before, after *configs, history History) []Finding
 	reverts := reversions{history: history, name: name, base: before}
 	known := map[[2]*talos.Settings][]transition.Danger{} // Most machines share their renderings.
 	addresses := newAddressChanges(name, after)
+	stalled := before.ignoresControlPlane(name)
 	var groups findingGroups
 	for _, m := range after.fleet.MachinesOf(name) {
 		from, to := was[installationID(m)], is[installationID(m)]
@@ -68,6 +69,8 @@ func transitions(name string, before, after *configs, history History) []Finding
 			case !danger.Irreversible:
 			case to.partial && danger.Name == transition.EncryptionKeys:
 				message = "unless an encrypted patch keeps a key, " + message
+			case danger.HarmsOnlyData() && stalled:
+				message = "a control plane's address was in the old networks, so this is applied if etcd has never started; otherwise " + message
 			case reverts.undoes(m, danger.Name, to.Settings.Meaning):
 				message = "this reverts an earlier change, and is applied only if it matches the node: " + message
 			default:
@@ -77,6 +80,19 @@ func transitions(name string, before, after *configs, history History) []Finding
 		}
 	}
 	return groups.findings()
+}
+
+// ignoresControlPlane reports whether an approved control plane has its endpoint in the pod or service
+// network. Its etcd cannot start then, unless the machine has another address.
+func (c *configs) ignoresControlPlane(cluster string) bool {
+	installed := c.installed()
+	return slices.ContainsFunc(c.fleet.MachinesOf(cluster), func(m *schema.TalosMachine) bool {
+		try := installed[installationID(m)]
+		if try == nil || m.Spec.Role != schema.RoleControlPlane {
+			return false
+		}
+		return networkOf(hostOf(m.Spec.Endpoint), slices.Concat(try.Settings.PodSubnets, try.Settings.ServiceSubnets)) != ""
+	})
 }
 
 // causeOf returns the field of the cluster that most likely makes a transition.

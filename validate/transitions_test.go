@@ -1,6 +1,7 @@
 package validate_test
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -16,7 +17,7 @@ import (
 )
 
 // version is a fleet with one installed control plane. Its encrypted patch, if any, comes last.
-type version struct{ patch, encrypted, spec, allowed, talos string }
+type version struct{ patch, encrypted, spec, allowed, talos, address string }
 
 func (v version) fleet(t *testing.T) *schema.Fleet {
 	t.Helper()
@@ -30,7 +31,7 @@ func (v version) fleet(t *testing.T) *schema.Fleet {
 	fleet, problems := schema.Load(fstest.MapFS{
 		"c/cluster.yaml": {Data: []byte(cluster + "  " + v.spec)}, "c/secrets.age": {Data: []byte("x")},
 		"c/patch.yaml": {Data: []byte(v.patch)}, "c/secret.age": {Data: []byte(v.encrypted)},
-		"c/cp-1.yaml": {Data: []byte(strings.NewReplacer("NAME", "cp-1", "ROLE", "controlplane").Replace(configsMachine) + "  approved: true\n")},
+		"c/cp-1.yaml": {Data: []byte(strings.NewReplacer("NAME.example.com", cmp.Or(v.address, "cp-1.example.com"), "NAME", "cp-1", "ROLE", "controlplane").Replace(configsMachine) + "  approved: true\n")},
 	}, []string{"."})
 	require.Empty(t, problems)
 	return fleet
@@ -72,13 +73,15 @@ func TestRenderChange_Transitions(t *testing.T) {
 	}{
 		"every key replaced": {[]version{{patch: keys(nodeID)}, {patch: keys(tpm)}}, `error dangerous-change: cp-1: every encryption key of VolumeConfig/EPHEMERAL .*`},
 		"a key added":        {[]version{{patch: keys(nodeID)}, {patch: keys(nodeID + ", " + tpm)}}, ``},
-		"new pod network":    {[]version{{}, moved}, `error dangerous-change: .*podSubnets changes.*allow-change: pod-network'`},
-		"allowed":            {[]version{{}, allowed}, ``},
-		"allowed long ago":   {[]version{{allowed: "pod-network"}, allowed}, `warning dangerous-change: .* of an earlier commit allows this: .*`},
-		"already made":       {[]version{moved, {spec: moved.spec, patch: "machine: {sysctls: {a: b}}"}}, ``},
-		"reverted":           {[]version{{}, moved, {}}, `warning dangerous-change: .*reverts an earlier change.*`},
-		"a new cluster":      {[]version{moved}, ``},
-		"pinned installer":   {[]version{{patch: pinned}, {patch: pinned, talos: "v1.13.7"}}, `warning pinned-image: .*installer at v1.13.6, so talosVersion v1.13.7 has no effect.*`},
+		"network that held a control plane": {[]version{{address: "10.99.1.11"}, {address: "10.99.1.11", spec: "network: {serviceSubnets: [172.20.0.0/16]}"}},
+			`warning dangerous-change: .*applied if etcd has never started.*`},
+		"new pod network":  {[]version{{}, moved}, `error dangerous-change: .*podSubnets changes.*allow-change: pod-network'`},
+		"allowed":          {[]version{{}, allowed}, ``},
+		"allowed long ago": {[]version{{allowed: "pod-network"}, allowed}, `warning dangerous-change: .* of an earlier commit allows this: .*`},
+		"already made":     {[]version{moved, {spec: moved.spec, patch: "machine: {sysctls: {a: b}}"}}, ``},
+		"reverted":         {[]version{{}, moved, {}}, `warning dangerous-change: .*reverts an earlier change.*`},
+		"a new cluster":    {[]version{moved}, ``},
+		"pinned installer": {[]version{{patch: pinned}, {patch: pinned, talos: "v1.13.7"}}, `warning pinned-image: .*installer at v1.13.6, so talosVersion v1.13.7 has no effect.*`},
 		"raised contract": {[]version{{talos: "v1.14.1", spec: "contract: v1.13"}, {talos: "v1.14.1", spec: "contract: v1.14"}},
 			`warning dangerous-change: .*workloadIsolation is turned on.*\nwarning dangerous-change: .*EPHEMERAL is now mounted.*\n` +
 				`warning contract-change: .* of FilesystemTrimConfig, KubeAPIServerConfig, KubeAuthenticationConfig, SecurityProfileConfig,? (and )?VolumeConfig; .*'ichor migrate prod --contract v1.14'`},

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
@@ -64,21 +64,38 @@ func (c *clusterPlan) harmsNoMachine(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
+	in := core.Input{Cluster: proposed.cluster, State: c.storedState(ctx), Seen: map[string]core.Seen{}}
 	for _, m := range proposed.cluster.Machines {
-		if m.Spec.Approved && !unharmed(proposed.compare, m, observed[m.Metadata.Name]) {
+		if !m.Spec.Approved {
+			continue
+		}
+		seen := observed[m.Metadata.Name]
+		if !strings.EqualFold(seen.UUID, m.Spec.UUID) {
+			return false
+		}
+		if seen.Mode != talos.ModeMaintenance {
+			in.Seen[m.Metadata.Name] = core.Seen{Observation: seen, Config: proposed.compare.View(m, seen)}
+		}
+	}
+	for _, seen := range core.AcceptNetworkChanges(&in) {
+		if view := seen.Config; view.Active == "" || view.Problem != "" || view.Unsafe != "" {
 			return false
 		}
 	}
 	return true
 }
 
-func unharmed(compare *reconcile.Comparer, m *schema.TalosMachine, seen talos.Observation) bool {
-	if !strings.EqualFold(seen.UUID, m.Spec.UUID) {
-		return false
+// storedState returns the cluster's state. If that cannot be read, it returns an empty one, which
+// does not show that etcd has never had data.
+func (c *clusterPlan) storedState(ctx context.Context) *statefile.State {
+	fleet := c.change.Proposed
+	bundle, err := reconcile.OpenBundle(fleet, fleet.Cluster(c.name), c.options.Identities)
+	if err != nil || c.options.Look.State == nil {
+		return &statefile.State{}
 	}
-	if seen.Mode == talos.ModeMaintenance {
-		return true
+	state, err := c.options.Look.State(ctx, c.name, bundle)
+	if err != nil || state == nil {
+		return &statefile.State{}
 	}
-	view := compare.View(m, seen)
-	return view.Active != "" && view.Problem == "" && view.Unsafe == ""
+	return state
 }

@@ -2,6 +2,7 @@
 package transition
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -82,12 +83,17 @@ func (d Danger) AllowedBy(cluster *schema.TalosCluster) bool {
 	return slices.Contains(strings.Fields(names), d.Name)
 }
 
-// Refusal returns why a machine must not get the change, or "".
-func Refusal(cluster *schema.TalosCluster, before, after meaning.Settings) string {
+// Refusals returns why a machine must not get the change: in any case, and once etcd has had data.
+// Either may be "".
+func Refusals(cluster *schema.TalosCluster, before, after meaning.Settings) (always, withData string) {
 	for _, danger := range Find(before, after) {
-		if danger.Irreversible && !danger.AllowedBy(cluster) {
-			return danger.Message
+		switch {
+		case !danger.Irreversible || danger.AllowedBy(cluster):
+		case danger.HarmsOnlyData():
+			withData = cmp.Or(withData, danger.Message)
+		default:
+			always = cmp.Or(always, danger.Message)
 		}
 	}
-	return ""
+	return always, withData
 }

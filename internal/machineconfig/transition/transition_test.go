@@ -1,6 +1,7 @@
 package transition
 
 import (
+	"cmp"
 	"os"
 	"strings"
 	"testing"
@@ -123,9 +124,9 @@ func TestRefusal(t *testing.T) {
 	before, after := settings(t, ""), settings(t, "cluster: {network: {podSubnets: [10.200.0.0/16], dnsDomain: example.test}}")
 	for allowed, want := range map[string]string{"": ": pod-network'", "pod": ": pod-network'", "pod-network": ": dns-domain'"} {
 		cluster := &schema.TalosCluster{Metadata: schema.ObjectMeta{Annotations: map[string]string{schema.AnnotationAllowChange: allowed}}}
-		require.Contains(t, Refusal(cluster, before, after), want)
+		require.Contains(t, cmp.Or(Refusals(cluster, before, after)), want)
 		cluster.Metadata.Annotations[schema.AnnotationAllowChange] = "dns-domain, pod-network"
-		require.Empty(t, Refusal(cluster, before, after))
+		require.Empty(t, cmp.Or(Refusals(cluster, before, after)))
 	}
-	require.Empty(t, Refusal(&schema.TalosCluster{}, before, settings(t, typed("SecurityProfileConfig", "workloadIsolation: true"))))
+	require.Empty(t, cmp.Or(Refusals(&schema.TalosCluster{}, before, settings(t, typed("SecurityProfileConfig", "workloadIsolation: true")))))
 }

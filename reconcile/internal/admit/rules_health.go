@@ -100,7 +100,7 @@ func checkRequestedReboot(d *steps.Decision, m *schema.TalosMachine, skipDrain b
 		return verdictOf(d.CheckReboot(m, skipDrain))
 	case d.RepairedByReboot(name):
 		return verdictOf(d.CheckFailing(m))
-	case core.RunsReady(seen) || !core.Bootstrapped(d.Next) || !up:
+	case core.RunsReady(seen) || d.Next.Bootstrap == nil || !up:
 		return verdictOf(d.CheckReboot(m, skipDrain))
 	case !core.NeedsRepair(d.In, d.Next, name):
 		return waitf("%s is not Ready and may still be starting; it is rebooted once it is Ready or has failed for %s",

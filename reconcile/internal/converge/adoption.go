@@ -82,7 +82,7 @@ func SummarizeDiff(diff string) string {
 func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 	if next.Bootstrap != nil {
 		if !core.Bootstrapped(next) && next.Intent == nil && etcd.Known {
-			next.Bootstrap.Done = in.Timestamp()
+			finishBootstrap(in, next)
 			core.ReleaseLock(next, core.LockBootstrap)
 		}
 		return

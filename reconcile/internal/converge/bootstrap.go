@@ -29,11 +29,18 @@ func LostStateRemedies(controlPlanes ...string) []remedy.Remedy {
 // bootstrap plans the cluster's only Bootstrap call, on the earliest approved control plane. Every
 // guard must hold in this pass's observations; anything unknown blocks it.
 func bootstrap(d *steps.Decision) steps.Result {
+	core.ReleaseLock(d.Next, core.LockBootstrap) // Earlier releases kept it between two calls.
+	started := core.AwaitsEtcd(d.Next)
+	if started && !d.Next.Bootstrap.Wait.Since.IsZero() {
+		trackBootstrapWait(d)
+	}
+	if started && awaitsCorrection(d) {
+		return steps.Result{} // The rollout reports the machine's status.
+	}
 	var target string
 	target, d.Cluster = bootstrapTarget(d)
-	if bootstrapAwaitsRepair(d) {
-		core.ReleaseLock(d.Next, core.LockBootstrap)
-		return steps.Result{}
+	if started {
+		d.Cluster = cmp.Or(reportBootstrapWait(d), d.Cluster)
 	}
 	if target == "" || d.Queued(activity.Bootstrap) != diag.None {
 		return steps.Result{}
@@ -95,6 +102,8 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 			return diag.Newf("etcd is already running on %s", name)
 		case seen.Etcd.Service == "":
 			return diag.Newf("%s does not list its etcd service: %s", name, cmp.Or(seen.Problem, "it is still booting"))
+		case next.Bootstrap != nil && next.Bootstrap.Machine == name && mayStillStart(next.Bootstrap.Wait, seen):
+			return diag.Newf("%s has accepted a bootstrap, and its etcd may still start", name)
 		}
 	}
 	return otherMembers(in, next, wanted)

@@ -8,7 +8,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // noWorseAfterReboot reports whether the rollout may leave a machine that failed before its reboot
@@ -29,18 +28,6 @@ func otherNeedsRepair(d *steps.Decision, name string) bool {
 		seen, _ := d.In.Observed(other)
 		return other != name && seen.Config.Active != seen.Config.Wanted && core.NeedsRepair(d.In, d.Next, other)
 	})
-}
-
-// bootstrapAwaitsRepair reports whether etcd fails to start on the bootstrap target, and Git has a
-// different config for it. The bootstrap record still rules out every other target.
-func bootstrapAwaitsRepair(d *steps.Decision) bool {
-	b := d.Next.Bootstrap
-	if b == nil || !b.Done.IsZero() {
-		return false
-	}
-	seen, _ := d.In.Observed(b.Machine)
-	differs := seen.Config.Wanted != "" && seen.Config.Wanted != seen.Config.Active
-	return seen.Etcd.Data == talos.No && seen.Etcd.Service != "Preparing" && differs && core.NeedsRepair(d.In, d.Next, b.Machine)
 }
 
 // brokenByOutdated reports whether the rollout's config has broken its machine, and Git has replaced it since.

@@ -40,7 +40,7 @@ var table = []row{
 		owns: []call{{kind: core.ActFirstConfig}}, record: recordFirstConfig, resolve: resolveFirstConfig},
 	// Signed operations have their own table, and consult the activity table themselves.
 	{next: func(d *steps.Decision) steps.Result { return d.Signed }},
-	{work: activity.Bootstrap, next: bootstrap, keepsLock: bootstrapKeepsLock,
+	{work: activity.Bootstrap, next: bootstrap,
 		owns: []call{{kind: core.ActBootstrap}}, record: recordBootstrap, resolve: resolveBootstrap, report: reportBootstrap},
 	{work: activity.Join, next: joins,
 		owns: []call{{kind: core.ActRemoveMember}, {kind: core.ActReset}, {kind: core.ActReboot}}, record: recordRepair, resolve: resolveJoin},

@@ -47,6 +47,9 @@ func (in *Input) Elapsed(what string, at time.Time) time.Duration {
 // InitialManifestsMoment names the first attempt to create the initial manifests of a commit.
 const InitialManifestsMoment = "initial manifests"
 
+// BootstrapMoment names the last progress of a machine whose etcd has not started.
+const BootstrapMoment = "bootstrap"
+
 // The names of moments.
 func JoinMoment(key string) string                     { return "join " + key }
 func RepairMoment(join *statefile.JoinState) string    { return "mending " + join.Machine }
@@ -89,6 +92,9 @@ func moments(s *statefile.State) map[timeMark]bool {
 		if op.Evacuation != nil {
 			add(DrainMoment(op.Target, op.Evacuation), op.Evacuation.Since)
 		}
+	}
+	if b := s.Bootstrap; b != nil {
+		add(BootstrapMoment, b.Wait.Since)
 	}
 	if m := s.InitialManifests; m != nil {
 		add(InitialManifestsMoment, m.Since)

@@ -82,6 +82,8 @@ type ConfigView struct {
 	// Unsafe is why the desired config must not be applied to this machine.
 	Unsafe string
 	Keys   KeyView
+	// Networks has a refusal that AcceptNetworkChanges may take out of Unsafe.
+	Networks NetworkChange
 	// Owner is the ownership mark in the active config, or "".
 	Owner string
 	// Upgrade describes a pending version change: "Kubernetes v1.36.1 to v1.36.2".

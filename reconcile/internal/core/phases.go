@@ -26,5 +26,8 @@ const (
 	UpgradeUncordon   = "uncordon"
 )
 
+// AwaitsEtcd reports whether a bootstrap was sent, and etcd has not been seen to run.
+func AwaitsEtcd(s *statefile.State) bool { return s.Bootstrap != nil && s.Bootstrap.Done.IsZero() }
+
 // Bootstrapped reports whether the cluster is known to have an etcd, whoever started it.
 func Bootstrapped(s *statefile.State) bool { return s.Bootstrap != nil && !s.Bootstrap.Done.IsZero() }

@@ -24,8 +24,10 @@ import (
 // Decide returns the next plan for a cluster. It is pure and does not modify the input's state. The
 // caller must store Plan.Next before starting any action.
 func Decide(in core.Input) core.Plan {
+	in.Seen = core.AcceptNetworkChanges(&in)
 	d := steps.NewDecision(&in)
 	decide(d)
+	converge.TrackInitialNetworks(d)
 	converge.RestartHungKubelet(d)
 	converge.ExpectInitialManifests(d)
 	steps.EndGateWaits(d)

@@ -205,6 +205,8 @@ func (s *Story) file(arguments []string, options map[string]string) {
 		}
 	case "etcd-backup":
 		body = fmt.Sprintf("  kind: etcd-backup\n  etcdBackup:\n    backupRef:\n      name: %s\n", arguments[2])
+	case "bootstrap":
+		body = fmt.Sprintf("  kind: bootstrap\n  bootstrap:\n    machineRef: {name: %s, uuid: %s}\n    confirm: prod\n", arguments[2], s.Drive.Model.Nodes[arguments[2]].UUID)
 	default: // reboot w-1
 		uuid := options["uuid"]
 		if node := s.Drive.Model.Nodes[arguments[2]]; node != nil && uuid == "" {

@@ -248,6 +248,10 @@ func arrive(c *core.ConfigView) {
 	c.Keys.Active, c.Keys.Change, c.Forecast = c.Keys.Wanted, false, true
 	c.ActiveSettings = c.WantedSettings
 	c.Registries = ""
+	if c.Unsafe == c.Networks.Refusal {
+		c.Unsafe = ""
+	}
+	c.Networks = core.NetworkChange{}
 	c.OldEndpoint = ""
 	c.NodeGains = ""
 	c.NodeLoses = ""

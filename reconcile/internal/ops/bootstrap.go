@@ -38,8 +38,13 @@ func refuseSignedBootstrap(s Situation) (refuse, wait diag.Message) {
 
 func nextSignedBootstrap(s Situation) move {
 	name := s.Spec.Bootstrap.MachineRef.Name
-	if record := s.Next.Bootstrap; record != nil && record.Machine == name && !record.Done.IsZero() && s.sent(core.ActBootstrap) > 0 {
-		return move{Step: stepBootstrap, Done: diag.Newf("etcd was bootstrapped on %s", name)}
+	if done := bootstrapDone(s); done != diag.None {
+		return move{Step: stepBootstrap, Done: done}
+	}
+	if core.AwaitsEtcd(s.Next) && s.sent(core.ActBootstrap) > 0 {
+		if pause, wait := converge.AwaitSignedBootstrap(s.Decision, s.Since()); pause != diag.None || wait != diag.None {
+			return move{Step: stepBootstrap, Pause: pause, Wait: wait}
+		}
 	}
 	if refuse, _ := refuseSignedBootstrap(s); refuse != diag.None {
 		if s.Op.Step == stepBootstrap && s.Since() >= s.In.Timing.Patience {
@@ -51,6 +56,15 @@ func nextSignedBootstrap(s Situation) move {
 	return move{Step: stepBootstrap, act: converge.BootstrapAction(name, seen, fmt.Sprintf("operation %s permits a bootstrap even if the cluster ran before", s.Op.Name))}
 }
 
+// bootstrapDone returns the result once the operation's etcd runs, even if it has paused meanwhile.
+func bootstrapDone(s Situation) diag.Message {
+	name := s.Spec.Bootstrap.MachineRef.Name
+	if !core.Bootstrapped(s.Next) || s.Next.Bootstrap.Machine != name || s.sent(core.ActBootstrap) == 0 {
+		return diag.None
+	}
+	return diag.Newf("etcd was bootstrapped on %s", name)
+}
+
 func describeBootstrap(d *description) {
 	ref := d.spec.Bootstrap.MachineRef
 	name := ref.Name
@@ -60,7 +74,7 @@ func describeBootstrap(d *description) {
 	d.step("the other control planes join it")
 	d.warn("any previous etcd data of %s is not restored; to keep it, use 'ichor restore --recover-cluster' instead", d.cluster.Name())
 	d.warn("if another etcd of %s is still running, this creates a second cluster", d.cluster.Name())
-	if d.state != nil && d.state.Bootstrap != nil {
+	if d.state != nil && d.state.Bootstrap != nil && (core.Bootstrapped(d.state) || d.state.Bootstrap.Machine != name) {
 		record := d.state.Bootstrap
 		when := "started"
 		if !record.Done.IsZero() {

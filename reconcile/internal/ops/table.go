@@ -40,7 +40,7 @@ func procedures() map[operationKey]Procedure {
 	return map[operationKey]Procedure{
 		{kind: schema.OperationAdopt}:        {check: refuseAdopt, next: nextAdopt, describe: describeAdopt},
 		{kind: schema.OperationAdoptCluster}: {check: refuseAdoptCluster, next: nextAdoptCluster, describe: describeAdoptCluster},
-		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, describe: describeBootstrap},
+		{kind: schema.OperationBootstrap}:    {check: refuseSignedBootstrap, next: nextSignedBootstrap, late: bootstrapDone, describe: describeBootstrap},
 		{kind: schema.OperationCARotation}:   {check: checkRotation, next: nextRotation, describe: describeRotation, pausable: betweenMachines, cancellable: cancelRotation},
 		{kind: schema.OperationEtcdBackup}:   {check: refuseBackup, next: nextSignedBackup, late: lateBackup, describe: describeBackup},
 		{kind: schema.OperationEtcdRestore}:  {check: RefuseRestore, next: NextRestore, describe: describeRestore, cancellable: cancelRestore, exclusive: runRestore},

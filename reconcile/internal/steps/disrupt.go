@@ -159,7 +159,7 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 func (x Disruption) awaitReturn(d *Decision) Progress {
 	missing := awaitMachine(d, x.Machine, x.Boot)
 	switch e := *x.Record; {
-	case missing != "", x.IgnoreNode, e != nil && e.Undrained != "", d.Etcd.ReadOnly(): // During an alarm, no Node is updated.
+	case missing != "", x.IgnoreNode, e != nil && e.Undrained != "", core.AwaitsEtcd(d.Next), d.Etcd.ReadOnly(): // During an alarm, no Node is updated.
 		return Progress{Wait: diag.New(missing)}
 	case d.In.Kubernetes == nil:
 		return Progress{NeedKubernetes: true}

@@ -39,6 +39,8 @@ func awaitMachine(d *Decision, name, left string) string {
 		return fmt.Sprintf("cannot read the boot ID of %s", name)
 	case seen.BootID == left:
 		return fmt.Sprintf("%s has not rebooted yet (boot %s)", name, core.Short(left))
+	case core.AwaitsEtcd(d.Next) && (seen.Stage == "booting" || seen.Stage == "running"):
+		return "" // No machine is healthy without etcd, whose bootstrap waits for the end of this reboot.
 	}
 	if why := core.Unhealthy(d.In, d.Next, name); why != "" && !d.Etcd.ExplainsFailure(seen) {
 		return fmt.Sprintf("%s has booted: %s", name, why)

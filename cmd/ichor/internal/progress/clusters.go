@@ -37,6 +37,8 @@ type cluster struct {
 	snapshots  map[string]string
 	// faultyAtFirst are the machines that had a problem when the work began.
 	faultyAtFirst []string
+	// bootstrapWait is the last reason that was printed for an etcd that has not started.
+	bootstrapWait string
 }
 
 type change struct {
@@ -175,6 +177,10 @@ func (k *cluster) followMachines(c reconcile.ClusterStatus, now time.Time) (even
 		})
 		if was.doubtful = was.doubtful || troubled && m.Work.Step == "" || c.Observing; changing {
 			k.changing[m.Name] = was
+		}
+		if m.Reason == "Bootstrapping" && m.Message != k.bootstrapWait {
+			k.bootstrapWait = m.Message
+			events = append(events, Event{Text: m.Message})
 		}
 		step := cmp.Or(m.Work.Step, startup[m.Reason])
 		if step == "" && !troubled && reason.Status.Of(m.Reason).Severity >= reason.Fault {
