@@ -385,8 +385,12 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	if err != nil {
 		return nil, err
 	}
+	networks, err := a.chooseNetworks(f.endpoint, vip, machines)
+	if err != nil {
+		return nil, err
+	}
 	files["cluster.yaml"], err = scaffold.Cluster{
-		CNI: f.shape.cni, Upkeep: presets[f.shape.preset].Upkeep, Patches: patches,
+		CNI: f.shape.cni, Networks: networks, Upkeep: presets[f.shape.preset].Upkeep, Patches: patches,
 		Name: f.cluster, ID: schema.ClusterID(bundle.ClusterID()), Endpoint: f.endpoint, VIP: vip, VIPLink: f.vipLink,
 		TalosVersion: f.talosVersion, KubernetesVersion: f.kubernetesVersion, Contract: contract, AllowUntested: f.untested(),
 		ControlPlanes: f.count, Schedulable: f.schedulable, InstallImage: f.installImage, InstallDisk: f.installDisk,

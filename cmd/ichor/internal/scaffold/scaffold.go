@@ -34,6 +34,7 @@ type Cluster struct {
 	VIP, VIPLink string
 	// CNI is none, cilium (none, and no kube-proxy), or anything else for Talos's default.
 	CNI string
+	Networks
 	Upkeep
 	// Patches lists patch files.
 	Patches schema.PatchesSpec

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"fmt"
+	"net/url"
+
+	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/schema"
+)
+
+// chooseNetworks avoids the cluster's endpoint, its virtual IP and every known address of a machine.
+func (a *app) chooseNetworks(endpoint, vip string, machines []initMachine) (scaffold.Networks, error) {
+	hosts := []string{vip}
+	if u, err := url.Parse(endpoint); err == nil {
+		hosts = append(hosts, u.Hostname())
+	}
+	for _, m := range machines {
+		hosts = append(hosts, schema.MachineSpec{Endpoint: m.endpoint}.Host())
+		hosts = append(hosts, m.seen.Addresses...)
+	}
+	networks, err := scaffold.ChooseNetworks(hosts)
+	if err != nil {
+		return networks, cannot(err, "run init with fewer machines, set spec.network, and add the others with 'ichor discover'")
+	}
+	if networks.PodSubnet != "" {
+		fmt.Fprintf(a.err, "Using the pod network %s, because Talos's default contains an address of the cluster.\n", networks.PodSubnet)
+	}
+	if networks.ServiceSubnet != "" {
+		fmt.Fprintf(a.err, "Using the service network %s, because Talos's default contains an address of the cluster.\n", networks.ServiceSubnet)
+	}
+	return networks, nil
+}
