@@ -68,6 +68,8 @@ type wantedCluster struct {
 	poolKey string
 	// paused is the name of the cluster, or of a machine, with the pause annotation.
 	paused string
+	// network is the value of spec.network, or "".
+	network string
 	// frozen is set while a freeze is in force.
 	frozen bool
 	// repairedImages are the Talos versions that have stopped hurting workloads without a commit.
@@ -163,7 +165,7 @@ func (f *fleet) files() map[string]string {
 		if c.reference {
 			c.referenceFiles(files, folder)
 		}
-		files[folder+"cluster.yaml"] += c.etcdSpec() + c.spec
+		files[folder+"cluster.yaml"] += c.etcdSpec() + c.networkSpec() + c.spec
 		if c.quota != "" {
 			files[folder+"quota.yaml"] = c.quotaPatch()
 			files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], "{file: controlplane.yaml}", "{file: controlplane.yaml}, {file: quota.yaml}", 1)

@@ -11,6 +11,7 @@ func actions() map[string]func(*run) bool {
 	return map[string]func(*run) bool{
 		"live change":             (*run).pushLive,
 		"change with a reboot":    (*run).pushReboot,
+		"correct bootstrap":       (*run).correctBootstrap,
 		"invalid commit":          (*run).pushBad,
 		"too many control planes": (*run).pushOverCap,
 		"spoiled commit":          (*run).pushSpoiled,

@@ -163,7 +163,7 @@ func TestRemedies_ManualListsTheReasonsWithoutACase(t *testing.T) {
 	var uncovered []string
 	for _, info := range slices.Concat(reason.Status.All(), reason.Condition.All(), reason.Backup.All()) {
 		covered := slices.ContainsFunc(remedyCases, func(c remedyCase) bool { return c.reason == info.Name })
-		if info.Is(reason.NeedsOperator) && !covered {
+		if info.Is(reason.NeedsOperator) && !covered && !slices.Contains(bringUpReasons, info.Name) {
 			uncovered = append(uncovered, info.Name)
 		}
 	}

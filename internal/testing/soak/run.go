@@ -156,6 +156,9 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		r.w.spools = dir
 	}
 	r.build(options.Small)
+	if r.choose.flag(stalledBootstrap, false) {
+		r.fleet.clusters[0].network = overlappingNetwork
+	}
 	reports := newReports(r.w, r.w.monitor.violate)
 	r.w.monitor.reports, reports.faultFree = reports, r.choose.flag("fault-free", options.FaultFree)
 	r.strict = options.Strict || reports.faultFree

@@ -36,7 +36,7 @@ const heldAfter = 11 * time.Minute
 // smallScope returns every stage with every interruption, and with every ordered pair of them, with an agent and with 'ichor apply'.
 func smallScope() (all []scopeCase) {
 	for _, driver := range []string{"agent", "apply"} {
-		for _, w := range works() {
+		for _, w := range append(works(), work{name: stalledBootstrap}) {
 			for _, first := range interruptions() {
 				all = append(all, newScopeCase(driver, w.name, first.name))
 				for _, second := range interruptions() {
@@ -59,6 +59,10 @@ func newScopeCase(driver, stage string, interruptions ...string) scopeCase {
 	}
 	aim := Event{Do: "aim", After: time.Minute, With: Choices{"stage": stage, "on a worker": "set", "interruptions end after": "2m"}}
 	maps.Copy(aim.With, scopeChoices[stage])
+	if stage == stalledBootstrap {
+		maps.Copy(setup, Choices{stalledBootstrap: "set", "during bootstrap": "set"})
+		aim = Event{Do: "correct bootstrap"}
+	}
 	for _, name := range interruptions {
 		e := Event{Do: name, With: Choices{"then wait": "20s"}}
 		maps.Copy(e.With, scopeChoices[name])

@@ -11,7 +11,7 @@ import (
 
 var shard = flag.String("soak.shard", "", "run part I of N of the small scope, as I/N, instead of its sample")
 
-// sampleShard has 21 cases. Its step is a prime, so they differ in their stages and in both interruptions.
+// sampleShard has 22 cases. Its step is a prime, so they differ in their stages and in both interruptions.
 const sampleShard = "1/131"
 
 // TestScopeHistories runs a shard of the small scope.
@@ -55,5 +55,5 @@ func TestSmallScope_HasEveryCaseOnce(t *testing.T) {
 		names[c.name] = true
 	}
 	n := len(interruptions())
-	require.Len(t, names, 2*len(works())*(n+n*n))
+	require.Len(t, names, 2*(len(works())+1)*(n+n*n))
 }
