@@ -14,6 +14,10 @@ import (
 // and the call may be retried.
 var ErrUnavailable = errors.New("the Kubernetes API is unavailable")
 
+// ErrOtherName means that a server with a certificate from the cluster's CA answered, but that the
+// certificate lacks the name that was dialed. Such an error also wraps [ErrUnavailable].
+var ErrOtherName = errors.New("its certificate is for other names")
+
 // ErrChanged means that an object differs from the one observed: it has another UID or was modified
 // concurrently. Read it again before deciding what to do.
 var ErrChanged = errors.New("the object changed since it was read")
@@ -53,6 +57,8 @@ func failure(doing string, err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("%s: %w", doing, context.Canceled)
+	case errors.As(err, &known) && known.otherName:
+		return fmt.Errorf("%s: %w: %w: %s", doing, ErrUnavailable, ErrOtherName, known.Error())
 	case errors.As(err, &known):
 		return fmt.Errorf("%s: %w: %s", doing, ErrUnavailable, known.Error())
 	case errors.Is(err, ErrUnavailable), errors.Is(err, ErrChanged), errors.Is(err, ErrNotFound):

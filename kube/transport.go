@@ -36,9 +36,10 @@ const maxDial = 4 * time.Second
 type failover struct {
 	servers []string
 	// current is the index of the server that is tried first.
-	current atomic.Int32
-	timeout time.Duration
-	base    http.RoundTripper
+	current     atomic.Int32
+	timeout     time.Duration
+	base        http.RoundTripper
+	authorities *x509.CertPool
 	// dial opens the TCP connections.
 	dial func(ctx context.Context, address string) (net.Conn, error)
 }
@@ -49,6 +50,8 @@ type unreachableError struct {
 	// sent says that the request may have arrived.
 	sent   bool
 	causes []string
+	// otherName is set if a server failed with ErrOtherName.
+	otherName bool
 	// canceled is context.Canceled when the caller gave up.
 	canceled error
 }
@@ -62,7 +65,7 @@ type notSentError struct{ error }
 func (e notSentError) Unwrap() error { return e.error }
 
 func newFailover(servers []string, authorities *x509.CertPool, certificate func(root *x509.Certificate) (tls.Certificate, error), timeout time.Duration) *failover {
-	f := &failover{servers: servers, timeout: timeout, dial: func(ctx context.Context, address string) (net.Conn, error) {
+	f := &failover{servers: servers, timeout: timeout, authorities: authorities, dial: func(ctx context.Context, address string) (net.Conn, error) {
 		return nodeproxy.Dial(ctx, address, 0)
 	}}
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -128,6 +131,7 @@ func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
 			continue
 		}
 		failed.causes = append(failed.causes, f.servers[index]+" "+cause(err))
+		failed.otherName = failed.otherName || f.onlyLacksName(err)
 		var notSent notSentError
 		if !reads && !errors.As(err, &notSent) {
 			failed.sent = true
@@ -143,6 +147,16 @@ func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
 		return refused, nil
 	}
 	return nil, f.failed(request, failed)
+}
+
+// onlyLacksName reports whether a handshake failed although the cluster's CA has signed the server's certificate.
+func (f *failover) onlyLacksName(err error) bool {
+	mismatch, ok := errors.AsType[x509.HostnameError](err)
+	if !ok {
+		return false
+	}
+	_, err = mismatch.Certificate.Verify(x509.VerifyOptions{Roots: f.authorities})
+	return err == nil
 }
 
 // failed notes where it was the caller who gave up.
