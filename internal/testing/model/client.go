@@ -120,6 +120,9 @@ func (c Client) Observe(ctx context.Context, target talos.Target) (o talos.Obser
 			return ErrNoAnswer
 		}
 		o = c.view(m).observe(!target.SkipDiscovery)
+		if target.Links && o.Links == nil {
+			o.Links = m.inventory()
+		}
 		if m.Misread != nil {
 			m.Misread(&o)
 		}

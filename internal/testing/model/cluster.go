@@ -26,6 +26,10 @@ type Cluster struct {
 	KubernetesDown string
 	// DeadEndpoint is a host at which nothing serves the API.
 	DeadEndpoint string
+	// EndpointNames are DNS names, with the addresses that they resolve to.
+	EndpointNames map[string]string
+	// KubeletChecks counts the requests that API servers have forwarded to kubelets.
+	KubeletChecks int
 	// InstallCNIAfter is how long the API must have served before a cluster without Flannel has a CNI.
 	InstallCNIAfter time.Duration
 	firstServed     time.Time

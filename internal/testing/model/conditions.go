@@ -33,7 +33,7 @@ func (m *Machine) unmetCondition() string {
 	switch {
 	case !m.timeInSync():
 		return "time sync"
-	case m.addressIgnored():
+	case m.addressIgnored(), !m.inSubnets(m.Active.etcdSubnets):
 		return "etcd spec"
 	}
 	return ""

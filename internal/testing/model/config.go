@@ -43,6 +43,10 @@ type Config struct {
 	// vip is the virtual IP, if any.
 	vip  string
 	zone string
+	// vipLink is the link of the virtual IP, and endpointHost the host of the cluster endpoint.
+	vipLink, endpointHost string
+	// nodeSubnets and etcdSubnets select the addresses of the kubelet and etcd.
+	nodeSubnets, etcdSubnets []string
 	// hurt is what it does to pods, or "".
 	hurt string
 	// labels are those that Talos gives its Node, as KEY=VALUE.
@@ -94,6 +98,7 @@ func ParseConfig(data []byte) (*Config, error) {
 	parsed.readVolumes()
 	parsed.readScheduling()
 	parsed.readHurt()
+	parsed.readPaths()
 	for line := range strings.Lines(string(data)) {
 		parsed.lines = append(parsed.lines, strings.TrimPrefix(strings.TrimSpace(line), "- "))
 	}

@@ -105,7 +105,7 @@ func (m *Machine) heartbeat() {
 // Kubernetes is a Client's access to the Kubernetes API. Its methods are those of kube.Client.
 type Kubernetes struct {
 	Client
-	// Servers are the addresses that it may use. Only a sole one is modelled, as the cluster endpoint.
+	// Servers are the addresses that it may use. Only a sole one is modelled.
 	Servers []string
 }
 
@@ -114,8 +114,10 @@ func (k Kubernetes) call(ctx context.Context, what string, do func() error) erro
 		if !k.Cluster.Served() {
 			return unavailable(cmp.Or(k.Cluster.KubernetesDown, "no API server is ready"))
 		}
-		if len(k.Servers) == 1 && !k.Cluster.EndpointServes(k.Servers[0]) {
-			return unavailable("connection refused")
+		if len(k.Servers) == 1 {
+			if err := k.Cluster.dialEndpoint(k.Servers[0]); err != nil {
+				return err
+			}
 		}
 		if k.Bundle != nil && k.Cluster.find(func(m *Machine) bool { return m.Serves() && k.reaches(talos.AuthorityKubernetes, m.API.CAs) }) == nil {
 			return unavailable(errUnknownAuthority.Error())

@@ -98,6 +98,8 @@ type Machine struct {
 
 	// Partitioned cuts the machine off from the other machines.
 	Partitioned bool
+	// KubeletFiltered makes the network drop connections to the kubelet.
+	KubeletFiltered bool
 	// Unmet is a failing Talos readiness check that does not affect pods.
 	Unmet string
 	// EtcdPartition gives etcd's data a partition of its own.
@@ -260,7 +262,9 @@ func (m *Machine) mounted() bool {
 }
 
 func (m *Machine) startServices() {
-	if m.KubeletStarted.IsZero() && (m.Stage == StageRunning || m.elapsed("kubelet", m.Since, 4*time.Second)) && m.unmetCondition() == "" && m.pullLeft(m.Active.Images.Kubelet) == 0 {
+	// A kubelet that runs keeps its node IP, whatever its config selects now.
+	awaitsStart := m.KubeletStarted.IsZero() && m.inSubnets(m.Active.nodeSubnets)
+	if awaitsStart && (m.Stage == StageRunning || m.elapsed("kubelet", m.Since, 4*time.Second)) && m.unmetCondition() == "" && m.pullLeft(m.Active.Images.Kubelet) == 0 {
 		m.KubeletStarted = m.now()
 	}
 	switch {
@@ -285,6 +289,9 @@ func (m *Machine) stepBoot() {
 		if m.Service == "Waiting" || !m.HasImage(m.etcdImage()) && m.Service != "Running" || m.Etcd == nil || m.Learner || !m.Etcd.Has(m.Member) {
 			return
 		}
+	}
+	if m.KubeletStarted.IsZero() && !m.inSubnets(m.Active.nodeSubnets) {
+		return
 	}
 	if m.Stage == StageBooting && m.unmetCondition() == "" && m.pullLeft(m.Active.Images.Kubelet) == 0 && m.now().Sub(m.Since) >= m.Delay("booting", 8*time.Second, 30*time.Second) {
 		m.Stage, m.Since = StageRunning, m.now()

@@ -58,7 +58,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 		// Talos keeps what it last saw in this boot.
 		o.NodeReady = fact(m.Stage == StageRunning && n.boot == m.Boot && n.reported == kube.Yes)
 	}
-	if o.Volumes = m.volumes(); m.Cluster.VIPHolder() == m {
+	if o.Volumes = m.volumes(); m.Cluster.holderOf(m.servedVIP()) == m {
 		o.Addresses = append(o.Addresses, m.Active.vip)
 	}
 	if m.ControlPlane() {

@@ -42,7 +42,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/version":
 		s.serveVersion(w)
 	default:
-		if s.serveDiscovery(w, path) {
+		if s.serveDiscovery(w, path) || s.serveNodeProxy(w, r) {
 			return
 		}
 		s.serveResource(w, r, who)

@@ -39,6 +39,8 @@ type Config struct {
 	SecretsKey *[32]byte
 	// HSTS has the values of --strict-transport-security-directives, by which a client can see a flag take effect.
 	HSTS []string
+	// DialKubelet, if set, connects to the kubelet of a Node.
+	DialKubelet func(node string) error
 	// Version is Kubernetes', as in v1.36.2.
 	Version string
 	Clock   clock.WithTicker

@@ -48,8 +48,9 @@ func (m *Machine) startAPIServer(p config.Provider, version string) (*kubeapi.Se
 		Version: version, AcceptedCAs: kubernetesCAs(p), RootCA: p.K8sAPIServerCAConfig().IssuingCA().Crt,
 		Clock: m.pace.Clock, RequestTimeout: max(m.pace.Of(apiRequestTimeout), workFloor),
 		MonitorPeriod: max(m.pace.Of(nodeMonitorPeriod), monitorFloor), NodeGrace: max(m.pace.Of(nodeGrace), graceFloor),
-		HSTS: p.K8sAPIServerConfig().ExtraArgs()["strict-transport-security-directives"],
-		Log:  m.log,
+		HSTS:        p.K8sAPIServerConfig().ExtraArgs()["strict-transport-security-directives"],
+		Log:         m.log,
+		DialKubelet: func(node string) error { return m.cfg.World.Kubernetes.DialKubelet(clusterID(p), node, m.cfg.Address) },
 	})
 	if err != nil {
 		return nil, errors.Join(err, etcd.Close())

@@ -54,6 +54,8 @@ type kubelet struct {
 	ending     map[types.UID]time.Time
 
 	inOrder, frozen atomic.Bool
+	// nodeIP is set once Talos has selected an address for it.
+	nodeIP atomic.Bool
 	// version is that of the image that the service last started with.
 	version atomic.Value
 }
@@ -141,6 +143,7 @@ func (k *kubelet) work(ctx context.Context, c *kubeClient, p config.Provider) er
 		k.m.log.Debug("renewing the kubelet's serving certificate", "err", err)
 	}
 	name := k.m.hostname()
+	k.m.cfg.World.Kubernetes.SetKubelet(c.cluster, name, k.m.kubeletPort)
 	node, err := c.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err) && k.reports() && !k.registered:

@@ -173,7 +173,7 @@ func (m *Machine) serviceDef(id string) serviceDef {
 		def.deps = []string{"cri"}
 		def.health, def.after = m.kubelet.health, func() { m.kubelet.frozen.Store(false) }
 		def.waits = []condition{m.ephemeralMounted(), m.timeSynced(), m.networkReady(), {"nodename", func() bool { return m.hostname() != "" }}}
-		def.waits = append(def.waits, condition{"node IP", m.addressUsable})
+		def.waits = append(def.waits, condition{"node IP", m.hasNodeIP})
 		def.configure = func() error {
 			settings := m.conf.current().K8sKubeletConfig()
 			if !m.imageRuns(settings.Image()) {

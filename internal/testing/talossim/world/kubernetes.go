@@ -13,9 +13,9 @@ type KubeletSigner func(ctx context.Context, token string, csr []byte) (cert []b
 
 // Kubernetes knows which machines serve the Kubernetes API of a cluster. What the API says is in the cluster's etcd.
 type Kubernetes struct {
-	mu             sync.Mutex
-	clusters       map[string]map[netip.Addr]KubeletSigner
-	cni, approvers sync.Map
+	mu                       sync.Mutex
+	clusters                 map[string]map[netip.Addr]KubeletSigner
+	cni, approvers, kubelets sync.Map
 }
 
 // InstallCNI records that a cluster has a network plugin.

@@ -1,0 +1,45 @@
+package machined
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"ichor.maesh.dev/internal/testing/firewall"
+	"ichor.maesh.dev/internal/testing/talossim/kubeapi"
+)
+
+// kubeletPort is the machine's world.KubeletPort.
+func (m *Machine) kubeletPort(from netip.Addr) error {
+	p := m.conf.current()
+	filtered := from != m.cfg.Address && !firewall.Admits(p, from, constants.KubeletPort)
+	switch {
+	case filtered || !m.cfg.World.Network.Reachable(from, m.cfg.Address):
+		return kubeapi.ErrDropped
+	case p == nil || !m.services.isUp("kubelet"):
+		return errors.New("connection refused")
+	case requestsServingCert(p) && !m.hasServingCert(kubernetesCAs(p)):
+		return errors.New("remote error: tls: internal error")
+	}
+	return nil
+}
+
+// hasNodeIP reports whether Talos has selected a node IP in this boot. It keeps the last one if no
+// address matches any more (controllers/k8s/nodeip.go).
+func (m *Machine) hasNodeIP() bool {
+	p := m.conf.current()
+	if p == nil || p.K8sNodeConfig() == nil {
+		return false
+	}
+	subnets := p.K8sNodeConfig().NodeIP().ValidSubnets()
+	matches := func(subnet string) bool {
+		prefix, err := netip.ParsePrefix(subnet)
+		return err == nil && prefix.Contains(m.cfg.Address)
+	}
+	if m.addressUsable() && (len(subnets) == 0 || slices.ContainsFunc(subnets, matches)) {
+		m.kubelet.nodeIP.Store(true)
+	}
+	return m.kubelet.nodeIP.Load()
+}
