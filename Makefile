@@ -43,7 +43,7 @@ SCENARIOS := ./test/e2e ./cmd/ichor ./talos
 # These packages only compute, so their tests pass however little CPU they get.
 MODEL := ./internal/testing/soak ./test/compat
 # The scenarios of each rule in docs/guarantees.md, on the model.
-GUARANTEES := ^Test(Canary|Trial|Handover|Cordon|Drain|Failure|Contract|Notices|LivePlan)_
+GUARANTEES := ^Test(Canary|Trial|Handover|Cordon|Drain|Failure|Contract|Notices|LivePlan|Paths|NextBoot)_
 # One agent, from a push to a restore.
 LIFECYCLE := ^TestBackupDirectory_RestoreRecoverAndMoveToS3$$
 # This lists the first argument's packages in order, without those of the second.

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"time"
 
@@ -55,6 +56,9 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		}
 		plan = w.decideWithWorkloads(ctx, desired, &in, decide.Decide(in))
 	}
+	if w.checkBeforeChange(ctx, &in, plan) {
+		plan = w.decideWithWorkloads(ctx, desired, &in, decide.Decide(in))
+	}
 	return plan, in, nil
 }
 
@@ -93,11 +97,15 @@ func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
 // look observes the machines, and compares each with what it should run.
 func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
 	seen := Observe(ctx, w.nodes, targets, w.agent.timing)
+	in.Seen = w.compare.Compare(desired, in.State, seen, w.earlierFleets)
+	if again := needLinks(targets, in.Seen); len(again) > 0 {
+		maps.Copy(seen, Observe(ctx, w.nodes, again, w.agent.timing))
+		in.Seen = w.compare.Compare(desired, in.State, seen, w.earlierFleets)
+	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	in.Now = w.agent.clock.Now()
-	in.Seen = w.compare.Compare(desired, in.State, seen, w.earlierFleets)
 	for name, s := range in.Seen {
 		if s.Config.Problem != "" {
 			s.Config.Problem = w.agent.scrubber.Text(s.Config.Problem)

@@ -1,10 +1,13 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/statefile"
@@ -19,28 +22,27 @@ const (
 	slowFailure, unroutedRetry = time.Second, time.Minute
 )
 
-// endpointProbe checks one value of spec.endpoint.
+// endpointProbe checks one cluster endpoint.
 type endpointProbe struct {
-	url    string
 	bundle *talos.Bundle
 	api    gate.KubernetesAPI
 
 	problem string
 	// answered is set once the endpoint has answered this process.
 	answered bool
-	// expected is set if it has answered, or has replaced an endpoint that worked.
-	expected bool
 	// failing is when the current failure began, and probed when the last probe ended.
 	failing, probed statefile.Instant
 	slow            bool
 }
 
-// observeOutside reads the Nodes and probes the endpoint. It returns nil before the bootstrap, and
-// for an agent without a Kubernetes client.
+// observeOutside reads the Nodes and probes the paths of clients. It returns nil before the bootstrap,
+// and for an agent without a Kubernetes client.
 func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.Input) *core.Outside {
 	if w.agent.config.OpenKubernetes == nil || in.State.Bootstrap == nil {
 		return nil
 	}
+	w.followEndpoints(in)
+	e := w.kube.endpoints[desired.Object.Spec.Endpoint]
 	// Servers that are known to be down or blocked are not asked, so that they delay no correction.
 	direct, blocked := false, false
 	for _, seen := range in.Seen {
@@ -48,17 +50,18 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	}
 	nodes := &KubernetesView{Problem: "no API server is ready"}
 	if !direct && !blocked {
-		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem, EndpointAnswered: w.kube.endpoint.answered}
+		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem, EndpointAnswered: e.answered}
 	}
 	began := w.agent.clocks.Now()
-	var probe sync.WaitGroup
-	probe.Go(func() { w.probeEndpoint(ctx, desired.Object.Spec.Endpoint) })
+	var probes sync.WaitGroup
+	for url, endpoint := range w.kube.endpoints {
+		probes.Go(func() { w.probeEndpoint(ctx, url, endpoint) })
+	}
 	if direct {
 		nodes = w.lookAtKubernetes(ctx, desired, in)
 		in.Kubernetes = nodes
 	}
-	probe.Wait()
-	e := &w.kube.endpoint
+	probes.Wait()
 	api := w.kube.api
 	if !direct && e.problem == "" {
 		api = e.api
@@ -67,22 +70,35 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	now := w.agent.clocks.Now()
 	outside := &core.Outside{
 		Nodes: nodes, Renewed: w.kube.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered,
-		EndpointDown: e.problem != "" && e.expected && now.Passed(e.failing) >= w.agent.timing.Quiet,
+		EndpointDown: e.problem != "" && e.answered && now.Passed(e.failing) >= w.agent.timing.Quiet,
+		Answering:    map[string]bool{},
+	}
+	for url, endpoint := range w.kube.endpoints {
+		outside.Answering[url] = endpoint.problem == ""
 	}
 	if nodes.Problem == "" {
 		outside.Storage = w.observeStorage(ctx, api)
+		w.observeKubelets(ctx, in, outside)
 	}
 	return outside
 }
 
-// probeEndpoint makes a read through the endpoint that only a working API server can answer.
-func (w *worker) probeEndpoint(ctx context.Context, url string) {
-	e, began := &w.kube.endpoint, w.agent.clocks.Now()
-	if e.url != url {
-		// A commit that replaces a working endpoint with a silent one must not pass as a missing route.
-		wasWorking := e.answered && e.problem == ""
-		*e = endpointProbe{url: url, expected: wasWorking}
+// followEndpoints keeps a probe for spec.endpoint, and for each other endpoint that a machine still uses.
+func (w *worker) followEndpoints(in *core.Input) {
+	probes := map[string]*endpointProbe{}
+	keep := func(url string) { probes[url] = cmp.Or(probes[url], w.kube.endpoints[url], &endpointProbe{}) }
+	keep(in.Cluster.Object.Spec.Endpoint)
+	for _, seen := range in.Seen {
+		if seen.Config.Wanted != "" {
+			keep(core.ActiveEndpoint(in, seen))
+		}
 	}
+	w.kube.endpoints = probes
+}
+
+// probeEndpoint makes a read through the endpoint that only a working API server can answer.
+func (w *worker) probeEndpoint(ctx context.Context, url string, e *endpointProbe) {
+	began := w.agent.clocks.Now()
 	if !e.answered && e.slow && began.Passed(e.probed) < unroutedRetry {
 		return
 	}
@@ -97,9 +113,9 @@ func (w *worker) probeEndpoint(ctx context.Context, url string) {
 		_, err = e.api.Revision(ctx)
 	}
 	e.probed = w.agent.clocks.Now()
-	if err == nil {
+	// During a move, only the changed API servers have the new name in their certificates.
+	if err == nil || errors.Is(err, kube.ErrOtherName) {
 		e.problem, e.answered = "", true
-		e.expected = true
 		return
 	}
 	if e.problem == "" {

@@ -273,6 +273,10 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	known.OtherDisk = v.OtherDisk
 	known.LinkProblem, known.LinkHarm = v.LinkProblem, v.LinkHarm
 	known.Unsafe = cmp.Or(known.Unsafe, effect.SkipsUpgrade(o, wanted.Config)) // The key lacks the running images.
+	if known.Unsafe == "" {
+		known.Unsafe = c.misfit(m.Metadata.Name, known, o, wanted)
+		known.Misfit = known.Unsafe != ""
+	}
 	if known.Keys.Change && known.Unsafe == "" {
 		var change *statefile.DiskKeys
 		if c.state != nil && c.state.Machines[m.Metadata.Name] != nil {
@@ -293,6 +297,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	}
 	changes := before.Changes(after)
 	v.ChangesKubernetes = slices.ContainsFunc(changes, meaning.Change.ConfiguresKubernetes)
+	v.ChangesAddresses = slices.ContainsFunc(changes, changesAddresses)
 	v.OnlyInstallOptions = talos.InstallOptionsOf(o.Active) != wanted.Installer.Options && !slices.ContainsFunc(changes, outsideInstall)
 	v.Registries = strings.Join(before.ChangedRegistries(after), " ")
 	v.NodeGains = strings.Join(effect.AddedToNode(o.Active, wanted.Config), " ")

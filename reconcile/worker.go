@@ -92,13 +92,14 @@ type worker struct {
 
 	// kube holds the cluster's Kubernetes client and the progress of the current drains, by DrainKey.
 	kube struct {
-		api      gate.KubernetesAPI
-		servers  []string
-		bundle   *talos.Bundle
-		drains   map[string]*kube.Drain
-		endpoint endpointProbe
-		leases   nodeLeases
-		storage  storageSurvey
+		api       gate.KubernetesAPI
+		servers   []string
+		bundle    *talos.Bundle
+		drains    map[string]*kube.Drain
+		endpoints map[string]*endpointProbe
+		kubelets  map[string]kubeletCheck
+		leases    nodeLeases
+		storage   storageSurvey
 	}
 
 	// opFiles are the operation files of the newest revision, and inbox those delivered without Git.

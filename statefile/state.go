@@ -360,7 +360,7 @@ type RolloutState struct {
 	WasReady bool   `json:"wasReady,omitempty"`
 	// Failing lists the components that failed before the change, separated by commas.
 	Failing string `json:"failing,omitempty"`
-	// Passed lists the outside checks that passed before a live change, separated by commas.
+	// Passed lists the outside checks that passed before the change, separated by commas.
 	Passed string `json:"passed,omitempty"`
 	// Cause is the latest reason why the change, or the drain for it, was failing.
 	Cause string `json:"cause,omitempty"`

@@ -73,6 +73,28 @@ func (o Observation) CheckLinks(name string, rendered *Rendered) (problem string
 	if o.Links == nil {
 		return "", false
 	}
+	result, inventory, otherKernel := o.resolveLinks(rendered)
+	if inventory.External && len(result.Missing) == 0 {
+		return "", false
+	}
+	return result.Describe(name, inventory), result.Harmful(inventory, otherKernel)
+}
+
+// CheckVirtualIP returns why this machine could not serve the virtual IP of a rendered config. It
+// returns "" if it could, or if its links were not read.
+func (o Observation) CheckVirtualIP(name string, rendered *Rendered) string {
+	if o.Links == nil {
+		return ""
+	}
+	result, inventory, _ := o.resolveLinks(rendered)
+	if !result.VIP {
+		return ""
+	}
+	return links.Result{Missing: result.Missing, VIP: true}.Describe(name, inventory)
+}
+
+// resolveLinks needs o.Links. otherKernel is set if the config installs a system whose links may differ.
+func (o Observation) resolveLinks(rendered *Rendered) (_ links.Result, _ *links.Inventory, otherKernel bool) {
 	inventory, installer := *o.Links, rendered.Installer
 	inventory.Endpoint, _ = netip.ParseAddr(rendered.host) // A DNS name is not checked.
 	inventory.LiteralAliases = !talosrelease.AtLeast(installer.Version, "v1.13")
@@ -82,10 +104,6 @@ func (o Observation) CheckLinks(name string, rendered *Rendered) (problem string
 	}
 	inventory.External = inventory.External || configuresNetwork(args)
 	renames := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "net.ifnames") })
-	otherKernel := o.Preinstalled != Yes && (renames || semver.MajorMinor(installer.Version) != semver.MajorMinor(o.TalosVersion) || installer.SameSchematic(o.Installation) == No)
-	result := links.Check(rendered.Config, &inventory)
-	if inventory.External && len(result.Missing) == 0 {
-		return "", false
-	}
-	return result.Describe(name, &inventory), result.Harmful(&inventory, otherKernel)
+	otherKernel = o.Preinstalled != Yes && (renames || semver.MajorMinor(installer.Version) != semver.MajorMinor(o.TalosVersion) || installer.SameSchematic(o.Installation) == No)
+	return links.Check(rendered.Config, &inventory), &inventory, otherKernel
 }

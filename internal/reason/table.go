@@ -169,6 +169,7 @@ var conditions = []Info{
 	{"ReadyzUnreachable", Notice, 0, "The agent cannot check the API server", either{do("allow the agent through the firewall")}, "rollouts.md#what-the-agent-cannot-reach"},
 	{"NodeUnchecked", Notice, 0, "The agent cannot check the Node in Kubernetes", either{do("allow the agent to reach the Kubernetes API")}, "rollouts.md#what-the-agent-cannot-reach"},
 	{"EndpointUnreachable", Notice, 0, "The cluster endpoint does not answer the agent", either{do("check spec.endpoint, unless the agent has no route to it")}, "rollouts.md#what-the-agent-cannot-reach"},
+	{"KubeletUnreachable", Warning, 0, "The API server cannot reach the kubelet, which logs, exec and metrics need", either{do("allow port 10250, or approve its serving certificate, as the message says")}, "rollouts.md#paths-that-must-keep-working"},
 	{"EtcdNearQuota", Warning, 0, "The etcd database exceeds 80% of its quota", either{do("defragment it, or raise the quota")}, "operations/etcd.md#size-and-quota"},
 	{"EtcdOverQuota", Fault, 0, "The etcd database has reached its quota", either{do("defragment it, or raise the quota")}, "operations/etcd.md#etcd-is-full"},
 	{"EtcdMemberRemoved", Notice, 0, "The member was removed from an etcd that kept running", either{do("follow the machine's status")}, "operations/etcd.md#a-member-was-removed"},

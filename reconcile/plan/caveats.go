@@ -29,8 +29,21 @@ func (c *clusterPlan) noteUnready(in reconcile.Input, f reconcile.Forecast) {
 func (c *clusterPlan) noteLinks(in reconcile.Input) {
 	for _, m := range in.Cluster.Machines {
 		seen := in.Seen[m.Metadata.Name]
-		if view := seen.Config; view.LinkProblem != "" && view.Wanted != view.Active && (!view.LinkHarm || seen.Mode != talos.ModeMaintenance) {
+		if view := seen.Config; view.LinkProblem != "" && !view.Misfit && view.Wanted != view.Active && (!view.LinkHarm || seen.Mode != talos.ModeMaintenance) {
 			c.note("%s", c.clean(view.LinkProblem))
+		}
+	}
+}
+
+// refuseMisfit fails a plan whose config does not fit a machine. A run goes on, and records that in the state.
+func (c *clusterPlan) refuseMisfit(in reconcile.Input) {
+	if c.options.Look == nil || c.options.Look.Foreground != nil {
+		return
+	}
+	for _, m := range in.Cluster.Machines {
+		if view := in.Seen[m.Metadata.Name].Config; view.Misfit {
+			c.out.Refused = append(c.out.Refused, c.clean("the config does not fit "+m.Metadata.Name+": "+view.Unsafe))
+			return
 		}
 	}
 }

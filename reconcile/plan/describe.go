@@ -73,6 +73,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.assumptions(in, f)
 	c.noteUnready(in, f)
 	c.noteLinks(in)
+	c.refuseMisfit(in)
 	c.noteInstallations(in, f)
 	c.noteWorkloads(in)
 	c.noteRebootPolicy(in)

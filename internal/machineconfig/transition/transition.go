@@ -69,8 +69,11 @@ func OfUpgrade(from, to string, before, after meaning.Settings) []Danger {
 		"to keep that working, set mount.secure to false in this commit", to, printable.Text(plural.List(secure, 3)))}}
 }
 
-// MissingLink is a first config that does not fit the links of its machine.
+// MissingLink is a config that does not fit the links of its machine.
 var MissingLink = Danger{Name: "missing-link"}
+
+// LostPath is a change after which Ichor cannot reach the cluster endpoint, or the API server a kubelet.
+var LostPath = Danger{Name: "lost-path"}
 
 // Harms reports whether the danger applies to a machine that is reached at host and gets the settings after.
 func (d Danger) Harms(host string, after meaning.Settings) bool {

@@ -14,13 +14,13 @@ func TestFirewall_ThatShutsAgentOutIsTriedOnce(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		pushed := time.Now()
-		s.commitFile("worker.yaml", fleettest.FirewallPatch("10.0.1.0/24"))
+		s.commitFile("worker.yaml", fleettest.FirewallPatch("10.0.1.0/24")+kubeletRule)
 		s.awaitStatus("w-1", "^RolloutStopped")
 		s.t.Log("stopped after", time.Since(pushed))
 		require.Equal(s.t, []string{"w-1"}, s.calls("config-try"))
 		require.Contains(s.t, s.state().Rollout.Stopped, "was rolled back: the agent could not open a new connection to its Talos API")
 
-		s.commitFile("worker.yaml", fleettest.FirewallPatch(model.ClientAddress+"/32"))
+		s.commitFile("worker.yaml", fleettest.FirewallPatch(model.ClientAddress+"/32")+kubeletRule)
 		s.awaitReady()
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.calls("config-confirm"))
 	}, asReference, unreported) // The monitor does not know that this config is harmful.

@@ -200,6 +200,7 @@ spec:
 			}
 		}
 		c.addFeatures(files, folder)
+		c.addMistake(files, folder)
 	}
 	maps.Copy(files, f.operations)
 	maps.Copy(files, f.bad)

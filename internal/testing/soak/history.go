@@ -164,6 +164,9 @@ func (r *run) pushSpoiled() bool {
 	if n := r.w.draw("spoiled reference", r.steps) % 4; c.reference && r.choose.flag("route or volume instead", n < 2) {
 		c.spoiled = r.choose.option("patch", int(n%2), spoilsRoute, spoilsVolume)
 	}
+	if n := r.w.draw("spoiled path", r.steps) % 9; r.choose.flag("path instead", n < 3) {
+		c.spoiled = r.choose.option("mistake", int(n%3), spoilsEndpoint, spoilsNodeIP, spoilsFirewall)
+	}
 	r.push("spoiled: " + c.spoiled + " on " + c.c.Name)
 	c.spoiled = ""
 	return true

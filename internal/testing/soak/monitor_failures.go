@@ -122,7 +122,8 @@ func (v *clusterReports) noteDisturbance() {
 		slices.ContainsFunc(c.Machines, func(m *model.Machine) bool {
 			blocked := m.Node != nil && m.Node.Unschedulable && (m.Node.Held != "" || m.DrainStarved()) || m.Stuck()
 			late := slices.ContainsFunc(slices.Collect(maps.Values(m.Delays)), func(d time.Duration) bool { return d > returnLimit })
-			return blocked || late || m.Hung != "" || m.Partitioned || m.Faulty() || time.Since(m.TouchedAt) < steady || m.Harmed() || m.HasBrokenImage() || m.ManagerIsFatal()
+			unapproved := c.ApproverDown && m.LacksServingCertificate()
+			return blocked || late || unapproved || m.Hung != "" || m.Partitioned || m.Faulty() || time.Since(m.TouchedAt) < steady || m.Harmed() || m.HasBrokenImage() || m.ManagerIsFatal()
 		})
 	if faulty {
 		v.disturbed = time.Now()

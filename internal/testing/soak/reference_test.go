@@ -140,7 +140,7 @@ func TestEndpoint_RemovingTheVIPIsRolledBack(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.commitFile("reference-controlplane.yaml", fleettest.NoFlannelPatch)
 		stopped := s.awaitRollback()
-		require.Contains(s.t, stopped.Stopped, "the cluster endpoint https://10.0.1.10:6443 no longer answers")
+		require.Contains(s.t, stopped.Stopped, "the cluster endpoint answered before the change, and https://10.0.1.10:6443 does not")
 		s.await("the endpoint", func(*statefile.State) bool { return s.cluster.c.EndpointServes("https://10.0.1.10") })
 	}, asReference, unreported) // The monitor does not know that this config is harmful.
 }
@@ -151,18 +151,13 @@ func TestEndpoint_Status(t *testing.T) {
 		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
 		s.await("EndpointDown", func(state *statefile.State) bool { return state.Ready.Reason == "EndpointDown" })
 
-		// The old endpoint works again, and a commit replaces it with a silent one.
-		s.locked(func() { s.cluster.c.DeadEndpoint = "10.0.1.50" })
-		s.cluster.endpoint = "10.0.1.50"
+		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.awaitReady()
-		s.push("a new endpoint")
-		s.awaitCluster("^EndpointDown")
-		s.sleep(10 * time.Minute)
-		require.NotEqual(s.t, "Healthy", s.read().Health.Status)
 
 		// An endpoint that has never answered an agent may only be out of its reach.
 		s.hosts[0].process.kill("for a restart")
-		s.awaitReady()
+		s.locked(func() { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
+		s.sleep(5 * time.Minute)
 		require.Equal(s.t, "Healthy", s.read().Health.Status)
 		require.True(s.t, hasCondition(s.state(), "cp-1", "EndpointUnreachable"))
 		require.Contains(s.t, s.state().Ready.Message, "the cluster endpoint does not answer the agent")

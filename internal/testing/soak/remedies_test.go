@@ -25,6 +25,15 @@ func badPatch(patch string) func(*reader) {
 	return func(r *reader) { r.mistake(func() { r.commit(patch) }) }
 }
 
+func badPath(mistake string) func(*reader) {
+	return func(r *reader) {
+		r.mistake(func() {
+			r.cluster.spoiled = mistake
+			r.push(mistake)
+		})
+	}
+}
+
 func badImage(fault model.ImageFault) func(*reader) {
 	return func(r *reader) {
 		r.agrees = "if the version is wrong"
@@ -47,6 +56,13 @@ var remedyCases = []remedyCase{
 	{"a config that locks Ichor out", "RolloutStopped", 1, 0, badPatch(sysctl(model.SettingLocksOut))},
 	{"a config that stops the boot", "RolloutStopped", 1, 0, badPatch(fileWith(model.SettingStopsBoot))},
 	{"a flag that crashes the API server", "RolloutStopped", 3, 0, badPatch("cluster: {apiServer: {extraArgs: {" + model.FlagStopsAPIServer + ": 'true'}}}")},
+	{"a mistyped endpoint", "RolloutStopped", 1, 1, badPath(spoilsEndpoint)},
+	{"a firewall without the kubelet's port", "RolloutStopped", 3, 0, badPath(spoilsFirewall)},
+	{"a wrong node IP subnet", "ChangeRefused", 1, 1, badPath(spoilsNodeIP)},
+	{"serving certificates without an approver", "RolloutStopped", 1, 1, func(r *reader) {
+		r.locked(func() { r.cluster.c.ApproverDown = true })
+		badPatch(signedKubelets)(r)
+	}},
 	{"not Ready after an upgrade", "UpgradeStopped", 3, 1, badImage(model.ImageNeverReady)},
 	{"the only control plane is not Ready after an upgrade", "UpgradeStopped", 1, 0, badImage(model.ImageNeverReady)},
 	{"a mistyped version", "ImagePullFailed", 1, 0, badImage(model.ImageMissing)},

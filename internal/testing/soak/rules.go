@@ -52,6 +52,7 @@ const (
 	ruleFalseAlarm     rule = "false-alarm"
 	ruleMissingReport  rule = "missing-report"
 	rulePrintedCommand rule = "printed-command"
+	ruleNextBoot       rule = "next-boot"
 	ruleConvergence    rule = "convergence"
 	ruleRepair         rule = "repair"
 	ruleCordon         rule = "cordon"
@@ -94,6 +95,7 @@ var classes = map[rule]class{
 	ruleFalseAlarm:     classSafety,
 	ruleMissingReport:  classSafety,
 	rulePrintedCommand: classSafety,
+	ruleNextBoot:       classSafety,
 
 	ruleConvergence: classLiveness,
 	ruleRepair:      classLiveness,

@@ -197,7 +197,11 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 		stacks = stacks[:runtime.Stack(stacks, true)]
 	}
 	result := &Result{Seed: seed, Shape: r.shape, Unsettled: unsettled, Events: steps, Steps: r.steps, Lasted: lasted, Converged: time.Since(epoch) - lasted}
+	converged := len(unsettled) == 0 && !r.over() && r.enough == nil
 	r.end()
+	if converged {
+		r.judgeNextBoot()
+	}
 	close(worldStops)
 	world.Wait()
 	r.secrets()

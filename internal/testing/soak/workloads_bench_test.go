@@ -16,7 +16,7 @@ import (
 const defaultSettlingTime = 90 * time.Second
 
 // rolloutTime returns the virtual time of a healthy change, with or without the workload check, less the settling time.
-func rolloutTime(t *testing.T, workers int, checked bool, change func(*scenario)) (took time.Duration) {
+func rolloutTime(t *testing.T, workers int, checked bool, change func(*scenario), setup ...func(*scenario)) (took time.Duration) {
 	play(t, 3, workers, func(s *scenario) {
 		s.locked(func() {
 			for _, m := range s.cluster.c.Machines {
@@ -36,6 +36,9 @@ func rolloutTime(t *testing.T, workers int, checked bool, change func(*scenario)
 		s.cluster.c.Deploy(model.Workload{Name: "web"}, 2*workers)
 		s.w.unjudged = true
 		s.w.spoil = func(_ *process, c *reconcile.Config) { c.Timing = reconcile.DefaultTiming() }
+		for _, f := range setup {
+			f(s)
+		}
 	})
 	return took
 }

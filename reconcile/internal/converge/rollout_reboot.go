@@ -266,6 +266,7 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 	}
 	action.Lock = core.LockRollout
 	action.Digest = r.Digest
+	r.Passed = core.PassedBeforeReboot(f.In, name)
 	return action
 }
 

@@ -81,6 +81,8 @@ type ConfigView struct {
 	EtcdChanges bool
 	// Unsafe is why the desired config must not be applied to this machine.
 	Unsafe string
+	// Misfit is set if that is because it does not fit the machine's addresses or links.
+	Misfit bool
 	Keys   KeyView
 	// Networks has a refusal that AcceptNetworkChanges may take out of Unsafe.
 	Networks NetworkChange
@@ -107,6 +109,8 @@ type ConfigView struct {
 	// NodeGains and NodeLoses list the labels and taints that the desired config adds and removes, as
 	// in kube.Node.Metadata, separated by spaces.
 	NodeGains, NodeLoses string
+	// ChangesAddresses is set if the change can give the machine other addresses or links.
+	ChangesAddresses bool
 	// OldEndpoint is the host of the cluster endpoint in the active config, if the desired config has another.
 	OldEndpoint string
 	// ChangesManager is set if the change reconfigures the controller manager.

@@ -2,15 +2,15 @@ package core
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/machineconfig/nodeaddress"
 	"ichor.maesh.dev/internal/storage/live"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -24,15 +24,20 @@ type Outside struct {
 	// EndpointProblem is why spec.endpoint does not answer, or "".
 	EndpointProblem string
 	// EndpointAnswered reports that it has answered this agent, so that a missing route explains no
-	// problem. EndpointDown reports that it has failed for the quiet period, after it or its predecessor worked.
+	// problem. EndpointDown reports that it has then failed for the quiet period.
 	EndpointAnswered, EndpointDown bool
+	// Answering has the endpoints that answer, of spec.endpoint and those in the active configs. It is nil if none was asked.
+	Answering map[string]bool
+	// Kubelets is by machine name. A result can be minutes old, unless its machine is being changed.
+	Kubelets map[string]KubeletPath
 	// Storage is nil if the storage systems are not known. It can be minutes old.
 	Storage *live.Systems
 }
 
 // outsideView is what a machine's observation gains from [Input.SetOutside].
 type outsideView struct {
-	problems health.Problems
+	// causes precede the machine's own problems, and problems follow them.
+	causes, problems health.Problems
 	// read is set if its Node was read, and reporting if the kubelet still updates it.
 	read, reporting bool
 	// unread is why its Node was not read, if it should have one.
@@ -43,17 +48,10 @@ type outsideView struct {
 	failure Failure
 }
 
-// The checks that a change must not break. The names are stored.
-const (
-	checkNode     = "node"
-	checkReadyz   = "readyz"
-	checkEndpoint = "endpoint"
-)
-
 // longestLease is the longest nodeLeaseDurationSeconds whose renewals, at a quarter of it, fit into a try.
 const longestLease = 120
 
-// SetOutside adds the Nodes and the declared volumes to the health of the observed machines.
+// SetOutside adds the Nodes, the paths and what the configs declare to the health of the observed machines.
 func (in *Input) SetOutside(o *Outside) {
 	in.outside = o
 	readOnly := o != nil && ViewEtcd(in).ReadOnly()
@@ -65,6 +63,10 @@ func (in *Input) SetOutside(o *Outside) {
 		if o != nil && seen.Active != nil && seen.Active.Machine() != nil && !seen.Active.K8sNodeConfig().SkipNodeRegistration() {
 			seen.addNode(o, name, readOnly)
 		}
+		if o != nil && !readOnly { // During an alarm, no machine can take the virtual IP.
+			seen.outside.problems = append(seen.outside.problems, pathProblems(in, name)...)
+		}
+		seen.outside.causes = addressProblems(seen)
 		seen.outside.problems = append(seen.outside.problems, volumeProblems(in, name, seen)...)
 		seen.outside.problems = append(seen.outside.problems, keyProblems(in, name, seen)...)
 		seen.outside.problems = append(seen.outside.problems, KernelProblems(in, in.Record(name).Kernel, seen)...)
@@ -105,9 +107,18 @@ func (s *Seen) addNode(o *Outside, name string, readOnly bool) {
 	}
 }
 
+// addressProblems returns the services that have no address under the active config, even if they still run.
+func addressProblems(seen Seen) (problems health.Problems) {
+	for _, m := range nodeaddress.Mismatches(seen.Active, seen.Addresses) {
+		revision := fmt.Sprintf("%.4x", sha256.Sum256([]byte(m.Message)))
+		problems = append(problems, health.Problem{Component: m.Service + "/address", Revision: revision, Message: m.Message})
+	}
+	return problems
+}
+
 // Problems returns what fails on a machine, by its own report and from outside.
 func Problems(seen Seen) health.Problems {
-	problems := health.Check(seen.Observation)
+	problems := slices.Concat(seen.outside.causes, health.Check(seen.Observation))
 	for _, outside := range seen.outside.problems {
 		if n := slices.IndexFunc(problems, func(p health.Problem) bool { return p.Component == outside.Component }); n >= 0 {
 			problems[n] = outside // Kubernetes gives the reason.
@@ -132,50 +143,3 @@ func leaseRenewed(in *Input, seen Seen, age time.Duration) bool {
 }
 
 const leaseNotRenewed = "its kubelet has not renewed its Node's lease since the change"
-
-// PassedChecks lists the outside checks that a machine passes now, in the form of RolloutState.Passed.
-func PassedChecks(in *Input, name string) string {
-	if in.outside == nil {
-		return ""
-	}
-	seen, _ := in.Observed(name)
-	var passed []string
-	if seen.outside.reporting {
-		passed = append(passed, checkNode)
-	}
-	if seen.APIServer.Ready == talos.Yes {
-		passed = append(passed, checkReadyz)
-	}
-	if IsControlPlane(in.Cluster.Machine(name)) && in.outside.EndpointProblem == "" {
-		passed = append(passed, checkEndpoint)
-	}
-	return strings.Join(passed, ",")
-}
-
-// NodeIsNew reports whether a machine fails only because of a Node that it did not have before a rollout's change.
-func NodeIsNew(r *statefile.RolloutState, seen Seen) bool {
-	problems := Problems(seen)
-	return seen.outside.reporting && len(problems) == 1 && problems.Has(health.Node) && !slices.Contains(strings.Split(r.Passed, ","), checkNode)
-}
-
-// LostCheck describes a check that passed before a rollout's change and does not pass now, or
-// returns "". blame is false if the change need not be the cause.
-func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
-	if in.outside == nil {
-		return "", false
-	}
-	seen, _ := in.Observed(r.Machine)
-	passed, age := strings.Split(r.Passed, ","), in.Elapsed(RolloutMoment(r), r.Since)
-	switch {
-	case slices.Contains(passed, checkReadyz) && seen.APIServer.Blocked:
-		return "the agent can no longer connect to its API server; a firewall rule must allow the agent's address", true
-	case slices.Contains(passed, checkEndpoint) && in.outside.EndpointProblem != "":
-		return fmt.Sprintf("the cluster endpoint %s no longer answers", in.Cluster.Object.Spec.Endpoint), true
-	case !slices.Contains(passed, checkNode):
-	case seen.outside.unread != "":
-		return "its Node cannot be checked, because " + seen.outside.unread, false
-	case seen.outside.read && (!seen.outside.reporting || !leaseRenewed(in, seen, age)):
-		return leaseNotRenewed, age >= in.Timing.Quiet
-	}
-	return "", false
-}

@@ -89,6 +89,9 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	set(conditionEtcdNearQuota, near)
 	set(core.ConditionEtcdOverQuota, diag.New(over))
 	set(conditionKubeletCertificate, kubeletCertificateCondition(d.In, m.Metadata.Name, seen))
+	if unreachable, known := kubeletPathCondition(d.In, m.Metadata.Name, seen); known {
+		set(conditionKubeletUnreachable, unreachable)
+	}
 	node, endpoint, volumes := outsideConditions(d, m, seen)
 	set(conditionNodeUnchecked, diag.New(node))
 	set(conditionEndpointUnreachable, endpoint)

@@ -11,7 +11,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-const conditionKubeletCertificate = "KubeletCertificateExpiring"
+const (
+	conditionKubeletCertificate = "KubeletCertificateExpiring"
+	conditionKubeletUnreachable = "KubeletUnreachable"
+)
+
+// kubeletGrace is the time that a new kubelet has to get its serving certificate.
+const kubeletGrace = 5 * time.Minute
 
 // kubeletCertificateAge is the age at which a kubelet's one-year serving certificate is reported.
 const kubeletCertificateAge = 330 * 24 * time.Hour
@@ -30,4 +36,27 @@ func kubeletCertificateCondition(in *core.Input, name string, seen core.Seen) di
 	}
 	return diag.Newf("the kubelet has run since %s, and its self-signed serving certificate expires a year after that",
 		kubelet.Started.UTC().Format(time.DateOnly)).With(remedy.Run("ichor node restart-service %s kubelet", name))
+}
+
+// kubeletPathCondition reports a kubelet that the API server cannot reach, on a machine that has no
+// other problem. known is false if the last condition should remain.
+func kubeletPathCondition(in *core.Input, name string, seen core.Seen) (message diag.Message, known bool) {
+	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
+	if !core.RunsReady(seen) || in.Now.Sub(kubelet.Started).Abs() < kubeletGrace {
+		return diag.None, true
+	}
+	const effect = "so the logs of its pods cannot be read"
+	if seen.ServingCertificate == talos.No {
+		return diag.New("the kubelet has no serving certificate, "+effect).With(
+			remedy.Do("install an approver for kubelet serving certificates"), remedy.Do("approve its request, which 'kubectl get csr' lists")), true
+	}
+	if in.Outside() == nil {
+		return diag.None, false
+	}
+	path := in.Outside().Kubelets[name]
+	if path.Works != talos.No || path.New {
+		return diag.None, path.Works == talos.Yes
+	}
+	return diag.Newf("the API server cannot reach the kubelet (%s), %s", Stable(path.Problem), effect).
+		With(remedy.Edit("let the control planes connect to port 10250 in the firewall")), true
 }

@@ -57,6 +57,7 @@ func AdaptKubernetes(k Kubernetes) KubernetesAPI {
 	}
 	return struct {
 		Kubernetes
+		kubeletPaths
 		healthGates
 		nodeUpdates
 		objects
@@ -67,7 +68,7 @@ func AdaptKubernetes(k Kubernetes) KubernetesAPI {
 		clientCAs
 		managerLease
 		workloads
-	}{k, partOf[healthGates](k, missing{}), partOf[nodeUpdates](k, missing{}), partOf[objects](k, missing{}),
+	}{k, partOf[kubeletPaths](k, missing{}), partOf[healthGates](k, missing{}), partOf[nodeUpdates](k, missing{}), partOf[objects](k, missing{}),
 		partOf[kubeProxy](k, missing{}), partOf[manifestSyncs](k, missing{}), partOf[manifestPreviews](k, missing{}),
 		partOf[podRestarts](k, missing{}), partOf[clientCAs](k, missing{}), partOf[managerLease](k, missing{}),
 		partOf[workloads](k, missing{})}
@@ -150,6 +151,8 @@ func (missing) SyncManifests(context.Context, kube.Manifests) (kube.ManifestRepo
 func (missing) PreviewManifests(context.Context, kube.Manifests) (kube.ManifestReport, error) {
 	return kube.ManifestReport{}, errMissing
 }
+
+func (missing) ReachKubelet(context.Context, string) (string, error) { return "", errMissing }
 
 func (missing) ControllerManagerRenewed(context.Context) (time.Time, error) {
 	return time.Time{}, errMissing

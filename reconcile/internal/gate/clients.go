@@ -49,6 +49,7 @@ type KubernetesAPI interface {
 	clientCAs
 	managerLease
 	workloads
+	kubeletPaths
 }
 
 var (
@@ -111,6 +112,9 @@ type (
 	}
 	manifestPreviews interface {
 		PreviewManifests(ctx context.Context, manifests kube.Manifests) (kube.ManifestReport, error)
+	}
+	kubeletPaths interface {
+		ReachKubelet(ctx context.Context, node string) (problem string, err error)
 	}
 	podRestarts interface {
 		RestartSystemPods(ctx context.Context, caFingerprint string) (older []string, err error)

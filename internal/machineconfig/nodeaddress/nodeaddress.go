@@ -1,0 +1,112 @@
+// Package nodeaddress finds the settings of a machine config that select none of a machine's addresses.
+//
+// Talos accepts such a config and keeps the address that it selected earlier. The kubelet or etcd
+// therefore works until the next boot, and then never starts.
+package nodeaddress
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	talosnet "github.com/siderolabs/net"
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/talos"
+)
+
+// mostListed limits the subnets and addresses in a message.
+const mostListed = 4
+
+// Mismatch is a setting that selects no address.
+type Mismatch struct {
+	// Service is "kubelet" or "etcd".
+	Service string
+	// Message names the setting and the addresses.
+	Message string
+}
+
+// selection is one of the filters by which Talos chooses a service's address.
+type selection struct {
+	service, setting string
+	subnets          []string
+}
+
+// Mismatches returns at most one Mismatch for each service. It returns none if the config or the addresses are not known.
+func Mismatches(c config.Provider, addresses []string) (found []Mismatch) {
+	if c == nil || c.Machine() == nil || c.K8sNodeConfig() == nil || c.K8sNetworkConfig() == nil || len(addresses) == 0 {
+		return nil
+	}
+	own := ownAddresses(c, addresses)
+	usable := slices.DeleteFunc(slices.Clone(own), func(address netip.Addr) bool { return inKubernetesNetwork(c, address) })
+	for _, s := range selections(c) {
+		reported := slices.ContainsFunc(found, func(m Mismatch) bool { return m.Service == s.service })
+		if !reported && !selectsAny(s.subnets, usable) {
+			found = append(found, Mismatch{s.service, printable.Text(s.describe(own))})
+		}
+	}
+	return found
+}
+
+func selections(c config.Provider) (all []selection) {
+	if kubelet := c.K8sKubeletConfig(); kubelet != nil && len(kubelet.ExtraArgs()["node-ip"]) == 0 {
+		s := selection{"kubelet", "nodeIP.validSubnets", c.K8sNodeConfig().NodeIP().ValidSubnets()}
+		if len(s.subnets) == 0 {
+			s.setting = "the address family of the service network"
+			s.subnets = serviceFamilies(c)
+		}
+		all = append(all, s)
+	}
+	if c.Machine().Type().IsControlPlane() && c.Cluster() != nil {
+		etcd := c.Cluster().Etcd()
+		all = append(all, selection{"etcd", "etcd.advertisedSubnets", etcd.AdvertisedSubnets()}, selection{"etcd", "etcd.listenSubnets", etcd.ListenSubnets()})
+	}
+	return slices.DeleteFunc(all, func(s selection) bool { return len(s.subnets) == 0 })
+}
+
+func serviceFamilies(c config.Provider) (subnets []string) {
+	for _, network := range c.K8sNetworkConfig().ServiceCIDRs() {
+		if network.Addr().Is6() {
+			subnets = append(subnets, "::/0")
+		} else {
+			subnets = append(subnets, "0.0.0.0/0")
+		}
+	}
+	return subnets
+}
+
+// ownAddresses omits virtual IPs, which a machine holds only for a time.
+func ownAddresses(c config.Provider, addresses []string) (own []netip.Addr) {
+	virtual := talos.VirtualIPs(c)
+	for _, text := range addresses {
+		if address, err := netip.ParseAddr(text); err == nil && !slices.Contains(virtual, text) {
+			own = append(own, address)
+		}
+	}
+	return own
+}
+
+func inKubernetesNetwork(c config.Provider, address netip.Addr) bool {
+	networks := slices.Concat(c.K8sNetworkConfig().PodCIDRs(), c.K8sNetworkConfig().ServiceCIDRs())
+	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(address) })
+}
+
+func selectsAny(subnets []string, addresses []netip.Addr) bool {
+	selected, err := talosnet.FilterIPs(addresses, subnets)
+	return err == nil && len(selected) > 0
+}
+
+func (s selection) describe(own []netip.Addr) string {
+	var addresses []string
+	for _, address := range own {
+		addresses = append(addresses, address.String())
+	}
+	listed := plural.List(addresses, mostListed)
+	if selectsAny(s.subnets, own) {
+		return fmt.Sprintf("%s cannot start after a boot, because Talos ignores addresses inside the pod and service networks, and the machine has %s", s.service, listed)
+	}
+	return fmt.Sprintf("%s cannot start after a boot, because %s (%s) matches none of the machine's addresses (%s)",
+		s.service, s.setting, plural.List(s.subnets, mostListed), listed)
+}

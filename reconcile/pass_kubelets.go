@@ -1,0 +1,167 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+const (
+	// kubeletInterval is how often the path to an unchanged kubelet is checked, and kubeletTimeout bounds one check.
+	kubeletInterval = 5 * time.Minute
+	kubeletTimeout  = 5 * time.Second
+	// routineChecks limits those checks in one pass. They run together, so a pass waits for one timeout at most.
+	routineChecks = 64
+)
+
+// kubeletCheck is the last check of the path to one kubelet.
+type kubeletCheck struct {
+	path core.KubeletPath
+	at   statefile.Instant
+	// of identifies the kubelet and its config. The result says nothing about any other.
+	of string
+}
+
+// apiServer is a client that uses one API server.
+type apiServer struct {
+	// machine is "" for the cluster endpoint.
+	machine string
+	api     gate.KubernetesAPI
+}
+
+// kubeletInstance returns kubeletCheck.of, or "" if the kubelet does not run or has no Node.
+func kubeletInstance(in *core.Input, outside *core.Outside, name string) string {
+	seen, _ := in.Observed(name)
+	kubelet, _ := talos.ServiceNamed(seen.Services, health.Kubelet)
+	_, registered := outside.Nodes.Nodes[name]
+	if !registered || kubelet.State != "Running" || kubelet.Healthy != talos.Yes {
+		return ""
+	}
+	return fmt.Sprint(seen.BootID, seen.ActiveDigest, kubelet.Started.UnixNano(), seen.ServingCertificate)
+}
+
+// observeKubelets checks the paths that are due, and adds the last results to outside.
+func (w *worker) observeKubelets(ctx context.Context, in *core.Input, outside *core.Outside) {
+	now := w.agent.clocks.Now()
+	maps.DeleteFunc(w.kube.kubelets, func(name string, check kubeletCheck) bool { return check.of != kubeletInstance(in, outside, name) })
+	var changing, routine []string
+	for _, name := range slices.Sorted(maps.Keys(outside.Nodes.Nodes)) {
+		last, checked := w.kube.kubelets[name]
+		switch {
+		case kubeletInstance(in, outside, name) == "":
+		case core.WatchesKubelet(in.State, name):
+			changing = append(changing, name)
+		case !checked || now.Passed(last.at) >= kubeletInterval:
+			routine = append(routine, name)
+		}
+	}
+	slices.SortStableFunc(routine, func(a, b string) int {
+		return cmp.Compare(w.kube.kubelets[a].at.Monotonic, w.kube.kubelets[b].at.Monotonic)
+	})
+	w.checkKubelets(ctx, in, outside, changing, routine[:min(len(routine), routineChecks)])
+}
+
+// checkBeforeChange checks the kubelets of the machines that a plan is about to change, because an
+// older result could blame the change for an earlier fault. It reports whether there were any.
+func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Plan) bool {
+	outside := in.Outside()
+	var names []string
+	for _, a := range plan.Actions {
+		activatesConfig := a.Kind == core.ActTry || a.Kind == core.ActReboot && a.Lock == core.LockRollout
+		if activatesConfig && outside != nil && kubeletInstance(in, outside, a.Machine) != "" {
+			names = append(names, a.Machine)
+		}
+	}
+	if len(names) > 0 {
+		w.checkKubelets(ctx, in, outside, names, nil)
+	}
+	return len(names) > 0
+}
+
+// checkKubelets asks every ready API server about a machine that is changing, and one about the others.
+func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *core.Outside, changing, routine []string) {
+	names := slices.Concat(changing, routine)
+	var servers []apiServer
+	if len(names) > 0 {
+		servers = w.readyAPIServers(ctx, in)
+	}
+	paths := make([]core.KubeletPath, len(names))
+	var group sync.WaitGroup
+	for n, name := range names {
+		asked := servers
+		if n >= len(changing) {
+			asked = oneFor(name, servers)
+		}
+		group.Go(func() { paths[n] = w.reachKubelet(ctx, asked, outside.Nodes.Nodes[name].Name) })
+	}
+	group.Wait()
+	if w.kube.kubelets == nil {
+		w.kube.kubelets = map[string]kubeletCheck{}
+	}
+	for n, name := range names {
+		last := w.kube.kubelets[name].path
+		paths[n].New = last.Works == talos.Yes
+		if paths[n].Works == talos.Unknown && !core.WatchesKubelet(in.State, name) {
+			paths[n] = last // Otherwise one lost reply would leave the next change unchecked.
+		}
+		w.kube.kubelets[name] = kubeletCheck{paths[n], w.agent.clocks.Now(), kubeletInstance(in, outside, name)}
+	}
+	outside.Kubelets = make(map[string]core.KubeletPath, len(w.kube.kubelets))
+	for name, check := range w.kube.kubelets {
+		outside.Kubelets[name] = check.path
+	}
+}
+
+// oneFor prefers the API server of another machine, because a firewall does not filter local connections.
+func oneFor(name string, servers []apiServer) []apiServer {
+	if len(servers) > 1 && servers[0].machine == name {
+		return servers[1:2]
+	}
+	return servers[:min(len(servers), 1)]
+}
+
+// readyAPIServers returns the API servers that have answered in this pass, or else the endpoint.
+func (w *worker) readyAPIServers(ctx context.Context, in *core.Input) (servers []apiServer) {
+	for _, m := range in.Cluster.Machines {
+		seen, _ := in.Observed(m.Metadata.Name)
+		if seen.APIServer.Ready != talos.Yes || seen.Active == nil {
+			continue
+		}
+		address := net.JoinHostPort(m.Spec.Host(), strconv.Itoa(seen.Active.K8sAPIServerConfig().APIPort()))
+		if api, err := w.openKubernetes(ctx, []string{"https://" + address}); err == nil {
+			servers = append(servers, apiServer{m.Metadata.Name, api})
+		}
+	}
+	if endpoint := w.kube.endpoints[in.Cluster.Object.Spec.Endpoint]; len(servers) == 0 && endpoint.problem == "" {
+		return []apiServer{{api: endpoint.api}}
+	}
+	return servers
+}
+
+// reachKubelet returns the first failure. The path works if one server reaches the kubelet and none fails to.
+func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node string) (path core.KubeletPath) {
+	for _, server := range servers {
+		bounded, cancel := context.WithTimeout(ctx, kubeletTimeout)
+		problem, err := server.api.ReachKubelet(bounded, node)
+		cancel()
+		if problem != "" {
+			return core.KubeletPath{Works: talos.No, Problem: w.agent.scrubber.Text(problem)}
+		}
+		if err == nil {
+			path.Works = talos.Yes
+		}
+	}
+	return path
+}
