@@ -27,31 +27,41 @@ type stateObserver = func(context.Context, *statefile.State) (*statefile.State, 
 // observer reads the applied commit from the checkout in dir, and only reads from the machines.
 func (a *app) observer(store statefile.Store, state *stateFlags, dir string, scrubber *scrub.Scrubber) stateObserver {
 	return func(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error) {
-		if len(state.identities) == 0 {
-			return nil, nil, errors.New("--age-identity is not set")
-		}
-		identities, err := state.load()
+		config, checkout, err := a.observerConfig(state, dir, scrubber)
 		if err != nil {
 			return nil, nil, err
 		}
-		checkout, err := gitsource.OpenCheckout(dir)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w; set --fleet to one", err)
+		config.Mark = statefile.LocationHash(store)
+		config.OpenState = func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
+			sealer, err := access.Sealer(bundle)
+			if err != nil {
+				return nil, err
+			}
+			return statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer})
 		}
-		return reconcile.ObserveState(ctx, reconcile.Config{
-			Identities: func() (*sealed.Identities, error) { return identities, nil }, Mark: statefile.LocationHash(store),
-			Clock: a.clock, Clocks: statefile.SystemClocks(), Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
-			OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
-				return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true}))
-			},
-			OpenKubernetes: reconcile.OpenKubernetes(a.clock.Now),
-			OpenState: func(cluster string, bundle *talos.Bundle) (reconcile.StateStore, error) {
-				sealer, err := access.Sealer(bundle)
-				if err != nil {
-					return nil, err
-				}
-				return statefile.OpenCluster(store, statefile.Options{Name: cluster, Sealer: sealer})
-			},
-		}, checkout.Revision, stored)
+		return reconcile.ObserveState(ctx, config, checkout.Revision, stored)
 	}
+}
+
+// observerConfig returns read-only access to the machines, and the checkout in dir.
+func (a *app) observerConfig(state *stateFlags, dir string, scrubber *scrub.Scrubber) (reconcile.Config, *gitsource.Checkout, error) {
+	if len(state.identities) == 0 {
+		return reconcile.Config{}, nil, errors.New("--age-identity is not set")
+	}
+	identities, err := state.load()
+	if err != nil {
+		return reconcile.Config{}, nil, err
+	}
+	checkout, err := gitsource.OpenCheckout(dir)
+	if err != nil {
+		return reconcile.Config{}, nil, fmt.Errorf("%w; set --fleet to one", err)
+	}
+	return reconcile.Config{
+		Identities: func() (*sealed.Identities, error) { return identities, nil },
+		Clock:      a.clock, Clocks: statefile.SystemClocks(), Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
+		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
+			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber, ReadOnly: true}))
+		},
+		OpenKubernetes: reconcile.OpenKubernetes(a.clock.Now),
+	}, checkout, nil
 }

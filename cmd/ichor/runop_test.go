@@ -363,6 +363,6 @@ func TestAnUnreadableStateIsNoEmptyOne(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(b.state, "prod", "state.json"), []byte("{}"), 0o600))
 	code, _, errText := b.run(b.withState("run-op", "node", "reboot", "w-1", "--key", b.key, "--yes")...)
 	require.Equal(t, exitCannot, code)
-	require.Contains(t, errText, "omit --state to continue without checking")
+	require.Contains(t, errText, "make the state readable")
 	require.NotContains(t, b.server.Git("ls-tree", "-r", "--name-only", "main"), "operations/")
 }

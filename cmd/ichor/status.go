@@ -53,6 +53,9 @@ the current one, or else the saved one. If it cannot, health is Unknown: at once
 a minute after an agent has stopped, and after 'ichor agent --once' only if --max-age is set. It also
 exits 1 if the agent has been down for a minute.
 
+If the state's bucket does not respond, it observes the machines that HEAD of the checkout declares,
+reports everything else as unknown, and exits 2.
+
 With --commit, it exits 0 only once the nodes show that commit, and 1 as soon as the commit fails. If
 a later commit supersedes it, the outcome of that one counts.`,
 		Example: "  ichor status --state s3://ichor/prod\n  ichor status --wait 30m --commit HEAD\n  ichor status --state s3://ichor/prod prod --follow",
@@ -94,12 +97,15 @@ a later commit supersedes it, the outcome of that one counts.`,
 }
 
 func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string) error {
-	status, err := f.read(ctx, clusters, a.clock.Now)
+	status, err := a.readOrObserve(ctx, f, clusters)
 	if err != nil {
 		return err
 	}
 	if err := a.printStatus(f.output, status); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(status.Clusters, lacksState) {
+		return cannot(errors.New("the status is incomplete, because the state cannot be read"), "")
 	}
 	if !allReady(status, clusters) {
 		return errNo
@@ -123,7 +129,7 @@ func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []strin
 	defer ticker.Stop()
 	last, failed := "", ""
 	for {
-		status, err := f.read(ctx, clusters, a.clock.Now)
+		status, err := a.readOrObserve(ctx, f, clusters)
 		switch {
 		case ctx.Err() != nil:
 			return nil

@@ -156,6 +156,10 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 		stored = fmt.Sprintf(" (stored %s ago, not live)", time.Duration(f.AgeSeconds)*time.Second)
 	}
 	fmt.Fprintf(a.out, "  health: %s: %s%s\n", a.clean(c.Health.Status), a.clean(c.Health.Message), stored)
+	if lacksState(c) {
+		fmt.Fprintf(a.out, "  sync: %s: %s\n", c.Sync.Result, c.Sync.Message)
+		return
+	}
 	sync := c.Sync.CommitOutcome
 	sync.Reason = cmp.Or(c.Sync.WaitingFor, sync.Reason)
 	fmt.Fprintf(a.out, "  sync: %s for commit %s\n", a.clean(describeResult(sync)), a.clean(describeCommit(c.Sync.Attempted)))

@@ -21,6 +21,10 @@ type Health struct {
 // Assess derives Problems, Health and Sync from the other fields. Call it after changing those. It
 // is the only place that decides what is wrong with a cluster; every report reads its result.
 func (c *ClusterStatus) Assess() {
+	if len(c.Unknown) > 0 {
+		c.assessWithoutState()
+		return
+	}
 	c.Problems = c.problems()
 	attempted := c.Revision.Applied
 	if r := c.Revision.Refused; r != nil {

@@ -34,6 +34,8 @@ type ClusterStatus struct {
 	// Health and Sync separate what Ready combines.
 	Health Health `json:"health"`
 	Sync   Sync   `json:"sync"`
+	// Unknown is empty unless the state cannot be read. It then names the JSON fields that say nothing.
+	Unknown []string `json:"unknown,omitempty"`
 	// Checkout is nil unless the reader's checkout has a commit that has not reached the cluster.
 	Checkout *CheckoutStatus `json:"checkout,omitempty"`
 	// Problems lists what is wrong, worst first.
@@ -300,17 +302,22 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	slices.SortFunc(status.CAs, func(a, b CAStatus) int {
 		return cmp.Or(cmp.Compare(a.ExpiresAt, b.ExpiresAt), cmp.Compare(a.Name, b.Name))
 	})
-	sort.Slice(status.Machines, func(i, j int) bool {
-		a, b := status.Machines[i], status.Machines[j]
+	sortMachines(status.Machines)
+	status.diagnosis = s.Ready.Diagnosis
+	status.renderMessages()
+	status.Assess()
+	return status
+}
+
+// sortMachines puts the control planes first.
+func sortMachines(machines []MachineStatus) {
+	sort.Slice(machines, func(i, j int) bool {
+		a, b := machines[i], machines[j]
 		if (a.Role == string(schema.RoleControlPlane)) != (b.Role == string(schema.RoleControlPlane)) {
 			return a.Role == string(schema.RoleControlPlane)
 		}
 		return a.Name < b.Name
 	})
-	status.diagnosis = s.Ready.Diagnosis
-	status.renderMessages()
-	status.Assess()
-	return status
 }
 
 func machineStatus(s *statefile.State, name string, planned core.Downtime) MachineStatus {

@@ -268,8 +268,7 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 	case errors.Is(err, statefile.ErrNotFound):
 		p.warnf("cluster %s has no state yet", cluster.Name())
 	case err != nil:
-		return failure.New(p.Scrubber.Error(err), "fix the error, or omit --state to continue without checking for "+
-			"running operations and pauses")
+		return failure.New(p.Scrubber.Error(err), "make the state readable, and run the command again; no operation can start until then")
 	case p.Observe != nil && p.request.Type().Target != schema.TargetOperation && p.request.Kind != schema.OperationEtcdBackup:
 		if observed, _, err := p.Observe(ctx, p.state); err != nil {
 			p.warnf("cannot observe the machines, so the plan uses the result of the last run: %s", err)

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// readOrObserve reads the status or, if the store does not respond, observes the machines instead.
+func (a *app) readOrObserve(ctx context.Context, f *statusFlags, clusters []string) (*reconcile.Status, error) {
+	status, unread := f.read(ctx, clusters, a.clock.Now)
+	if !errors.Is(unread, statefile.ErrUnavailable) || ctx.Err() != nil {
+		return status, unread
+	}
+	status, err := a.observeWithoutState(ctx, f, clusters, unread)
+	if err != nil {
+		return nil, cannot(unread, "cannot observe the machines instead: "+diag.Of(err).Cause())
+	}
+	return status, nil
+}
+
+// observeWithoutState takes the clusters from HEAD of the checkout, because only the state names the applied commit.
+func (a *app) observeWithoutState(ctx context.Context, f *statusFlags, clusters []string, unread error) (*reconcile.Status, error) {
+	scrubber := scrub.New()
+	config, checkout, err := a.observerConfig(&f.state, f.fleet, scrubber)
+	if err != nil {
+		return nil, err
+	}
+	head, err := checkout.Revision("HEAD")
+	if err != nil {
+		return nil, err
+	}
+	if len(clusters) == 0 {
+		clusters = declaredClusters(f.fleet)
+	}
+	if len(clusters) == 0 {
+		return nil, fmt.Errorf("%s contains no TalosCluster; set --fleet to a checkout", f.fleet)
+	}
+	status := &reconcile.Status{}
+	for _, name := range clusters {
+		one, err := reconcile.ObserveWithoutState(ctx, config, head, name, unread)
+		if err != nil {
+			return nil, scrubber.Error(err)
+		}
+		status.Clusters = append(status.Clusters, one)
+	}
+	return status, nil
+}
+
+func declaredClusters(dir string) (names []string) {
+	fleet, _ := loadTree(dir) // A file that does not decode hides no other cluster.
+	for _, c := range fleet.Clusters {
+		names = append(names, c.Metadata.Name)
+	}
+	return names
+}
+
+// lacksState reports whether a status was made without the state.
+func lacksState(c reconcile.ClusterStatus) bool { return len(c.Unknown) > 0 }

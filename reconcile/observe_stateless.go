@@ -1,0 +1,38 @@
+package reconcile
+
+import (
+	"context"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// ObserveWithoutState returns the status of the machines that a revision declares for a cluster whose
+// state cannot be read, for the reason in unread. It only reads from them. config is as for [ObserveState],
+// and needs no OpenState.
+func ObserveWithoutState(ctx context.Context, config Config, revision *gitsource.Revision, cluster string, unread error) (ClusterStatus, error) {
+	config.OpenState = func(string, *talos.Bundle) (StateStore, error) { return nil, nil } // Nothing below uses the state.
+	agent := New(config)
+	w := newWorker(agent, cluster)
+	defer w.close()
+	w.good = agent.history.Load(revision)
+	if err := w.openBundle(w.good); err != nil {
+		return ClusterStatus{}, err
+	}
+	empty := &statefile.State{Machines: map[string]*statefile.MachineState{}}
+	if err := w.selectBundle(empty); err != nil {
+		return ClusterStatus{}, err
+	}
+	in := core.Input{Cluster: w.good.Cluster(cluster), State: empty, Timing: agent.timing, Now: agent.clock.Now(), Seen: map[string]core.Seen{}}
+	for name, o := range Observe(nodeproxy.Select(ctx, cluster), w.nodes, core.Targets(in.Cluster, empty), agent.timing) {
+		in.Seen[name] = core.Seen{Observation: o}
+	}
+	if err := ctx.Err(); err != nil {
+		return ClusterStatus{}, err
+	}
+	return status.WithoutState(&in, unread.Error(), agent.scrubber.Text), nil
+}
