@@ -70,6 +70,7 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	}
 	observed := decide.Report(in, plan)
 	ops.ReportReturn(&in, observed)
+	status.DropEndedStalls(observed, plan.Waits)
 	redactMessages(observed, agent.scrubber)
 	return observed, status.DetailsOf(&in), nil
 }

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/events"
 	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -79,6 +80,7 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 	}
 	desired := in.Cluster
 	w.reportForcePush(state, plan.Next)
+	w.markStalls(state, plan, in)
 	redactMessages(plan.Next, w.agent.scrubber) // before comparing: the stored messages are redacted
 	w.skipRevisionWrite(state, plan)
 	idle := core.Idle(plan, state)
@@ -140,6 +142,12 @@ func (w *worker) plan(ctx context.Context, state, latest *statefile.State, head 
 		return Plan{}, core.Input{}, err
 	}
 	return w.decide(ctx, desired, state, next, w.operations(ctx, desired, state, head, gitProblem))
+}
+
+// markStalls records in the plan's next state which waits have outlasted their limit.
+func (w *worker) markStalls(state *statefile.State, plan Plan, in core.Input) {
+	plan.Waits.Preparing = plan.Waits.Preparing || w.jobs.awaited
+	w.stalls.Mark(state, plan, status.Limits{Timing: w.agent.timing, Cluster: in.Cluster.Object}, in.Now)
 }
 
 // open creates the node and state clients once the secrets bundle decrypts, and again when it

@@ -137,6 +137,8 @@ type worker struct {
 	reasons status.Reasons
 	// detached are the installs that run in the background.
 	detached sync.WaitGroup
+	// stalls times the waits of the cluster.
+	stalls status.StallWatch
 
 	mu   sync.Mutex
 	last ClusterReport

@@ -75,7 +75,7 @@ func reference() string {
 			fmt.Fprintf(&page, "| %s |\n", strings.Join(append(cells, meaning, remedy), " | "))
 		}
 	}
-	return page.String()
+	return page.String() + waitsReference()
 }
 
 func TestReference(t *testing.T) {

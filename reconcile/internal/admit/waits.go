@@ -101,4 +101,7 @@ func noteWait(d *steps.Decision, r Request, v Verdict) {
 	if !v.Admitted() {
 		d.Plan.Waits.Add(r.Machine, v.EndedBy)
 	}
+	if slices.Contains([]Reason{ManualReboots, Calendar, Postponed}, v.Reason) {
+		d.Plan.Waits.Declared = true
+	}
 }

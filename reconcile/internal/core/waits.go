@@ -27,6 +27,8 @@ type Waits struct {
 	Steps []Wait
 	// Preparing is set while a step waits for its images, its snapshot or another background call.
 	Preparing bool
+	// Declared is set while a step waits as the user has asked: for manual reboots, a window, a freeze or a soak.
+	Declared bool
 	// EtcdNeedsPerson is set if etcd cannot start by itself, so that no machine can become Ready.
 	EtcdNeedsPerson bool
 }

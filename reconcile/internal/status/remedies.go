@@ -141,6 +141,9 @@ func (c *ClusterStatus) waitsOn() *Problem {
 	if p := xslices.Find(c.Problems, func(p Problem) bool { return p.Reason == why }); p != nil {
 		return new(c.RootOf(*p))
 	}
+	if p := xslices.Find(c.Problems, func(p Problem) bool { return p.Reason == conditionStalled }); p != nil {
+		return new(*p)
+	}
 	info := reason.Lookup(why)
 	message, machine := c.messageOf(why)
 	ofMachine := func(p Problem) bool { return p.Kind == KindMachine && p.Subject.Name == machine }

@@ -3,8 +3,11 @@ package status
 import (
 	"time"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // Rest is what a foreground run waits for, and for how long it does so without progress.
@@ -31,7 +34,12 @@ func (l Limits) ForCleanup() Rest { return Rest{core.Recovery, l.Timing.ComeBack
 
 // ForOwnWork outlasts the deadline of every step, so it only ends a run in which none has applied.
 func (l Limits) ForOwnWork() Rest {
-	limit := 3*core.InstallTimeout(l.Timing) + l.Timing.Return // An image pull, and a reboot.
+	return Rest{core.OwnWork, l.stepTimeouts() + l.Timing.Return} // The steps end with a reboot.
+}
+
+// stepTimeouts adds up the timeouts of an image pull and of the steps in spec.rollout.
+func (l Limits) stepTimeouts() time.Duration {
+	limit := 3 * core.InstallTimeout(l.Timing)
 	if l.Cluster != nil {
 		rollout := l.Cluster.Spec.Rollout
 		limit += rollout.Drain.Limit() + rollout.Workloads.Limit()
@@ -45,7 +53,20 @@ func (l Limits) ForOwnWork() Rest {
 			limit += gate.Limit()
 		}
 	}
-	return Rest{core.OwnWork, limit}
+	return limit
+}
+
+// beforeStall is how long a wait may last before it is a problem. A step that has a timeout gets that time in addition.
+func (l Limits) beforeStall(s *statefile.State, waits core.Waits) Rest {
+	scale := float64(l.Timing.Return) / float64(core.DefaultTiming().Return)
+	limit := time.Duration(scale * float64(reason.WaitLimit))
+	if core.Restoring(s) != nil {
+		return Rest{core.OwnWork, limit + recovery.DefaultTiming().All} // One step transfers the whole snapshot.
+	}
+	if hasTimeout(s, waits) {
+		return Rest{core.OwnWork, limit + l.stepTimeouts()}
+	}
+	return Rest{core.Recovery, limit}
 }
 
 // forCall outlasts the time after which a call without an effect is reported.

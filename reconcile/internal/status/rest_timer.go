@@ -43,11 +43,13 @@ func NewRestTimer(timing core.Timing) *RestTimer {
 	return &RestTimer{longestPass: timing.Patience, reached: map[any]bool{}, spent: map[Rest]time.Duration{}}
 }
 
-// NoteProgress restarts all waits if a decision has anything new. The zero Plan has nothing.
-func (t *RestTimer) NoteProgress(plan core.Plan) {
+// NoteProgress restarts all waits if a decision has anything new, and reports whether it has. The
+// zero Plan has nothing.
+func (t *RestTimer) NoteProgress(plan core.Plan) bool {
 	if plan.Next == nil {
-		return
+		return false
 	}
+	known := len(t.reached)
 	for _, a := range slices.Concat(plan.Actions, plan.Jobs) {
 		t.reach(plannedCall{a.Kind, a.Machine, a.Digest, a.Image, a.Operation})
 	}
@@ -62,6 +64,7 @@ func (t *RestTimer) NoteProgress(plan core.Plan) {
 	for _, op := range plan.Next.Operations {
 		t.reach(operationStep{op.Digest, op.Step})
 	}
+	return len(t.reached) > known
 }
 
 func (t *RestTimer) reach(event any) {
@@ -74,7 +77,7 @@ func (t *RestTimer) reach(event any) {
 // Enter records the Rest after a pass.
 func (t *RestTimer) Enter(rest Rest, now time.Time) {
 	if _, running := t.spent[t.current]; running {
-		t.spent[t.current] += min(now.Sub(t.entered), t.longestPass)
+		t.spent[t.current] += min(max(0, now.Sub(t.entered)), t.longestPass)
 	}
 	if _, running := t.spent[rest]; !running {
 		t.spent[rest] = 0
