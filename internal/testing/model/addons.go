@@ -25,6 +25,8 @@ type Addons struct {
 	Deletions, DeleteCalls int
 	// DeleteFails makes those requests fail.
 	DeleteFails bool
+	// ReadFails makes each read of the DaemonSet fail.
+	ReadFails bool
 }
 
 // FieldRejected makes the API reject an object that has it at the top level.
@@ -64,6 +66,9 @@ func (c *Cluster) recreateKubeProxy() {
 
 func (k Kubernetes) KubeProxy(ctx context.Context) (proxy kube.KubeProxy, err error) {
 	err = k.call(ctx, "KubeProxy", func() error {
+		if k.Cluster.Addons.ReadFails {
+			return errors.New("the request timed out")
+		}
 		if k.Cluster.recreateKubeProxy(); k.Cluster.Addons.KubeProxy.UID != "" {
 			proxy = k.Cluster.Addons.KubeProxy
 		}

@@ -36,10 +36,17 @@ func (i *idleWatch) describeWorld() string {
 	var text strings.Builder
 	fmt.Fprintln(&text, i.p.thawed, time.Now().Before(i.p.thawed))
 	for _, c := range i.w.clusters {
-		fmt.Fprintln(&text, len(c.Journal))
-		for _, m := range c.Machines {
-			fmt.Fprintln(&text, m.Powered, m.Stage, m.Since, cordonedUnsigned(m))
-		}
+		text.WriteString(describeCluster(c))
+	}
+	return text.String()
+}
+
+// describeCluster changes with each effect on the model.
+func describeCluster(c *cluster) string {
+	var text strings.Builder
+	fmt.Fprintln(&text, len(c.Journal))
+	for _, m := range c.Machines {
+		fmt.Fprintln(&text, m.Powered, m.Stage, m.Since, cordonedUnsigned(m))
 	}
 	return text.String()
 }

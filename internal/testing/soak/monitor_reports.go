@@ -51,6 +51,7 @@ type clusterReports struct {
 	// status is the last one that was read.
 	status *reconcile.ClusterStatus
 	readAt time.Time
+	wait   silentWait
 	rollouts
 }
 
@@ -151,6 +152,7 @@ func (v *clusterReports) sample(status *reconcile.ClusterStatus) {
 	v.sampleRollouts(status)
 	v.trackCommits()
 	v.checkOutcomes(status)
+	v.checkWait(status)
 }
 
 // workingAgent returns the holder of the lease if it can observe and report, or else nil. It

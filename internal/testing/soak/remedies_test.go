@@ -138,6 +138,13 @@ var remedyCases = []remedyCase{
 		upgradeTalos(r.scenario)
 		r.agrees = "to proceed without a drain"
 	}},
+	{"a wait without progress", "Stalled", 1, 2, func(r *reader) {
+		r.cluster.dedicated = true
+		r.push("no pods on the control plane")
+		r.repair()
+		r.able["fix the cause"] = r.taintByController("w-2")
+		changeWithReboot(r.scenario)
+	}},
 	{"a closed gate", "GateBlocked", 1, 0, func(r *reader) {
 		r.setDatabase("ready: false")
 		r.declare(databaseGate)

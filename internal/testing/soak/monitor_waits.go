@@ -1,0 +1,55 @@
+package soak
+
+import (
+	"regexp"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// longestSilentWait exceeds the 65 minutes that the manual gives a step, plus a health gate of one hour.
+const longestSilentWait = 150 * time.Minute
+
+// silentWait is a pending commit for which one agent has reported no problem, in one state of the model.
+type silentWait struct {
+	agent *process
+	world string
+	since time.Time
+}
+
+// checkWait requires that a commit which has no effect on the model becomes a problem, unless the user asked for the wait.
+func (v *clusterReports) checkWait(status *reconcile.ClusterStatus) {
+	silent := status.Sync.Result == statefile.ResultPending && len(status.Problems) == 0 && !waitsAsAsked(status)
+	if !silent || v.observer == nil {
+		v.wait = silentWait{}
+		return
+	}
+	if world := describeCluster(v.c); world != v.wait.world || v.observer != v.wait.agent {
+		v.wait = silentWait{v.observer, world, time.Now()}
+	}
+	if waited := time.Since(v.wait.since); waited > v.w.scaled(longestSilentWait) {
+		v.violate(ruleEndlessWait, "%s has waited for %s without a problem: %s", v.c.Name, waited.Truncate(time.Second), status.Message)
+		v.wait = silentWait{}
+	}
+}
+
+// askedFor are the reasons and conditions of the waits that the manual leaves to the user.
+var askedFor = []string{"Paused", "ShutDown", "Transitioning", "UpgradePending", "Ahead", "NotInEffect"}
+
+var rebootPolicy = regexp.MustCompile(`manual|window|freeze|once \S+ has rebooted`)
+
+func waitsAsAsked(status *reconcile.ClusterStatus) bool {
+	for _, m := range status.Machines {
+		if m.Reason == "RebootRequired" && rebootPolicy.MatchString(m.Message) {
+			return true
+		}
+		for _, c := range m.Conditions {
+			if slices.Contains(askedFor, c.Reason) || slices.Contains(askedFor, c.Type) {
+				return true
+			}
+		}
+	}
+	return slices.Contains(askedFor, status.Reason)
+}
