@@ -67,10 +67,25 @@ func TestStall_EndsARunWithTheProblem(t *testing.T) {
 		require.NotNil(s.t, stallOf(c), c.Message)
 		require.Equal(s.t, stallOf(c), c.WaitsOn)
 		require.Equal(s.t, []string{"cp-1"}, c.WaitsOn.Machines)
+		observed, _ := s.readObserving()
+		require.NotNil(s.t, stallOf(&observed), "the stall outlasts the run")
 
 		repair()
 		s.requireApplied(statefile.ResultSuccess, "")
 		require.Empty(s.t, s.read().Problems)
+	}, withoutAgent, startingWith(withKubeProxy))
+}
+
+func TestStall_ReaderDropsItOnceAFaultExcusesIt(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.hideKubeProxy()
+		require.NotNil(s.t, stallOf(s.apply(nil)))
+		s.die("w-1")
+		observed, _ := s.readObserving()
+		require.Equal(s.t, "machine/w-1", observed.Problems[0].ID)
+		require.Nil(s.t, stallOf(&observed))
 	}, withoutAgent, startingWith(withKubeProxy))
 }
 
