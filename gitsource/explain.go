@@ -247,6 +247,7 @@ func (p *poll) explainTrust(err error) (Reason, string) {
 	var (
 		keyError  *sshknownhosts.KeyError
 		revoked   *sshknownhosts.RevokedError
+		mismatch  *ssh.AlgorithmNegotiationError
 		authority x509.UnknownAuthorityError
 		hostname  x509.HostnameError
 		invalid   x509.CertificateInvalidError
@@ -258,6 +259,10 @@ func (p *poll) explainTrust(err error) (Reason, string) {
 	case knownhosts.IsHostKeyChanged(err) && errors.As(err, &keyError):
 		return ReasonUntrusted, fmt.Sprintf("the host key of %s does not match %s: the connection may be "+
 			"intercepted; confirm the key with the server's operator before you update the file", shown, p.source.config.KnownHostsFile)
+	case errors.As(err, &mismatch) && mismatch.What == "host key":
+		return ReasonUntrusted, fmt.Sprintf("%s offers no host key of a type that %s has for it; get its keys with \"ssh-keyscan %s\", "+
+			"compare them with those that the server's operator publishes, and add one to the file",
+			shown, p.source.config.KnownHostsFile, sshKeyscan(host, p.source.location.endpoint.Port))
 	case knownhosts.IsHostUnknown(err):
 		return ReasonUntrusted, fmt.Sprintf("%s is not in %s, and unknown hosts are never trusted; get the host key "+
 			"with \"ssh-keyscan %s\", compare it with the one that the server's operator publishes, and add it "+

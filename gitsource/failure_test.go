@@ -330,6 +330,15 @@ func TestFailuresOverSSHAreOneSentenceAndHealByThemselves(t *testing.T) {
 		server.TrustHost()
 		poll(t, s)
 	})
+	t.Run("no host key of the known type", func(t *testing.T) {
+		server := gittest.SSH(t, r)
+		s := open(t, gitsource.Config{URL: server.URL, SSHKeyFile: server.KeyFile, KnownHostsFile: server.KnownHostsFile})
+		poll(t, s)
+		server.UseECDSAHostKey()
+		fails(t, s, gitsource.ReasonUntrusted, "offers no host key of a type", "ssh-keyscan")
+		server.TrustHost()
+		poll(t, s)
+	})
 	t.Run("a key that the server doesn't know", func(t *testing.T) {
 		c := config
 		c.SSHKeyFile = server.StrangerKeyFile

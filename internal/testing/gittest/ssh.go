@@ -1,7 +1,9 @@
 package gittest
 
 import (
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/pem"
 	"io"
@@ -92,6 +94,19 @@ func SSH(t testing.TB, repository *Repository) *SSHServer {
 // NewHostKey gives the server another host key, which KnownHostsFile does not name until TrustHost.
 func (s *SSHServer) NewHostKey() {
 	_, private := newKey(s.t)
+	s.setHostKey(private)
+}
+
+// UseECDSAHostKey is NewHostKey with a key of another type.
+func (s *SSHServer) UseECDSAHostKey() {
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.setHostKey(private)
+}
+
+func (s *SSHServer) setHostKey(private any) {
 	host, err := ssh.NewSignerFromKey(private)
 	if err != nil {
 		s.t.Fatal(err)
