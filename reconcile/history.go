@@ -114,8 +114,7 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	c.Branch = w.agent.branch.Load()
 	var applied status.Applied
 	if w.observed {
-		spec := w.good.Cluster(w.name).Object.Spec
-		applied = status.Applied{Files: fmt.Sprintf("%.8x", w.good.Declared(w.name)), Versions: fmt.Sprintf("Talos %s, Kubernetes %s", spec.TalosVersion, spec.KubernetesVersion)}
+		applied = status.Applied{Files: fmt.Sprintf("%.8x", w.good.Declared(w.name)), Versions: describeVersions(w.good.Cluster(w.name))}
 		next.Reverts = status.AdvanceReverts(next.Reverts, &c, now)
 	}
 	next.Entries = status.AdvanceHistory(next.Entries, &c, applied, now)
