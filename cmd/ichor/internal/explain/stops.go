@@ -21,7 +21,7 @@ func FailedCommit(c reconcile.ClusterStatus) Stop {
 	}
 	if failedSinceAdoption(c) && len(stop.Problem.Remedies) > 1 {
 		stop.Problem.Remedies = xslices.Filter(stop.Problem.Remedies, func(r remedy.Remedy) bool {
-			return len(r.Steps) == 0 || r.Steps[0].Text != remedy.Revert.Steps[0].Text
+			return len(r.Steps) == 0 || !strings.HasPrefix(r.Steps[0].Text, remedy.Revert.Steps[0].Text)
 		})
 	}
 	return stop
