@@ -2,6 +2,7 @@ package kube
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -32,6 +33,8 @@ type Pod struct {
 	// Why explains why the pod remains, without its name. It is empty if the eviction was just
 	// requested.
 	Why string
+	// Advice is what lets the pod go, or "" if that is not known.
+	Advice string
 	// Budgets are the PodDisruptionBudgets that block the eviction.
 	Budgets []Budget
 }
@@ -56,6 +59,16 @@ func (b Budget) String() string {
 
 // Done reports whether the node is drained.
 func (d Drain) Done() bool { return len(d.Left) == 0 && len(d.Volumes) == 0 && len(d.Blocked) == 0 }
+
+// Advice returns the distinct advice for the first few pods that remain.
+func (d Drain) Advice() (advice []string) {
+	for _, pod := range d.Left {
+		if pod.Advice != "" && len(advice) < maxNamed && !slices.Contains(advice, pod.Advice) {
+			advice = append(advice, pod.Advice)
+		}
+	}
+	return advice
+}
 
 // maxNamed is how many pods a sentence names.
 const maxNamed = 5

@@ -57,7 +57,7 @@ func (c *Client) Evict(ctx context.Context, node Node, options EvictOptions) (Dr
 			round.Left = append(round.Left, leftOver(pod))
 			continue
 		}
-		left, gone, err := c.evict(ctx, pod, &budgets)
+		left, gone, err := c.evict(ctx, pod, &budgets, nil)
 		if err != nil {
 			return round, failure(doing, err)
 		}
@@ -170,15 +170,16 @@ func leftOver(pod *corev1.Pod) Pod {
 	left := Pod{Namespace: clean(pod.Namespace), Name: clean(pod.Name), Terminating: pod.DeletionTimestamp != nil}
 	if left.Terminating && len(pod.Finalizers) > 0 {
 		left.Why = "is terminating and waiting for finalizers (" + clean(strings.Join(pod.Finalizers, ", ")) + ")"
+		left.Advice = "repair the controller that owns the finalizers of " + left.Namespace + "/" + left.Name
 	}
 	return left
 }
 
 // evict asks the API server to let one pod go, and says what came of it. The request names the pod's UID: another pod under
-// its name, as StatefulSets make them, may live elsewhere by now.
-func (c *Client) evict(ctx context.Context, pod *corev1.Pod, budgets *budgetsOf) (left Pod, gone bool, err error) {
+// its name, as StatefulSets make them, may live elsewhere by now. dryRun is nil for a real eviction.
+func (c *Client) evict(ctx context.Context, pod *corev1.Pod, budgets *budgetsOf, dryRun []string) (left Pod, gone bool, err error) {
 	left = leftOver(pod)
-	err = c.askEviction(ctx, pod)
+	err = c.askEviction(ctx, pod, dryRun)
 	switch {
 	case err == nil:
 		left.Terminating = true
@@ -202,13 +203,15 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, budgets *budgetsOf)
 		}
 		// An admission webhook that says no, or that fails: it is about this pod, and the next round asks again.
 		left.Why = "cannot be evicted: " + clean(err.Error())
+		left.Advice = "check the admission webhook or policy that refuses the eviction"
 		return left, false, nil
 	}
 	left.Budgets, err = budgets.over(ctx, pod)
 	if err != nil {
 		return left, false, err
 	}
-	left.Why = heldBy(left.Budgets)
+	left.Why = describeUnready(pod) + heldBy(left.Budgets)
+	left.Advice = budgetAdvice(pod, left.Budgets)
 	return left, false, nil
 }
 
@@ -223,13 +226,19 @@ func (c *Client) gone(ctx context.Context, pod *corev1.Pod) (bool, error) {
 	return err == nil && found.UID != pod.UID, err
 }
 
-func (c *Client) askEviction(ctx context.Context, pod *corev1.Pod) error {
+// askEviction marks a dry run twice: the API server reads either mark, but a webhook may read only one.
+func (c *Client) askEviction(ctx context.Context, pod *corev1.Pod, dryRun []string) error {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
-	return c.api.PolicyV1().Evictions(pod.Namespace).Evict(ctx, &policyv1.Eviction{
+	eviction := &policyv1.Eviction{
 		ObjectMeta:    metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace},
-		DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}},
-	})
+		DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}, DryRun: dryRun},
+	}
+	if dryRun == nil {
+		return c.api.PolicyV1().Evictions(pod.Namespace).Evict(ctx, eviction)
+	}
+	return c.api.PolicyV1().RESTClient().Post().AbsPath("/api/v1").Namespace(pod.Namespace).Resource("pods").Name(pod.Name).
+		SubResource("eviction").Param("dryRun", metav1.DryRunAll).MaxRetries(0).Body(eviction).Do(ctx).Error()
 }
 
 // denied says whether an admission webhook refused an eviction, whatever code it gave: KubeVirt's says "too many requests" of each pod of a

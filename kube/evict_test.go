@@ -110,7 +110,8 @@ func TestABudgetThatHoldsAPodIsNamedWithItsNumbers(t *testing.T) {
 	round, err := one(t, cluster).Evict(t.Context(), node, EvictOptions{})
 	require.NoError(t, err)
 	require.Equal(t, Pod{Namespace: "default", Name: "web-0", Budgets: []Budget{{Namespace: "default", Name: "web", Healthy: 2, Wanted: 2, Expected: 3}},
-		Why: "is blocked by PodDisruptionBudget default/web (0 disruptions allowed, 2 of 3 pods healthy, 2 required)"}, round.Left[0])
+		Why:    "is blocked by PodDisruptionBudget default/web (0 disruptions allowed, 2 of 3 pods healthy, 2 required)",
+		Advice: "repair the other pods of PodDisruptionBudget default/web, or add capacity for them"}, round.Left[0])
 	require.Equal(t, "default/web-0 is blocked by PodDisruptionBudget default/web (0 disruptions allowed, 2 of 3 pods healthy, 2 required); 1 other pod terminating", round.Sentence())
 	require.Equal(t, 2, cluster.sent("POST", "/eviction"))
 }

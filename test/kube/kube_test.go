@@ -40,6 +40,7 @@ func TestKubernetes(t *testing.T) {
 		{"a budget without a disruption left holds the drain and is named", stuck},
 		{"a drain keeps to the budget and leaves DaemonSets' and mirror pods", drained},
 		{"pods without a controller stop a drain before it begins", unmanaged},
+		{"a dry run names the refused pods and evicts none", previewedDrain},
 		{"two budgets over one pod are both named", twoBudgets},
 		{"a budget that Kubernetes can't count says why", uncounted},
 		{"a webhook that fails is named, and holds nobody else", failingWebhook},

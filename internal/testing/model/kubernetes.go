@@ -19,6 +19,10 @@ type Node struct {
 	// Pods counts the pods that a drain must evict. Held is why they cannot be evicted, or "".
 	Pods int
 	Held string
+	// BarePod names a pod without a controller, and Attached a volume that never detaches. Both may be "".
+	BarePod, Attached string
+	// Cordons counts how often it was cordoned, and Previews the dry runs of its drain.
+	Cordons, Previews int
 	// NotReady is a problem that the kubelet reports. Silent stops its heartbeats.
 	NotReady string
 	Silent   bool
@@ -190,6 +194,7 @@ func (k Kubernetes) Cordon(ctx context.Context, node kube.Node, owner string) er
 			return &kube.CordonedError{Node: node.Name, By: m.Node.CordonedBy}
 		}
 		m.Node.Unschedulable, m.Node.CordonedBy = true, owner
+		m.Node.Cordons++
 		return nil
 	})
 }
@@ -205,22 +210,28 @@ func (k Kubernetes) Uncordon(ctx context.Context, node kube.Node, owner string) 
 }
 
 // Evict evicts one of [Node.Pods] per call, and the pods of workloads as their budgets allow.
-func (k Kubernetes) Evict(ctx context.Context, node kube.Node, _ kube.EvictOptions) (drain kube.Drain, err error) {
+func (k Kubernetes) Evict(ctx context.Context, node kube.Node, options kube.EvictOptions) (drain kube.Drain, err error) {
 	err = k.change(ctx, "Evict", "evict", node, func(m *Machine) error {
 		n := m.Node
 		if !n.Unschedulable {
 			drain.Blocked = []string{node.Name + " isn't cordoned"}
 			return nil
 		}
-		if n.Pods > 0 {
-			drain.Left = []kube.Pod{{Namespace: "shop", Name: "web-0", Terminating: n.Held == "", Why: n.Held}}
-			if n.Held == "" {
-				n.Pods--
-			} else {
-				drain.Left[0].Budgets = []kube.Budget{{Namespace: "shop", Name: "web"}}
-			}
+		drain.Blocked = n.blocked(options.Force)
+		if len(drain.Blocked) > 0 {
+			return nil
+		}
+		n.BarePod = ""
+		if n.Pods > 0 && n.Held != "" {
+			drain.Left = []kube.Pod{n.heldPod()}
+		} else if n.Pods > 0 {
+			drain.Left = []kube.Pod{{Namespace: "shop", Name: "web-0", Terminating: true}}
+			n.Pods--
 		}
 		drain.Left = append(drain.Left, m.evictReplicas()...)
+		if len(drain.Left) == 0 && n.Attached != "" {
+			drain.Volumes = []string{n.Attached}
+		}
 		return nil
 	})
 	return drain, err

@@ -28,6 +28,8 @@ type Workload struct {
 	// Zone, if set, limits the pods to the Nodes with that zone label.
 	Zone         string
 	MinAvailable int
+	// EvictsUnready is the budget's unhealthyPodEvictionPolicy: AlwaysAllow.
+	EvictsUnready bool
 	// Pinned, if set, limits the pods to that machine.
 	Pinned string
 	// Fails keeps the pods from becoming ready. Busy has a user redeploy and scale it every few minutes.
@@ -136,6 +138,9 @@ func (w *Workload) budget() kube.Budget {
 // protects reports whether the budget refuses an eviction. A pod that is not ready may go while
 // the budget is met, as under Kubernetes's default policy.
 func (w *Workload) protects(r replica) bool {
+	if w.EvictsUnready && !r.ready() {
+		return false
+	}
 	b := w.budget()
 	return b.Allowed == 0 && (r.ready() || b.Healthy < b.Wanted)
 }
@@ -260,7 +265,7 @@ func (m *Machine) evictReplicas() (found []kube.Pod) {
 			if pod.Terminating {
 				w.replicas[n] = w.newPod(m.now())
 			} else {
-				pod.Why, pod.Budgets = "is held by the budget shop/"+w.Name, []kube.Budget{w.budget()}
+				pod = w.refusal(r)
 			}
 			found = append(found, pod)
 		}
