@@ -3,17 +3,12 @@ package plan
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
-	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
+	"golang.org/x/sync/errgroup"
 
 	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -21,8 +16,16 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// BlockingBudgets describes the disruption budgets that can never allow the drain of a machine. open
-// connects to one of the cluster's API servers.
+// parallelPreviews is how many drains are tested at once. Each makes one request per pod.
+const parallelPreviews = 8
+
+// drainPreviewer is all that a plan may do with pods.
+type drainPreviewer interface {
+	PreviewDrain(ctx context.Context, node kube.Node, force bool) (kube.Drain, error)
+}
+
+// BlockingBudgets describes each pod that the drain of a machine would refuse now, because of a
+// disruption budget or for any other reason, with advice. open connects to one of the cluster's API servers.
 func BlockingBudgets(ctx context.Context, open func(servers []string) (reconcile.Kubernetes, error),
 	cluster reconcile.Cluster, state *statefile.State, machine string) ([]string, error) {
 	client, err := open(core.KubernetesServers(cluster))
@@ -41,66 +44,38 @@ func BlockingBudgets(ctx context.Context, open func(servers []string) (reconcile
 	if !known {
 		return nil, fmt.Errorf("no Node matches %s", machine)
 	}
-	return blockingBudgets(ctx, api, map[string]string{node.Name: machine})
+	return refusedPods(ctx, api, map[string]kube.Node{machine: node}, cluster.Object.Spec.Rollout.Drain.Force)
 }
 
-// blockingBudgets describes the disruption budgets that block a planned drain even if all of their pods are healthy.
-func blockingBudgets(ctx context.Context, api gate.KubernetesAPI, drained map[string]string) ([]string, error) {
-	if len(drained) == 0 {
-		return nil, nil
+// refusedPods describes each pod that the drains of the Nodes, which are keyed by machine, would refuse.
+// After an error, it still returns the pods that it has found.
+func refusedPods(ctx context.Context, api drainPreviewer, drained map[string]kube.Node, force bool) ([]string, error) {
+	machines := slices.Sorted(maps.Keys(drained))
+	found := make([][]string, len(machines))
+	var group errgroup.Group
+	group.SetLimit(parallelPreviews)
+	for n, machine := range machines {
+		group.Go(func() error {
+			refused, err := api.PreviewDrain(ctx, drained[machine], force)
+			found[n] = describeRefusals(machine, refused)
+			return err
+		})
 	}
-	objects, err := api.Objects(ctx, kube.Query{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"})
-	if err != nil {
-		return nil, err
-	}
-	var found []string
-	for _, object := range objects {
-		var budget policyv1.PodDisruptionBudget
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &budget); err != nil {
-			return nil, err
-		}
-		if !neverAllows(budget) {
-			continue
-		}
-		blocked, err := machinesUnder(ctx, api, budget, drained)
-		if err != nil {
-			return nil, err
-		}
-		if len(blocked) > 0 {
-			found = append(found, fmt.Sprintf("the PodDisruptionBudget %s/%s allows no eviction, so it blocks the drain of %s unless an operator moves the pod",
-				budget.Namespace, budget.Name, plural.List(blocked, 3)))
-		}
-	}
-	return found, nil
+	err := group.Wait()
+	return slices.Concat(found...), err
 }
 
-func neverAllows(budget policyv1.PodDisruptionBudget) bool {
-	if budget.Spec.Selector == nil || budget.Status.ExpectedPods == 0 {
-		return false
+func describeRefusals(machine string, refused kube.Drain) (lines []string) {
+	prefix := "the drain of " + machine + " would be blocked: "
+	for _, problem := range refused.Blocked {
+		lines = append(lines, prefix+problem)
 	}
-	if strings.HasPrefix(budget.Name, "instance-manager-") {
-		return false // Longhorn deletes its own during a drain.
-	}
-	return budget.Status.DesiredHealthy >= budget.Status.ExpectedPods
-}
-
-// machinesUnder returns those of the machines, which are keyed by Node, that run a pod of the budget.
-func machinesUnder(ctx context.Context, api gate.KubernetesAPI, budget policyv1.PodDisruptionBudget, machines map[string]string) ([]string, error) {
-	selector, err := metav1.LabelSelectorAsSelector(budget.Spec.Selector)
-	if err != nil {
-		return nil, err
-	}
-	pods, err := api.Objects(ctx, kube.Query{APIVersion: "v1", Kind: "Pod", Namespace: budget.Namespace, Labels: budget.Spec.Selector.MatchLabels})
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, pod := range pods {
-		node, _, _ := unstructured.NestedString(pod.Object, "spec", "nodeName")
-		if machines[node] != "" && selector.Matches(labels.Set(pod.GetLabels())) {
-			names = append(names, machines[node])
+	for _, pod := range refused.Left {
+		line := prefix + pod.Namespace + "/" + pod.Name + " " + pod.Why
+		if pod.Advice != "" {
+			line += "; " + pod.Advice
 		}
+		lines = append(lines, line)
 	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
+	return lines
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/talos"
@@ -12,7 +13,7 @@ import (
 // kubernetesTimeout bounds the reads for notes, so that a cluster without a route to its API still gets its plan.
 const kubernetesTimeout = 15 * time.Second
 
-// noteKubernetes adds to a live plan the Nodes outside Git, and the budgets that would block it.
+// noteKubernetes adds to a live plan the Nodes outside Git, and the pods that would block its drains.
 func (c *clusterPlan) noteKubernetes(ctx context.Context, in *core.Input, f reconcile.Forecast) {
 	if c.options.Look == nil || c.options.Look.Kubernetes == nil || !mayServeAPI(in) {
 		return
@@ -49,16 +50,19 @@ func (c *clusterPlan) readKubernetes(ctx context.Context, in *core.Input, f reco
 	}
 	c.noteStranding(ctx, api, *in, &view)
 	c.noteUngatedStorage(ctx, api)
-	drained := map[string]string{}
+	drained := map[string]kube.Node{}
 	for _, step := range f.Steps {
 		node, known := view.Nodes[step.Machine]
 		if known && step.Action != nil && step.Action.Kind == core.ActEvict {
-			drained[node.Name] = step.Machine
+			drained[step.Machine] = node
 		}
 	}
-	budgets, err := blockingBudgets(ctx, api, drained)
-	for _, budget := range budgets {
-		c.note("%s; add a replica, relax the budget, or sign the reboot or upgrade with --skip-drain", budget)
+	refused, err := refusedPods(ctx, api, drained, in.Cluster.Object.Spec.Rollout.Drain.Force)
+	for _, pod := range refused {
+		c.note("%s", pod)
+	}
+	if len(refused) > 0 {
+		c.note("to proceed without a drain, sign the reboot or upgrade with --skip-drain")
 	}
 	return err
 }

@@ -51,7 +51,7 @@ func TestLaptop_OperationNamesABlockingBudget(t *testing.T) {
 	})
 
 	for _, action := range []string{"reboot", "shutdown", "upgrade"} {
-		require.Contains(t, l.run(0, "cd fleet; ichor node "+action+" cp-1 --dry-run || true"), "default/pg allows no eviction, so it blocks the drain of cp-1", action)
+		require.Contains(t, l.run(0, "cd fleet; ichor node "+action+" cp-1 --dry-run || true"), "the drain of cp-1 would be blocked: default/pg has no controller", action)
 		require.NotContains(t, l.run(0, "cd fleet; ichor node "+action+" cp-1 --dry-run --skip-drain || true"), "default/pg", action)
 	}
 	require.NotContains(t, l.run(0, "cd fleet; ichor node remove w-1 --dry-run"), "default/pg")

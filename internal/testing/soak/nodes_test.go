@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/kube"
 )
 
@@ -61,25 +60,6 @@ func TestNodes_NewAddress(t *testing.T) {
 		s.push("the new addresses")
 		s.awaitReady()
 	}, unreported)
-}
-
-func TestLivePlan_NamesABudgetThatNeverAllows(t *testing.T) {
-	t.Parallel()
-	play(t, 1, 2, func(s *scenario) {
-		notesWith := func(expectedPods string) string {
-			s.storage(func(storage *model.Storage) {
-				storage.Objects = map[string]string{
-					"PodDisruptionBudget": "{metadata: {name: pg, namespace: db}, spec: {selector: {matchLabels: {app: pg}}}, status: {desiredHealthy: 1, expectedPods: " + expectedPods + "}}",
-					"Pod":                 "{metadata: {labels: {app: pg}}, spec: {nodeName: w-2}}",
-				}
-			})
-			return s.liveNotes()
-		}
-		require.NotContains(t, notesWith("1"), "db/pg", "nothing is drained")
-		s.cluster.reboot++
-		require.Contains(t, notesWith("1"), "db/pg allows no eviction, so it blocks the drain of w-2 unless")
-		require.NotContains(t, notesWith("2"), "db/pg")
-	})
 }
 
 func TestDrain_SignedSkipTakesOver(t *testing.T) {

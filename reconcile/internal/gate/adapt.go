@@ -64,12 +64,14 @@ func AdaptKubernetes(k Kubernetes) KubernetesAPI {
 		kubeProxy
 		manifestSyncs
 		manifestPreviews
+		drainPreviews
 		podRestarts
 		clientCAs
 		managerLease
 		workloads
 	}{k, partOf[kubeletPaths](k, missing{}), partOf[healthGates](k, missing{}), partOf[nodeUpdates](k, missing{}), partOf[objects](k, missing{}),
 		partOf[kubeProxy](k, missing{}), partOf[manifestSyncs](k, missing{}), partOf[manifestPreviews](k, missing{}),
+		partOf[drainPreviews](k, missing{}),
 		partOf[podRestarts](k, missing{}), partOf[clientCAs](k, missing{}), partOf[managerLease](k, missing{}),
 		partOf[workloads](k, missing{})}
 }
@@ -153,6 +155,10 @@ func (missing) PreviewManifests(context.Context, kube.Manifests) (kube.ManifestR
 }
 
 func (missing) ReachKubelet(context.Context, string) (string, error) { return "", errMissing }
+
+func (missing) PreviewDrain(context.Context, kube.Node, bool) (kube.Drain, error) {
+	return kube.Drain{}, errMissing
+}
 
 func (missing) ControllerManagerRenewed(context.Context) (time.Time, error) {
 	return time.Time{}, errMissing

@@ -45,6 +45,7 @@ type KubernetesAPI interface {
 	kubeProxy
 	manifestSyncs
 	manifestPreviews
+	drainPreviews
 	podRestarts
 	clientCAs
 	managerLease
@@ -115,6 +116,9 @@ type (
 	}
 	kubeletPaths interface {
 		ReachKubelet(ctx context.Context, node string) (problem string, err error)
+	}
+	drainPreviews interface {
+		PreviewDrain(ctx context.Context, node kube.Node, force bool) (kube.Drain, error)
 	}
 	podRestarts interface {
 		RestartSystemPods(ctx context.Context, caFingerprint string) (older []string, err error)

@@ -12,7 +12,7 @@ import (
 // budgetTimeout is short, because a signer needs no route to the cluster.
 const budgetTimeout = 5 * time.Second
 
-// budgetWarnings names the disruption budgets that can never allow the drain of a machine, which may be "".
+// budgetWarnings names the pods that would block the drain of a machine, which may be "".
 func (p *preparer) budgetWarnings(ctx context.Context, machine string) []string {
 	if machine == "" || p.OpenKubernetes == nil || len(p.IdentityFiles) == 0 {
 		return nil
@@ -22,18 +22,16 @@ func (p *preparer) budgetWarnings(ctx context.Context, machine string) []string 
 	}
 	ctx, cancel := context.WithTimeout(ctx, budgetTimeout)
 	defer cancel()
-	budgets, err := plan.BlockingBudgets(ctx, p.kubernetes, p.target.Cluster, p.state, machine)
+	refused, err := plan.BlockingBudgets(ctx, p.kubernetes, p.target.Cluster, p.state, machine)
 	if err != nil {
 		p.warnf("the disruption budgets were not checked: %s", err)
-		return nil
-	}
-	remedy := "add a replica, relax the budget, or use --skip-drain"
-	if p.request.Action == schema.ActionRemove {
-		remedy = "add a replica, or relax the budget"
 	}
 	var warnings []string
-	for _, budget := range budgets {
-		warnings = append(warnings, p.Scrubber.Text(budget+"; "+remedy))
+	for _, pod := range refused {
+		warnings = append(warnings, p.Scrubber.Text(pod))
+	}
+	if len(warnings) > 0 && p.request.Action != schema.ActionRemove {
+		warnings = append(warnings, "to proceed without a drain, use --skip-drain")
 	}
 	return warnings
 }
