@@ -39,6 +39,8 @@ func jobKeyOf(a Action) jobKey {
 type job struct {
 	result core.JobResult
 	ended  statefile.Instant
+	// life is how long the result counts.
+	life time.Duration
 	// cancel is set while the job runs.
 	cancel context.CancelFunc
 }
@@ -49,7 +51,7 @@ func (j *jobs) results(now statefile.Instant) func(Action) core.JobResult {
 	defer j.mu.Unlock()
 	results := make(map[jobKey]core.JobResult, len(j.byKey))
 	for key, one := range j.byKey {
-		if one.cancel == nil && now.Passed(one.ended) >= jobResultLife {
+		if one.cancel == nil && now.Passed(one.ended) >= one.life {
 			delete(j.byKey, key)
 		} else {
 			results[key] = one.result
@@ -87,12 +89,17 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 	}
 	for _, action := range plan.Jobs {
 		one := cmp.Or(j.byKey[jobKeyOf(action)], &job{})
-		failed, pause := one.result.Failure != "", 12*w.agent.timing.Retry
-		if one.result.Output == core.JobWaiting {
+		ended := one.result.Done || one.result.Failure != ""
+		pause, life := 12*w.agent.timing.Retry, jobResultLife
+		switch {
+		case core.Polled(action):
+			pause = core.PollInterval(w.agent.timing)
+			life = 2 * pause
+		case one.result.Output == core.JobWaiting:
 			pause = w.agent.timing.Retry
 		}
-		j.awaited = j.awaited || !failed
-		if one.cancel != nil || one.result.Done || failed && w.agent.clocks.Now().Passed(one.ended) < pause {
+		j.awaited = j.awaited || !ended
+		if one.cancel != nil || ended && w.agent.clocks.Now().Passed(one.ended) < pause {
 			continue
 		}
 		call, err := w.call(in.Cluster, action, in, plan.Next)
@@ -111,7 +118,7 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 			result := runJob(running, g, call)
 			j.mu.Lock()
 			defer j.mu.Unlock()
-			*one = job{result: result, ended: g.Clocks.Now()}
+			*one = job{result: result, ended: g.Clocks.Now(), life: life}
 			if result.Done {
 				w.poke()
 			}

@@ -228,7 +228,7 @@ func TestDrain_AfterAnInstallIsRetried(t *testing.T) {
 	for name, then := range map[string]func(*scenario){
 		"later": func(*scenario) {},
 		"after a revert": func(s *scenario) {
-			s.awaitStatus("w-1", `^DrainFailed: .*\(attempt 3 of 3\)`)
+			s.sleep(time.Hour)
 			s.bump("v1.13.6", "v1.36.2")
 			s.sleep(5 * time.Minute)
 			s.awaitStatus("w-1", "^DrainFailed")
@@ -244,7 +244,7 @@ func TestDrain_AfterAnInstallIsRetried(t *testing.T) {
 				s.awaitCordons()
 				release := s.holdDrain("w-1")
 				s.setSpec("")
-				s.awaitStatus("w-1", `^DrainFailed: .*\(attempt 1 of 3\)`)
+				s.awaitStatus("w-1", "^DrainFailed")
 				s.awaitCordons()
 				then(s)
 				release()

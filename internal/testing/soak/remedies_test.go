@@ -145,6 +145,15 @@ var remedyCases = []remedyCase{
 		r.able["fix the cause"] = r.taintByController("w-2")
 		changeWithReboot(r.scenario)
 	}},
+	{"a crashing pod blocks an upgrade", "DrainFailed", 1, 1, crashBlocks(upgradeTalos)},
+	{"a crashing pod blocks a rollout", "DrainFailed", 1, 1, crashBlocks(changeWithReboot)},
+	{"a mistyped version, and a later commit", "ImagePullFailed", 1, 0, func(r *reader) {
+		before := r.cluster.versions
+		badImage(model.ImageMissing)(r)
+		r.look()
+		r.commit(sysctl("unrelated"))
+		r.able["revert the commit that introduced "] = func() { r.cluster.versions = before }
+	}},
 	{"a closed gate", "GateBlocked", 1, 0, func(r *reader) {
 		r.setDatabase("ready: false")
 		r.declare(databaseGate)

@@ -243,14 +243,14 @@ func TestRollout_RetriesWhenDrainSettingsChange(t *testing.T) {
 		node := s.machine("cp-2").Node
 		s.locked(func() { node.Pods, node.Held = 1, "is held by the budget shop/web" })
 		s.commit(fileWith("valid"))
-		s.awaitStatus("cp-2", "^RebootRequired: cp-2 was not rebooted: .*budget shop/web.*--skip-drain")
+		s.awaitStatus("cp-2", "^DrainFailed: cp-2 was not rebooted: .*budget shop/web.*--skip-drain")
 
 		s.locked(func() { node.Held = "" })
 		s.cluster.reboots = "automatic, drain: {force: true}"
 		s.push("force drains")
 		pushed := time.Now()
 		s.await("the reboot", func(*statefile.State) bool { return s.machine("cp-2").Active.Has("valid") })
-		require.Less(s.t, time.Since(pushed), 5*time.Minute, "the back-off lasts ten modelled minutes")
+		require.Less(s.t, time.Since(pushed), 4*time.Minute, "the next dry run is five modelled minutes away")
 	})
 }
 

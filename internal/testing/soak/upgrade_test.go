@@ -210,7 +210,7 @@ func TestUpgrade_BlockedDrainInstallsNothing(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Node.Held, s.machine("w-1").Node.Pods = "is held by the budget shop/web", 1 })
 		s.bump("v1.13.7", "v1.36.2")
-		s.awaitCluster("^DrainFailed: .*shop/web.*attempt 2 of 3")
+		s.awaitCluster("^DrainFailed: .*shop/web.*once a dry run")
 		time.Sleep(time.Minute)
 		require.Equal(s.t, []string{"cp-1"}, s.calls("install"))
 		require.Empty(s.t, s.each(cordonOf))
@@ -449,7 +449,7 @@ func TestUpgrade_WaitNamesTheRemediesOfAFailedDrain(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.holdDrain("w-1")
 		s.commitToWorkers(fileWith("good"))
-		s.awaitStatus("w-1", "^RolloutStopped: w-1 was not rebooted after 3 attempts")
+		s.awaitStatus("w-1", "^DrainFailed: w-1 was not rebooted")
 		s.bump("v1.13.6", "v1.36.3")
 		s.awaitCluster("a config is staged.* on w-1")
 		require.Contains(s.t, s.state().Ready.Message, "'ichor node reboot w-1 --skip-drain")

@@ -57,7 +57,7 @@ func checkRollouts(d *steps.Decision, _ Request) Verdict {
 			return true
 		}
 		// A worker that is down between two attempts of its config change follows when it returns.
-		return r.Stopped == "" && !steps.WorkerDown(d, r.Machine)
+		return r.Stopped == "" && !core.DrainFailed(r) && !steps.WorkerDown(d, r.Machine)
 	})
 	if rolling != nil {
 		return waitf("a config change is rolling out to %s", rolling.Machine)

@@ -14,7 +14,7 @@ import (
 //	staging -> done, and later: draining *> returning -> uncordoning -> done
 //
 // A call without effect leads to awaitingRetry, and a failed drain through uncordoning to awaitingDrain.
-// Three such failures, or a machine that does not recover, lead to a stopped phase.
+// Three calls without effect, or a machine that does not recover, lead to a stopped phase.
 
 // rolloutPhase is the phase of one machine. The stored record has a step and, after a failure, a message.
 type rolloutPhase int

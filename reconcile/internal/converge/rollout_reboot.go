@@ -88,6 +88,7 @@ func (f *roller) awaitGates(name string) diag.Message {
 
 // reboot continues the phases that boot a staged config, even outside a window. done ends the rollout on the machine.
 func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	reopenStoppedDrain(f.Decision, r)
 	phase := phaseOf(r)
 	newDrainSettings := r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In)
 	if newDrainSettings && (phase == stoppedAtReboot || phase == awaitingDrain) {
@@ -167,16 +168,19 @@ func bootedConfig(r *statefile.RolloutState, seen core.Seen) bool {
 	return rebooted && seen.Config.Active == r.Digest
 }
 
-// awaitNextDrain repeats a failed drain after a delay, once the machine is admitted again.
+// awaitNextDrain repeats a failed drain or a refused reboot, once the machine is admitted again.
 func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
 	name := r.Machine
-	if _, calendar := f.In.CalendarWait(f.Next); calendar != diag.None && !rollsBack(f.Next, name) {
-		return nil, true // Its config must not stay staged meanwhile.
+	if f.reportFailedDrain(m, r) {
+		return nil, false
 	}
-	if f.timeInPhase(r) < f.In.Timing.ComeBack && !f.needsNoReboot(name) {
-		f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s, or when spec.rollout.drain changes",
+	if f.givesUpStaged(r) {
+		return nil, true
+	}
+	if !core.DrainFailed(r) && f.timeInPhase(r) < f.In.Timing.ComeBack && !f.needsNoReboot(name) {
+		f.verdicts[name] = core.Verdictf("RebootRequired", "%s was not rebooted: %s; the next attempt is at %s",
 			name, cmp.Or(r.Cause, "it could not be drained"), r.Since.Add(f.In.Timing.ComeBack).Format("15:04:05Z")).
-			With(steps.FailedDrainRemedies(f.In, core.Reboot(name), name)...)
+			With(core.Reboot(name).When("to reboot it now"))
 		return nil, false
 	}
 	why := describeRebootWait(f.ask(admit.Reboot, m))
@@ -276,11 +280,6 @@ func (f *roller) giveUp(m *schema.TalosMachine, r *statefile.RolloutState, why d
 	r.Failures++
 	r.Cause = why.Cause()
 	r.DrainSettings = steps.DrainSettings(f.In)
-	if r.Failures >= maxFailures {
-		f.stop(r, diag.Newf("%s was not rebooted after %d attempts: %s; the rollout is stopped until its config or spec.rollout.drain changes",
-			name, r.Failures, why).With(steps.FailedDrainRemedies(f.In, core.Reboot(name), name)...))
-		return nil
-	}
 	f.phase(r, core.PhaseUncordon)
 	f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: why}
 	return f.disrupt(m, r, steps.StageUncordon).Act

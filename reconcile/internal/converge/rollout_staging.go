@@ -122,7 +122,8 @@ func (f *roller) hasIdleStaged(name string) bool {
 	if !staged || view.Active != memory.ConfigDigest {
 		return false
 	}
-	return core.FlightOf(f.Next, name).Rollout == nil && !upgrade.StagedForInstall(f.Decision, name)
+	r := core.FlightOf(f.Next, name).Rollout
+	return (r == nil || f.givesUpStaged(r)) && !upgrade.StagedForInstall(f.Decision, name)
 }
 
 // hasSignedReboot reports whether an operation is about to reboot a machine, or is doing so.

@@ -138,7 +138,7 @@ func uncordonBesideWave(d *steps.Decision) {
 	}
 }
 
-// runningRollout returns the rollout on any machine where it has not stopped, or nil.
+// runningRollout returns the rollout on any machine where it has neither stopped nor failed to drain, or nil.
 func runningRollout(s *statefile.State) *statefile.RolloutState {
-	return core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped == "" })
+	return core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Stopped == "" && !core.DrainFailed(r) })
 }

@@ -51,8 +51,10 @@ func needsRecord(d *steps.Decision, r *statefile.RolloutState) bool {
 		return false
 	}
 	switch phaseOf(r) {
-	case staging, draining, awaitingDrain:
+	case staging, draining:
 		return false // The machine does not run the change.
+	case awaitingDrain:
+		return core.DrainFailed(r) // Without the record, the next drain would not wait for a dry run.
 	}
 	view := d.In.Seen[r.Machine].Config
 	if view.Wanted == "" || core.Unhealthy(d.In, d.Next, r.Machine) != "" {

@@ -80,6 +80,9 @@ const (
 	ActSettleInstall ActionKind = "settle-install"
 	// ActCheckKubernetes is a job that succeeds if the next Kubernetes version removes no API in use.
 	ActCheckKubernetes ActionKind = "check-kubernetes"
+	// ActPreviewDrain is a polled job that succeeds if a dry run evicts each pod of a machine. Its
+	// output has one line of advice for each obstacle.
+	ActPreviewDrain ActionKind = "preview-drain"
 	// ActSyncManifests is a job that applies the bootstrap manifests.
 	ActSyncManifests ActionKind = "sync-manifests"
 	// ActCreateManifests is a job that creates the missing objects of the initial manifests.
@@ -105,7 +108,7 @@ func Idempotent(k ActionKind) bool {
 	switch k {
 	case ActCordon, ActEvict, ActUncordon, ActUpdateNode, ActPatchStorage,
 		ActPull, ActAwaitInstaller, ActSettleInstall, ActRefreshImage, ActAwaitFirstInstall,
-		ActCreateManifests, ActCheckKubernetes, ActSyncManifests,
+		ActCreateManifests, ActCheckKubernetes, ActSyncManifests, ActPreviewDrain,
 		ActProbeCAs, ActRestartPods, ActPruneClientCAs, ActReleaseLease:
 		return true
 	}

@@ -202,6 +202,11 @@ func Failed(f statefile.Flight) bool {
 	return f.Component != nil && f.Component.Failures > 0
 }
 
+// DrainFailed reports whether a rollout, which may be nil, waits to repeat a drain that has failed.
+func DrainFailed(r *statefile.RolloutState) bool {
+	return r != nil && r.Stopped == "" && r.Phase == PhaseLater && r.DrainSettings != ""
+}
+
 // DrainOf returns the drain of a machine in flight, or nil.
 func DrainOf(f statefile.Flight) (e *statefile.Evacuation) {
 	if f.Rollout != nil {

@@ -153,7 +153,7 @@ func MachineKey(name string) string { return "machine/" + name }
 
 // Idle reports whether a plan changes nothing.
 func Idle(p Plan, state *statefile.State) bool {
-	calls := len(p.Actions) > 0 || len(p.Jobs) > 0
+	calls := len(p.Actions) > 0 || slices.ContainsFunc(p.Jobs, func(job Action) bool { return !Polled(job) })
 	orders := len(p.Begin) > 0 || len(p.Backups) > 0 || p.Restore != nil
 	if calls || orders {
 		return false

@@ -78,6 +78,7 @@ func (d *Drive) known() *core.Operations {
 // Pass is one pass. It returns the action that was done, if one was.
 func (d *Drive) Pass() (*core.Action, error) {
 	in := d.Input()
+	in.SetJobResults(d.Model.jobResult)
 	plan := decide.Decide(in)
 	if plan.NeedKubernetes {
 		in.Kubernetes = d.Model.lookAtKubernetes(&in)

@@ -219,6 +219,10 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockOptional, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendEvict,
 	},
+	core.ActPreviewDrain: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendPreviewDrain,
+	},
 	core.ActUncordon: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout, inObserveMode: true,
 		send: sendUncordon,

@@ -10,7 +10,11 @@ import (
 // StagedConfigWait explains why other work waits for a machine that would boot another config than it runs.
 func StagedConfigWait(s *statefile.State, name string) diag.Message {
 	cause := diag.Newf("a config is staged or being tried on %s", name)
-	if r := core.FlightOf(s, name).Rollout; r != nil && r.Stopped != "" {
+	r := core.FlightOf(s, name).Rollout
+	if core.DrainFailed(r) {
+		return diag.Newf("%s: %s", cause, r.Cause).With(remedy.Do("let its pods be evicted"), SkipDrainRemedy(core.Reboot(name)))
+	}
+	if r != nil && r.Stopped != "" {
 		// A plain reboot may fail as the rollout did, so the remedies of the stop apply.
 		return diag.Newf("%s: %s", cause, r.Diagnose())
 	}

@@ -226,8 +226,11 @@ func (n node) secondDrainWaits() diag.Message {
 func (n node) stopDrain(why diag.Message) steps.Result {
 	n.Failures++
 	n.DrainSettings = steps.DrainSettings(n.In)
-	return n.stop(core.Verdictf(reasonDrainFailed, "%s (attempt %d of %d)", why, n.Failures, maxFailures).
-		With(steps.FailedDrainRemedies(n.In, core.Upgrade(n.Machine), n.Machine)...))
+	return n.stop(n.drainVerdict(why))
+}
+
+func (n node) drainVerdict(why diag.Message) core.Verdict {
+	return core.Verdict{Reason: reasonDrainFailed, Message: why.With(steps.FailedDrainRemedies(n.In, core.Upgrade(n.Machine), n.Machine)...)}
 }
 
 func stepResult(step steps.Step, doing string) steps.Result {

@@ -23,7 +23,7 @@ const (
 	installed
 	booting
 	finishing
-	// drainFailed has installed nothing, and is repeated after a delay.
+	// drainFailed has installed nothing, and is repeated once a dry run passes.
 	drainFailed
 	// secondDrainFailed boots its install next even after a revert, so its record must stay.
 	secondDrainFailed

@@ -72,20 +72,8 @@ func (n node) watchStopped() steps.Result {
 		return n.stopRolledBack()
 	case n.reinstallUnneeded():
 		return n.end()
-	case n.phase() == drainFailed && n.drainSettingsChanged():
-		return n.end()
-	case n.phase() == drainFailed && n.retryDue() && len(core.Upgrades(n.Next)) == 1:
-		return n.retryDrain()
-	}
-	return n.stayStopped()
-}
-
-func (n node) watchSecondDrain() steps.Result {
-	n.releaseCordon()
-	rebooted := n.seen().BootID != "" && n.seen().BootID != n.BootID
-	if rebooted || n.retryDue() || n.drainSettingsChanged() {
-		n.Evacuation = nil
-		return n.resumeAt(core.UpgradeInstalled)
+	case n.phase() == drainFailed:
+		return n.watchDrain()
 	}
 	return n.stayStopped()
 }
@@ -112,10 +100,6 @@ func (n node) failure() steps.Result {
 
 func (n node) healthy() bool { return core.Unhealthy(n.In, n.Next, n.Machine) == "" }
 
-func (n node) retryDue() bool { return n.Failures < maxFailures && n.after(n.In.Timing.ComeBack) }
-
-func (n node) drainSettingsChanged() bool { return n.DrainSettings != steps.DrainSettings(n.In) }
-
 // configCorrected reports whether Git has replaced the config that could not be staged.
 func (n node) configCorrected() bool {
 	if n.Config == "" || n.Installs > 0 {
@@ -128,19 +112,4 @@ func (n node) configCorrected() bool {
 // reinstallUnneeded reports whether a signed reinstall has failed on a machine that matches Git.
 func (n node) reinstallUnneeded() bool {
 	return n.Reinstall && n.healthy() && n.Next.Machines[n.Machine].Upgrade == nil
-}
-
-// retryDrain starts over under the usual preconditions, and keeps the count of failures.
-func (n node) retryDrain() steps.Result {
-	n.end()
-	n.Evacuation = nil
-	r := start(n.Decision)
-	switch wave := core.Upgrades(n.Next); {
-	case len(wave) > 0 && wave[0].Node != nil:
-		wave[0].Node.Failures = n.Failures
-	case len(wave) == 0 && n.Next.Upgrade != nil:
-		setNode(n.Next, n.Machine, n.NodeUpgrade)
-		r = n.failure()
-	}
-	return r
 }

@@ -18,7 +18,7 @@ const (
 	stageKubernetes = "Kubernetes"
 )
 
-// maxFailures limits failed drains and refused calls on one machine.
+// maxFailures is the number of failed attempts on one machine at which a refused call stops its upgrade.
 const maxFailures = 3
 
 // reasonUpgrading is the reason of every result that is not a failure.

@@ -1,0 +1,68 @@
+package converge
+
+import (
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/reconcile/internal/admit"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// reportFailedDrain sets the status of a machine whose drain must not be repeated yet, and reports whether it did.
+func (f *roller) reportFailedDrain(m *schema.TalosMachine, r *statefile.RolloutState) bool {
+	name := r.Machine
+	if !core.DrainFailed(r) || !f.stillNeedsDrain(r) {
+		return false
+	}
+	if otherNeedsRepair(f.Decision, name) && !f.ask(admit.Reboot, m).Admitted() {
+		return false // The repair is queued behind this machine.
+	}
+	retry, why := steps.AwaitDrainRetry(f.In, steps.FailedDrain{Machine: name, Cause: diag.New(r.Cause), Failures: r.Failures, At: r.Since, Age: f.timeInPhase(r)})
+	if retry == steps.RetryDue {
+		return false
+	}
+	f.Plan.Waits.Add(name, core.Person)
+	f.verdicts[name] = core.Verdictf("DrainFailed", "%s was not rebooted: %s", name, why).
+		With(steps.FailedDrainRemedies(f.In, core.Reboot(name), name)...)
+	return true
+}
+
+// stillNeedsDrain reports whether the rollout is still to reboot the machine for the same config.
+func (f *roller) stillNeedsDrain(r *statefile.RolloutState) bool {
+	if f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual && !rollsBack(f.Next, r.Machine) {
+		return false
+	}
+	switch f.stateOf(r.Machine) {
+	case configUnknown:
+		return true
+	case configStaged, configChange: // givesUpStaged may have removed the config.
+		return f.In.Seen[r.Machine].Config.Wanted == r.Digest
+	}
+	return false
+}
+
+// givesUpStaged reports whether a machine that waits for another drain must not keep its staged config,
+// because a window has closed or a freeze has begun. One that has failed repeatedly keeps it: staging
+// the config again would start a new count of failures, and so end the growing delay.
+func (f *roller) givesUpStaged(r *statefile.RolloutState) bool {
+	if phaseOf(r) != awaitingDrain || rollsBack(f.Next, r.Machine) || r.Failures >= maxFailures {
+		return false
+	}
+	_, calendar := f.In.CalendarWait(f.Next)
+	return calendar != diag.None
+}
+
+// reopenStoppedDrain converts the record of a rollout that an earlier release has stopped after three drains.
+func reopenStoppedDrain(d *steps.Decision, r *statefile.RolloutState) {
+	if r.Stopped == "" || r.Phase != core.PhaseDrain || r.Cause == "" {
+		return
+	}
+	steps.ReleaseCordon(d.Next, r.Machine, r.Evacuation)
+	r.Evacuation = nil
+	r.SetStopped(diag.None)
+	r.Phase = core.PhaseLater
+	if r.DrainSettings == "" {
+		r.DrainSettings = steps.DrainSettings(d.In)
+	}
+}
