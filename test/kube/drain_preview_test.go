@@ -16,7 +16,7 @@ import (
 
 func previewedDrain(t *testing.T, w *world) {
 	namespace := w.namespace(t, "preview")
-	w.inPool(t, "preview", 1)
+	kubelet := w.inPool(t, "preview", 1)
 	w.deployment(t, namespace, "preview", 1)
 	w.budget(t, namespace, "preview", 0, 1)
 	guarded := w.podsOn(t, namespace, "preview-1")[0]
@@ -34,6 +34,7 @@ func previewedDrain(t *testing.T, w *world) {
 	require.Len(t, refused.Left, 1, "a pod without a controller hides no other")
 	require.Contains(t, refused.Left[0].Advice, "relax PodDisruptionBudget preview/keep")
 
+	kubelet.Stop() // It would make the pod ready again.
 	crash := `{"status": {"conditions": [{"type": "Ready", "status": "False"}],
 		"containerStatuses": [{"name": "` + guarded.Spec.Containers[0].Name + `", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}]}}`
 	_, err := w.api.CoreV1().Pods(namespace).Patch(t.Context(), guarded.Name, types.MergePatchType, []byte(crash), metav1.PatchOptions{}, "status")
