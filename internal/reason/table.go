@@ -125,7 +125,7 @@ var statuses = []Info{
 	{"WouldLoseKernelArguments", Fault, NeedsOperator | FailsCommit, "The install would drop kernel arguments of the schematic", either{do("change machine.install as the message says")}, "machines.md#what-an-install-keeps"},
 	{"UpgradeRefused", Fault, NeedsOperator | FailsCommit, "The upgrade is unsupported or unsafe for the machine", either{do("follow the message")}, "upgrades.md#when-an-upgrade-stops"},
 	{"UpgradeCheckFailed", Fault, NeedsOperator | FailsCommit, "The new Kubernetes version removes something in use, or the checks could not run", either{do("remove what the message names")}, "upgrades.md#when-an-upgrade-stops"},
-	{"DrainFailed", Fault, NeedsOperator | FailsCommit, "Pods cannot be evicted before an upgrade or a reboot; it continues once a dry run passes", either{do("let the pods be evicted")}, "operations/drain.md#when-it-is-blocked"},
+	{"DrainFailed", Fault, NeedsOperator | FailsCommit, "Pods cannot be evicted before an upgrade or a reboot; it continues once a dry run passes", either{do("let the pods be evicted"), run("ichor node upgrade MACHINE --cluster CLUSTER").When("to repeat an upgrade at once")}, "operations/drain.md#when-it-is-blocked"},
 	{"RolledBack", Fault, NeedsOperator | FailsCommit | ExplainsDown, "The machine booted its previous version", either{do("detach any boot media, and check the default boot entry")}, "upgrades.md#after-a-failed-boot"},
 	{"UpgradeStopped", Fault, NeedsOperator | FailsCommit | ExplainsDown, "A machine or component is not ready after its upgrade", either{do("wait if it is only slow; otherwise repair it, or revert the commit and downgrade")}, "upgrades.md#when-an-upgrade-stops"},
 

@@ -440,7 +440,7 @@ func TestRotation_PauseKeepsTheConditionOfAReboot(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.holdDrain("w-1")
 		s.commitToWorkers(fileWith("good"))
-		s.awaitStatus("w-1", "^RolloutStopped")
+		s.awaitStatus("w-1", "^DrainFailed")
 		s.signRotation(s.cluster, talos.AuthorityTalos)
 		message := s.awaitOperation("op-1", statefile.OperationPaused).Message
 		require.Contains(s.t, message, "'ichor node reboot w-1' (once you have let its pods be evicted)")

@@ -222,6 +222,10 @@ func FailedDrainRemedies(in *core.Input, retry remedy.Remedy, machine string) []
 	if _, responds := in.Observed(machine); !responds {
 		return []remedy.Remedy{remedy.Do("start it"), core.RemoveGone(machine)}
 	}
+	return drainRemedies(retry)
+}
+
+func drainRemedies(retry remedy.Remedy) []remedy.Remedy {
 	withDrain := retry
 	withDrain.Awaits = "you have let its pods be evicted"
 	return []remedy.Remedy{withDrain, SkipDrainRemedy(retry)}
