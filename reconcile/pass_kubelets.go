@@ -28,7 +28,7 @@ const (
 
 // kubeletCheck is the last check of the path to one kubelet.
 type kubeletCheck struct {
-	path core.KubeletPath
+	path core.Path
 	at   statefile.Instant
 	// of identifies the kubelet and its config. The result says nothing about any other.
 	of string
@@ -73,23 +73,6 @@ func (w *worker) observeKubelets(ctx context.Context, in *core.Input, outside *c
 	w.checkKubelets(ctx, in, outside, changing, routine[:min(len(routine), routineChecks)])
 }
 
-// checkBeforeChange checks the kubelets of the machines that a plan is about to change, because an
-// older result could blame the change for an earlier fault. It reports whether there were any.
-func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Plan) bool {
-	outside := in.Outside()
-	var names []string
-	for _, a := range plan.Actions {
-		activatesConfig := a.Kind == core.ActTry || a.Kind == core.ActReboot && a.Lock == core.LockRollout
-		if activatesConfig && outside != nil && kubeletInstance(in, outside, a.Machine) != "" {
-			names = append(names, a.Machine)
-		}
-	}
-	if len(names) > 0 {
-		w.checkKubelets(ctx, in, outside, names, nil)
-	}
-	return len(names) > 0
-}
-
 // checkKubelets asks every ready API server about a machine that is changing, and one about the others.
 func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *core.Outside, changing, routine []string) {
 	names := slices.Concat(changing, routine)
@@ -97,7 +80,7 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 	if len(names) > 0 {
 		servers = w.readyAPIServers(ctx, in)
 	}
-	paths := make([]core.KubeletPath, len(names))
+	paths := make([]core.Path, len(names))
 	var group sync.WaitGroup
 	for n, name := range names {
 		asked := servers
@@ -118,7 +101,7 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 		}
 		w.kube.kubelets[name] = kubeletCheck{paths[n], w.agent.clocks.Now(), kubeletInstance(in, outside, name)}
 	}
-	outside.Kubelets = make(map[string]core.KubeletPath, len(w.kube.kubelets))
+	outside.Kubelets = make(map[string]core.Path, len(w.kube.kubelets))
 	for name, check := range w.kube.kubelets {
 		outside.Kubelets[name] = check.path
 	}
@@ -151,13 +134,13 @@ func (w *worker) readyAPIServers(ctx context.Context, in *core.Input) (servers [
 }
 
 // reachKubelet returns the first failure. The path works if one server reaches the kubelet and none fails to.
-func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node string) (path core.KubeletPath) {
+func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node string) (path core.Path) {
 	for _, server := range servers {
 		bounded, cancel := context.WithTimeout(ctx, kubeletTimeout)
 		problem, err := server.api.ReachKubelet(bounded, node)
 		cancel()
 		if problem != "" {
-			return core.KubeletPath{Works: talos.No, Problem: w.agent.scrubber.Text(problem)}
+			return core.Path{Works: talos.No, Problem: w.agent.scrubber.Text(problem)}
 		}
 		if err == nil {
 			path.Works = talos.Yes

@@ -113,6 +113,7 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 		}
 	}
 	in.SetOutside(w.observeOutside(ctx, desired, in))
+	w.observeTimeServers(ctx, in)
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
 	w.agent.hideOpened(w.compare.identities)
 	w.explainFailures(ctx, in)

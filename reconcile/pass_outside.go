@@ -71,10 +71,13 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	outside := &core.Outside{
 		Nodes: nodes, Renewed: w.kube.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered,
 		EndpointDown: e.problem != "" && e.answered && now.Passed(e.failing) >= w.agent.timing.Quiet,
-		Answering:    map[string]bool{},
+		Endpoints:    map[string]talos.Fact{},
 	}
 	for url, endpoint := range w.kube.endpoints {
-		outside.Answering[url] = endpoint.problem == ""
+		outside.Endpoints[url] = talos.No
+		if endpoint.problem == "" {
+			outside.Endpoints[url] = talos.Yes
+		}
 	}
 	if nodes.Problem == "" {
 		outside.Storage = w.observeStorage(ctx, api)
@@ -122,4 +125,28 @@ func (w *worker) probeEndpoint(ctx context.Context, url string, e *endpointProbe
 		e.failing = began
 	}
 	e.problem, e.slow = w.agent.scrubber.Text(err.Error()), e.probed.Passed(began) > slowFailure
+}
+
+// checkBeforeChange checks the paths of the machines that a plan is about to change, because an older
+// result could blame the change for an earlier fault. It reports whether there were any.
+func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Plan) bool {
+	outside := in.Outside()
+	if outside == nil {
+		return false
+	}
+	var kubelets, clocks []string
+	for _, a := range plan.Actions {
+		activatesConfig := a.Kind == core.ActTry || a.Kind == core.ActReboot && a.Lock == core.LockRollout
+		if activatesConfig && kubeletInstance(in, outside, a.Machine) != "" {
+			kubelets = append(kubelets, a.Machine)
+		}
+		if a.Kind == core.ActTry && in.Seen[a.Machine].Config.ChangesTime {
+			clocks = append(clocks, a.Machine)
+		}
+	}
+	if len(kubelets) > 0 {
+		w.checkKubelets(ctx, in, outside, kubelets, nil)
+	}
+	w.checkTimeServers(ctx, in, clocks)
+	return len(kubelets)+len(clocks) > 0
 }

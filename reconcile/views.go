@@ -298,6 +298,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	changes := before.Changes(after)
 	v.ChangesKubernetes = slices.ContainsFunc(changes, meaning.Change.ConfiguresKubernetes)
 	v.ChangesAddresses = slices.ContainsFunc(changes, changesAddresses)
+	v.ChangesTime = slices.ContainsFunc(changes, changesTime)
 	v.OnlyInstallOptions = talos.InstallOptionsOf(o.Active) != wanted.Installer.Options && !slices.ContainsFunc(changes, outsideInstall)
 	v.Registries = strings.Join(before.ChangedRegistries(after), " ")
 	v.NodeGains = strings.Join(effect.AddedToNode(o.Active, wanted.Config), " ")

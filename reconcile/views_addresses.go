@@ -18,6 +18,10 @@ func changesAddresses(c meaning.Change) bool {
 	return slices.ContainsFunc(addressSources, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
 }
 
+func changesTime(c meaning.Change) bool {
+	return strings.HasPrefix(c.Setting, "TimeSyncConfig") || strings.HasPrefix(c.Setting, "ResolverConfig") || strings.HasPrefix(c.Setting, "StaticHostConfig")
+}
+
 // misfit returns why the desired config does not fit the addresses and links that a machine shows, or "".
 func (c *Comparer) misfit(name string, v ConfigView, o talos.Observation, wanted *talos.Rendered) string {
 	if v.Upgrade != "" {

@@ -72,7 +72,7 @@ func OfUpgrade(from, to string, before, after meaning.Settings) []Danger {
 // MissingLink is a config that does not fit the links of its machine.
 var MissingLink = Danger{Name: "missing-link"}
 
-// LostPath is a change after which Ichor cannot reach the cluster endpoint, or the API server a kubelet.
+// LostPath is a change after which Ichor cannot reach the cluster endpoint, the API server a kubelet, or a machine its time servers.
 var LostPath = Danger{Name: "lost-path"}
 
 // Harms reports whether the danger applies to a machine that is reached at host and gets the settings after.

@@ -10,8 +10,18 @@ import (
 // waitingFor starts the message of a service whose conditions do not hold.
 const waitingFor = "Waiting for "
 
-// timeInSync reports whether the machine's config names a time server that answers.
+// timeInSync reports whether a time server has answered in this boot.
 func (m *Machine) timeInSync() bool {
+	if m.timeServerAnswers() {
+		m.syncedBoot = m.Boot
+	}
+	return m.syncedBoot == m.Boot
+}
+
+func (m *Machine) timeServerAnswers() bool {
+	if m.Active != nil && m.Active.deadTimeServer {
+		return false
+	}
 	return m.OnlyTimeServer == "" || bytes.Contains(m.Active.Bytes, []byte(m.OnlyTimeServer))
 }
 

@@ -47,6 +47,8 @@ type Config struct {
 	vipLink, endpointHost string
 	// nodeSubnets and etcdSubnets select the addresses of the kubelet and etcd.
 	nodeSubnets, etcdSubnets []string
+	// deadTimeServer is set if DeadTimeServer is its only time server.
+	deadTimeServer bool
 	// hurt is what it does to pods, or "".
 	hurt string
 	// labels are those that Talos gives its Node, as KEY=VALUE.

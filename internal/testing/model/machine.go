@@ -126,6 +126,8 @@ type Machine struct {
 	DataDisks []DataDisk
 	// OnlyTimeServer, if set, is the only time server that the machine can reach.
 	OnlyTimeServer string
+	// syncedBoot is the last boot in which one has answered.
+	syncedBoot int
 	// ClockOffset shifts the kubelet's start time and heartbeats.
 	ClockOffset time.Duration
 	// Delays overrides the durations that [Machine.Delay] returns.

@@ -23,6 +23,9 @@ func (c *Config) readPaths() {
 	if p.Machine().Type().IsControlPlane() {
 		c.etcdSubnets = p.Cluster().Etcd().AdvertisedSubnets()
 	}
+	if clock := p.NetworkTimeSyncConfig(); clock != nil {
+		c.deadTimeServer = !clock.Disabled() && slices.Equal(clock.Servers(), []string{DeadTimeServer})
+	}
 	for _, vip := range p.NetworkVirtualIPConfigs() {
 		c.vipLink = vip.Link()
 	}

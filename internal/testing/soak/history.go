@@ -164,8 +164,8 @@ func (r *run) pushSpoiled() bool {
 	if n := r.w.draw("spoiled reference", r.steps) % 4; c.reference && r.choose.flag("route or volume instead", n < 2) {
 		c.spoiled = r.choose.option("patch", int(n%2), spoilsRoute, spoilsVolume)
 	}
-	if n := r.w.draw("spoiled path", r.steps) % 9; r.choose.flag("path instead", n < 3) {
-		c.spoiled = r.choose.option("mistake", int(n%3), spoilsEndpoint, spoilsNodeIP, spoilsFirewall)
+	if n := r.w.draw("spoiled path", r.steps) % 12; r.choose.flag("path instead", n < 4) {
+		c.spoiled = r.choose.option("mistake", int(n%4), spoilsEndpoint, spoilsNodeIP, spoilsFirewall, spoilsTime)
 	}
 	r.push("spoiled: " + c.spoiled + " on " + c.c.Name)
 	c.spoiled = ""

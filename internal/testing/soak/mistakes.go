@@ -13,6 +13,7 @@ const (
 	spoilsEndpoint = "a mistyped endpoint"
 	spoilsNodeIP   = "a wrong node IP subnet"
 	spoilsFirewall = "a firewall without the kubelet's port"
+	spoilsTime     = "a time server that does not answer"
 )
 
 // addMistake puts one of them into a cluster's files.
@@ -26,6 +27,8 @@ func (c *wantedCluster) addMistake(files map[string]string, folder string) {
 		patch = c.nodeIPPatch("10.50.0.0/24")
 	case spoilsFirewall:
 		patch = fleettest.FirewallPatch(model.ClientAddress + "/32")
+	case spoilsTime:
+		patch = "apiVersion: v1alpha1\nkind: TimeSyncConfig\nntp: {servers: [" + model.DeadTimeServer + "]}\n"
 	}
 	if patch != "" {
 		files[folder+"mistake.yaml"] = patch

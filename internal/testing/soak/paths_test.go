@@ -312,3 +312,24 @@ func TestNextBoot_MistakeOfAnEarlierCommitIsNamedAndRepaired(t *testing.T) {
 		})
 	}
 }
+
+func TestNextBoot_TimeServerMustAnswer(t *testing.T) {
+	t.Parallel()
+	for driver, setup := range drivers {
+		t.Run(driver, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 1, func(s *scenario) {
+				s.requireResult(statefile.ResultSuccess)
+				s.commit("machine: {time: {servers: [" + model.DeadTimeServer + "]}}")
+				require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "none of its time servers answers")
+				require.Equal(s.t, []string{"cp-1"}, s.calls("config-try"))
+				require.Empty(s.t, s.calls("config-confirm"))
+
+				s.commit("machine: {time: {servers: [" + model.DeadTimeServer + ", time.example.com]}}")
+				s.requireResult(statefile.ResultSuccess)
+				s.commit("machine: {time: {servers: [" + model.DeadTimeServer + "], disabled: true}}")
+				s.requireResult(statefile.ResultSuccess)
+			}, setup, unreported)
+		})
+	}
+}

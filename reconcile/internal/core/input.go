@@ -111,6 +111,8 @@ type ConfigView struct {
 	NodeGains, NodeLoses string
 	// ChangesAddresses is set if the change can give the machine other addresses or links.
 	ChangesAddresses bool
+	// ChangesTime is set if it changes the time servers, or how their names resolve.
+	ChangesTime bool
 	// OldEndpoint is the host of the cluster endpoint in the active config, if the desired config has another.
 	OldEndpoint string
 	// ChangesManager is set if the change reconfigures the controller manager.

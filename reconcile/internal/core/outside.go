@@ -26,10 +26,12 @@ type Outside struct {
 	// EndpointAnswered reports that it has answered this agent, so that a missing route explains no
 	// problem. EndpointDown reports that it has then failed for the quiet period.
 	EndpointAnswered, EndpointDown bool
-	// Answering has the endpoints that answer, of spec.endpoint and those in the active configs. It is nil if none was asked.
-	Answering map[string]bool
+	// Endpoints says whether spec.endpoint and the endpoints in the active configs answer.
+	Endpoints map[string]talos.Fact
 	// Kubelets is by machine name. A result can be minutes old, unless its machine is being changed.
-	Kubelets map[string]KubeletPath
+	Kubelets map[string]Path
+	// TimeServers has the machines whose time or DNS servers are being changed.
+	TimeServers map[string]Path
 	// Storage is nil if the storage systems are not known. It can be minutes old.
 	Storage *live.Systems
 }

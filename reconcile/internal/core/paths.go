@@ -20,10 +20,11 @@ const (
 	checkReadyz   = "readyz"
 	checkEndpoint = "endpoint"
 	checkKubelet  = "kubelet"
+	checkTime     = "time"
 )
 
-// KubeletPath is the last result of asking the API servers to connect to a machine's kubelet.
-type KubeletPath struct {
+// Path is the last result of connecting the API servers to a machine's kubelet, or the machine to its time servers.
+type Path struct {
 	Works talos.Fact
 	// Problem is why it does not work. New is set if the previous attempt had worked.
 	Problem string
@@ -51,6 +52,9 @@ func PassedBeforeTry(in *Input, name string) string {
 	if seen.APIServer.Ready == talos.Yes {
 		passed = append(passed, checkReadyz)
 	}
+	if in.outside.TimeServers[name].Works == talos.Yes {
+		passed = append(passed, checkTime)
+	}
 	watchEndpoint := IsControlPlane(in.Cluster.Machine(name)) || movesEndpoint(in, seen)
 	return strings.Join(append(passed, workingPaths(in, name, watchEndpoint)...), ",")
 }
@@ -71,7 +75,7 @@ func movesEndpoint(in *Input, seen Seen) bool {
 
 func workingPaths(in *Input, name string, watchEndpoint bool) (passed []string) {
 	seen, _ := in.Observed(name)
-	if watchEndpoint && in.outside.Answering[ActiveEndpoint(in, seen)] {
+	if watchEndpoint && in.outside.Endpoints[ActiveEndpoint(in, seen)] == talos.Yes {
 		passed = append(passed, checkEndpoint)
 	}
 	if in.outside.Kubelets[name].Works == talos.Yes {
@@ -84,6 +88,13 @@ func workingPaths(in *Input, name string, watchEndpoint bool) (passed []string) 
 func WatchesKubelet(s *statefile.State, name string) bool {
 	r := FlightOf(s, name).Rollout
 	return r != nil && passedBefore(r, checkKubelet) && (Trying(s, name) || r.Phase == PhaseReboot)
+}
+
+// WatchesTime reports whether a machine tries a config that must leave it a time server. Talos keeps the
+// time in sync for the rest of a boot, so nothing else would show the loss.
+func WatchesTime(s *statefile.State, name string) bool {
+	r := FlightOf(s, name).Rollout
+	return r != nil && passedBefore(r, checkTime) && Trying(s, name)
 }
 
 func passedBefore(r *statefile.RolloutState, check string) bool {
@@ -120,28 +131,41 @@ func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
 	return why, false
 }
 
-// lostPath is LostCheck for the endpoint and the kubelet.
+// lostPath is LostCheck for the endpoint, the kubelet and the time servers.
 func lostPath(in *Input, r *statefile.RolloutState) (why string, blame bool) {
 	if transition.LostPath.AllowedBy(in.Cluster.Object) {
 		return "", false
 	}
 	seen, _ := in.Observed(r.Machine)
-	endpoint := ActiveEndpoint(in, seen)
-	if in.outside.Answering == nil && passedBefore(r, checkEndpoint) {
-		return "the cluster endpoint cannot be checked, because no API server is ready", false
+	for _, p := range pathsOf(in, seen, r.Machine) {
+		switch {
+		case !passedBefore(r, p.check):
+		case p.works == talos.No:
+			return p.loss, true
+		case p.works == talos.Unknown:
+			why = "the path " + p.name + " has not been checked"
+		}
 	}
-	if passedBefore(r, checkEndpoint) && !in.outside.Answering[endpoint] {
-		return fmt.Sprintf("the cluster endpoint answered before the change, and %s does not", endpoint), true
+	return why, false
+}
+
+// observedPath is a path with the text for its loss.
+type observedPath struct {
+	check, name string
+	works       talos.Fact
+	loss        string
+}
+
+func pathsOf(in *Input, seen Seen, machine string) []observedPath {
+	endpoint, kubelet, clock := ActiveEndpoint(in, seen), in.outside.Kubelets[machine], in.outside.TimeServers[machine]
+	kubeletLoss := fmt.Sprintf("the API server can no longer reach its kubelet (%s); a firewall must let the control planes connect to port 10250", kubelet.Problem)
+	if seen.ServingCertificate == talos.No {
+		kubeletLoss = "the API server can no longer reach its kubelet, which has no serving certificate; an approver must run before the kubelet requests one"
 	}
-	switch path := in.outside.Kubelets[r.Machine]; {
-	case !passedBefore(r, checkKubelet), path.Works == talos.Yes:
-		return "", false
-	case path.Works == talos.Unknown:
-		return "the path from the API server to its kubelet has not been checked", false
-	case seen.ServingCertificate == talos.No:
-		return "the API server can no longer reach its kubelet, which has no serving certificate; an approver must run before the kubelet requests one", true
-	default:
-		return fmt.Sprintf("the API server can no longer reach its kubelet (%s); a firewall must let the control planes connect to port 10250", path.Problem), true
+	return []observedPath{
+		{checkEndpoint, "to the cluster endpoint", in.outside.Endpoints[endpoint], "the cluster endpoint answered before the change, and " + endpoint + " does not"},
+		{checkKubelet, "from the API server to its kubelet", kubelet.Works, kubeletLoss},
+		{checkTime, "to its time servers", clock.Works, clock.Problem + ", so its kubelet would not start after a boot"},
 	}
 }
 

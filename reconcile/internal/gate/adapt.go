@@ -47,7 +47,8 @@ func AdaptNodes(n Nodes) TalosNodes {
 		Nodes
 		caProbes
 		logs
-	}{n, partOf[caProbes](n, missing{}), partOf[logs](n, missing{})}
+		timeServers
+	}{n, partOf[caProbes](n, missing{}), partOf[logs](n, missing{}), partOf[timeServers](n, missing{})}
 }
 
 // AdaptKubernetes completes a released Kubernetes in the same way. It returns nil for nil.
@@ -136,6 +137,10 @@ func (missing) InstallLog(context.Context, string) (talos.InstallLog, error) {
 
 func (missing) ProbeCAs(context.Context, talos.Target, int) (talos.CAStage, error) {
 	return 0, errMissing
+}
+
+func (missing) CheckTimeServers(context.Context, talos.Target) (string, error) {
+	return "", errMissing
 }
 
 func (missing) LastLines(context.Context, talos.Target, health.Log, int) ([]string, error) {

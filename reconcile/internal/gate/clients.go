@@ -34,6 +34,7 @@ type TalosNodes interface {
 	Nodes
 	caProbes
 	logs
+	timeServers
 }
 
 // KubernetesAPI is everything that the agent needs from Kubernetes.
@@ -91,6 +92,9 @@ type (
 
 	caProbes interface {
 		ProbeCAs(ctx context.Context, target talos.Target, apiPort int) (talos.CAStage, error)
+	}
+	timeServers interface {
+		CheckTimeServers(ctx context.Context, target talos.Target) (problem string, err error)
 	}
 	logs interface {
 		LastLines(ctx context.Context, target talos.Target, log health.Log, count int) ([]string, error)

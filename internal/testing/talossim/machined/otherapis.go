@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"strings"
 	"time"
 
 	clusterapi "github.com/siderolabs/talos/pkg/machinery/api/cluster"
 	storageapi "github.com/siderolabs/talos/pkg/machinery/api/storage"
 	timeapi "github.com/siderolabs/talos/pkg/machinery/api/time"
+	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -49,7 +52,19 @@ func (t *timeAPI) Time(context.Context, *emptypb.Empty) (*timeapi.TimeResponse, 
 }
 
 func (t *timeAPI) TimeCheck(_ context.Context, in *timeapi.TimeRequest) (*timeapi.TimeResponse, error) {
+	if strings.Contains(in.GetServer(), "dead-ntp") {
+		return nil, fmt.Errorf("error querying NTP server %q: i/o timeout", in.GetServer())
+	}
 	return t.answer(in.GetServer()), nil
+}
+
+func (m *Machine) publishTimeServers(p config.Provider) {
+	status := network.NewTimeServerStatus(network.NamespaceName, network.TimeServerID)
+	status.TypedSpec().NTPServers = []string{"time.cloudflare.com"}
+	if c := p.NetworkTimeSyncConfig(); c != nil && len(c.Servers()) > 0 {
+		status.TypedSpec().NTPServers = c.Servers()
+	}
+	m.put(status)
 }
 
 // HealthCheck tells what it waits for and ends in an error when that doesn't come within the caller's time.

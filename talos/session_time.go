@@ -1,0 +1,52 @@
+package talos
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	timeapi "github.com/siderolabs/talos/pkg/machinery/api/time"
+	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"ichor.maesh.dev/internal/text/plural"
+)
+
+// mostTimeServers limits the servers that one check asks.
+const mostTimeServers = 8
+
+// CheckTimeServers has the machine query its time servers. It returns why none of them answers, or "".
+// An error means that the result is unknown.
+func (s *Session) CheckTimeServers(ctx context.Context) (problem string, err error) {
+	const doing = "checking its time servers"
+	found, err := get[*network.TimeServerStatus](ctx, s.state, network.NamespaceName, network.TimeServerStatusType, network.TimeServerID)
+	if err != nil {
+		return "", s.failed(doing, err)
+	}
+	servers := found.TypedSpec().NTPServers
+	servers = slices.Clip(servers[:min(len(servers), mostTimeServers)])
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan error, len(servers))
+	for _, server := range servers {
+		go func() {
+			_, err := timeapi.NewTimeServiceClient(s.channel).TimeCheck(ctx, &timeapi.TimeRequest{Server: server})
+			results <- err
+		}()
+	}
+	var unknown error
+	for range servers {
+		err := <-results
+		if err == nil {
+			return "", nil
+		}
+		if status.Code(err) != codes.Unknown { // Talos gives a failed query no code of its own.
+			unknown = s.failed(doing, err)
+		}
+	}
+	if unknown != nil {
+		return "", unknown
+	}
+	return s.fact(fmt.Sprintf("none of its time servers answers (%s)", plural.List(servers, 3))), nil
+}
