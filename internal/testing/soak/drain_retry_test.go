@@ -157,8 +157,8 @@ func TestDrainRetry_NoCordonAfterAFreezeWhileBlocked(t *testing.T) {
 	})
 }
 
-// Earlier releases stopped permanently after three drains.
-func TestDrainRetry_ContinuesTheStopOfAnEarlierRelease(t *testing.T) {
+// Earlier releases stopped permanently after three drains, and installing a newer one must reboot nothing.
+func TestDrainRetry_KeepsTheStopOfAnEarlierRelease(t *testing.T) {
 	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
 		release := s.holdDrain("w-1")
 		change(s)
@@ -168,13 +168,13 @@ func TestDrainRetry_ContinuesTheStopOfAnEarlierRelease(t *testing.T) {
 			if r := state.Rollout; r != nil {
 				r.Failures, r.Phase, r.Stopped = 3, "drain", "w-1 was not rebooted after 3 attempts"
 			} else {
-				state.Upgrade.Node.Failures = 3
+				state.Upgrade.Node.Failures, state.Upgrade.Node.Stopped = 3, "could not drain w-1 (attempt 3 of 3)"
 			}
 		})
+		release()
 		s.sleep(time.Hour)
 		require.Equal(s.t, 1, s.cordonsOf("w-1"))
-		release()
-		s.awaitRebootWithin(10 * time.Minute)
+		require.Zero(s.t, s.rebootsOf("w-1"))
 	})
 }
 

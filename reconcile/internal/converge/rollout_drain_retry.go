@@ -43,26 +43,11 @@ func (f *roller) stillNeedsDrain(r *statefile.RolloutState) bool {
 }
 
 // givesUpStaged reports whether a machine that waits for another drain must not keep its staged config,
-// because a window has closed or a freeze has begun. One that has failed repeatedly keeps it: staging
-// the config again would start a new count of failures, and so end the growing delay.
+// because a window has closed or a freeze has begun.
 func (f *roller) givesUpStaged(r *statefile.RolloutState) bool {
-	if phaseOf(r) != awaitingDrain || rollsBack(f.Next, r.Machine) || r.Failures >= maxFailures {
+	if phaseOf(r) != awaitingDrain || rollsBack(f.Next, r.Machine) {
 		return false
 	}
 	_, calendar := f.In.CalendarWait(f.Next)
 	return calendar != diag.None
-}
-
-// reopenStoppedDrain converts the record of a rollout that an earlier release has stopped after three drains.
-func reopenStoppedDrain(d *steps.Decision, r *statefile.RolloutState) {
-	if r.Stopped == "" || r.Phase != core.PhaseDrain || r.Cause == "" {
-		return
-	}
-	steps.ReleaseCordon(d.Next, r.Machine, r.Evacuation)
-	r.Evacuation = nil
-	r.SetStopped(diag.None)
-	r.Phase = core.PhaseLater
-	if r.DrainSettings == "" {
-		r.DrainSettings = steps.DrainSettings(d.In)
-	}
 }

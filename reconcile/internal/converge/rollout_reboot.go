@@ -88,7 +88,6 @@ func (f *roller) awaitGates(name string) diag.Message {
 
 // reboot continues the phases that boot a staged config, even outside a window. done ends the rollout on the machine.
 func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
-	reopenStoppedDrain(f.Decision, r)
 	phase := phaseOf(r)
 	newDrainSettings := r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In)
 	if newDrainSettings && (phase == stoppedAtReboot || phase == awaitingDrain) {
@@ -270,7 +269,6 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 	}
 	action.Lock = core.LockRollout
 	action.Digest = r.Digest
-	r.Passed = core.PassedBeforeReboot(f.In, name)
 	return action
 }
 

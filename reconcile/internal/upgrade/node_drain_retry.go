@@ -1,9 +1,15 @@
 package upgrade
 
 import (
+	"strings"
+
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 )
+
+// finalAttempt is in the message with which an earlier release has given up. That stop stays, because
+// installing a newer Ichor must reboot nothing.
+const finalAttempt = "(attempt 3 of 3)"
 
 // watchDrain repeats a drain that has failed before the install.
 func (n node) watchDrain() steps.Result {
@@ -34,6 +40,9 @@ func (n node) watchSecondDrain() steps.Result {
 
 // awaitDrainRetry returns the zero Result once the drain may be repeated.
 func (n node) awaitDrainRetry() steps.Result {
+	if strings.Contains(n.Stopped, finalAttempt) {
+		return n.stayStopped()
+	}
 	retry, why := steps.AwaitDrainRetry(n.In, steps.FailedDrain{
 		Machine: n.Machine, Cause: n.Diagnose(), Failures: n.Failures, At: n.Since, Age: n.In.Elapsed(core.UpgradeMoment(n.Machine), n.Since),
 	})
