@@ -67,6 +67,20 @@ func (s *scenario) requireOneEtcd() {
 	require.Empty(s.t, s.state().InitialNetworks)
 }
 
+func TestStalledBootstrap_CorrectionNeedsNoCNI(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.awaitBootstrapFailure()
+		addressStall.correct(s)
+		s.push("the correction")
+		s.sleep(25 * time.Minute)
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("config-confirm"))
+		s.locked(func() { s.cluster.c.InstallCNIAfter = 0 })
+		s.requireSuccess()
+		s.requireOneEtcd()
+	}, beforeReady, addressStall.cause, func(s *scenario) { s.cluster.c.InstallCNIAfter = 24 * time.Hour })
+}
+
 func TestStalledBootstrap_AgentSendsTheCorrection(t *testing.T) {
 	t.Parallel()
 	for _, c := range stalls {

@@ -17,7 +17,7 @@ import (
 // that is not confirmed in time.
 func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, seen core.Seen) *core.Action {
 	name := m.Metadata.Name
-	if memory := f.Next.Machines[name]; r.WasReady && memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && core.NodeIsNew(r, seen) {
+	if memory := f.Next.Machines[name]; memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && core.NodeIsNew(r, seen) {
 		r.WasReady, r.Failing = false, health.Node // A new cluster may not have its CNI yet.
 	}
 	why, caused := core.Unhealthy(f.In, f.Next, name), newProblems(r, seen)
