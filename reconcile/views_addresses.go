@@ -11,8 +11,8 @@ import (
 )
 
 // addressSources start the names of the settings that can give a machine another address or link.
-var addressSources = []string{"machine.network", "machine.kernel", "machine.files", "machine.pods", "machine.udev", "Link", "Bond", "Bridge", "Dummy", "Veth",
-	"VLAN", "VRF", "DHCP", "Wireguard", "KubeSpan", "SideroLink", "Layer2VIP", "HCloudVIP", "ExtensionService", "KernelModule", "Udev"}
+var addressSources = []string{"machine.network", "Link", "Bond", "Bridge", "Dummy", "Veth", "VLAN", "VRF", "DHCP", "Wireguard",
+	"KubeSpan", "SideroLink", "Layer2VIP", "HCloudVIP", "ExtensionService"}
 
 func changesAddresses(c meaning.Change) bool {
 	return slices.ContainsFunc(addressSources, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
@@ -24,24 +24,23 @@ func changesTime(c meaning.Change) bool {
 
 // misfit returns why the desired config does not fit the addresses and links that a machine shows, or "".
 func (c *Comparer) misfit(name string, v ConfigView, o talos.Observation, wanted *talos.Rendered) string {
-	if v.Upgrade != "" {
-		return "" // Another image can bring other links.
+	// New addresses are only known once the config is active. A try can show them without harm.
+	triesAddresses := v.ChangesAddresses && !v.NeedsReboot
+	if why := strandedService(o, wanted); why != "" && !triesAddresses {
+		return why
 	}
-	if !v.ChangesAddresses {
-		return newAddressMismatch(o, wanted)
-	}
-	// The addresses are only known once the config is active, so the health check decides on them.
-	if transition.MissingLink.AllowedBy(c.cluster) {
+	mayGainLinks := v.Upgrade != ""
+	if !v.ChangesAddresses || mayGainLinks || transition.MissingLink.AllowedBy(c.cluster) {
 		return ""
 	}
 	return o.CheckVirtualIP(name, wanted)
 }
 
-// newAddressMismatch ignores a service that has no address already, because the change may be its repair.
-func newAddressMismatch(o talos.Observation, wanted *talos.Rendered) string {
-	existing := nodeaddress.Mismatches(o.Active, o.Addresses)
+// strandedService describes a service that runs now, and would have no address under the desired config.
+// That includes a mistake that the machine already has, because any change may be followed by a reboot.
+func strandedService(o talos.Observation, wanted *talos.Rendered) string {
 	for _, mismatch := range nodeaddress.Mismatches(wanted.Config, o.Addresses) {
-		if !slices.ContainsFunc(existing, func(m nodeaddress.Mismatch) bool { return m.Service == mismatch.Service }) {
+		if service, _ := talos.ServiceNamed(o.Services, mismatch.Service); service.State == "Running" {
 			return mismatch.Message
 		}
 	}
