@@ -66,7 +66,7 @@ func (w *worker) readFailure(ctx context.Context, in *core.Input, name string, k
 	seen, _ := in.Observed(name)
 	problems := core.Problems(seen)
 	m := in.Cluster.Machine(name)
-	if m == nil || len(problems) == 0 || core.IsKernelProblem(problems[0]) { // Its message says more than a log.
+	if m == nil || len(problems) == 0 || core.ExplainsItself(problems[0]) {
 		return known
 	}
 	problem := problems[0]

@@ -22,7 +22,7 @@ const (
 	// kubeletInterval is how often the path to an unchanged kubelet is checked, and kubeletTimeout bounds one check.
 	kubeletInterval = 5 * time.Minute
 	kubeletTimeout  = 5 * time.Second
-	// routineChecks limits those checks in one pass. They run together, so a pass waits for one timeout at most.
+	// routineChecks limits those checks in one pass. They run together, so a pass waits for two timeouts at most.
 	routineChecks = 64
 )
 
@@ -61,7 +61,7 @@ func (w *worker) observeKubelets(ctx context.Context, in *core.Input, outside *c
 		last, checked := w.kube.kubelets[name]
 		switch {
 		case kubeletInstance(in, outside, name) == "":
-		case core.WatchesKubelet(in.State, name):
+		case core.MustKeep(in, name, core.PathKubelet):
 			changing = append(changing, name)
 		case !checked || now.Passed(last.at) >= kubeletInterval:
 			routine = append(routine, name)
@@ -87,7 +87,13 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 		if n >= len(changing) {
 			asked = oneFor(name, servers)
 		}
-		group.Go(func() { paths[n] = w.reachKubelet(ctx, asked, outside.Nodes.Nodes[name].Name) })
+		group.Go(func() {
+			node := outside.Nodes.Nodes[name].Name
+			paths[n] = w.reachKubelet(ctx, asked, node)
+			if paths[n].Works == talos.No && w.kube.kubelets[name].path.Works == talos.Unknown {
+				paths[n] = w.reachKubelet(ctx, asked, node) // A first result is reported at once, so it must be no lost packet.
+			}
+		})
 	}
 	group.Wait()
 	if w.kube.kubelets == nil {
@@ -96,7 +102,7 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 	for n, name := range names {
 		last := w.kube.kubelets[name].path
 		paths[n].New = last.Works == talos.Yes
-		if paths[n].Works == talos.Unknown && !core.WatchesKubelet(in.State, name) {
+		if paths[n].Works == talos.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
 			paths[n] = last // Otherwise one lost reply would leave the next change unchecked.
 		}
 		w.kube.kubelets[name] = kubeletCheck{paths[n], w.agent.clocks.Now(), kubeletInstance(in, outside, name)}

@@ -112,8 +112,9 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 			in.Seen[name] = s
 		}
 	}
-	in.SetOutside(w.observeOutside(ctx, desired, in))
-	w.observeTimeServers(ctx, in)
+	outside := w.observeOutside(ctx, desired, in)
+	w.observeTimeServers(ctx, in, outside)
+	in.SetOutside(outside)
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
 	w.agent.hideOpened(w.compare.identities)
 	w.explainFailures(ctx, in)

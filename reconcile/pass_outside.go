@@ -136,8 +136,8 @@ func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Pla
 	}
 	var kubelets, clocks []string
 	for _, a := range plan.Actions {
-		activatesConfig := a.Kind == core.ActTry || a.Kind == core.ActReboot && a.Lock == core.LockRollout
-		if activatesConfig && kubeletInstance(in, outside, a.Machine) != "" {
+		sendsConfig := a.Kind == core.ActTry || a.Kind == core.ActStage
+		if sendsConfig && kubeletInstance(in, outside, a.Machine) != "" {
 			kubelets = append(kubelets, a.Machine)
 		}
 		if a.Kind == core.ActTry && in.Seen[a.Machine].Config.ChangesTime {
@@ -147,6 +147,6 @@ func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Pla
 	if len(kubelets) > 0 {
 		w.checkKubelets(ctx, in, outside, kubelets, nil)
 	}
-	w.checkTimeServers(ctx, in, clocks)
+	w.checkTimeServers(ctx, in, outside, clocks)
 	return len(kubelets)+len(clocks) > 0
 }

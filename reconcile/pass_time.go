@@ -13,25 +13,24 @@ import (
 const timeServerTimeout = 20 * time.Second
 
 // observeTimeServers checks the machines that are trying other time or DNS servers.
-func (w *worker) observeTimeServers(ctx context.Context, in *core.Input) {
+func (w *worker) observeTimeServers(ctx context.Context, in *core.Input, outside *core.Outside) {
 	var names []string
 	for name := range in.Seen {
-		if in.Outside() != nil && core.WatchesTime(in.State, name) {
+		if outside != nil && core.MustKeep(in, name, core.PathTime) {
 			names = append(names, name)
 		}
 	}
-	w.checkTimeServers(ctx, in, names)
+	w.checkTimeServers(ctx, in, outside, names)
 }
 
 // checkTimeServers adds to the outside view whether the named machines get the time from a server.
-func (w *worker) checkTimeServers(ctx context.Context, in *core.Input, names []string) {
+func (w *worker) checkTimeServers(ctx context.Context, in *core.Input, outside *core.Outside, names []string) {
 	paths := make([]core.Path, len(names))
 	var group sync.WaitGroup
 	for n, name := range names {
 		group.Go(func() { paths[n] = w.reachTimeServer(ctx, in, name) })
 	}
 	group.Wait()
-	outside := in.Outside()
 	for n, name := range names {
 		if outside.TimeServers == nil {
 			outside.TimeServers = map[string]core.Path{}

@@ -53,6 +53,9 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	}
 	redact(&s.Ready.Message, &s.Revision.Problem)
 	redactParts(&s.Ready.Diagnosis)
+	if b := s.Bootstrap; b != nil {
+		redact(&b.Wait.Refusal, &b.Wait.Failure)
+	}
 	if r := s.Revision.Refused; r != nil {
 		r.Findings = slices.Clone(r.Findings) // Other workers may share the list.
 		for n := range r.Findings {

@@ -211,6 +211,8 @@ type MachineState struct {
 	FailedVolumes []string `json:"failedVolumes,omitempty"`
 	// Kernel is set during a change to a machine that declares sysctls, sysfs values or modules.
 	Kernel *KernelBaseline `json:"kernel,omitempty"`
+	// Paths is set from a config change until the machine has shown that its paths have survived.
+	Paths PathBaseline `json:"paths,omitzero"`
 	// VIPMoves counts the attempts to take the virtual IP off the machine before its next change.
 	VIPMoves int `json:"vipMoves,omitempty"`
 	// KubeletRestarted is set between the restart of a hung kubelet and the call that it prepares.
@@ -360,7 +362,7 @@ type RolloutState struct {
 	WasReady bool   `json:"wasReady,omitempty"`
 	// Failing lists the components that failed before the change, separated by commas.
 	Failing string `json:"failing,omitempty"`
-	// Passed lists the outside checks that passed before the change, separated by commas.
+	// Passed lists the outside checks that passed before a live change, separated by commas.
 	Passed string `json:"passed,omitempty"`
 	// Cause is the latest reason why the change, or the drain for it, was failing.
 	Cause string `json:"cause,omitempty"`

@@ -54,3 +54,11 @@ type KernelBaseline struct {
 	Failed []string `json:"failed,omitempty"`
 	Loaded []string `json:"loaded,omitempty"`
 }
+
+// PathBaseline records which of the paths to and from a machine worked before its change.
+type PathBaseline struct {
+	// Config is the digest of the config that the machine ran then.
+	Config string `json:"config"`
+	// Working lists the paths, separated by spaces.
+	Working string `json:"working"`
+}

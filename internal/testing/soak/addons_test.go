@@ -182,6 +182,7 @@ func TestKubeProxy_RemovedAndRestored(t *testing.T) {
 				require.Equal(s.t, statefile.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result)
 
 				s.locked(func() { s.cluster.c.Addons.KubeProxy.Needed = "" })
+				s.requireSuccess() // For one pass after the deletion, the cluster is Ready with NotInEffect.
 				s.awaitSynced(1, "")
 				require.Equal(s.t, model.Addons{Deletions: 1, DeleteCalls: 1}, s.addons())
 				require.Equal(s.t, []string{"cp-1", "cp-2", "cp-3"}, s.calls("config-try"))

@@ -1,6 +1,8 @@
 package soak
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -81,6 +83,9 @@ func TestPaths_MistakeStopsAtItsFirstMachine(t *testing.T) {
 	for _, mistake := range pathMistakes {
 		for driver, setup := range drivers {
 			for mode, reboots := range map[string]bool{"live": false, "with a reboot": true} {
+				if reboots && strings.Contains(mistake.cause, "validSubnets") {
+					continue // It is refused instead.
+				}
 				t.Run(mistake.name+"/"+driver+"/"+mode, func(t *testing.T) {
 					t.Parallel()
 					play(t, 3, 1, func(s *scenario) {
@@ -332,4 +337,94 @@ func TestNextBoot_TimeServerMustAnswer(t *testing.T) {
 			}, setup, unreported)
 		})
 	}
+}
+
+func TestPaths_MistakeStopsHoweverItBoots(t *testing.T) {
+	t.Parallel()
+	for way, boot := range map[string]func(*scenario){
+		"with an upgrade": upgradeTalos,
+		"with a signed reboot": func(s *scenario) {
+			manualReboots(s)
+			s.push("manual reboots")
+			s.sleep(5 * time.Minute)
+			s.signAction("reboot", "cp-1", "")
+		},
+		"before another commit": func(s *scenario) {
+			s.push("a reboot")
+			s.await("a reboot", func(*statefile.State) bool { return s.anyBooted() })
+			s.sleep(5 * time.Minute)
+			s.pushLive()
+		},
+	} {
+		for _, mistake := range []string{spoilsEndpoint, spoilsFirewall} {
+			t.Run(mistake+"/"+way, func(t *testing.T) {
+				t.Parallel()
+				play(t, 3, 1, func(s *scenario) {
+					s.cluster.spoiled = mistake
+					s.cluster.reboot++
+					boot(s)
+					s.sleep(70 * time.Minute)
+					c := s.read()
+					require.NotEqual(s.t, statefile.ResultSuccess, c.Sync.Result)
+					require.Regexp(s.t, "10250|"+model.MistypedEndpoint, fmt.Sprint(c.Problems))
+					require.Len(s.t, slices.Compact(s.calls("reboot")), 1)
+				}, unreported)
+			})
+		}
+	}
+}
+
+// anyBooted reports whether a machine runs the file of a change with a reboot.
+func (s *scenario) anyBooted() bool {
+	return slices.ContainsFunc(s.cluster.c.Machines, func(m *model.Machine) bool { return m.Active.Has("permissions") })
+}
+
+func TestPaths_WorkerWaitsForANewVirtualIP(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		manualReboots(s)
+		s.locked(func() { s.cluster.c.ReserveVIP("10.0.1.77") })
+		s.cluster.endpoint = "10.0.1.77"
+		s.commitFile("controlplane.yaml", fileWith("other")+"\n---\n"+fleettest.VIPPatch("10.0.1.77", "eth0"))
+		s.sleep(30 * time.Minute)
+		require.Empty(s.t, s.calls("config-try"))
+		require.NotContains(s.t, fmt.Sprint(s.read().Problems), "Stalled")
+		s.signAction("reboot", "cp-1", "")
+		s.requireResult(statefile.ResultSuccess)
+	}, unreported)
+}
+
+func TestPaths_OneLostCheckIsNoProblem(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.sleep(10 * time.Minute)
+		s.hosts[0].process.kill("for a restart")
+		var checks int
+		s.locked(func() { s.machine("cp-1").KubeletFiltered, checks = true, s.cluster.c.KubeletChecks })
+		s.await("a check", func(*statefile.State) bool { return s.cluster.c.KubeletChecks > checks })
+		s.locked(func() { s.machine("cp-1").KubeletFiltered = false })
+		require.Equal(s.t, "Healthy", s.problems())
+	}, unreported)
+}
+
+func TestNextBoot_ExistingMistakeIsNotBooted(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		// An earlier release has applied the mistake, and Git still has it.
+		s.hosts[0].process.kill("for an earlier release")
+		s.cluster.spoiled = spoilsNodeIP
+		s.locked(func() {
+			for _, m := range s.cluster.c.Machines {
+				s.patchByHand(m, s.cluster.nodeIPPatch("10.50.0.0/24"))
+			}
+		})
+		changeWithReboot(s)
+		s.sleep(time.Hour)
+		require.Equal(s.t, "ChangeRefused", s.read().Sync.Reason)
+		require.Empty(s.t, s.calls("config-stage"))
+
+		s.cluster.spoiled = ""
+		s.push("the correction")
+		s.requireResult(statefile.ResultSuccess)
+	}, unreported)
 }

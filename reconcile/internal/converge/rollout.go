@@ -209,7 +209,7 @@ func configAction(in *core.Input, kind core.ActionKind, name string, seen core.S
 	if failing := problemKeys(seen); failing != "" {
 		action.Facts["failing"] = failing
 	}
-	if passed := core.PassedBeforeTry(in, name); passed != "" && kind == core.ActTry {
+	if passed := core.PassedChecks(in, name); passed != "" && kind == core.ActTry {
 		action.Facts["passed"] = passed
 	}
 	return action

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
@@ -51,9 +52,14 @@ func (f *roller) mayQueue(name string) admit.Verdict {
 		r.Upgrade = upgrade.HoldsConfig(f.Decision, name)
 	}
 	if state == configChange {
-		r.Obstacle = heldForKubeProxy(f.Decision, name).Message
+		r.Obstacle = f.obstacle(name).Message
 	}
 	return admit.Check(f.Decision, r)
+}
+
+// obstacle returns what must happen elsewhere before a machine gets its config.
+func (f *roller) obstacle(name string) core.Verdict {
+	return cmp.Or(heldForKubeProxy(f.Decision, name), heldForEndpoint(f.Decision, name))
 }
 
 // describeExclusion returns the status of a machine that mayQueue has not admitted.
@@ -66,7 +72,7 @@ func (f *roller) describeExclusion(name string, v admit.Verdict) core.Verdict {
 	case admit.AlarmFirst:
 		return core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, v.Message)
 	case admit.Obstacle:
-		return heldForKubeProxy(f.Decision, name)
+		return f.obstacle(name)
 	}
 	return core.Verdictf("ChangePending", "the config of %s differs from Git; %s", name, v.Message)
 }

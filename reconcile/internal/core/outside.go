@@ -5,12 +5,14 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/machineconfig/nodeaddress"
 	"ichor.maesh.dev/internal/storage/live"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -50,6 +52,12 @@ type outsideView struct {
 	failure Failure
 }
 
+// The checks that a try must not break, beside the paths. The names are stored.
+const (
+	checkNode   = "node"
+	checkReadyz = "readyz"
+)
+
 // longestLease is the longest nodeLeaseDurationSeconds whose renewals, at a quarter of it, fit into a try.
 const longestLease = 120
 
@@ -65,7 +73,7 @@ func (in *Input) SetOutside(o *Outside) {
 		if o != nil && seen.Active != nil && seen.Active.Machine() != nil && !seen.Active.K8sNodeConfig().SkipNodeRegistration() {
 			seen.addNode(o, name, readOnly)
 		}
-		if o != nil && !readOnly { // During an alarm, no machine can take the virtual IP.
+		if !readOnly { // During an alarm, no machine can take the virtual IP.
 			seen.outside.problems = append(seen.outside.problems, pathProblems(in, name)...)
 		}
 		seen.outside.causes = addressProblems(seen)
@@ -109,11 +117,18 @@ func (s *Seen) addNode(o *Outside, name string, readOnly bool) {
 	}
 }
 
+const addressPrefix = "address/"
+
+// ExplainsItself reports whether a problem's message says more than any log.
+func ExplainsItself(p health.Problem) bool {
+	return IsKernelProblem(p) || strings.HasPrefix(p.Component, pathPrefix) || strings.HasPrefix(p.Component, addressPrefix)
+}
+
 // addressProblems returns the services that have no address under the active config, even if they still run.
 func addressProblems(seen Seen) (problems health.Problems) {
 	for _, m := range nodeaddress.Mismatches(seen.Active, seen.Addresses) {
 		revision := fmt.Sprintf("%.4x", sha256.Sum256([]byte(m.Message)))
-		problems = append(problems, health.Problem{Component: m.Service + "/address", Revision: revision, Message: m.Message})
+		problems = append(problems, health.Problem{Component: addressPrefix + m.Service, Revision: revision, Message: m.Message})
 	}
 	return problems
 }
@@ -145,3 +160,46 @@ func leaseRenewed(in *Input, seen Seen, age time.Duration) bool {
 }
 
 const leaseNotRenewed = "its kubelet has not renewed its Node's lease since the change"
+
+// PassedChecks lists the outside checks that a machine passes now, in the form of RolloutState.Passed.
+func PassedChecks(in *Input, name string) string {
+	if in.outside == nil {
+		return ""
+	}
+	seen, _ := in.Observed(name)
+	var passed []string
+	if seen.outside.reporting {
+		passed = append(passed, checkNode)
+	}
+	if seen.APIServer.Ready == talos.Yes {
+		passed = append(passed, checkReadyz)
+	}
+	return strings.Join(passed, ",")
+}
+
+// NodeIsNew reports whether a machine fails only because of a Node that it did not have before a rollout's change.
+func NodeIsNew(r *statefile.RolloutState, seen Seen) bool {
+	problems := Problems(seen)
+	return seen.outside.reporting && len(problems) == 1 && problems.Has(health.Node) && !slices.Contains(strings.Split(r.Passed, ","), checkNode)
+}
+
+// LostCheck describes a check that passed before a rollout's change and does not pass now, or
+// returns "". blame is false if the change need not be the cause.
+func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
+	if in.outside == nil {
+		return "", false
+	}
+	seen, _ := in.Observed(r.Machine)
+	passed, age := strings.Split(r.Passed, ","), in.Elapsed(RolloutMoment(r), r.Since)
+	why, blame = lostPath(in, r)
+	switch {
+	case slices.Contains(passed, checkReadyz) && seen.APIServer.Blocked:
+		return "the agent can no longer connect to its API server; a firewall rule must allow the agent's address", true
+	case blame, !slices.Contains(passed, checkNode):
+	case seen.outside.unread != "":
+		return "its Node cannot be checked, because " + seen.outside.unread, false
+	case seen.outside.read && (!seen.outside.reporting || !leaseRenewed(in, seen, age)):
+		return leaseNotRenewed, age >= in.Timing.Quiet
+	}
+	return why, blame
+}

@@ -35,6 +35,7 @@ func Decide(in core.Input) core.Plan {
 	admit.NoteExceptions(d, d.In.RequestedJobs())
 	trial.Track(d)
 	trackKernel(d)
+	trackPaths(d)
 	reportCordons(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
