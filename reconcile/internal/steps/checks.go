@@ -222,13 +222,8 @@ func FailedDrainRemedies(in *core.Input, retry remedy.Remedy, machine string) []
 	if _, responds := in.Observed(machine); !responds {
 		return []remedy.Remedy{remedy.Do("start it"), core.RemoveGone(machine)}
 	}
-	return drainRemedies(retry)
-}
-
-func drainRemedies(retry remedy.Remedy) []remedy.Remedy {
-	withDrain := retry
-	withDrain.Awaits = "you have let its pods be evicted"
-	return []remedy.Remedy{withDrain, SkipDrainRemedy(retry)}
+	// The drain is repeated by itself, so a signed retry could reboot the machine a second time.
+	return []remedy.Remedy{remedy.Do("let its pods be evicted"), SkipDrainRemedy(retry)}
 }
 
 // SkipDrainRemedy runs an operation without its drain.

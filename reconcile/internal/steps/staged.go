@@ -12,7 +12,9 @@ func StagedConfigWait(s *statefile.State, name string) diag.Message {
 	cause := diag.Newf("a config is staged or being tried on %s", name)
 	r := core.FlightOf(s, name).Rollout
 	if core.DrainFailed(r) {
-		return diag.Newf("%s: %s", cause, r.Cause).With(drainRemedies(core.Reboot(name))...)
+		withDrain := core.Reboot(name)
+		withDrain.Awaits = "you have let its pods be evicted"
+		return diag.Newf("%s: %s", cause, r.Cause).With(withDrain, SkipDrainRemedy(core.Reboot(name)))
 	}
 	if r != nil && r.Stopped != "" {
 		// A plain reboot may fail as the rollout did, so the remedies of the stop apply.
