@@ -43,7 +43,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 				return Rendering{}, err
 			}
 			result.Findings = slices.Concat(result.Findings, encryptionChanges(name, before, after, history),
-				issuerChanges(name, before, after), transitions(name, before, after, history))
+				issuerChanges(name, before, after, history), transitions(name, before, after, history))
 		}
 		bases[name] = before
 		for n, f := range result.Findings {

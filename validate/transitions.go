@@ -139,6 +139,13 @@ const maxReversions = 10
 
 // undoes reports whether the machine had an earlier config from which to is not that danger.
 func (r *reversions) undoes(m *schema.TalosMachine, name string, to meaning.Settings) bool {
+	return r.had(m, func(from *talos.Settings) bool {
+		return !slices.ContainsFunc(transition.Find(from.Meaning, to), func(d transition.Danger) bool { return d.Name == name })
+	})
+}
+
+// had reports whether one of the machine's earlier configs matches.
+func (r *reversions) had(m *schema.TalosMachine, matches func(*talos.Settings) bool) bool {
 	if r.earlier == nil {
 		r.earlier = []map[string]*renderTry{}
 		for earlier := range r.history.configs(r.name, r.base.identities, r.base.depth) {
@@ -149,6 +156,6 @@ func (r *reversions) undoes(m *schema.TalosMachine, name string, to meaning.Sett
 	}
 	return slices.ContainsFunc(r.earlier, func(earlier map[string]*renderTry) bool {
 		from := earlier[installationID(m)]
-		return from != nil && !slices.ContainsFunc(transition.Find(from.Settings.Meaning, to), func(d transition.Danger) bool { return d.Name == name })
+		return from != nil && matches(from.Settings)
 	})
 }

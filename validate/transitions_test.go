@@ -80,6 +80,9 @@ func TestRenderChange_Transitions(t *testing.T) {
 		"allowed long ago": {[]version{{allowed: "pod-network"}, allowed}, `warning dangerous-change: .* of an earlier commit allows this: .*`},
 		"already made":     {[]version{moved, {spec: moved.spec, patch: "machine: {sysctls: {a: b}}"}}, ``},
 		"reverted":         {[]version{{}, moved, {}}, `warning dangerous-change: .*reverts an earlier change.*`},
+		"an issuer reverted": {[]version{{}, {patch: "cluster: {apiServer: {extraArgs: {service-account-issuer: 'https://typo'}}}"}, {}},
+			`warning \S+: .*needs nothing if that was rolled back; otherwise the API server will reject.*`},
+
 		"a new cluster":    {[]version{moved}, ``},
 		"pinned installer": {[]version{{patch: pinned}, {patch: pinned, talos: "v1.13.7"}}, `warning pinned-image: .*installer at v1.13.6, so talosVersion v1.13.7 has no effect.*`},
 		"raised contract": {[]version{{talos: "v1.14.1", spec: "contract: v1.13"}, {talos: "v1.14.1", spec: "contract: v1.14"}},
