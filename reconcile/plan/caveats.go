@@ -35,14 +35,15 @@ func (c *clusterPlan) noteLinks(in reconcile.Input) {
 	}
 }
 
-// refuseMisfit fails a plan whose config does not fit a machine. A run goes on, and records that in the state.
+// refuseMisfit fails a plan whose config does not fit a machine. A commit that is applied already goes on
+// for the other machines, and for its backups.
 func (c *clusterPlan) refuseMisfit(in reconcile.Input) {
-	if c.options.Look == nil || c.options.Look.Foreground != nil {
+	if look := c.options.Look; look == nil || look.Foreground != nil && look.Foreground.Applied {
 		return
 	}
-	for _, m := range in.Cluster.Machines {
-		if view := in.Seen[m.Metadata.Name].Config; view.Misfit {
-			c.out.Refused = append(c.out.Refused, c.clean("the config does not fit "+m.Metadata.Name+": "+view.Unsafe))
+	for _, m := range c.out.Machines {
+		if view := in.Seen[m.Name].Config; view.Misfit && m.Reason == "ChangeRefused" {
+			c.out.Refused = append(c.out.Refused, c.clean("the config does not fit "+m.Name+": "+view.Unsafe))
 			return
 		}
 	}
