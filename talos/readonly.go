@@ -7,6 +7,7 @@ import (
 
 	cosiapi "github.com/cosi-project/runtime/api/v1alpha1"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	timeapi "github.com/siderolabs/talos/pkg/machinery/api/time"
 	"google.golang.org/grpc"
 )
 
@@ -30,6 +31,7 @@ var readMethods = []string{
 	machineapi.MachineService_Read_FullMethodName,
 	machineapi.MachineService_ServiceList_FullMethodName,
 	machineapi.MachineService_Version_FullMethodName,
+	timeapi.TimeService_TimeCheck_FullMethodName,
 }
 
 // checkRead refuses a call that could change the machine. request is nil for a stream.

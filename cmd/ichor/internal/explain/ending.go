@@ -58,7 +58,7 @@ func (p Printer) Ending(e *Ending) {
 		if e.LogPath != "" {
 			body.text("full log: %s", e.LogPath)
 		} else if s.agentReadsLog() {
-			body.text(`full log: search the agent's log for "component failed"`)
+			body.text(`full log: if a component has crashed, search the agent's log for "component failed"`)
 		}
 		body.Remedies(s.Problem.Remedies)
 	}
