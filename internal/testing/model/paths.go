@@ -48,28 +48,29 @@ func (m *Machine) servedVIP() string {
 
 // KubeletWorks reports whether the kubelet runs, and every API server can connect to it.
 func (m *Machine) KubeletWorks() bool {
-	cutOff := func(server *Machine) bool { return server.Serves() && m.kubeletProblem(server) != nil }
+	cutOff := func(server *Machine) bool { return server.Serves() && m.kubeletProblem(server) != "" }
 	return m.Stage == StageRunning && !m.Active.Has(FlagStopsKubelet) && m.Cluster.find(cutOff) == nil
 }
 
-// kubeletProblem returns what an API server meets when it connects to the machine's kubelet.
-func (m *Machine) kubeletProblem(server *Machine) error {
+const timedOut = "the connection timed out"
+
+// kubeletProblem returns what an API server meets when it connects to the machine's kubelet, or "".
+func (m *Machine) kubeletProblem(server *Machine) string {
 	switch {
 	case !m.Up() || m.Hung == "kubelet" || m.KubeletFiltered:
-		return ErrNoAnswer
+		return timedOut
 	case m != server && (m.cutOff() || !firewall.Admits(m.Active.Provider, netip.MustParseAddr(server.IP), constants.KubeletPort)):
-		return ErrNoAnswer
+		return timedOut
 	case m.KubeletStarted.IsZero():
-		return errors.New("error dialing backend: connection refused")
+		return "error dialing backend: connection refused"
 	case m.LacksServingCertificate():
-		return errors.New("error dialing backend: remote error: tls: internal error")
+		return "error dialing backend: remote error: tls: internal error"
 	}
-	return nil
+	return ""
 }
 
 // ReachKubelet uses the API server at the client's first address, or any that serves.
 func (k Kubernetes) ReachKubelet(ctx context.Context, node string) (problem string, err error) {
-	var failure error
 	err = k.call(ctx, "ReachKubelet", func() error {
 		m := k.Cluster.find(func(m *Machine) bool { return m.Node != nil && m.Node.Name == node })
 		server := k.server()
@@ -77,17 +78,13 @@ func (k Kubernetes) ReachKubelet(ctx context.Context, node string) (problem stri
 			return errors.New("the API server did not try the kubelet")
 		}
 		k.Cluster.KubeletChecks++
-		failure = m.kubeletProblem(server)
+		problem = m.kubeletProblem(server)
 		return nil
 	})
-	if errors.Is(failure, ErrNoAnswer) {
+	if problem == timedOut {
 		<-ctx.Done()
-		return "the connection timed out", nil
 	}
-	if failure != nil {
-		return failure.Error(), nil
-	}
-	return "", err
+	return problem, err
 }
 
 func (k Kubernetes) server() *Machine {
