@@ -36,7 +36,7 @@ func (l *lab) withBackups(t testing.TB, spec string) *vault {
 	v, endpoint := &vault{spool: filepath.Join(t.TempDir(), "spool")}, "https://s3.example.com"
 	if l.model != nil {
 		store := &countedStore{Store: storetest.NewMemory()}
-		v.objects = fleettest.Bucket{Store: store, Metadata: &sync.Map{}}
+		v.objects = fleettest.Bucket{Store: locatedStore{store, "s3://s3.example.com/backups/prod"}, Metadata: &sync.Map{}}
 		v.outage = func() func() {
 			store.fail(statefile.ErrUnavailable)
 			return func() { store.fail(nil) }
@@ -59,6 +59,14 @@ spec:
 	v.config, l.vault = &Backups{Spool: spool, Limits: keeper.NewLimits(2), Opener: v}, v
 	return v
 }
+
+// locatedStore reports the location of the bucket that it stands for.
+type locatedStore struct {
+	statefile.Store
+	location string
+}
+
+func (s locatedStore) Location() string { return s.location }
 
 func (v *vault) startServer(t testing.TB) (endpoint string) {
 	server, err := s3gateway.StartChild(t.Context(), s3gateway.Options{Dir: t.TempDir(), Access: backupAccess, Secret: backupSecret, Buckets: []string{"backups"}})
@@ -356,14 +364,16 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			require.NoError(t, err)
 			_, err = bucket.Put(t.Context(), "etcd-index.json", older.Data, statefile.IfMatch(newest.ETag))
 			require.NoError(t, err)
+			k.clock.Step(time.Minute)
 			m = once("cp-1")
 			require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
-			require.Contains(t, m.Ready.Message, "it was replaced by an older version")
-			put, err := bucket.Get(t.Context(), "etcd-index.json", "")
-			require.NoError(t, err)
-			_, err = bucket.Put(t.Context(), "etcd-index.json", newest.Data, statefile.IfMatch(put.ETag))
-			require.NoError(t, err)
-			require.True(t, once("cp-1").Ready.Status)
+			require.Contains(t, m.Ready.Message, "replaced by an older version")
+			require.Equal(t, k.clock.Now().UTC().Truncate(time.Second), m.LastSuccess, "the lost snapshot is replaced at once")
+			for range 2 { // Retention keeps two.
+				k.clock.Step(time.Hour)
+				m = once("cp-1")
+			}
+			require.True(t, m.Ready.Status, "%+v", m.Ready)
 
 			_, err = bucket.Put(t.Context(), "etcd-20250101T000000Z.snapshot.age", []byte("something"), statefile.IfAbsent())
 			require.NoError(t, err)
@@ -374,9 +384,11 @@ func TestLong_EveryTroubleOfABackupNamesItsPartAndPasses(t *testing.T) {
 			require.NoError(t, bucket.Delete(t.Context(), "etcd-20250101T000000Z.snapshot.age"))
 
 			require.NoError(t, bucket.Delete(t.Context(), m.Snapshots[0].Name))
+			vanished := m.Snapshots[0].Name
+			k.clock.Step(time.Minute)
 			m = once("cp-1")
 			require.Equal(t, "SnapshotsMissing", m.Ready.Reason)
-			require.Contains(t, m.Ready.Message, m.Snapshots[0].Name)
+			require.Contains(t, m.Ready.Message, vanished)
 		})
 	})
 }

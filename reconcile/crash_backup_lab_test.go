@@ -46,6 +46,8 @@ type keeping struct {
 	tap   *tap
 	// begun counts attempts that were written into the state.
 	begun int
+	// dropped counts those that were interrupted before they stored anything, and are due again without a failure.
+	dropped int
 }
 
 // newKeeping brings up one control plane, and gives it a backup that is taken hourly, kept twice, and drilled hourly.
@@ -155,6 +157,9 @@ func (s countedAttempts) Swap(ctx context.Context, change func(*statefile.State)
 		err := s.inner.Swap(ctx, change, events...)
 		if err == nil && begins {
 			s.k.begun++
+		}
+		if err == nil && name == "outcome" && has.LastAttempt.IsZero() {
+			s.k.dropped++
 		}
 		return err
 	})
@@ -361,7 +366,7 @@ func (k *keeping) endedRight(ever map[string]bool) {
 		remembered = append(remembered, s.Name)
 	}
 	require.Equal(t, names, remembered)
-	require.Equal(t, k.begun, m.Failures+len(ever), "an attempt was lost from the record, or one stored two snapshots")
+	require.Equal(t, k.begun, m.Failures+k.dropped+len(ever), "an attempt was lost from the record, or one stored two snapshots")
 	left, err := os.ReadDir(k.vault.spool)
 	require.NoError(t, err)
 	require.Empty(t, left, "a file stayed in the spool")

@@ -113,7 +113,7 @@ func (s situation) faults() (list []Verdict) {
 	case len(lost) > 0:
 		list = append(list, Verdict{"SnapshotsMissing", fmt.Sprintf("the index no longer lists %s (first: %s) that Ichor "+
 			"did not prune, so it was deleted or replaced by an older version; check who can write to the destination, and its "+
-			"lifecycle rules, and restore the newest version of the index; otherwise this is reported until retention would have pruned them",
+			"lifecycle rules; this is reported until retention would have pruned them",
 			plural.Of(len(lost), "stored snapshot", "stored snapshots"), lost[0])})
 	case len(missing) > 0:
 		list = append(list, Verdict{"SnapshotsMissing", fmt.Sprintf("%s missing from the destination or replaced (first: %s); "+
