@@ -60,7 +60,7 @@ func (c *clusterPlan) noteWorkloads(in reconcile.Input) {
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
 	worse := xslices.Filter(trial.Holding(in.State.Trial), func(f statefile.Finding) bool { return !spec.Ignores(f.Name) })
 	if spec.On() && len(worse) > 0 {
-		c.note("workloads were worse after the last change (%s); steps that are marked as held wait until they recover or are ignored, or that change is reverted", c.clean(trial.Describe(worse)))
+		c.note("the last change has not passed its check (%s); steps that are marked as held wait until that ends or is ignored, or the change is reverted", c.clean(trial.Describe(worse)))
 	}
 }
 
