@@ -244,7 +244,8 @@ func TestLong_Firewall_OnRealConnections(t *testing.T) {
 	const file = "clusters/prod/cluster.yaml"
 	text, _, _ := strings.Cut(string(l.fleet.files[file].Data), "  patches:")
 	l.fleet.write(file, text+"  patches: {worker: [{file: firewall.yaml}]}\n")
-	l.fleet.write("clusters/prod/firewall.yaml", fleettest.FirewallPatch(l.farm.Node("cp-1").Address()+"/32"))
+	controlPlane := l.farm.Node("cp-1").Address() + "/32"
+	l.fleet.write("clusters/prod/firewall.yaml", fleettest.FirewallPatch(controlPlane)+fleettest.KubeletRule(controlPlane))
 	l.source.Push(l.fleet.files)
 	before := l.accepted("ApplyConfiguration")["w-1"]
 

@@ -136,8 +136,7 @@ func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Pla
 	}
 	var kubelets, clocks []string
 	for _, a := range plan.Actions {
-		sendsConfig := a.Kind == core.ActTry || a.Kind == core.ActStage
-		if sendsConfig && kubeletInstance(in, outside, a.Machine) != "" {
+		if core.RecordsPaths(in, a) && kubeletInstance(in, outside, a.Machine) != "" {
 			kubelets = append(kubelets, a.Machine)
 		}
 		if a.Kind == core.ActTry && in.Seen[a.Machine].Config.ChangesTime {

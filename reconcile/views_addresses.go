@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/machineconfig/nodeaddress"
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 	"ichor.maesh.dev/talos"
 )
 
@@ -26,7 +26,8 @@ func changesTime(c meaning.Change) bool {
 func (c *Comparer) misfit(name string, v ConfigView, o talos.Observation, wanted *talos.Rendered) string {
 	// New addresses are only known once the config is active. A try can show them without harm.
 	triesAddresses := v.ChangesAddresses && !v.NeedsReboot
-	if why := strandedService(o, wanted); why != "" && !triesAddresses {
+	// That includes a mistake that the machine already has, because any change may be followed by a reboot.
+	if why := nodeaddress.Stranded(wanted.Config, o); why != "" && !triesAddresses {
 		return why
 	}
 	mayGainLinks := v.Upgrade != ""
@@ -34,17 +35,6 @@ func (c *Comparer) misfit(name string, v ConfigView, o talos.Observation, wanted
 		return ""
 	}
 	return o.CheckVirtualIP(name, wanted)
-}
-
-// strandedService describes a service that runs now, and would have no address under the desired config.
-// That includes a mistake that the machine already has, because any change may be followed by a reboot.
-func strandedService(o talos.Observation, wanted *talos.Rendered) string {
-	for _, mismatch := range nodeaddress.Mismatches(wanted.Config, o.Addresses) {
-		if service, _ := talos.ServiceNamed(o.Services, mismatch.Service); service.State == "Running" {
-			return mismatch.Message
-		}
-	}
-	return ""
 }
 
 // needLinks returns the targets that must be observed again with their links, which an ordinary pass does not read.

@@ -180,6 +180,7 @@ var conditions = []Info{
 	{"FailingPodExcused", Notice, 0, "A pod began to fail during the last change, which the workload check did not count", either{do("check whether the change has caused that")}, "workloads.md#limits"},
 	{"FailingPodsVanished", Notice, 0, "Pods failed on the machine after its change, and were removed before they recovered", either{do("check that new pods of the workload work on the machine")}, "workloads.md#limits"},
 	{"WorkloadsUnchecked", Notice, 0, "The workloads could not be read before the last change, which was made without the check", either{do("allow the agent to reach the Kubernetes API")}, "workloads.md#when-workloads-cannot-be-read"},
+	{"NoAddressAtBoot", Warning, 0, "The kubelet or etcd still runs, but its subnets match no address, so Ichor does not reboot the machine", either{edit("correct the subnets before the machine boots")}, "rollouts.md#settings-that-select-an-address"},
 	{"KernelSettingFailed", Warning, 0, "A declared sysctl, sysfs value or module is not in effect", either{edit("correct or remove it in the patch")}, "rollouts.md#kernel-settings"},
 	{"KeyNotEnrolled", Warning, 0, "Talos could not add, update or remove an encryption key at this boot", either{do("fix the error in the message").Then(run("ichor node reboot MACHINE --cluster CLUSTER"))}, "rollouts.md#encryption-keys"},
 	{"VolumeNotReady", Warning, 0, "A declared volume has failed or is missing", either{do("fix the error in the message"), run("ichor node describe MACHINE --cluster CLUSTER").When("to list the disks")}, ""},

@@ -79,3 +79,14 @@ portSelector: {ports: [50000], protocol: tcp}
 ingress: [{subnet: %s}]
 `, network)
 }
+
+// KubeletRule is a further document for FirewallPatch that opens the kubelet's port to a network.
+func KubeletRule(network string) string {
+	return fmt.Sprintf(`---
+apiVersion: v1alpha1
+kind: NetworkRuleConfig
+name: kubelet
+portSelector: {ports: [10250], protocol: tcp}
+ingress: [{subnet: %s}]
+`, network)
+}

@@ -223,3 +223,52 @@ func crashBlocks(change func(*scenario)) func(*reader) {
 		change(r.scenario)
 	}
 }
+
+func TestDrainRetry_LetsTheRepairOfAnotherWorkerPass(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		release := s.holdDrain("w-1")
+		changeWithReboot(s)
+		s.awaitStatus("w-1", "^DrainFailed")
+		s.locked(func() { s.patchByHand(s.machine("w-2"), kubeletFlag(model.FlagStopsKubelet)) })
+		s.sleep(20 * time.Minute)
+		release()
+		s.awaitReady()
+	}, unreported)
+}
+
+func TestDrainRetry_AfterAnInstallFollowsThePolicy(t *testing.T) {
+	t.Parallel()
+	for name, forbid := range map[string]func(*scenario){
+		"manual reboots": func(s *scenario) {
+			manualReboots(s)
+			s.push("manual reboots")
+		},
+		"a freeze": func(s *scenario) { s.freezeFor(48 * time.Hour) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 2, func(s *scenario) {
+				// Observe mode uncordons the machine between its install and its reboot.
+				s.slowInstaller("w-1")
+				upgradeTalos(s)
+				s.awaitCallTo("install", "w-1")
+				s.enterObserveMode()
+				s.awaitCordons()
+				s.sleep(3 * time.Minute)
+				release := s.holdDrain("w-1")
+				s.setSpec("")
+				s.awaitStatus("w-1", "^DrainFailed")
+
+				forbid(s)
+				release()
+				s.sleep(90 * time.Minute)
+				require.Zero(s.t, s.rebootsOf("w-1"))
+				require.Nil(s.t, stallOf(s.read()))
+
+				s.awaitOperation(s.signUpgrade(s.cluster, "w-1", ""), statefile.OperationCompleted)
+				require.Equal(s.t, 1, s.rebootsOf("w-1"))
+			}, unreported)
+		})
+	}
+}

@@ -18,10 +18,11 @@ import (
 
 const (
 	signedKubelets = "machine: {kubelet: {extraArgs: {rotate-server-certificates: 'true'}}}\n"
-	kubeletRule    = "---\napiVersion: v1alpha1\nkind: NetworkRuleConfig\nname: kubelet\nportSelector: {ports: [10250], protocol: tcp}\ningress: [{subnet: 10.0.1.0/24}]\n"
 	// dhcpPatch could give a machine another address, so only a try shows which it has.
 	dhcpPatch = "---\napiVersion: v1alpha1\nkind: DHCPv4Config\nname: eth0\n"
 )
+
+var kubeletRule = fleettest.KubeletRule("10.0.1.0/24")
 
 // pathMistake leaves a machine healthy from the inside.
 type pathMistake struct {

@@ -178,7 +178,7 @@ func TestHealth_IsolatingRouteStopsAtFirstWorker(t *testing.T) {
 				}
 				s.cluster.spoiled = spoilsRoute
 				s.push(spoilsRoute)
-				s.awaitStatus("w-1", "^RolloutStopped: the new config failed on w-1 and was rolled back: its (Kubernetes Node|kubelet)")
+				s.awaitStatus("w-1", "^RolloutStopped: the new config failed on w-1 and was rolled back: (its Kubernetes Node|.*its kubelet)")
 				time.Sleep(15 * time.Minute)
 				require.Equal(s.t, []string{"w-1"}, s.calls("config-try"))
 				require.Empty(s.t, s.calls("config-confirm"))

@@ -113,7 +113,7 @@ func TestRemedies_WithSeveralFaults(t *testing.T) {
 			s.holdDrain("w-1")
 			changeWithReboot(s)
 			s.sleep(time.Hour)
-		}, "'ichor node reboot w-1 --cluster prod' (once you have let", ""},
+		}, "let its pods be evicted", "reboot w-1 --cluster prod'"},
 		{"survivor has the only data", 3, 0, func(s *scenario) {
 			s.resetToMaintenance(s.machine("cp-2"))
 			s.resetToMaintenance(s.machine("cp-3"))

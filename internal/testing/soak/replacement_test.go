@@ -186,12 +186,15 @@ func TestReplacement_InOneApply(t *testing.T) {
 }
 
 func TestReplacement_RevertedEndpointIsNoSuccess(t *testing.T) {
-	replacing(t, func(s *scenario) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.approveReplacement()
+		s.awaitCluster("ichor node remove cp-1")
 		s.moveEndpoint()
 		s.requireEndpointKept(s.signAction("remove", "cp-1", thenReboot))
 		s.locked(func() { s.cluster.endpoint = s.machine("cp-1").IP })
 		s.commit("")
-		s.awaitCluster("^EndpointDown")
-		require.NotEqual(s.t, statefile.ResultSuccess, s.read().Sync.Result)
-	})
+		s.awaitStatus("cp-2", "^RolloutStopped: .*rolled back: the cluster endpoint answered before the change")
+		require.Equal(s.t, statefile.ResultFailure, s.read().Sync.Result)
+	}, endpointOnFirstControlPlane, unreported) // The monitor does not know that this endpoint is gone.
 }

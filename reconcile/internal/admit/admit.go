@@ -45,6 +45,8 @@ const (
 	SignedTalos
 	// InstalledTalos resumes an upgrade whose install is on the disk.
 	InstalledTalos
+	// SecondDrain drains a machine that was uncordoned between its install and its reboot.
+	SecondDrain
 	// Install is repeated throughout an upgrade's drain.
 	Install
 	// DrainedForConfig and DrainedForTalos continue a drain that can still be given up.

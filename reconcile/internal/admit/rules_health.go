@@ -90,6 +90,15 @@ func checkReboot(d *steps.Decision, r Request) Verdict {
 	return waitIf(steps.TooManyWorkersDown(d, r.Machine, true))
 }
 
+// checkBootAddresses refuses a boot after which a service that runs now would not start.
+func checkBootAddresses(d *steps.Decision, r Request) Verdict {
+	seen, _ := d.In.Observed(r.Machine)
+	if stranded := core.StrandedByBoot(seen); stranded != "" {
+		return stopf("%s must not reboot: %s", r.Machine, stranded).With(remedy.Edit("correct that setting first"))
+	}
+	return Verdict{}
+}
+
 // checkRequestedReboot also accepts a failing machine, which the reboot may repair.
 func checkRequestedReboot(d *steps.Decision, m *schema.TalosMachine, skipDrain bool) Verdict {
 	name := m.Metadata.Name

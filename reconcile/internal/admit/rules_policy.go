@@ -36,7 +36,12 @@ func checkCalendar(d *steps.Decision, r Request) Verdict {
 	return Verdict{}
 }
 
-func checkPostponed(d *steps.Decision, r Request) Verdict { return waitIf(Postponement(d, r.Step)) }
+func checkPostponed(d *steps.Decision, r Request) Verdict {
+	if r.Step == SecondDrain {
+		return waitIf(Postponement(d, Talos))
+	}
+	return waitIf(Postponement(d, r.Step))
+}
 
 // Postponement returns the policy under which no machine starts the step Talos or Kubernetes now, or diag.None.
 func Postponement(d *steps.Decision, step Step) diag.Message {

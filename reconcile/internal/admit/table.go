@@ -47,6 +47,7 @@ const (
 	ControlPlaneNeeded
 	Replacing
 	WorkersDown
+	NoAddressAtBoot
 	UnfitToReboot
 	UnfitToInstall
 	UnfitToRestart
@@ -89,6 +90,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	ControlPlaneNeeded:   checkControlPlane,
 	Replacing:            checkReplacement,
 	WorkersDown:          checkWorkers,
+	NoAddressAtBoot:      checkBootAddresses,
 	UnfitToReboot:        checkReboot,
 	UnfitToInstall:       checkInstall,
 	UnfitToRestart:       checkRestart,
@@ -119,12 +121,13 @@ var rulesOf = map[Step][]Reason{
 	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
-	Reboot:           slices.Concat([]Reason{ManualReboots, Calendar}, configRules, []Reason{UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
-	RequestedReboot:  {UnfitToReboot},
+	Reboot:           slices.Concat([]Reason{ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
+	RequestedReboot:  {NoAddressAtBoot, UnfitToReboot},
 	StagedConfig:     workloadRules,
-	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{UnfitToInstall}, workloadRules),
-	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, UnfitToInstall}, workloadRules, []Reason{ImageRefused}),
+	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{NoAddressAtBoot, UnfitToInstall}, workloadRules),
+	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, NoAddressAtBoot, UnfitToInstall}, workloadRules, []Reason{ImageRefused}),
 	InstalledTalos:   clusterRules,
+	SecondDrain:      {Postponed},
 	Install:          {UnfitToInstall},
 	DrainedForConfig: workloadRules,
 	DrainedForTalos:  workloadRules,

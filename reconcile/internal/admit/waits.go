@@ -15,7 +15,7 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 	switch v.Reason {
 	case ManualReboots, Calendar, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
 		return core.Person
-	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused:
+	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot:
 		return core.Person
 	case LastManager, SignedRebootFirst, OutOfTurn, UpgradeFirst:
 		return core.OwnWork

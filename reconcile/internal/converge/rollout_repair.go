@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -22,11 +23,12 @@ func noWorseAfterReboot(r *statefile.RolloutState, seen core.Seen) bool {
 	return slices.Contains(before, health.Boot) || !r.WasReady && !slices.ContainsFunc(core.Problems(seen), isNew)
 }
 
-// otherNeedsRepair reports whether a control plane other than name is failing and differs from Git.
+// otherNeedsRepair reports whether a machine other than name is failing and differs from Git.
 func otherNeedsRepair(d *steps.Decision, name string) bool {
-	return slices.ContainsFunc(d.Wanted, func(other string) bool {
+	return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		other := m.Metadata.Name
 		seen, _ := d.In.Observed(other)
-		return other != name && seen.Config.Active != seen.Config.Wanted && core.NeedsRepair(d.In, d.Next, other)
+		return other != name && d.Eligible(other) && seen.Config.Active != seen.Config.Wanted && core.NeedsRepair(d.In, d.Next, other)
 	})
 }
 

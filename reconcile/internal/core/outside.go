@@ -2,16 +2,15 @@ package core
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/health"
-	"ichor.maesh.dev/internal/machineconfig/nodeaddress"
 	"ichor.maesh.dev/internal/storage/live"
 	"ichor.maesh.dev/kube"
+	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -117,20 +116,9 @@ func (s *Seen) addNode(o *Outside, name string, readOnly bool) {
 	}
 }
 
-const addressPrefix = "address/"
-
 // ExplainsItself reports whether a problem's message says more than any log.
 func ExplainsItself(p health.Problem) bool {
 	return IsKernelProblem(p) || strings.HasPrefix(p.Component, pathPrefix) || strings.HasPrefix(p.Component, addressPrefix)
-}
-
-// addressProblems returns the services that have no address under the active config, even if they still run.
-func addressProblems(seen Seen) (problems health.Problems) {
-	for _, m := range nodeaddress.Mismatches(seen.Active, seen.Addresses) {
-		revision := fmt.Sprintf("%.4x", sha256.Sum256([]byte(m.Message)))
-		problems = append(problems, health.Problem{Component: addressPrefix + m.Service, Revision: revision, Message: m.Message})
-	}
-	return problems
 }
 
 // Problems returns what fails on a machine, by its own report and from outside.
@@ -190,6 +178,9 @@ func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
 		return "", false
 	}
 	seen, _ := in.Observed(r.Machine)
+	if stranded := nodeaddress.Stranded(seen.Active, seen.Observation); stranded != "" {
+		return stranded, true
+	}
 	passed, age := strings.Split(r.Passed, ","), in.Elapsed(RolloutMoment(r), r.Since)
 	why, blame = lostPath(in, r)
 	switch {

@@ -45,16 +45,29 @@ func MovesEndpoint(in *Input, name string) bool {
 	return ActiveEndpoint(in, in.Seen[name]) != in.Cluster.Object.Spec.Endpoint
 }
 
-// WorkingPaths returns the paths that an action must not break, of those that work now. An endpoint
-// can fail for many reasons, so it counts only if it is replaced, or if a control plane tries a config.
-func WorkingPaths(in *Input, a Action) (working []string) {
-	watchEndpoint := MovesEndpoint(in, a.Machine) || a.Kind == ActTry && IsControlPlane(in.Cluster.Machine(a.Machine))
-	for _, p := range observePaths(in, a.Machine) {
-		if p.works == talos.Yes && (p.name != PathEndpoint || watchEndpoint) {
+// WorkingPaths updates the paths that a machine's change must not break with what is observed now. An
+// endpoint can fail for many reasons, so it counts only for a control plane, or if it is replaced.
+func WorkingPaths(in *Input, s *statefile.State, name string, earlier []string) (working []string) {
+	// An unhealthy machine may still suffer from an earlier change, or from its rollback.
+	healthy := Unhealthy(in, s, name) == ""
+	watchEndpoint := MovesEndpoint(in, name) || IsControlPlane(in.Cluster.Machine(name))
+	for _, p := range observePaths(in, name) {
+		worksNow := p.works == talos.Yes && (p.name != PathEndpoint || watchEndpoint)
+		lostOtherwise := healthy && p.works == talos.No
+		if worksNow || slices.Contains(earlier, p.name) && !lostOtherwise {
 			working = append(working, p.name)
 		}
 	}
 	return working
+}
+
+// RecordsPaths reports whether an action sends a config, or boots a staged one.
+func RecordsPaths(in *Input, a Action) bool {
+	if a.Kind == ActReboot || a.Kind == ActLegacyUpgrade {
+		config := in.Seen[a.Machine].Config
+		return config.Persistent != "" && config.Persistent != config.Active && in.Record(a.Machine).StagedDigest != ""
+	}
+	return a.Kind == ActTry || a.Kind == ActStage
 }
 
 // MustKeep reports whether a machine runs a changed config, and has yet to show that a path has survived.
@@ -116,7 +129,7 @@ func observePaths(in *Input, name string) []observedPath {
 	}
 	seen, _ := in.Observed(name)
 	endpoint, kubelet, clock := ActiveEndpoint(in, seen), in.outside.Kubelets[name], in.outside.TimeServers[name]
-	kubeletLoss := fmt.Sprintf("the API server can no longer reach its kubelet (%s); a firewall must let the control planes connect to port 10250", kubelet.Problem)
+	kubeletLoss := fmt.Sprintf("the API server can no longer reach its kubelet (%s); routes and firewall rules must let the control planes connect to port 10250", kubelet.Problem)
 	if seen.ServingCertificate == talos.No {
 		kubeletLoss = "the API server can no longer reach its kubelet, which has no serving certificate; an approver must run before the kubelet requests one"
 	}

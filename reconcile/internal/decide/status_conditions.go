@@ -28,6 +28,7 @@ const (
 	conditionSettingFailed     = "KernelSettingFailed"
 	conditionInstallerMismatch = "InstallerMismatch"
 	conditionOtherSystemDisk   = "OtherSystemDisk"
+	conditionNoAddress         = "NoAddressAtBoot"
 	conditionStaleNode         = "StaleNode"
 	conditionReadyzUnreachable = "ReadyzUnreachable"
 )
@@ -92,6 +93,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if unreachable, known := kubeletPathCondition(d.In, m.Metadata.Name, seen); known {
 		set(conditionKubeletUnreachable, unreachable)
 	}
+	set(conditionNoAddress, diag.New(core.StrandedByBoot(seen)))
 	node, endpoint, volumes := outsideConditions(d, m, seen)
 	set(conditionNodeUnchecked, diag.New(node))
 	set(conditionEndpointUnreachable, endpoint)

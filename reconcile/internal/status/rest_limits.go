@@ -60,7 +60,7 @@ func (l Limits) stepTimeouts() time.Duration {
 func (l Limits) beforeStall(s *statefile.State, waits core.Waits) Rest {
 	scale := float64(l.Timing.Return) / float64(core.DefaultTiming().Return)
 	limit := time.Duration(scale * float64(reason.WaitLimit))
-	if core.Restoring(s) != nil {
+	if core.Restoring(s) != nil || s.Ready.Reason == "Locked" {
 		return Rest{core.OwnWork, limit + recovery.DefaultTiming().All} // One step transfers the whole snapshot.
 	}
 	if hasTimeout(s, waits) {

@@ -181,11 +181,7 @@ func arrived(d *steps.Decision, m *schema.TalosMachine, p statefile.Part) bool {
 // config that the machine had before the trial.
 func awaitsConfig(d *steps.Decision, t *statefile.Trial, sent *statefile.SentCommit, name string) bool {
 	view := d.In.Seen[name].Config
-	p := sentPart(t, name, ConfigPart)
-	if p != nil && p.From == view.WantedSettings {
-		return false
-	}
-	if !outstanding(d, t, sent, name, ConfigPart) {
+	if declaresEarlier(d, t, name) || !outstanding(d, t, sent, name, ConfigPart) {
 		return false
 	}
 	pending := settingsOf(view.Diff)
@@ -193,6 +189,16 @@ func awaitsConfig(d *steps.Decision, t *statefile.Trial, sent *statefile.SentCom
 		return lacks(d, d.In.Cluster.Machine(name), ConfigPart) // The diff does not show what changes.
 	}
 	return core.ContainsAny(pending, strings.Fields(sent.Settings))
+}
+
+// Reverts reports whether Git declares the config that a machine had before the changes that are on trial.
+func Reverts(d *steps.Decision, name string) bool {
+	return d.Next.Trial != nil && declaresEarlier(d, d.Next.Trial, name)
+}
+
+func declaresEarlier(d *steps.Decision, t *statefile.Trial, name string) bool {
+	p := sentPart(t, name, ConfigPart)
+	return p != nil && p.From == d.In.Seen[name].Config.WantedSettings
 }
 
 // anyLacks reports whether a machine that responds has yet to get a part.

@@ -181,7 +181,7 @@ func (n node) prepare() steps.Result {
 // for long is uncordoned meanwhile, and drained again.
 func (n node) prepareReboot() steps.Result {
 	if why := n.secondDrainWaits(); why != diag.None {
-		r := working("waiting to reboot %s %s", n.Machine, why)
+		r := working("waiting to reboot %s: %s", n.Machine, why)
 		r.Active = false
 		return r
 	}
@@ -203,21 +203,21 @@ func (n node) prepareReboot() steps.Result {
 	return stepResult(step, "draining "+n.Machine)
 }
 
-// secondDrainWaits returns until when an installed machine that was uncordoned is left alone, or diag.None.
+// secondDrainWaits returns why an installed machine that was uncordoned is left alone, or diag.None.
 // Such machines go one at a time, because the limits of their wave were checked long ago.
 func (n node) secondDrainWaits() diag.Message {
 	if n.signed == nil && slices.Contains(n.SkipsDrain, n.Machine) {
-		return diag.New("after the operation that skips its drain")
+		return diag.New("it follows the operation that skips its drain")
 	}
 	if n.Evacuation != nil || n.signed != nil {
 		return diag.None
 	}
-	if preposition, what := n.In.CalendarWait(n.Next); what != diag.None {
-		return diag.Newf("%s %s", preposition, what)
+	if v := admit.Ask(n.Decision, admit.Request{Step: admit.SecondDrain, Machine: n.Machine}); !v.Admitted() {
+		return v.Message
 	}
 	for _, mate := range core.Upgrades(n.Next) {
 		if mate.Node != nil && mate.Node.Stopped == "" && mate.Node.Evacuation != nil {
-			return diag.New("after " + mate.Node.Machine)
+			return diag.New("it follows " + mate.Node.Machine)
 		}
 	}
 	return diag.None

@@ -6,7 +6,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/nodeaddress"
+	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 )
 
 func TestMismatches(t *testing.T) {

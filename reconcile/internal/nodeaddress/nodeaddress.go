@@ -50,6 +50,22 @@ func Mismatches(c config.Provider, addresses []string) (found []Mismatch) {
 	return found
 }
 
+// Runs reports whether the service still runs on a machine, with the address that Talos has kept.
+func (m Mismatch) Runs(o talos.Observation) bool {
+	service, _ := talos.ServiceNamed(o.Services, m.Service)
+	return service.State == "Running"
+}
+
+// Stranded describes a service that runs on a machine now, and has no address under a config, or returns "".
+func Stranded(c config.Provider, o talos.Observation) string {
+	for _, m := range Mismatches(c, o.Addresses) {
+		if m.Runs(o) {
+			return m.Message
+		}
+	}
+	return ""
+}
+
 func selections(c config.Provider) (all []selection) {
 	if kubelet := c.K8sKubeletConfig(); kubelet != nil && len(kubelet.ExtraArgs()["node-ip"]) == 0 {
 		s := selection{"kubelet", "nodeIP.validSubnets", c.K8sNodeConfig().NodeIP().ValidSubnets()}

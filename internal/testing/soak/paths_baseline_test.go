@@ -1,0 +1,135 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestPaths_RevertMayCloseWhatItsChangeOpened(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.startWeb(6)
+		s.sleep(6 * time.Minute)
+		s.patchOnly(sysctl(model.SettingLosesDevice)+"\n"+kubeletRule, "w-1", "w-2")
+		s.push("the kubelet's port, and a harmful setting")
+		s.requireResult(statefile.ResultFailure)
+		require.NotEmpty(s.t, s.hurtMachines())
+		s.commit("")
+		s.requireResult(statefile.ResultSuccess)
+		require.Empty(s.t, s.hurtMachines())
+	}, unreported, onTrial, spoilWith(spoilsFirewall))
+}
+
+func TestPaths_FaultBeforeTheRebootIsNotBlamed(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		release := s.holdDrain("w-1")
+		changeWithReboot(s)
+		s.awaitStatus("w-1", "^DrainFailed")
+		s.locked(func() { s.machine("w-1").KubeletFiltered = true })
+		release()
+		s.awaitReady()
+		require.Equal(s.t, 1, s.rebootsOf("w-1"))
+	}, unreported)
+}
+
+func TestPaths_PauseOfAStagedMachineKeepsTheCheck(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		manualReboots(s)
+		s.patchOnly(fileWith("good")+"\n---\n"+fleettest.FirewallPatch(model.ClientAddress+"/32"), "w-1")
+		s.push("a firewall without the kubelet's port")
+		s.awaitStatus("w-1", "^RebootRequired")
+		for _, paused := range []string{"w-1", ""} {
+			s.cluster.paused = paused
+			s.push("paused: " + paused)
+			s.sleep(3 * time.Minute)
+		}
+		s.locked(s.machine("w-1").PowerCycle)
+		s.awaitStatus("w-1", "port 10250")
+		require.NotEqual(s.t, statefile.ResultSuccess, s.read().Sync.Result)
+	}, unreported)
+}
+
+func TestPaths_LastHolderKeepsARemovedVirtualIP(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.fleet.bad["clusters/prod/reference-controlplane.yaml"] = fleettest.NoFlannelPatch
+		s.cluster.reboot++
+		s.push("no virtual IP, with a reboot")
+		s.requireResult(statefile.ResultFailure)
+		s.awaitRollback()
+		s.sleep(5 * time.Minute)
+		s.locked(func() { require.True(s.t, s.cluster.c.EndpointServes("https://10.0.1.10:6443")) })
+	}, unreported, asReference)
+}
+
+// inheritNodeIPMistake gives Git and every machine a wrong subnet, as an earlier release could.
+func (s *scenario) inheritNodeIPMistake() {
+	s.hosts[0].process.kill("for an earlier release")
+	s.cluster.spoiled = spoilsNodeIP
+	s.locked(func() {
+		for _, m := range s.cluster.c.Machines {
+			s.patchByHand(m, s.cluster.nodeIPPatch("10.50.0.0/24"))
+		}
+	})
+	s.push("a wrong subnet")
+	s.sleep(20 * time.Minute)
+}
+
+func TestNextBoot_ExistingMistakeIsNotRebooted(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.inheritNodeIPMistake()
+		require.Contains(s.t, s.problems(), "NoAddressAtBoot")
+		require.NotContains(s.t, s.shownRemedies(), "reboot")
+
+		reboot := s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationPaused)
+		require.Contains(s.t, reboot.Message, "nodeIP.validSubnets")
+		upgradeTalos(s)
+		s.sleep(30 * time.Minute)
+		require.Empty(s.t, s.journal("reboot", "install"))
+
+		s.cluster.spoiled = ""
+		s.push("the correction")
+		s.sleep(30 * time.Minute)
+		s.control(s.cluster, reboot, true, "")
+		s.awaitUpgraded()
+		s.judgeNextBoot()
+	}, unreported)
+}
+
+func TestNextBoot_ExistingMistakeWaivesNoGuard(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 3, func(s *scenario) {
+		s.startWeb(6)
+		s.sleep(3 * time.Minute)
+		s.inheritNodeIPMistake()
+		s.cluster.spoiled = ""
+		s.commit(sysctl(model.SettingLosesDevice))
+		s.requireResult(statefile.ResultFailure)
+		require.Len(s.t, s.hurtMachines(), 1)
+	}, unreported, onTrial)
+}
+
+func TestPaths_CommitDuringAFailingTryIsCheckedToo(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.locked(func() { s.cluster.c.ApproverDown = true })
+		s.commit(signedKubelets)
+		s.awaitStatus("cp-1", "no serving certificate")
+		// The kubelet that Talos restarts for the rollback does not answer at once.
+		s.locked(func() { s.machine("cp-1").KubeletFiltered = true })
+		s.commit(signedKubelets + dhcpPatch)
+		s.await("the second try", func(*statefile.State) bool { return s.machine("cp-1").Active.Has("DHCPv4Config") })
+		s.locked(func() { s.machine("cp-1").KubeletFiltered = false })
+		s.requireResult(statefile.ResultFailure)
+		require.Empty(s.t, s.calls("config-confirm"))
+	}, unreported)
+}
