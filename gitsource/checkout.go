@@ -13,6 +13,7 @@ import (
 	"github.com/go-git/go-git/v5/config"
 	"github.com/go-git/go-git/v5/plumbing"
 
+	"ichor.maesh.dev/internal/boundedexec"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -162,7 +163,7 @@ func UserAuthor(ctx context.Context) Author {
 // authorByGit asks git itself, which knows all places of its configuration. Empty where it isn't installed.
 func authorByGit(ctx context.Context, arguments ...string) Author {
 	get := func(key string) string {
-		out, err := exec.CommandContext(ctx, "git", append(slices.Clone(arguments), "--get", key)...).Output()
+		out, err := boundedexec.Output(exec.CommandContext(ctx, "git", append(slices.Clone(arguments), "--get", key)...))
 		if err != nil {
 			return ""
 		}

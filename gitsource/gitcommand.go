@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/boundedexec"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -68,19 +69,17 @@ func (g gitCommand) run(ctx context.Context, input []byte, arguments ...string) 
 	defer cancel()
 	command := g.command(ctx, arguments...)
 	command.Stdin = bytes.NewReader(input)
-	var out bytes.Buffer
-	said := &tail{}
-	command.Stdout, command.Stderr = &out, said
 	verb := arguments[0]
 	if verb == "-c" { // a setting comes first
 		verb = arguments[2]
 	}
 	// A Ctrl-C is the caller's to handle: git ends with the context, and leaves nothing half done.
-	if err := command.Run(); err != nil {
+	out, err := boundedexec.Output(command)
+	if err != nil {
 		if cause := context.Cause(ctx); cause != nil {
 			return "", fmt.Errorf("git %s was interrupted: %w", verb, cause)
 		}
-		text := withoutSecrets(said.String())
+		text := withoutSecrets(boundedexec.Message(err))
 		if text == "" && command.ProcessState.ExitCode() == 1 {
 			return "", fmt.Errorf("git %s: %w", verb, errNoMatch)
 		}
@@ -89,7 +88,7 @@ func (g gitCommand) run(ctx context.Context, input []byte, arguments ...string) 
 		}
 		return "", errors.New("git " + verb + ": " + clipTo(text, 600))
 	}
-	return strings.TrimRight(out.String(), "\n"), nil
+	return strings.TrimRight(string(out), "\n"), nil
 }
 
 func clipTo(text string, most int) string {
@@ -97,19 +96,4 @@ func clipTo(text string, most int) string {
 		return text
 	}
 	return strings.ToValidUTF8(text[:most], "") + "..."
-}
-
-// tail keeps the last 4 KiB of what is written to it.
-type tail struct{ data []byte }
-
-func (t *tail) Write(p []byte) (int, error) {
-	t.data = append(t.data, p...)
-	if extra := len(t.data) - 4096; extra > 0 {
-		t.data = t.data[extra:]
-	}
-	return len(p), nil
-}
-
-func (t *tail) String() string {
-	return strings.Join(strings.FieldsFunc(string(t.data), func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

@@ -24,6 +24,9 @@ func (e *MismatchError) Error() string {
 // RefusedError means that the factory found a schematic invalid.
 type RefusedError struct{ error }
 
+// maxReply leaves room for a schematic that is escaped in JSON.
+const maxReply = 2 << 20
+
 // Push validates a schematic, registers it and returns its ID. A user and password in the URL are
 // sent as basic authentication.
 func Push(ctx context.Context, client *http.Client, factoryURL string, data []byte) (string, error) {
@@ -45,7 +48,7 @@ func Push(ctx context.Context, client *http.Client, factoryURL string, data []by
 		return "", err
 	}
 	defer func() { _ = response.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(response.Body, 8*schematic.MaxSize))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxReply))
 	if err != nil {
 		return "", fmt.Errorf("read the response of %s: %w", base.Host, err)
 	}

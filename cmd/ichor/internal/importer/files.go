@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/boundedexec"
 )
 
 // Files reads the inputs of an import, and knows which of them are secret.
@@ -79,7 +81,10 @@ func SOPS(ctx context.Context) func(name string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		text, err := exec.CommandContext(ctx, "sops", "--decrypt", name).Output()
+		text, err := boundedexec.Output(exec.CommandContext(ctx, "sops", "--decrypt", name))
+		if errors.Is(err, boundedexec.ErrTooLarge) {
+			return nil, fmt.Errorf("sops was stopped: %w; check that this is the right file", err)
+		}
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			first, _, _ := strings.Cut(string(exit.Stderr), "\n")
 			return nil, fmt.Errorf("sops cannot decrypt the file (%s); check that 'sops --decrypt' works on it", first)

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/boundedexec"
 )
 
 // GitPrivate returns a function that reports why a file's content is not readable in its Git
@@ -42,7 +44,7 @@ func askGit(ctx context.Context, name string) (string, error) {
 	git := func(args ...string) ([]byte, error) {
 		command := exec.CommandContext(ctx, "git", append(args, "--", "./"+filepath.Base(name))...)
 		command.Dir = dir
-		return command.Output()
+		return boundedexec.Output(command)
 	}
 	_, err = git("check-ignore", "--quiet")
 	if err == nil {

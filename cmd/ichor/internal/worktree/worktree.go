@@ -13,7 +13,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
+
+	"ichor.maesh.dev/internal/boundedexec"
 )
 
 // Tree is a directory in a checkout.
@@ -150,11 +151,9 @@ func (t Tree) git(ctx context.Context, args ...string) (string, error) {
 	if !t.Prompts {
 		cmd.Env = append(cmd.Env, "GIT_TERMINAL_PROMPT=0")
 	}
-	var stderr strings.Builder
-	cmd.Stderr, cmd.WaitDelay = &stderr, 5*time.Second
-	out, err := cmd.Output()
+	out, err := boundedexec.Output(cmd)
 	if err != nil {
-		message := strings.Join(strings.Fields(cmp.Or(stderr.String(), err.Error())), " ")
+		message := strings.Join(strings.Fields(cmp.Or(boundedexec.Message(err), err.Error())), " ")
 		return "", fmt.Errorf("git %s: %s", args[0], userinfo.ReplaceAllString(message, "://"))
 	}
 	return strings.TrimSpace(string(out)), nil
