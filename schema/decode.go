@@ -31,8 +31,8 @@ type decoder struct {
 	literals []Literal
 	// freePath is the path to the current value inside a free-form field.
 	freePath []string
-	// over is set when a bound is passed: nothing more is read then. lost is set when files may be named in what can't be read.
-	over, lost bool
+	// over is set when a bound is passed: nothing more is read then.
+	over bool
 }
 
 // located is a problem at a place, before it is known to whom it belongs.
@@ -129,7 +129,6 @@ func (d *decoder) value(key, n *yaml.Node, into reflect.Value, form field, at st
 func (d *decoder) structure(key, n *yaml.Node, into reflect.Value, at string, depth int) {
 	if n.Kind != yaml.MappingNode {
 		d.problem(d.position(n), "%s must be a mapping, not %s%s", orDocument(at), described(n), d.asWritten(into.Type(), n))
-		d.lost = d.lost || mayHoldPatches(into.Type())
 		delete(d.fields, at) // what isn't read has no fields that could agree or not
 		return
 	}
@@ -145,7 +144,6 @@ func (d *decoder) structure(key, n *yaml.Node, into reflect.Value, at string, de
 		if !known {
 			if meant, ok := shape.byName[d.unknown(e, at, shape)]; ok {
 				given[meant] = true // it is there under another name, and that was said
-				d.lost = d.lost || mayHoldPatches(into.Type().Field(shape.fields[meant].index).Type)
 			}
 			continue
 		}
@@ -215,7 +213,6 @@ func (d *decoder) refer(into reflect.Value, at string) {
 	where := d.at(join(at, "file"))
 	to, err := resolveRef(d.file, name)
 	if err != nil {
-		d.lost = true
 		d.problem(where, "%s: %s", join(at, "file"), err)
 		return
 	}
@@ -229,7 +226,6 @@ func (d *decoder) list(n *yaml.Node, into reflect.Value, form field, at string, 
 			hint = "start each item with a dash"
 		}
 		d.problem(d.position(n), "%s must be a list, not %s; %s", at, described(n), hint)
-		d.lost = d.lost || mayHoldPatches(into.Type())
 		return
 	}
 	items := reflect.MakeSlice(into.Type(), len(n.Content), len(n.Content))
@@ -372,7 +368,6 @@ func (d *decoder) text(n *yaml.Node, into reflect.Value, form *format, at string
 	value := n.Value
 	if form != nil {
 		if err := form.test(value); err != nil {
-			d.lost = d.lost || form == d.layouts.formats["path"]
 			d.problem(d.position(n), "%s is %s; %s", at, shown(value), err)
 			return
 		}

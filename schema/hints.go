@@ -34,16 +34,6 @@ func (d *decoder) wanted(of reflect.Type, f field) string {
 	return "; indent its fields below it: " + plural.Join(needed, "and")
 }
 
-// mayHoldPatches says whether patches may be named in a field, so that what they name is unknown when it can't be read.
-func mayHoldPatches(t reflect.Type) bool {
-	switch t {
-	case reflect.TypeFor[Patch](), reflect.TypeFor[[]Patch](), reflect.TypeFor[PatchesSpec](),
-		reflect.TypeFor[ManifestRef](), reflect.TypeFor[[]ManifestRef]():
-		return true
-	}
-	return false
-}
-
 // meantTruth is the hint for a text that means true or false elsewhere.
 func meantTruth(n *yaml.Node) string {
 	switch strings.ToLower(n.Value) {

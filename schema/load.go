@@ -137,7 +137,7 @@ func (l *loading) stop(at Position, message string) {
 func (l *loading) document(doc documentRead) {
 	if doc.wrong != nil {
 		foreign := !doc.id.isOurs()
-		l.add(trouble{located: *doc.wrong, id: doc.id, foreign: foreign})
+		l.add(trouble{located: *doc.wrong, id: doc.id, foreign: foreign, mayRefer: !foreign})
 		if !foreign {
 			l.ours(doc)
 			l.broken(doc)
@@ -147,7 +147,7 @@ func (l *loading) document(doc documentRead) {
 	l.ours(doc)
 	l.refs = append(l.refs, doc.refs...)
 	for _, p := range doc.problems {
-		l.add(trouble{located: p, id: doc.id, mayRefer: doc.lost})
+		l.add(trouble{located: p, id: doc.id, mayRefer: true})
 	}
 	if doc.dropped > 0 {
 		l.add(trouble{located: located{doc.at, fmt.Sprintf("%d more problems in this document are not listed", doc.dropped)}, id: doc.id})

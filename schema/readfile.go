@@ -87,8 +87,6 @@ type documentRead struct {
 	refs     []reference
 	problems []located
 	dropped  int
-	// lost says that files may be named in what couldn't be read.
-	lost bool
 	// values is how many names and values it holds.
 	values int
 }
@@ -195,7 +193,7 @@ func (r *fileReader) document(doc document, data []byte) documentRead {
 		}
 	}
 	reflect.ValueOf(object).Elem().FieldByName("Source").Set(reflect.ValueOf(source))
-	read.refs, read.problems, read.dropped, read.lost = d.refs, d.problems, d.dropped, d.lost
+	read.refs, read.problems, read.dropped = d.refs, d.problems, d.dropped
 	read.values = MaxValues - r.budget.document
 	return read
 }

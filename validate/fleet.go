@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/google/cel-go/common/types"
@@ -23,6 +24,8 @@ type fleet struct {
 	unreadable map[string]bool
 	broken     map[brokenObject]bool
 	nobody     *list // is empty, and stays so
+	// mayHideCluster is set if a file that cannot be read may hold a cluster of any name.
+	mayHideCluster bool
 }
 
 type brokenObject struct {
@@ -89,6 +92,8 @@ func newFleet(old, proposed *side, problems []schema.Problem) *fleet {
 	}
 	for _, p := range problems {
 		f.markUnreadable(p.File, p.Kind, p.Cluster, p.Name)
+		// Such a problem stops every cluster, so a finding that is left out lets nothing through.
+		f.mayHideCluster = f.mayHideCluster || p.Cluster == "" && p.Name == "" && mayBeCluster(p.Kind)
 	}
 	for _, c := range old.objects[schema.KindCluster] {
 		if f.unreadable[c.source.File] && proposed.of(c.name).cluster == nil {
@@ -100,12 +105,18 @@ func newFleet(old, proposed *side, problems []schema.Problem) *fleet {
 
 func (f *fleet) markUnreadable(file, kind, cluster, name string) {
 	f.unreadable[file] = true
-	if kind == schema.KindCluster {
-		cluster = name
+	if name == "" {
+		return
 	}
-	if name != "" {
-		f.broken[brokenObject{kind, key{cluster, name}}] = true
+	if mayBeCluster(kind) {
+		f.broken[brokenObject{schema.KindCluster, key{name, name}}] = true
 	}
+	f.broken[brokenObject{kind, key{cluster, name}}] = true
+}
+
+// mayBeCluster includes a kind that is missing or misspelled.
+func mayBeCluster(kind string) bool {
+	return kind == schema.KindCluster || !slices.Contains(schema.Kinds(), kind)
 }
 
 func fleetType() *types.Type { return types.NewOpaqueType("Fleet") }
@@ -118,7 +129,7 @@ func (f *fleet) Equal(other ref.Val) ref.Val { return types.Bool(other == ref.Va
 
 // hasCluster says whether a TalosCluster bears that name, or may do so in a file that can't be read.
 func (f *fleet) hasCluster(name string) bool {
-	return f.new.of(name).cluster != nil || f.broken[brokenObject{schema.KindCluster, key{name, name}}]
+	return f.new.of(name).cluster != nil || f.mayHideCluster || f.broken[brokenObject{schema.KindCluster, key{name, name}}]
 }
 
 // maxFollowed bounds the search for a cycle. The clusters of a longer one wait, and their status says so.
