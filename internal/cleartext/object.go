@@ -104,13 +104,32 @@ func inString(name, text string) string {
 		if password := urlPassword.FindStringSubmatch(line); password != nil && IsLiteral(password[1]) {
 			return "a URL with a password"
 		}
-		for _, match := range assignment.FindAllStringSubmatch(line, maxFound) {
-			if isCredential(match[1], match[2]) {
-				return "a credential"
-			}
+		if assignsCredential(line) {
+			return "a credential"
 		}
 	}
 	return ""
+}
+
+// FileHasCredential reports whether keys lead to the content of a file in a machine config, and
+// that content assigns a credential, as in "password = ...".
+func FileHasCredential(keys []string, content string) bool {
+	isFile := len(keys) > 0 && keys[len(keys)-1] == "content" || slices.Equal(keys, []string{"contents"})
+	if !isFile {
+		return false
+	}
+	for line := range strings.Lines(content) {
+		if assignsCredential(line) {
+			return true
+		}
+	}
+	return false
+}
+
+func assignsCredential(line string) bool {
+	return slices.ContainsFunc(assignment.FindAllStringSubmatch(line, maxFound), func(match []string) bool {
+		return isCredential(match[1], match[2])
+	})
 }
 
 // isCredential is stricter than [IsSecretVariable], because manifests often refer to Secrets by name.
@@ -123,6 +142,10 @@ func isCredential(name, value string) bool {
 	if isProse || !IsLiteral(value) {
 		return false
 	}
-	mayNameASecret := objectName.MatchString(value) && !passwordName.MatchString(name)
-	return !mayNameASecret
+	return !MayNameObject(name, value)
+}
+
+// MayNameObject reports whether the value of a setting is more likely the name of a Secret, a key or a file than a secret.
+func MayNameObject(setting, value string) bool {
+	return objectName.MatchString(value) && !passwordName.MatchString(setting)
 }

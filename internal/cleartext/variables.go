@@ -8,6 +8,11 @@ import (
 
 var secretName = regexp.MustCompile(`(?i)(token|secret|passw(or)?d|passphrase|_pass|_psk|(auth|api|access|secret|private|setup|license)_?key)$`)
 
+// NamesSecret reports whether the name of a variable, a setting or a header suggests a credential.
+func NamesSecret(name string) bool {
+	return secretName.MatchString(strings.ReplaceAll(name[max(0, len(name)-32):], "-", "_"))
+}
+
 // IsSecretVariable reports whether an environment variable holds a credential: its name says so,
 // or its value is a URL with a password.
 func IsSecretVariable(name, value string) bool {

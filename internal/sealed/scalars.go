@@ -22,7 +22,7 @@ func IsPublic(value string) bool {
 }
 
 // Scalars gives the values in a YAML or JSON text: every scalar that is not a mapping's key or the value of a structural one,
-// as written, and the text as a whole when it is no YAML. Sorted, nothing twice, blank ones left out.
+// as written, the parts of it that may be secrets by themselves, and the text as a whole when it is no YAML. Sorted, nothing twice, blank ones left out.
 func Scalars(data []byte) []string {
 	documents, err := yamllimit.Parse(data)
 	if _, exceeded := errors.AsType[*yamllimit.Error](err); exceeded {
@@ -55,7 +55,9 @@ func collect(node *yaml.Node, values []string, depth int) []string {
 	switch node.Kind {
 	case yaml.ScalarNode:
 		// An expanded patch keeps only the text around its expressions.
-		return append(append(values, node.Value), expression.Split(node.Value, maxParts)...)
+		values = append(values, node.Value)
+		values = append(values, expression.Split(node.Value, maxParts)...)
+		return append(values, inner(node.Value)...)
 	case yaml.MappingNode:
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			if node.Content[n+1].Kind == yaml.ScalarNode && slices.Contains(structural, node.Content[n].Value) {
