@@ -360,6 +360,15 @@ func TestASealedPatchThatCantBeOpened(t *testing.T) {
 	require.False(t, changed.planned(base, base.identities).Changes, "sealed anew, with the same inside")
 }
 
+func TestPlan_DiskInAPatchThatCannotBeDecrypted(t *testing.T) {
+	base := newRepository(t)
+	base.edit("clusters/prod/cluster.yaml", "  install: {disk: /dev/sda}\n", "  patches: {all: [{file: disk.age}]}\n")
+	base.seal("clusters/prod/disk.age", "machine: {install: {disk: /dev/sdb}}")
+	upgraded := base.copy()
+	upgraded.edit("clusters/prod/cluster.yaml", "v1.13.6", "v1.13.7")
+	require.Equal(t, plan.Counts{Upgraded: 5}, upgraded.planned(base, nil).Clusters[0].Counts)
+}
+
 func TestOperationsAndBackupsOfAChange(t *testing.T) {
 	base := newRepository(t)
 	r := base.copy()

@@ -47,9 +47,22 @@ func (c *clusterPlan) leaveOutSealed(fleet *schema.Fleet, s *side) {
 		}
 		if closed := slices.Concat(all, role, own); len(closed) > 0 {
 			s.closed[m.Metadata.Name] = closed
+			assumeDisk(&object, &machine)
 			c.note("cannot decrypt %s, so its settings are omitted from both sides; pass --age-identity", fileNames(closed))
 		}
 		s.cluster.Machines[n] = &machine
+	}
+}
+
+// assumeDisk gives a machine a placeholder if no disk is declared, because an omitted patch may select it.
+func assumeDisk(cluster *schema.TalosCluster, m *schema.TalosMachine) {
+	var install schema.MachineInstall
+	if m.Spec.Install != nil {
+		install = *m.Spec.Install
+	}
+	if cluster.Spec.Install.Disk == "" && install.Disk == "" && len(install.DiskSelector) == 0 {
+		install.Disk = "/dev/unknown"
+		m.Spec.Install = &install
 	}
 }
 
