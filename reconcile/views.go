@@ -354,6 +354,16 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	}
 }
 
+// unknownValues returns the values of a machine's active config that are not known to be public.
+func (c *Comparer) unknownValues(m *schema.TalosMachine, o talos.Observation) []string {
+	wanted, err := c.Desired(m, o)
+	if err != nil {
+		return nil // The machine's status reports it.
+	}
+	values, _ := talos.UnknownValues(o.Active, wanted)
+	return values
+}
+
 // bareFields returns ConfigView.BareFields.
 func bareFields(o talos.Observation, wanted *talos.Rendered, host string) (string, error) {
 	active, err := talos.WithoutAdditions(o.Active, host)

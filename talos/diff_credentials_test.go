@@ -23,7 +23,7 @@ func TestDiff_HidesWhatLogsHide(t *testing.T) {
 			diff, err := Diff(active, wanted)
 			require.NoError(t, err)
 			require.NotContains(t, diff, "CANARY")
-			require.Regexp(t, `(?m)^-.*=\(hidden 2\)`, diff, "the change stays visible")
+			require.Regexp(t, `(?m)^-.*\(hidden 2\)`, diff, "the change stays visible")
 			require.Regexp(t, `(?m)^\+.*=\(hidden 1\)`, diff)
 
 			shown, err := wanted.Redacted()

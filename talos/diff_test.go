@@ -88,7 +88,7 @@ cluster:
 	diff, err := Diff(active, rendered)
 	require.NoError(t, err)
 	require.Contains(t, diff, "--- active\n+++ wanted\n")
-	require.Contains(t, diff, `-        vm.overcommit_memory: "1"`)
+	require.Contains(t, diff, `-        vm.overcommit_memory: (hidden `)
 	require.Regexp(t, `-    token: \(hidden \d+\)\n\+    token: \(hidden \d+\)`, diff, "that the token changed is seen")
 	require.NotContains(t, diff, "canary")
 	require.NotContains(t, diff, "old-token")

@@ -82,6 +82,11 @@ func (r *Rendered) WithInstallOf(other config.Provider) (*Rendered, error) {
 		return nil, err
 	}
 	result := *r
+	// These values were read from a machine, so they are not known to be public.
+	result.hidden = r.hidden.with(hiddenPaths{paths: map[string]bool{
+		join(join("", "machine"), "install"):      true,
+		runtimeconfig.UnattendedInstallConfigKind: true,
+	}})
 	result.Config = edited.Config
 	result.Bytes = edited.Bytes
 	result.Digest = edited.Digest

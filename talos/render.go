@@ -77,6 +77,8 @@ type Rendered struct {
 	Desired Images
 
 	hidden hiddenPaths
+	// defaults generates the config as it is before the patches. It may be nil.
+	defaults func() (config.Provider, error)
 	// hostname is what the patches left of it.
 	hostname string
 	// host is that of the machine's spec.endpoint.
@@ -122,6 +124,8 @@ func Render(cluster *schema.TalosCluster, target *schema.TalosMachine, bundle *B
 	if err != nil {
 		return nil, r.failure(err)
 	}
+	// A new renderer keeps no parsed patch in memory.
+	rendered.defaults = (&renderer{cluster: cluster, machine: target, bundle: bundle, options: options}).generate
 	return rendered, nil
 }
 

@@ -13,13 +13,28 @@ import (
 	"ichor.maesh.dev/internal/cleartext"
 )
 
-// A value of a config is a secret if the machinery redacts it, if it is an environment variable with
-// a credential, or if it has a URL with one. Diffs hide all three, and Lint reports them in
+// A value of a config is a secret if the machinery redacts it, or if it is an environment variable,
+// a header, a file or a URL with a credential. Diffs hide all of them, and Lint reports them in
 // unencrypted patches.
 
 // isRedacted reports whether the machinery replaced a value, or a part of it, with redactedMark.
 func isRedacted(value string) bool {
 	return value == redactedMark64 || strings.Contains(value, redactedMark)
+}
+
+// credentialIn describes the variable, header or file that a value is, if it holds a credential.
+// secret is the end of the value that must be hidden.
+func credentialIn(keys []string, value string) (what, secret string) {
+	if name, secret := secretVariable(keys, value); name != "" {
+		return fmt.Sprintf("the variable %.60q", name), secret
+	}
+	if secret := cleartext.HeaderCredential(keys, value); secret != "" {
+		return fmt.Sprintf("the header %.60q", keys[len(keys)-1]), secret
+	}
+	if cleartext.FileHasCredential(keys, value) {
+		return "a file", value
+	}
+	return "", ""
 }
 
 // secretVariable returns the environment variable that a value sets, if it holds a credential.
@@ -55,8 +70,8 @@ func (r *renderer) secretsOf(patch *loadedPatch) plainSecrets {
 	}
 	for _, document := range patch.nodes {
 		eachScalar(document, nil, func(keys []string, value *yaml.Node) {
-			if name, _ := secretVariable(keys, value.Value); name != "" {
-				found[value.Value] = fmt.Sprintf("the variable %.60q", name)
+			if what, _ := credentialIn(keys, value.Value); what != "" {
+				found[value.Value] = what
 			} else if cleartext.HasURLCredential(value.Value) {
 				found[value.Value] = "a URL"
 			}

@@ -80,8 +80,8 @@ func (s *Session) sendConfig(ctx context.Context, doing string, message *machine
 // ApplyTry or ApplyStaged, or ApplyNoReboot in maintenance mode; others fail with [ErrNotSent].
 //
 // A dry run in any mode but ApplyTry stops the timer of a config that is being tried, so Talos never
-// rolls that config back. Prefer ApplyTry and [OnlyNeedsReboot]. The machine's description of the
-// change is discarded because it contains the entire config.
+// rolls that config back. Prefer ApplyTry, but see [Observation.WouldLogChange]. The machine's
+// description of the change is discarded because it contains the entire config.
 func (s *Session) DryRun(ctx context.Context, request ApplyRequest) error {
 	const doing = "applying the config as a dry run"
 	message := &machineapi.ApplyConfigurationRequest{Data: request.Config, DryRun: true}

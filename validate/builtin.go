@@ -40,7 +40,7 @@ var rulesInWords = []struct{ name, text string }{
 		"credentials, an age\n# identity, a talosconfig or kubeconfig with a key, or any private key.\n# " +
 		"This is not a CEL rule: it searches every file under the path, whatever its name.\n" +
 		"# It reads the first 8 MiB, regardless of .ichorignore, but not archives, symlinks or untracked files that Git ignores. Rendering also\n" +
-		"# finds the secrets of patches that plans hide: the fields that Talos redacts, secret environment variables, and URLs with a password or token.\n"},
+		"# finds the secrets of patches that plans hide: the fields that Talos redacts, and credentials in variables, headers, files and URLs.\n"},
 	{RulePolicy, "# Policy rules must compile and have unique names.\n# This is not a CEL rule: it is checked when " +
 		"policies are loaded. See docs/kinds/policy.md.\n"},
 	{RuleOperationTimes, "# A new operation must not be expired, be created in the future, or exceed the maximum " +

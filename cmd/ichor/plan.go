@@ -31,8 +31,10 @@ type planFlags struct {
 	output   string
 	live     bool
 	detailed bool
-	trusted  []string
-	comment  commentFlags
+	// showUnknown shows running values that may be secrets.
+	showUnknown bool
+	trusted     []string
+	comment     commentFlags
 	// only, if set, is the one cluster to plan.
 	only    string
 	signers signerFlags
@@ -79,6 +81,7 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 	addOutput(flags, &f.output, "text", "markdown", "json")
 	addClusterFilter(flags, &f.only)
 	flags.BoolVar(&f.live, "live", false, "compare with the running machines")
+	flags.BoolVar(&f.showUnknown, "show-unknown", false, "show running values that no plain file in Git has; they may be secrets, so this needs a terminal")
 	flags.BoolVar(&f.detailed, "detailed-exitcode", false, "exit 3 if there are changes")
 	flags.StringSliceVar(&f.trusted, "trust-maintenance-network", nil,
 		"CIDR in which new machines are configured without a fingerprint (may be repeated)")
@@ -99,6 +102,9 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 	// One that the environment gives is for the commands that need it.
 	if f.state.url != "" && f.base != "" && !f.live && !a.isDefault("state") {
 		return usageError(errors.New("--state requires --live if --base is set"), "add --live")
+	}
+	if f.showUnknown && (f.comment.enabled || !a.printsToTerminal()) {
+		return usageError(errors.New("--show-unknown can print secrets, so it writes only to a terminal"), "run it without --comment, a pipe or a redirection")
 	}
 	scrubber := scrub.New()
 	f.comment.cluster = f.only
@@ -134,7 +140,7 @@ func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, sc
 	if err != nil {
 		return nil, cannot(err, "")
 	}
-	options := plan.Options{Now: a.clock.Now(), Identities: identities, Scrubber: scrubber, Cluster: f.only}
+	options := plan.Options{Now: a.clock.Now(), Identities: identities, Scrubber: scrubber, Cluster: f.only, ShowUnknown: f.showUnknown}
 	if options.TrustedNetworks, err = parseNetworks(f.trusted); err != nil {
 		return nil, err
 	}

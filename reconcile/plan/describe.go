@@ -194,7 +194,11 @@ func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text st
 			}
 		}
 	}
-	if text, err = talos.DiffSince(seen.Active, wanted, before); err != nil {
+	diff := talos.DiffSince
+	if c.options.ShowUnknown {
+		diff = talos.DiffShowingUnknown
+	}
+	if text, err = diff(seen.Active, wanted, before); err != nil {
 		return "", settingLines{}
 	}
 	text = c.cleanLines(text)

@@ -146,9 +146,16 @@ func notAsked(in reconcile.Input, name string, s reconcile.Seen) string {
 	return ""
 }
 
+const wouldBeLogged = "the change needs a reboot, and Talos before v1.14 would write it to its log"
+
 func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine, s reconcile.Seen) {
 	declared := in.Cluster.Machine(m.Name)
 	rendered, err := c.after.compare.Desired(declared, s.Observation)
+	if err == nil && s.WouldLogChange(rendered.Config) {
+		m.Live.DryRun = "not-sent"
+		m.Live.DryRunMessage = wouldBeLogged
+		return
+	}
 	if err == nil {
 		bounded, cancel := context.WithTimeout(ctx, in.Timing.Call)
 		defer cancel()
@@ -158,7 +165,7 @@ func (c *clusterPlan) dryRun(ctx context.Context, in reconcile.Input, m *Machine
 		err = c.nodes.DryRun(bounded, talos.Target{Name: m.Name, Endpoint: cmp.Or(s.FoundAt, declared.Spec.Endpoint)}, declared.Spec.UUID, rendered.Bytes, staged)
 	}
 	switch {
-	case err == nil, s.Config.NeedsReboot && talos.OnlyNeedsReboot(err):
+	case err == nil:
 		m.Live.DryRun = "ok"
 		return
 	case errors.Is(err, talos.ErrNotSent):

@@ -57,6 +57,9 @@ type Options struct {
 	Look *Look
 	// Cluster, if set, limits the plan to that cluster.
 	Cluster string
+	// ShowUnknown shows the running values that are not known to be public. The report can then
+	// contain secrets.
+	ShowUnknown bool
 }
 
 // Look provides read-only access to a cluster's machines and state for a live plan.

@@ -168,10 +168,19 @@ func (c *Cluster) otherLines(routine bool) (lines []string) {
 		}
 	}
 	lines = append(lines, c.notInEffect()...)
+	var unasked []string
 	for _, m := range c.Machines {
-		if l := m.Live; l != nil && (l.Problem != "" || l.DryRun == "refused" || l.DryRun == "unknown" || l.DryRunMessage != "") {
+		l := m.Live
+		switch {
+		case l == nil:
+		case l.Problem == "" && l.DryRunMessage == wouldBeLogged:
+			unasked = append(unasked, m.Name)
+		case l.Problem != "" || l.DryRun == "refused" || l.DryRun == "unknown" || l.DryRunMessage != "":
 			add("%s is %s: %s", m.Name, cmp.Or(l.Stage, l.Mode), joined("; ", l.Problem, dryRunText(l)))
 		}
+	}
+	if len(unasked) > 0 {
+		add("no dry run was sent to %s: %s", list(unasked), wouldBeLogged)
 	}
 	lines = append(lines, c.volumeLines()...)
 	if n := c.dryRuns(); n > 0 && routine {

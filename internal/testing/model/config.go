@@ -150,6 +150,7 @@ func (m *Machine) validate(request talos.ApplyRequest) (*Config, error) {
 		return nil, refusal("the machine is " + m.Stage)
 	case m.Stage != StageMaintenance && m.Active.Digest != parsed.Digest && request.Mode != talos.ApplyStaged && m.Version < "v1.14": // Later versions accept anything.
 		if needs, why, err := talos.NeedsReboot(m.Active.Provider, parsed.Provider); err != nil || needs {
+			m.LoggedConfigs = append(m.LoggedConfigs, string(m.Active.Bytes), string(parsed.Bytes))
 			return nil, refusal(fmt.Sprintf("this config change can't be applied in immediate mode: %v", why))
 		}
 	}

@@ -51,6 +51,8 @@ type Machine struct {
 	lease string
 	// KeyRenewals counts the maintenance certificates that were replaced without a reboot.
 	KeyRenewals int
+	// LoggedConfigs are the configs whose diff Talos has written to its log, unredacted.
+	LoggedConfigs []string
 
 	Powered  bool
 	offSince time.Time

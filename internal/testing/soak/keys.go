@@ -25,6 +25,7 @@ type Keys struct {
 	Validator reconcile.Validator
 	Signers   *operation.AllowedSigners
 	Clusters  []*ClusterKeys
+	key       fleettest.Key
 	alice     ssh.Signer
 	mallory   ssh.Signer
 }
@@ -48,7 +49,7 @@ func clusterNames() []string { return []string{"prod", "edge"} }
 // NewKeys makes the secrets of all clusters, and who may sign.
 func NewKeys() (*Keys, error) {
 	key := fleettest.NewKey()
-	k := &Keys{Identities: key.Identities, Recipient: key.Recipient().String()}
+	k := &Keys{Identities: key.Identities, Recipient: key.Recipient().String(), key: key}
 	var err error
 	if k.Validator, err = validate.New(); err != nil {
 		return nil, err

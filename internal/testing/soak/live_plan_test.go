@@ -45,19 +45,21 @@ func TestLivePlan_LeavesTheTimerOfATry(t *testing.T) {
 				m.ResumeTry(tried, time.Now().Add(time.Minute))
 			})
 		}
-		dryRun := func(patch string) string {
+		dryRun := func(patch string, outcome plan.Outcome) string {
 			s.fleet.bad = map[string]string{"clusters/prod/all.yaml": patch}
 			fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
 			report, err := plan.Of(s.t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: s.keys.Identities,
 				Look: &plan.Look{Nodes: func(*talos.Bundle) plan.Nodes { return nodes }}})
 			require.NoError(s.t, err)
-			require.Equal(s.t, plan.OutcomeReboot, report.Clusters[0].Machines[0].Outcome)
+			require.Equal(s.t, outcome, report.Clusters[0].Machines[0].Outcome)
 			return report.Clusters[0].Machines[0].Live.DryRun
 		}
 
 		tryByHand()
-		require.Equal(s.t, "ok", dryRun(fileWith("valid")))
-		require.Equal(s.t, "refused", dryRun(fileWith(model.SettingRefused)))
+		require.Equal(s.t, "ok", dryRun(kubeletFlag("valid"), plan.OutcomeLive))
+		require.Equal(s.t, "refused", dryRun(kubeletFlag(model.SettingRefused), plan.OutcomeLive))
+		require.Equal(s.t, "not-sent", dryRun(fileWith("valid"), plan.OutcomeReboot))
+		require.Empty(s.t, m.LoggedConfigs)
 		require.NotEmpty(s.t, s.having("tried"))
 		s.sleep(2 * time.Minute)
 		require.Empty(s.t, s.having("tried"))

@@ -432,16 +432,32 @@ func (r *run) ready() bool {
 	return true
 }
 
-// secrets looks for every secret of every bundle in whatever the agents said and stored.
-func (r *run) secrets() {
-	texts := map[string]string{"a notification": strings.Join(r.w.monitor.notifications, "\n")}
-	for _, p := range r.w.monitor.processes {
+// outputs returns whatever the agents said and stored, or made a machine log, by its place.
+func (r *run) outputs() map[string]string {
+	texts := map[string]string{}
+	var processes []*process
+	r.locked(func() {
+		processes = slices.Clone(r.w.monitor.processes)
+		texts["a notification"] = strings.Join(r.w.monitor.notifications, "\n")
+		for _, c := range r.w.clusters {
+			for _, m := range c.Machines {
+				texts["the log of "+m.Name] += strings.Join(m.LoggedConfigs, "\n")
+			}
+		}
+	})
+	for _, p := range processes {
 		texts["the log of "+p.id] = p.log.String()
 		texts["the report of "+p.id] = fmt.Sprintf("%+v", p.agent.Report())
 	}
 	for key, data := range r.w.store.Snapshot() {
 		texts["the object "+key] = string(data)
 	}
+	return texts
+}
+
+// secrets looks for every secret of every bundle in the outputs.
+func (r *run) secrets() {
+	texts := r.outputs()
 	for _, keys := range r.keys.Clusters[:len(r.w.clusters)] {
 		secrets := keys.Bundle.Scalars()
 		for _, steps := range keys.rotations {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"go.yaml.in/yaml/v4"
 
@@ -16,9 +17,16 @@ import (
 )
 
 // ChangedFields returns the sorted paths at which two configs differ. It includes no value, and
-// does not descend into lists.
+// does not descend into lists. A document that only a has is named by its kind, because its name
+// was read from a machine and may be a secret.
 func ChangedFields(a, b config.Provider) []string {
-	before, after := leaves(a), leaves(b)
+	named := map[string]bool{}
+	for _, document := range b.Documents() {
+		if withName, ok := document.(coreconfig.NamedDocument); ok {
+			named[document.Kind()+"/"+withName.Name()] = true
+		}
+	}
+	before, after := leaves(a, named), leaves(b, named)
 	changed := map[string]bool{}
 	for _, side := range []map[string]any{before, after} {
 		for path := range side {
@@ -30,8 +38,9 @@ func ChangedFields(a, b config.Provider) []string {
 	return slices.Sorted(maps.Keys(changed))
 }
 
-// leaves returns a config's values by path. The path of a typed document starts with its kind and name.
-func leaves(c config.Provider) map[string]any {
+// leaves returns a config's values by path. The path of a typed document starts with its kind, and
+// its name if named has both.
+func leaves(c config.Provider, named map[string]bool) map[string]any {
 	values := map[string]any{}
 	var walk func(path string, value any)
 	walk = func(path string, value any) {
@@ -51,8 +60,9 @@ func leaves(c config.Provider) map[string]any {
 		}
 		id := ""
 		if kind, typed := document["kind"]; typed {
-			if id = fmt.Sprint(kind); document["name"] != nil {
-				id += "/" + fmt.Sprint(document["name"])
+			id = fmt.Sprint(kind)
+			if withName := fmt.Sprint(id, "/", document["name"]); named[withName] {
+				id = withName
 			}
 			delete(document, "apiVersion")
 			delete(document, "kind")

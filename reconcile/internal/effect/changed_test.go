@@ -15,5 +15,6 @@ func TestChangedFields(t *testing.T) {
 		"---\napiVersion: v1alpha1\nkind: KmsgLogConfig\nname: remote\nurl: tcp://192.0.2.1:514\n"))
 	require.NoError(t, err)
 	require.Equal(t, []string{"KmsgLogConfig/remote.url", "machine.certSANs", "machine.sysctls.added", "machine.token"}, ChangedFields(a, b))
+	require.Contains(t, ChangedFields(b, a), "KmsgLogConfig.url", "only the machine has the document's name")
 	require.Empty(t, ChangedFields(b, b))
 }

@@ -15,6 +15,8 @@ type Config struct {
 	// Diff leads from the active config to Desired. It is meaningful only if Compared is set.
 	Diff     string
 	Compared bool
+
+	rendered *talos.Rendered
 }
 
 // DesiredConfig renders a machine's config without contacting it.
@@ -45,5 +47,5 @@ func (c *Cluster) config(m *schema.TalosMachine, seen talos.Observation) (Config
 		return Config{Desired: clean(desired)}, c.Scrubber.Error(err)
 	}
 	diff, err := talos.Diff(seen.Active, rendered)
-	return Config{Desired: clean(desired), Diff: clean(diff), Compared: err == nil}, c.Scrubber.Error(err)
+	return Config{Desired: clean(desired), Diff: clean(diff), Compared: err == nil, rendered: rendered}, c.Scrubber.Error(err)
 }

@@ -169,6 +169,10 @@ func (s *Support) addConfig(dir string, m *schema.TalosMachine, seen talos.Obser
 	}
 	if config.Diff != "" {
 		s.add(dir+"/config.diff", config.Diff)
+		// The machine's logs and resources can quote the values that the diff hides.
+		unknown, err := talos.UnknownValues(seen.Active, config.rendered)
+		s.Note(dir+"/config.diff", err)
+		s.cluster.Scrubber.Add(unknown...)
 	}
 }
 

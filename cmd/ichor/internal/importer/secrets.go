@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v4"
+
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/internal/cleartext"
 )
@@ -98,7 +100,23 @@ func (b *builder) isSecret(m *machine, c configdiff.Change) bool {
 		return true
 	}
 	text, err := configdiff.Values([]configdiff.Change{c})
-	return err != nil || LooksSecret(text)
+	return err != nil || LooksSecret(text) || hasCredential(c.Path, c.Value)
+}
+
+// hasCredential reports whether validation would refuse a header or a file below a node in a plain patch.
+func hasCredential(keys []string, node *yaml.Node) bool {
+	switch node.Kind {
+	case yaml.ScalarNode:
+		return cleartext.HeaderCredential(keys, node.Value) != "" || cleartext.FileHasCredential(keys, node.Value)
+	case yaml.MappingNode:
+		for pair := range slices.Chunk(node.Content, 2) {
+			if hasCredential(append(slices.Clip(keys), pair[0].Value), pair[1]) {
+				return true
+			}
+		}
+		return false
+	}
+	return slices.ContainsFunc(node.Content, func(item *yaml.Node) bool { return hasCredential(keys, item) })
 }
 
 // LooksSecret reports whether a text has a key or a credential, judging by its names and formats.
