@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/boundedexec"
+	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // Files reads the inputs of an import, and knows which of them are secret.
@@ -44,6 +46,14 @@ func IsSOPS(text []byte) bool { return sopsMAC.Match(text) }
 // IsLocked reports whether git-crypt or strongbox has not decrypted a file.
 func IsLocked(text []byte) bool { return locked.Match(text) }
 
+// CheckSize refuses a decrypted input that no parser would accept, before anything scans it.
+func CheckSize(text []byte) error {
+	if len(text) > yamllimit.MaxSize {
+		return fmt.Errorf("the file is larger than %d MiB; make it smaller", yamllimit.MaxSize>>20)
+	}
+	return nil
+}
+
 // Open reads and decrypts a file.
 func (f Files) Open(name string) (file File, err error) {
 	if file.Text, err = f.ReadFile(name); err != nil {
@@ -58,7 +68,7 @@ func (f Files) Open(name string) (file File, err error) {
 			err = errors.New("the file is still encrypted; unlock the repository first")
 		}
 	}
-	if err != nil {
+	if err = cmp.Or(err, CheckSize(file.Text)); err != nil {
 		return file, fmt.Errorf("%s: %w", name, err)
 	}
 	if slices.ContainsFunc(f.Public, func(public string) bool { return SameFile(public, name) || SameFile(public, filepath.Dir(name)) }) {

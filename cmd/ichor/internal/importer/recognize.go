@@ -43,8 +43,12 @@ var formats = []*Format{
 	{"", "a secrets bundle, which has no machines", "run '" + fromNodes + "'", []string{`^trustdinfo:`}},
 }
 
-// Recognize returns the format of a file, or nil.
+// recognizedBytes bounds the text that each mark scans, because a file's size is checked later.
+const recognizedBytes = 256 << 10
+
+// Recognize returns the format of a file, judging by its start, or nil.
 func Recognize(text []byte) *Format {
+	text = text[:min(len(text), recognizedBytes)]
 next:
 	for _, format := range formats {
 		for _, mark := range format.marks {

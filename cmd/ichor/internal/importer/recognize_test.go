@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,4 +30,12 @@ func TestRecognize(t *testing.T) {
 	for _, text := range []string{"machine:\n  time: {}\n", "apiVersion: postgresql.cnpg.io/v1\nkind: Cluster\nspec: {}\n"} {
 		require.Nil(t, Recognize([]byte(text)), text)
 	}
+}
+
+// Scanning all of an oversized file for each mark would take seconds.
+func TestRecognize_ReadsOnlyTheStart(t *testing.T) {
+	const mark = "clusterEndpoint: a\n"
+	comments := strings.Repeat("#\n", recognizedBytes/2)
+	require.NotNil(t, Recognize([]byte(mark+comments)))
+	require.Nil(t, Recognize([]byte(comments+mark)))
 }

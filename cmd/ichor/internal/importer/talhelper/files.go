@@ -44,6 +44,9 @@ func (r *reader) open(at, name string) file {
 	} else if r.err == nil {
 		f.secret = r.private(f)
 	}
+	if !r.ok(name, importer.CheckSize(f.text)) {
+		f.text = nil
+	}
 	r.files[name] = f
 	r.source.TrackComments(name, f.text)
 	return f

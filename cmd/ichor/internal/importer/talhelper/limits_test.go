@@ -21,19 +21,21 @@ func TestRead_Limits(t *testing.T) {
 	aliases := "x0: &a0 [a,a,a,a,a,a,a,a,a]\n" + numbered(9, "x%[2]d: &a%[2]d ["+strings.Repeat("*a%[1]d,", 9)+"]\n")
 	large := strings.Repeat("y", 200_000)
 	for name, c := range map[string]struct{ talconfig, patch, talenv, want string }{
-		"aliases":            {talconfig: uses, patch: aliases, want: "patch.yaml:6: aliases expand"},
-		"inline aliases":     {talconfig: minimal + "patches:\n- |\n  " + strings.ReplaceAll(aliases, "\n", "\n  "), want: "talconfig.yaml:17: aliases expand"},
-		"included aliases":   {talconfig: minimal + "inlineManifests: [{name: a, contents: '@patch.yaml'}]", patch: aliases, want: "patch.yaml:6: aliases expand"},
-		"aliased text":       {talconfig: minimal + "a: &a " + large + "\nb: [" + strings.Repeat("*a,", 5000) + "]", want: "talconfig.yaml:11: the YAML expands"},
-		"aliased variable":   {talconfig: minimal + "a: &a ${A}\nb: [" + strings.Repeat("*a,", 5000) + "]", talenv: "A: " + large, want: "talconfig.yaml:11: the YAML expands"},
-		"repeated variable":  {talconfig: minimal + "a: " + strings.Repeat("${A}", 5000), talenv: "A: " + large, want: "talconfig.yaml:10: variables expand"},
-		"nested variables":   {talconfig: minimal, talenv: "V0: ab\n" + numbered(60, "V%[2]d: ${V%[1]d}${V%[1]d}\n"), want: "talenv.yaml:19: variables expand"},
-		"YAML in a variable": {talconfig: minimal + "a: ${A}", talenv: "A: '{" + strings.ReplaceAll(aliases, "\n", ",") + "}'", want: "talconfig.yaml:10: aliases expand"},
-		"repeated include":   {talconfig: minimal + "inlineManifests: [" + strings.Repeat("{name: a, contents: '@patch.yaml', skipEnvsubst: true},", 100) + "]", patch: large, want: "talconfig.yaml:10: the YAML expands"},
-		"depth":              {talconfig: uses, patch: "#\na: " + strings.Repeat("{a: ", 9000) + strings.Repeat("}", 9000), want: "patch.yaml:2: the YAML is nested"},
-		"JSON path":          {talconfig: uses, patch: "#\n- {op: add, value: 1, path: " + strings.Repeat("/a", 9000) + "}", want: "patch.yaml:2: the path is more"},
-		"JSON copies":        {talconfig: uses, patch: numbered(60, "- {op: copy, from: /machine, path: /machine/a%d-%d}\n"), want: "patch.yaml:21: the machine's JSON patches copy"},
-		"JSON copy size":     {talconfig: uses, patch: numbered(20, "- {op: copy, from: /machine, path: /machine/a%d-%d}\n"), want: "patch.yaml:1: cannot apply the patch to cp: it copies more"},
+		"comments":            {talconfig: strings.Repeat("# "+large+"\n", 80) + minimal, want: "talconfig.yaml: the file is larger than 8 MiB"},
+		"comments in a patch": {talconfig: uses, patch: strings.Repeat("# "+large+"\n", 80), want: "patch.yaml: the file is larger than 8 MiB"},
+		"aliases":             {talconfig: uses, patch: aliases, want: "patch.yaml:6: aliases expand"},
+		"inline aliases":      {talconfig: minimal + "patches:\n- |\n  " + strings.ReplaceAll(aliases, "\n", "\n  "), want: "talconfig.yaml:17: aliases expand"},
+		"included aliases":    {talconfig: minimal + "inlineManifests: [{name: a, contents: '@patch.yaml'}]", patch: aliases, want: "patch.yaml:6: aliases expand"},
+		"aliased text":        {talconfig: minimal + "a: &a " + large + "\nb: [" + strings.Repeat("*a,", 5000) + "]", want: "talconfig.yaml:11: the YAML expands"},
+		"aliased variable":    {talconfig: minimal + "a: &a ${A}\nb: [" + strings.Repeat("*a,", 5000) + "]", talenv: "A: " + large, want: "talconfig.yaml:11: the YAML expands"},
+		"repeated variable":   {talconfig: minimal + "a: " + strings.Repeat("${A}", 5000), talenv: "A: " + large, want: "talconfig.yaml:10: variables expand"},
+		"nested variables":    {talconfig: minimal, talenv: "V0: ab\n" + numbered(60, "V%[2]d: ${V%[1]d}${V%[1]d}\n"), want: "talenv.yaml:19: variables expand"},
+		"YAML in a variable":  {talconfig: minimal + "a: ${A}", talenv: "A: '{" + strings.ReplaceAll(aliases, "\n", ",") + "}'", want: "talconfig.yaml:10: aliases expand"},
+		"repeated include":    {talconfig: minimal + "inlineManifests: [" + strings.Repeat("{name: a, contents: '@patch.yaml', skipEnvsubst: true},", 100) + "]", patch: large, want: "talconfig.yaml:10: the YAML expands"},
+		"depth":               {talconfig: uses, patch: "#\na: " + strings.Repeat("{a: ", 9000) + strings.Repeat("}", 9000), want: "patch.yaml:2: the YAML is nested"},
+		"JSON path":           {talconfig: uses, patch: "#\n- {op: add, value: 1, path: " + strings.Repeat("/a", 9000) + "}", want: "patch.yaml:2: the path is more"},
+		"JSON copies":         {talconfig: uses, patch: numbered(60, "- {op: copy, from: /machine, path: /machine/a%d-%d}\n"), want: "patch.yaml:21: the machine's JSON patches copy"},
+		"JSON copy size":      {talconfig: uses, patch: numbered(20, "- {op: copy, from: /machine, path: /machine/a%d-%d}\n"), want: "patch.yaml:1: cannot apply the patch to cp: it copies more"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Read(t.Context(), inMemory(t, map[string]string{"talconfig.yaml": c.talconfig, "patch.yaml": c.patch, "talenv.yaml": c.talenv}))
