@@ -78,6 +78,8 @@ type machine struct {
 	changes []change
 	// redacted are the fields that Talos considers secret.
 	redacted []configdiff.Change
+	// pinned are the components whose images a patch must set.
+	pinned []talos.Component
 	// labels and taints are those that the machine may not set itself.
 	labels map[string]string
 	taints []string
@@ -91,7 +93,7 @@ type change struct {
 	own bool
 }
 
-// Build returns a fleet that is valid and renders the source's configs.
+// Build returns a fleet that is valid, renders the source's configs, and follows new versions unless a note says otherwise.
 func Build(ctx context.Context, source *Source, options Options) (*Fleet, error) {
 	source.Secrets.Add(source.Bundle.Scalars()...)
 	fleet, err := build(ctx, source, options, true)
@@ -148,12 +150,7 @@ func build(ctx context.Context, source *Source, options Options, keepFiles bool)
 
 // compare finds what the machine's patches must change.
 func (b *builder) compare(m *machine) error {
-	cluster := b.cluster
-	if m.target.Find("UnattendedInstallConfig") != nil && cluster.Spec.Install.Disk == "" {
-		// Without a disk, Render drops the document that the patches will be merged into.
-		cluster.Spec.Install.Disk = "/dev/placeholder"
-	}
-	rendered, err := talos.Render(&cluster, withoutTaints(m.object), b.Bundle, talos.RenderOptions{Platform: "cloud"})
+	rendered, err := b.renderUnfinished(m, talos.RenderOptions{Platform: "cloud"})
 	if err != nil {
 		return err
 	}
@@ -177,14 +174,8 @@ func (b *builder) compare(m *machine) error {
 	m.redacted = configdiff.Diff(m.target, redacted)
 	for _, c := range withDiskSelector(configdiff.Diff(base, m.target), m.target) {
 		m.changes = append(m.changes, change{Change: c, key: c.Key(), secret: b.isSecret(m, c)})
-		if c.Value != nil && strings.HasSuffix(c.Field(), ".image") {
-			how := "a patch sets %s"
-			if slices.ContainsFunc(m.Secret, c.Overlaps) {
-				how = "%s comes from a secret and an encrypted patch sets it"
-			}
-			b.Notef(how+", so it does not follow the versions in cluster.yaml", c.Field())
-		}
 	}
+	b.notePins(m)
 	bindOrdered(m.changes)
 	m.target = configdiff.Tree{} // Release the memory.
 	return nil

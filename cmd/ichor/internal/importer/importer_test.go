@@ -149,7 +149,8 @@ func TestBuild_DeclaresWhatIsInstalled(t *testing.T) {
 	require.Empty(t, patchNames(fleet))
 	require.Contains(t, string(fleet.files["machines/n1.yaml"]), "talosVersion: v1.13.6")
 	require.Contains(t, string(fleet.files["machines/n2.yaml"]), c[w2].Installation.Schematic)
-	require.Len(t, fleet.Notes, 2)
+	require.Len(t, fleet.Notes, 3)
+	require.Contains(t, fleet.Notes[2], "machines/n1.yaml sets talosVersion v1.13.6, so the machine does not follow")
 }
 
 func TestBuild_RoundsControlPlanesUp(t *testing.T) {

@@ -98,6 +98,22 @@ func withDiskSelector(changes []configdiff.Change, target configdiff.Tree) []con
 	return append(changes, selector)
 }
 
+// renderUnfinished renders a machine that still lacks its generated patches. Render drops an install
+// document without a disk, and a patch that restored all of it would pin the installer. So a
+// placeholder stands in for the disk selector that a generated patch will set.
+func (b *builder) renderUnfinished(m *machine, options talos.RenderOptions) (*talos.Rendered, error) {
+	object := withoutTaints(m.object)
+	rendered, err := talos.Render(&b.cluster, object, b.Bundle, options)
+	if err != nil || m.Config.UnattendedInstallConfig() == nil || talos.ImagesOf(rendered.Config).Installer != "" {
+		return rendered, err
+	}
+	object.Spec.Patches = append(slices.Clip(object.Spec.Patches), schema.Patch{Inline: map[string]any{
+		"apiVersion": "v1alpha1", "kind": installKind,
+		"provisioning": map[string]any{"diskSelector": map[string]any{"match": `disk.dev_path == "/dev/placeholder"`}},
+	}})
+	return talos.Render(&b.cluster, object, b.Bundle, options)
+}
+
 var diskByPath = regexp.MustCompile(`^disk\.dev_path == "([^"]+)"$`)
 
 func (b *builder) disk(m *machine) string {

@@ -2,15 +2,11 @@ package importer
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/configdiff"
 	"ichor.maesh.dev/schema"
 )
-
-// declared matches the settings that have fields. A patch that repeated one would override its field.
-var declared = regexp.MustCompile(`(?m)^ {0,4}(image|disk|hostname|cni|podSubnets|serviceSubnets|allowSchedulingOnControlPlanes):`)
 
 // keepFiles copies each patch file whose changes all survive in the final configs.
 func (b *builder) keepFiles() {
@@ -25,7 +21,7 @@ func (b *builder) keepFiles() {
 		}
 	}
 	for _, file := range files {
-		if !declared.Match(file.Text) && !LooksSecret(file.Text) && !b.Secrets.In(file.Name+"\n"+string(file.Text)) {
+		if !parsePatchText(file.Text).overridesField() && !LooksSecret(file.Text) && !b.Secrets.In(file.Name+"\n"+string(file.Text)) {
 			b.keepFile(file, users[file])
 		}
 	}

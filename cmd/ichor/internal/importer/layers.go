@@ -258,7 +258,7 @@ func (p *placement) try(ctx context.Context) (remaining [][]change, refused map[
 		if err := ctx.Err(); err != nil {
 			return nil, nil, err
 		}
-		rendered, err := talos.Render(&p.cluster, withoutTaints(m.object), p.Bundle, options)
+		rendered, err := p.renderUnfinished(m, options)
 		if err != nil {
 			failed, _ := errors.AsType[*talos.RenderError](err)
 			layer, cause := p.owners[strings.TrimSuffix(failed.File, ".yaml")], failed.Message
@@ -300,7 +300,7 @@ func (p *placement) unexplained(m *machine, rendered *talos.Rendered) (changes [
 	}
 	to, err := m.tree(m.Config)
 	later := p.narrowPatches(m)
-	for _, c := range configdiff.Diff(from, to) {
+	for _, c := range withDiskSelector(configdiff.Diff(from, to), to) {
 		next := change{Change: c, key: c.Key(), secret: p.isSecret(m, c)}
 		// A shared patch would come before the files whose effect it must correct.
 		next.own = slices.ContainsFunc(later, func(patch schema.Patch) bool { return p.texts[strings.TrimPrefix(patch.File, "../")].touches(c) })

@@ -75,14 +75,19 @@ func (t *patchText) touches(c configdiff.Change) bool {
 	})
 }
 
-// removeDeclared removes the settings that the fields of all users already render, and returns their names.
+// overridesField reports whether the patch may set what a field of a TalosCluster or TalosMachine renders.
+func (t *patchText) overridesField() bool {
+	return t.touches(configdiff.At("HostnameConfig.hostname")) || slices.ContainsFunc(declaredFields, func(name string) bool {
+		field := configdiff.At(name)
+		return len(field.Path) > 0 && t.touches(field) // A listed document also has settings without a field.
+	})
+}
+
+// removeDeclared removes the declared settings that the patch does not need, and returns their names.
 func (t *patchText) removeDeclared(users []*machine) (removed []string) {
 	for _, name := range declaredFields {
 		field := configdiff.At(name)
-		needed := func(m *machine) bool {
-			return slices.ContainsFunc(m.changes, func(c change) bool { return c.Overlaps(field) })
-		}
-		if t.touches(field) && !slices.ContainsFunc(users, needed) && t.remove(field) {
+		if t.touches(field) && !needed(field, users) && t.remove(field) {
 			removed = append(removed, name)
 		}
 	}
@@ -97,6 +102,21 @@ func (t *patchText) removeDeclared(users []*machine) (removed []string) {
 		}
 	}
 	return removed
+}
+
+// needed reports whether a patch must keep a declared setting, because a user's fields do not render
+// it. An image stays only if all users need it: it would pin the version of the others.
+func needed(field configdiff.Change, users []*machine) bool {
+	count := 0
+	for _, m := range users {
+		if slices.ContainsFunc(m.changes, func(c change) bool { return c.Overlaps(field) }) {
+			count++
+		}
+	}
+	if strings.HasSuffix(field.Field(), ".image") {
+		return count == len(users)
+	}
+	return count > 0
 }
 
 // remove removes a field, and the mappings and documents that have nothing else.

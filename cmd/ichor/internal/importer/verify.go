@@ -17,7 +17,7 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// verify reads the fleet back as an agent would, and compares each config with its source.
+// verify reads the fleet back as an agent would, compares each config with its source, and tries an upgrade.
 func (b *builder) verify(ctx context.Context, fleet *Fleet) error {
 	dir, err := os.MkdirTemp("", "ichor-import-")
 	if err != nil {
@@ -38,7 +38,8 @@ func (b *builder) verify(ctx context.Context, fleet *Fleet) error {
 	}
 	options := talos.RenderOptions{Read: loaded.ReadRef, Identities: identities}
 	for _, m := range b.machines {
-		rendered, err := talos.Render(loaded.Cluster(fleet.Name), objects[m.object.Metadata.Name], b.Bundle, options)
+		cluster, object := loaded.Cluster(fleet.Name), objects[m.object.Metadata.Name]
+		rendered, err := talos.Render(cluster, object, b.Bundle, options)
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return fmt.Errorf("%s: %w", m.Origin, err)
 		}
@@ -48,6 +49,9 @@ func (b *builder) verify(ctx context.Context, fleet *Fleet) error {
 		}
 		if fields != "" {
 			return fmt.Errorf("%s: patches cannot reproduce %s", m.Origin, fields)
+		}
+		if err := b.checkFollows(m, *cluster, *object, options); err != nil {
+			return fmt.Errorf("%s: %w", m.Origin, err)
 		}
 	}
 	return nil
