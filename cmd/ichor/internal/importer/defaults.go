@@ -42,9 +42,8 @@ func (s *Source) Defaults() (*Defaults, error) {
 	return &Defaults{[]generate.Option{generate.WithSecretsBundle(bundle), generate.WithVersionContract(contract)}}, nil
 }
 
-// MarkUnexplained marks as secret every field of a node's config that the known inputs do not produce.
-// That also finds secrets whose values Ichor cannot read, or that a template has transformed.
-func (d *Defaults) MarkUnexplained(n *Node, known Known) error {
+// generate returns a node's config before its patches.
+func (d *Defaults) generate(n *Node, known Known) (config.Provider, error) {
 	installer := talos.ImagesOf(n.Config).Installer
 	name := strings.TrimSuffix(installer, ":"+talos.VersionsOf(n.Config).Installer)
 	if path, own := strings.CutPrefix(name, known.Factory+"/"); own {
@@ -62,12 +61,22 @@ func (d *Defaults) MarkUnexplained(n *Node, known Known) error {
 		public, err = input.Config(n.Config.Machine().Type())
 	}
 	if err != nil {
-		return fmt.Errorf("%s: cannot generate the default config; check the cluster's endpoint and the kubelet's image", n.Origin)
+		return nil, fmt.Errorf("%s: cannot generate the default config; check the cluster's endpoint and the kubelet's image", n.Origin)
 	}
 	if edited, err := talos.SetImage(public, talos.Talos, installer); err == nil {
 		public = edited.Config
 	} else if patched, err := configdiff.Apply(public, fmt.Appendf(nil, "{apiVersion: v1alpha1, kind: UnattendedInstallConfig, installer: {image: %q}}", installer)); err == nil {
 		public = patched
+	}
+	return public, nil
+}
+
+// MarkUnexplained marks as secret every field of a node's config that the known inputs do not produce.
+// That also finds secrets whose values Ichor cannot read, or that a template has transformed.
+func (d *Defaults) MarkUnexplained(n *Node, known Known) error {
+	public, err := d.generate(n, known)
+	if err != nil {
+		return err
 	}
 	for _, patch := range known.Patches {
 		for _, text := range parsePatchText(patch).files() {

@@ -27,6 +27,8 @@ type Layer struct {
 	Parts []Part
 	// Template is set if the file's text differs from its result.
 	Template bool
+	// PerNode is set if the result depends on the node, so that it may not suit a machine added later.
+	PerNode bool
 }
 
 // Part is a patch with an optional condition.
@@ -167,7 +169,7 @@ func (p *placement) placeResults(layer *layered) (written bool) {
 		}
 		for _, machines := range users {
 			// A sole worker's address must not become that of every worker added later.
-			shared = shared && (!layer.Template || len(machines) > 1)
+			shared = shared && (!layer.PerNode || len(machines) > 1)
 		}
 		if shared {
 			for _, scope := range slices.Sorted(maps.Keys(users)) {

@@ -51,14 +51,19 @@ type Template struct {
 	text   string
 	parsed *template.Template
 	run    execution
+	// slots hold the nodes that can fail, by position.
+	slots map[int]*parse.Node
 }
 
 // Parse parses a template. functions add to sprig's or replace them, and options are those of text/template.
 func Parse(text string, functions template.FuncMap, options ...string) (*Template, error) {
-	t := &Template{text: text}
+	t := &Template{text: text, slots: map[int]*parse.Node{}}
 	parsed, err := t.run.parse(text, functions)
 	if err != nil {
 		return nil, err
+	}
+	for _, defined := range parsed.Templates() {
+		t.addSteps(defined.Root)
 	}
 	t.parsed = parsed.Option(options...)
 	return t, nil
@@ -66,17 +71,24 @@ func Parse(text string, functions template.FuncMap, options ...string) (*Templat
 
 // Execute returns the template's output, a [*LimitError], or an error that may quote the data.
 func (t *Template) Execute(data any) (string, error) {
-	out, err := t.run.execute(t.parsed, data)
+	t.run = execution{deadline: time.Now().Add(timeout)}
+	return t.resume(data)
+}
+
+// resume executes the template within what is left of the limits.
+func (t *Template) resume(data any) (string, error) {
+	t.run.out.Reset()
+	err := t.parsed.Execute(&t.run, data)
 	if limit, ok := errors.AsType[limitError](err); ok {
 		return "", &LimitError{1 + strings.Count(t.text[:t.run.position], "\n"), limit}
 	}
-	return out, err
+	return t.run.out.String(), err
 }
 
 // Spend counts bytes that a function of the running template is about to allocate.
 func (t *Template) Spend(bytes int) { t.run.spend(float64(bytes)) }
 
-// execution enforces the limits. text/template cannot be interrupted, so parse adds a call before
+// execution enforces the limits. text/template cannot be interrupted, so Parse adds a call before
 // each node and wraps each function.
 type execution struct {
 	out             strings.Builder
@@ -104,51 +116,50 @@ func (e *execution) parse(text string, own template.FuncMap) (*template.Template
 	if err != nil {
 		return nil, err
 	}
-	for _, defined := range parsed.Templates() {
-		addSteps(defined.Root)
-	}
 	return parsed.Funcs(template.FuncMap{stepFunction: e.step, printFunction: func(value reflect.Value) reflect.Value {
 		e.measure(value, 0) // Its maps may have grown since a function returned it.
 		return value
 	}}), nil
 }
 
-func addSteps(list *parse.ListNode) {
+func (t *Template) addSteps(list *parse.ListNode) {
 	if list == nil {
 		return
 	}
 	nodes := []parse.Node{stepAt(list.Pos)}
 	for _, node := range list.Nodes {
-		var branch parse.BranchNode
-		switch node := node.(type) {
-		case *parse.ActionNode:
-			if len(node.Pipe.Decl) == 0 {
-				node.Pipe.Cmds = append(node.Pipe.Cmds, &parse.CommandNode{NodeType: parse.NodeCommand, Args: []parse.Node{parse.NewIdentifier(printFunction)}})
-			}
-		case *parse.IfNode:
-			branch = node.BranchNode
-		case *parse.RangeNode:
-			branch = node.BranchNode
-		case *parse.WithNode:
-			branch = node.BranchNode
+		if action, ok := node.(*parse.ActionNode); ok && len(action.Pipe.Decl) == 0 {
+			action.Pipe.Cmds = append(action.Pipe.Cmds, &parse.CommandNode{NodeType: parse.NodeCommand, Args: []parse.Node{parse.NewIdentifier(printFunction)}})
 		}
-		addSteps(branch.List)
-		addSteps(branch.ElseList)
+		t.addSteps(branchOf(node).List)
+		t.addSteps(branchOf(node).ElseList)
 		nodes = append(nodes, stepAt(node.Position()), node)
 	}
 	list.Nodes = nodes
+	for i := 2; i < len(nodes); i += 2 {
+		if nodes[i].Type() != parse.NodeText {
+			t.slots[int(nodes[i].Position())] = &nodes[i]
+		}
+	}
+}
+
+// branchOf returns the branches of an if, range or with. Other nodes have none.
+func branchOf(node parse.Node) parse.BranchNode {
+	switch node := node.(type) {
+	case *parse.IfNode:
+		return node.BranchNode
+	case *parse.RangeNode:
+		return node.BranchNode
+	case *parse.WithNode:
+		return node.BranchNode
+	}
+	return parse.BranchNode{}
 }
 
 func stepAt(at parse.Pos) parse.Node {
 	position := &parse.NumberNode{NodeType: parse.NodeNumber, IsInt: true, Int64: int64(at), Text: strconv.Itoa(int(at))}
 	call := &parse.CommandNode{NodeType: parse.NodeCommand, Args: []parse.Node{parse.NewIdentifier(stepFunction), position}}
 	return &parse.ActionNode{NodeType: parse.NodeAction, Pipe: &parse.PipeNode{NodeType: parse.NodePipe, Cmds: []*parse.CommandNode{call}}}
-}
-
-func (e *execution) execute(parsed *template.Template, data any) (string, error) {
-	*e = execution{deadline: time.Now().Add(timeout)}
-	err := parsed.Execute(e, data)
-	return e.out.String(), err
 }
 
 func (e *execution) step(position int) (string, error) {

@@ -3,14 +3,10 @@ package talhelper
 import (
 	"errors"
 	"os"
-	"regexp"
-	"strconv"
 	"text/template"
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer/gotemplate"
 )
-
-var templateLine = regexp.MustCompile(`^template: :(\d+)`)
 
 // execute runs a Go template. The result is secret if it uses a secret variable, or differs from
 // the result for data without secrets.
@@ -38,10 +34,7 @@ func (r *reader) execute(f file, data, public any) file {
 		return f
 	}
 	if err != nil {
-		line := 1
-		if match := templateLine.FindStringSubmatch(err.Error()); match != nil {
-			line, _ = strconv.Atoi(match[1])
-		}
+		line := gotemplate.GapOf(err).Line
 		// The error can quote a secret of the data, unless it also occurs without them.
 		if parsed != nil {
 			_, other := parsed.Execute(public)

@@ -22,13 +22,15 @@ import (
 type patchFile struct {
 	importer.Layer
 	importer.File
-	// template is nil for a plain file, and for a template that cannot be parsed.
-	template *gotemplate.Template
+	// template is nil for a plain file, and if there is a parseError.
+	template   *gotemplate.Template
+	parseError error
 	// header has the template's comments.
 	header string
 	users  []*node
-	// unreadable is set if the result is unknown for a node.
-	unreadable bool
+	// gaps and unknown are those of all results. unknown omits the fields of secret results.
+	gaps    []gotemplate.Gap
+	unknown []string
 }
 
 var (
@@ -36,7 +38,6 @@ var (
 	patchName   = regexp.MustCompile(`\.ya?ml`)
 	extensions  = regexp.MustCompile(`(\.sops)?\.ya?ml(\.tpl)?$`)
 	unsafeRunes = regexp.MustCompile(`[^\w./-]+|(^|/)\.+`)
-	valsInText  = regexp.MustCompile(`(?m)^[^#\n]*\b(ref\+\w+|op)://`)
 )
 
 func (r *reader) readPatches(ctx context.Context) error {
@@ -119,7 +120,7 @@ func (r *reader) open(key, path, name string, scope importer.Scope) (*patchFile,
 	name = unsafeRunes.ReplaceAllString(extensions.ReplaceAllString(filepath.ToSlash(name), ""), "-")
 	f := &patchFile{File: file, Layer: importer.Layer{Origin: path, Name: cmp.Or(name, "patch"), Scope: scope, Template: strings.HasSuffix(path, ".tpl")}}
 	if f.Template {
-		f.template, _ = gotemplate.Parse(string(f.Text), functions, "missingkey=error")
+		f.template, f.parseError = gotemplate.Parse(string(f.Text), functions, "missingkey=error")
 		_, f.header = parseTemplate(string(f.Text))
 	} else if err := checkLimits(path, f.Text); err != nil {
 		return nil, err
@@ -137,32 +138,39 @@ func checkLimits(name string, text []byte) error {
 }
 
 func (r *reader) apply(f *patchFile, n *node) error {
-	text, secret, err := r.result(f, n)
+	found, err := r.evaluate(f, n)
 	if err != nil {
 		return err
 	}
-	if len(f.users) == 0 && !f.unreadable {
-		r.order = append(r.order, f)
+	r.order = appendNew(r.order, f)
+	f.gaps = appendNew(f.gaps, found.gaps...)
+	if !found.secret {
+		f.unknown = appendNew(f.unknown, found.unknown...)
 	}
-	if text == nil {
-		n.tainted, f.unreadable = true, true
-		return nil
+	n.tainted = n.tainted || found.secret || len(found.gaps) > 0 || variable.Match(found.text) || f.mayHideInput()
+	if found.text != nil {
+		n.Layers = append(n.Layers, importer.Applied{Layer: &f.Layer, Text: found.text, Secret: found.secret})
+		f.users = append(f.users, n)
 	}
-	n.tainted = n.tainted || secret || variable.Match(text)
-	n.Layers, f.users = append(n.Layers, importer.Applied{Layer: &f.Layer, Text: text, Secret: secret}), append(f.users, n)
 	return nil
 }
 
 // finish converts a template, once its users are known, and reports what became of a file.
 func (r *reader) finish(f *patchFile) {
-	switch {
-	case f.unreadable:
-		r.source.Notes = append(r.source.Notes, f.Origin+": Ichor cannot evaluate this file, because it reads the environment, a vals reference or "+
-			"missing data; its settings are taken from the configs and encrypted")
-	case f.Private != "":
+	if len(f.gaps) > 0 {
+		r.source.Notes = append(r.source.Notes, f.gapNote())
+	}
+	if len(f.users) == 0 {
+		return
+	}
+	if f.Private != "" {
 		r.source.Notes = append(r.source.Notes, fmt.Sprintf("%s: %s, so Ichor encrypts it", f.Origin, f.Private))
 	}
-	if f.Template && f.Private == "" && len(f.users) > 0 {
+	if !f.Template {
+		return
+	}
+	f.PerNode = slices.ContainsFunc(f.users, func(n *node) bool { return r.readsNode(f, n) })
+	if f.Private == "" && len(f.gaps) == 0 {
 		f.Parts = convert(string(f.Text), func(names []string) (operand, int) { return r.field(names, f.users) })
 	}
 }
@@ -177,9 +185,9 @@ func (r *reader) readSchematic(n *node) error {
 	if err != nil {
 		return err
 	}
-	text, secret, err := r.result(f, n)
-	if id, invalid := schematic.ID(text); invalid == nil && !secret {
-		r.source.Schematics[id] = text
+	found, err := r.evaluate(f, n)
+	if id, invalid := schematic.ID(found.text); invalid == nil && !found.secret && len(found.gaps) == 0 {
+		r.source.Schematics[id] = found.text
 	}
 	return err
 }

@@ -19,6 +19,9 @@ import (
 	"ichor.maesh.dev/internal/failure"
 )
 
+// Talos 1.14 splits the config into more documents.
+const legacyContract, splitContract = "v1.13", "v1.14"
+
 // Options locate topf's files and the configs. Files.Public may also name settings, such as nodes.ip.
 type Options struct {
 	importer.Files
@@ -40,8 +43,9 @@ type reader struct {
 	secret, unknown map[string]bool
 	hidden          []string
 
-	source *importer.Source
-	nodes  []*node
+	source   *importer.Source
+	defaults *importer.Defaults
+	nodes    []*node
 	// files are by scope and real path, and order lists them.
 	files map[string]*patchFile
 	order []*patchFile
@@ -54,6 +58,7 @@ type reader struct {
 type node struct {
 	*importer.Node
 	settings nodeSettings
+	runtime  runtimeData
 	// tainted is set if a part of the config comes from a secret, or from a source that Ichor cannot read.
 	tainted bool
 }
@@ -75,6 +80,10 @@ func Read(ctx context.Context, options Options) (*importer.Source, error) {
 		return nil, fmt.Errorf("%s:1: nodes is empty; list the nodes", r.File)
 	}
 	r.chooseContract()
+	var err error
+	if r.defaults, err = r.source.Defaults(); err != nil {
+		return nil, err
+	}
 	r.source.Schematics, r.source.Values = map[string][]byte{}, map[string]any{}
 	r.source.Secrets.Hide(r.hidden...)
 	r.source.TrackComments(r.File, r.comments)
@@ -87,11 +96,10 @@ func Read(ctx context.Context, options Options) (*importer.Source, error) {
 // chooseContract replaces the estimated contract, which patches that delete defaults can mislead.
 // topf uses the version of Talos, but a topf that predates v1.14 keeps the older format.
 func (r *reader) chooseContract() {
-	const split = "v1.14"
-	if semver.Compare(r.source.Contract, split) < 0 {
+	if semver.Compare(r.source.Contract, splitContract) < 0 {
 		r.source.Contract = semver.MajorMinor(r.nodes[0].TalosVersion)
-		if semver.Compare(r.source.Contract, split) >= 0 {
-			r.source.Contract = "v1.13"
+		if semver.Compare(r.source.Contract, splitContract) >= 0 {
+			r.source.Contract = legacyContract
 		}
 	}
 }
@@ -182,27 +190,31 @@ func (r *reader) add(n *importer.Node, entry nodeSettings, known bool) {
 		r.source.Notef("%s does not list every node; Ichor runs no nodesProvider, so it encrypts what the patch files do not explain for the others", r.File)
 	}
 	n.Values = map[string]any{}
-	r.nodes = append(r.nodes, &node{Node: n, settings: entry, tainted: !known || len(r.secret)+len(r.unknown) > 0})
+	added := &node{Node: n, settings: entry, tainted: !known || len(r.secret)+len(r.unknown) > 0}
+	added.runtime = runtimeDataOf(added)
+	r.nodes = append(r.nodes, added)
 }
+
+// defaultDisk is what topf sets for Talos 1.14 before it applies the patch files.
+const defaultDisk = `{apiVersion: v1alpha1, kind: UnattendedInstallConfig, provisioning: {wipe: false, diskSelector: {match: 'disk.dev_path == "/dev/sda"'}}}`
 
 // markSecrets marks the fields that no plain file explains, on the nodes that have other inputs.
 func (r *reader) markSecrets(ctx context.Context) error {
-	defaults, err := r.source.Defaults()
-	if err != nil {
-		return err
-	}
 	for _, n := range r.nodes {
 		if !n.tainted {
 			continue
 		}
 		known := importer.Known{ClusterName: r.public("clusterName", r.ClusterName), Endpoint: r.public("clusterEndpoint", r.ClusterEndpoint),
 			Factory: cmp.Or(r.public("nodes.factory", n.settings.Factory), r.public("factory", r.Factory))}
+		if n.Config.UnattendedInstallConfig() != nil {
+			known.Patches = [][]byte{[]byte(defaultDisk)}
+		}
 		for _, applied := range n.Layers {
 			if !applied.Secret {
 				known.Patches = append(known.Patches, applied.Text)
 			}
 		}
-		if err := cmp.Or(ctx.Err(), defaults.MarkUnexplained(n.Node, known)); err != nil {
+		if err := cmp.Or(ctx.Err(), r.defaults.MarkUnexplained(n.Node, known)); err != nil {
 			return err
 		}
 	}

@@ -37,7 +37,7 @@ import (
 var bundle = sync.OnceValues(func() (*secrets.Bundle, error) { return secrets.NewBundle(secrets.NewClock(), config.TalosVersion1_6) })
 
 // repository holds topf's files. In them, SOPS(x) is an encrypted value and ref+echo://x, op://x and
-// $VARIABLE_x are references to the secret x.
+// $VARIABLE_x are references to the secret x. With a file named offline, templates get no runtime data.
 type repository map[string]string
 
 var (
@@ -52,6 +52,18 @@ func lab(t testing.TB) repository {
 	for _, file := range archive.Files {
 		r[file.Name] = string(file.Data)
 	}
+	return r
+}
+
+const kind = "apiVersion: v1alpha1\nkind: "
+
+// lab114 is lab for Talos 1.14, with only the patches for hostnames and links.
+func lab114(t testing.TB) repository {
+	r := lab(t)
+	maps.DeleteFunc(r, func(name, _ string) bool {
+		return strings.Contains(name, "/") && !strings.HasPrefix(name, "all/01") && !strings.HasPrefix(name, "all/20")
+	})
+	r.edit("topf.yaml", "1.13.6", "1.14.1")
 	return r
 }
 
@@ -80,6 +92,10 @@ func (r repository) render(t *testing.T, dir, environment string) {
 		input.Options.InstallDisk = "/dev/sda" // Without a disk, there is no installer.
 	}
 	for _, n := range s.Nodes {
+		self := n.forTemplates()
+		if r["offline"] == "" {
+			self.RuntimeData = runtimeData{TalosVersion: s.TalosVersion, SchematicID: id, Stage: "running"}
+		}
 		provider, err := input.Config(map[string]machine.Type{"worker": machine.TypeWorker, "control-plane": machine.TypeControlPlane}[n.Role])
 		require.NoError(t, err)
 		for _, scope := range []string{"all/", n.Role + "/", "node/" + n.Host + "/"} {
@@ -90,7 +106,7 @@ func (r repository) render(t *testing.T, dir, environment string) {
 				var text bytes.Buffer
 				parsed := template.Must(template.New("").Funcs(sprig.TxtFuncMap()).Funcs(template.FuncMap{"env": func(string) string { return environment }}).
 					Parse(echoReference.ReplaceAllString(r.decrypted(name), "")))
-				require.NoError(t, parsed.Execute(&text, map[string]any{"Node": n.forTemplates(), "Data": s.Data, "ClusterName": s.ClusterName, "TalosVersion": s.TalosVersion}))
+				require.NoError(t, parsed.Execute(&text, map[string]any{"Node": self, "Data": s.Data, "ClusterName": s.ClusterName, "TalosVersion": s.TalosVersion}))
 				for document := range strings.SplitSeq(text.String(), "\n---\n") {
 					provider, err = configdiff.Apply(provider, []byte(document))
 					require.NoError(t, err, name)
@@ -132,7 +148,9 @@ func (r repository) options(t *testing.T, environment string) Options {
 // imported is a fleet. Build has compared it with the configs.
 type imported struct {
 	files map[string]string
-	notes string
+	// encrypted is the plain text of the encrypted patches.
+	encrypted string
+	notes     string
 }
 
 func importWith(t *testing.T, options Options) imported {
@@ -144,12 +162,22 @@ func importWith(t *testing.T, options Options) imported {
 	require.NoError(t, err)
 	files, err := fleet.Files([]sealed.Recipient{{Recipient: key.Recipient(), Text: key.Recipient().String()}})
 	require.NoError(t, err)
-	result := imported{map[string]string{}, strings.Join(fleet.Notes, "\n")}
+	identities, err := sealed.ParseIdentities("key", []byte(key.String()))
+	require.NoError(t, err)
+	result := imported{files: map[string]string{}, notes: strings.Join(fleet.Notes, "\n")}
 	for name, text := range files {
 		result.files[name] = string(text)
+		if strings.HasPrefix(name, "patches/") && strings.HasSuffix(name, ".age") {
+			plain, _, err := identities.Open(name, text)
+			require.NoError(t, err)
+			result.encrypted += string(plain)
+		}
 	}
 	return result
 }
+
+// readable returns all that can be read without a key.
+func (i imported) readable() string { return fmt.Sprint(i.files, i.notes) }
 
 func (i imported) patches() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.files)), func(name string) bool { return !strings.HasPrefix(name, "patches/") })
@@ -199,12 +227,7 @@ func TestRead_KeepsFilesAndConvertsTemplates(t *testing.T) {
 }
 
 func TestRead_Talos114(t *testing.T) {
-	r := lab(t)
-	maps.DeleteFunc(r, func(name, _ string) bool {
-		return strings.Contains(name, "/") && !strings.HasPrefix(name, "all/01") && !strings.HasPrefix(name, "all/20")
-	})
-	r.edit("topf.yaml", "1.13.6", "1.14.1")
-	const kind = "apiVersion: v1alpha1\nkind: "
+	r := lab114(t)
 	r["all/00-install.yaml.tpl"] = kind + "UnattendedInstallConfig\nprovisioning:\n  wipe: false\n  diskSelector:\n    match: disk.dev_path == \"{{ .Node.Data.disk }}\"\n"
 	r["control-plane/cni.yaml"] = kind + "KubeFlannelCNIConfig\n$patch: delete\n---\n" + kind + "KubeNodeConfig\ntaints: {$patch: delete}\n"
 	r["worker/key.yaml"] = kind + "EnvironmentConfig\nvariables: {A: SOPS(planted)}\n"
@@ -284,7 +307,7 @@ func TestRead_PlantedSecretsAreEncrypted(t *testing.T) {
 			require.NoError(t, err)
 			require.Contains(t, string(config), secret[1:])
 			fleet := importWith(t, options)
-			require.NotContains(t, fmt.Sprint(fleet), secret[1:], "source %d, sink %d", i, j)
+			require.NotContains(t, fleet.readable(), secret[1:], "source %d, sink %d", i, j)
 			require.Contains(t, fleet.files["patches/all/20-link.yaml"], "values.network.gateway", "plain files stay plain")
 		}
 	}
@@ -301,7 +324,7 @@ func TestRead_SecretSettings(t *testing.T) {
 
 	options.Public = []string{"nodes.ip"}
 	fleet := importWith(t, options)
-	require.NotRegexp(t, `planted|10\.0\.0\.253`, fmt.Sprint(fleet))
+	require.NotRegexp(t, `planted|10\.0\.0\.253`, fleet.readable())
 	require.Contains(t, fleet.patches(), "patches/machines/w1/20-link.age")
 
 	options.Public = []string{"nodes.ip", "data.network"}
@@ -316,6 +339,7 @@ func TestRead_Refuses(t *testing.T) {
 		{"topf.yaml", "clusterEndpoint: a\nnodes:\n- host: ../a\n", "topf.yaml:3: each node needs a host"},
 		{"topf.yaml", "clusterEndpoint: a\nnodes:\n- host: w3\n", "has no config for w3"},
 		{"all/deep.yaml", "a:\n  b: " + strings.Repeat("[", 200) + strings.Repeat("]", 200), "deep.yaml:2: the YAML is nested"},
+		{"all/large.yaml.tpl", strings.Repeat("#\n", 5<<20), "large.yaml.tpl: the file is larger than 8 MiB"},
 		{"all/loop.yaml.tpl", "\n{{ range 1000000000 }}{{ end }}", "loop.yaml.tpl:2: the template takes more than"},
 	} {
 		options := lab(t).options(t, "")

@@ -49,12 +49,13 @@ type nodeSettings struct {
 // templateNode is what templates see as .Node. As in topf, they can call the methods of its address.
 type templateNode struct {
 	nodeSettings
-	IP *netip.Addr
+	IP          *netip.Addr
+	RuntimeData runtimeData
 }
 
 func (n nodeSettings) forTemplates() templateNode {
 	if address, err := netip.ParseAddr(n.IP); err == nil {
-		return templateNode{n, &address}
+		return templateNode{nodeSettings: n, IP: &address}
 	}
 	return templateNode{nodeSettings: n}
 }

@@ -1,90 +1,14 @@
 package topf
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
-	"text/template"
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
-	"ichor.maesh.dev/cmd/ichor/internal/importer/gotemplate"
-	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/talos"
 )
-
-// functions refuse the environment: it may hold secrets, and need not be the one that topf had.
-var functions = template.FuncMap{"env": noEnvironment, "expandenv": noEnvironment}
-
-func noEnvironment(string) (string, error) { return "", errors.New("the environment is not available") }
-
-// context returns what topf's templates see, without a set of settings.
-func (r *reader) context(n *node, omit map[string]bool) map[string]any {
-	entry := n.settings
-	entry.Data = without(entry.Data, "nodes.data.", omit)
-	for setting, value := range map[string]*string{"nodes.schematicId": &entry.SchematicID, "nodes.factory": &entry.Factory, "nodes.platform": &entry.Platform} {
-		if omit[setting] {
-			*value = ""
-		}
-	}
-	name, _, _ := strings.Cut(talos.ImagesOf(n.Config).Installer, ":v")
-	_, id := schematic.SplitImage(name)
-	fields := map[string]any{"Node": entry.forTemplates(), "Data": without(r.Data, "data.", omit), "SchematicID": id}
-	for setting, value := range map[string]string{"clusterName": r.ClusterName, "clusterEndpoint": r.ClusterEndpoint,
-		"kubernetesVersion": r.KubernetesVersion, "talosVersion": r.TalosVersion} {
-		if !omit[setting] {
-			fields[strings.ToUpper(setting[:1])+setting[1:]] = value
-		}
-	}
-	return fields
-}
-
-// result returns a file's text for a node, or nil if Ichor cannot know it. The text is secret if it
-// would be different without the secret settings.
-func (r *reader) result(f *patchFile, n *node) (text []byte, secret bool, err error) {
-	text, secret = append([]byte{}, f.Text...), f.Private != ""
-	if f.Template {
-		if text, err = f.execute(r.context(n, nil)); text == nil {
-			return nil, false, err
-		}
-		differsWithout := func(omit map[string]bool) bool {
-			if len(omit) == 0 {
-				return false
-			}
-			other, _ := f.execute(r.context(n, omit))
-			return other == nil || !bytes.Equal(other, text)
-		}
-		if differsWithout(r.unknown) {
-			return nil, false, nil
-		}
-		secret = secret || differsWithout(r.secret)
-		err = checkLimits(f.Origin, text)
-	} else if len(f.Text) > 0 {
-		text = f.Text
-	}
-	if valsInText.Match(text) {
-		return nil, false, err
-	}
-	return text, secret, err
-}
-
-// execute returns nil if the template fails, and an error only if it exceeds a limit.
-func (f *patchFile) execute(data any) ([]byte, error) {
-	if f.template == nil {
-		return nil, nil
-	}
-	text, err := f.template.Execute(data)
-	if limit, ok := errors.AsType[*gotemplate.LimitError](err); ok {
-		return nil, fmt.Errorf("%s:%d: %w", f.Origin, limit.Line, limit)
-	}
-	if err != nil {
-		return nil, nil //nolint:nilerr // Only an exceeded limit is an error.
-	}
-	return append([]byte{}, f.header+text...), nil
-}
 
 var plainName = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
 
