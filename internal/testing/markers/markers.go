@@ -81,9 +81,28 @@ func with(node any, path []string, value any) any {
 	return fields
 }
 
+// requiredInLists has the fields that an item needs to be valid in the v1alpha1 document, which has no small example.
+var requiredInLists = []struct {
+	name   string
+	fields map[string]any
+}{
+	{"machine.network.interfaces", map[string]any{"interface": "eth9"}},
+	{"machine.files", map[string]any{"op": "create", "path": "/var/example", "content": "example", "permissions": 0o600}},
+	{"machine.logging.destinations", map[string]any{"endpoint": "tcp://192.0.2.1:514", "format": "json_lines"}},
+	{"machine.kubelet.extraMounts", map[string]any{"source": "/var/a", "destination": "/var/a", "type": "bind"}},
+	{"cluster.inlineManifests", map[string]any{"name": "example", "contents": "# Nothing."}},
+}
+
 // Fields lists the fields of every kind of document that the machinery describes.
 func Fields() []Field {
-	fields := fieldsOf(Field{example: map[string]any{}}, reflect.TypeFor[v1alpha1.Config]())
+	fields := fieldsOf(Field{}, reflect.TypeFor[v1alpha1.Config]())
+	for n, field := range fields {
+		for _, list := range requiredInLists {
+			if strings.HasPrefix(field.String(), list.name+item) {
+				fields[n].example = with(nil, append(strings.Split(list.name, "."), item), list.fields)
+			}
+		}
+	}
 	for _, file := range []*encoder.FileDoc{block.GetFileDoc(), cluster.GetFileDoc(), container.GetFileDoc(), cri.GetFileDoc(),
 		extensions.GetFileDoc(), hardware.GetFileDoc(), k8s.GetFileDoc(), network.GetFileDoc(), runtime.GetFileDoc(),
 		security.GetFileDoc(), siderolink.GetFileDoc(), storage.GetFileDoc()} {

@@ -21,7 +21,7 @@ import (
 var markedFields = flag.Int("soak.fields", 12, "how many fields of Talos's documents get a marker; 0 means all")
 
 // marker starts each marked value. Talos accepts it in names, hostnames and flags.
-const marker = "m4rk3r7f3a9c1e5b"
+const marker = "m4rk3r7f3a9c1e5"
 
 // TestLong_EncryptedValuesAreNeverShown adds, changes, fails and removes an encrypted patch for one
 // field after the other. Each step has a new agent and a new plan, which know only that commit.
@@ -31,12 +31,13 @@ func TestLong_EncryptedValuesAreNeverShown(t *testing.T) {
 	rand.New(rand.NewPCG(*first, 0)).Shuffle(len(fields), func(i, j int) { fields[i], fields[j] = fields[j], fields[i] })
 	tried, reached := 0, 0
 	for _, field := range fields {
-		if len(field.Patches(marker)) == 0 {
+		if len(field.Patches(marker+"a")) == 0 {
 			continue
 		}
 		t.Run(field.String(), func(t *testing.T) {
 			play(t, 1, 0, func(s *scenario) {
 				if s.markField(field) {
+					t.Log("the marker reached the machine")
 					reached++
 				}
 			}, withoutMonitor, contractFor(field))
@@ -54,6 +55,7 @@ func contractFor(field markers.Field) func(*scenario) {
 	return func(s *scenario) {
 		if field.Kind != "" {
 			startingAt("v1.14.1", "v1.36.2")(s)
+			s.machine("cp-1").Version = "v1.14.1"
 			s.cluster.contract = "v1.14"
 			s.fleet.bad["clusters/prod/controlplane.yaml"] = sysctl("kernel.panic") // The usual patch has the old form.
 		}
@@ -87,7 +89,7 @@ func (s *scenario) markField(field markers.Field) (reached bool) {
 
 // acceptedForm returns the first of a field's patches that validation accepts, or else the first.
 func (s *scenario) acceptedForm(field markers.Field) int {
-	for form, patch := range field.Patches(marker) {
+	for form, patch := range field.Patches(marker + "a") {
 		s.encryptPatches(patch)
 		fleet, _ := schema.Load(s.fleet.tree(), []string{"."})
 		rendering, err := validate.RenderConfigs(fleet, s.newIdentities())

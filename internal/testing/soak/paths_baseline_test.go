@@ -43,8 +43,8 @@ func TestPaths_PauseOfAStagedMachineKeepsTheCheck(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		manualReboots(s)
-		s.patchOnly(fileWith("good")+"\n---\n"+fleettest.FirewallPatch(model.ClientAddress+"/32"), "w-1")
-		s.push("a firewall without the kubelet's port")
+		s.cluster.spoiled = spoilsFirewall
+		changeWithReboot(s)
 		s.awaitStatus("w-1", "^RebootRequired")
 		for _, paused := range []string{"w-1", ""} {
 			s.cluster.paused = paused
@@ -127,7 +127,7 @@ func TestPaths_CommitDuringAFailingTryIsCheckedToo(t *testing.T) {
 		// The kubelet that Talos restarts for the rollback does not answer at once.
 		s.locked(func() { s.machine("cp-1").KubeletFiltered = true })
 		s.commit(signedKubelets + dhcpPatch)
-		s.await("the second try", func(*statefile.State) bool { return s.machine("cp-1").Active.Has("DHCPv4Config") })
+		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("config-try")) == 2 }))
 		s.locked(func() { s.machine("cp-1").KubeletFiltered = false })
 		s.requireResult(statefile.ResultFailure)
 		require.Empty(s.t, s.calls("config-confirm"))
