@@ -144,3 +144,21 @@ func TestRead_OfflineBranchKeepsItsSecret(t *testing.T) {
 	require.Contains(t, fleet.encrypted, "planted")
 	require.NotContains(t, fleet.readable(), "planted")
 }
+
+func TestImport_SecretThatATemplateMovesStaysEncrypted(t *testing.T) {
+	const head = "machine:\n  nodeAnnotations:\n"
+	for name, text := range map[string]string{
+		"set":   "{{- $_ := set .Data.network \"key\" .Data.x }}\n" + head + "    a: {{ .Data.network.key }}\n",
+		"node":  "{{- $_ := set .Node.Data.network \"key\" .Data.x }}\n" + head + "    a: {{ .Node.Data.network.key }}\n",
+		"merge": "{{- $_ := merge .Data.network .Data.y }}\n" + head + "    a: {{ .Data.network.z }}\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := lab(t)
+			r["worker/mixed.yaml.tpl"] = text
+			r.edit("topf.yaml", "unused: 1", "x: SOPS(planted)\n  y:\n    z: SOPS(planted)")
+			for file, content := range importWith(t, r.options(t, "")).files {
+				require.NotContains(t, content, "planted", file)
+			}
+		})
+	}
+}

@@ -208,9 +208,28 @@ func (r *reader) checkNodes() error {
 	return nil
 }
 
-// without returns data without the keys that are in a set of settings.
+// without returns data without the keys that are in a set of settings. The copy is deep, because a
+// template can put a secret into a nested map, where a later execution would find it.
 func without(data map[string]any, prefix string, settings map[string]bool) map[string]any {
-	data = maps.Clone(data)
+	data, _ = copyValue(data).(map[string]any)
 	maps.DeleteFunc(data, func(key string, _ any) bool { return settings[prefix+key] })
 	return data
+}
+
+func copyValue(value any) any {
+	switch value := value.(type) {
+	case map[string]any:
+		fields := maps.Clone(value)
+		for key, field := range fields {
+			fields[key] = copyValue(field)
+		}
+		return fields
+	case []any:
+		items := slices.Clone(value)
+		for n, item := range items {
+			items[n] = copyValue(item)
+		}
+		return items
+	}
+	return value
 }
