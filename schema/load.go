@@ -238,12 +238,17 @@ func (l *loading) finish() (*Fleet, []Problem) {
 }
 
 // unreadFiles lists the folders of files that may refer to others in what couldn't be read, or that name a
-// patch that isn't there, each with the cluster it belongs to.
-func (l *loading) unreadFiles(referred map[string]bool) map[string]string {
-	unread := map[string]string{}
+// patch that isn't there, each with the clusters that those problems stop.
+func (l *loading) unreadFiles(referred map[string]bool) map[string][]string {
+	unread := map[string][]string{}
+	add := func(file, cluster string) {
+		if folder := path.Dir(file); !slices.Contains(unread[folder], cluster) {
+			unread[folder] = append(unread[folder], cluster)
+		}
+	}
 	for _, t := range l.troubles {
 		if t.mayRefer && !referred[t.at.File] {
-			unread[path.Dir(t.at.File)] = l.fleet.ClusterFor(t.at.File, "")
+			add(t.at.File, l.fleet.owner(t.at.File, t.id))
 		}
 	}
 	if l.fleet.Tree == nil || !slices.ContainsFunc(l.troubles, func(t trouble) bool { return t.foreign && !t.unread }) {
@@ -251,7 +256,7 @@ func (l *loading) unreadFiles(referred map[string]bool) map[string]string {
 	}
 	for _, ref := range l.refs {
 		if info, err := lstat(l.fleet.Tree, ref.to); ref.patch && (err != nil || !info.Mode().IsRegular()) {
-			unread[path.Dir(ref.from)] = l.fleet.ClusterFor(ref.from, "")
+			add(ref.from, l.fleet.ClusterFor(ref.from, ""))
 		}
 	}
 	return unread
@@ -259,10 +264,10 @@ func (l *loading) unreadFiles(referred map[string]bool) map[string]string {
 
 // explained says whether a foreign document beside or below a file that couldn't be read is likely a patch to which
 // that file refers or means to. The file's own problem stops the same cluster, so nothing is let through.
-func (l *loading) explained(t trouble, unread map[string]string) bool {
+func (l *loading) explained(t trouble, unread map[string][]string) bool {
 	owner := l.fleet.owner(t.at.File, t.id)
 	for _, folder := range append(parents(path.Dir(t.at.File)), path.Dir(t.at.File)) {
-		if cluster, ok := unread[folder]; ok && (cluster == "" || cluster == owner) {
+		if slices.Contains(unread[folder], "") || slices.Contains(unread[folder], owner) {
 			return true
 		}
 	}

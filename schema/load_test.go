@@ -3,6 +3,7 @@ package schema
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -439,4 +440,14 @@ func TestClusterForWorksOnAFleetThatWasNotLoaded(t *testing.T) {
 	require.Equal(t, "prod", f.ClusterFor("a/b/c/d.yaml", ""))
 	require.Equal(t, "prod", f.ClusterFor("x.yaml", "prod"))
 	require.Empty(t, f.ClusterFor("x.yaml", "nobody"))
+}
+
+func TestLoad_ATypoInOneClusterExcusesNoFileOfAnother(t *testing.T) {
+	_, problems := loadAll(map[string]string{
+		"prod/cluster.yaml":    clusterYAML,
+		"prod/unlisted.yaml":   "machine: {}\n",
+		"staging/cluster.yaml": strings.Replace(clusterYAML, "name: prod", "name: staging", 1),
+		"machine.yaml":         "apiVersion: " + APIVersion + "\nkind: TalosMachine\nmetadata: {name: a}\nspec: {clusterRef: {name: staging}, aproved: true}\n",
+	})
+	require.True(t, slices.ContainsFunc(problems, func(p Problem) bool { return p.File == "prod/unlisted.yaml" && p.Cluster == "prod" }), problems)
 }
