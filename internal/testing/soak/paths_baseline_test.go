@@ -133,3 +133,15 @@ func TestPaths_CommitDuringAFailingTryIsCheckedToo(t *testing.T) {
 		require.Empty(s.t, s.calls("config-confirm"))
 	}, unreported)
 }
+
+func TestNextBoot_CorrectionMayBootWithAnUpgrade(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.inheritNodeIPMistake()
+		s.cluster.spoiled = ""
+		s.cluster.reboot++
+		upgradeTalos(s)
+		s.awaitUpgraded()
+		s.judgeNextBoot()
+	}, unreported)
+}
