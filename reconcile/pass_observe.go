@@ -86,6 +86,7 @@ func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
 		w.compare.fleet = w.good.Fleet // releases the older revision
 		return
 	}
+	w.agent.scrubber.AddPublic(publicNames(desired)...)
 	compare := NewComparer(w.good.Fleet, desired.Object, w.bundle, identities, w.agent.mark)
 	compare.files = files
 	if w.compare != nil {

@@ -309,6 +309,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 		v.Problem = err.Error()
 		return
 	}
+	v.Replaced = replacedValues(v.Diff, o.Active, wanted)
 	if c.state != nil && c.state.Machines[m.Metadata.Name] != nil && c.state.Machines[m.Metadata.Name].ConfigDigest != v.Active {
 		v.Fields = plural.List(effect.ChangedFields(o.Active, wanted.Config), maxDriftFields)
 	}
@@ -352,16 +353,6 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	if err != nil {
 		v.Problem = err.Error()
 	}
-}
-
-// unknownValues returns the values of a machine's active config that are not known to be public.
-func (c *Comparer) unknownValues(m *schema.TalosMachine, o talos.Observation) []string {
-	wanted, err := c.Desired(m, o)
-	if err != nil {
-		return nil // The machine's status reports it.
-	}
-	values, _ := talos.UnknownValues(o.Active, wanted)
-	return values
 }
 
 // bareFields returns ConfigView.BareFields.

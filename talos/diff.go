@@ -6,6 +6,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/textdiff"
 
+	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -35,12 +36,16 @@ func DiffShowingUnknown(active config.Provider, wanted, before *Rendered) (strin
 	return (&masker{showsUnknown: true}).diff(active, wanted, before)
 }
 
-// UnknownValues returns the values that [Diff] hides only because they are not known to be public.
-// They may be secrets, and are meant for a scrubber.
+// UnknownValues returns the values that [Diff] hides and that only the active config has, with those
+// of their parts that may be secrets by themselves. They must not be shown.
 func UnknownValues(active config.Provider, wanted *Rendered) ([]string, error) {
 	mask := &masker{}
 	_, err := mask.diff(active, wanted, nil)
-	return mask.unknown, err
+	values := mask.unknown
+	for _, value := range mask.unknown {
+		values = append(values, sealed.Parts(value)...)
+	}
+	return values, err
 }
 
 func (m *masker) diff(active config.Provider, wanted, before *Rendered) (string, error) {

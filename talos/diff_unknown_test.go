@@ -63,3 +63,12 @@ func TestDiff_ShowsWhatIsPublic(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, diff, "port: 7445", "it is a default of Talos")
 }
+
+func TestUnknownValues_HasTheSecretsOfARemovedPatch(t *testing.T) {
+	wanted := render(t, testCluster(), testMachine("cp-1"), RenderOptions{})
+	active := patchedBy(t, wanted.Config, "{apiVersion: v1alpha1, kind: ExtensionServiceConfig, name: a, environment: [TS_AUTHKEY=key-canary]}\n---\n"+
+		"{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: b, username: c, password: password-canary}")
+	unknown, err := UnknownValues(active, wanted)
+	require.NoError(t, err)
+	require.Subset(t, unknown, []string{"key-canary", "password-canary"})
+}

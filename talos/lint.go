@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/cleartext"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
@@ -105,9 +106,6 @@ func (r *renderer) lint(ref patchRef) (found Lint) {
 	report := func(list *[]*RenderError, node *yaml.Node, message string) {
 		if len(*list) < maxLint {
 			placed, _ := errors.AsType[*RenderError](patch.problem(spotOf(node), errors.New(message)))
-			if list == &found.Secrets && !ref.Expand { // An expanded value can differ for each new machine.
-				placed.Fingerprint = maphash.String(fingerprintSeed, node.Value)
-			}
 			*list = append(*list, placed)
 		}
 	}
@@ -127,9 +125,13 @@ func (r *renderer) lint(ref patchRef) (found Lint) {
 		eachScalar(root, nil, func(keys []string, value *yaml.Node) {
 			if why := templateProblem(kind, keys, value, patch.sealed); why != "" {
 				report(&found.Variables, value, why)
-			} else if what := secrets[value.Value]; what != "" {
+			} else if what := secrets[value.Value]; what != "" && len(found.Secrets) < maxLint {
 				report(&found.Secrets, value, fmt.Sprintf("%s holds a secret in plain text; move it to a patch file "+
 					"encrypted with 'ichor secrets seal', and replace the secret if it was pushed", what))
+				if !ref.Expand { // An expanded value can differ for each new machine.
+					secret := cmp.Or(cleartext.FileCredentials(keys, value.Value), value.Value) // The rest of a file may change.
+					found.Secrets[len(found.Secrets)-1].Fingerprint = maphash.String(fingerprintSeed, secret)
+				}
 			}
 		})
 	}

@@ -29,14 +29,18 @@ type masker struct {
 	public map[string]bool
 	// defaults generates the config without patches. It is nil once its values are in public.
 	defaults func() (config.Provider, error)
-	// unknown collects the values of the active config that are not public.
+	// secrets are the hidden values of the configs from Git.
+	secrets map[string]bool
+	// unknown collects the values of the active config that Git has neither in plain text nor encrypted.
 	unknown      []string
 	showsUnknown bool
 }
 
 func (m *masker) text(provider config.Provider, isActive bool) (string, error) {
 	if m.public == nil {
-		m.public, m.numbers = map[string]bool{}, map[string]int{}
+		m.public = map[string]bool{}
+		m.secrets = map[string]bool{}
+		m.numbers = map[string]int{}
 	}
 	plain, err := ordered(provider)
 	if err != nil {
@@ -87,7 +91,7 @@ func documentsOf(provider config.Provider) ([]*yaml.Node, error) {
 // walk hides values of node in place. shadow is the same node as the machinery redacted it.
 func (m *masker) walk(node, shadow *yaml.Node, path string, isActive bool) {
 	if shadow == nil || shadow.Kind != node.Kind || len(shadow.Content) != len(node.Content) {
-		m.hide(node) // the machinery changed its shape, so it held a secret
+		m.hideSecret(node, isActive) // the machinery changed its shape, so it held a secret
 		return
 	}
 	switch node.Kind {
@@ -117,7 +121,7 @@ func isIdentity(key string) bool { return key == "apiVersion" || key == "kind" |
 func (m *masker) scalar(node, shadow *yaml.Node, path string, isActive bool) {
 	isSecret := shadow.Value != node.Value || isRedacted(shadow.Value) || m.hidden.covers(path, node.Value) || holdsKey(node.Value)
 	if isSecret {
-		m.hide(node)
+		m.hideSecret(node, isActive)
 		return
 	}
 	if !isActive {
@@ -130,6 +134,18 @@ func (m *masker) scalar(node, shadow *yaml.Node, path string, isActive bool) {
 		}
 	}
 	m.hideCredentials(node, path)
+}
+
+// hideSecret hides a value that is known to be a secret, and notes whether Git has it.
+func (m *masker) hideSecret(node *yaml.Node, isActive bool) {
+	eachScalar(node, nil, func(_ []string, value *yaml.Node) {
+		if !isActive {
+			m.secrets[value.Value] = true
+		} else if !m.secrets[value.Value] && !m.public[value.Value] {
+			m.unknown = append(m.unknown, value.Value)
+		}
+	})
+	m.hide(node)
 }
 
 // isPublic reports whether a plain file in Git, or a default of Talos, has a value.
@@ -164,7 +180,11 @@ func (m *masker) addDefaults() {
 func (m *masker) hideCredentials(node *yaml.Node, path string) {
 	keys := strings.Split(strings.ReplaceAll(path, pathSeparator+anyItem, ""), pathSeparator)[1:]
 	if _, secret := credentialIn(keys, node.Value); secret != "" && !cleartext.Userinfo.MatchString(secret) {
-		node.SetString(strings.TrimSuffix(node.Value, secret) + m.placeholder(secret))
+		if start, isEnd := strings.CutSuffix(node.Value, secret); isEnd {
+			node.SetString(start + m.placeholder(secret))
+		} else {
+			m.hide(node)
+		}
 		return
 	}
 	node.Value = m.withoutCredentials(node.Value)

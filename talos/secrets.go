@@ -23,7 +23,7 @@ func isRedacted(value string) bool {
 }
 
 // credentialIn describes the variable, header or file that a value is, if it holds a credential.
-// secret is the end of the value that must be hidden.
+// secret is that credential.
 func credentialIn(keys []string, value string) (what, secret string) {
 	if name, secret := secretVariable(keys, value); name != "" {
 		return fmt.Sprintf("the variable %.60q", name), secret
@@ -31,8 +31,8 @@ func credentialIn(keys []string, value string) (what, secret string) {
 	if secret := cleartext.HeaderCredential(keys, value); secret != "" {
 		return fmt.Sprintf("the header %.60q", keys[len(keys)-1]), secret
 	}
-	if cleartext.FileHasCredential(keys, value) {
-		return "a file", value
+	if secrets := cleartext.FileCredentials(keys, value); secrets != "" {
+		return "a file", secrets
 	}
 	return "", ""
 }

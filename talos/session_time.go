@@ -2,15 +2,12 @@ package talos
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	timeapi "github.com/siderolabs/talos/pkg/machinery/api/time"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"ichor.maesh.dev/internal/text/plural"
 )
 
 // mostTimeServers limits the servers that one check asks.
@@ -48,5 +45,5 @@ func (s *Session) CheckTimeServers(ctx context.Context) (problem string, err err
 	if unknown != nil {
 		return "", unknown
 	}
-	return s.fact(fmt.Sprintf("none of its time servers answers (%s)", plural.List(servers, 3))), nil
+	return "none of its time servers answers", nil // Their names may come from an encrypted patch.
 }

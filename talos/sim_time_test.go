@@ -17,7 +17,7 @@ func TestCheckTimeServers_NeedsOneAnswer(t *testing.T) {
 	r.awaitEmptyEtcd(n, "")
 	for servers, want := range map[string]string{
 		"dead-ntp.example.com, time.example.com": "",
-		"dead-ntp.example.com":                   "none of its time servers answers (dead-ntp.example.com)",
+		"dead-ntp.example.com":                   "none of its time servers answers",
 	} {
 		patch, err := configpatcher.LoadPatch([]byte("machine: {time: {servers: [" + servers + "]}}"))
 		require.NoError(t, err)

@@ -26,13 +26,12 @@ func HeaderCredential(keys []string, value string) string {
 }
 
 func carriesCredential(keys []string) bool {
-	name := keys[len(keys)-1]
-	if strings.EqualFold(name, "Authorization") || strings.EqualFold(name, "Proxy-Authorization") {
-		return true
-	}
-	// Other names are common outside of headers, where they refer to a Secret or a file.
 	inHeaders := slices.ContainsFunc(keys[:len(keys)-1], func(key string) bool {
 		return strings.HasSuffix(key, "eaders") || strings.HasSuffix(key, "eader")
 	})
-	return inHeaders && (NamesSecret(name) || strings.EqualFold(name, "Cookie"))
+	if !inHeaders {
+		return false
+	}
+	name := strings.ToLower(keys[len(keys)-1])
+	return strings.HasSuffix(name, "authorization") || name == "cookie" || NamesSecret(name)
 }

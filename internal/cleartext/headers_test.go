@@ -17,8 +17,19 @@ func TestHeaderCredential(t *testing.T) {
 		{"headers.Cookie", "session=" + secret, "session=" + secret},
 		{"headers.Accept", "application/yaml", ""},
 		{"headers.Authorization", "Bearer ${TOKEN}", ""},
+		{"labels.authorization", "required", ""},
 		{"labels.token", secret, ""},
 	} {
 		require.Equal(t, c.want, HeaderCredential(strings.Split(c.keys, "."), c.value), c.keys)
+	}
+}
+
+func TestFileCredentials(t *testing.T) {
+	for content, want := range map[string]string{
+		"user = a\npassword = Zq7made9up4value\n":                      "Zq7made9up4value",
+		"#auth.password = password_in\n ; password = Zq7made9up4value": "",
+		"ask_password = disabled\nuse_token = 10000000\n":              "",
+	} {
+		require.Equal(t, want, FileCredentials([]string{"machine", "files", "content"}, content), content)
 	}
 }

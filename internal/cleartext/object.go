@@ -104,32 +104,13 @@ func inString(name, text string) string {
 		if password := urlPassword.FindStringSubmatch(line); password != nil && IsLiteral(password[1]) {
 			return "a URL with a password"
 		}
-		if assignsCredential(line) {
-			return "a credential"
+		for _, match := range assignment.FindAllStringSubmatch(line, maxFound) {
+			if isCredential(match[1], match[2]) {
+				return "a credential"
+			}
 		}
 	}
 	return ""
-}
-
-// FileHasCredential reports whether keys lead to the content of a file in a machine config, and
-// that content assigns a credential, as in "password = ...".
-func FileHasCredential(keys []string, content string) bool {
-	isFile := len(keys) > 0 && keys[len(keys)-1] == "content" || slices.Equal(keys, []string{"contents"})
-	if !isFile {
-		return false
-	}
-	for line := range strings.Lines(content) {
-		if assignsCredential(line) {
-			return true
-		}
-	}
-	return false
-}
-
-func assignsCredential(line string) bool {
-	return slices.ContainsFunc(assignment.FindAllStringSubmatch(line, maxFound), func(match []string) bool {
-		return isCredential(match[1], match[2])
-	})
 }
 
 // isCredential is stricter than [IsSecretVariable], because manifests often refer to Secrets by name.

@@ -12,6 +12,8 @@ type matcher struct {
 	first [1 << 16 / 64]uint64
 	// byPrefix lists forms by their first four bytes.
 	byPrefix map[uint32][]string
+	// public has the texts that are left as they are.
+	public map[string]bool
 }
 
 const prefixLength = 4
@@ -36,11 +38,12 @@ func (m *matcher) replace(text string) string {
 	from := -1 // start of the range that is being hidden, or -1
 	until := 0 // end of that range
 	flush := func() {
-		if from >= 0 {
+		if from >= 0 && !m.public[text[from:until]] {
 			out.WriteString(text[done:from])
 			out.WriteString(Hidden)
-			done, from = until, -1
+			done = until
 		}
+		from = -1
 	}
 	for n := 0; n+MinLength <= len(text); n++ {
 		two := uint16(text[n]) | uint16(text[n+1])<<8

@@ -53,6 +53,22 @@ func (s *Scrubber) Add(secrets ...string) {
 	}
 }
 
+// AddPublic declares names that a plain file has, such as those of machines. An equal secret is not
+// hidden, because a remedy needs the name.
+func (s *Scrubber) AddPublic(names ...string) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.matcher.public == nil {
+		s.matcher.public = map[string]bool{}
+	}
+	for _, name := range names {
+		s.matcher.public[name] = true
+	}
+}
+
 // String replaces every known secret in text.
 func (s *Scrubber) String(text string) string {
 	if s == nil || len(text) < MinLength {

@@ -16,8 +16,12 @@ import (
 // parts are therefore secrets too. Names, addresses and words are left out where possible, because
 // hiding them in every message would make the messages useless.
 
-// maxEmbedded is how many levels of YAML inside a string are searched.
-const maxEmbedded = 3
+const (
+	// maxEmbedded is how many levels of YAML inside a string are searched.
+	maxEmbedded = 3
+	// maxInnerParts bounds the parts of one value, because each makes every message slower to search.
+	maxInnerParts = 2000
+)
 
 var (
 	assigned = regexp.MustCompile(`([\w.-]+)["']?[ \t]*=[ \t]*("[^"]*"|'[^']*'|[^\s&;]+)`)
@@ -33,13 +37,13 @@ type innerSearch struct {
 	found *[]string
 	// inObject is set in a Kubernetes object, apart from a Secret's data. Most values there are names.
 	inObject bool
-	// inSecret is set in a Secret's data.
+	// inSecret is set in a Secret's data, which may be in base64.
 	inSecret bool
 	embedded int
 }
 
-// inner returns the parts of a value that may be secrets by themselves.
-func inner(value string) (found []string) {
+// Parts returns the parts of a value that may be secrets by themselves, up to maxInnerParts.
+func Parts(value string) (found []string) {
 	innerSearch{found: &found}.text(value)
 	return found
 }
@@ -51,13 +55,12 @@ func (s innerSearch) add(name, value string) {
 		mayBeSecret = strings.ContainsAny(random.FindString(value), "0123456789")
 	}
 	isReference := s.inObject && cleartext.MayNameObject(name, value)
-	if mayBeSecret || s.inSecret || cleartext.NamesSecret(name) && !isReference {
+	if (mayBeSecret || cleartext.NamesSecret(name) && !isReference) && len(*s.found) < maxInnerParts {
 		*s.found = append(*s.found, value)
 	}
 }
 
 func (s innerSearch) text(text string) {
-	s.inSecret = false // Only the whole value is certain to be a secret.
 	if s.documents(text) {
 		return
 	}
@@ -108,6 +111,7 @@ func (s innerSearch) node(name string, node *yaml.Node, depth int) {
 		s.text(node.Value)
 		if plain, err := base64.StdEncoding.DecodeString(node.Value); s.inSecret && err == nil && utf8.Valid(plain) {
 			s.add(name, string(plain))
+			s.text(string(plain))
 		}
 	case yaml.SequenceNode:
 		for _, item := range node.Content {
@@ -129,7 +133,7 @@ func (s innerSearch) mapping(node *yaml.Node, depth int) {
 		switch {
 		case fields["kind"] == "Secret" && (name == "data" || name == "stringData"):
 			for i := 1; i < len(value.Content); i += 2 {
-				innerSearch{found: s.found, inSecret: true, embedded: s.embedded}.node("", value.Content[i], depth+1)
+				innerSearch{found: s.found, inSecret: true, embedded: s.embedded}.node(value.Content[i-1].Value, value.Content[i], depth+1)
 			}
 		case name == "value":
 			s.node(fields["name"], value, depth+1) // It is an environment variable.

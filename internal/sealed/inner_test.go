@@ -21,8 +21,8 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 		{"file", "[login]\nlevel = warning\npassword = \"" + secret + "\"\naddress = 10.0.0.11\n", secret},
 		{"YAML", "level: warning\nlogin: {community: " + secret + "}\n", secret},
 		{"JSON", `{"auths":{"login":"` + secret + `"}}`, secret},
-		{"Secret", object + "kind: Secret\nstringData: {phrase: swordfish}\n", "swordfish"},
-		{"encoded Secret", object + "kind: Secret\ndata: {phrase: " + base64.StdEncoding.EncodeToString([]byte("swordfish")) + "}\n", "swordfish"},
+		{"Secret", object + "kind: Secret\nstringData: {username: backup, password: swordfish}\n", "swordfish"},
+		{"encoded Secret", object + "kind: Secret\ndata: {username: backup, password: " + base64.StdEncoding.EncodeToString([]byte("swordfish")) + "}\n", "swordfish"},
 		{"file in a Secret", object + "kind: Secret\nstringData: {cloud.conf: \"login=" + secret + "\\n\"}\n", secret},
 		{"pod", object + "kind: Pod\nspec: {existingSecret: cloud-login, env: [{name: API_PASSWORD, value: swordfish}], args: [--namespace=kube-system]}\n", "swordfish"},
 		{"ConfigMap", object + "kind: ConfigMap\ndata: {site: " + secret + "}\n", secret},
@@ -32,21 +32,21 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 			require.NoError(t, err)
 			values := Scalars(patch)
 			require.Contains(t, values, c.found)
-			for _, ordinary := range []string{"warning", "10.0.0.11", "kube-system", "cloud-login"} {
+			for _, ordinary := range []string{"warning", "10.0.0.11", "kube-system", "cloud-login", "backup"} {
 				require.NotContains(t, values, ordinary)
 			}
 		})
 	}
 }
 
-func FuzzInner(f *testing.F) {
+func FuzzParts(f *testing.F) {
 	f.Add("a=b Bearer c\nkind: Secret\ndata: {a: Yg==}\n")
 	f.Add("&a [*a, {value: 'b: c'}]")
 	f.Fuzz(func(t *testing.T, value string) {
 		if strings.ContainsAny(value, "=: \t") {
-			inner(value)
+			Parts(value)
 			return
 		}
-		require.Empty(t, inner(value), "a single word has no parts")
+		require.Empty(t, Parts(value), "a single word has no parts")
 	})
 }

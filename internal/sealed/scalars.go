@@ -15,11 +15,15 @@ import (
 // kinds of everything else.
 var structural = []string{"apiVersion", "kind", "op"}
 
-// IsPublic reports whether a value is the host of a public registry. Encrypted credentials name
-// one, and hiding it would hide the name of every image.
-func IsPublic(value string) bool {
-	return slices.Contains([]string{"docker.io", "registry-1.docker.io", "ghcr.io", "gcr.io", "quay.io", "registry.k8s.io", "factory.talos.dev"}, value)
+// public has the hosts of public registries, which encrypted credentials name, and the words of
+// Ichor's own commands. Hiding them would ruin every image's name and every remedy.
+var public = []string{
+	"docker.io", "registry-1.docker.io", "ghcr.io", "gcr.io", "quay.io", "registry.k8s.io", "factory.talos.dev",
+	"cluster", "machine", "kubelet", "worker", "backup", "restore", "reboot", "upgrade", "remove", "status",
 }
+
+// IsPublic reports whether a value is known to be no secret.
+func IsPublic(value string) bool { return slices.Contains(public, value) }
 
 // Scalars gives the values in a YAML or JSON text: every scalar that is not a mapping's key or the value of a structural one,
 // as written, the parts of it that may be secrets by themselves, and the text as a whole when it is no YAML. Sorted, nothing twice, blank ones left out.
@@ -57,7 +61,7 @@ func collect(node *yaml.Node, values []string, depth int) []string {
 		// An expanded patch keeps only the text around its expressions.
 		values = append(values, node.Value)
 		values = append(values, expression.Split(node.Value, maxParts)...)
-		return append(values, inner(node.Value)...)
+		return append(values, Parts(node.Value)...)
 	case yaml.MappingNode:
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			if node.Content[n+1].Kind == yaml.ScalarNode && slices.Contains(structural, node.Content[n].Value) {

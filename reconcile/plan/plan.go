@@ -280,6 +280,10 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	}
 	forecast := c.forecast(in)
 	c.options.Scrubber.Add(c.options.Identities.Values()...)
+	c.options.Scrubber.AddPublic(c.name)
+	for _, m := range c.after.cluster.Machines {
+		c.options.Scrubber.AddPublic(m.Metadata.Name)
+	}
 	c.describe(in, forecast, started)
 	c.manifestSync(ctx, in, forecast)
 	c.noteInitialManifests(forecast)

@@ -31,18 +31,20 @@ func TestLong_EncryptedValuesAreNeverShown(t *testing.T) {
 	rand.New(rand.NewPCG(*first, 0)).Shuffle(len(fields), func(i, j int) { fields[i], fields[j] = fields[j], fields[i] })
 	tried, reached := 0, 0
 	for _, field := range fields {
-		if len(field.Patches(marker+"a")) == 0 {
+		// docs/secrets.md states that the status has the names of volumes.
+		namesVolume := strings.HasSuffix(field.String(), "VolumeConfig.name")
+		if namesVolume || len(field.Patches(marker+"a")) == 0 {
 			continue
 		}
 		t.Run(field.String(), func(t *testing.T) {
+			tried++
 			play(t, 1, 0, func(s *scenario) {
 				if s.markField(field) {
-					t.Log("the marker reached the machine")
 					reached++
 				}
 			}, withoutMonitor, contractFor(field))
 		})
-		if tried++; tried == *markedFields {
+		if tried > 0 && tried == *markedFields {
 			break
 		}
 	}

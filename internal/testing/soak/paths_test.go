@@ -45,7 +45,7 @@ var pathMistakes = []pathMistake{
 		s.locked(func() { s.cluster.c.ApproverDown = true })
 		s.fleet.bad["clusters/prod/all.yaml"] = s.cluster.patch() + "  kubelet: {extraArgs: {rotate-server-certificates: 'true'}}\n"
 	}},
-	{"a wrong node IP subnet", "nodeIP.validSubnets (10.50.0.0/24) matches none of the machine's addresses", func(s *scenario) {
+	{"a wrong node IP subnet", "nodeIP.validSubnets matches none of the machine's addresses", func(s *scenario) {
 		s.fleet.bad["clusters/prod/all.yaml"] = s.cluster.patch() + "  kubelet: {nodeIP: {validSubnets: [10.50.0.0/24]}}\n" + dhcpPatch
 	}},
 }
@@ -259,8 +259,8 @@ func TestPaths_IdleAgentChecksEachKubeletEveryFiveMinutes(t *testing.T) {
 func TestNextBoot_VisibleMistakeIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct{ file, patch, cause string }{
-		"node IP":      {"all.yaml", "machine: {kubelet: {nodeIP: {validSubnets: [10.50.0.0/24]}}}", "nodeIP.validSubnets (10.50.0.0/24) matches none of the machine's addresses (10.0.1."},
-		"etcd":         {"controlplane.yaml", "cluster: {etcd: {advertisedSubnets: [10.50.0.0/24]}}", "etcd.advertisedSubnets (10.50.0.0/24) matches none"},
+		"node IP":      {"all.yaml", "machine: {kubelet: {nodeIP: {validSubnets: [10.50.0.0/24]}}}", "nodeIP.validSubnets matches none of the machine's addresses (10.0.1."},
+		"etcd":         {"controlplane.yaml", "cluster: {etcd: {advertisedSubnets: [10.50.0.0/24]}}", "etcd.advertisedSubnets matches none"},
 		"a virtual IP": {"controlplane.yaml", fleettest.VIPPatch("10.0.1.77", "eth7"), "has no link eth7; it cannot serve the virtual IP"},
 	} {
 		for driver, setup := range drivers {

@@ -25,13 +25,17 @@ func changeOf(kind string, parts ...string) Change {
 	return Change(fmt.Sprintf("%s:%.6x", kind, sha256.Sum256([]byte(strings.Join(parts, "\n")))))
 }
 
-// ConfigChange identifies what Git changes in a machine's config, by the changed lines of the redacted diff.
+// ConfigChange identifies what Git changes in a machine's config, by the changed lines of the
+// redacted diff, and the running values that those hide.
 func ConfigChange(in *core.Input, m *schema.TalosMachine) Change {
 	lines := []string{string(m.Spec.Role)}
 	for line := range strings.Lines(in.Seen[m.Metadata.Name].Config.Diff) {
 		if line[0] == '+' || line[0] == '-' {
 			lines = append(lines, line)
 		}
+	}
+	if replaced := in.Seen[m.Metadata.Name].Config.Replaced; replaced != "" {
+		lines = append(lines, replaced)
 	}
 	return changeOf("config", lines...)
 }

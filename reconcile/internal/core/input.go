@@ -63,6 +63,8 @@ type ConfigView struct {
 	// the ownership mark.
 	Diff     string
 	BareSame bool
+	// Replaced is a keyed digest of the running values that Diff hides and Git lacks, or "".
+	Replaced string
 	// BareFields names what differs apart from Ichor's additions, separated by commas.
 	BareFields string
 	// Fields names what differs, separated by commas. It is set only if Ichor did not record the

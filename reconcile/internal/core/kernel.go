@@ -1,6 +1,7 @@
 package core
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,11 +32,25 @@ func KernelProblems(in *Input, before *statefile.KernelBaseline, seen Seen) (pro
 	}
 	for _, name := range checkedSettings(in, seen) {
 		fact := seen.Kernel[name]
-		if fact == talos.No && !slices.Contains(before.Failed, name) || fact == talos.Unknown && slices.Contains(before.Loaded, name) {
+		if fact == talos.No && !listsSetting(before.Failed, name) || fact == talos.Unknown && listsSetting(before.Loaded, name) {
 			problems = append(problems, health.Problem{Component: kernelPrefix + name, Message: describeSetting(name)})
 		}
 	}
 	return problems
+}
+
+// StoredSetting returns the form in which a baseline lists a setting. A module's name is a value of
+// the config, and may come from an encrypted patch.
+func StoredSetting(name string) string {
+	if kernelsettings.IsModule(name) {
+		return fmt.Sprintf("module #%.8x", sha256.Sum256([]byte(name)))
+	}
+	return name
+}
+
+// listsSetting also accepts the plain names that earlier releases stored.
+func listsSetting(stored []string, name string) bool {
+	return slices.Contains(stored, StoredSetting(name)) || slices.Contains(stored, name)
 }
 
 // checkedSettings omits those that the user ignores, such as one that the kernel accepts only once per boot.

@@ -39,9 +39,9 @@ func kernelBaselineOf(seen core.Seen) *statefile.KernelBaseline {
 	b := &statefile.KernelBaseline{}
 	for _, name := range slices.Sorted(maps.Keys(seen.Kernel)) {
 		if seen.Kernel[name] != talos.Yes {
-			b.Failed = append(b.Failed, name)
+			b.Failed = append(b.Failed, core.StoredSetting(name))
 		} else if kernelsettings.IsModule(name) {
-			b.Loaded = append(b.Loaded, name)
+			b.Loaded = append(b.Loaded, core.StoredSetting(name))
 		}
 	}
 	return b

@@ -17,14 +17,14 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// mostListed limits the subnets and addresses in a message.
+// mostListed limits the addresses in a message.
 const mostListed = 4
 
 // Mismatch is a setting that selects no address.
 type Mismatch struct {
 	// Service is "kubelet" or "etcd".
 	Service string
-	// Message names the setting and the addresses.
+	// Message names the setting and the addresses. It omits the subnets, which may come from an encrypted patch.
 	Message string
 }
 
@@ -123,6 +123,5 @@ func (s selection) describe(own []netip.Addr) string {
 	if selectsAny(s.subnets, own) {
 		return fmt.Sprintf("%s cannot start after a boot, because Talos ignores addresses inside the pod and service networks, and the machine has %s", s.service, listed)
 	}
-	return fmt.Sprintf("%s cannot start after a boot, because %s (%s) matches none of the machine's addresses (%s)",
-		s.service, s.setting, plural.List(s.subnets, mostListed), listed)
+	return fmt.Sprintf("%s cannot start after a boot, because %s matches none of the machine's addresses (%s)", s.service, s.setting, listed)
 }

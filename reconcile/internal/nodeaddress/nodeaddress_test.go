@@ -21,7 +21,7 @@ func TestMismatches(t *testing.T) {
 		"unknown addresses": {machine: subnets("10.5.0.0/24")},
 		"second address":    {machine: subnets("10.5.0.0/24"), addresses: []string{"10.0.0.11", "10.5.0.11"}},
 		"another subnet": {machine: subnets("10.5.0.0/24"), addresses: []string{"10.0.0.11"},
-			want: []string{"kubelet cannot start after a boot, because nodeIP.validSubnets (10.5.0.0/24) matches none of the machine's addresses (10.0.0.11)"}},
+			want: []string{"kubelet cannot start after a boot, because nodeIP.validSubnets matches none of the machine's addresses (10.0.0.11)"}},
 		"excluded":            {machine: subnets("10.0.0.0/8, '!10.0.0.11'"), addresses: []string{"10.0.0.11"}, want: []string{"validSubnets"}},
 		"only an exclusion":   {machine: subnets("'!10.9.0.0/24'"), addresses: []string{"10.0.0.11"}, want: []string{"validSubnets"}},
 		"only the virtual IP": {machine: subnets("10.5.0.0/24") + ", " + vip, addresses: []string{"10.0.0.11", "10.5.0.10"}, want: []string{"validSubnets"}},

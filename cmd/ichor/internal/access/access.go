@@ -77,9 +77,11 @@ func RedactAllPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *sc
 	for _, m := range fleet.Machines {
 		if m.Spec.ClusterRef.Name == cluster.Metadata.Name {
 			learn(m.Source.File, m.Spec.Patches)
+			scrubber.AddPublic(m.Metadata.Name)
 		}
 	}
 	scrubber.Add(identities.Values()...)
+	scrubber.AddPublic(cluster.Metadata.Name)
 	return failed
 }
 

@@ -107,7 +107,7 @@ func (b *builder) isSecret(m *machine, c configdiff.Change) bool {
 func hasCredential(keys []string, node *yaml.Node) bool {
 	switch node.Kind {
 	case yaml.ScalarNode:
-		return cleartext.HeaderCredential(keys, node.Value) != "" || cleartext.FileHasCredential(keys, node.Value)
+		return cleartext.HeaderCredential(keys, node.Value) != "" || cleartext.FileCredentials(keys, node.Value) != ""
 	case yaml.MappingNode:
 		for pair := range slices.Chunk(node.Content, 2) {
 			if hasCredential(append(slices.Clip(keys), pair[0].Value), pair[1]) {

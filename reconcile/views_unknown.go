@@ -1,0 +1,45 @@
+package reconcile
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// unknownValues returns the values of a machine's active config that are not known to be public.
+func (c *Comparer) unknownValues(m *schema.TalosMachine, o talos.Observation) []string {
+	wanted, err := c.Desired(m, o)
+	if err != nil {
+		return nil // The machine's status reports it.
+	}
+	values, _ := talos.UnknownValues(o.Active, wanted)
+	return values
+}
+
+var removesHidden = regexp.MustCompile(`(?m)^-.*\(hidden \d+\)`)
+
+// replacedValues returns ConfigView.Replaced. The digest is keyed, because it is stored.
+func replacedValues(diff string, active config.Provider, wanted *talos.Rendered) string {
+	if !removesHidden.MatchString(diff) {
+		return ""
+	}
+	values, _ := talos.UnknownValues(active, wanted) // The diff had the same inputs.
+	mac := hmac.New(sha256.New, []byte(wanted.Config.Machine().Security().Token()))
+	fmt.Fprintf(mac, "%q", values)
+	return fmt.Sprintf("%.8x", mac.Sum(nil))
+}
+
+// publicNames returns the names that remedies use. Plain files have them, even if an encrypted one repeats them.
+func publicNames(c Cluster) []string {
+	names := []string{c.Object.Metadata.Name}
+	for _, m := range c.Machines {
+		names = append(names, m.Metadata.Name)
+	}
+	return names
+}
