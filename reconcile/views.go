@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/effect"
+	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
@@ -271,6 +272,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		c.mu.Unlock()
 	}
 	known.OtherDisk = v.OtherDisk
+	known.Stranded = nodeaddress.Stranded(wanted.Config, o)
 	known.LinkProblem, known.LinkHarm = v.LinkProblem, v.LinkHarm
 	known.Unsafe = cmp.Or(known.Unsafe, effect.SkipsUpgrade(o, wanted.Config)) // The key lacks the running images.
 	if known.Unsafe == "" {

@@ -6,7 +6,6 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/meaning"
-	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 	"ichor.maesh.dev/talos"
 )
 
@@ -27,8 +26,8 @@ func (c *Comparer) misfit(name string, v ConfigView, o talos.Observation, wanted
 	// New addresses are only known once the config is active. A try can show them without harm.
 	triesAddresses := v.ChangesAddresses && !v.NeedsReboot
 	// That includes a mistake that the machine already has, because any change may be followed by a reboot.
-	if why := nodeaddress.Stranded(wanted.Config, o); why != "" && !triesAddresses {
-		return why
+	if v.Stranded != "" && !triesAddresses {
+		return v.Stranded
 	}
 	mayGainLinks := v.Upgrade != ""
 	if !v.ChangesAddresses || mayGainLinks || transition.MissingLink.AllowedBy(c.cluster) {

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -144,4 +145,46 @@ func TestNextBoot_CorrectionMayBootWithAnUpgrade(t *testing.T) {
 		s.awaitUpgraded()
 		s.judgeNextBoot()
 	}, unreported)
+}
+
+func TestNextBoot_SignedUpgradeNeedsTheCorrection(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		// The correction is staged only on w-1, which is the canary.
+		s.inheritNodeIPMistake()
+		manualReboots(s)
+		s.cluster.spoiled = ""
+		changeWithReboot(s)
+		s.sleep(10 * time.Minute)
+		s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationCompleted)
+		upgradeTalos(s)
+		s.sleep(10 * time.Minute)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.signUpgrade(s.cluster, "w-2", "")
+		s.sleep(40 * time.Minute)
+		s.locked(func() { require.True(s.t, s.machine("w-2").KubeletWorks()) })
+	}, unreported)
+}
+
+func TestNextBoot_NewImageBootsNoWrongSubnet(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.cluster.schematics++
+		s.fleet.bad["clusters/prod/all.yaml"] = s.cluster.patch() + "  kubelet: {nodeIP: {validSubnets: [10.50.0.0/24]}}\n" + dhcpPatch
+		s.push("a schematic, a link and a wrong subnet")
+		s.sleep(time.Hour)
+		require.Empty(s.t, s.journal("reboot"))
+		require.Contains(s.t, fmt.Sprint(s.read().Problems), "nodeIP.validSubnets")
+	}, unreported)
+}
+
+func TestNextBoot_RestoreWarnsBeforeItsWipe(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.inheritNodeIPMistake()
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "nodeIP.validSubnets")
+		require.Empty(s.t, s.journal("reset-ephemeral"))
+	}, withBackups, unreported)
 }

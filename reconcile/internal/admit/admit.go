@@ -79,6 +79,8 @@ type Request struct {
 	Upgrade diag.Message
 	// Signed is the operation that requests the step, or nil.
 	Signed *schema.NodeOperation
+	// StagesConfig is set for an upgrade that boots the config in Git instead of the stored one.
+	StagesConfig bool
 	// SkipDrain is set for a RequestedReboot that leaves the pods in place.
 	SkipDrain bool
 	// Refusal returns why the image of a SignedTalos must not be installed. It needs an observed machine.

@@ -93,10 +93,15 @@ func checkReboot(d *steps.Decision, r Request) Verdict {
 // checkBootAddresses refuses a boot after which a service that runs now would not start.
 func checkBootAddresses(d *steps.Decision, r Request) Verdict {
 	seen, _ := d.In.Observed(r.Machine)
-	if stranded := core.StrandedByBoot(seen); stranded != "" {
-		return stopf("%s must not reboot: %s", r.Machine, stranded).With(remedy.Edit("correct that setting first"))
+	stranded := core.StrandedByBoot(seen)
+	if r.StagesConfig {
+		stranded = seen.Config.Stranded
 	}
-	return Verdict{}
+	if stranded == "" {
+		return Verdict{}
+	}
+	return stopf("%s must not reboot before it has a corrected config: %s", r.Machine, stranded).
+		With(remedy.Edit("correct that setting").When("if Git still has it"))
 }
 
 // checkRequestedReboot also accepts a failing machine, which the reboot may repair.

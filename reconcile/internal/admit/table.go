@@ -158,8 +158,6 @@ const (
 	SignedReboot core.Exception = "signed reboot"
 	// EndpointMove means that a change without a reboot moves the cluster endpoint, which a replacement may need first.
 	EndpointMove core.Exception = "endpoint move"
-	// NewConfig means that an upgrade boots the config in Git, which has passed its own checks.
-	NewConfig core.Exception = "new config"
 	// Restore means that the sync is the last step of an etcd restore.
 	Restore core.Exception = "restore"
 	// VersionSynced means that the cluster already has the manifests of the version that Git has reverted.
@@ -177,7 +175,6 @@ var waivedBy = map[core.Exception][]Reason{
 	Override:     workloadRules,
 	SignedReboot: {WorkersDown, StagedTooEarly},
 	EndpointMove: {Replacing},
-	NewConfig:    {NoAddressAtBoot},
 	Restore:      slices.Concat([]Reason{VersionReverted}, workloadRules),
 
 	VersionSynced: {VersionReverted},

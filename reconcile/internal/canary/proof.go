@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,13 +26,16 @@ func changeOf(kind string, parts ...string) Change {
 	return Change(fmt.Sprintf("%s:%.6x", kind, sha256.Sum256([]byte(strings.Join(parts, "\n")))))
 }
 
+// hiddenNumber matches a placeholder, whose number depends on the machine's other secrets.
+var hiddenNumber = regexp.MustCompile(`\(hidden \d+\)`)
+
 // ConfigChange identifies what Git changes in a machine's config, by the changed lines of the
 // redacted diff, and the running values that those hide.
 func ConfigChange(in *core.Input, m *schema.TalosMachine) Change {
 	lines := []string{string(m.Spec.Role)}
 	for line := range strings.Lines(in.Seen[m.Metadata.Name].Config.Diff) {
 		if line[0] == '+' || line[0] == '-' {
-			lines = append(lines, line)
+			lines = append(lines, hiddenNumber.ReplaceAllString(line, "(hidden)"))
 		}
 	}
 	if replaced := in.Seen[m.Metadata.Name].Config.Replaced; replaced != "" {

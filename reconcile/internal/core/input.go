@@ -65,6 +65,8 @@ type ConfigView struct {
 	BareSame bool
 	// Replaced is a keyed digest of the running values that Diff hides and Git lacks, or "".
 	Replaced string
+	// Stranded describes a running service that would have no address under the desired config, or is "".
+	Stranded string
 	// BareFields names what differs apart from Ichor's additions, separated by commas.
 	BareFields string
 	// Fields names what differs, separated by commas. It is set only if Ichor did not record the

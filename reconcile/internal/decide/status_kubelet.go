@@ -48,7 +48,7 @@ func kubeletPathCondition(in *core.Input, name string, seen core.Seen) (message 
 	const effect = "so the logs of its pods cannot be read"
 	if seen.ServingCertificate == talos.No {
 		return diag.New("the kubelet has no serving certificate, "+effect).With(
-			remedy.Do("install an approver for kubelet serving certificates"), remedy.Do("approve its request, which 'kubectl get csr' lists")), true
+			remedy.Do("install an approver for kubelet serving certificates"), remedy.Run("kubectl get csr").When("to find its request").Then(remedy.Do("approve that"))), true
 	}
 	if in.Outside() == nil {
 		return diag.None, false

@@ -60,14 +60,30 @@ func (s Situation) pauseForBoot() move {
 	if why := s.brokenByConfig(); why != diag.None {
 		return move{Step: StepPreparing, Pause: why}
 	}
-	names := s.unfinishedBoots()
 	asked := slices.ContainsFunc(s.Op.Steps, func(step statefile.OperationStep) bool { return step.Name == stepStoppedBoot })
-	if len(names) == 0 || asked {
+	question := s.doubtAboutBoot()
+	if question == diag.None || asked {
 		return move{}
 	}
-	question := diag.Newf("%s does not finish booting, and a restore changes no config", names[0]).With(
-		remedy.Cancel.Then(remedy.Edit("revert or correct the commit")).When("if its console blames the config"),
-		remedy.Resume.When("if the config is not the cause"),
-	)
 	return move{Step: stepStoppedBoot, Pause: unchanged(question)}
+}
+
+// doubtAboutBoot describes a control plane that may not start after its wipe, or returns diag.None.
+func (s Situation) doubtAboutBoot() diag.Message {
+	if names := s.unfinishedBoots(); len(names) > 0 {
+		return diag.Newf("%s does not finish booting, and a restore changes no config", names[0]).With(
+			remedy.Cancel.Then(remedy.Edit("revert or correct the commit")).When("if its console blames the config"),
+			remedy.Resume.When("if the config is not the cause"),
+		)
+	}
+	for _, name := range s.Wanted {
+		seen, _ := s.In.Observed(name)
+		if stranded := core.StrandedByBoot(seen); stranded != "" {
+			return diag.Newf("a restore reboots %s with its present config, and its %s", name, stranded).With(
+				remedy.Cancel.Then(remedy.Edit("correct that setting")),
+				remedy.Resume.When("only if the machine has such an address after a boot"),
+			)
+		}
+	}
+	return diag.None
 }

@@ -26,9 +26,8 @@ func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed
 	if signed != nil && hasStarted(d.Next, name, signed) && !hasFailedInstall(d.Next, name) {
 		r.Exceptions = append(r.Exceptions, admit.Started)
 	}
-	if timingOf(d, name) == withUpgrade && d.In.Seen[name].Config.Unsafe == "" {
-		r.Exceptions = append(r.Exceptions, admit.NewConfig)
-	}
+	staged, _ := configToStage(d, m, signed != nil)
+	r.StagesConfig = staged != ""
 	return admit.Ask(d, r)
 }
 
