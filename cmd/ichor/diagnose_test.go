@@ -268,6 +268,12 @@ func TestDiagnosis(t *testing.T) {
 		}))
 	})
 
+	t.Run("a value that only the machine has", func(t *testing.T) {
+		require.NoError(t, os.WriteFile(b.path("secret.yaml.age"), []byte(b.key.Encrypt("machine: {nodeAnnotations: {example.com/key: newer-value}}")), 0o600))
+		out, _ := b.run(t, exitOK, "node", "logs", "cp-1", "etcd", "--tail", "-1")
+		require.Contains(t, out, "....(hidden)\n")
+	})
+
 	t.Run("a patch that cannot be decrypted", func(t *testing.T) {
 		require.NoError(t, os.WriteFile(b.path("secret.yaml.age"), []byte(fleettest.NewKey().Encrypt("{}")), 0o600))
 		_, message := b.run(t, exitCannot, "node", "logs", "cp-1", "etcd")

@@ -65,6 +65,10 @@ func (s innerSearch) text(text string) {
 		return
 	}
 	for line := range strings.Lines(text) {
+		for _, match := range cleartext.Userinfo.FindAllStringSubmatch(line, -1) {
+			_, password, _ := strings.Cut(match[2], ":")
+			s.add("password", password)
+		}
 		if !strings.ContainsAny(strings.TrimRight(line, "=\n"), "= \t") {
 			continue // It is one word, or base64.
 		}

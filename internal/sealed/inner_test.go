@@ -17,6 +17,7 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 		{"variable with spaces", "GREETING=two words 9", "two words 9"},
 		{"word under a secret's name", "DB_PASSWORD=swordfish", "swordfish"},
 		{"query", "https://example.com/a?ref=main&sig=" + secret + "&level=warning", secret},
+		{"URL", "http://alice:swordfish@proxy.example.com:3128", "swordfish"},
 		{"header", "Bearer " + secret, secret},
 		{"file", "[login]\nlevel = warning\npassword = \"" + secret + "\"\naddress = 10.0.0.11\n", secret},
 		{"YAML", "level: warning\nlogin: {community: " + secret + "}\n", secret},

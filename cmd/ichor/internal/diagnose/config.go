@@ -15,8 +15,6 @@ type Config struct {
 	// Diff leads from the active config to Desired. It is meaningful only if Compared is set.
 	Diff     string
 	Compared bool
-
-	rendered *talos.Rendered
 }
 
 // DesiredConfig renders a machine's config without contacting it.
@@ -29,15 +27,35 @@ func (n *Node) Config(ctx context.Context) (Config, error) {
 	return n.cluster.config(n.machine, n.observe(nodeproxy.Select(ctx, n.cluster.object.Metadata.Name)))
 }
 
-func (c *Cluster) config(m *schema.TalosMachine, seen talos.Observation) (Config, error) {
+// hideUnknown makes the scrubber hide the values that only a machine's config has, because its logs
+// and resources can quote them.
+func (c *Cluster) hideUnknown(m *schema.TalosMachine, seen talos.Observation) error {
+	if seen.Active == nil {
+		return nil
+	}
+	rendered, err := c.render(m, seen)
+	if err != nil {
+		return c.Scrubber.Error(err)
+	}
+	unknown, err := talos.UnknownValues(seen.Active, rendered)
+	c.Scrubber.Add(unknown...)
+	return err
+}
+
+func (c *Cluster) render(m *schema.TalosMachine, seen talos.Observation) (*talos.Rendered, error) {
 	options := talos.RenderOptions{Read: c.fleet.ReadRef, Identities: c.identities}
 	if seen.Active != nil {
 		options.Running, options.TalosVersion, options.StateAnnotation = talos.VersionsOf(seen.Active), seen.TalosVersion, talos.StateAnnotationOf(seen.Active)
 	}
 	rendered, err := talos.Render(c.object, m, c.bundle, options)
 	if err == nil && seen.InContainer && seen.Active != nil {
-		rendered, err = rendered.WithInstallOf(seen.Active)
+		return rendered.WithInstallOf(seen.Active)
 	}
+	return rendered, err
+}
+
+func (c *Cluster) config(m *schema.TalosMachine, seen talos.Observation) (Config, error) {
+	rendered, err := c.render(m, seen)
 	if err != nil {
 		return Config{}, c.Scrubber.Error(err)
 	}
@@ -47,5 +65,5 @@ func (c *Cluster) config(m *schema.TalosMachine, seen talos.Observation) (Config
 		return Config{Desired: clean(desired)}, c.Scrubber.Error(err)
 	}
 	diff, err := talos.Diff(seen.Active, rendered)
-	return Config{Desired: clean(desired), Diff: clean(diff), Compared: err == nil, rendered: rendered}, c.Scrubber.Error(err)
+	return Config{Desired: clean(desired), Diff: clean(diff), Compared: err == nil}, c.Scrubber.Error(err)
 }

@@ -36,8 +36,11 @@ type LogOptions struct {
 
 // Logs calls line for each line of a log, and note for remarks about it.
 func (n *Node) Logs(ctx context.Context, o LogOptions, line, note func(string)) error {
+	seen := n.observe(ctx)
+	if err := n.cluster.hideUnknown(n.machine, seen); err != nil {
+		note("the log may have values of removed encrypted patches: " + err.Error())
+	}
 	if o.Name == "" {
-		seen := n.observe(ctx)
 		why, log := "no component of "+n.target.Name+" is failing", health.Log{Name: talos.KernelLog}
 		if problems := health.Check(seen); len(problems) > 0 {
 			why, log = problems[0].Message, health.LogOf(seen, problems[0])

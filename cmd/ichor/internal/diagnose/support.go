@@ -146,6 +146,7 @@ func (s *Support) addMachine(ctx context.Context, m *schema.TalosMachine, tail i
 	defer n.Close()
 	seen := n.observe(ctx)
 	s.addConfig(dir, m, seen)
+	s.Note(dir+": its logs may have values of removed encrypted patches", s.cluster.hideUnknown(m, seen))
 	d, err := n.describe(ctx, seen)
 	if s.Note(dir, err); err == nil {
 		s.add(dir+"/describe.txt", d.Text())
@@ -169,10 +170,6 @@ func (s *Support) addConfig(dir string, m *schema.TalosMachine, seen talos.Obser
 	}
 	if config.Diff != "" {
 		s.add(dir+"/config.diff", config.Diff)
-		// The machine's logs and resources can quote the values that the diff hides.
-		unknown, err := talos.UnknownValues(seen.Active, config.rendered)
-		s.Note(dir+"/config.diff", err)
-		s.cluster.Scrubber.Add(unknown...)
 	}
 }
 
