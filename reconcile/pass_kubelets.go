@@ -139,18 +139,22 @@ func (w *worker) readyAPIServers(ctx context.Context, in *core.Input) (servers [
 	return servers
 }
 
-// reachKubelet returns the first failure. The path works if one server reaches the kubelet and none fails to.
+// reachKubelet asks the servers together, and returns the first one's failure. The path works if one
+// server reaches the kubelet and none fails to.
 func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node string) (path core.Path) {
-	for _, server := range servers {
-		bounded, cancel := context.WithTimeout(ctx, kubeletTimeout)
-		problem, err := server.api.ReachKubelet(bounded, node)
-		cancel()
-		if problem != "" {
-			return core.Path{Works: talos.No, Problem: w.agent.scrubber.Text(problem)}
-		}
-		if err == nil {
-			path.Works = talos.Yes
-		}
+	ctx, cancel := context.WithTimeout(ctx, kubeletTimeout)
+	defer cancel()
+	problems, errs := make([]string, len(servers)), make([]error, len(servers))
+	var group sync.WaitGroup
+	for n, server := range servers {
+		group.Go(func() { problems[n], errs[n] = server.api.ReachKubelet(ctx, node) })
+	}
+	group.Wait()
+	if problem := cmp.Or(problems...); problem != "" {
+		return core.Path{Works: talos.No, Problem: w.agent.scrubber.Text(problem)}
+	}
+	if slices.Contains(errs, nil) {
+		path.Works = talos.Yes
 	}
 	return path
 }

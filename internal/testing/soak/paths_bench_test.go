@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -39,6 +40,13 @@ func TestPathTimes(t *testing.T) {
 		require.InEpsilon(t, rolloutTime(t, 2, true, live, skipKubeletPath), rolloutTime(t, 2, true, live), 0.05)
 		return
 	}
-	fmt.Printf("BenchmarkPathTimes/on 1 %.0f s-virtual\n", rolloutTime(t, 10, true, live).Seconds())
-	fmt.Printf("BenchmarkPathTimes/off 1 %.0f s-virtual\n", rolloutTime(t, 10, true, live, skipKubeletPath).Seconds())
+	// A rollout ends only at one of the agent's passes, so several sizes are averaged.
+	sizes := []int{8, 9, 10, 11, 12}
+	var on, off time.Duration
+	for _, workers := range sizes {
+		on += rolloutTime(t, workers, true, live)
+		off += rolloutTime(t, workers, true, live, skipKubeletPath)
+	}
+	fmt.Printf("BenchmarkPathTimes/on 1 %.0f s-virtual\n", on.Seconds()/float64(len(sizes)))
+	fmt.Printf("BenchmarkPathTimes/off 1 %.0f s-virtual\n", off.Seconds()/float64(len(sizes)))
 }

@@ -106,7 +106,7 @@ func (s restoreSource) live(first remedy.Remedy) (before, restore remedy.Remedy)
 	if !s.fromSurvivor() {
 		return first, restore.As("restore a snapshot")
 	}
-	return first.Then(save.As("save the database of " + plural.List(s.survivors, 7))), restore.As("restore that copy")
+	return first.Then(save.As("save the database of %s", plural.List(s.survivors, 7))), restore.As("restore that copy")
 }
 
 // withoutAgent returns the steps before 'ichor restore --recover-cluster', and that command.
@@ -117,7 +117,7 @@ func (s restoreSource) withoutAgent(first remedy.Remedy) (before, restore remedy
 	}
 	switch {
 	case s.fromSurvivor():
-		restore = restore.Flag("--from-survivor").As("restore the database of " + plural.List(s.survivors, 7))
+		restore = restore.Flag("--from-survivor").As("restore the database of %s", plural.List(s.survivors, 7))
 	case s.hasSnapshot:
 		restore = restore.As("restore a snapshot")
 	default:
