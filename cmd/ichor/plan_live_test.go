@@ -242,10 +242,11 @@ func TestLong_ThePlanIsWhatTheAgentDoesToMachines(t *testing.T) {
 	require.Equal(t, planCalls(fromGit), planCalls(fromMachines))
 	require.Equal(t, plan.Counts{Live: 3, Reboot: 2}, fromMachines.Clusters[0].Counts)
 	for _, m := range fromMachines.Clusters[0].Machines {
-		require.Equal(t, "ok", m.Live.DryRun, "%s: %s", m.Name, m.Live.DryRunMessage)
+		want := map[plan.Outcome]string{plan.OutcomeLive: "ok", plan.OutcomeReboot: "not-sent"}[m.Outcome]
+		require.Equal(t, want, m.Live.DryRun, "%s: %s", m.Name, m.Live.DryRunMessage)
 		require.Equal(t, planMachine(fromGit, m.Name).Diff, m.Diff, m.Name)
 	}
-	require.Equal(t, asked+1, b.applies("w-1"))
+	require.Equal(t, asked, b.applies("w-1"), "Talos would log the dry run of a change that needs a reboot")
 	require.Equal(t, kept, b.files(b.state), "a plan writes nothing")
 	b.noSecret("--base", "HEAD~1")
 	already := len(b.begun())

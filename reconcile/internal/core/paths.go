@@ -95,14 +95,15 @@ func pathProblems(in *Input, name string) (problems health.Problems) {
 	return problems
 }
 
-// lostPath is LostCheck for the paths. One that is unknown delays only the try that has recorded it, so
-// that an earlier mistake blocks no repair while Kubernetes is down.
+// lostPath is LostCheck for the paths. One that is unknown delays a try only while Kubernetes can be
+// read, so that a path from an earlier try blocks no change without it.
 func lostPath(in *Input, r *statefile.RolloutState) (why string, blame bool) {
+	seen, _ := in.Observed(r.Machine)
 	for _, p := range keptPaths(in, r.Machine) {
 		if p.works == talos.No {
 			return p.loss, true
 		}
-		if p.works == talos.Unknown && in.Record(r.Machine).Paths.Config == r.From {
+		if p.works == talos.Unknown && NodeUnchecked(seen) == "" {
 			why = "the path " + p.title + " has not been checked"
 		}
 	}
