@@ -221,6 +221,7 @@ func (o *monitor) deletes(p *process, c *cluster, key string) {
 		}
 	case !snapshotName.MatchString(key) || !c.uploaded(key):
 		o.violate(ruleBackups, "%s takes %s out of the bucket of %s, which is nothing that it stored", p.id, key, c.Name)
+	case !slices.Contains(c.snapshots(o.w), key): // It is gone already. judgeBuckets reports that.
 	default:
 		o.w.calls["prune"]++
 		newer := 0
