@@ -95,15 +95,16 @@ func pathProblems(in *Input, name string) (problems health.Problems) {
 	return problems
 }
 
-// lostPath is LostCheck for the paths. One that is unknown delays a try only while Kubernetes can be
-// read, so that a path from an earlier try blocks no change without it.
+// lostPath is LostCheck for the paths. One that is unknown delays a try only if it worked with the
+// config that the try replaces, and Kubernetes can be read. Otherwise it would block a repair.
 func lostPath(in *Input, r *statefile.RolloutState) (why string, blame bool) {
 	seen, _ := in.Observed(r.Machine)
+	awaitsProof := in.Record(r.Machine).Paths.Config == r.From && NodeUnchecked(seen) == ""
 	for _, p := range keptPaths(in, r.Machine) {
 		if p.works == talos.No {
 			return p.loss, true
 		}
-		if p.works == talos.Unknown && NodeUnchecked(seen) == "" {
+		if p.works == talos.Unknown && awaitsProof {
 			why = "the path " + p.title + " has not been checked"
 		}
 	}
