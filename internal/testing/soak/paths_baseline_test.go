@@ -2,6 +2,7 @@ package soak
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -187,4 +188,12 @@ func TestNextBoot_RestoreWarnsBeforeItsWipe(t *testing.T) {
 		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "nodeIP.validSubnets")
 		require.Empty(s.t, s.journal("reset-ephemeral"))
 	}, withBackups, unreported)
+}
+
+func TestStalledBootstrap_RetryLetsAnotherRepairPass(t *testing.T) {
+	t.Parallel()
+	cases := smallScope()
+	n := slices.IndexFunc(cases, func(c scopeCase) bool { return c.name == "agent/stalled-bootstrap/pause,observe-mode" })
+	options := Options{Replay: cases[n].record}
+	report(t, history(t, cases[n].record.Seed, sharedKeys(t), options), options, "replay it with: make scope CASE='"+cases[n].name+"'")
 }
