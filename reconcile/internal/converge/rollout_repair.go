@@ -28,7 +28,8 @@ func otherNeedsRepair(d *steps.Decision, name string) bool {
 	return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
 		other := m.Metadata.Name
 		seen, _ := d.In.Observed(other)
-		return other != name && d.Eligible(other) && seen.Config.Active != seen.Config.Wanted && core.NeedsRepair(d.In, d.Next, other)
+		awaitsChange := d.Eligible(other) && seen.Config.Active != seen.Config.Wanted
+		return other != name && awaitsChange && core.NeedsRepair(d.In, d.Next, other)
 	})
 }
 

@@ -32,7 +32,9 @@ func KernelProblems(in *Input, before *statefile.KernelBaseline, seen Seen) (pro
 	}
 	for _, name := range checkedSettings(in, seen) {
 		fact := seen.Kernel[name]
-		if fact == talos.No && !listsSetting(before.Failed, name) || fact == talos.Unknown && listsSetting(before.Loaded, name) {
+		newlyFailed := fact == talos.No && !listsSetting(before.Failed, name)
+		unloaded := fact == talos.Unknown && listsSetting(before.Loaded, name)
+		if newlyFailed || unloaded {
 			problems = append(problems, health.Problem{Component: kernelPrefix + name, Message: describeSetting(name)})
 		}
 	}

@@ -67,7 +67,8 @@ func (b *builder) checkFollows(m *machine, cluster schema.TalosCluster, object s
 	wanted := talos.Images{Installer: talosVersion, Kubelet: kubernetes, APIServer: kubernetes, ControllerManager: kubernetes, Scheduler: kubernetes, Proxy: kubernetes}
 	for _, image := range images {
 		name, version := rendered.Desired.Of(image.component), wanted.Of(image.component)
-		if name != "" && version != "" && talos.TagOf(name) != version && !slices.Contains(m.pinned, image.component) {
+		mustFollow := name != "" && version != "" && !slices.Contains(m.pinned, image.component)
+		if mustFollow && talos.TagOf(name) != version {
 			return fmt.Errorf("a patch would keep the %s image from following the versions in cluster.yaml", image.component)
 		}
 	}

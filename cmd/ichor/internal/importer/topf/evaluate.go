@@ -41,7 +41,8 @@ func (r *reader) evaluate(f *patchFile, n *node) (result, error) {
 	other := found.text
 	if f.Template {
 		var err error
-		if found.text, found.gaps, err = f.execute(r.context(n, r.unknown)); found.text == nil {
+		found.text, found.gaps, err = f.execute(r.context(n, r.unknown))
+		if found.text == nil {
 			return found, err
 		}
 		if err := checkLimits(f.Origin, found.text); err != nil {

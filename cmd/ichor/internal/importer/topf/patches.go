@@ -147,7 +147,10 @@ func (r *reader) apply(f *patchFile, n *node) error {
 	if !found.secret {
 		f.unknown = appendNew(f.unknown, found.unknown...)
 	}
-	n.tainted = n.tainted || found.secret || len(found.gaps) > 0 || variable.Match(found.text) || f.mayHideInput()
+	hasUnknownInput := len(found.gaps) > 0 || variable.Match(found.text) || f.mayHideInput()
+	if found.secret || hasUnknownInput {
+		n.tainted = true
+	}
 	if found.text != nil {
 		n.Layers = append(n.Layers, importer.Applied{Layer: &f.Layer, Text: found.text, Secret: found.secret})
 		f.users = append(f.users, n)

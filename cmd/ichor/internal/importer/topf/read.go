@@ -81,7 +81,8 @@ func Read(ctx context.Context, options Options) (*importer.Source, error) {
 	}
 	r.chooseContract()
 	var err error
-	if r.defaults, err = r.source.Defaults(); err != nil {
+	r.defaults, err = r.source.Defaults()
+	if err != nil {
 		return nil, err
 	}
 	r.source.Schematics, r.source.Values = map[string][]byte{}, map[string]any{}
