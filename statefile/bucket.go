@@ -128,12 +128,12 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 	all := map[string]string{digestMetadata: sums.SHA256}
 	maps.Copy(all, metadata)
 	send := b.uploadParts
-	if len(sums.Parts) == 1 {
+	if len(sums.MD5s) == 1 {
 		send = b.uploadOne
 	}
 	// Check first, because the store may ignore the condition.
 	if _, err = b.Stat(ctx, key); err != nil {
-		err = send(ctx, key, content, sums.Parts, all)
+		err = send(ctx, key, content, sums, all)
 	}
 	if err != nil && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnacknowledged) {
 		return Stat{}, err
@@ -153,17 +153,17 @@ func (b *Bucket) Upload(ctx context.Context, key string, content *io.SectionRead
 }
 
 // uploadOne sends the object in one conditional request. It may be sent again: it is the same object, and only where there is none.
-func (b *Bucket) uploadOne(ctx context.Context, key string, content *io.SectionReader, sums []partsums.Part, metadata map[string]string) error {
+func (b *Bucket) uploadOne(ctx context.Context, key string, content *io.SectionReader, sums partsums.Sums, metadata map[string]string) error {
 	opts := minio.PutObjectOptions{ContentType: "application/octet-stream", UserMetadata: metadata, DisableMultipart: true, DisableContentSha256: true}
 	return b.create(ctx, key, opts, func(ctx context.Context, opts minio.PutObjectOptions) error {
 		_, err := b.s3.core.PutObject(ctx, b.s3.bucket, b.s3.prefix+key, io.NewSectionReader(content, 0, content.Size()), content.Size(),
-			sums[0].MD5, sums[0].SHA256, opts)
+			sums.MD5s[0], sums.SHA256, opts)
 		return err
 	})
 }
 
 // uploadParts sends the parts concurrently, then creates the object with one conditional request.
-func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.SectionReader, sums []partsums.Part, metadata map[string]string) (err error) {
+func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.SectionReader, sums partsums.Sums, metadata map[string]string) (err error) {
 	name := b.s3.prefix + key
 	var id string
 	err = b.attempt(ctx, key, partTimeout, func(ctx context.Context) error {
@@ -181,12 +181,12 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 			_ = b.s3.core.AbortMultipartUpload(ctx, b.s3.bucket, name, id)
 		}
 	}()
-	parts := make([]minio.CompletePart, len(sums))
+	parts := make([]minio.CompletePart, len(sums.MD5s))
 	// Concurrent parts share the link, so each gets more time.
 	atOnce := min(partsAtOnce, len(parts))
 	group, sending := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
-	for n, sum := range sums {
+	for n, sum := range sums.MD5s {
 		if sending.Err() != nil {
 			break
 		}
@@ -195,7 +195,7 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 		group.Go(func() error {
 			return b.attempt(sending, key, time.Duration(atOnce)*partTimeout, func(ctx context.Context) error {
 				done, err := b.s3.core.PutObjectPart(ctx, b.s3.bucket, name, id, n+1, io.NewSectionReader(content, offset, size), size,
-					minio.PutObjectPartOptions{Md5Base64: sum.MD5, Sha256Hex: sum.SHA256})
+					minio.PutObjectPartOptions{Md5Base64: sum, DisableContentSha256: true})
 				parts[n] = minio.CompletePart{PartNumber: n + 1, ETag: done.ETag}
 				return err
 			})

@@ -3,7 +3,6 @@ package statefile
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -129,17 +128,36 @@ func (d *Directory) Upload(ctx context.Context, key string, content *io.SectionR
 		return Stat{}, err
 	}
 	defer func() { _ = stored.Close() }()
-	want, got := sha256.New(), sha256.New()
-	if _, err = io.Copy(want, source()); err == nil {
-		_, err = io.Copy(got, stored)
-	}
-	if err == nil && !bytes.Equal(want.Sum(nil), got.Sum(nil)) {
+	same, err := sameContent(source(), stored)
+	if err == nil && !same {
 		err = fmt.Errorf("the file has other content: %w", ErrConflict)
 	}
 	if err != nil {
 		return Stat{}, fmt.Errorf("verifying %s: %w", d.name(key), err)
 	}
 	return stat, nil
+}
+
+// sameContent compares two streams, which is several times faster than hashing them.
+func sameContent(a, b io.Reader) (bool, error) {
+	const chunk = 256 << 10
+	var fromA, fromB bytes.Buffer
+	for {
+		fromA.Reset()
+		fromB.Reset()
+		if _, err := fromA.ReadFrom(io.LimitReader(a, chunk)); err != nil {
+			return false, err
+		}
+		if _, err := fromB.ReadFrom(io.LimitReader(b, chunk)); err != nil {
+			return false, err
+		}
+		if !bytes.Equal(fromA.Bytes(), fromB.Bytes()) {
+			return false, nil
+		}
+		if fromA.Len() < chunk {
+			return true, nil
+		}
+	}
 }
 
 func (d *Directory) removeStaleTemps() {

@@ -2,7 +2,9 @@ package statefile
 
 import (
 	"os"
+	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -21,4 +23,20 @@ func TestDirectory_NetworkTakesNoLock(t *testing.T) {
 	entries, err := os.ReadDir(root)
 	require.NoError(t, err)
 	require.Len(t, entries, 1, "there is a lock file or a probe")
+}
+
+func TestSameContent(t *testing.T) {
+	const chunk = 256 << 10
+	for _, size := range []int{0, 1, chunk - 1, chunk, chunk + 1, 2 * chunk} {
+		data := strings.Repeat("a", size)
+		for other, want := range map[string]bool{data: true, data + "a": false, data[:max(size-1, 0)] + "b": false} {
+			for _, pair := range [][2]string{{data, other}, {other, data}} {
+				same, err := sameContent(strings.NewReader(pair[0]), iotest.HalfReader(strings.NewReader(pair[1])))
+				require.NoError(t, err)
+				require.Equal(t, want, same, "%d and %d bytes", len(pair[0]), len(pair[1]))
+			}
+		}
+	}
+	_, err := sameContent(strings.NewReader(""), iotest.ErrReader(ErrUnavailable))
+	require.ErrorIs(t, err, ErrUnavailable)
 }

@@ -79,7 +79,7 @@ func (s *s3Store) put(ctx context.Context, key string, data []byte, cond If, for
 		}
 	}
 	err = retryThrottled(ctx, func(ctx context.Context) error {
-		info, err := s.core.PutObject(ctx, s.bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)), sums.MD5, sums.SHA256, opts)
+		info, err := s.core.PutObject(ctx, s.bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)), sums.MD5s[0], sums.SHA256, opts)
 		etag = info.ETag
 		return err
 	})

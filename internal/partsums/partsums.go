@@ -15,28 +15,25 @@ import (
 // PartSize is the size of one request of an upload. S3 accepts 10,000 parts.
 const PartSize = 64 << 20
 
-// Part holds the checksums of a request body, encoded for its headers. The signature covers the
-// SHA-256, and buckets with Object Lock require the MD5.
-type Part struct{ MD5, SHA256 string }
-
 // Sums describes some content.
 type Sums struct {
 	Size, PartSize int64
 	// SHA256 is the digest of the entire content, in hex.
 	SHA256 string
-	// Parts has at least one element, even for empty content.
-	Parts []Part
+	// MD5s has the Content-MD5 header of each part, and at least one even for empty content. The
+	// request's signature covers that header, so a part needs no SHA-256 of its own.
+	MD5s []string
 }
 
 // Hasher is a writer that computes [Sums].
 type Hasher struct {
-	sums                    Sums
-	whole, partMD5, partSHA hash.Hash
+	sums        Sums
+	whole, part hash.Hash
 }
 
 // NewHasher returns a Hasher for parts of partSize bytes.
 func NewHasher(partSize int64) *Hasher {
-	return &Hasher{sums: Sums{PartSize: partSize}, whole: sha256.New(), partMD5: md5.New(), partSHA: sha256.New()}
+	return &Hasher{sums: Sums{PartSize: partSize}, whole: sha256.New(), part: md5.New()}
 }
 
 // Write never fails.
@@ -45,8 +42,7 @@ func (h *Hasher) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		room := h.sums.PartSize - h.sums.Size%h.sums.PartSize
 		n := min(room, int64(len(rest)))
-		h.partMD5.Write(rest[:n])
-		h.partSHA.Write(rest[:n])
+		h.part.Write(rest[:n])
 		h.sums.Size, rest = h.sums.Size+n, rest[n:]
 		if n == room {
 			h.endPart()
@@ -56,9 +52,8 @@ func (h *Hasher) Write(p []byte) (int, error) {
 }
 
 func (h *Hasher) endPart() {
-	h.sums.Parts = append(h.sums.Parts, encode(h.partMD5.Sum(nil), h.partSHA.Sum(nil)))
-	h.partMD5.Reset()
-	h.partSHA.Reset()
+	h.sums.MD5s = append(h.sums.MD5s, base64.StdEncoding.EncodeToString(h.part.Sum(nil)))
+	h.part.Reset()
 }
 
 // Finish returns the sums of what was written. The Hasher must not be used afterwards.
@@ -70,14 +65,11 @@ func (h *Hasher) Finish() Sums {
 	return h.sums
 }
 
-// OfBytes returns the checksums of a body that is sent in one request.
-func OfBytes(body []byte) Part {
-	weak, strong := md5.Sum(body), sha256.Sum256(body)
-	return encode(weak[:], strong[:])
-}
-
-func encode(weak, strong []byte) Part {
-	return Part{MD5: base64.StdEncoding.EncodeToString(weak), SHA256: hex.EncodeToString(strong)}
+// OfBytes returns the sums of a body that is sent in one request.
+func OfBytes(body []byte) Sums {
+	h := NewHasher(int64(len(body)) + 1)
+	_, _ = h.Write(body)
+	return h.Finish()
 }
 
 // hashed is content whose sums are known.

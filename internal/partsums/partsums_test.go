@@ -11,8 +11,9 @@ import (
 )
 
 func TestOfBytes(t *testing.T) {
-	require.Equal(t, Part{MD5: "kAFQmDzST7DWlj99KOF/cg==", SHA256: "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"},
-		OfBytes([]byte("abc")))
+	require.Equal(t, []string{"kAFQmDzST7DWlj99KOF/cg=="}, OfBytes([]byte("abc")).MD5s)
+	require.Equal(t, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad", OfBytes([]byte("abc")).SHA256)
+	require.Equal(t, []string{"1B2M2Y8AsgTpgAmY7PhCfg=="}, OfBytes(nil).MD5s)
 }
 
 func TestHasher_SplitsPartsWhateverTheWrites(t *testing.T) {
@@ -22,10 +23,10 @@ func TestHasher_SplitsPartsWhateverTheWrites(t *testing.T) {
 	for size := range len(data) + 1 {
 		want := Sums{Size: int64(size), PartSize: partSize, SHA256: OfBytes(data[:size]).SHA256}
 		for part := range slices.Chunk(data[:size], partSize) {
-			want.Parts = append(want.Parts, OfBytes(part))
+			want.MD5s = append(want.MD5s, OfBytes(part).MD5s...)
 		}
 		if size == 0 {
-			want.Parts = []Part{OfBytes(nil)}
+			want.MD5s = OfBytes(nil).MD5s
 		}
 		for step := 1; step <= len(data); step++ {
 			h := NewHasher(partSize)
@@ -41,7 +42,7 @@ func TestOf_ReadsUnlessMatchingSumsAreAttached(t *testing.T) {
 	data := []byte("0123456789")
 	sums, err := Of(io.NewSectionReader(bytes.NewReader(data), 0, 10), 4)
 	require.NoError(t, err)
-	require.Len(t, sums.Parts, 3)
+	require.Len(t, sums.MD5s, 3)
 
 	emptied := sums.Attach(bytes.NewReader(nil))
 	got, err := Of(emptied, 4)
@@ -52,5 +53,5 @@ func TestOf_ReadsUnlessMatchingSumsAreAttached(t *testing.T) {
 
 	got, err = Of(io.NewSectionReader(sums.Attach(bytes.NewReader(data)), 2, 3), 4)
 	require.NoError(t, err)
-	require.Equal(t, []Part{OfBytes(data[2:5])}, got.Parts)
+	require.Equal(t, OfBytes(data[2:5]).MD5s, got.MD5s)
 }
