@@ -287,6 +287,9 @@ func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.Oper
 	if proc, is := procedureFor(spec); is {
 		why, wait := proc.check(newSituation(d, op, spec))
 		switch {
+		case why != diag.None && readsAgain(d, op):
+			op.SetMessage(diag.Newf("checking again: %s", why.Cause()))
+			return false
 		case why != diag.None:
 			Pause(d, op, why)
 			return false
@@ -300,6 +303,20 @@ func beginOnce(d *steps.Decision, op *statefile.OperationState, spec schema.Oper
 	d.Plan.Begin = append(d.Plan.Begin, core.Beginning{Name: op.Name, Digest: op.Digest, Nonce: op.OnceNonce, Pause: op.Pause})
 	d.Plan.Busy = true
 	return false
+}
+
+// readsAgain reports whether an operation has only just started, and a read has failed in this pass.
+// Its check is then repeated, as [Situation.held] does for the later ones.
+func readsAgain(d *steps.Decision, op *statefile.OperationState) bool {
+	if d.In.Timestamp().Sub(op.JudgedAt).Abs() >= d.In.Timing.Retry { // The clock may have been set back.
+		return false
+	}
+	for _, seen := range d.In.Seen {
+		if seen.Problem != "" {
+			return true
+		}
+	}
+	return d.In.Kubernetes != nil && d.In.Kubernetes.Problem != ""
 }
 
 // takeLock tries to take the cluster lock, and reports whether the operation holds it.
