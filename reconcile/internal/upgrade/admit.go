@@ -15,7 +15,7 @@ import (
 func askTalos(d *steps.Decision, step admit.Step, m *schema.TalosMachine, signed *schema.NodeOperation) admit.Verdict {
 	name := m.Metadata.Name
 	r := admit.Request{Step: step, Machine: name, Signed: signed}
-	if seen, _ := d.In.Observed(name); !compared(seen) || seen.BootID == "" {
+	if seen, _ := d.In.Observed(name); !core.ImagesCompared(seen) || seen.BootID == "" {
 		r.Obstacle = diag.Newf("cannot compare %s with Git: %s", name, cmp.Or(seen.Config.Problem, seen.Problem, "it is still booting"))
 	} else {
 		r.Obstacle = unsettledForInstall(d, m, signed != nil)

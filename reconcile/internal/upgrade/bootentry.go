@@ -35,7 +35,7 @@ func runsEntry(seen core.Seen, entry *statefile.BootEntry) bool {
 // between an install that has not failed and its reboot, when no second install is sent anyway.
 func defaultUnknown(memory *statefile.MachineState, seen core.Seen) bool {
 	entry := memory.DefaultEntry
-	if entry == nil || !compared(seen) || seen.BootID == "" {
+	if entry == nil || !core.ImagesCompared(seen) || seen.BootID == "" {
 		return false
 	}
 	awaitsReboot := !entry.Incomplete && seen.BootID == memory.InstalledOn

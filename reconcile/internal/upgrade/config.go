@@ -1,10 +1,8 @@
 package upgrade
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
@@ -16,7 +14,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -36,7 +33,7 @@ const (
 func timingOf(d *steps.Decision, name string) configTiming {
 	seen, _ := d.In.Observed(name)
 	switch c := seen.Config; {
-	case !compared(seen) || !d.Eligible(name):
+	case !core.ImagesCompared(seen) || !d.Eligible(name):
 		return afterUpgrade
 	case c.Wanted == "" || c.Problem != "": // It cannot be rendered.
 		return afterUpgrade
@@ -48,7 +45,7 @@ func timingOf(d *steps.Decision, name string) configTiming {
 		return afterUpgrade
 	case c.OnlyInstallOptions: // The installer reads them from the active config.
 		return beforeUpgrade
-	case changesContents(d.Next.Machines[name], seen):
+	case core.ChangesContents(d.Next.Machines[name], seen):
 		return withUpgrade
 	case c.Unsafe != "", awaitsKubernetes(seen):
 		return afterUpgrade
@@ -61,20 +58,6 @@ func timingOf(d *steps.Decision, name string) configTiming {
 // awaitsKubernetes reports whether a change may have flags for the next Kubernetes version, which would stop the current one.
 func awaitsKubernetes(seen core.Seen) bool {
 	return seen.Config.ChangesKubernetes && minor(talos.ReleaseOf(seen.Config.Targets.Kubelet)) > minor(talos.ReleaseOf(seen.Config.Images.Kubelet))
-}
-
-// changesContents reports whether a commit has declared other extensions or kernel arguments than a machine runs.
-func changesContents(memory *statefile.MachineState, seen core.Seen) bool {
-	target, request := seen.Config.Installer, cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{})
-	switch {
-	case !compared(seen) || memory.Upgrade == nil && !isAhead(seen):
-		return false
-	case target.Schematic == "":
-		return request.From != "" && talos.WithRelease(request.From, target.Version) != target.Image
-	case target.LosesExtensions(seen.Installation): // Unless Git declared them before, it never described this machine.
-		return seen.Installation.Schematic != "" && strings.Contains(request.From, seen.Installation.Schematic)
-	}
-	return target.SameSchematic(seen.Installation) == talos.No
 }
 
 // stageCall returns the call that stages the config in Git.
@@ -100,7 +83,7 @@ func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (dige
 	}
 	own := core.FlightOf(d.Next, name)
 	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != "" && own.Rollout.Digest == seen.Config.Wanted
-	paired := changesContents(d.Next.Machines[name], seen)
+	paired := core.ChangesContents(d.Next.Machines[name], seen)
 	objection = admit.Send(d, *stageCall(d, m)).Message
 	switch {
 	case seen.Config.Unsafe != "":
@@ -193,5 +176,5 @@ func NeedsImageFirst(d *steps.Decision, name string) bool {
 	if seen.Config.Wanted == seen.Config.Active || seen.Config.OnlyInstaller || seen.Config.OnlyInstallOptions {
 		return false
 	}
-	return changesContents(d.Next.Machines[name], seen) && !core.RollingBack(d.Next) && !d.Etcd.ReadOnly()
+	return core.ChangesContents(d.Next.Machines[name], seen) && !core.RollingBack(d.Next) && !d.Etcd.ReadOnly()
 }

@@ -21,7 +21,7 @@ import (
 // HoldsConfig returns why the config rollout must leave a machine's change to the upgrade, or diag.None.
 func HoldsConfig(d *steps.Decision, name string) diag.Message {
 	seen, _ := d.In.Observed(name)
-	if d.Next.Upgrade == nil && !isAhead(seen) && !hasComponent(seen, ahead) {
+	if d.Next.Upgrade == nil && !core.TalosAhead(seen) && !hasComponent(seen, ahead) {
 		return diag.None
 	}
 	if why := needsItsImage(d, name, seen); why != diag.None {
@@ -80,7 +80,7 @@ func needsItsImage(d *steps.Decision, name string, seen core.Seen) diag.Message 
 		return diag.Newf("it boots only with the image in Git, and the upgrade of %s has failed", failed[0])
 	}
 	command := remedy.Run("ichor node upgrade %s", name)
-	if isAhead(seen) {
+	if core.TalosAhead(seen) {
 		command = command.Flag("--allow-downgrade")
 	}
 	return diag.New("it boots only with the image in Git").With(

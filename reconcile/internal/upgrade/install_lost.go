@@ -31,7 +31,7 @@ func (n node) readLostInstall(intent statefile.Intent) (_ statefile.Intent, wait
 	case result.Output == core.InstallNeverStarted:
 		if core.Repeats(n.Next, n.Machine, core.ActInstall, intent.BootID) {
 			n.stopForRetry(core.Verdictf(reasonInstallFailed, "two installs on %s never started (%s)", n.Machine,
-				cmp.Or(intent.Message, "the agent stopped before it recorded a response")))
+				cmp.Or(intent.Message, "Ichor stopped before it recorded a response")))
 		}
 		return steps.NeverStarted(n.Decision, intent), ""
 	case result.Output == core.InstallerExited(0):

@@ -71,7 +71,7 @@ func recordIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 func trackIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 	name := m.Metadata.Name
 	memory := d.Next.Machines[name]
-	if memory.BeforeUpgrade == (statefile.BootIdentity{}) || !compared(seen) {
+	if memory.BeforeUpgrade == (statefile.BootIdentity{}) || !core.ImagesCompared(seen) {
 		return
 	}
 	installing := core.FlightOf(d.Next, name).Node != nil || memory.InstalledOn != ""

@@ -35,7 +35,7 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 		name := m.Metadata.Name
 		memory := d.Next.Machines[name]
 		seen, _ := d.In.Observed(name)
-		if !awaitsBoot(memory) || !d.Excluded(m).None() || !compared(seen) || seen.Config.Installer.Image == memory.DefaultEntry.Image {
+		if !awaitsBoot(memory) || !d.Excluded(m).None() || !core.ImagesCompared(seen) || seen.Config.Installer.Image == memory.DefaultEntry.Image {
 			continue
 		}
 		entry := memory.DefaultEntry

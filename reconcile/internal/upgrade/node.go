@@ -54,7 +54,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 	}
 	n.Config, _ = configToStage(d, m, signed)
 	if n.Config != "" {
-		n.NeedsConfig = changesContents(d.Next.Machines[n.Machine], seen) || len(refusedFlags(seen, n.Version)) > 0
+		n.NeedsConfig = core.ChangesContents(d.Next.Machines[n.Machine], seen) || len(refusedFlags(seen, n.Version)) > 0
 		if core.RunsReady(seen) {
 			n.ConfigFrom = seen.Config.Active
 		}
@@ -130,7 +130,7 @@ func (n node) installImageOutdated() bool {
 func (n node) wanted() bool {
 	seen := n.seen()
 	switch {
-	case !compared(seen):
+	case !core.ImagesCompared(seen):
 		return true // Admission waits.
 	case n.retargeted(), n.configOutdated():
 		return false

@@ -44,7 +44,7 @@ func talosQueue(d *steps.Decision) (queue []*schema.TalosMachine) {
 		if memory.Upgrade == nil || !d.Excluded(m).None() {
 			continue
 		}
-		if seen, _ := d.In.Observed(m.Metadata.Name); NeedsInstall(seen, memory.Upgrade) || !compared(seen) && awaited(d, m, memory) {
+		if seen, _ := d.In.Observed(m.Metadata.Name); NeedsInstall(seen, memory.Upgrade) || !core.ImagesCompared(seen) && awaited(d, m, memory) {
 			queue, turns[m] = append(queue, m), turnOf(d, m, seen)
 		}
 	}

@@ -29,7 +29,7 @@ func trackPromotion(d *steps.Decision) {
 	}
 	for _, m := range talosQueue(d) {
 		seen, _ := d.In.Observed(m.Metadata.Name)
-		if p.KubernetesWait != diag.None && compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != "" {
+		if p.KubernetesWait != diag.None && core.ImagesCompared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != "" {
 			p.TalosWait = p.KubernetesWait
 			p.KubernetesFirst = true
 		}
@@ -51,7 +51,7 @@ func kubernetesTarget(d *steps.Decision) string {
 
 // talosSoakWait is soakWait for one machine. Only a newer version waits, not a schematic or a downgrade.
 func talosSoakWait(d *steps.Decision, name string) diag.Message {
-	if seen, _ := d.In.Observed(name); compared(seen) && semver.Compare(seen.Config.Installer.Version, seen.TalosVersion) > 0 {
+	if seen, _ := d.In.Observed(name); core.ImagesCompared(seen) && semver.Compare(seen.Config.Installer.Version, seen.TalosVersion) > 0 {
 		return soakWait(d, stageTalos, seen.Config.Installer.Version, name)
 	}
 	return diag.None

@@ -47,7 +47,7 @@ func TrackRequests(d *steps.Decision) {
 
 // nothingToInstall reports whether a machine shows that its request needs no install.
 func nothingToInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
-	return compared(seen) && (!NeedsInstall(seen, request) || onlyDropsExtensions(seen, request))
+	return core.ImagesCompared(seen) && (!NeedsInstall(seen, request) || onlyDropsExtensions(seen, request))
 }
 
 // onlyDropsExtensions reports a request that no change of image made and that could never run, as
@@ -105,7 +105,7 @@ func Request(d *steps.Decision, name string) {
 
 // RequestTalos permits a Talos upgrade, unless the machine is known to need none.
 func RequestTalos(d *steps.Decision, name string) {
-	if seen, _ := d.In.Observed(name); seen.Config.Installer.Image != "" && (!compared(seen) || NeedsInstall(seen, nil)) {
+	if seen, _ := d.In.Observed(name); seen.Config.Installer.Image != "" && (!core.ImagesCompared(seen) || NeedsInstall(seen, nil)) {
 		current(d)
 		memory := d.Next.Machines[name]
 		memory.Upgrade = cmp.Or(memory.Upgrade, &statefile.UpgradeRequest{})
@@ -145,10 +145,10 @@ func restart(d *steps.Decision) *statefile.Upgrade {
 // Conditions returns the messages of a machine's UpgradePending and Ahead conditions. They do not
 // name the machine, so that the status can group them.
 func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer diag.Message) {
-	if isAhead(seen) || hasComponent(seen, ahead) {
+	if core.TalosAhead(seen) || hasComponent(seen, ahead) {
 		newer = diag.Newf("the machine runs a newer version than Git declares (%s); Ichor does not downgrade on its own", seen.Config.Upgrade).
 			With(remedy.Edit("raise the version in Git"))
-		if isAhead(seen) {
+		if core.TalosAhead(seen) {
 			newer = newer.With(remedy.Run("ichor node upgrade MACHINE --allow-downgrade"))
 		}
 	}

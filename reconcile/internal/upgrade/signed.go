@@ -37,7 +37,7 @@ func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.Nod
 		return diag.Newf("%s already runs %s, and installing it again would overwrite the last working version", name, spec.Image).
 			With(remedy.Do("repair it"), goBack(name))
 	}
-	if isAhead(seen) && !spec.AllowDowngrade {
+	if core.TalosAhead(seen) && !spec.AllowDowngrade {
 		return diag.Newf("%s runs the newer Talos %s", name, seen.TalosVersion).
 			With(remedy.Run("ichor node upgrade %s --allow-downgrade", name).When("to downgrade it"))
 	}

@@ -25,7 +25,7 @@ func awaitSignedHandover(d *steps.Decision, name string, spec *schema.NodeOperat
 	}
 	changesTalos := func(machine string) bool {
 		seen, _ := d.In.Observed(machine)
-		return NeedsInstall(seen, d.Next.Machines[machine].Upgrade) || isAhead(seen)
+		return NeedsInstall(seen, d.Next.Machines[machine].Upgrade) || core.TalosAhead(seen)
 	}
 	if !changesTalos(name) {
 		return steps.Result{}

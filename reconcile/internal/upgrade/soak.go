@@ -58,7 +58,7 @@ func observeSoaks(d *steps.Decision) *statefile.Soaks {
 		}
 		seen, _ := d.In.Observed(m.Metadata.Name)
 		systems = append(systems, memory.TalosVersion)
-		if isAhead(seen) {
+		if core.TalosAhead(seen) {
 			systems = append(systems, seen.Config.Installer.Version)
 		}
 		releases = append(releases, kubernetesOf(memory), talos.ReleaseOf(seen.Config.Images.Kubelet))

@@ -48,7 +48,7 @@ func talosWave(d *steps.Decision, first *schema.TalosMachine, running []statefil
 func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []statefile.Flight) steps.Result {
 	var pulls []change
 	for _, m := range queue {
-		if seen, _ := d.In.Observed(m.Metadata.Name); compared(seen) && d.Eligible(m.Metadata.Name) {
+		if seen, _ := d.In.Observed(m.Metadata.Name); core.ImagesCompared(seen) && d.Eligible(m.Metadata.Name) {
 			if v := cmp.Or(objection(d, m, seen), bootEntryObjection(d, m.Metadata.Name, seen)); !v.None() && configMayResolve(d, m, seen, v) {
 				return failUnlessChanging(d, v)
 			} else if !v.None() {

@@ -118,7 +118,7 @@ func start(d *steps.Decision) steps.Result {
 	}
 	tooOld := func(m *schema.TalosMachine) bool {
 		seen, _ := d.In.Observed(m.Metadata.Name)
-		return compared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != ""
+		return core.ImagesCompared(seen) && unsupportedKubernetes(seen.Config.Installer.Version, seen.Config.Images) != ""
 	}
 	// A worker that is down follows when it recovers. The version skew is checked at every step.
 	stalled := !slices.ContainsFunc(machines, func(m *schema.TalosMachine) bool { return !steps.WorkerDown(d, m.Metadata.Name) })

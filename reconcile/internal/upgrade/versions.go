@@ -19,26 +19,16 @@ const (
 	ahead  = 1
 )
 
-// compared reports whether both the installation of a machine and its target are known.
-func compared(seen core.Seen) bool {
-	return seen.Mode == talos.ModeConfigured && seen.Config.Active != "" && seen.Config.Installer.Image != "" &&
-		seen.TalosVersion != "" && seen.Installation.Known
-}
-
 // shows reports whether the node reports what the installer installs.
 func shows(seen core.Seen, installer talos.Installer) bool {
 	return seen.TalosVersion == installer.Version && (installer.Schematic == "" || installer.SameSchematic(seen.Installation) == talos.Yes)
-}
-
-func isAhead(seen core.Seen) bool {
-	return seen.Config.Installer.Version != "" && semver.Compare(seen.TalosVersion, seen.Config.Installer.Version) > 0
 }
 
 // NeedsInstall reports whether a machine is known to be behind its target. request may be nil.
 func NeedsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
 	target := seen.Config.Installer
 	switch {
-	case target.Image == "" || seen.TalosVersion == "" || isAhead(seen):
+	case target.Image == "" || seen.TalosVersion == "" || core.TalosAhead(seen):
 		return false
 	case seen.TalosVersion != target.Version || target.SameSchematic(seen.Installation) == talos.No:
 		return true
