@@ -204,6 +204,8 @@ type Finding struct {
 	Unobserved bool `json:"unobserved,omitempty"`
 	// Starting is set for SymptomNotStarted while Kubernetes has no warning about the pod, as during an image pull.
 	Starting bool `json:"starting,omitempty"`
+	// Refused is set if Kubernetes gives a reason for not creating the missing pods.
+	Refused bool `json:"refused,omitempty"`
 	// Amended was written by earlier releases, and is no longer used.
 	Amended bool `json:"amended,omitempty"`
 }

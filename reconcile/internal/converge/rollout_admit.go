@@ -36,7 +36,7 @@ func (f *roller) ask(step admit.Step, m *schema.TalosMachine) admit.Verdict {
 func (f *roller) askInTurn(step admit.Step, m, first *schema.TalosMachine) admit.Verdict {
 	turn := TurnOf(f.In, f.Next, m)
 	r := f.request(step, m.Metadata.Name)
-	r.Turn = admit.Turn{First: first.Metadata.Name, Cordoned: turn == cordonedTurn, Last: turn == agentTurn}
+	r.Turn = admit.Turn{First: first.Metadata.Name, Cordoned: turn == cordonedTurn, Last: turn == agentControlPlaneTurn || turn == agentWorkerTurn}
 	return admit.Ask(f.Decision, r)
 }
 

@@ -22,12 +22,13 @@ const (
 	liveVIPTurn // late, so that the virtual IP can move to a machine that has the change
 	controlPlaneTurn
 	vipTurn
-	leaderTurn      // last among the control planes, so that etcd holds one election
-	lastManagerTurn // the others must show that their controller managers work
+	leaderTurn            // late, so that etcd holds one election
+	agentControlPlaneTurn // last in its role, because its reboot interrupts the rollout
+	lastManagerTurn       // the others must show that their controller managers work
 	LiveWorkerTurn
 	cordonedTurn // already unavailable, so every other worker may be waiting for it
 	WorkerTurn
-	agentTurn     // rebooting this machine interrupts the rollout
+	agentWorkerTurn
 	strandingTurn // another machine must first be able to take its pods
 )
 
@@ -67,8 +68,10 @@ func TurnOf(in *core.Input, s *statefile.State, m *schema.TalosMachine) int {
 		return lastManagerTurn
 	case !seen.Config.NeedsReboot:
 		return liveTurn(m, seen)
+	case m.Metadata.Name == s.AgentOn && core.IsControlPlane(m):
+		return agentControlPlaneTurn
 	case m.Metadata.Name == s.AgentOn:
-		return agentTurn
+		return agentWorkerTurn
 	case seen.Etcd.MemberID != 0 && seen.Etcd.MemberID == seen.Etcd.Leader:
 		return leaderTurn
 	case virtualip.HeldBy(seen) != "":

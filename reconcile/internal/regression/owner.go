@@ -205,6 +205,7 @@ func (s Scene) elsewhere(b statefile.OwnerBaseline, f failures) (found []statefi
 	if f.uncreated > 0 {
 		finding.Message = withRefusal(fmt.Sprintf("%s %s lacks %d of its replicas", b.Kind, b.Name, f.uncreated), s.Owners[RefOf(b)])
 		finding.On = nil
+		finding.Refused = s.Owners[RefOf(b)].Refusal != ""
 		found = append(found, finding)
 	}
 	return found

@@ -22,7 +22,7 @@ func unobserved(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (
 		node, _ := core.NodeOf(d.In, f.Machine)
 		place := scene.Places[node.Name]
 		switch {
-		case onlyScaledDown(t, scene, f):
+		case f.Phase.Reported() && onlyScaledDown(t, scene, f):
 			f.Message = fmt.Sprintf("%s %s lacked pods, and no further one has started since it was scaled down", f.Kind, f.Name)
 		case f.Symptom == statefile.SymptomElsewhere:
 			// Until it is reported, pods that cannot be judged hold a change only while Ichor's own work hides them.
@@ -121,19 +121,30 @@ func forgetEndedPods(d *steps.Decision, t *statefile.Trial) {
 // noteVanished marks a machine whose failing pods were removed before they had recovered or been reported,
 // as by a scale-down. The change may then succeed without any evidence that such pods can work there.
 func noteVanished(d *steps.Decision, t *statefile.Trial, scene regression.Scene, f statefile.Finding) {
-	if f.Phase.Reported() || len(f.Pods) == 0 || Age(d, f.Since) < d.In.Timing.Quiet {
+	if f.Phase.Reported() || Age(d, f.Since) < d.In.Timing.Quiet {
 		return
 	}
 	inBaseline := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return regression.RefOf(b) == subjectOf(f) })
 	if !inBaseline || superseded(d, t, f) {
 		return // A user has updated the workload or the machine.
 	}
+	var message diag.Message
+	switch {
+	case onlyScaledDown(t, scene, f):
+		message = diag.Newf("pods of %s %s could not be created or scheduled after the change of %s, and were removed before they recovered", f.Kind, f.Name, f.Machine)
+	case podsRemoved(d, scene, f):
+		message = diag.Newf("pods of %s %s failed on %s after its change, and were removed before they recovered", f.Kind, f.Name, f.Machine)
+	default:
+		return
+	}
+	core.RaiseCondition(d.In, d.Next.Machines[f.Machine], core.FailingPodsVanished, message)
+}
+
+// podsRemoved reports whether a finding names pods, and its machine has none of them any more.
+func podsRemoved(d *steps.Decision, scene regression.Scene, f statefile.Finding) bool {
 	node, _ := core.NodeOf(d.In, f.Machine)
 	remains := slices.ContainsFunc(scene.Nodes[node.Name].Pods, func(pod workload.Pod) bool { return slices.Contains(f.Pods, pod.Name) })
-	if !remains {
-		message := diag.Newf("pods of %s %s failed on %s after its change, and were removed before they recovered", f.Kind, f.Name, f.Machine)
-		core.RaiseCondition(d.In, d.Next.Machines[f.Machine], core.FailingPodsVanished, message)
-	}
+	return len(f.Pods) > 0 && !remains
 }
 
 // noteExcused marks the machines on which a pod still fails at the end of a change, although that holds nothing.

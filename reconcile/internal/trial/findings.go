@@ -90,6 +90,7 @@ func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) sta
 	f.Message = now.Message
 	f.Unobserved = now.Unobserved
 	f.Starting = now.Starting
+	f.Refused = now.Refused
 	return f
 }
 
@@ -132,11 +133,14 @@ func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.
 	followReverts(d, &f)
 	// Where many pods flap, each would otherwise extend the wait for the previous one.
 	waitedLong := len(Holding(t)) > 0 && Age(d, t.Since) >= d.In.Timing.Patience
-	if waitedLong && t.Phase != statefile.TrialWorking && f.Kind != workload.Machine {
+	if waitedLong && t.Phase != statefile.TrialWorking && mayFlap(f) {
 		f.Phase = statefile.FindingNoticed
 	}
 	return f
 }
+
+// mayFlap is false for a machine that is down, and for pods that Kubernetes refuses to create.
+func mayFlap(f statefile.Finding) bool { return f.Kind != workload.Machine && !f.Refused }
 
 // commitOfNew returns the commit that a new finding holds. That is the latest one, unless the workload was
 // worse before it. Pods that worked on a machine until it got the latest commit are a new failure all the same.

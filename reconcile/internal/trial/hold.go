@@ -88,7 +88,8 @@ type holdFacts struct {
 	podsFail bool
 	// failsWithPart is set if the finding is on another machine, which already has the part.
 	failsWithPart bool
-	// newVersion is set if the part is another Talos or Kubernetes release, and versionHeld if the held change has one.
+	// newVersion is set if the part is another Talos or Kubernetes release that no repair needs, and versionHeld
+	// if the held change has one.
 	newVersion, versionHeld bool
 	// kubernetes is set for a Kubernetes component.
 	kubernetes bool
@@ -118,7 +119,7 @@ func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, nam
 		newerCommit: held != d.In.Cluster.Commit,
 		awaitsHeld:  awaits(d, t, held, name, part),
 		podsFail:    PodsFail(t, name),
-		newVersion:  changesRelease(d, name, part),
+		newVersion:  changesRelease(d, name, part) && !carriesRepair(d, name, part),
 		versionHeld: slices.ContainsFunc(f.Parts, isVersion),
 		kubernetes:  part.Kind == statefile.PartKubernetes,
 	}
@@ -135,6 +136,21 @@ func changesRelease(d *steps.Decision, name string, part statefile.Part) bool {
 		return seen.Config.Installer.Version != seen.TalosVersion
 	}
 	return part.Kind == statefile.PartKubernetes
+}
+
+// carriesRepair reports whether a machine that may cause the failure may take a config that boots only with this part.
+func carriesRepair(d *steps.Decision, name string, part statefile.Part) bool {
+	if part.Kind != statefile.PartTalos || !mayCauseFailure(d, name) {
+		return false
+	}
+	return core.ChangesContents(d.Next.Machines[name], d.In.Seen[name]) && MayRepair(d, name, ConfigPart)
+}
+
+// mayCauseFailure reports whether pods fail on a machine, or its API server is to change while pods are refused.
+func mayCauseFailure(d *steps.Decision, name string) bool {
+	t := d.Next.Trial
+	podsRefused := slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Phase.Reported() && f.Refused })
+	return PodsFail(t, name) || podsRefused && d.In.Seen[name].Config.RestartsAPIServer
 }
 
 // PodsFail reports whether something has stayed worse on a machine for the timeout, whatever the cause. t may be nil.

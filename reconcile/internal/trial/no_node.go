@@ -32,12 +32,9 @@ func followWorking(t *statefile.Trial, scene regression.Scene, f *statefile.Find
 	f.Worsened = working < min(f.Working, scene.Owners[subjectOf(*f)].Desired)
 }
 
-// onlyScaledDown reports whether a reported finding has gone although no further pod works, and nothing newer was sent.
+// onlyScaledDown reports whether a finding has gone although no further pod works, and nothing newer was sent.
 func onlyScaledDown(t *statefile.Trial, scene regression.Scene, f statefile.Finding) bool {
-	if !hasNoNode(f) || !f.Phase.Reported() {
-		return false
-	}
-	if f.Commit != t.Commit || reverted(f) {
+	if !hasNoNode(f) || f.Commit != t.Commit || reverted(f) {
 		return false
 	}
 	desired := scene.Owners[subjectOf(f)].Desired
