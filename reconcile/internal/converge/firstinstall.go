@@ -21,6 +21,10 @@ func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
 	if view.Persistent != memory.ConfigDigest || view.Forecast {
 		memory.Installs = false
 	}
+	runsFirstConfig := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && view.Active == memory.ConfigDigest
+	if runsFirstConfig && view.Persistent == "" && memory.PersistentDigest == memory.ConfigDigest {
+		memory.PersistentDigest = "" // It may have been adopted just before its install.
+	}
 }
 
 // installEnded requires the machine's word. Its install status is read only after its config.

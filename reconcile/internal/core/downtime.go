@@ -267,8 +267,8 @@ func (d Downtime) Starting(name string) bool {
 	switch {
 	case m.ConfigSentTo == "" || !m.LastReconciled.IsZero():
 		return false
-	case m.Managed && !responds(m):
-		return false // It had booted the installed system.
+	case bootedFromDisk(m) && !responds(m):
+		return false
 	case m.Unproved != nil, !Stopped(FlightOf(d.state, name)).None():
 		return false // A later change explains its failure.
 	case responds(m) && d.state.InitialManifests != nil:
@@ -279,6 +279,12 @@ func (d Downtime) Starting(name string) bool {
 		return d.now.Sub(m.Unhealthy.Since) < startup
 	}
 	return d.now.Sub(m.Ready.Since) < DefaultTiming().Return
+}
+
+// bootedFromDisk reports whether a new machine has been seen to run its installed system. It also answers
+// for a moment before its install, but then shows the config that it has received as the persistent one.
+func bootedFromDisk(m *statefile.MachineState) bool {
+	return m.Managed && m.PersistentDigest != m.ConfigDigest
 }
 
 // failsBehindAChange reports whether the status of a waiting change hides that a new machine does not start.

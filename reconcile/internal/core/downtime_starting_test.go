@@ -1,0 +1,23 @@
+package core
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// Talos answers as a booting machine for a moment between its first config and its install.
+func TestStarting_ExcusesTheRebootAfterTheInstall(t *testing.T) {
+	now := time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
+	silent := &statefile.MachineState{Managed: true, ConfigSentTo: "fingerprint", ConfigDigest: "a", PersistentDigest: "a",
+		Unhealthy: &statefile.Unhealthy{}, Ready: statefile.Condition{Reason: "Unreachable", Since: now}}
+	state := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": silent}}
+	require.True(t, PlannedDowntime(state, now.Add(time.Minute), false).Starting("w-1"))
+	require.False(t, PlannedDowntime(state, now.Add(6*time.Minute), false).Starting("w-1"))
+
+	silent.PersistentDigest = ""
+	require.False(t, PlannedDowntime(state, now.Add(time.Minute), false).Starting("w-1"), "it had booted from its disk")
+}
