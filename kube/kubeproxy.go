@@ -2,7 +2,6 @@ package kube
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 )
 
@@ -23,6 +24,8 @@ type KubeProxy struct {
 	UID string
 	// Needed is why Services still depend on it, with the remedy, or "".
 	Needed string
+	// Diagnosis is Needed as data.
+	Diagnosis diag.Message
 }
 
 const (
@@ -54,7 +57,9 @@ func (c *Client) KubeProxy(ctx context.Context) (proxy KubeProxy, err error) {
 	if err != nil {
 		return proxy, failure(doing, err)
 	}
-	return KubeProxy{UID: string(live.UID), Needed: found.shortfall()}, nil
+	proxy.UID = string(live.UID)
+	proxy.Needed, proxy.Diagnosis = diag.Store(found.shortfall())
+	return proxy, nil
 }
 
 // DeleteKubeProxy sends one deletion of the DaemonSet with the given UID. It first removes the
@@ -103,20 +108,23 @@ func (c *Client) readCilium(ctx context.Context) (found cilium, err error) {
 	return found, err
 }
 
-// shortfall returns why Cilium does not replace kube-proxy on every Node, or "".
-func (c cilium) shortfall() string {
+// shortfall returns why Cilium does not replace kube-proxy on every Node, or diag.None.
+func (c cilium) shortfall() diag.Message {
 	if c.daemonSet == nil {
-		return "no DaemonSet named cilium exists; install Cilium with kubeProxyReplacement=true"
+		return diag.New("no DaemonSet named cilium exists").
+			With(remedy.Do("install Cilium with kubeProxyReplacement=true"))
 	}
 	set := c.daemonSet
 	if mode := c.config.Data[ciliumReplacement]; mode != "true" && mode != "strict" {
-		return "Cilium does not replace it; set Cilium's Helm value kubeProxyReplacement=true"
+		return diag.New("Cilium does not replace it").
+			With(remedy.Do("set Cilium's Helm value kubeProxyReplacement=true"))
 	}
 	if !c.knowsAPIServer() {
-		return "Cilium reaches the API through the kubernetes Service; set its Helm values k8sServiceHost=localhost and k8sServicePort=7445"
+		return diag.New("Cilium reaches the API through the kubernetes Service").
+			With(remedy.Do("set its Helm values k8sServiceHost=localhost and k8sServicePort=7445"))
 	}
 	if set.Status.ObservedGeneration < set.Generation || set.Status.UpdatedNumberScheduled < set.Status.DesiredNumberScheduled {
-		return "Cilium's DaemonSet has not finished rolling out"
+		return diag.New("Cilium's DaemonSet has not finished rolling out")
 	}
 	enabled, started := c.enabledAt(), map[string]time.Time{}
 	for _, pod := range c.pods {
@@ -137,11 +145,13 @@ func (c cilium) shortfall() string {
 	}
 	switch namespace := clean(set.Namespace); {
 	case len(without) > 0:
-		return fmt.Sprintf("Cilium has no ready pod on %s; see 'kubectl -n %s describe daemonset cilium'", plural.List(without, 8), namespace)
+		return diag.Newf("Cilium has no ready pod on %s", plural.List(without, 8)).
+			With(remedy.Run("kubectl -n %s describe daemonset cilium", namespace).When("to find out why"))
 	case len(outdated) > 0:
-		return fmt.Sprintf("Cilium's pods on %s are older than its config; run 'kubectl -n %s rollout restart daemonset cilium'", plural.List(outdated, 8), namespace)
+		return diag.Newf("Cilium's pods on %s are older than its config", plural.List(outdated, 8)).
+			With(remedy.Run("kubectl -n %s rollout restart daemonset cilium", namespace))
 	}
-	return ""
+	return diag.None
 }
 
 // knowsAPIServer reports whether Cilium can start while no Service works.

@@ -46,6 +46,6 @@ func TestCiliumShortfall(t *testing.T) {
 			}},
 		}
 		c.change(&found)
-		require.Regexp(t, c.want, found.shortfall())
+		require.Regexp(t, c.want, found.shortfall().String())
 	}
 }

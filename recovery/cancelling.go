@@ -48,7 +48,7 @@ func (d *decision) cancel() nextStep {
 	case undo == UndoRejoin:
 		return nextStep{Phase: PhaseCancelling}
 	case undo == UndoEnd:
-		notes := []string{"cancelled after etcd was recovered; the agent will join the remaining control planes"}
+		notes := []string{"cancelled after etcd was recovered; Ichor will join the remaining control planes"}
 		notes = append(notes, d.cordonRemarks()...)
 		return nextStep{Phase: PhaseDone, Note: strings.Join(notes, "; ")}
 	}

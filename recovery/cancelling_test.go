@@ -119,7 +119,7 @@ func TestAfterTheFirstWipeWasBegunThereIsNothingToGoBackTo(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, m.Cancelled)
 	require.Equal(t, PhaseDone, m.Phase)
-	require.Contains(t, m.Notes[0], "the agent will join the remaining control planes")
+	require.Contains(t, m.Notes[0], "Ichor will join the remaining control planes")
 }
 
 func TestACancelThatIsKilledAnywhereGoesOn(t *testing.T) {

@@ -265,7 +265,7 @@ func (d *decision) remarks() []string {
 		seen := d.Seen[m.Name]
 		switch {
 		case seen.Mode == talos.ModeMaintenance:
-			list = append(list, m.Name+" is in maintenance mode; the agent will apply its config")
+			list = append(list, m.Name+" is in maintenance mode; Ichor will apply its config")
 		case seen.ActiveDigest != "" && seen.PersistentDigest != "" && seen.ActiveDigest != seen.PersistentDigest:
 			list = append(list, m.Name+" has a staged config; reboot it to apply the config")
 		}

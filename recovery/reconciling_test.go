@@ -207,7 +207,7 @@ func TestWhatOnlySomebodyElseCanChangeIsNamedAndNotWaitedFor(t *testing.T) {
 		says  string
 	}{
 		"a config that waits for a reboot": {func(s *stage) { s.machines["w-1"].Persistent = &model.Config{Digest: "another"} }, "w-1 has a staged config; reboot it to apply the config"},
-		"a machine that has no config":     {func(s *stage) { s.machines["w-1"].Stage = model.StageMaintenance }, "w-1 is in maintenance mode; the agent will apply its config"},
+		"a machine that has no config":     {func(s *stage) { s.machines["w-1"].Stage = model.StageMaintenance }, "w-1 is in maintenance mode; Ichor will apply its config"},
 		"Nodes that no machine accounts for": {func(s *stage) {
 			for _, name := range []string{"x-1", "x-2"} {
 				s.Add(name, schema.RoleWorker, name, name).Register()

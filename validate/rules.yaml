@@ -319,7 +319,7 @@ spec:
     field: spec.talosVersion
     expr: "!semver(self.spec.talosVersion).isLessThan(semver(oldSelf.?spec.talosVersion.orValue(self.spec.talosVersion)))"
     message: >-
-      "%s lowers Talos from %s to %s: upgraded machines keep their version until you run 'ichor node upgrade --allow-downgrade'"
+      "%s lowers Talos from %s to %s: a machine that already runs the newer version keeps it until you run 'ichor node upgrade --allow-downgrade'"
       .format([self.metadata.name, oldSelf.value().spec.talosVersion, self.spec.talosVersion])
 
   - name: talos-upgrade

@@ -92,7 +92,7 @@ func TestVersionsAreNamedWithTheNextOne(t *testing.T) {
 		{"cluster prod talos=v1.10.5 kubernetes=v1.33.0 contract=v1.10", "cluster prod talos=v1.13.6 kubernetes=v1.33.0 contract=v1.10",
 			"prod cannot go from Talos v1.10.5 to v1.13.6 in one step, because upgrades cannot skip a minor version; set spec.talosVersion to the latest v1.11 first, and to v1.13.6 in a later change"},
 		{"cluster prod talos=v1.13.6", "cluster prod talos=v1.13.5",
-			"prod lowers Talos from v1.13.6 to v1.13.5: upgraded machines keep their version until you run 'ichor node upgrade --allow-downgrade'"},
+			"prod lowers Talos from v1.13.6 to v1.13.5: a machine that already runs the newer version keeps it until you run 'ichor node upgrade --allow-downgrade'"},
 		{"cluster prod kubernetes=v1.34.6", "cluster prod kubernetes=v1.36.2",
 			"prod cannot go from Kubernetes v1.34.6 to v1.36.2 in one step, because upgrades cannot skip a minor version; set spec.kubernetesVersion to the latest v1.35 first, and to v1.36.2 in a later change"},
 		{"-", "cluster prod talos=v1.12.1 kubernetes=v1.35.0",

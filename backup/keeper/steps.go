@@ -128,7 +128,7 @@ func (t *tender) finish(ctx context.Context) error {
 	m := t.memory()
 	if m.Drilling != "" {
 		return t.write(ctx, func(_ *statefile.State, m *statefile.BackupState) {
-			m.Drilling, m.DrillProblem = "", "the agent stopped before the drill finished"
+			m.Drilling, m.DrillProblem = "", "Ichor stopped before the drill finished"
 		})
 	}
 	a := m.Attempt

@@ -95,7 +95,7 @@ func (a *app) importBackup(ctx context.Context, f *initFlags, options snapshots.
 	for _, found := range copies {
 		a.printRecovered(found, out, undo)
 	}
-	fmt.Fprintln(a.out, "Not proved: that nobody replaced or rolled back the whole backup. Continue only if you expect each date and recipient.")
+	fmt.Fprintln(a.out, "Check the dates and recipients above. Ichor cannot tell if someone has replaced the whole backup, or put back an older one.")
 	var next []string
 	for _, found := range copies {
 		own, err := a.prepareRecovery(ctx, *f, dir, found, identities)

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"maps"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -39,7 +41,8 @@ func WithNext(current *talos.Bundle, fleet *schema.Fleet, cluster *schema.TalosC
 	}
 	both, err := current.WithNext(next)
 	if err != nil {
-		return current, fmt.Errorf("%s cannot be the next secrets bundle: %w; delete it and run 'ichor secrets rotate'", name, err)
+		return current, diag.Wrap(fmt.Errorf("%s cannot be the next secrets bundle: %w", name, err),
+			remedy.Do("delete it, and start the rotation again as in docs/operations/ca-rotation.md"))
 	}
 	return both, nil
 }
@@ -78,8 +81,8 @@ func Select(declared *talos.Bundle, state *statefile.State) (*talos.Bundle, erro
 			return bundle, nil
 		}
 	}
-	return nil, errors.New("the secrets bundle has different CAs than the machines, which would become unreachable; " +
-		"restore the previous bundle, and change a CA only with 'ichor secrets rotate' and 'ichor cluster rotate-ca'")
+	return nil, diag.Wrap(errors.New("the secrets bundle has different CAs than the machines, which would become unreachable"),
+		remedy.Edit("restore the previous bundle"), remedy.Do("follow docs/operations/ca-rotation.md").When("to change a CA"))
 }
 
 // RotationOf returns the CAs of a rotation in the state.

@@ -264,7 +264,7 @@ func TestAgent_OneIncidentForTheFleet(t *testing.T) {
 	observe(&first, map[string]Obstacle{"WrongIdentity": {Cause: "why", Clusters: []string{"a", "b"}}}, 0, 20)
 	second.Inherit(append(first.Announced(), "text that an attacker stored"), time.Unix(20*60, 0))
 	observe(&second, nil, 20, 40)
-	const title = "Ichor: the secrets bundle is not encrypted to the agent"
+	const title = "Ichor: the secrets bundle is not encrypted to this age identity"
 	require.Equal(t, []string{title + " (WrongIdentity)[Not reconciled: a, b]", "Resolved: " + title + "[Was: " + title + "]"}, titles)
 	require.Empty(t, second.Announced())
 }

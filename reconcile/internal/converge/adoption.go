@@ -20,9 +20,12 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	memory := next.Machines[name]
 	view := seen.Config
 	if !steps.Marked(in, memory, view.Owner) {
-		return core.Verdictf(core.ReasonManagedElsewhere, "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed",
-			name, view.Owner, in.Mark).
-			With(remedy.Do("run one instance per cluster"), remedy.Run("ichor node adopt %s", name).As("take it over"))
+		v := core.Verdictf(core.ReasonManagedElsewhere, "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed",
+			name, view.Owner, in.Mark)
+		if in.Observes() {
+			return v.With(core.ObserveElsewhere...)
+		}
+		return v.With(remedy.Do("run one instance per cluster"), remedy.Run("ichor node adopt %s", name).As("take it over"))
 	}
 	if memory.Managed {
 		if view.Owner == in.Mark && CompareConfigs(next, name, view) == ConfigSame {

@@ -84,7 +84,7 @@ func createObjects(d *steps.Decision) steps.Result {
 	if outside := d.In.Outside(); outside != nil && outside.Nodes.Problem != "" {
 		why := diag.New(outside.Nodes.Problem)
 		if slices.ContainsFunc(d.Wanted, func(name string) bool { return d.In.Seen[name].APIServer.Blocked }) {
-			why = diag.New("the agent cannot connect to port 6443 of the control planes").
+			why = diag.New("Ichor cannot connect to port 6443 of the control planes").
 				With(remedy.Do("allow it through the firewall"))
 		}
 		return steps.Resultf("ApplyingInitialManifests", "waiting for the Kubernetes API to create the initial manifests: %s", why)

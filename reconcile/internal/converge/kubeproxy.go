@@ -84,7 +84,7 @@ func kubeProxyNeeded(in *core.Input) core.Verdict {
 	case unknown != "":
 		return core.Verdictf("RemovingKubeProxy", "waiting to learn whether kube-proxy is still needed: %s", unknown)
 	case proxy.Needed != "":
-		return core.Verdictf("KubeProxyNeeded", "kube-proxy is still needed: %s", proxy.Needed).
+		return core.Verdictf("KubeProxyNeeded", "kube-proxy is still needed: %s", diag.Load(proxy.Needed, proxy.Diagnosis)).
 			With(remedy.Edit("remove spec.network.kubeProxy").When("to keep it"))
 	}
 	return core.Verdict{}

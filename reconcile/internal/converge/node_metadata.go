@@ -109,7 +109,7 @@ func NodeUpdatePending(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	case d.In.Deferred[name] != "":
 		why = d.In.Deferred[name]
 	case view != nil && view.Problem != "":
-		why = "the agent cannot reach the Kubernetes API: " + view.Problem
+		why = "Ichor cannot reach the Kubernetes API: " + view.Problem
 	case view != nil && view.Nodes[name].UID == "":
 		why = cmp.Or(view.Doubts[name], "its kubelet has not registered the Node")
 	case trial.WouldStrand(d.Next.Trial, name):

@@ -18,6 +18,7 @@ import (
 
 var phaseDescriptions = map[string]string{
 	core.PhaseTry:      "applying in try mode",
+	core.PhaseTried:    "in try mode",
 	core.PhaseConfirm:  "confirming",
 	core.PhaseSettle:   "settling",
 	core.PhaseStage:    "staging",

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -35,4 +36,10 @@ func WasManagedElsewhere(m *statefile.MachineState) bool {
 func wentDownAfter(m *statefile.MachineState, t time.Time) bool {
 	down := FindCondition(m, ConditionDown)
 	return down != nil && down.Since.After(t)
+}
+
+// ObserveElsewhere are the remedies for a machine of another instance in observe mode, which refuses an adoption.
+var ObserveElsewhere = []remedy.Remedy{
+	remedy.Do("use the instance that manages the cluster, by passing its --state"),
+	remedy.Do("stop that instance").Then(remedy.Edit("remove spec.mode")).Then(remedy.Run("ichor cluster adopt CLUSTER")).When("to take the cluster over"),
 }

@@ -56,8 +56,8 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == effect.InstallImage })
 	}
 	if seen.APIServer.Blocked {
-		blocked = diag.New("the agent cannot connect to the API server's port, so it checks only that the pod stays up").
-			With(remedy.Do("allow the agent through the firewall to check /readyz"))
+		blocked = diag.New("Ichor cannot connect to the API server's port, so it checks only that the pod stays up").
+			With(remedy.Do("allow Ichor through the firewall to check /readyz"))
 	}
 	pendingArgs, ignoredArgs := upgrade.KernelArgsConditions(seen)
 	if pendingArgs != diag.None || seen.Installation.SDBoot == talos.Yes { // Those options configure only GRUB.

@@ -47,8 +47,8 @@ func outsideConditions(d *steps.Decision, m *schema.TalosMachine, seen core.Seen
 // describeEndpoint returns the problem of an endpoint that does not answer.
 func describeEndpoint(d *steps.Decision) diag.Message {
 	outside := d.In.Outside()
-	state := "has not answered since the agent started"
-	check := remedy.Do("check spec.endpoint and the agent's route to it")
+	state := "has not answered since Ichor started"
+	check := remedy.Do("check spec.endpoint and Ichor's route to it")
 	if outside.EndpointAnswered {
 		state = "no longer answers"
 		check = remedy.Do("check its load balancer, DNS name or virtual IP")
@@ -105,7 +105,7 @@ func caveats(machines map[string]*statefile.MachineState) string {
 }
 
 var caveatOf = map[string]string{
-	conditionEndpointUnreachable: "the cluster endpoint does not answer the agent",
+	conditionEndpointUnreachable: "the cluster endpoint does not answer Ichor",
 	conditionNodeUnchecked:       "Nodes were not checked in Kubernetes",
 	conditionVolumeNotReady:      "a declared volume is not ready",
 }

@@ -33,9 +33,9 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		return core.Verdict{}
 	}
 	if len(silent) == len(members) {
-		return core.Verdictf("Unreachable", "no control plane responds (%s), so etcd has lost quorum unless the agent is cut off", plural.List(silent, 7)).
+		return core.Verdictf("Unreachable", "no control plane responds (%s), so etcd has lost quorum unless Ichor is cut off", plural.List(silent, 7)).
 			With(
-				remedy.Do("check their power and the agent's network"),
+				remedy.Do("check their power and Ichor's network"),
 				remedy.Do("replace them").Then(remedy.Run("ichor restore --recover-cluster")).When("if they are lost"),
 			)
 	}

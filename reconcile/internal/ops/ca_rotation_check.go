@@ -73,8 +73,8 @@ func (s Situation) checkRotatingMachines() diag.Message {
 		case s.Next.Rotation == nil && (unsettledConfig(seen) || memory.StagedDigest != ""):
 			return stagedConfig(s.Next, name)
 		case signed.Authority == talos.AuthorityKubernetes && seen.APIServer.Blocked:
-			return diag.Newf("the agent cannot connect to the API server on %s, so it could not verify the new CA", name).
-				With(remedy.Do("allow the agent through the firewall"))
+			return diag.Newf("Ichor cannot connect to the API server on %s, so it could not verify the new CA", name).
+				With(remedy.Do("allow Ichor through the firewall"))
 		case mustBeHealthy && seen.ServingCertificate == talos.No:
 			return unapproved(name)
 		case mustBeHealthy && !core.RunsReady(seen):

@@ -156,9 +156,9 @@ func (d *description) warnOfSilence(seen map[string]core.Seen) {
 		one := seen[name]
 		switch {
 		case one.Mode == talos.ModeUnknown:
-			d.warn("this plan was made without a response from %s (%s); the agent checks again before it starts", name, cmp.Or(one.Problem, "no response"))
+			d.warn("this plan was made without a response from %s (%s); Ichor checks again before it starts", name, cmp.Or(one.Problem, "no response"))
 		case one.Problem != "":
-			d.warn("this plan was made from an incomplete response from %s (%s); the agent checks again before it starts", name, one.Problem)
+			d.warn("this plan was made from an incomplete response from %s (%s); Ichor checks again before it starts", name, one.Problem)
 		}
 	}
 }
@@ -259,7 +259,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 		if d.known != nil && d.known.NotAsked != "" {
 			why = d.known.NotAsked
 		}
-		d.warn("the agent chooses between the two methods when the restore starts (%s)", why)
+		d.warn("Ichor chooses between the two methods when the restore starts (%s)", why)
 	case forecast.Machines == nil:
 	case forecast.Holder != "":
 		left := slices.DeleteFunc(slices.Clone(forecast.Machines), func(name string) bool { return name == forecast.Holder })

@@ -117,5 +117,5 @@ func cancelRestore(_ *statefile.State, op *statefile.OperationState) (effect, re
 	case op.Undo == string(recovery.UndoRejoin):
 		return fmt.Sprintf("%s (%s) is rolled back: the control planes that left etcd rejoin it one at a time, and no data is lost", op.Name, about(op)), ""
 	}
-	return fmt.Sprintf("%s (%s) is cancelled: the current etcd is kept, and the agent joins the remaining control planes as usual", op.Name, about(op)), ""
+	return fmt.Sprintf("%s (%s) is cancelled: the current etcd is kept, and Ichor joins the remaining control planes as usual", op.Name, about(op)), ""
 }

@@ -153,7 +153,7 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK && s.Op.SilentSince.IsZero():
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it rebooted and was never observed to be off"),
 			Failure: diag.Newf("%s rebooted and was never observed to be off, and the shutdown request may not have reached it (%s)",
-				name, cmp.Or(intent.Message, "the agent stopped before it recorded a response")).
+				name, cmp.Or(intent.Message, "Ichor stopped before it recorded a response")).
 				With(remedy.Cancel.Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one")))}
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
 		return steps.Done(diag.New("it has a new boot ID"))

@@ -74,7 +74,7 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 		return keeper.Verdict{Reason: "ShutDown", Message: "backups are suspended until the cluster is back from its shutdown"}
 	case elsewhere(state) != "":
 		return keeper.Verdict{Reason: "ManagedElsewhere",
-			Message: fmt.Sprintf("%s is managed by another Ichor instance, so this agent takes no snapshots and runs no drills or pruning; "+
+			Message: fmt.Sprintf("%s is managed by another Ichor instance, so this one takes no snapshots and runs no drills or pruning; "+
 				"run only one Ichor instance per cluster", elsewhere(state))}
 	case !core.Bootstrapped(state):
 		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
