@@ -88,10 +88,11 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 			return
 		}
 		report := a.reportOf(w)
-		run.Progress(report)
 		w.publishRefusals(run.Commit)
 		timer.NoteProgress(w.decided)
 		timer.Enter(w.restOf(report, run), a.clock.Now())
+		report.GivesUpAt = timer.GivesUpAt()
+		run.Progress(report)
 		if !timer.Expired() {
 			w.sleep(ctx, min(pause, a.timing.Busy))
 			continue

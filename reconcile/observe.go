@@ -42,7 +42,7 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	stored *statefile.State) (*statefile.State, *statefile.Details, error) {
 	config.Source = WithCommits(nil, at)
 	agent := New(config)
-	if len(core.Rollouts(stored))+len(core.Upgrades(stored)) == 0 {
+	if !mayFinishChange(stored) {
 		agent.timing.Quiet = 0 // One observation cannot watch a quiet period. It must not finish a change for that.
 	}
 	w := newWorker(agent, stored.Cluster.Name)
@@ -73,4 +73,13 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	status.DropEndedStalls(observed, plan.Waits)
 	redactMessages(observed, agent.scrubber)
 	return observed, status.DetailsOf(&in), nil
+}
+
+// mayFinishChange reports whether a machine's health could complete its change. A rollback has ended that change.
+func mayFinishChange(s *statefile.State) bool {
+	open := core.FindRollout(s, func(r *statefile.RolloutState) bool {
+		rolledBack := r.Stopped != "" && r.Phase == core.PhaseAgain
+		return !rolledBack
+	})
+	return open != nil || len(core.Upgrades(s)) > 0
 }

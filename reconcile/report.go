@@ -49,6 +49,8 @@ type ClusterReport struct {
 	History, Reverts []statefile.HistoryEntry
 	// Logs are those that this process has read. They are not stored, and must not be modified.
 	Logs []ComponentLog
+	// GivesUpAt is when a foreground run stops waiting unless there is progress, or zero.
+	GivesUpAt time.Time
 
 	// historyProblem is why the history is not being kept, or "".
 	historyProblem string
@@ -108,7 +110,7 @@ func (c ClusterReport) machines() []string {
 	}
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(c.State.Machines)) {
-		if m := c.State.Machines[name].Ready; !m.Status && m.Message != "" && !strings.Contains(c.Ready.Message, m.Diagnose().Cause()) {
+		if m := c.State.Machines[name].Ready; !m.Status && m.Message != "" && m.Message != c.Ready.Message {
 			list = append(list, m.Message)
 		}
 	}

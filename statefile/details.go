@@ -1,5 +1,7 @@
 package statefile
 
+import "time"
+
 // Details are facts about a cluster that are only displayed. They are published with its
 // [Progress], so that an election does not rewrite the state and older agents can still read it.
 // They are not authenticated, and no decision may depend on them.
@@ -18,6 +20,16 @@ type Details struct {
 	Snapshots map[string][]SnapshotLabel `json:"snapshots,omitempty"`
 	// Reasons holds the reasons that signers gave for operations, by digest.
 	Reasons map[string]string `json:"reasons,omitempty"`
+	// Deadlines are those of the steps under way.
+	Deadlines []Deadline `json:"deadlines,omitempty"`
+}
+
+// Deadline is when a step ends or times out, by the agent's clock.
+type Deadline struct {
+	// Subject is a machine or the digest of an operation. It is empty for the cluster.
+	Subject string    `json:"subject,omitempty"`
+	Step    string    `json:"step"`
+	At      time.Time `json:"at"`
 }
 
 // SnapshotLabel gives the versions of the snapshot named From and of the later ones, up to the next

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -55,6 +56,7 @@ func (c *ClusterStatus) problems() []Problem {
 			list[n].Since = OptionalTime((*c.starts)[p.ID])
 		}
 	}
+	c.noteRecoveries(list)
 	slices.SortStableFunc(list, CompareProblems)
 	c.linkProblems(list)
 	c.offerDowngrades(list)
@@ -63,6 +65,19 @@ func (c *ClusterStatus) problems() []Problem {
 		list[n] = c.complete(p)
 	}
 	return append([]Problem{}, list...)
+}
+
+// noteRecoveries lowers a stopped rollout to a fault once its machines are healthy. Its cause describes the past.
+func (c *ClusterStatus) noteRecoveries(list []Problem) {
+	for n, p := range list {
+		if p.Reason != "RolloutStopped" || len(p.Machines) == 0 {
+			continue
+		}
+		if !c.anyMember(func(m MachineStatus) bool { return !m.Healthy && slices.Contains(p.Machines, m.Name) }) {
+			list[n].Severity = reason.Fault
+			list[n].Cause += fmt.Sprintf(" (%s is healthy now)", cmp.Or(p.Subject.Name, p.Machines[0]))
+		}
+	}
 }
 
 func (c *ClusterStatus) health() Health {

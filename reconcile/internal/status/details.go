@@ -61,7 +61,7 @@ type BackupRequestStatus struct {
 
 // DetailsOf returns what an agent publishes about a cluster in addition to its state.
 func DetailsOf(in *core.Input) *statefile.Details {
-	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}, Volumes: volumesOf(in)}
+	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}, Volumes: volumesOf(in), Deadlines: deadlinesOf(in)}
 	for _, b := range in.Cluster.Backups {
 		settings := statefile.BackupSettings{Schedule: b.Spec.Cron(), Suspended: b.Spec.Suspend}
 		settings.Retention.KeepLast, settings.Retention.KeepDaily, settings.Retention.KeepWeekly = b.Spec.Kept()
@@ -120,6 +120,7 @@ func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	addDetails(c, h.Details)
 	c.Branch, c.Sync.LastSuccessful, c.ForgeProblem = h.Branch, h.LastSuccess, h.ForgeProblem
 	c.starts = h.Starts
+	c.skew = h.Skew
 	c.Runner = RunnerOf(h.Runner, h.Branch)
 	c.Suspect = h.Suspect
 	c.renderMessages()
@@ -131,6 +132,7 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 		return
 	}
 	c.Etcd, c.NextCA = details.Etcd, details.NextCA
+	c.deadlines = details.Deadlines
 	if r := details.Revision; r != nil && r.Stored == c.Revision.Applied && c.Revision.Refused == nil {
 		c.Revision.Applied, c.Revision.Observed = r.Applied, r.Applied
 	}

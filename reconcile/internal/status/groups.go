@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -31,11 +32,20 @@ func (g MessageGroup) String() string {
 func (c ClusterStatus) NotReadyGroups() []MessageGroup {
 	var g grouper
 	for _, m := range c.Machines {
-		if !m.Ready && !strings.Contains(c.Message, m.Diagnose().Cause()) {
+		if !m.Ready && !c.speaksFor(m) {
 			g.add(m.Reason, m.Name, m.Message)
 		}
 	}
 	return g.groups
+}
+
+// speaksFor reports whether the cluster has its status from this machine.
+func (c ClusterStatus) speaksFor(m MachineStatus) bool {
+	if m.Reason != c.Reason {
+		return false
+	}
+	upgradedAlone := c.Upgrade != nil && c.Upgrade.Machine == m.Name && len(c.InFlight) == 0
+	return upgradedAlone || c.stale() || m.Message == c.Message
 }
 
 // ConditionGroups returns the conditions other than Ready that apply to machines.
@@ -53,32 +63,41 @@ func (c ClusterStatus) ConditionGroups() []MessageGroup {
 
 // Detail returns the cluster's message, unless the problems have its content.
 func (c ClusterStatus) Detail() string {
-	repeated := slices.ContainsFunc(c.Problems, func(p Problem) bool {
-		return strings.HasPrefix(c.Message, p.Cause) || p.Kind == KindOperation && p.Reason == c.Reason
-	})
-	if repeated || c.Reason == "MachinesNotReady" && len(c.Problems) > 0 {
+	if c.Reason == "MachinesNotReady" && len(c.Problems) > 0 {
+		return ""
+	}
+	if c.stale() && c.Freshness.Problem != "" {
+		return c.Message // The problem has the reason for the expiry instead.
+	}
+	if slices.ContainsFunc(c.Problems, func(p Problem) bool { return p.Reason == c.ownProblem() }) {
 		return ""
 	}
 	return c.Message
 }
 
+// ownProblem returns the reason of the problem that the cluster's status would be reported as.
+func (c ClusterStatus) ownProblem() string {
+	if c.Reason == "EtcdUnhealthy" && c.anyMachine(core.ConditionNoQuorum) {
+		return core.ConditionNoQuorum
+	}
+	return c.Reason
+}
+
 // Remarks returns the groups of NotReadyGroups and ConditionGroups that no problem covers.
 func (c ClusterStatus) Remarks() []MessageGroup {
-	causes := map[string]bool{}
-	for _, p := range c.Problems {
-		causes[p.Cause] = true
-	}
-	var g grouper
+	var statuses, conditions grouper
 	for _, m := range c.Machines {
-		covered := causes[m.Diagnose().Cause()] || c.Explains(m)
-		if !m.Ready && !covered && !strings.Contains(c.Message, m.Diagnose().Cause()) {
-			g.add(m.Reason, m.Name, m.Message)
+		if !m.Ready && !c.speaksFor(m) && !c.Explains(m) {
+			statuses.add(m.Reason, m.Name, m.Message)
+		}
+		for _, condition := range m.otherConditions() {
+			degrades := reason.Condition.Of(condition.Type).Is(reason.Degrades)
+			if condition.Status && !degrades && !c.reports(m.Name, condition.Type, condition.Diagnose()) {
+				conditions.add(condition.Type, m.Name, condition.Message)
+			}
 		}
 	}
-	return append(g.groups, slices.DeleteFunc(c.ConditionGroups(), func(group MessageGroup) bool {
-		isProblem := slices.ContainsFunc(c.Problems, func(p Problem) bool { return p.Reason == group.Label && strings.HasPrefix(group.Message, p.Cause) })
-		return isProblem || causes[group.Message] || reason.Condition.Of(group.Label).Is(reason.Degrades)
-	})...)
+	return append(statuses.groups, conditions.groups...)
 }
 
 // otherConditions returns the conditions after Ready, which is the first.
@@ -124,12 +143,20 @@ func (g *grouper) add(label, machine, message string) {
 
 // Explains reports whether a problem already says why a machine is not Ready.
 func (c ClusterStatus) Explains(m MachineStatus) bool {
-	cause := m.Diagnose().Cause()
+	return c.reports(m.Name, m.Reason, m.Diagnose())
+}
+
+// reports reports whether a problem stands for a machine's reason or condition. A problem that several
+// machines share has the cause of one, so it leaves out a machine with another cause.
+func (c ClusterStatus) reports(machine, label string, message diag.Message) bool {
 	return slices.ContainsFunc(c.Problems, func(p Problem) bool {
-		if p.Reason != m.Reason {
+		if p.Cause == message.Cause() {
+			return true
+		}
+		if p.Reason != label {
 			return false
 		}
-		ofItsOperation := p.Kind == KindOperation && slices.Contains(p.Machines, m.Name)
-		return p.Kind == KindEtcd || ofItsOperation || strings.Contains(p.Cause, cause)
+		onlyMachine := slices.Equal(p.Machines, []string{machine})
+		return p.Kind == KindEtcd || onlyMachine || p.Subject == Subject{SubjectMachine, machine}
 	})
 }

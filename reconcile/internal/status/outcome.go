@@ -96,7 +96,7 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 		return c.wait()
 	}
 	pending := outcome(statefile.ResultPending, c.Reason, c.Message)
-	if w := c.wait(); reason.Status.Of(w.Reason).Severity > reason.Progress && !strings.Contains(c.Message, w.Message) {
+	if w := c.wait(); reason.Status.Of(w.Reason).Severity > reason.Progress && w.Reason != c.Reason {
 		pending.Message += "; " + w.Message
 	}
 	return pending
@@ -141,16 +141,29 @@ func (c *ClusterStatus) wait() statefile.CommitOutcome {
 	if c.Ready {
 		return cmp.Or(c.deferredChange(), outcome(statefile.ResultPending, "Upgrading", "an upgrade has not finished"))
 	}
-	w, worst := outcome(statefile.ResultPending, c.Reason, c.Message), reason.None
-	for _, m := range c.Machines {
-		if severity := reason.Status.Of(m.Reason).Severity; c.Reason == "MachinesNotReady" && m.member() && severity > worst {
-			w.Reason, w.Message, worst = m.Reason, m.Message, severity
+	m := c.worstMachine()
+	switch {
+	case m == nil:
+		return outcome(statefile.ResultPending, c.Reason, c.Message)
+	case reason.Status.Of(m.Reason).Severity == reason.Progress && c.Rollout != nil:
+		return outcome(statefile.ResultPending, "RollingOut", m.Message) // The machines take turns, which is one wait.
+	}
+	return outcome(statefile.ResultPending, m.Reason, m.Message)
+}
+
+// worstMachine returns the first of the machines that need the most attention. It is nil unless the
+// cluster's reason only counts machines.
+func (c *ClusterStatus) worstMachine() (worst *MachineStatus) {
+	if c.Reason != "MachinesNotReady" {
+		return nil
+	}
+	highest := reason.None
+	for n, m := range c.Machines {
+		if severity := reason.Status.Of(m.Reason).Severity; m.member() && severity > highest {
+			worst, highest = &c.Machines[n], severity
 		}
 	}
-	if worst == reason.Progress && c.Rollout != nil {
-		w.Reason = "RollingOut" // The machines take turns, which is one wait.
-	}
-	return w
+	return worst
 }
 
 // fails reports whether a reason fails the applied commit. A signed repair stops the work that waits

@@ -63,7 +63,7 @@ func (c *ClusterStatus) reportedProblems() []Problem {
 		}
 	}
 	// The cluster's message has the most detail, so it is the cause of a reason that machines share.
-	if c.Reason != "EtcdUnhealthy" || !c.anyMachine(core.ConditionNoQuorum) {
+	if c.ownProblem() == c.Reason {
 		machine := ""
 		if u := c.Upgrade; u != nil && u.Reason == c.Reason {
 			machine = u.Machine

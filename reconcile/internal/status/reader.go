@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -77,6 +79,9 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 			if stored := heartbeat.Details; stored != nil {
 				details.Snapshots, details.Reasons = stored.Snapshots, stored.Reasons
 				details.Revision = stored.Revision
+			}
+			if observed.Ready.Reason == core.ReasonCheckingWorkloads {
+				observed.Ready.SetMessage(diag.New("the workload check of the last change has not finished, and nothing is running it"))
 			}
 			state, heartbeat.Details, freshness.Observed = observed, details, true
 			freshness.AgentDown = !freshness.Agentless && freshness.tooOld(r.MaxAge)

@@ -111,6 +111,9 @@ func (c *ClusterStatus) complete(p Problem) Problem {
 	case SubjectMachine, SubjectBackup:
 		renderer = c.Renderer(p.Subject.Name)
 	}
+	if c.Observing && p.Reason == core.ReasonManagedElsewhere {
+		p.Remedies = core.ObserveElsewhere
+	}
 	renderer.Commit = fmt.Sprintf("%.12s", c.commitToRevert(p))
 	p.Remedies = slices.DeleteFunc(renderer.Complete(p.Remedies), func(r remedy.Remedy) bool { return r.Needs(remedy.Machine) })
 	if len(p.Remedies) == 0 {

@@ -24,6 +24,25 @@ func RestOfBlocked(why string, limits Limits) Rest {
 
 // RestOf returns what a foreground run waits for after a decision.
 func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
+	rest := restOfWork(c, s, waits, limits)
+	if rest.For == core.Person && quietPeriodRuns(s) {
+		// Stopped work continues once its machine is healthy, and each run has to observe that anew.
+		rest.Limit = max(rest.Limit, limits.forStabilizing().Limit)
+	}
+	return rest
+}
+
+// quietPeriodRuns reports whether a machine is ready, and has yet to stay so for long enough.
+func quietPeriodRuns(s *statefile.State) bool {
+	for _, m := range s.Machines {
+		if m.Unhealthy != nil && !m.Unhealthy.QuietSince.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
 	if c.Reason == "Paused" || c.Reason == "Locked" {
 		return Rest{} // Not even the work in flight advances.
 	}

@@ -88,3 +88,12 @@ func (t *RestTimer) Enter(rest Rest, now time.Time) {
 
 // Expired reports whether the current Rest has reached its limit.
 func (t *RestTimer) Expired() bool { return t.spent[t.current] >= t.current.Limit }
+
+// GivesUpAt returns when the current Rest expires unless there is progress. It is zero if it has expired,
+// and for Ichor's own work, whose steps time out earlier.
+func (t *RestTimer) GivesUpAt() time.Time {
+	if t.Expired() || t.current.For == core.OwnWork {
+		return time.Time{}
+	}
+	return t.entered.Add(t.current.Limit - t.spent[t.current])
+}

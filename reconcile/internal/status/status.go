@@ -90,6 +90,9 @@ type ClusterStatus struct {
 	since time.Time
 	// starts are published by the agent, and may be nil.
 	starts *statefile.Starts
+	// deadlines are published too. skew is how far the reader's clock is ahead of the agent's.
+	deadlines []statefile.Deadline
+	skew      time.Duration
 }
 
 // CAStatus is a certificate authority in a ClusterStatus.

@@ -20,9 +20,11 @@ type Work struct {
 // GoalTalos is the goal of a Talos upgrade, which may also end on the previous version.
 const GoalTalos = "Talos"
 
+const stepDraining = "draining"
+
 var rolloutSteps = map[string]string{
 	core.PhaseTry: "trying the new config", core.PhaseTried: "trying the new config", core.PhaseConfirm: "confirming the new config",
-	core.PhaseSettle: "confirming the new config", core.PhaseStage: "staging the new config", core.PhaseDrain: "draining", core.PhaseReboot: "rebooting",
+	core.PhaseSettle: "confirming the new config", core.PhaseStage: "staging the new config", core.PhaseDrain: stepDraining, core.PhaseReboot: "rebooting",
 	core.PhaseUncordon: "uncordoning", core.PhaseAgain: "waiting to retry", core.PhaseLater: "waiting to drain again",
 }
 
@@ -44,7 +46,7 @@ func workOf(f statefile.Flight) Work {
 	work := Work{Step: "rebooting into Talos " + f.Node.Version, Goal: GoalTalos, Talos: f.Node.Version}
 	switch f.Node.Phase {
 	case core.UpgradeDrain:
-		work.Step = "draining"
+		work.Step = stepDraining
 	case core.UpgradeInstall, core.UpgradeInstalling:
 		work.Step = "installing Talos " + f.Node.Version
 	case core.UpgradeInstalled:

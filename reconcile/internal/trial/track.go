@@ -130,19 +130,10 @@ func setPhase(d *steps.Decision, t *statefile.Trial, phase statefile.TrialPhase)
 	}
 }
 
-// settlingTime is 90 seconds by default, which covers three failures of a probe with a long period.
-func settlingTime(d *steps.Decision) time.Duration {
-	if spec := settings(d); spec != nil && spec.Settle > 0 {
-		return time.Duration(spec.Settle)
-	}
-	return 3 * d.In.Timing.Quiet
-}
+func settlingTime(d *steps.Decision) time.Duration { return SettlingTime(settings(d), d.In.Timing) }
 
 func settled(d *steps.Decision, t *statefile.Trial) bool {
-	if t.Recovered.After(t.Since) {
-		return Age(d, t.Recovered) >= settlingTime(d)
-	}
-	return Age(d, t.Since) >= settlingTime(d)
+	return Age(d, later(t.Since, t.Recovered)) >= settlingTime(d)
 }
 
 func disrupting(d *steps.Decision, t *statefile.Trial) bool {

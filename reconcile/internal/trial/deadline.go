@@ -1,0 +1,45 @@
+package trial
+
+import (
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// SettlingTime is 90 seconds by default, which covers three failures of a probe with a long period. spec may be nil.
+func SettlingTime(spec *schema.WorkloadsSpec, timing core.Timing) time.Duration {
+	if spec != nil && spec.Settle > 0 {
+		return time.Duration(spec.Settle)
+	}
+	return 3 * timing.Quiet
+}
+
+// SettlesAt returns when the settling time of a change that is being watched ends.
+func SettlesAt(in *core.Input, t *statefile.Trial) time.Time {
+	return later(t.Since, t.Recovered).Add(SettlingTime(in.Cluster.Object.Spec.Rollout.Workloads, in.Timing))
+}
+
+// Deadline returns when the oldest open finding of a machine fails the change. It is zero while no
+// timeout runs. t may be nil.
+func Deadline(in *core.Input, t *statefile.Trial, machine string) (first time.Time) {
+	if t == nil || t.Phase == statefile.TrialWorking {
+		return first
+	}
+	for _, f := range findingsOf(t, machine) {
+		open := f.Phase == statefile.FindingOpen && !f.Unobserved || f.Phase == statefile.FindingRetrying
+		at := later(f.Since, t.Since).Add(in.Cluster.Object.Spec.Rollout.Workloads.Limit())
+		if open && (first.IsZero() || at.Before(first)) {
+			first = at
+		}
+	}
+	return first
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
