@@ -88,6 +88,7 @@ func (h applyHost) WithAgent(ctx context.Context, options foreground.AgentOption
 
 func (h applyHost) Plan(ctx context.Context, request foreground.PlanRequest) (*plan.Report, error) {
 	f := h.flags.agent
+	request.TimeScale = f.timeScale
 	flags := &planFlags{state: f.state, live: true, trusted: f.trusted, only: request.Cluster.Metadata.Name,
 		signers: f.signers, bases: map[string]plan.RefusedBase{}, run: &request}
 	if request.Draft != nil {

@@ -31,7 +31,7 @@ func (c *clusterPlan) omitAdditions(in *reconcile.Input) {
 	}
 	if len(names) > 0 && !in.Cluster.Object.Spec.Observes() && decide.ContainerVerdict((*core.Input)(in)).None() {
 		slices.Sort(names)
-		c.note("the agent will adopt %s without a reboot, adding only its node annotation and each machine's address in machine.certSANs", list(names))
+		c.note("Ichor will adopt %s without a reboot, adding only its node annotation and each machine's address in machine.certSANs", list(names))
 	}
 }
 
@@ -41,14 +41,14 @@ func (c *clusterPlan) noteMode(in reconcile.Input) {
 	refusal := decide.ContainerVerdict((*core.Input)(&in))
 	switch is := in.Cluster.Object.Spec.Observes(); {
 	case is:
-		c.note("the cluster is in observe mode: the agent reports differences and takes backups, but changes no machine")
+		c.note("the cluster is in observe mode: Ichor reports differences and takes backups, but changes no machine")
 	case !refusal.None():
 		c.note("the commit will fail: %s", refusal.Message.String())
 	case was && c.options.Look != nil:
 		c.out.TakesControl = true
 	case was:
 		c.out.TakesControl = true
-		c.note("the agent adopts the machines that match Git, and leaves the others until you run 'ichor cluster adopt %s'", c.name)
+		c.note("Ichor adopts the machines that match Git, and leaves the others until you run 'ichor cluster adopt %s'", c.name)
 		c.note("machines that it managed before get all config changes and upgrades that were committed in observe mode, and manual changes are undone")
 		c.note("only the machines know which applies: run 'ichor plan --live' with --state for every step")
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
@@ -111,7 +112,10 @@ func briefImages(a reconcile.Action) string {
 type turn struct {
 	machines []string
 	steps    map[string][]string
-	wave     bool
+	// durations has the estimate for each machine's steps.
+	durations   map[string]time.Duration
+	wave        bool
+	firstConfig bool
 }
 
 func (c *Cluster) turns() (turns []turn) {
@@ -125,7 +129,7 @@ func (c *Cluster) turns() (turns []turn) {
 			at--
 		}
 		if at < 0 || !has(turns[at].machines) {
-			next := turn{steps: map[string][]string{}}
+			next := turn{steps: map[string][]string{}, durations: map[string]time.Duration{}, firstConfig: s.Action == string(core.ActFirstConfig)}
 			if n := slices.IndexFunc(waves, has); n >= 0 && inWave {
 				next.machines, next.wave = waves[n], true
 				waves = slices.Delete(waves, n, n+1)
@@ -134,6 +138,7 @@ func (c *Cluster) turns() (turns []turn) {
 			}
 			at, turns = len(turns), append(turns, next)
 		}
+		turns[at].durations[s.Machine] += s.duration
 		if s.brief != "" || s.Machine == "" {
 			turns[at].steps[s.Machine] = append(turns[at].steps[s.Machine], cmp.Or(s.brief, s.Sentence))
 		}

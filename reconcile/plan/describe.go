@@ -29,6 +29,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	for _, step := range f.Steps {
 		described := c.step(step, in)
 		described.brief = c.clean(briefOf(step, in, described.Sentence))
+		described.duration = durationOf(step, in)
 		if step.Action != nil && held(*step.Action) {
 			described.markHeld()
 		}
@@ -81,6 +82,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.noteEndpoint(in, f)
 	c.noteUnchecked(in, f)
 	c.describeTerms(in, f)
+	c.estimate(in, f)
 }
 
 // machineNames are the machines of a plan: control planes first, each by name, those that only the state knows last.
@@ -348,13 +350,13 @@ func (c *clusterPlan) assumptions(in reconcile.Input, f reconcile.Forecast) {
 		return
 	}
 	if len(c.out.Reboots) > 1 {
-		c.note("the etcd leader reboots last among the control planes, and the agent's own node last of all; --live with --state shows that order")
+		c.note("the etcd leader reboots last among the control planes, and a machine that runs the agent last in its role; --live with --state shows that order")
 	}
 	if first > 0 {
 		c.note("this plan assumes that new machines are in maintenance mode and have an empty install disk")
 	}
 	if len(unproven) > 0 && c.options.TrustedNetworks == nil {
-		c.note("spec.fingerprint is not set on %s, so the agent needs --trust-maintenance-network to send the first config", list(unproven))
+		c.note("spec.fingerprint is not set on %s, so Ichor needs --trust-maintenance-network to send the first config", list(unproven))
 	}
 	if c.out.Etcd.Bootstrap != "" && len(in.Cluster.Backups) > 0 {
 		c.note("etcd is bootstrapped only if the backup destinations have no snapshots, which would mean that the cluster ran before")

@@ -65,7 +65,7 @@ func (c *clusterPlan) isNew(kind, name string) bool {
 }
 
 func (c *clusterPlan) backup(change string, b *schema.TalosEtcdBackup) {
-	where := "the directory " + b.Spec.Destination.Directory + " below the agent's --backup-root"
+	where := "the directory " + b.Spec.Destination.Directory + " below the backup root"
 	if s3 := b.Spec.Destination.S3; s3 != nil {
 		where = fmt.Sprintf("s3://%s/%s at %s", s3.Bucket, s3.Prefix, s3.Endpoint)
 	}

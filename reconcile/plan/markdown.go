@@ -88,6 +88,9 @@ func (c *Cluster) writeMarkdown(m *markdown, r *Report) {
 		}
 		m.add("- " + escape(line) + "\n")
 	}
+	if estimate := c.estimateLine(); estimate != "" {
+		m.add("\n" + estimate + "\n")
+	}
 	for _, note := range c.Notes {
 		m.add("\n> " + escape(note) + "\n")
 	}

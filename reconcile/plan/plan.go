@@ -165,9 +165,9 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	c.refusals()
 	switch {
 	case len(c.out.Refused) > 0:
-		c.out.Reason, c.out.Message = "RevisionRefused", "the agent would refuse this change and stay on the previous revision"
+		c.out.Reason, c.out.Message = "RevisionRefused", "Ichor would refuse this change and stay on the previous revision"
 		if !slices.ContainsFunc(p.stopped.Of(name), refusesCommit) {
-			c.out.Message = "the agent would not send the new config to these machines"
+			c.out.Message = "Ichor would not send the new config to these machines"
 		}
 	case after == nil:
 		c.removed()
@@ -403,7 +403,7 @@ func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *talos
 		}
 		return c.standIn, c.standIn, false, false, nil
 	case err != nil:
-		c.refuse("secrets", "the agent could not manage this cluster: "+err.Error())
+		c.refuse("secrets", "Ichor could not manage this cluster: "+err.Error())
 		return nil, nil, false, true, nil
 	}
 	c.options.Scrubber.Add(proposed.Scalars()...)
@@ -427,7 +427,7 @@ func (c *clusterPlan) bundles(before *schema.TalosCluster) (old, proposed *talos
 }
 
 func (c *clusterPlan) refuse(reason, message string) {
-	c.out.Reason, c.out.Message = "RevisionRefused", "the agent would not apply this change"
+	c.out.Reason, c.out.Message = "RevisionRefused", "Ichor would not apply this change"
 	c.out.Refused = append(c.out.Refused, c.options.Scrubber.Text(reason+": "+message))
 }
 

@@ -450,7 +450,7 @@ func TestTheJSONFormHasEveryKey(t *testing.T) {
 	require.ElementsMatch(t, []string{"base", "live", "refused", "changes", "summary", "notes", "findings", "clusters"}, slices.Collect(maps.Keys(report)))
 	cluster := report["clusters"].([]any)[0].(map[string]any)
 	require.ElementsMatch(t, []string{"name", "change", "refused", "reason", "message", "counts", "steps", "machines", "reboots", "etcd", "backups",
-		"operations", "notes"}, slices.Collect(maps.Keys(cluster)))
+		"operations", "notes", "estimatedSeconds"}, slices.Collect(maps.Keys(cluster)))
 	for key, value := range cluster {
 		require.NotNil(t, value, key)
 	}

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"time"
+
 	"ichor.maesh.dev/internal/contract"
 	"ichor.maesh.dev/validate"
 )
@@ -43,6 +45,9 @@ type Cluster struct {
 	Operations []Operation `json:"operations"`
 	Gates      []Gate      `json:"gates,omitempty"`
 	Notes      []string    `json:"notes"`
+	// EstimatedSeconds is how long the steps usually take if nothing has to wait. It is 0 if there are
+	// none, or if an operation runs.
+	EstimatedSeconds int `json:"estimatedSeconds,omitempty"`
 	// Waves lists the workers that are changed together, in order, if spec.rollout.parallelWorkers is set.
 	Waves [][]string `json:"waves,omitempty"`
 	// Volumes holds, in a live plan, the declared volumes that need a disk, by machine.
@@ -147,6 +152,8 @@ type Step struct {
 
 	// brief is the step in a few words, without its machine. It is empty for routine steps, such as an uncordon.
 	brief string
+	// duration is how long the step usually takes.
+	duration time.Duration
 }
 
 // Reboot is a machine that reboots, or has to.

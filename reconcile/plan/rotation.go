@@ -17,14 +17,14 @@ func (c *clusterPlan) rotationBundles(old, proposed *talos.Bundle) (before, afte
 	switch {
 	case maps.Equal(old.CAs(), proposed.CAs()):
 		if was != is && was != (talos.Rotation{}) {
-			c.note("this removes the next secrets bundle; the agent refuses that once a rotation to it has started")
+			c.note("this removes the next secrets bundle; Ichor refuses that once a rotation to it has started")
 		}
 		if was != is && is != (talos.Rotation{}) {
 			c.note("this adds a new %s CA, which no machine uses until you run 'ichor cluster rotate-ca'", is.Authority.Title())
 		}
 		return old, proposed, false
 	case maps.Equal(old.Rotated().CAs(), proposed.CAs()):
-		c.note("this finishes the rotation of the %s CA; the agent refuses it until the rotation has completed", was.Authority.Title())
+		c.note("this finishes the rotation of the %s CA; Ichor refuses it until the rotation has completed", was.Authority.Title())
 		return proposed, proposed, false
 	case maps.Equal(old.CAs(), proposed.Rotated().CAs()):
 		c.note("this puts the previous %s CA back into Git; the machines keep the current one", is.Authority.Title())

@@ -29,6 +29,8 @@ type Foreground struct {
 	// Applied is set if the cluster is already on this commit. A newer rule that refuses the commit
 	// then stops neither its backups nor its operations.
 	Applied bool
+	// TimeScale is the speed-up of simulated machines, which shortens the estimate.
+	TimeScale float64
 }
 
 // observe observes the machines, after any wait that [Foreground] asks for.

@@ -70,6 +70,9 @@ func (c *Cluster) writeText(b *strings.Builder, r *Report, brief bool) {
 	for _, line := range lines {
 		fmt.Fprintf(b, "  - %s\n", line)
 	}
+	if estimate := c.estimateLine(); estimate != "" {
+		fmt.Fprintf(b, "  %s\n", estimate)
+	}
 	for _, note := range c.Notes {
 		fmt.Fprintf(b, "  note: %s\n", note)
 	}
@@ -158,12 +161,7 @@ func (c *Cluster) lines() []string {
 func (c *Cluster) otherLines(routine bool) (lines []string) {
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for _, m := range c.Machines {
-		switch m.Outcome {
-		case OutcomeWaiting:
-			if m.Message != "" && m.Reason != "Ready" && m.Reason != "UpgradePending" && m.Reason != "Ahead" {
-				add("%s (%s): %s", m.Name, m.Reason, m.Message)
-			}
-		case OutcomeUnknown, OutcomeUnmanaged:
+		if m.isLeftOut() {
 			add("%s (%s): %s", m.Name, m.Reason, m.Message)
 		}
 	}
@@ -173,9 +171,10 @@ func (c *Cluster) otherLines(routine bool) (lines []string) {
 		l := m.Live
 		switch {
 		case l == nil:
+		case m.isLeftOut() && (m.Reason == "Unreachable" || m.Reason == "ManagedElsewhere"): // Its line above has the same cause.
 		case l.Problem == "" && l.DryRunMessage == wouldBeLogged:
 			unasked = append(unasked, m.Name)
-		case l.Problem != "" || l.DryRun == "refused" || l.DryRun == "unknown" || l.DryRunMessage != "":
+		case l.Problem != "", l.DryRun == "refused", l.DryRun == "unknown", l.DryRunMessage != "":
 			add("%s is %s: %s", m.Name, cmp.Or(l.Stage, l.Mode), joined("; ", l.Problem, dryRunText(l)))
 		}
 	}
@@ -199,6 +198,14 @@ func (c *Cluster) otherLines(routine bool) (lines []string) {
 		add("cluster status (%s): %s", c.Reason, c.Message)
 	}
 	return lines
+}
+
+// isLeftOut reports whether the plan cannot change the machine, and its message says why.
+func (m Machine) isLeftOut() bool {
+	if m.Outcome == OutcomeWaiting {
+		return m.Message != "" && !slices.Contains([]string{"Ready", "UpgradePending", "Ahead"}, m.Reason)
+	}
+	return m.Outcome == OutcomeUnknown || m.Outcome == OutcomeUnmanaged
 }
 
 func (c *Cluster) dryRuns() int {

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +13,9 @@ import (
 	"ichor.maesh.dev/internal/testing/tier"
 )
 
+// estimate differs between the two commands, because only 'ichor apply' knows the simulator's speed.
+var estimate = regexp.MustCompile(`estimate: about \d+ \w+`)
+
 // agreedPlan returns the plan, which 'ichor plan' and 'ichor apply --dry-run' must both print.
 func (l laptop) agreedPlan() string {
 	l.t.Helper()
@@ -19,7 +23,7 @@ func (l laptop) agreedPlan() string {
 	await(l.t, "equal plans", func(context.Context) error { // A machine may change between the two.
 		plan = l.brief().run(0, "cd fleet/clusters/prod/machines; ichor plan 2>/dev/null")
 		dryRun := l.brief().run(0, "cd fleet; ichor apply --dry-run 2>/dev/null")
-		if strings.TrimSpace(plan) != strings.TrimSpace(dryRun) {
+		if estimate.ReplaceAllString(strings.TrimSpace(plan), "") != estimate.ReplaceAllString(strings.TrimSpace(dryRun), "") {
 			return fmt.Errorf("plan:\n%s\napply --dry-run:\n%s", plan, dryRun)
 		}
 		return nil

@@ -160,7 +160,7 @@ func TestEndpoint_Status(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		require.Equal(s.t, "Healthy", s.read().Health.Status)
 		require.True(s.t, hasCondition(s.state(), "cp-1", "EndpointUnreachable"))
-		require.Contains(s.t, s.state().Ready.Message, "the cluster endpoint does not answer the agent")
+		require.Contains(s.t, s.state().Ready.Message, "the cluster endpoint does not answer Ichor")
 
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.await("the endpoint", func(state *statefile.State) bool { return !hasCondition(state, "cp-1", "EndpointUnreachable") })
