@@ -152,7 +152,7 @@ func TestRemedies_NoCauseQuotesACommand(t *testing.T) {
 	texts := 0
 	inspectProduct(t, func(file string, node ast.Node) {
 		call, is := node.(*ast.CallExpr)
-		converted := strings.HasPrefix(file, "reconcile/internal/") || strings.HasPrefix(file, "recovery/")
+		converted := strings.HasPrefix(file, "reconcile/internal/") || strings.HasPrefix(file, "recovery/") || strings.HasPrefix(file, "kube/")
 		if !is || !converted || !makesText.MatchString(types.ExprString(call.Fun)) {
 			return
 		}

@@ -32,14 +32,12 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 			m.Healthy, a.clean(m.Reason))
 	}
 	table.Flush()
+	said := map[string]bool{}
 	for _, group := range c.Remarks() {
+		said[group.Message] = true
 		if group.Label != "Unschedulable" { // The table shows it.
 			fmt.Fprintf(a.out, "  %s\n", a.clean(group.String()))
 		}
-	}
-	said := map[string]bool{}
-	for _, m := range c.Machines {
-		said[m.Message] = !m.Ready && !strings.Contains(c.Message, m.Message)
 	}
 	if a.verbose || slices.ContainsFunc(c.Machines, hasUnreadyVolume) {
 		a.printVolumeStatus(c.Machines)

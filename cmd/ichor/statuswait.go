@@ -28,7 +28,7 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 	f.history = f.commit != ""
 	ticker := a.clock.NewTicker(time.Second)
 	defer ticker.Stop()
-	start, shown := a.clock.Now(), a.startWaitProgress()
+	start, shown := a.clock.Now(), a.startWaitProgress(f.wait)
 	defer shown.stop()
 	for {
 		status, err := f.read(ctx, clusters, a.clock.Now)
@@ -66,10 +66,11 @@ type waitProgress struct {
 	tracker progress.Tracker
 	stop    func()
 	last    string
+	givesUp time.Time
 }
 
-func (a *app) startWaitProgress() *waitProgress {
-	w := &waitProgress{app: a, stop: func() {}}
+func (a *app) startWaitProgress(limit time.Duration) *waitProgress {
+	w := &waitProgress{app: a, stop: func() {}, givesUp: a.clock.Now().Add(limit)}
 	if !a.verbose {
 		w.display, w.stop = a.startDisplay(a.err)
 	}
@@ -90,12 +91,12 @@ func (w *waitProgress) show(status *reconcile.Status, pending string, late bool)
 		w.tracker.Named = len(status.Clusters) > 1
 		for _, c := range status.Clusters {
 			var more []progress.Event
-			frame, more = w.tracker.Observe(c, w.app.clock.Now())
+			frame, more = w.tracker.Observe(c, w.app.clock.Now(), w.givesUp)
 			events = append(events, more...)
 		}
 	}
 	if len(frame.Rows) == 0 && pending != "" {
-		frame.Rows = []progress.Row{{Subject: "status", Step: "waiting", Detail: pending}}
+		frame.Rows = []progress.Row{{Subject: "status", Step: "waiting", Detail: pending, Limit: progress.GivesUp(w.givesUp)}}
 	}
 	w.display.Show(frame, events...)
 }

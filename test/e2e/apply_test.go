@@ -82,6 +82,19 @@ func readmeCommands(t *testing.T, heading string) string {
 	return commands
 }
 
+// readmeTrial returns the README's excerpt of the trial guide, which a script test runs.
+func readmeTrial(t *testing.T, readme string) string {
+	guide, err := os.ReadFile("../../docs/guides/trial.md")
+	require.NoError(t, err)
+	simulator := regexp.MustCompile(`(?m)^    talossim .*\n`).FindString(readme)
+	commands := regexp.MustCompile(`(?m)^    export ICHOR_.*\n(    .*\n)+`).FindString(readme)
+	for _, excerpt := range []string{simulator, commands} {
+		require.NotEmpty(t, excerpt)
+		require.Contains(t, string(guide), excerpt)
+	}
+	return commands
+}
+
 // TestReadme_CreateCluster runs the README's commands in order, at a terminal, with only what init saved.
 // TestReadme_ObserveThenTakeControl runs those of the other quick start.
 func TestReadme_CreateCluster(t *testing.T) {
@@ -93,8 +106,8 @@ func TestReadme_CreateCluster(t *testing.T) {
 	create, daily := readmeCommands(t, "Create a cluster"), readmeCommands(t, "Daily use")
 	readme, err := os.ReadFile("../../README.md")
 	require.NoError(t, err)
-	require.Equal(t, strings.Count(string(readme), "\n    ichor "), strings.Count(create+daily+readmeCommands(t, "Ichor")+readmeCommands(t, "Observe an existing cluster"), "    ichor "),
-		"the README has commands that no test runs")
+	tested := create + daily + readmeCommands(t, "Keep it running") + readmeCommands(t, "Observe an existing cluster") + readmeTrial(t, string(readme))
+	require.Equal(t, strings.Count(string(readme), "\n    ichor "), strings.Count(tested, "    ichor "), "the README has commands that no test runs")
 
 	out := l.typed(0, strings.ReplaceAll(create, "10.0.0.", "127.0.164.1"), "y", "y", "y", "y")
 	require.Regexp(t, `(?s)3 machines get their first config.*cp-1 is Ready.*health: Healthy: 3 of 3.*sync: success`, out)
@@ -162,10 +175,10 @@ func TestReadme_ObserveThenTakeControl(t *testing.T) {
 	l.startProcess("agent", []string{"agent", "--listen", "none", "--log-format", "json"}, l.env).awaitSaying(0, `"held":true`)
 	require.Regexp(t, `(?s)only follows it.*sync: success`, l.run(0, "cd fleet; ichor apply"))
 
-	// The README's first commands use that agent. The only worker cannot be drained.
+	// The README's commands for an agent use that one. The only worker cannot be drained.
 	l.run(0, "git init -q --bare origin.git; cd fleet; git remote add origin ../origin.git; git push -qu origin main")
 	boots := l.farm.Node("w-1").Boots()
-	l.typed(0, "cd fleet\n"+strings.NewReplacer("ichor agent", "", "w-1", "w-1 --skip-drain").Replace(readmeCommands(t, "Ichor")), "y")
+	l.typed(0, "cd fleet\n"+strings.NewReplacer("ichor agent", "", "w-1", "w-1 --skip-drain").Replace(readmeCommands(t, "Keep it running")), "y")
 	require.Regexp(t, `operations/\S+reboot-w-1.yaml.sig`, l.run(0, "cd fleet; git show --stat HEAD"))
 	await(t, "the reboot", func(context.Context) error {
 		if l.farm.Node("w-1").Boots() == boots {

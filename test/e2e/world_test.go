@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -97,7 +98,7 @@ func newMachines(t *testing.T, options talossim.Options) *world {
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	options.Dir = w.path("nodes")
-	options.TimeScale = timeScale
+	options.TimeScale = cmp.Or(options.TimeScale, timeScale)
 	options.LooseMembership = true
 	var err error
 	w.farm, err = talossim.Start(ctx, options)

@@ -73,13 +73,13 @@ func following(d *progress.ClusterDisplay, look runop.Look, cluster, digest stri
 		}
 		failure = ""
 		if unseen = !slices.ContainsFunc(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest }); !unseen {
-			d.Observe(*status)
+			d.Observe(*status, time.Time{})
 		}
 		return status, nil
 	}
 	return observe, func(_ time.Time, text string) {
 		if unseen {
-			d.Wait(cluster, text)
+			d.Wait(cluster, text, time.Time{})
 		}
 	}
 }

@@ -25,19 +25,19 @@ func (r *Runner) startRunProgress(target applyTarget, agreed agreement) runProgr
 		return runProgress{printer.show, func() {}}
 	}
 	display, stop := r.StartDisplay(r.Err)
-	d := progress.NewClusterDisplay(display, r.Clock, progress.Tracker{Only: agreed.only, Named: len(target.clusters) > 1})
+	d := progress.NewClusterDisplay(display, r.Clock, progress.Tracker{Only: agreed.only, Named: len(target.clusters) > 1, Foreground: true})
 	for _, name := range target.names() {
-		d.Wait(name, "reading the machines and taking any backup that is due")
+		d.Wait(name, "reading the machines and taking any backup that is due", time.Time{})
 	}
 	return runProgress{stop: stop, show: func(report reconcile.ClusterReport) {
 		switch {
 		case len(agreed.contracts[report.Name].Refused()) > 0: // The command explains that when the run has stopped.
 		case report.Blocked:
-			d.Wait(report.Name, report.Ready.Message)
+			d.Wait(report.Name, report.Ready.Diagnose().Cause(), report.GivesUpAt)
 		default:
 			c := report.Status(r.Clock.Now())
 			c.Freshness = nil // This process does the work.
-			d.Observe(c)
+			d.Observe(c, report.GivesUpAt)
 		}
 	}}
 }

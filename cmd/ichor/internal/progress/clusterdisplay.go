@@ -2,6 +2,7 @@ package progress
 
 import (
 	"sync"
+	"time"
 
 	"k8s.io/utils/clock"
 
@@ -21,19 +22,19 @@ func NewClusterDisplay(d *Display, clock clock.PassiveClock, tracker Tracker) *C
 	return &ClusterDisplay{Display: d, clock: clock, tracker: tracker}
 }
 
-// Observe shows a cluster's status.
-func (d *ClusterDisplay) Observe(c reconcile.ClusterStatus) {
+// Observe shows a cluster's status. givesUp is when the command stops waiting, or zero.
+func (d *ClusterDisplay) Observe(c reconcile.ClusterStatus, givesUp time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	frame, events := d.tracker.Observe(c, d.clock.Now())
+	frame, events := d.tracker.Observe(c, d.clock.Now(), givesUp)
 	d.Show(frame, events...)
 }
 
 // Wait shows why a cluster makes no progress.
-func (d *ClusterDisplay) Wait(cluster, why string) {
+func (d *ClusterDisplay) Wait(cluster, why string, givesUp time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.Show(d.tracker.Wait(cluster, why))
+	d.Show(d.tracker.Wait(cluster, why, givesUp))
 }
 
 // Fail prints a failure.

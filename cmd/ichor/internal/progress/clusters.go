@@ -22,6 +22,8 @@ type Tracker struct {
 	Only []string
 	// Named puts the cluster's name before each subject.
 	Named bool
+	// Foreground is set if this process does the work, which then stops with it.
+	Foreground bool
 
 	clusters map[string]*cluster
 }
@@ -30,6 +32,8 @@ type cluster struct {
 	frame Frame
 	// changing has the machines whose change has not been seen to finish.
 	changing map[string]change
+	// concerned has the machines that have not been Ready at some time.
+	concerned map[string]bool
 	// operations counts the finished steps of each operation. stopped has the phases of those that do not run.
 	operations map[string]int
 	stopped    map[string]string
@@ -39,6 +43,8 @@ type cluster struct {
 	faultyAtFirst []string
 	// bootstrapWait is the last reason that was printed for an etcd that has not started.
 	bootstrapWait string
+	// settling is the last commit whose settling time was announced.
+	settling *string
 }
 
 type change struct {
@@ -64,20 +70,22 @@ func (c change) outcome(m reconcile.MachineStatus, now time.Time) Event {
 }
 
 // Observe returns the frame of all clusters, and what has happened in this one since its last status.
-func (t *Tracker) Observe(c reconcile.ClusterStatus, now time.Time) (Frame, []Event) {
+// givesUp is when the command stops waiting, or zero.
+func (t *Tracker) Observe(c reconcile.ClusterStatus, now, givesUp time.Time) (Frame, []Event) {
 	known, first := t.cluster(c.Name)
 	known.frame = Frame{}
 	events := known.followOperations(c, t.Only, first)
 	if t.Only == nil {
 		events = slices.Concat(events, known.followMachines(c, now), known.followBackups(c, first))
-		known.frame.Label, known.frame.Done, known.frame.Total = countOf(c)
+		known.frame.Label, known.frame.Done, known.frame.Total = known.count(c)
 	}
 	if first {
 		known.faultyAtFirst = faultyMachines(c)
 	}
 	events = append(events, known.followProblems(c, first && t.Only == nil || t.repairs(c, known))...)
+	events = append(events, t.followSettling(c, known)...)
 	if why := t.awaited(c); len(known.frame.Rows) == 0 && why != "" {
-		known.frame.Rows = []Row{{Subject: c.Name, Step: "waiting", Detail: why}}
+		known.frame.Rows = []Row{{c.Name, stepWaiting, why, waitLimit(c, givesUp)}}
 	}
 	for n := range events {
 		events[n].Text = t.prefix(c.Name) + events[n].Text
@@ -85,10 +93,37 @@ func (t *Tracker) Observe(c reconcile.ClusterStatus, now time.Time) (Frame, []Ev
 	return t.Frame(), events
 }
 
+// followSettling shows the time after the last machine, and says once that nobody has to watch it.
+func (t *Tracker) followSettling(c reconcile.ClusterStatus, k *cluster) []Event {
+	end := c.SettlesAt()
+	if end.IsZero() || len(k.frame.Rows) > 0 {
+		return nil
+	}
+	k.frame.Rows = []Row{{Subject: c.Name, Step: stepWatching, Limit: Limit{end, "done"}}}
+	if k.settling != nil && *k.settling == c.Revision.Applied {
+		return nil
+	}
+	k.settling = new(c.Revision.Applied)
+	events := []Event{{"no machine is left to change, so you can stop watching", Started}}
+	if t.Foreground {
+		events = append(events, Event{"after Ctrl-C, the next 'ichor apply' finishes the workload check", Started})
+	}
+	return events
+}
+
+// waitLimit returns whichever ends a cluster's wait first.
+func waitLimit(c reconcile.ClusterStatus, givesUp time.Time) Limit {
+	gate := c.GateDeadline()
+	if !gate.IsZero() && (givesUp.IsZero() || gate.Before(givesUp)) {
+		return TimesOut(gate)
+	}
+	return GivesUp(givesUp)
+}
+
 // awaited says what a cluster waits for when no machine or operation has a row, or returns "".
 func (t *Tracker) awaited(c reconcile.ClusterStatus) string {
 	if !c.Ready {
-		return calm(c.Message)
+		return withoutCounts(c.Awaited())
 	}
 	for _, digest := range t.Only {
 		if !slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest }) {
@@ -96,15 +131,15 @@ func (t *Tracker) awaited(c reconcile.ClusterStatus) string {
 		}
 	}
 	if c.Sync.Result == statefile.ResultPending {
-		return calm(c.Sync.Message)
+		return c.Sync.Message
 	}
 	return ""
 }
 
 // Wait returns the frame of all clusters, in which one has nothing but a wait.
-func (t *Tracker) Wait(name, why string) Frame {
+func (t *Tracker) Wait(name, why string, givesUp time.Time) Frame {
 	known, _ := t.cluster(name)
-	known.frame = Frame{Rows: []Row{{Subject: name, Step: "waiting", Detail: why}}}
+	known.frame = Frame{Rows: []Row{{name, stepWaiting, why, GivesUp(givesUp)}}}
 	return t.Frame()
 }
 
@@ -113,7 +148,8 @@ func (t *Tracker) cluster(name string) (known *cluster, first bool) {
 		t.clusters = map[string]*cluster{}
 	}
 	if t.clusters[name] == nil {
-		t.clusters[name] = &cluster{changing: map[string]change{}, operations: map[string]int{}, stopped: map[string]string{}, snapshots: map[string]string{}}
+		t.clusters[name] = &cluster{changing: map[string]change{}, concerned: map[string]bool{},
+			operations: map[string]int{}, stopped: map[string]string{}, snapshots: map[string]string{}}
 	}
 	return t.clusters[name], t.clusters[name].problems == nil
 }
@@ -146,16 +182,19 @@ func (t *Tracker) Frame() (all Frame) {
 	return all
 }
 
-func countOf(c reconcile.ClusterStatus) (label string, done, total int) {
+// count leaves out the machines that have been Ready all along, because the work does not concern them.
+func (k *cluster) count(c reconcile.ClusterStatus) (label string, done, total int) {
 	if u := c.Upgrade; u != nil && u.Left > 0 && u.Stage == "Talos" {
 		return "machines upgraded", u.Done, u.Done + u.Left
 	} else if u != nil && u.Left > 0 {
 		return "components upgraded", u.Done, u.Done + u.Left
 	}
 	for _, m := range c.Machines {
-		if m.Reason != "NotApproved" && !m.Removed {
-			total++
+		if m.Reason == "NotApproved" || m.Removed || m.Ready && !k.concerned[m.Name] {
+			continue
 		}
+		k.concerned[m.Name] = true
+		total++
 		if m.Ready {
 			done++
 		}
@@ -191,7 +230,7 @@ func (k *cluster) followMachines(c reconcile.ClusterStatus, now time.Time) (even
 			if m.Work.Step != "" || changing || !m.Managed || m.Reason == "Configuring" || m.Reason == "Joining" {
 				k.changing[m.Name] = change{cmp.Or(was.since, now), cmp.Or(m.Work.Goal, was.goal), cmp.Or(m.Work.Talos, was.talos), was.doubtful && m.Work.Step == ""}
 			}
-			k.frame.Rows = append(k.frame.Rows, Row{m.Name, step, calm(m.Message)})
+			k.frame.Rows = append(k.frame.Rows, Row{m.Name, step, calm(m.Diagnose().Cause()), TimesOut(c.MachineDeadline(m))})
 		case changing && m.Ready:
 			events = append(events, was.outcome(m, now))
 			delete(k.changing, m.Name)
@@ -222,7 +261,7 @@ func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, fir
 			events = append(events, Event{Text: fmt.Sprintf("%s: finished step %q (%s)", subject, stepname.Text(op.Steps[n].Name), to.Sub(from))})
 		}
 		if k.operations[op.Digest] = max(len(op.Steps)-1, 0); active {
-			row := Row{subject, "waiting", calm(op.Message)}
+			row := Row{subject, stepWaiting, calm(op.Diagnose().Cause()), TimesOut(c.OperationDeadline(op))}
 			if op.Step != "" {
 				row.Step = fmt.Sprintf("at step %q", stepname.Text(op.Step))
 			}
@@ -304,6 +343,7 @@ var (
 func FirstClause(message string) string { return firstClause.FindString(message) }
 
 // calm words a status message for work that is going as planned.
-func calm(message string) string {
-	return expected.Replace(FirstClause(counts.ReplaceAllString(message, "")))
-}
+func calm(message string) string { return expected.Replace(withoutCounts(message)) }
+
+// withoutCounts removes the progress of an upgrade, which the bar shows.
+func withoutCounts(message string) string { return counts.ReplaceAllString(message, "") }

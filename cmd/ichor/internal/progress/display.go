@@ -16,7 +16,38 @@ import (
 )
 
 // Row is work in flight. Detail says what its step waits for.
-type Row struct{ Subject, Step, Detail string }
+type Row struct {
+	Subject, Step, Detail string
+	Limit                 Limit
+}
+
+// The steps of a cluster in which no machine or operation has a row.
+const (
+	stepWaiting  = "waiting"
+	stepWatching = "watching the workloads"
+)
+
+// Limit is the end of a wait. The zero value means that it is not known.
+type Limit struct {
+	At time.Time
+	// Then is what happens at that time, such as "times out".
+	Then string
+}
+
+// TimesOut is the time at which a step fails.
+func TimesOut(at time.Time) Limit { return Limit{at, "times out"} }
+
+// GivesUp is the time at which the command stops waiting.
+func GivesUp(at time.Time) Limit { return Limit{at, "giving up"} }
+
+// suffix returns the time that is left, or "". A step can outlast its limit, as after a restart of the agent.
+func (l Limit) suffix(now time.Time) string {
+	left := l.At.Sub(now).Truncate(time.Second)
+	if left <= 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%s in %s)", l.Then, left)
+}
 
 // Frame is all that is in flight. It has no bar if Total is 0.
 type Frame struct {
@@ -54,9 +85,6 @@ const (
 	firstReminder, lastReminder = 2 * time.Minute, 16 * time.Minute
 	// firstWaitReminder replaces firstReminder if nothing is being done, because the user may have to act.
 	firstWaitReminder = 15 * time.Second
-	// A terminal shows what a row waits for once the row is this old.
-	detailAfter = 20 * time.Second
-	barWidth    = 24
 )
 
 // Display prints events, and shows the latest frame below them. It is safe for concurrent use.
@@ -119,8 +147,9 @@ func (d *Display) Show(frame Frame, events ...Event) {
 func (d *Display) Refresh() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if rows := d.frame.Rows; d.options.Size == nil && len(rows) > 0 && d.options.Clock.Since(d.quietSince) >= d.silence() {
-		text := fmt.Sprintf("%s: still %s after %s", rows[0].Subject, rows[0].Step, d.elapsed(d.since[rows[0].Subject]))
+	if d.needsReminder() {
+		rows := d.frame.Rows
+		text := fmt.Sprintf("%s: still %s after %s%s", rows[0].Subject, rows[0].Step, d.elapsed(d.since[rows[0].Subject]), rows[0].Limit.suffix(d.options.Clock.Now()))
 		if rows[0].Detail != "" {
 			text += ": " + rows[0].Detail
 		}
@@ -134,12 +163,21 @@ func (d *Display) Refresh() {
 	d.draw("")
 }
 
+// needsReminder reports whether a pipe has been silent for long, and its first row is more than a passing one.
+func (d *Display) needsReminder() bool {
+	if d.options.Size != nil || len(d.frame.Rows) == 0 {
+		return false
+	}
+	lasts := d.elapsed(d.since[d.frame.Rows[0].Subject]) >= firstWaitReminder
+	return lasts && d.options.Clock.Since(d.quietSince) >= d.silence()
+}
+
 // silence returns how long a pipe may go without a line. The frame must have a row.
 func (d *Display) silence() time.Duration {
 	if d.reminder != 0 {
 		return d.reminder
 	}
-	if d.frame.Rows[0].Step == "waiting" {
+	if d.frame.Rows[0].Step == stepWaiting {
 		return firstWaitReminder
 	}
 	return firstReminder
@@ -200,36 +238,4 @@ func (d *Display) draw(permanent string) {
 	if text.Len() > 0 {
 		_, _ = io.WriteString(d.out, text.String()) // The work must not stop for its display.
 	}
-}
-
-// render returns the lines of the frame. They fit on the screen, because the cursor cannot leave it to erase them.
-func (d *Display) render(columns, height int) (lines []string) {
-	rows, width := d.frame.Rows, 0
-	shown := rows[:min(len(rows), max(height-4, 1))]
-	for _, row := range shown {
-		width = max(width, len([]rune(printable.Text(row.Subject))))
-	}
-	for _, row := range shown {
-		step := row.Step
-		if row.Detail != "" && (step == "waiting" || d.elapsed(d.since[row.Subject]) >= detailAfter) {
-			step += ": " + row.Detail
-		}
-		lines = append(lines, fit(fmt.Sprintf("  %-*s %7s  %s", width, printable.Text(row.Subject), d.elapsed(d.since[row.Subject]), printable.Text(step)), columns))
-	}
-	if len(shown) < len(rows) {
-		lines = append(lines, fmt.Sprintf("  and %d more", len(rows)-len(shown)))
-	}
-	if f := d.frame; f.Total > 0 {
-		filled := barWidth * min(max(f.Done, 0), f.Total) / f.Total
-		lines = append(lines, fit(fmt.Sprintf("  [%s%s] %d of %d %s, %s", strings.Repeat("#", filled), strings.Repeat("-", barWidth-filled),
-			f.Done, f.Total, printable.Text(f.Label), d.elapsed(d.started)), columns))
-	}
-	return lines
-}
-
-func fit(line string, columns int) string {
-	if runes := []rune(line); columns > 2 && len(runes) >= columns {
-		return string(runes[:columns-2]) + "…"
-	}
-	return line
 }

@@ -60,20 +60,20 @@ func TestDisplay_UpdatesInPlace(t *testing.T) {
 func TestDisplay_TextCannotMoveTheCursor(t *testing.T) {
 	const hostile = "a\x1b[2J\r\n\b\u009b1Ab"
 	d, out, _ := stopped(func() (int, int) { return 200, 50 }, false)
-	d.Show(Frame{Rows: []Row{{hostile, "waiting", hostile}}, Total: 1, Label: hostile}, Event{hostile, Failed})
-	require.Len(t, screen(t, out.String()), 3)
+	d.Show(Frame{Rows: []Row{{Subject: hostile, Step: "waiting", Detail: hostile}}, Total: 1, Label: hostile}, Event{hostile, Failed})
+	require.Len(t, screen(t, out.String()), 4)
 }
 
 func TestDisplay_RemindsAPipeLessAndLessOften(t *testing.T) {
 	d, out, clock := stopped(nil, true)
-	d.Show(Frame{Rows: []Row{{"w-1", "draining", "a budget blocks db-0"}, {Subject: "w-2"}}, Total: 2}, Event{Text: "cp-1 is Ready"})
+	d.Show(Frame{Rows: []Row{{"w-1", "draining", "a budget blocks db-0", TimesOut(noon.Add(10 * time.Minute))}, {Subject: "w-2"}}, Total: 2}, Event{Text: "cp-1 is Ready"})
 	for minute := range 8 {
 		clock.SetTime(noon.Add(time.Duration(minute) * time.Minute))
 		d.Refresh()
 	}
 	require.Equal(t, `12:00:00 cp-1 is Ready
-12:02:00 w-1: still draining after 2m0s: a budget blocks db-0 (and 1 other in flight)
-12:06:00 w-1: still draining after 6m0s: a budget blocks db-0 (and 1 other in flight)
+12:02:00 w-1: still draining after 2m0s (times out in 8m0s): a budget blocks db-0 (and 1 other in flight)
+12:06:00 w-1: still draining after 6m0s (times out in 4m0s): a budget blocks db-0 (and 1 other in flight)
 `, out.String())
 }
 
@@ -81,12 +81,16 @@ func TestTracker_ReportsOnlyWhatTheStatusShows(t *testing.T) {
 	var tracker Tracker
 	observe := func(after time.Duration, m reconcile.MachineStatus, problems ...reconcile.Problem) string {
 		m.Name, m.Managed, m.TalosVersion, m.Ready = "w-1", true, "v1.13.6", m.Reason == "Ready"
-		frame, events := tracker.Observe(reconcile.ClusterStatus{Name: "prod", Ready: true, Machines: []reconcile.MachineStatus{m}, Problems: problems}, noon.Add(after))
-		return fmt.Sprint(frame.Rows, events)
+		frame, events := tracker.Observe(reconcile.ClusterStatus{Name: "prod", Ready: true, Machines: []reconcile.MachineStatus{m}, Problems: problems}, noon.Add(after), time.Time{})
+		rows := []string{}
+		for _, row := range frame.Rows {
+			rows = append(rows, "{"+row.Subject+" "+row.Step+" "+row.Detail+"}")
+		}
+		return fmt.Sprint(rows, events)
 	}
 	upgrading := reconcile.MachineStatus{Reason: "Upgrading"}
 	upgrading.Work.Step, upgrading.Work.Goal, upgrading.Work.Talos = "draining", reconcile.GoalTalos, "v1.13.6"
-	down := reconcile.MachineStatus{Reason: "Unreachable", Message: "w-1 is unreachable; remove it"}
+	down := reconcile.MachineStatus{Reason: "Unreachable", Message: "w-1 is unreachable"}
 	fault := reconcile.Problem{ID: "a", Title: "w-1 is unreachable", Reason: "Unreachable", Severity: reason.Fault, Machines: []string{"w-1"}}
 
 	require.Equal(t, "[{w-1 draining }] []", observe(0, upgrading))
@@ -110,7 +114,7 @@ func TestTracker_NamesEachEndOfAnOperation(t *testing.T) {
 	var tracker Tracker
 	observe := func(phase string) string {
 		op := reconcile.OperationStatus{Name: "a", Digest: "d", Action: "reboot", Target: "w-1", Phase: phase}
-		_, events := tracker.Observe(reconcile.ClusterStatus{Name: "prod", Ready: true, Operations: []reconcile.OperationStatus{op}}, noon)
+		_, events := tracker.Observe(reconcile.ClusterStatus{Name: "prod", Ready: true, Operations: []reconcile.OperationStatus{op}}, noon, time.Time{})
 		return fmt.Sprint(events)
 	}
 	require.Equal(t, "[]", observe("Running"))
@@ -121,7 +125,7 @@ func TestTracker_NamesEachEndOfAnOperation(t *testing.T) {
 
 func TestTracker_TellsAFollowerOfOlderFaults(t *testing.T) {
 	c := reconcile.ClusterStatus{Name: "prod", Problems: []reconcile.Problem{{Title: "cp-1 is down", Reason: "Down", Severity: reason.Fault}}}
-	_, events := (&Tracker{Only: []string{"d"}}).Observe(c, noon)
+	_, events := (&Tracker{Only: []string{"d"}}).Observe(c, noon, time.Time{})
 	require.Equal(t, []Event{{"cp-1 is down (Down)", Failed}}, events)
 }
 
@@ -129,19 +133,25 @@ func TestTracker_SaysOnceThatNoAgentRuns(t *testing.T) {
 	tracker := Tracker{Only: []string{"d"}}
 	c := reconcile.ClusterStatus{Name: "prod", Operations: []reconcile.OperationStatus{{Digest: "d", Phase: "Running"}},
 		Freshness: &reconcile.Freshness{Problem: "no agent is running"}}
-	_, events := tracker.Observe(c, noon)
+	_, events := tracker.Observe(c, noon, time.Time{})
 	require.Equal(t, []Event{{"no agent is running", Failed}}, events)
-	_, events = tracker.Observe(c, noon)
+	_, events = tracker.Observe(c, noon, time.Time{})
 	require.Empty(t, events)
 }
 
 func TestTracker_ShowsNoFullBarBeforeTheWork(t *testing.T) {
 	c := reconcile.ClusterStatus{Name: "prod", Ready: true, Machines: []reconcile.MachineStatus{{Name: "a", Reason: "Ready", Ready: true}, {Name: "b", Reason: "Ready", Ready: true}}}
-	frame, _ := new(Tracker).Observe(c, noon)
+	frame, _ := new(Tracker).Observe(c, noon, time.Time{})
 	require.Zero(t, frame.Total)
+
+	var tracker Tracker
+	c.Machines = append(c.Machines, reconcile.MachineStatus{Name: "c"})
 	c.Machines[1].Ready = false
-	frame, _ = new(Tracker).Observe(c, noon)
-	require.Equal(t, Frame{Label: "machines done", Done: 1, Total: 2}, frame)
+	frame, _ = tracker.Observe(c, noon, time.Time{})
+	require.Equal(t, []int{0, 2}, []int{frame.Done, frame.Total}, "the change does not concern a")
+	c.Machines[1].Ready = true
+	frame, _ = tracker.Observe(c, noon, time.Time{})
+	require.Equal(t, []int{1, 2}, []int{frame.Done, frame.Total})
 }
 
 func TestDisplay_SoonTellsAPipeWhatARunWaitsFor(t *testing.T) {
@@ -150,9 +160,56 @@ func TestDisplay_SoonTellsAPipeWhatARunWaitsFor(t *testing.T) {
 	pending.Sync.Message = "the manifests are not synced"
 	for why, only := range map[string][]string{pending.Sync.Message: nil, "the operation has not been accepted yet": {"digest"}} {
 		d, out, clock := stopped(nil, true)
-		NewClusterDisplay(d, clock, Tracker{Only: only}).Observe(pending)
+		NewClusterDisplay(d, clock, Tracker{Only: only}).Observe(pending, time.Time{})
 		clock.SetTime(noon.Add(firstWaitReminder))
 		d.Refresh()
 		require.Equal(t, "12:00:15 prod: still waiting after 15s: "+why+"\n", out.String())
 	}
+}
+
+func TestDisplay_GivesACauseOnceAndInFull(t *testing.T) {
+	const cause = "waiting for the workloads of cp-1 to recover from its change: StatefulSet default/db lacks 1 of its replicas; Deployment shop/web has no pod"
+	d, out, clock := stopped(func() (int, int) { return 80, 24 }, false)
+	limit := TimesOut(noon.Add(10 * time.Minute))
+	d.Show(Frame{Rows: []Row{{"cp-1", "checking its workloads", cause, limit}, {"w-1", "checking its workloads", cause, Limit{}}}})
+	require.Equal(t, []string{"  cp-1      0s  checking its workloads", "  w-1       0s  checking its workloads"}, screen(t, out.String()))
+
+	clock.SetTime(noon.Add(3*time.Minute + 53*time.Second))
+	d.Refresh()
+	require.Equal(t, []string{
+		"… waiting for the workloads of cp-1 to recover from its change: StatefulSet",
+		"  default/db lacks 1 of its replicas; Deployment shop/web has no pod",
+		"  cp-1   3m53s  checking its workloads (times out in 6m7s)",
+		"  w-1    3m53s  checking its workloads"}, screen(t, out.String()))
+
+	clock.SetTime(noon.Add(11 * time.Minute))
+	d.Refresh()
+	require.NotContains(t, strings.Join(screen(t, out.String()), "\n"), "times out")
+}
+
+func TestDisplay_FitsAnyScreen(t *testing.T) {
+	var frame Frame
+	for n := range 30 {
+		frame.Rows = append(frame.Rows, Row{fmt.Sprint("w-", n), stepWaiting, strings.Repeat("x", 40*n) + " end", GivesUp(noon.Add(time.Hour))})
+	}
+	frame.Total = 30
+	for _, size := range [][2]int{{1, 1}, {4, 5}, {40, 8}, {80, 24}, {200, 60}} {
+		d, out, _ := stopped(func() (int, int) { return size[0], size[1] }, false)
+		d.Show(frame)
+		lines := screen(t, out.String())
+		require.Less(t, len(lines), max(size[1], 4), size)
+		for _, line := range lines {
+			require.True(t, size[0] < 40 || len([]rune(line)) < size[0], line)
+		}
+	}
+}
+
+func TestTracker_NamesTheMachineThatHoldsTheCluster(t *testing.T) {
+	c := reconcile.ClusterStatus{Name: "prod", Reason: "MachinesNotReady", Message: "2 of 2 machines are waiting or unhealthy",
+		Machines: []reconcile.MachineStatus{
+			{Name: "cp-1", Managed: true, Reason: "ChangePending", Message: "the config of cp-1 differs from Git"},
+			{Name: "w-1", Managed: true, Reason: "Unreachable", Message: "cannot reach w-1"}},
+		Problems: []reconcile.Problem{{Reason: "Unreachable", Severity: reason.Fault, Machines: []string{"w-1"}}}}
+	frame, _ := new(Tracker).Observe(c, noon, noon.Add(time.Minute))
+	require.Equal(t, []Row{{"prod", stepWaiting, "cannot reach w-1", GivesUp(noon.Add(time.Minute))}}, frame.Rows)
 }

@@ -1,0 +1,102 @@
+package progress
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/text/printable"
+)
+
+const (
+	// A terminal shows the cause and the limit of a step once its row is this old.
+	detailAfter = 20 * time.Second
+	// maxCauses is how many different causes stand above the rows.
+	maxCauses = 3
+	barWidth  = 24
+)
+
+// render returns the lines of the frame: the causes, the rows and the bar. They fit on the screen,
+// because the cursor cannot leave it to erase them.
+func (d *Display) render(columns, height int) []string {
+	room := max(height-4, 1)
+	lines := d.causes(columns)
+	if most := room - min(len(d.frame.Rows), max(room/3, 1)); len(lines) > most {
+		lines = lines[:most]
+	}
+	shown := d.frame.Rows[:min(len(d.frame.Rows), room-len(lines))]
+	width := 0
+	for _, row := range shown {
+		width = max(width, len([]rune(printable.Text(row.Subject))))
+	}
+	for _, row := range shown {
+		line := fmt.Sprintf("  %-*s %7s  %s", width, printable.Text(row.Subject), d.elapsed(d.since[row.Subject]), printable.Text(row.Step))
+		limit := ""
+		if d.explains(row) {
+			limit = row.Limit.suffix(d.options.Clock.Now())
+		}
+		lines = append(lines, fit(line, columns-len(limit))+limit)
+	}
+	if more := len(d.frame.Rows) - len(shown); more > 0 {
+		lines = append(lines, fmt.Sprintf("  and %d more", more))
+	}
+	if f := d.frame; f.Total > 0 {
+		filled := barWidth * min(max(f.Done, 0), f.Total) / f.Total
+		lines = append(lines, fit(fmt.Sprintf("  [%s%s] %d of %d %s, %s", strings.Repeat("#", filled), strings.Repeat("-", barWidth-filled),
+			f.Done, f.Total, printable.Text(f.Label), d.elapsed(d.started)), columns))
+	}
+	return lines
+}
+
+// explains reports whether a row's cause and limit are shown. Most steps end before anyone wonders.
+func (d *Display) explains(row Row) bool {
+	return row.Step == stepWaiting || row.Step == stepWatching || d.elapsed(d.since[row.Subject]) >= detailAfter
+}
+
+// causes returns what the rows wait for, each once and wrapped. The oldest rows come first.
+func (d *Display) causes(columns int) (lines []string) {
+	rows := slices.Clone(d.frame.Rows)
+	slices.SortStableFunc(rows, func(a, b Row) int { return d.since[a.Subject].Compare(d.since[b.Subject]) })
+	var causes []string
+	for _, row := range rows {
+		if row.Detail != "" && d.explains(row) && !slices.Contains(causes, row.Detail) {
+			causes = append(causes, row.Detail)
+		}
+	}
+	for _, cause := range causes[:min(len(causes), maxCauses)] {
+		for n, line := range wrap(printable.Text(cause), columns-3) {
+			if n == 0 {
+				lines = append(lines, d.paint("33", "…")+" "+line)
+			} else {
+				lines = append(lines, "  "+line)
+			}
+		}
+	}
+	return lines
+}
+
+// wrap breaks text at spaces, and inside a word that is longer than a line.
+func wrap(text string, width int) (lines []string) {
+	width = max(width, 1)
+	rest := []rune(text)
+	for len(rest) > width {
+		end := width
+		for end > 0 && rest[end] != ' ' {
+			end--
+		}
+		next := end + 1
+		if end == 0 {
+			end, next = width, width
+		}
+		lines, rest = append(lines, string(rest[:end])), rest[next:]
+	}
+	return append(lines, string(rest))
+}
+
+func fit(line string, columns int) string {
+	if runes := []rune(line); columns > 2 && len(runes) >= columns {
+		return string(runes[:columns-2]) + "…"
+	}
+	return line
+}
