@@ -102,6 +102,7 @@ func testLiveUpdates(t *testing.T, tab *browser.Page) {
 		}
 		handler.ServeHTTP(w, r)
 	})) + "/clusters/prod")
+	tab.Click("#danger summary")
 	tab.Click("[data-dialog=etcd-restore]")
 	tab.Fill("[name=reason]", "half typed")
 	tab.WaitText("dialog .command", "--reason 'half typed'")

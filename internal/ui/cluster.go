@@ -2,13 +2,11 @@ package ui
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
 	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -23,6 +21,8 @@ const (
 
 type clusterView struct {
 	ID, Seal, Holder string
+	// ByApply is set if no agent manages the cluster.
+	ByApply bool
 	// Problems are the worst ones, and MoreProblems counts the rest.
 	Problems               []problemRow
 	MoreProblems           int
@@ -50,17 +50,12 @@ type clusterView struct {
 	Lock                    *statefile.Lock
 	Waiting                 *reconcile.IntentStatus
 	LockSince, WaitingSince instant
+	// Call is the action of Waiting in words.
+	Call string
 
 	Operations []operationRow
 	Downloads  []download
 	Danger     []actionLink
-}
-
-// progress is a restore, a rollout, an upgrade or a CA rotation.
-type progress struct {
-	Title, URL, Detail, Stopped string
-	Done, Total                 int
-	Unit                        string
 }
 
 type machineRow struct {
@@ -92,10 +87,11 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 	v := clusterView{
 		ID: c.ID, Seal: c.Seal, Holder: c.Lease.Holder, Revision: c.Revision,
 		Health: c.Health, Sync: c.Sync, HealthBadge: healthBadge(c), SyncBadge: syncBadge(c),
-		Ignored: excerptOf(c.Revision.NotYet, listLimit), Progress: progressOf(c), Count: countMachines(c),
+		Ignored: excerptOf(c.Revision.NotYet, listLimit), Progress: progressOf(c, p.now), Count: countMachines(c),
 		Filter: filter{"Filter machines", r.URL.Query().Get("q")}, Etcd: newEtcdView(c), Lock: c.Lock, Waiting: c.Waiting,
 		Danger: offered(subject{cluster: c}, schema.TargetCluster),
 	}
+	v.ByApply = c.Freshness != nil && c.Freshness.ByApply
 	v.Problems, v.MoreProblems = problemRows(c, p.now)
 	v.Talos, v.Kubernetes = versions(c)
 	v.Downloads = s.downloads(c.Name)
@@ -107,6 +103,7 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 		v.LockSince = instantOf(c.Lock.Since, p.now)
 	}
 	if c.Waiting != nil {
+		v.Call = describeCall(c.Waiting.Action)
 		v.WaitingSince = parseInstant(c.Waiting.Since, p.now)
 	}
 	var conditions, held []string
@@ -178,45 +175,4 @@ func differs(m *reconcile.MachineStatus) bool {
 		}
 	}
 	return slices.Contains([]string{"Adopting", "ChangePending", "ChangeRefused", "RebootRequired"}, m.Reason)
-}
-
-func progressOf(c *reconcile.ClusterStatus) (all []progress) {
-	if op := activeRestore(c); op != nil {
-		all = append(all, restoreProgress(c, op))
-	}
-	wave := plural.List(c.InFlight, 10)
-	if u := c.Upgrade; u != nil {
-		p := progress{Title: cmp.Or(u.Stage, "Cluster") + " upgrade", Done: u.Done, Total: u.Done + u.Left, Unit: "machines", Stopped: unlessExplained(c, u.Stopped, u.Machine)}
-		if u.Stage == "Kubernetes" {
-			p.Unit = "components"
-		}
-		switch {
-		case u.Machine != "":
-			p.Detail = fmt.Sprintf("%s to %s", cmp.Or(wave, u.Machine), u.Target)
-		case u.Reason == "":
-			p.Detail = "Waiting to continue"
-		}
-		if p.Stopped == "" && u.Reason != "" && u.Reason != "Upgrading" {
-			p.Stopped = u.Reason
-		}
-		all = append(all, p)
-	}
-	if r := c.Rotation; r != nil {
-		p := progress{Title: capitalize(r.Authority) + " CA rotation", Detail: "phase " + r.Phase, Done: r.Done, Total: countMachines(c).Total, Unit: "machines"}
-		if r.Machine != "" {
-			p.Detail += " on " + r.Machine
-		}
-		all = append(all, p)
-	}
-	if r := c.Rollout; r != nil {
-		p := progress{Title: "Config rollout", Detail: cmp.Or(wave, r.Machine+": "+r.Phase), Stopped: unlessExplained(c, r.Stopped, r.Machine),
-			Total: countMachines(c).Total, Unit: "machines"}
-		for _, m := range c.Machines {
-			if m.Ready && m.Name != r.Machine {
-				p.Done++
-			}
-		}
-		all = append(all, p)
-	}
-	return all
 }

@@ -201,6 +201,7 @@ func (s *uiScenario) reboot() {
 func (s *uiScenario) restore() {
 	s.put("/registry/lost")
 	s.tab.Open(s.base + "/clusters/prod")
+	s.tab.Click("#danger summary")
 	s.tab.Click("[data-dialog=etcd-restore]")
 	s.tab.Click(`[value="hourly/` + s.snapshot + `"]`)
 	s.screenshot("restore-choose")
@@ -229,6 +230,7 @@ func (s *uiScenario) restore() {
 // planRotation stops at the plan. The rotation itself has its own tests.
 func (s *uiScenario) planRotation() {
 	s.tab.Open(s.base + "/clusters/prod")
+	s.tab.Click("#danger summary")
 	require.NotContains(s.t, s.tab.Text("#danger"), "Rotate")
 	s.repo.Git("-C", s.checked, "pull", "--quiet", "--ff-only")
 	s.succeeds(s.local("secrets", "rotate", "talos"))
