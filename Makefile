@@ -16,6 +16,8 @@ KUBERNETES := v1.36.3
 
 # The compiler, the linters and the tests allocate heavily and keep little, so fewer collections save CPU.
 export GOGC := 400
+# Every program is linked without debug information, so the compiler need not write it.
+export GOFLAGS := $(filter-out -gcflags=%,$(shell go env GOFLAGS)) -gcflags=all=-dwarf=false
 # These targets measure the product, so they keep Go's default.
 bench test-dist test-talos: GOGC := 100
 # The linters analyze every dependency.
@@ -68,7 +70,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager
-.PHONY: build test test-unit test-unit-tagged test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo bench lint fuzz cross scope soak soak-farm
+.PHONY: build test test-unit test-unit-tagged test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross scope soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -189,9 +191,16 @@ typecheck: ## the web UI's script against its JSDoc types; make test includes it
 cross: ## the command compiles for the desktops people sit at (type-checked, not built)
 	go run ./internal/dev/crosscheck ./cmd/ichor darwin/arm64 windows/amd64
 
-demo: build ## a cluster comes up from a Git repository (STATE=s3 keeps the state in a bucket, DEMO_KEEP=1 stays up)
-	go build -ldflags=-w -o bin/demo ./internal/dev/demo
-	bin/demo -bin bin $(if $(filter s3,$(STATE)),-state s3) $(if $(filter 1,$(DEMO_KEEP)),-keep)
+DEMO_FLAGS = $(if $(filter s3,$(STATE)),-state s3) $(if $(filter 1,$(DEMO_KEEP)),-keep)
+
+demo: ## a short story on simulated machines (STATE=s3 keeps the state in a bucket, DEMO_KEEP=1 stays up)
+	@echo "Building. The first time, this takes about six minutes on two cores."
+	@go build $(STAMP) $(if $(filter s3,$(STATE)),,-tags nos3) -o bin/demo-programs/ ./cmd/ichor ./cmd/talossim ./internal/dev/demo
+	@bin/demo-programs/demo -bin bin/demo-programs -time-scale 20 $(DEMO_FLAGS)
+
+tour: build ## the long demo, with S3, drift, refusals and an upgrade (STATE and DEMO_KEEP as above)
+	go build -ldflags=-s -o bin/demo ./internal/dev/demo
+	bin/demo -tour -bin bin $(DEMO_FLAGS)
 
 crash: ## kill the agent at every point of every procedure, on the model (SIMULATE=1: on the simulator, without restores)
 	@mkdir -p bin; rm -f bin/crash.jsonl

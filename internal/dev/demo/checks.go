@@ -142,8 +142,8 @@ func (d *demo) everyNodeRuns(ctx context.Context, want string) error {
 
 const patchFile = "clusters/" + cluster + "/patches/sysctls.yaml"
 
-// pushChange adds a patch for all machines and pushes it.
-func (d *demo) pushChange(ctx context.Context) error {
+// addSetting adds a patch for all machines to the checkout.
+func (d *demo) addSetting() error {
 	file := filepath.Join(d.path("fleet"), patchFile)
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
@@ -152,7 +152,12 @@ func (d *demo) pushChange(ctx context.Context) error {
 		return err
 	}
 	patches := "  patches:\n    all:\n    - file: patches/sysctls.yaml\n"
-	if err := d.edit("clusters/"+cluster+"/cluster.yaml", "\nspec:\n", "\nspec:\n"+patches); err != nil {
+	return d.edit("clusters/"+cluster+"/cluster.yaml", "\nspec:\n", "\nspec:\n"+patches)
+}
+
+// pushChange adds a setting, and then changes it.
+func (d *demo) pushChange(ctx context.Context) error {
+	if err := d.addSetting(); err != nil {
 		return err
 	}
 	if err := d.applied(ctx, "Set "+setting+" = "+wantedNow, wantedNow); err != nil {

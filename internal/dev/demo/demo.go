@@ -19,8 +19,10 @@ const bringUpLimit = 20 * time.Minute
 
 // demo is a run: where things are, and what was started.
 type demo struct {
-	opts    options
-	out     io.Writer
+	opts options
+	out  io.Writer
+	// details gets the progress of each part. Only the tour prints it.
+	details io.Writer
 	started time.Time
 	dir     string
 	nodes   []talossim.NodeSpec
@@ -46,16 +48,29 @@ func run(ctx context.Context, opts options) (err error) {
 	if opts.binaries, err = filepath.Abs(opts.binaries); err != nil {
 		return err
 	}
-	d := &demo{opts: opts, out: os.Stdout, started: time.Now(), dir: dir, said: map[string]string{}}
+	d := &demo{opts: opts, out: os.Stdout, details: os.Stdout, started: time.Now(), dir: dir, said: map[string]string{}}
 	defer func() { err = errors.Join(err, d.end(err)) }()
-	for i, s := range d.scenes() {
+	scenes := d.tour()
+	if !opts.tour {
+		scenes = d.story()
+		done, err := d.logDetails()
+		if err != nil {
+			return err
+		}
+		defer func() { _ = done() }()
+		fmt.Fprintf(d.out, "The machines are simulated, and %d times faster than real ones. Output is shortened.\n", opts.timeScale)
+	}
+	for i, s := range scenes {
 		fmt.Fprintf(d.out, "\n%d. %s\n", i+1, s.title)
 		if err := s.play(ctx); err != nil {
 			return fmt.Errorf("part %d failed (%s): %w", i+1, s.title, err)
 		}
 	}
-	fmt.Fprintf(d.out, "\nAll %d parts passed in %s.\n", len(d.scenes()), d.since().Round(time.Second))
+	fmt.Fprintf(d.out, "\nAll %d parts passed in %s.\n", len(scenes), d.since().Round(time.Second))
 	if !opts.keep {
+		if !opts.tour {
+			fmt.Fprint(d.out, whatNext)
+		}
 		return nil
 	}
 	if err := d.stayUp(ctx); err != nil {
@@ -65,7 +80,7 @@ func run(ctx context.Context, opts options) (err error) {
 	return nil
 }
 
-func (d *demo) scenes() []scene {
+func (d *demo) tour() []scene {
 	return []scene{
 		{"Start a local S3 server", d.startBucket},
 		{fmt.Sprintf("Start three simulated control planes and a worker in maintenance mode (%d times faster than Talos)", d.opts.timeScale), d.startNodes},
@@ -103,7 +118,7 @@ func (d *demo) end(failed error) error {
 func (d *demo) since() time.Duration { return time.Since(d.started) }
 
 func (d *demo) say(format string, values ...any) {
-	fmt.Fprintf(d.out, "   %6.1fs  %s\n", d.since().Seconds(), fmt.Sprintf(format, values...))
+	fmt.Fprintf(d.details, "   %6.1fs  %s\n", d.since().Seconds(), fmt.Sprintf(format, values...))
 }
 
 func (d *demo) path(parts ...string) string {
@@ -115,8 +130,12 @@ func (d *demo) ichor(ctx context.Context, args ...string) ([]byte, error) {
 }
 
 func (d *demo) startNodes(ctx context.Context) error {
+	workers := "0"
+	if d.opts.tour {
+		workers = "1"
+	}
 	var err error
-	d.sim, err = start(d.dir, "talossim", filepath.Join(d.opts.binaries, "talossim"), "up", "--control-planes", "3", "--workers", "1",
+	d.sim, err = start(d.dir, "talossim", filepath.Join(d.opts.binaries, "talossim"), "up", "--control-planes", "3", "--workers", workers,
 		"--dir", d.path("nodes"), "--first", d.opts.first, "--time-scale", fmt.Sprint(d.opts.timeScale))
 	if err != nil {
 		return err
@@ -170,7 +189,8 @@ func (d *demo) network() string {
 
 func (d *demo) agentArguments() []string {
 	args := []string{"agent", "--repo", "file://" + d.path("fleet.git"), "--age-identity", d.path("age.key"), "--cache", d.path("cache"),
-		"--interval", "1s", "--time-scale", fmt.Sprint(d.opts.timeScale), "--trust-maintenance-network", d.network(), "--allowed-signers", d.path(signersFile)}
+		"--interval", "1s", "--time-scale", fmt.Sprint(d.opts.timeScale), "--trust-maintenance-network", d.network(), "--allowed-signers", d.path(signersFile),
+		"--backup-root", d.path(backupRoot)}
 	return append(args, d.stateArguments()...)
 }
 

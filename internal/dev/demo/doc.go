@@ -1,4 +1,4 @@
-// Command demo is what `make demo` runs: it starts simulated Talos nodes in maintenance mode, makes a Git repository with
-// the commands a person would use, starts the agent, and watches a cluster come up, change, and mend itself. Each part is
-// checked on the nodes, not in the agent's own words. It ends by itself with exit 0, or non-zero saying which part failed.
+// Command demo runs an agent against simulated Talos machines, with the commands that a person would use.
+// `make demo` tells a short story, and `make tour` covers more features in more detail. Each part is checked
+// on the machines. It exits with code 0, or names the part that failed.
 package main

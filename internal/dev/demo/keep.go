@@ -22,6 +22,9 @@ func (d *demo) stayUp(ctx context.Context) error {
 	}
 	ended := make(chan error, 4)
 	for _, p := range []*process{d.ui, d.agent, d.sim, d.s3} {
+		if p == nil {
+			continue
+		}
 		go func() {
 			<-p.exited
 			ended <- p.alive()
@@ -35,20 +38,23 @@ func (d *demo) stayUp(ctx context.Context) error {
 	}
 }
 
-// environment gives the variables that spare a person the flags: where ichor is, the state, and the keys.
+// settings are the variables that spare a person the flags: the state, the keys and the backups.
+func (d *demo) settings() (pairs []string) {
+	for flag := range slices.Chunk(d.stateArguments(), 2) {
+		pairs = append(pairs, "ICHOR_"+strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(flag[0], "--"), "-", "_"))+"="+flag[1])
+	}
+	return append(pairs, "ICHOR_CONFIG=none", "ICHOR_AGE_IDENTITY="+d.path("age.key"), "ICHOR_KEY="+d.path(operatorKey),
+		"ICHOR_ALLOWED_SIGNERS="+d.path(signersFile), "ICHOR_BACKUP_ROOT="+d.path(backupRoot), "ICHOR_TIME_SCALE="+fmt.Sprint(d.opts.timeScale))
+}
+
+// environment is a shell script that exports the settings, and puts ichor on the PATH.
 func (d *demo) environment() string {
 	var text strings.Builder
-	set := func(name, value string) { fmt.Fprintf(&text, "export %s=%s\n", name, shellQuoted(value)) }
-	set("DEMO", d.dir)
-	fmt.Fprintf(&text, "export PATH=%s:\"$PATH\"\n", shellQuoted(d.opts.binaries))
-	for pair := range slices.Chunk(d.stateArguments(), 2) {
-		set("ICHOR_"+strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(pair[0], "--"), "-", "_")), pair[1])
+	fmt.Fprintf(&text, "export DEMO=%s\nexport PATH=%s:\"$PATH\"\n", shellQuoted(d.dir), shellQuoted(d.opts.binaries))
+	for _, pair := range d.settings() {
+		name, value, _ := strings.Cut(pair, "=")
+		fmt.Fprintf(&text, "export %s=%s\n", name, shellQuoted(value))
 	}
-	set("ICHOR_CONFIG", "none")
-	set("ICHOR_AGE_IDENTITY", d.path("age.key"))
-	set("ICHOR_KEY", d.path(operatorKey))
-	set("ICHOR_ALLOWED_SIGNERS", d.path(signersFile))
-	set("ICHOR_TIME_SCALE", fmt.Sprint(d.opts.timeScale))
 	return text.String()
 }
 
@@ -78,8 +84,8 @@ This sets ICHOR_STATE, ICHOR_AGE_IDENTITY and ICHOR_KEY and enters a checkout of
     ichor backup verify
 
   Reboot a node (` + operatorKey + ` is authorized, ` + strangerKey + ` is not):
-    ichor node reboot w-1 --follow
-    ichor node reboot w-1 --follow --key $DEMO/` + strangerKey + `
+    ichor node reboot cp-2 --follow
+    ichor node reboot cp-2 --follow --key $DEMO/` + strangerKey + `
 
   Delete an etcd key and restore it from a snapshot:
     talossim ctl --dir $DEMO/nodes etcd delete {key}

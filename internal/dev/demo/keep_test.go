@@ -15,7 +15,7 @@ func testDemo(t *testing.T) *demo {
 	if err := os.Mkdir(filepath.Join(dir, "fleet"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	return &demo{opts: options{binaries: "/it's/bin", state: "s3", timeScale: 10}, out: io.Discard, dir: dir, said: map[string]string{}}
+	return &demo{opts: options{binaries: "/it's/bin", state: "s3", timeScale: 10}, out: io.Discard, details: io.Discard, dir: dir, said: map[string]string{}}
 }
 
 // A container or a new machine has no Git identity, and run-op commits with that of the checkout.

@@ -19,6 +19,7 @@ func main() {
 	flag.StringVar(&opts.binaries, "bin", "bin", "directory that contains ichor and talossim")
 	flag.StringVar(&opts.state, "state", "file", "state backend: file, or s3 for a local S3 server")
 	flag.BoolVar(&opts.keep, "keep", false, "keep running at the end, and print the paths and addresses")
+	flag.BoolVar(&opts.tour, "tour", false, "run the long tour instead of the short story")
 	flag.StringVar(&opts.first, "first", "127.0.10.1", "address of the first simulated node")
 	flag.IntVar(&opts.timeScale, "time-scale", 10, "speed-up factor of the simulated nodes")
 	flag.Parse()
@@ -51,6 +52,7 @@ type options struct {
 	binaries  string
 	state     string
 	keep      bool
+	tour      bool
 	first     string
 	timeScale int
 }

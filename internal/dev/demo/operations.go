@@ -102,19 +102,26 @@ func (d *demo) handIn(ctx context.Context, key, label string, args ...string) (c
 	return completed, errors.Join(lines.Err(), err)
 }
 
-// signReboot reboots a control plane by a signed operation, and sees on the nodes that exactly that was done.
+// signReboot reboots a control plane by a signed operation.
 func (d *demo) signReboot(ctx context.Context) error {
+	return d.rebootOnce(ctx, func(target string) error {
+		completed, err := d.runOp(ctx, operatorKey, "node", "reboot", target)
+		if err == nil && !completed {
+			err = errors.New("the signed reboot did not complete")
+		}
+		return err
+	})
+}
+
+// rebootOnce sees on the nodes that reboot has rebooted its target, and nothing else.
+func (d *demo) rebootOnce(ctx context.Context, reboot func(target string) error) error {
 	target := d.nodes[1].Name
 	before, err := d.bootOf(ctx, target)
 	if err != nil {
 		return err
 	}
-	completed, err := d.runOp(ctx, operatorKey, "node", "reboot", target)
-	if err != nil {
+	if err := reboot(target); err != nil {
 		return err
-	}
-	if !completed {
-		return errors.New("the signed reboot did not complete")
 	}
 	err = waitFor(ctx, changeLimit, "the cluster to be Ready", d.alive, func(ctx context.Context) error { return d.allReady(ctx, "") })
 	if err != nil {

@@ -9,7 +9,10 @@ import (
 	"strings"
 )
 
-const cluster = "demo"
+const (
+	cluster    = "demo"
+	backupRoot = "backups"
+)
 
 // discovered is one machine of `ichor discover -o json`.
 type discovered struct {
@@ -43,6 +46,9 @@ func (d *demo) makeRepository(ctx context.Context) error {
 		}
 		args = append(args, flag, fmt.Sprintf("%s=%s,%s", n.Name, n.Address, n.UUID))
 	}
+	if !d.opts.tour { // The tour adds a backup to a bucket later.
+		args = append(args, "--backup-to", d.path(backupRoot))
+	}
 	if _, err := d.ichor(ctx, args...); err != nil {
 		return err
 	}
@@ -54,7 +60,7 @@ func (d *demo) makeRepository(ctx context.Context) error {
 		return err
 	}
 	d.say("ichor validate passed")
-	if err := d.push(ctx, "A cluster of three control planes and a worker"); err != nil {
+	if err := d.push(ctx, "Add the cluster"); err != nil {
 		return err
 	}
 	d.say("Pushed to %s", d.path("fleet.git"))
@@ -84,18 +90,22 @@ func (d *demo) validate(ctx context.Context) error {
 	return err
 }
 
+// commit commits everything in the checkout.
+func (d *demo) commit(ctx context.Context, subject string) error {
+	if _, err := output(ctx, d.path("fleet"), "git", "add", "--all"); err != nil {
+		return err
+	}
+	_, err := output(ctx, d.path("fleet"), "git", "commit", "--quiet", "-m", subject)
+	return err
+}
+
 // push commits everything in the checkout and pushes it.
 func (d *demo) push(ctx context.Context, subject string) error {
-	for _, command := range [][]string{
-		{"add", "--all"},
-		{"commit", "--quiet", "-m", subject},
-		{"push", "--quiet", "--set-upstream", "origin", "HEAD:main"},
-	} {
-		if _, err := output(ctx, d.dir, "git", append([]string{"-C", d.path("fleet")}, command...)...); err != nil {
-			return err
-		}
+	if err := d.commit(ctx, subject); err != nil {
+		return err
 	}
-	return nil
+	_, err := output(ctx, d.path("fleet"), "git", "push", "--quiet", "--set-upstream", "origin", "HEAD:main")
+	return err
 }
 
 // edit replaces a text in a file of the checkout; it must stand there exactly once.

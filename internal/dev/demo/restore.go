@@ -54,8 +54,19 @@ func (d *demo) writePrecious(ctx context.Context) error {
 	return err
 }
 
-// restoreLive loses an entry that the snapshot holds, and brings it back: the snapshot is restored into the living cluster.
+// restoreLive restores the snapshot into the running cluster.
 func (d *demo) restoreLive(ctx context.Context) error {
+	return d.bringBack(ctx, func() error {
+		completed, err := d.handIn(ctx, operatorKey, "restore", "restore", "--live", "--confirm", cluster, "--local-data-loss", "accepted", "--time-scale", fmt.Sprint(d.opts.timeScale))
+		if err == nil && !completed {
+			err = errors.New("the restore did not complete")
+		}
+		return err
+	})
+}
+
+// bringBack deletes an entry that the snapshot holds, and sees on the nodes that restore brings it back.
+func (d *demo) bringBack(ctx context.Context, restore func() error) error {
 	err := d.etcd(ctx, d.nodes[0], func(ctx context.Context, c *clientv3.Client) error {
 		_, err := c.Delete(ctx, precious)
 		return err
@@ -68,9 +79,8 @@ func (d *demo) restoreLive(ctx context.Context) error {
 	}
 	d.say("Deleted %s", precious)
 	began := time.Now()
-	completed, err := d.handIn(ctx, operatorKey, "restore", "restore", "--live", "--confirm", cluster, "--local-data-loss", "accepted", "--time-scale", fmt.Sprint(d.opts.timeScale))
-	if err != nil || !completed {
-		return errors.Join(err, errors.New("the restore did not complete"))
+	if err := restore(); err != nil {
+		return err
 	}
 	d.say("Restored in %s", time.Since(began).Round(time.Second))
 	for _, n := range d.nodes[:3] {

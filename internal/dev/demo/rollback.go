@@ -13,8 +13,8 @@ import (
 
 const mistypedFlag = "    controlPlane:\n    - inline: {cluster: {apiServer: {extraArgs: {event-tll: 2h}}}}\n"
 
-// stopBadChange pushes a commit that is valid but crashes the API server, and then reverts it.
-func (d *demo) stopBadChange(ctx context.Context) error {
+// rollBackBadChange pushes a commit that is valid but crashes the API server, and waits for its rollback.
+func (d *demo) rollBackBadChange(ctx context.Context) error {
 	servers, err := d.apiServers(ctx)
 	if err != nil {
 		return err
@@ -53,6 +53,14 @@ func (d *demo) stopBadChange(ctx context.Context) error {
 		return err
 	}
 	d.say("%s was rolled back and is ready again; the other two API servers stayed ready", failed[0])
+	return nil
+}
+
+// stopBadChange sees a bad commit fail, and then reverts it.
+func (d *demo) stopBadChange(ctx context.Context) error {
+	if err := d.rollBackBadChange(ctx); err != nil {
+		return err
+	}
 	if err := d.awaitCommit(ctx); err == nil || !strings.Contains(err.Error(), "RolloutStopped") {
 		return errors.Join(errors.New("the commit was not reported as failed"), err)
 	}

@@ -13,7 +13,8 @@ var loginLink = regexp.MustCompile(`http://\S+/login\?token=\w+\n`)
 
 // startUI starts `ichor ui` with the operator's key, and prints its login link.
 func (d *demo) startUI(ctx context.Context) (err error) {
-	args := []string{"ui", "--repo", d.path("fleet"), "--key", d.path(operatorKey), "--age-identity", d.path("age.key"), "--allowed-signers", d.path(signersFile)}
+	args := []string{"ui", "--repo", d.path("fleet"), "--key", d.path(operatorKey), "--age-identity", d.path("age.key"), "--allowed-signers", d.path(signersFile),
+		"--backup-root", d.path(backupRoot)}
 	if d.ui, err = start(d.dir, "ui", filepath.Join(d.opts.binaries, "ichor"), append(args, d.stateArguments()...)...); err != nil {
 		return err
 	}
