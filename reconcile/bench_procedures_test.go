@@ -87,6 +87,14 @@ func BenchmarkWholeBackup(b *testing.B) {
 	}
 }
 
+// BenchmarkBackupWithoutSHA is BenchmarkWholeBackup for older CPUs. The setting also reaches age and the S3 server.
+func BenchmarkBackupWithoutSHA(b *testing.B) {
+	if !strings.Contains(os.Getenv("GODEBUG"), "cpu.sha=off") {
+		b.Skip("set GODEBUG=cpu.sha=off")
+	}
+	BenchmarkWholeBackup(b)
+}
+
 // encryptAndUpload runs the age command, and uploads the result with the defaults of MinIO's client.
 func encryptAndUpload(b *testing.B) func(file string) {
 	tier.Need(b, "age")

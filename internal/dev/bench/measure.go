@@ -24,6 +24,9 @@ func measure(ctx context.Context, wanted []row, log io.Writer) (failed error) {
 		command := exec.CommandContext(ctx, "go", "test", "-vet=off", "-ldflags=-s", "-timeout=2h", "-run="+j.pattern,
 			"-bench="+j.pattern, "-benchtime="+j.count, j.pkg)
 		command.Stdout, command.Stderr = log, log
+		if strings.Contains(j.pattern, withoutSHA) {
+			command.Env = append(os.Environ(), "GODEBUG=cpu.sha=off")
+		}
 		if err := command.Run(); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", j.pattern, err))
 		}

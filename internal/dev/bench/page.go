@@ -45,15 +45,24 @@ func (r results) cells(row row) []string {
 	}
 	if measured && other > 0 {
 		ratio = fmt.Sprintf("%.2f", own/other)
-		switch {
-		case row.target == 0:
-		case own/other <= row.target:
-			target = fmt.Sprintf("%g, met", row.target)
-		default:
-			target = fmt.Sprintf("%g, **missed**", row.target)
-		}
+		target = row.verdict(own / other)
 	}
 	return []string{row.title, r.duration(row.time), memory, peer, ratio, target}
+}
+
+// verdict returns the target, and whether a ratio meets it.
+func (r row) verdict(ratio float64) string {
+	if r.target == 0 {
+		return ""
+	}
+	target := fmt.Sprintf("%g", r.target)
+	if r.least > 0 {
+		target = fmt.Sprintf("%g to %g", r.least, r.target)
+	}
+	if ratio < r.least || ratio > r.target {
+		return target + ", **missed**"
+	}
+	return target + ", met"
 }
 
 func (r results) duration(f figure) string {

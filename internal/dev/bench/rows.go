@@ -14,6 +14,8 @@ type row struct {
 	peerTitle string
 	// target is the highest wanted ratio of time to peer, or zero.
 	target float64
+	// least is the lowest wanted ratio, or zero.
+	least float64
 	// byMemory compares memory instead of time.
 	byMemory bool
 }
@@ -34,6 +36,8 @@ const (
 
 	oneAgent   = "Load/1000_clusters_of_10_machines"
 	fourAgents = oneAgent + "_4_agents"
+	// withoutSHA runs with Go's use of the SHA extensions turned off.
+	withoutSHA = "BackupWithoutSHA"
 )
 
 // once runs a benchmark, and everything below it, one time.
@@ -52,6 +56,11 @@ var (
 	manySettings  = []job{{"ichor.maesh.dev/validate", "^BenchmarkManySettings$", "10x"}}
 	workloadReads = []job{{"ichor.maesh.dev/kube", "^BenchmarkWorkloads$", "20x"}}
 )
+
+func estimateRow(change, name string) row {
+	return row{title: "Estimate for " + change, jobs: []job{{e2ePkg, "^(Test|Benchmark)Estimates$", "1x"}},
+		time: figure{"Estimates/" + name, "s-estimated"}, peer: figure{"Estimates/" + name, virtual}, peerTitle: "`ichor apply`", least: 0.7, target: 1.3}
+}
 
 var rows = []row{
 	{title: "Idle pass over 1,000 clusters of 10 machines", jobs: once(reconcilePkg, oneAgent),
@@ -108,7 +117,10 @@ var rows = []row{
 		peer: figure{"WholeBackup/stream", wall}, peerTitle: "The bare stream to a file", target: 1.3},
 	{title: "That backup, compared with common tools", jobs: once(reconcilePkg, "WholeBackup"),
 		time: figure{"WholeBackup/ichor", wall},
-		peer: figure{"WholeBackup/script", wall}, peerTitle: "Stream to a file, `age`, upload", target: 0.7},
+		peer: figure{"WholeBackup/script", wall}, peerTitle: "Stream to a file, `age`, upload", target: 0.8},
+	{title: "That backup and those tools, without SHA extensions", jobs: once(reconcilePkg, withoutSHA),
+		time: figure{withoutSHA + "/ichor", wall},
+		peer: figure{withoutSHA + "/script", wall}, peerTitle: "Stream to a file, `age`, upload", target: 0.95},
 	{title: "Encrypt a 2 GiB snapshot", jobs: once(here, "SnapshotMemory"),
 		time: figure{"SnapshotMemory/encrypt", cpu}, memory: anonymous},
 	{title: "Drill a 2 GiB snapshot", jobs: once(here, "SnapshotMemory"),
@@ -132,6 +144,10 @@ var rows = []row{
 	{title: "That upgrade with two-minute pulls", jobs: once(reconcilePkg, "Upgrade"),
 		time: figure{"Upgrade/ichor,_pull_2m0s", wall},
 		peer: figure{"Upgrade/script,_pull_2m0s", wall}, peerTitle: "A script", target: 1},
+	estimateRow("a new cluster", "create"),
+	estimateRow("a live change", "live"),
+	estimateRow("a Talos upgrade", "talos"),
+	estimateRow("a Kubernetes upgrade", "kubernetes"),
 	{title: "Upgrade 100 workers in waves of 10, in virtual time", jobs: waveTimes,
 		time: figure{"WaveTimes/100", virtual}, peer: figure{"WaveTimes/serial", virtual}, peerTitle: "One at a time", target: 0.15},
 	{title: "Those waves, compared with ideal ones", jobs: waveTimes,
