@@ -238,19 +238,26 @@ func TestRollback_IsHealthyAgainWithoutAnAgent(t *testing.T) {
 	}, withoutAgent, unreported)
 }
 
+// applyWithLateReturn powers a machine off during its reboot, and on again once the run has ended.
+func (s *scenario) applyWithLateReturn(name string) {
+	s.t.Helper()
+	c := s.apply(func(*process) {
+		go func() {
+			s.until(time.Hour, func() bool { return s.rebootsOf(name) > 0 })
+			s.power(false, name)
+		}()
+	})
+	require.NotEqual(s.t, statefile.ResultSuccess, c.Sync.Result)
+	s.power(true, name)
+	s.sleep(5 * time.Minute)
+}
+
 func TestLateReturn_IsNotProvedByOneObservation(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.requireApplied(statefile.ResultSuccess, "")
 		s.commitToWorkers(fileWith("valid"))
-		s.apply(func(*process) {
-			go func() {
-				s.until(time.Hour, func() bool { return s.rebootsOf("w-1") > 0 })
-				s.power(false, "w-1")
-			}()
-		})
-		s.power(true, "w-1")
-		s.sleep(5 * time.Minute)
+		s.applyWithLateReturn("w-1")
 		c, _ := s.readObserving()
 		require.Equal(t, statefile.ResultFailure, c.Sync.Result)
 	}, withoutAgent, unreported)
@@ -269,15 +276,11 @@ func TestLateReturn_ContinuesWithTheNextApply(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				s.requireApplied(statefile.ResultSuccess, "")
 				change(s)
-				first := s.apply(func(*process) {
-					go func() {
-						s.until(time.Hour, func() bool { return s.rebootsOf("w-1") > 0 })
-						s.power(false, "w-1")
-					}()
-				})
-				require.NotEqual(t, statefile.ResultSuccess, first.Sync.Result)
-				s.power(true, "w-1")
-				s.sleep(5 * time.Minute)
+				s.applyWithLateReturn("w-1")
+				c, _ := s.readObserving()
+				stopped := c.Problems[slices.IndexFunc(c.Problems, func(p reconcile.Problem) bool { return p.Reason == c.Sync.Reason })]
+				require.Contains(t, stopped.Cause, "w-1 is back now")
+				require.NotContains(t, stopped.Remedy, "--gone")
 				s.requireApplied(statefile.ResultSuccess, "")
 				cordoned, _ := s.cordonOn("w-1")
 				require.False(t, cordoned)
@@ -285,4 +288,18 @@ func TestLateReturn_ContinuesWithTheNextApply(t *testing.T) {
 			}, withoutAgent, unreported)
 		})
 	}
+}
+
+func TestOwnRun_DoesNotWaitForTheRestOfAnUpgrade(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.bump("v1.13.8", "v1.36.2")
+		s.applyWithLateReturn("w-1")
+		began := time.Now()
+		s.runOwn(s.signAction(schema.ActionUpgrade, "w-1", "    image: ghcr.io/siderolabs/installer:v1.13.8\n"))
+		require.Less(t, time.Since(began), 15*time.Minute)
+		require.NotContains(t, s.calls("install"), "w-2")
+		s.requireApplied(statefile.ResultSuccess, "")
+	}, withoutAgent)
 }

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -57,6 +59,7 @@ func (c *ClusterStatus) problems() []Problem {
 		}
 	}
 	c.noteRecoveries(list)
+	c.noteReturns(list)
 	slices.SortStableFunc(list, CompareProblems)
 	c.linkProblems(list)
 	c.offerDowngrades(list)
@@ -78,6 +81,29 @@ func (c *ClusterStatus) noteRecoveries(list []Problem) {
 			list[n].Cause += fmt.Sprintf(" (%s is healthy now)", cmp.Or(p.Subject.Name, p.Machines[0]))
 		}
 	}
+}
+
+// noteReturns updates the problem of stopped work whose machine is back, but has yet to stay healthy.
+func (c *ClusterStatus) noteReturns(list []Problem) {
+	first := remedy.Do("wait until it has stayed healthy")
+	if c.Runner == remedy.NoAgent {
+		first = remedy.Apply.When("to see whether it stays healthy")
+	}
+	for n, p := range list {
+		name := p.Subject.Name
+		stopped := p.Reason == "RolloutStopped" || p.Reason == "UpgradeStopped"
+		if !stopped || !c.anyMember(func(m MachineStatus) bool { return m.Name == name && m.recovering() }) {
+			continue
+		}
+		list[n].Cause += fmt.Sprintf(" (%s is back now)", name)
+		others := xslices.Filter(p.Remedies, func(r remedy.Remedy) bool { return !remedy.Same(r, core.RemoveGone(name)) })
+		list[n].Remedies = remedy.Merge([]remedy.Remedy{first}, others)
+	}
+}
+
+func (m MachineStatus) recovering() bool {
+	down := m.down()
+	return down != nil && down.Reason == "Stabilizing"
 }
 
 func (c *ClusterStatus) health() Health {

@@ -260,11 +260,21 @@ func OperationsAtRest(s *statefile.State, digests []string) bool {
 		}
 	}
 	// A restore or an upgrade ends with a sync, whose outcome only the pass after it stores.
-	if s.Manifests.Pending() || s.Ready.Reason == "SyncingManifests" {
+	if s.Manifests.Pending() && !upgradeRemains(s) || s.Ready.Reason == "SyncingManifests" {
 		return false
 	}
 	if settling(s.Trial) {
 		return false // Without an agent, nothing else would finish the check of its change.
 	}
 	return !inFlight(s) && len(s.Intents()) == 0
+}
+
+// upgradeRemains reports whether a machine has yet to be upgraded. A manifest sync follows the last one.
+func upgradeRemains(s *statefile.State) bool {
+	for _, m := range s.Machines {
+		if m.Upgrade != nil {
+			return true
+		}
+	}
+	return false
 }
