@@ -263,7 +263,7 @@ func TestLateReturn_IsNotProvedByOneObservation(t *testing.T) {
 	}, withoutAgent, unreported)
 }
 
-// Each run observes the quiet period anew, so it must last long enough to see the end of one.
+// The quiet period starts when a run first sees the machine, so that run must last until its end.
 func TestLateReturn_ContinuesWithTheNextApply(t *testing.T) {
 	t.Parallel()
 	changes := map[string]func(*scenario){

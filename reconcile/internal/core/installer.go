@@ -12,8 +12,9 @@ import (
 
 // ImagesCompared reports whether both the installation of a machine and its target are known.
 func ImagesCompared(seen Seen) bool {
-	return seen.Mode == talos.ModeConfigured && seen.Config.Active != "" && seen.Config.Installer.Image != "" &&
-		seen.TalosVersion != "" && seen.Installation.Known
+	configRead := seen.Mode == talos.ModeConfigured && seen.Config.Active != ""
+	installationKnown := seen.TalosVersion != "" && seen.Installation.Known
+	return configRead && installationKnown && seen.Config.Installer.Image != ""
 }
 
 // TalosAhead reports whether a machine runs a newer Talos than Git declares.

@@ -26,7 +26,7 @@ func RestOfBlocked(why string, limits Limits) Rest {
 func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
 	rest := restOfWork(c, s, waits, limits)
 	if rest.For == core.Person && quietPeriodRuns(s) {
-		// Stopped work continues once its machine is healthy, and each run has to observe that anew.
+		// Stopped work continues once its machine is healthy, which takes a whole quiet period.
 		rest.Limit = max(rest.Limit, limits.forStabilizing().Limit)
 	}
 	return rest

@@ -35,10 +35,14 @@ func resumeInstalled(d *steps.Decision) steps.Result {
 		name := m.Metadata.Name
 		memory := d.Next.Machines[name]
 		seen, _ := d.In.Observed(name)
-		if !awaitsBoot(memory) || !d.Excluded(m).None() || !core.ImagesCompared(seen) || seen.Config.Installer.Image == memory.DefaultEntry.Image {
+		if !awaitsBoot(memory) || !d.Excluded(m).None() {
 			continue
 		}
 		entry := memory.DefaultEntry
+		retargeted := core.ImagesCompared(seen) && seen.Config.Installer.Image != entry.Image
+		if !retargeted {
+			continue
+		}
 		if v := askTalos(d, admit.InstalledTalos, m, nil); !v.Admitted() {
 			return waiting(v.Message)
 		}

@@ -190,7 +190,9 @@ func (k *cluster) count(c reconcile.ClusterStatus) (label string, done, total in
 		return "components upgraded", u.Done, u.Done + u.Left
 	}
 	for _, m := range c.Machines {
-		if m.Reason == "NotApproved" || m.Removed || m.Ready && !k.concerned[m.Name] {
+		member := m.Reason != "NotApproved" && !m.Removed
+		alwaysReady := m.Ready && !k.concerned[m.Name]
+		if !member || alwaysReady {
 			continue
 		}
 		k.concerned[m.Name] = true
