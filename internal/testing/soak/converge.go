@@ -246,6 +246,14 @@ func (r *run) seeToCount(c *wantedCluster, state *statefile.State) {
 	r.push("one control plane of " + c.c.Name + " too many goes")
 }
 
+// removes reports whether the removal of a machine is open, or may be too new for the state to have it.
+func (r *run) removes(state *statefile.State, name string) bool {
+	open := func(op *statefile.OperationState) bool {
+		return op.Action == schema.ActionRemove && op.Target == name && !op.Phase.Over()
+	}
+	return slices.ContainsFunc(state.Operations, open) || time.Since(r.lastRemoval) < 3*time.Minute
+}
+
 // seeToRollout does what a rollout that stopped asks for: it boots the machine by a signed reboot and, where that doesn't help, changes Git.
 func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
 	stopped := state.Rollout
@@ -307,6 +315,7 @@ func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
 			r.seeToRemoved(c, state, name)
 		case said.Ready.Reason == "Unreachable" && !said.Managed && state.Lock == nil:
 			r.checkPower(want.m)
+		case r.removes(state, name): // A new approval would ask for the machine's reuse.
 		case said.Ready.Reason == "NeedsApproval" && time.Since(want.at) > 2*time.Minute:
 			want.at = time.Now()
 			r.push("renewed the approval of " + name + ": " + said.Ready.Message)

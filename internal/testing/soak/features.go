@@ -191,7 +191,11 @@ func (r *run) seeToPromotion() {
 		prod.rollout = strings.TrimSuffix(strings.Replace(prod.rollout, afterStaging(), "", 1), ", ")
 		r.push(prod.c.Name + " no longer follows its staging cluster")
 	}
-	if staging == nil || prod.declared() == staging.declared() {
+	if staging == nil {
+		return
+	}
+	if prod.declared() == staging.declared() {
+		r.seeToNewerStaging(prod, staging)
 		return
 	}
 	behind := staging
@@ -204,4 +208,24 @@ func (r *run) seeToPromotion() {
 	prod.patches = patches{max(prod.patches.talos, staging.patches.talos), max(prod.patches.kubernetes, staging.patches.kubernetes)}
 	staging.patches = prod.patches
 	r.push(fmt.Sprintf("%s is at %v", behind.c.Name, behind.declared()))
+}
+
+// seeToNewerStaging raises the versions in Git, as the status advises, if the follower waits for a staging
+// cluster with a machine that is ahead. No version soaks while its machines differ.
+func (r *run) seeToNewerStaging(prod, staging *wantedCluster) {
+	if !r.restsWith(prod, "UpgradePending") || !r.restsWith(staging, "Ahead") {
+		return
+	}
+	if next := staging.step() + 1; next < len(upgradePath) {
+		staging.versions = upgradePath[next]
+	} else {
+		staging.patches = r.newest
+	}
+	r.push(fmt.Sprintf("%s is at %v", staging.c.Name, staging.declared()))
+}
+
+// restsWith reports whether a cluster is Ready on the newest commit, and its status names a condition.
+func (r *run) restsWith(c *wantedCluster, condition string) bool {
+	state := r.stateOf(c.c)
+	return state != nil && state.Ready.Status && state.Revision.Applied == r.w.git.Tip() && strings.Contains(state.Ready.Message, condition)
 }

@@ -124,7 +124,9 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	}
 	waits := c.reboots == "window" && (x.Action == schema.ActionReboot || x.Action == schema.ActionUpgrade) &&
 		slices.Contains([]string{"RebootRequired", "ChangePending", "UpgradePending"}, state.Machines[x.Target].Ready.Reason)
-	needsSignature := x.SkipDrain || x.AllowDowngrade || x.BootEntryChecked
+	// Ichor upgrades no failing machine by itself, also if the corrected config comes with the image.
+	installsRepair := x.Action == schema.ActionUpgrade && want.m.Harmed() && strings.Contains(state.Machines[x.Target].Ready.Message, "to install both now")
+	needsSignature := x.SkipDrain || x.AllowDowngrade || x.BootEntryChecked || installsRepair
 	switch m := want.m; {
 	case x.SkipGates && strings.Contains(state.Machines[x.Target].Ready.Message, "none of its pods has run there"):
 		return m.Hurt() == "" && slices.Contains(c.repairedImages, m.Version) // Neither Git nor a pod shows that repair.
@@ -150,10 +152,8 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return m.Hung != "" || m.Active != nil && m.Persistent != nil && m.Active.Digest != m.Persistent.Digest
 	case x.Action == schema.ActionUpgrade && m.Hung != "":
 		return !m.RunsDefault() // It is installed, and only its reboot remains.
-	case x.Action == schema.ActionUpgrade && m.Harmed() && strings.Contains(state.Machines[x.Target].Ready.Message, "to install both now"):
-		return true // The corrected config comes with the image.
 	case x.Action == schema.ActionUpgrade:
-		return state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
+		return installsRepair || state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
 	}
 	return true
 }
