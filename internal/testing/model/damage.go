@@ -84,6 +84,18 @@ func (c *Cluster) DamageSince(b Baseline) (damage []Casualty) {
 	return damage
 }
 
+// KeepsPodsOut reports whether a config keeps a pod from being created, or from finding room.
+func (c *Cluster) KeepsPodsOut() bool {
+	return slices.ContainsFunc(c.Workloads, func(w *Workload) bool {
+		uncreated := slices.ContainsFunc(w.replicas, func(r replica) bool { return r.name == "" })
+		if uncreated && c.refusingMachine() != nil {
+			return true
+		}
+		full := slices.ContainsFunc(c.Machines, func(m *Machine) bool { return w.placedOn(m) && !m.hasRoom() })
+		return full && w.Pending() && !slices.ContainsFunc(c.Machines, w.Fits)
+	})
+}
+
 // newHurt returns the hurt that a machine did not have at the baseline, or "".
 func (b Baseline) newHurt(m *Machine) string {
 	before, known := b.machines[m]

@@ -412,7 +412,12 @@ func (r *run) hold() bool {
 	}
 	r.w.say("a budget holds the pods of %s/%s", m.Cluster.Name, m.Name)
 	r.w.befell("drain held")
-	r.locked(func() { m.Node.Held, m.Node.Pods = "is held by the budget shop/web", max(1, m.Node.Pods) })
+	r.locked(func() {
+		m.Node.Held = "is held by the budget shop/web"
+		if !m.Node.Unschedulable { // No scheduler puts a pod on a cordoned Node.
+			m.Node.Pods = max(1, m.Node.Pods)
+		}
+	})
 	return true
 }
 

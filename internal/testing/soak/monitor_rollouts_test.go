@@ -93,6 +93,20 @@ func TestRules_Freeze(t *testing.T) {
 	}, func(s *scenario) { s.cluster.frozen = true })
 }
 
+func TestRules_OutageExcusesOnlyAChangedControlPlane(t *testing.T) {
+	misbehave(t, func(f *forged) {
+		f.locked(func() { f.c.KubernetesDown = "connection refused" })
+		f.show("Degraded", 2*steady)
+		f.stage("cp-1", "first")
+		f.expect("is staged on prod/cp-1 in a freeze")
+
+		f.locked(func() { f.machine("cp-1").Active = f.machine("cp-1").Persistent })
+		f.show("Degraded", 2*steady)
+		f.stage("cp-1", "second")
+		f.expect()
+	}, func(s *scenario) { s.cluster.frozen = true })
+}
+
 func TestRules_CordonAge(t *testing.T) {
 	misbehave(t, func(f *forged) {
 		f.cordon("w-1")

@@ -126,6 +126,9 @@ func (v *clusterReports) holdHasCause(held *model.Machine) bool {
 	if time.Since(v.disturbed) < steady || len(v.c.DamageSince(v.c.change.baseline)) > 0 {
 		return true
 	}
+	if v.c.KeepsPodsOut() {
+		return true // Before the first successful commit, no baseline shows that damage.
+	}
 	for _, w := range v.c.Workloads { // An earlier commit may have removed the label.
 		if w.Selector != "" && w.Pending() && !slices.ContainsFunc(v.c.Machines, w.Fits) {
 			return true
