@@ -155,7 +155,7 @@ func TestNodeShutdown_IsUnreachableAfterAnotherBoot(t *testing.T) {
 		s.awaitOperation(s.typed("ichor node shutdown w-1 --skip-drain --cluster prod"), statefile.OperationShutDown)
 		s.breakWith("machine", "w-1")
 		s.power(true, "w-1")
-		s.awaitStatus("w-1", "is starting again")
+		s.awaitStatus("w-1", "^NotReady.*ichor node describe w-1")
 
 		s.power(false, "w-1")
 		s.awaitStatus("w-1", "^Unreachable")

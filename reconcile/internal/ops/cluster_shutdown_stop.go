@@ -227,7 +227,7 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 		calls = append(calls, call)
 	}
 	if len(calls) == 0 {
-		return move{Step: step, Wait: diag.Newf("waiting until %s has been silent for %s", someOf(names), core.FormatDuration(c.In.Timing.Silent))}
+		return move{Step: step, Wait: diag.Newf("waiting for %s of silence from %s", core.FormatDuration(c.In.Timing.Silent), someOf(names))}
 	}
 	return move{Step: step, act: &calls[0], more: calls[1:min(len(calls), stopBatch)]}
 }

@@ -113,14 +113,16 @@ func (s Situation) resting(name string) move {
 		}
 		return move{Step: stepShutdown, Wait: missing}
 	}
-	if !ok && bootedSince(s.Op, memory) {
-		return move{Step: stepShutdown, rest: diag.Newf("%s started again and then stopped responding; the operation completes when it is back", name)}
-	}
+	booted := bootedSince(s.Op, memory)
 	rest := nodeOffMessage(s.Op)
 	if ok {
 		rest = diag.Newf("%s is starting again: %s", name, missing)
+	} else if booted {
+		rest = diag.Newf("%s started again and then stopped responding; the operation completes when it is back", name)
 	}
-	s.report(name, "ShutDown", rest)
+	if !booted { // After its next boot, the machine has the status and the remedies of any other.
+		s.report(name, "ShutDown", rest)
+	}
 	return move{Step: stepShutdown, rest: rest}
 }
 
