@@ -77,7 +77,7 @@ var unredacted = map[string]string{
 	"UnlistedRefusals": "Signers",
 	"Upgrade":          "SkippedSoaks Stage Reason Snapshot Order",
 	"Stranding":        "Phase Commit Machines",
-	"Trial":            "Phase Absent Commit Last Sync Pulled",
+	"Trial":            "Phase Absent Present Commit Last Sync Pulled",
 	"TrialMachine":     "Phase Commit BootID Placement Missed",
 	"OwnerBaseline":    "Kind Name Template",
 	"Part":             "Kind Component From To Previous Commit Lines Revert",

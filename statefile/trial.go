@@ -16,6 +16,8 @@ type Trial struct {
 	// Nodes counts the Nodes before the change, and Absent lists those that were down or cordoned.
 	Nodes  int      `json:"nodes,omitempty"`
 	Absent []string `json:"absent,omitempty"`
+	// Present lists the other Nodes of machines, because one that joins would hide a deletion from the count.
+	Present []string `json:"present,omitempty"`
 	// Machines are those that the change has reached, and Last is the latest of them.
 	Machines map[string]*TrialMachine `json:"machines,omitempty"`
 	Last     string                   `json:"last,omitempty"`

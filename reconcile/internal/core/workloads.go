@@ -85,6 +85,7 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 	c := *t
 	c.Baseline = slices.Clone(t.Baseline)
 	c.Absent = slices.Clone(t.Absent)
+	c.Present = slices.Clone(t.Present)
 	c.Pulled = slices.Clone(t.Pulled)
 	c.Unread = clonePointer(t.Unread)
 	c.Stranding = clonePointer(t.Stranding)

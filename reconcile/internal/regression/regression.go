@@ -62,7 +62,7 @@ type Scene struct {
 	Now, Began time.Time
 	// Recent is set from a machine's change until the workloads have settled.
 	Recent bool
-	// LostRoom is set if a Node that is not Changing has gone down or been cordoned since the baseline.
+	// LostRoom is set if a Node that is not Changing has gone down, been cordoned or been deleted since the baseline.
 	LostRoom bool
 	// Displaced has the owners that had pods on a Changing Node, and when the first such change began.
 	Displaced map[workload.Ref]time.Time

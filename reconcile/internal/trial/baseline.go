@@ -55,16 +55,20 @@ func sortedOwners(owners map[workload.Ref]workload.Owner) []workload.Ref {
 	})
 }
 
-// startBaseline records the cluster's time and its absent Nodes at the start of a change.
+// startBaseline records the cluster's time and its Nodes at the start of a change.
 func startBaseline(t *statefile.Trial, scene regression.Scene) {
 	if len(t.Findings) == 0 { // Otherwise their pods would become older than the change.
 		t.Taken = scene.Now
 	}
 	t.Nodes = len(scene.Places)
 	t.Absent = nil
+	t.Present = nil
 	for _, name := range slices.Sorted(maps.Keys(scene.Places)) {
-		if absent(scene.Places[name].Node) {
+		place := scene.Places[name]
+		if absent(place.Node) {
 			t.Absent = append(t.Absent, name)
+		} else if place.Machine != "" {
+			t.Present = append(t.Present, name)
 		}
 	}
 }

@@ -175,7 +175,11 @@ func runsPods(d *steps.Decision, name string) bool {
 
 // lostRoom reports whether a Node that Ichor is not changing now has stopped taking pods since the baseline.
 func lostRoom(t *statefile.Trial, places map[string]regression.Place) bool {
-	lost := len(places) < t.Nodes
+	deleted := func(name string) bool {
+		_, exists := places[name]
+		return !exists
+	}
+	lost := len(places) < t.Nodes || slices.ContainsFunc(t.Present, deleted)
 	for _, place := range places {
 		if place.Relabeled {
 			return false // That is the likelier reason why a pod fits nowhere.
