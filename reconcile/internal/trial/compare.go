@@ -138,27 +138,25 @@ func noteRecovery(d *steps.Decision, t *statefile.Trial, before []statefile.Find
 	}
 }
 
-// dropReplaced forgets the owners that users have deleted or updated.
+// dropReplaced forgets the owners that users have deleted or updated. A machine that has yet to
+// pass still needs the pods of an updated DaemonSet.
 func dropReplaced(t *statefile.Trial, scene regression.Scene) {
 	followSync(t, scene)
 	for _, b := range t.Baseline {
-		if b.Kind == workload.DaemonSet && scene.Replaced(b) {
-			dropDaemonSet(t, scene, regression.RefOf(b))
+		if _, exists := scene.Owners[regression.RefOf(b)]; b.Kind == workload.DaemonSet && !exists {
+			dropPlugins(t, scene)
 		}
 	}
 	t.Baseline = xslices.Filter(t.Baseline, func(b statefile.OwnerBaseline) bool { return !scene.Replaced(b) })
 }
 
-// dropDaemonSet stops expecting a DaemonSet's pods. Nothing says which DaemonSet registers a device or
-// a driver, so a deletion also excuses their loss, unless that has been reported.
-func dropDaemonSet(t *statefile.Trial, scene regression.Scene, ref workload.Ref) {
-	_, exists := scene.Owners[ref]
+// dropPlugins stops expecting devices and drivers after the deletion of a DaemonSet, unless their loss has been
+// reported. Nothing says which DaemonSet registers one.
+func dropPlugins(t *statefile.Trial, scene regression.Scene) {
 	for _, m := range t.Machines {
 		m.Before = xslices.Filter(m.Before, func(w statefile.Workload) bool {
-			if w.Kind == workload.Device || w.Kind == workload.CSIDriver {
-				return exists || scene.Reported[refOf(w)]
-			}
-			return refOf(w) != ref
+			isPlugin := w.Kind == workload.Device || w.Kind == workload.CSIDriver
+			return !isPlugin || scene.Reported[refOf(w)]
 		})
 	}
 }
