@@ -176,6 +176,41 @@ func TestTrial_NewerCommitStopsWhenItWorsensAWorkload(t *testing.T) {
 	}, unreported)
 }
 
+// refuseBesideAnotherFlag keeps the refusal, and changes the API servers and something else on the control planes.
+func (s *scenario) refuseBesideAnotherFlag(patch string) {
+	s.fleet.bad[controlPlanePatch] = "cluster: {apiServer: {extraArgs: {" + model.FlagRefusesPods + ": '1', v: '2'}}}\n" + patch
+	s.push("another flag for the API servers")
+}
+
+func TestTrial_RefusalDoesNotDrainEveryControlPlane(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.startWeb(4)
+		s.commit(apiServerFlag(model.FlagRefusesPods))
+		s.requireVerdict(statefile.ResultSuccess, "")
+		s.patchOnly(fileWith("valid"), "w-1")
+		s.push("a file for w-1")
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.refuseBesideAnotherFlag(fileWith("other"))
+		s.requireRegressed()
+		require.Len(t, s.calls("reboot"), 2, "w-1 and one control plane")
+	}, onTrial, unreported, func(s *scenario) { s.cluster.dedicated = false })
+}
+
+func TestTrial_RefusalLiftsNoOtherHold(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 2, func(s *scenario) {
+		s.startWeb(2)
+		s.refusePodsAndDrain()
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.refuseBesideAnotherFlag(sysctl(model.SettingLosesDevice))
+		s.requireRegressed()
+		s.pushLive()
+		s.requireRegressed()
+		require.Len(t, s.hurtMachines(), 1)
+	}, onTrial, unreported)
+}
+
 func TestTrial_FailedCallLeavesTheMachineProtected(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.startWeb(2)

@@ -84,7 +84,7 @@ type holdFacts struct {
 	newerCommit bool
 	// awaitsHeld is set if the part would bring the held change to the machine.
 	awaitsHeld bool
-	// podsFail is set if the machine's own workloads have stayed worse for the timeout.
+	// podsFail is set if the machine may be where workloads fail, and they have stayed worse for the timeout.
 	podsFail bool
 	// failsWithPart is set if the finding is on another machine, which already has the part.
 	failsWithPart bool
@@ -123,6 +123,9 @@ func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, nam
 		versionHeld: slices.ContainsFunc(f.Parts, isVersion),
 		kubernetes:  part.Kind == statefile.PartKubernetes,
 	}
+	if f.Refused && facts.newerCommit { // Refused pods are on no machine, and the newer commit may repair an API server.
+		facts.podsFail = mayCauseFailure(d, name)
+	}
 	if other := d.In.Cluster.Machine(f.Machine); other != nil && f.Machine != name && f.Symptom != statefile.SymptomElsewhere {
 		facts.failsWithPart = t.Machines[f.Machine].Commit == f.Commit && !lacks(d, other, part)
 	}
@@ -146,11 +149,17 @@ func carriesRepair(d *steps.Decision, name string, part statefile.Part) bool {
 	return core.ChangesContents(d.Next.Machines[name], d.In.Seen[name]) && MayRepair(d, name, ConfigPart)
 }
 
-// mayCauseFailure reports whether pods fail on a machine, or its API server is to change while pods are refused.
+// mayCauseFailure reports whether pods fail on a machine, or Kubernetes has refused them since before the
+// change that its API server awaits.
 func mayCauseFailure(d *steps.Decision, name string) bool {
 	t := d.Next.Trial
-	podsRefused := slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Phase.Reported() && f.Refused })
-	return PodsFail(t, name) || podsRefused && d.In.Seen[name].Config.RestartsAPIServer
+	if PodsFail(t, name) {
+		return true
+	}
+	refusedEarlier := func(f statefile.Finding) bool {
+		return f.Phase.Reported() && f.Refused && !awaits(d, t, f.Commit, name, ConfigPart)
+	}
+	return d.In.Seen[name].Config.RestartsAPIServer && slices.ContainsFunc(Holding(t), refusedEarlier)
 }
 
 // PodsFail reports whether something has stayed worse on a machine for the timeout, whatever the cause. t may be nil.
