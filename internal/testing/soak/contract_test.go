@@ -80,7 +80,7 @@ func TestContract_RefusalFinishesTheWaveAndStartsNoOther(t *testing.T) {
 func TestContract_RefusesUnlistedLiveChanges(t *testing.T) {
 	t.Parallel()
 	// The plan has the differences of the machines that respond. These have their turn before cp-3.
-	listed := map[string][]string{"set-image": {"cp-1", "cp-2"}}
+	listed := []string{"cp-1", "cp-2"}
 	for action, change := range map[string]func(*scenario){
 		"set-image":  func(s *scenario) { s.bump("v1.13.6", "v1.36.2") },
 		"config-try": func(s *scenario) { s.commit(apiServerFlag("valid")) },
@@ -91,7 +91,7 @@ func TestContract_RefusesUnlistedLiveChanges(t *testing.T) {
 				s.power(false, "cp-3")
 				change(s)
 				s.applyUntilRefused("cp-3")
-				require.Equal(t, listed[action], s.calls(action))
+				require.Equal(t, listed, s.calls(action))
 				s.requireApplied(statefile.ResultSuccess, "")
 				require.Contains(t, s.calls(action), "cp-3")
 			}, withoutAgent, startingAt("v1.13.6", "v1.35.2"))

@@ -25,6 +25,7 @@ func TestTrial_DaemonSetUpdateKeepsALostDevice(t *testing.T) {
 		"update":                   {model.SettingLosesDevice, true, (*model.Machine).UpdateAgent},
 		"update with a CSI driver": {model.SettingLosesDriver, true, (*model.Machine).UpdateAgent},
 		"update before the report": {model.SettingLosesDevice, false, (*model.Machine).UpdateAgent},
+		"update of a crashing pod": {model.SettingCrashesPods, false, (*model.Machine).UpdateAgent},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tryChange(t, 1, func(s *scenario) {
@@ -94,6 +95,19 @@ func TestTrial_OperatorMustReplaceAnEvictedPod(t *testing.T) {
 		s.patchOnly(fileWith("valid"), s.workerNames()...)
 		s.push("a file for the workers")
 		require.Contains(s.t, s.requireRegressed(), "shop/postgres lacks 1 of its replicas")
+	}, unreported)
+}
+
+func TestTrial_StartingMachineGetsABaselineWithItsPods(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.startWorkload(model.Workload{Name: "db", Pinned: "w-1"}, 1)
+		s.power(false, "w-1")
+		s.sleep(7 * time.Minute) // Kubernetes evicts the pod.
+		s.locked(func() { s.cluster.c.LateAfter = 0 })
+		s.patchOnly(sysctl(model.SettingFailsLate), "w-1")
+		s.push("a sysctl for w-1")
+		s.power(true, "w-1")
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
 	}, unreported)
 }
 

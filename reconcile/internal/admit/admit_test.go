@@ -16,7 +16,7 @@ import (
 
 func TestTable_HasEveryRuleAndStep(t *testing.T) {
 	used := slices.Concat(slices.Collect(maps.Values(rulesOf))...)
-	for reason := ManualReboots; reason <= WorkloadsNotCompared; reason++ {
+	for reason := ManualReboots; reason <= PodsStarting; reason++ {
 		require.Contains(t, checks, reason)
 		require.Contains(t, used, reason)
 	}

@@ -165,9 +165,7 @@ func checkRestart(d *steps.Decision, r Request) Verdict {
 	if seen.Config.Wanted == "" {
 		return waitf("cannot compare %s with Git: %s", name, seen.Config.Problem)
 	}
-	// The quiet period of the step also covers the restarts that have moved the virtual IP or the controller manager's lease for it.
-	prepared := d.Next.Machines[name].VIPMoves > 0 || handover.Restarted(d, name)
-	if why := core.Unhealthy(d.In, d.Next, name); why != "" && !(prepared && core.RunsReady(seen)) {
+	if why := core.Unhealthy(d.In, d.Next, name); why != "" && !(prepared(d, name) && core.RunsReady(seen)) {
 		return waitf("%s is not Ready: %s", name, why)
 	}
 	if r.Obstacle != diag.None {
@@ -177,6 +175,12 @@ func checkRestart(d *steps.Decision, r Request) Verdict {
 		return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name))
 	}
 	return checkWorkers(d, r)
+}
+
+// prepared reports whether Ichor has restarted something on a machine to move its virtual IP or its controller
+// manager's lease. The quiet period of the step that follows covers that restart too.
+func prepared(d *steps.Decision, name string) bool {
+	return d.Next.Machines[name].VIPMoves > 0 || handover.Restarted(d, name)
 }
 
 // surplusRemedy returns the remedy for a member that is not desired while etcd refuses the writes

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
@@ -101,6 +102,22 @@ func checkRead(d *steps.Decision, r Request) Verdict {
 func checkCompared(d *steps.Decision, _ Request) Verdict {
 	if !trial.Compared(d) {
 		return waitf("the workloads are being compared")
+	}
+	return Verdict{}
+}
+
+// checkPodsStarted gives a starting machine time to run its pods, or the baseline of a live change would not have them.
+// Every other change waits for a healthy machine anyway.
+func checkPodsStarted(d *steps.Decision, r Request) Verdict {
+	name := r.Machine
+	if r.Step != Config || d.In.Seen[name].Config.NeedsReboot {
+		return Verdict{}
+	}
+	if trial.HasReached(d.Next.Trial, name) || prepared(d, name) {
+		return Verdict{}
+	}
+	if core.RecentlyUnhealthy(d.In, d.Next, name) {
+		return waitf("%s is starting, and its pods must run before its workloads are recorded", name)
 	}
 	return Verdict{}
 }

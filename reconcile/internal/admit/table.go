@@ -56,6 +56,7 @@ const (
 	WouldStrand
 	WorkloadsUnread
 	WorkloadsNotCompared
+	PodsStarting
 )
 
 var checks = map[Reason]func(*steps.Decision, Request) Verdict{
@@ -99,6 +100,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	WouldStrand:          checkStranding,
 	WorkloadsUnread:      checkRead,
 	WorkloadsNotCompared: checkCompared,
+	PodsStarting:         checkPodsStarted,
 }
 
 var (
@@ -106,7 +108,7 @@ var (
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
 	// workloadRules follow those for the cluster, because only they need further reads.
-	workloadRules = []Reason{WorkloadsWorse, OneAtATime, WouldStrand, WorkloadsUnread, WorkloadsNotCompared}
+	workloadRules = []Reason{WorkloadsWorse, OneAtATime, WouldStrand, WorkloadsUnread, WorkloadsNotCompared, PodsStarting}
 )
 
 // OfWorkloads reports whether the rule belongs to the workload check.

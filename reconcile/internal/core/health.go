@@ -118,6 +118,12 @@ func NeedsRepair(in *Input, s *statefile.State, name string) bool {
 	return FailingFor(in, s, name, in.Timing.Patience)
 }
 
+// RecentlyUnhealthy reports whether a machine responds and is not healthy, but may merely be starting.
+func RecentlyUnhealthy(in *Input, s *statefile.State, name string) bool {
+	record := s.Machines[name].Unhealthy
+	return record != nil && !record.Since.IsZero() && in.Elapsed(UnhealthyMoment(name), record.Since) < in.Timing.Patience
+}
+
 // OtherAPIServerDown returns why the API server on name must not be interrupted, or diag.None.
 func OtherAPIServerDown(in *Input, s *statefile.State, controlPlanes []string, name string) diag.Message {
 	if seen, _ := in.Observed(name); Problems(seen).Has(health.APIServer) {

@@ -127,6 +127,9 @@ func forgetCommits(t *statefile.Trial) {
 	})
 }
 
+// HasReached reports whether the change has reached a machine, which then has its baseline. t may be nil.
+func HasReached(t *statefile.Trial, name string) bool { return t != nil && t.Machines[name] != nil }
+
 // sentPart returns the record of a part that a machine was sent, or nil.
 func sentPart(t *statefile.Trial, name string, part statefile.Part) *statefile.Part {
 	m := t.Machines[name]

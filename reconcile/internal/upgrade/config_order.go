@@ -168,10 +168,7 @@ func interrupted(d *steps.Decision) bool {
 	if d.Next.Revision.Problem != "" {
 		return true
 	}
-	return slices.ContainsFunc(d.Wanted, func(name string) bool {
-		record := d.Next.Machines[name].Unhealthy
-		return record != nil && !record.Since.IsZero() && d.In.Elapsed(core.UnhealthyMoment(name), record.Since) < d.In.Timing.Patience
-	})
+	return slices.ContainsFunc(d.Wanted, func(name string) bool { return core.RecentlyUnhealthy(d.In, d.Next, name) })
 }
 
 // hasFailedInstall reports whether a machine's upgrade has stopped at its install.
