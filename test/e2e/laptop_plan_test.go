@@ -51,6 +51,11 @@ talosctl --talosconfig ../talosconfig -e 127.0.239.2 -n 127.0.239.2 patch machin
 	require.Contains(t, l.agreedPlan(), "vm.swappiness", "a hotfix")
 	require.Contains(t, l.run(0, "cd fleet; ichor plan --base HEAD"), "nothing would change", "an offline plan")
 
+	l.brief().run(3, `cd fleet; echo '  rollout: {workloads: {settle: 1h}}' >> clusters/prod/cluster.yaml; git commit -qam settle
+ichor apply --yes 2> ../apply.log & until grep -qs 'you can stop watching' ../apply.log || ! kill -0 $!; do sleep 0.2; done; kill $!; wait $!`)
+	require.Contains(t, l.run(0, "cat apply.log"), "interrupted after the last machine; only the workload check is left")
+	l.run(0, "cd fleet; git revert --no-edit HEAD; ichor apply --yes")
+
 	before := l.changes()
 	l.run(0, `cd fleet; sed -i -E 's/(kubernetesVersion: v1\.[0-9]+)\.[0-9]+/\1.9/' clusters/prod/cluster.yaml; git commit -qam upgrade`)
 	run := l.startProcess("apply", []string{"apply", "--yes", "--fleet", l.path("fleet")}, l.env)

@@ -97,12 +97,17 @@ func (r *Runner) printStatus(c reconcile.ClusterStatus) {
 // interrupted ends a run after Ctrl-C or its timeout.
 func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error {
 	var known []reconcile.OperationStatus
+	settling := 0
 	for _, cluster := range report.Clusters {
-		if !cluster.Blocked && cluster.State != nil {
-			c := cluster.Status(r.Clock.Now())
-			r.printStatus(c)
-			r.warnUnfinished(cluster.State)
-			known = append(known, c.Operations...)
+		if cluster.Blocked || cluster.State == nil {
+			continue
+		}
+		c := cluster.Status(r.Clock.Now())
+		r.printStatus(c)
+		r.warnUnfinished(cluster.State)
+		known = append(known, c.Operations...)
+		if !c.SettlesAt().IsZero() {
+			settling++
 		}
 	}
 	cause := "interrupted"
@@ -111,6 +116,9 @@ func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error
 	}
 	if open := openOperations(known, r.operations); len(open) > 0 {
 		return interruptedOperations(cause, open)
+	}
+	if settling > 0 && settling == len(report.Clusters) {
+		return &WaitError{Err: fmt.Errorf("%s after the last machine; only the workload check is left", cause), Hint: "'ichor apply' or an agent finishes it"}
 	}
 	return &WaitError{Err: fmt.Errorf("%s before the work had an outcome", cause), Hint: "'ichor apply' or an agent continues from here"}
 }
