@@ -152,7 +152,8 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	seen, ok := s.In.Observed(name)
 	late := s.In.IntentAge(intent) >= s.In.Timing.Return
 	switch {
-	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK && s.Op.SilentSince.IsZero():
+	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK:
+		s.Op.SilentSince = time.Time{} // Any reboot is silent for a while.
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it rebooted and was never observed to be off"),
 			Failure: diag.Newf("%s rebooted and was never observed to be off, and the shutdown request may not have reached it (%s)",
 				name, cmp.Or(intent.Message, "Ichor stopped before it recorded a response")).
