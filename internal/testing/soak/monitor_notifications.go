@@ -58,7 +58,8 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 	}
 	words := word.FindAllString(strings.ToLower(text), -1)
 	for _, v := range o.clusters {
-		cutOff := !sender.host.reaches(v.c.Cluster) || time.Since(v.lastCutOff) < steady
+		wasFrozen := time.Since(sender.thawed) < steady // It has yet to see a quiet period of a machine that rebooted meanwhile.
+		cutOff := !sender.host.reaches(v.c.Cluster) || time.Since(v.lastCutOff) < steady || wasFrozen
 		for _, p := range v.parts {
 			named := slices.Contains(words, p.name) && (p.name != partEtcd || strings.Contains(text, "refuses writes"))
 			switch {
