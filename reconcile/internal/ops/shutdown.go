@@ -151,14 +151,17 @@ func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	name := intent.Machine
 	seen, ok := s.In.Observed(name)
 	late := s.In.IntentAge(intent) >= s.In.Timing.Return
+	configured := ok && seen.Mode == talos.ModeConfigured
+	rebooted := configured && seen.BootID != "" && seen.BootID != intent.BootID
+	acknowledged := intent.Outcome == statefile.OutcomeOK
 	switch {
-	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID && intent.Outcome != statefile.OutcomeOK:
+	case rebooted && !acknowledged:
 		s.Op.SilentSince = time.Time{} // Any reboot is silent for a while.
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it rebooted and was never observed to be off"),
 			Failure: diag.Newf("%s rebooted and was never observed to be off, and the shutdown request may not have reached it (%s)",
 				name, cmp.Or(intent.Message, "Ichor stopped before it recorded a response")).
 				With(remedy.Cancel.Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one")))}
-	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
+	case rebooted:
 		return steps.Done(diag.New("it has a new boot ID"))
 	case ok && late:
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: diag.New("it is still running"),
