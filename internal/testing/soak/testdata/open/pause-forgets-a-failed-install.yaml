@@ -1,6 +1,6 @@
 # Breaks canary. A short pause of the machine whose install has failed lets another one install that version.
 seed: 950729
-setup: {budgets: set, busy: set, calm: set, further control planes: "2", images: set, windows: set, workers: "2"}
+setup: {further control planes: "2", workers: "1"}
 events:
   - do: aim
     after: 12.636025594s
@@ -8,16 +8,11 @@ events:
     interruptions:
       - do: pause
         with: {then wait: 13s, whole cluster: set}
-      - do: manual cordon
-        with: {then wait: 9s}
   - do: aim
     after: 13.654572799s
     with: {dwell: set, interruptions stay: set, machines: later workers, stage: rollback, start: broken boot}
-    interruptions:
-      - do: read
-        with: {then wait: 19s}
   - do: aim
     after: 20.417196207s
-    with: {DaemonSet update: set, broken: installer, interruptions end after: 13s, on a worker: set, stage: stopped upgrade, start: broken upgrade}
+    with: {broken: installer, interruptions end after: 13s, on a worker: set, stage: stopped upgrade, start: broken upgrade}
     interruptions:
       - do: pause

@@ -1,9 +1,7 @@
-# Breaks false-success. A commit harms only new pods, and takes a second baseline when its last worker returns.
+# Breaks false-success. The workload check ends while the commit waits for a worker that is off, and pods that fail afterwards are not seen.
 seed: 930766
-setup: {apply: set, busy: set, cloud: set, during bootstrap: set, further agents: "2", parallel workers: "2", reference: set, spare control planes in prod: set, waves: set, workers: "3"}
+setup: {apply: set, busy: set, during bootstrap: set, spare control planes in prod: set, waves: set, workers: "3"}
 events:
-  - do: grow
-    after: 31.823290986s
   - do: kill agent
     after: 24.519385072s
     with: {calls: "53"}
