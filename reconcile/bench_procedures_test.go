@@ -249,15 +249,14 @@ func upgradeByScript(l *lab, quiet time.Duration, talosVersion, kubernetesVersio
 	for _, node := range l.farm {
 		s.upgradeTalos(node.Name(), schema.LegacyInstaller+":"+talosVersion)
 	}
-	// A new scheduler image also restarts the API server, so both change together.
-	for _, step := range [][]talos.Component{{talos.APIServer, talos.Scheduler}, {talos.ControllerManager}, {talos.Proxy}, {talos.Kubelet}} {
-		for _, node := range l.farm {
-			if name := node.Name(); step[0] == talos.Kubelet || l.targetOf(name).ControlPlane {
-				if s.setImages(name, kubernetesVersion, step...); step[0] != talos.Proxy {
-					s.awaitHealthy(name, "")
-				}
-			}
+	// A patch release has no version skew to respect, so each machine gets all of its components at once.
+	for _, node := range l.farm {
+		components := []talos.Component{talos.Kubelet}
+		if l.targetOf(node.Name()).ControlPlane {
+			components = core.KubernetesComponents
 		}
+		s.setImages(node.Name(), kubernetesVersion, components...)
+		s.awaitHealthy(node.Name(), "")
 	}
 }
 
