@@ -158,15 +158,20 @@ func TestTrial_PlanMarksTheHeldSteps(t *testing.T) {
 	}, withoutAgent)
 }
 
+// exposeEarlierRefusal lets a commit that refuses pods succeed. The drain of w-1 then fails the next one.
+func (s *scenario) exposeEarlierRefusal() {
+	s.commit(apiServerFlag(model.FlagRefusesPods))
+	s.requireVerdict(statefile.ResultSuccess, "")
+	s.patchOnly(fileWith("valid"), "w-1")
+	s.push("a file for w-1")
+	s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+}
+
 // Each drain loses a further pod of a workload that was already worse.
 func TestTrial_NewerCommitStopsWhenItWorsensAWorkload(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		s.startWeb(3)
-		s.commit(apiServerFlag(model.FlagRefusesPods))
-		s.requireVerdict(statefile.ResultSuccess, "")
-		s.patchOnly(fileWith("valid"), "w-1")
-		s.push("a file for w-1")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.exposeEarlierRefusal()
 		s.patchOnly(fileWith("valid"), "w-2", "w-3")
 		s.push("the same file for the others")
 		s.requireRegressed()
@@ -186,11 +191,7 @@ func TestTrial_RefusalDoesNotDrainEveryControlPlane(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.startWeb(4)
-		s.commit(apiServerFlag(model.FlagRefusesPods))
-		s.requireVerdict(statefile.ResultSuccess, "")
-		s.patchOnly(fileWith("valid"), "w-1")
-		s.push("a file for w-1")
-		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.exposeEarlierRefusal()
 		s.refuseBesideAnotherFlag(fileWith("other"))
 		s.requireRegressed()
 		require.Len(t, s.calls("reboot"), 2, "w-1 and one control plane")
