@@ -84,6 +84,7 @@ func (r *run) person() {
 		r.seeToOperations(c, state)
 		r.seeToLostEtcd(c, state)
 		r.seeToRemedies(c, state)
+		r.seeToHold(c, state)
 		r.seeToQuota(c, state)
 		r.seeToLowering(c, state)
 		r.seeToCount(c, state)

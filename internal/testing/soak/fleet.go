@@ -72,8 +72,6 @@ type wantedCluster struct {
 	network string
 	// frozen is set while a freeze is in force.
 	frozen bool
-	// repairedImages are the Talos versions that have stopped hurting workloads without a commit.
-	repairedImages []string
 }
 
 // backupName is what each cluster's backup is called.

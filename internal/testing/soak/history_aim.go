@@ -164,9 +164,6 @@ func (r *run) clearTheWay(c *wantedCluster) {
 func (r *run) repairGit(c *wantedCluster) {
 	c.harmful = harmful{}
 	r.locked(func() {
-		for version := range c.c.HurtingImages {
-			c.repairedImages = append(c.repairedImages, version)
-		}
 		clear(c.c.Images)
 		clear(c.c.HurtingImages)
 	})

@@ -86,6 +86,9 @@ func (v *clusterReports) trackMachines() {
 		t := v.track(m)
 		v.noteSurvival(m, t)
 		v.trackHurts(m, t)
+		if v.applied != nil && slices.Contains(v.applied.paused, m.Name) {
+			t.installed = "" // A pause ends its turn as the canary.
+		}
 		if !m.RunsPods() || m.Hung != "" || m.Partitioned || v.c.Harm(m.Active) != "" {
 			t.sick = now
 		}

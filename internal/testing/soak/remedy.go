@@ -128,8 +128,6 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	installsRepair := x.Action == schema.ActionUpgrade && want.m.Harmed() && strings.Contains(state.Machines[x.Target].Ready.Message, "to install both now")
 	needsSignature := x.SkipDrain || x.AllowDowngrade || x.BootEntryChecked || installsRepair
 	switch m := want.m; {
-	case x.SkipGates && strings.Contains(state.Machines[x.Target].Ready.Message, "none of its pods has run there"):
-		return m.Hurt() == "" && slices.Contains(c.repairedImages, m.Version) // Neither Git nor a pod shows that repair.
 	case x.SkipGates, waits && m.Hung == "" && !needsSignature:
 		return false // A soak and a closed window must end by themselves.
 	case x.SkipDrain && m.RunsPods() && m.KeepsBrokenPods():
@@ -254,4 +252,31 @@ func (r *run) draft(state *statefile.State, request runop.Request) (*runop.Draft
 		return nil, nil, err
 	}
 	return draft, runop.Plan(engine, fleet, state, draft, nil, time.Now()).Blockers, nil
+}
+
+var printedAccept = regexp.MustCompile(`workloads.accept to "(\w+)"`)
+
+// seeToHold accepts a hold that lasts although Git is right. That excuses no damage in checkDamage.
+func (r *run) seeToHold(c *wantedCluster, state *statefile.State) {
+	key := "hold of " + c.c.Name
+	held := printedAccept.FindStringSubmatch(state.Ready.Message)
+	if held == nil || r.advice.ran[key].IsZero() {
+		r.advice.ran[key] = time.Now()
+	}
+	if time.Since(r.advice.ran[key]) < 4*readingTime {
+		return
+	}
+	delete(r.advice.ran, key)
+	r.locked(func() { r.w.monitor.violate(ruleLastResort, "the operator accepts a hold: %s", state.Ready.Message) })
+	r.acceptHold(c, held[1])
+}
+
+var acceptField = regexp.MustCompile(`workloads: \{(accept: '\w+', )?`)
+
+func (r *run) acceptHold(c *wantedCluster, commit string) {
+	if !acceptField.MatchString(c.rollout) {
+		c.addRollout("workloads: {}")
+	}
+	c.rollout = acceptField.ReplaceAllString(c.rollout, "workloads: {accept: '"+commit+"', ")
+	r.push("accept " + commit)
 }

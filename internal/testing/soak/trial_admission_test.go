@@ -42,7 +42,7 @@ func TestTrial_RevertOnAnotherRolePassesTheHold(t *testing.T) {
 	}
 }
 
-// The cause is on control planes that still await the held change, so the repair must withdraw that too.
+// The cause is on control planes that still await the held change, so a user must let the repair through.
 func TestTrial_RevertOfBothCommitsReachesWaitingMachines(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
@@ -53,6 +53,7 @@ func TestTrial_RevertOfBothCommitsReachesWaitingMachines(t *testing.T) {
 		s.push("a file")
 		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
 		s.commit("")
+		s.acceptHold(s.cluster, printedAccept.FindStringSubmatch(s.requireRegressed())[1])
 		s.requireSuccessWith(web)
 	}, onTrial, unreported, func(s *scenario) { s.cluster.dedicated = false })
 }

@@ -316,7 +316,7 @@ func TestTrial_ScaleDownKeepsTheHold(t *testing.T) {
 	}, unreported)
 }
 
-// A pod of w-2 fails for another reason, so the hold protects only w-3.
+// A pod of w-2 fails for another reason, but the held config has already failed on w-1.
 func TestTrial_HeldConfigReachesNoMachineWhosePodsWork(t *testing.T) {
 	playHold(t, 1, 3, func(s *scenario) {
 		s.startWorkload(model.Workload{Name: "web", Pinned: "w-1"}, 1) // Otherwise w-2 would go first.
@@ -330,7 +330,7 @@ func TestTrial_HeldConfigReachesNoMachineWhosePodsWork(t *testing.T) {
 		s.sleep(time.Minute)
 		s.eachSecond(func() { pinned.FailWhere(func(int, *model.Machine, time.Duration) bool { return true }) })
 		s.sleep(10 * time.Minute)
-		require.Equal(t, []string{"w-1", "w-2"}, s.hurtMachines())
+		require.Equal(t, []string{"w-1"}, s.hurtMachines())
 
 		unrelated := func() { s.pushLive() }
 		failedCorrection := func() {
@@ -344,7 +344,7 @@ func TestTrial_HeldConfigReachesNoMachineWhosePodsWork(t *testing.T) {
 			commit()
 			s.sleep(15 * time.Minute)
 			s.requireRegressed()
-			require.Equal(t, []string{"w-1", "w-2"}, s.hurtMachines())
+			require.Equal(t, []string{"w-1"}, s.hurtMachines())
 		}
 	}, withPlugins)
 }

@@ -273,10 +273,10 @@ func (d Downtime) Starting(name string) bool {
 		return false // A later change explains its failure.
 	case responds(m) && d.state.InitialManifests != nil:
 		return true // Its Node waits for the CNI, which has its own status.
+	case d.failsToStart(name):
+		return d.now.Sub(m.Unhealthy.Since) < startup
 	case reason.Status.Of(m.Ready.Reason).Is(reason.Down):
 		return d.now.Sub(m.Ready.Since) < startup
-	case d.failsBehindAChange(name):
-		return d.now.Sub(m.Unhealthy.Since) < startup
 	}
 	return d.now.Sub(m.Ready.Since) < DefaultTiming().Return
 }
@@ -287,8 +287,8 @@ func bootedFromDisk(m *statefile.MachineState) bool {
 	return m.Managed && m.PersistentDigest != m.ConfigDigest
 }
 
-// failsBehindAChange reports whether the status of a waiting change hides that a new machine does not start.
-func (d Downtime) failsBehindAChange(name string) bool {
+// failsToStart reports whether a new machine responds and does not start.
+func (d Downtime) failsToStart(name string) bool {
 	m := d.state.Machines[name]
 	if m.Unhealthy == nil || !responds(m) {
 		return false
@@ -296,7 +296,7 @@ func (d Downtime) failsBehindAChange(name string) bool {
 	if d.isControlPlane(name) && m.MemberID == "" {
 		return false // It may be waiting for its turn to join etcd.
 	}
-	return m.Ready.Reason == "ChangePending" || m.Ready.Reason == "RebootRequired"
+	return m.Ready.Reason == "ChangePending" || m.Ready.Reason == "RebootRequired" || reason.Status.Of(m.Ready.Reason).Is(reason.Down)
 }
 
 func responds(m *statefile.MachineState) bool {

@@ -149,7 +149,6 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 		}
 		sentPart(t, a.Machine, part).Commit = d.In.Cluster.Commit
 		recordCommit(d, t)
-		recordReceipt(t, a.Machine, part)
 		m.PassedAt = time.Time{}
 		m.Commit = d.In.Cluster.Commit
 		t.Last = a.Machine
@@ -206,7 +205,9 @@ func recordSync(d *steps.Decision) {
 	setPhase(d, t, statefile.TrialWorking)
 	t.Sync = statefile.SyncRunning
 	recordCommit(d, t)
-	recordReceipt(t, "", manifestsPart)
+	for _, sent := range t.Sent {
+		delete(sent.Awaiting, nameOf(manifestsPart))
+	}
 	retry(t)
 	for _, name := range d.Wanted {
 		if !setAside(d, name) {

@@ -84,39 +84,3 @@ func partOfCheck(d *steps.Decision, c *statefile.WorkloadCheck) statefile.Part {
 	}
 	return part
 }
-
-// convertSuspects completes a record of an earlier release, which did not list the machines that await a commit.
-func convertSuspects(d *steps.Decision, t *statefile.Trial) {
-	if len(t.Sent) > 0 || t.Commit == "" {
-		return
-	}
-	commits := []string{t.Commit}
-	for n, f := range t.Findings {
-		commits = append(commits, f.Commit)
-		t.Findings[n].Amended = false
-	}
-	var begun []statefile.Part
-	for _, m := range t.Machines {
-		begun = append(begun, m.Parts...)
-	}
-	slices.Sort(commits)
-	for _, commit := range slices.Compact(commits) {
-		t.Sent = append(t.Sent, surveyCommit(d, commit, begun))
-	}
-	for name, m := range t.Machines {
-		for n, part := range m.Parts {
-			m.Parts[n].Commit = m.Commit
-			if len(m.Missed[part.Kind]) == 0 {
-				recordReceipt(t, name, statefile.Part{Kind: part.Kind, Component: part.Component})
-			}
-		}
-		m.Missed = nil
-	}
-	if t.Sync != statefile.SyncNone {
-		recordReceipt(t, "", manifestsPart)
-	}
-	if t.Unread != nil {
-		t.Unread.Commit = t.Commit
-	}
-	t.Suspects = nil
-}

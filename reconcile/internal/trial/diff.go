@@ -3,8 +3,6 @@ package trial
 import (
 	"slices"
 	"strings"
-
-	"ichor.maesh.dev/reconcile/internal/core"
 )
 
 // maxDigests bounds the settings that the record keeps of one change.
@@ -45,11 +43,6 @@ func settingsOf(diff string) (digests []string) {
 	}
 	slices.Sort(digests)
 	return slices.Compact(digests)
-}
-
-// mayOverlap reports whether two stored lists of settings share one, or either is not known.
-func mayOverlap(a, b string) bool {
-	return a == "" || b == "" || core.ContainsAny(strings.Fields(a), strings.Fields(b))
 }
 
 // joinDigests returns the stored form of a list, which is empty if the list is too long to keep.

@@ -2,12 +2,23 @@ package trial
 
 import (
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/regression"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 )
+
+// accepted reports whether Git accepts the workloads as they are. The next machine then starts a new trial,
+// whose findings name a later commit, so the setting works once.
+func accepted(d *steps.Decision) bool {
+	spec := settings(d)
+	if d.Next.Trial == nil || spec == nil || len(spec.Accept) < 12 {
+		return false
+	}
+	return slices.ContainsFunc(d.Next.Trial.Findings, func(f statefile.Finding) bool { return strings.HasPrefix(f.Commit, spec.Accept) })
+}
 
 // Accept ends the findings of a machine, because an operator has signed for that.
 func Accept(d *steps.Decision, name string) {
@@ -27,12 +38,24 @@ func Acceptable(t *statefile.Trial, name string) bool {
 // dropExcused forgets what Git ignores, and the machines that it has paused or no longer has.
 func dropExcused(d *steps.Decision, t *statefile.Trial) {
 	keepFindings(t, func(f statefile.Finding) bool { return !settings(d).Ignores(f.Name) })
-	for name := range t.Machines {
-		if setAside(d, name) {
+	for name, m := range t.Machines {
+		changed := len(m.Parts) > 0
+		switch {
+		case setAside(d, name):
 			writeOff(t, name)
 			delete(t.Machines, name)
+			if changed && paused(d, name) { // It still has the change when the pause ends.
+				t.Machines[name] = &statefile.TrialMachine{Phase: statefile.MachineAccepted, Parts: m.Parts, Commit: m.Commit}
+			}
+		case changed && m.Phase == statefile.MachineAccepted:
+			m.Phase = statefile.MachineChecking
 		}
 	}
+}
+
+func paused(d *steps.Decision, name string) bool {
+	m := d.In.Cluster.Machine(name)
+	return m != nil && d.Excluded(m).Reason == "Paused"
 }
 
 func setAside(d *steps.Decision, name string) bool {

@@ -117,7 +117,7 @@ func lastChanged(t *statefile.Trial) string {
 	}
 	last := ""
 	for name, m := range t.Machines {
-		if len(m.Parts) > 0 {
+		if len(m.Parts) > 0 && m.Phase != statefile.MachineAccepted {
 			last = max(last, name)
 		}
 	}

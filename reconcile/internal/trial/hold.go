@@ -71,65 +71,32 @@ func Passes(d *steps.Decision, name string, part statefile.Part) bool {
 		holds = append(holds, statefile.Finding{Commit: t.Unread.Commit, Parts: m.Parts})
 	}
 	for _, f := range holds {
-		if !admits(factsOfHold(d, t, f, name, part)) {
+		if !admits(d, t, f, name, part) {
 			return false
 		}
 	}
 	return len(holds) > 0
 }
 
-// holdFacts decide whether one finding lets one machine take one part.
-type holdFacts struct {
-	// newerCommit is set if a commit has followed the held change.
-	newerCommit bool
-	// awaitsHeld is set if the part would bring the held change to the machine.
-	awaitsHeld bool
-	// podsFail is set if the machine may be where workloads fail, and they have stayed worse for the timeout.
-	podsFail bool
-	// failsWithPart is set if the finding is on another machine, which already has the part.
-	failsWithPart bool
-	// newVersion is set if the part is another Talos or Kubernetes release that no repair needs, and versionHeld
-	// if the held change has one.
-	newVersion, versionHeld bool
-	// kubernetes is set for a Kubernetes component.
-	kubernetes bool
-}
-
-// admits is the rule of a hold.
-func admits(f holdFacts) bool {
-	if f.newVersion && !f.versionHeld {
-		return false // A version is not taken back, and the hold is about something else.
-	}
-	if f.newerCommit && !f.awaitsHeld {
+// admits is the rule of a hold. Whatever it refuses, a user can let through with workloads.accept.
+func admits(d *steps.Decision, t *statefile.Trial, f statefile.Finding, name string, part statefile.Part) bool {
+	held := commitHeldBy(t, f)
+	switch {
+	case part.Kind == statefile.PartConfig && Reverts(d, name):
 		return true
-	}
-	if f.kubernetes {
+	case changesRelease(d, name, part) && !carriesRepair(d, name, part) && !slices.ContainsFunc(f.Parts, isVersion):
+		return false // A version is not taken back, and the hold is about something else.
+	case held != d.In.Cluster.Commit && !awaits(t, held, name, part):
+		return true
+	case part.Kind == statefile.PartKubernetes:
 		return false // A component serves the whole cluster, whatever fails on its own machine.
 	}
-	if f.newerCommit {
-		return f.podsFail
+	// The held change may be the repair of this machine, unless pods also fail on one that has it.
+	other := d.In.Cluster.Machine(f.Machine)
+	if other == nil || f.Machine == name || f.Symptom == statefile.SymptomElsewhere {
+		return PodsFail(t, name)
 	}
-	// The held change may itself be the repair of this machine, unless pods fail with it too.
-	return f.podsFail && !f.failsWithPart
-}
-
-func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, name string, part statefile.Part) holdFacts {
-	held := commitHeldBy(t, f)
-	facts := holdFacts{
-		newerCommit: held != d.In.Cluster.Commit,
-		awaitsHeld:  awaits(d, t, held, name, part),
-		podsFail:    PodsFail(t, name),
-		newVersion:  changesRelease(d, name, part) && !carriesRepair(d, name, part),
-		versionHeld: slices.ContainsFunc(f.Parts, isVersion),
-		kubernetes:  part.Kind == statefile.PartKubernetes,
-	}
-	if f.Refused && facts.newerCommit { // Refused pods are on no machine, and the newer commit may repair an API server.
-		facts.podsFail = mayCauseFailure(d, name)
-	}
-	if other := d.In.Cluster.Machine(f.Machine); other != nil && f.Machine != name && f.Symptom != statefile.SymptomElsewhere {
-		facts.failsWithPart = t.Machines[f.Machine].Commit == f.Commit && !lacks(d, other, part)
-	}
-	return facts
+	return PodsFail(t, name) && awaits(t, held, f.Machine, part) && lacks(d, other, part)
 }
 
 // changesRelease is false for an image that only has other extensions.
@@ -141,25 +108,12 @@ func changesRelease(d *steps.Decision, name string, part statefile.Part) bool {
 	return part.Kind == statefile.PartKubernetes
 }
 
-// carriesRepair reports whether a machine that may cause the failure may take a config that boots only with this part.
+// carriesRepair reports whether a machine whose pods fail may take a config that boots only with this part.
 func carriesRepair(d *steps.Decision, name string, part statefile.Part) bool {
-	if part.Kind != statefile.PartTalos || !mayCauseFailure(d, name) {
+	if part.Kind != statefile.PartTalos || !PodsFail(d.Next.Trial, name) {
 		return false
 	}
 	return core.ChangesContents(d.Next.Machines[name], d.In.Seen[name]) && MayRepair(d, name, ConfigPart)
-}
-
-// mayCauseFailure reports whether pods fail on a machine, or Kubernetes has refused them since before the
-// change that its API server awaits.
-func mayCauseFailure(d *steps.Decision, name string) bool {
-	t := d.Next.Trial
-	if PodsFail(t, name) {
-		return true
-	}
-	refusedEarlier := func(f statefile.Finding) bool {
-		return f.Phase.Reported() && f.Refused && !awaits(d, t, f.Commit, name, ConfigPart)
-	}
-	return d.In.Seen[name].Config.RestartsAPIServer && slices.ContainsFunc(Holding(t), refusedEarlier)
 }
 
 // PodsFail reports whether something has stayed worse on a machine for the timeout, whatever the cause. t may be nil.

@@ -8,26 +8,6 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-func TestAdmits(t *testing.T) {
-	for name, c := range map[string]struct {
-		facts holdFacts
-		want  bool
-	}{
-		"the held change":                              {holdFacts{awaitsHeld: true}, false},
-		"the rest of the held commit":                  {holdFacts{}, false},
-		"a newer commit with the held change":          {holdFacts{newerCommit: true, awaitsHeld: true}, false},
-		"the same, for a machine whose pods fail":      {holdFacts{newerCommit: true, awaitsHeld: true, podsFail: true}, true},
-		"a newer commit alone":                         {holdFacts{newerCommit: true}, true},
-		"the held change as a repair":                  {holdFacts{awaitsHeld: true, podsFail: true}, true},
-		"the same, once it has failed on another":      {holdFacts{awaitsHeld: true, podsFail: true, failsWithPart: true}, false},
-		"a new version while a config is held":         {holdFacts{newerCommit: true, podsFail: true, newVersion: true}, false},
-		"a new version while a version is held":        {holdFacts{newerCommit: true, newVersion: true, versionHeld: true}, true},
-		"a held component, for a machine that is hurt": {holdFacts{newerCommit: true, awaitsHeld: true, podsFail: true, newVersion: true, versionHeld: true, kubernetes: true}, false},
-	} {
-		require.Equal(t, c.want, admits(c.facts), name)
-	}
-}
-
 func TestSettingsOf(t *testing.T) {
 	held := settingsOf("--- a\n+++ b\n machine:\n+  sysctls:\n+    memory: 22Gi\n")
 	require.Len(t, held, 1)

@@ -3,14 +3,12 @@ package trial
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"ichor.maesh.dev/talos"
 )
 
 // A machine always gets all that Git declares for it, so a newer commit carries a held change along.
@@ -52,7 +50,7 @@ func recordCommit(d *steps.Decision, t *statefile.Trial) {
 	}
 	t.Commit = d.In.Cluster.Commit
 	if sentCommit(t, t.Commit) == nil {
-		t.Sent = append(t.Sent, surveyCommit(d, t.Commit, nil))
+		t.Sent = append(t.Sent, surveyCommit(d))
 	}
 }
 
@@ -68,13 +66,10 @@ func sentCommit(t *statefile.Trial, commit string) *statefile.SentCommit {
 	return xslices.Find(t.Sent, func(c statefile.SentCommit) bool { return c.Commit == commit })
 }
 
-// surveyCommit records what the machines lack. begun has the parts that some machines already have.
-func surveyCommit(d *steps.Decision, commit string, begun []statefile.Part) statefile.SentCommit {
+// surveyCommit records what the machines lack.
+func surveyCommit(d *steps.Decision) statefile.SentCommit {
 	awaiting := map[string][]string{}
-	for _, part := range begun {
-		awaiting[nameOf(part)] = nil
-	}
-	var settings, unseen []string
+	var unseen []string
 	changesManifests := d.Next.Manifests.Pending()
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
@@ -91,7 +86,6 @@ func surveyCommit(d *steps.Decision, commit string, begun []statefile.Part) stat
 			}
 			changesManifests = changesManifests || isVersion(part) && lacks(d, m, part)
 		}
-		settings = append(settings, settingsOf(view.Diff)...)
 		changesManifests = changesManifests || view.Synced != ""
 	}
 	for part := range awaiting { // A machine that cannot be seen may lack whatever another one does.
@@ -100,21 +94,33 @@ func surveyCommit(d *steps.Decision, commit string, begun []statefile.Part) stat
 	if changesManifests {
 		awaiting[nameOf(manifestsPart)] = []string{""}
 	}
-	slices.Sort(settings)
-	sent := statefile.SentCommit{Commit: commit, Settings: joinDigests(slices.Compact(settings))}
+	sent := statefile.SentCommit{Commit: d.In.Cluster.Commit}
 	if len(awaiting) > 0 {
 		sent.Awaiting = awaiting
 	}
 	return sent
 }
 
-// recordReceipt notes that a machine no longer awaits a part from the commits whose change that part carries.
-func recordReceipt(t *statefile.Trial, name string, part statefile.Part) {
+// crossOff takes the machines off the lists that are seen to run what they were sent.
+func crossOff(d *steps.Decision, t *statefile.Trial) {
 	for _, sent := range t.Sent {
-		if names, awaited := sent.Awaiting[nameOf(part)]; awaited && mayOverlap(part.Lines, sent.Settings) {
-			sent.Awaiting[nameOf(part)] = xslices.Filter(names, func(other string) bool { return other != name })
+		for _, part := range machineParts {
+			if names, listed := sent.Awaiting[nameOf(part)]; listed {
+				sent.Awaiting[nameOf(part)] = xslices.Filter(names, func(name string) bool {
+					p := sentPart(t, name, part)
+					wasSent := p != nil && (p.Commit == sent.Commit || p.Commit == t.Commit)
+					return !wasSent || !runs(d, name, *p)
+				})
+			}
 		}
 	}
+}
+
+func runs(d *steps.Decision, name string, p statefile.Part) bool {
+	if !d.Eligible(name) || steps.BeingChanged(d.Next, name) {
+		return false
+	}
+	return p.To == d.In.Seen[name].Config.ActiveSettings || !lacks(d, d.In.Cluster.Machine(name), p)
 }
 
 // forgetCommits drops the commits that no present or future hold can name.
@@ -139,68 +145,22 @@ func sentPart(t *statefile.Trial, name string, part statefile.Part) *statefile.P
 	return xslices.Find(m.Parts, func(p statefile.Part) bool { return nameOf(p) == nameOf(part) })
 }
 
-// awaits reports whether sending a part to a machine would bring it the change of a commit.
-func awaits(d *steps.Decision, t *statefile.Trial, commit, name string, part statefile.Part) bool {
+// awaits reports whether a machine has yet to get a part of a commit. Without a list, every machine has.
+func awaits(t *statefile.Trial, commit, name string, part statefile.Part) bool {
 	sent := sentCommit(t, commit)
-	if sent == nil {
+	if sent == nil || slices.Contains(sent.Awaiting[nameOf(part)], name) {
 		return true
 	}
-	switch part.Kind {
-	case statefile.PartConfig:
-		return awaitsConfig(d, t, sent, name)
-	case statefile.PartTalos: // The image boots with the config in Git.
-		return outstanding(d, t, sent, name, part) || awaitsConfig(d, t, sent, name)
-	}
-	return outstanding(d, t, sent, name, part)
-}
-
-// outstanding reports whether a commit's part has not been sent to a machine, or has not arrived there.
-func outstanding(d *steps.Decision, t *statefile.Trial, sent *statefile.SentCommit, name string, part statefile.Part) bool {
-	if slices.Contains(sent.Awaiting[nameOf(part)], name) {
-		return true
-	}
-	p := sentPart(t, name, part)
-	return p != nil && p.Commit == sent.Commit && !arrived(d, d.In.Cluster.Machine(name), *p)
-}
-
-// arrived is false for a part whose call has failed or was undone.
-func arrived(d *steps.Decision, m *schema.TalosMachine, p statefile.Part) bool {
-	seen := d.In.Seen[m.Metadata.Name]
-	switch p.Kind {
-	case statefile.PartConfig:
-		return p.To == seen.Config.ActiveSettings
-	case statefile.PartKubernetes:
-		running := seen.Config.Images.Of(talos.Component(p.Component))
-		return !older(talos.ReleaseOf(running), talos.ReleaseOf(p.To))
-	case statefile.PartTalos:
-		stillRequested := p.To == seen.Config.Installer.Image && lacks(d, m, p) // Only its extensions may differ.
-		return !stillRequested && !older(seen.TalosVersion, talos.ReleaseOf(p.To))
-	}
-	digest, _ := declared(d, m, p.Kind)
-	return p.To != digest || !lacks(d, m, p)
-}
-
-// awaitsConfig is false once Git leaves alone every setting that the commit changed, or declares the
-// config that the machine had before the trial.
-func awaitsConfig(d *steps.Decision, t *statefile.Trial, sent *statefile.SentCommit, name string) bool {
-	view := d.In.Seen[name].Config
-	if declaresEarlier(d, t, name) || !outstanding(d, t, sent, name, ConfigPart) {
-		return false
-	}
-	pending := settingsOf(view.Diff)
-	if sent.Settings == "" || len(pending) == 0 {
-		return lacks(d, d.In.Cluster.Machine(name), ConfigPart) // The diff does not show what changes.
-	}
-	return core.ContainsAny(pending, strings.Fields(sent.Settings))
+	// An image boots with the config in Git.
+	return part.Kind == statefile.PartTalos && awaits(t, commit, name, ConfigPart)
 }
 
 // Reverts reports whether Git declares the config that a machine had before the changes that are on trial.
 func Reverts(d *steps.Decision, name string) bool {
-	return d.Next.Trial != nil && declaresEarlier(d, d.Next.Trial, name)
-}
-
-func declaresEarlier(d *steps.Decision, t *statefile.Trial, name string) bool {
-	p := sentPart(t, name, ConfigPart)
+	if d.Next.Trial == nil {
+		return false
+	}
+	p := sentPart(d.Next.Trial, name, ConfigPart)
 	return p != nil && p.From == d.In.Seen[name].Config.WantedSettings
 }
 

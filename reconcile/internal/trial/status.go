@@ -69,7 +69,7 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 			With(remedy.Do("wait up to %s for the latest change to repair that", core.FormatDuration(settings(d).Limit())))
 	}
 	return core.Verdictf(reasonChangePending, "%s; the next change goes to the affected machines first", Describe(findings)).
-		With(pendingRemedies(d, name)...)
+		With(pendingRemedies(d, name)...).With(acceptRemedy(findings))
 }
 
 // pendingRemedies say how a change that waits in Git reaches a machine.
@@ -103,6 +103,10 @@ func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {
 	return remedy.Edit("add their names to spec.rollout.workloads.ignore")
 }
 
+func acceptRemedy(findings []statefile.Finding) remedy.Remedy {
+	return remedy.Edit("set spec.rollout.workloads.accept to \"%.12s\"", findings[0].Commit).When("to continue from here")
+}
+
 func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
 	if _, responds := d.In.Observed(name); !responds {
 		return diag.New(name+" is unreachable, and holds the other machines").
@@ -120,7 +124,7 @@ func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) di
 	if hasNoNode(findings[0]) { // A drain is the first thing that asks for new pods.
 		remedies = append(remedies, remedy.Edit("revert an older commit").When("if that keeps new pods from starting"))
 	}
-	remedies = append(remedies, ignoreRemedy(findings), remedy.Run("ichor node reboot %s --skip-gates", name).As("accept it"))
+	remedies = append(remedies, ignoreRemedy(findings), acceptRemedy(findings))
 	return diag.New(message).With(remedies...)
 }
 

@@ -18,7 +18,7 @@ func Follow(d *steps.Decision) {
 	if d.In.Workloads.Readable { // A forecast keeps the choice.
 		chooseFirstWorker(d)
 	}
-	if !settings(d).On() {
+	if !settings(d).On() || accepted(d) {
 		d.Next.Trial = nil
 	}
 	t := d.Next.Trial
@@ -29,7 +29,7 @@ func Follow(d *steps.Decision) {
 		t.Stranding = nil
 	}
 	dropExcused(d, t)
-	convertSuspects(d, t)
+	crossOff(d, t)
 	for n := range t.Findings {
 		followReverts(d, &t.Findings[n])
 	}
@@ -160,7 +160,7 @@ func noWorse(d *steps.Decision, t *statefile.Trial) bool {
 	return true
 }
 
-// unfinished reports whether a machine is being changed, or responds and has yet to get a change.
+// unfinished reports whether a machine is being changed, has yet to get a change, or is down. The commit is then pending.
 func unfinished(d *steps.Decision) bool {
 	if len(inPhase(d.Next.Trial, statefile.MachineChanging)) > 0 {
 		return true
@@ -169,7 +169,9 @@ func unfinished(d *steps.Decision) bool {
 		return false
 	}
 	for _, m := range d.In.Cluster.Machines {
-		if lacksAny(d, m.Metadata.Name, machineParts) {
+		name := m.Metadata.Name
+		down := d.Next.Machines[name].Managed && !setAside(d, name) && !d.Eligible(name)
+		if down || lacksAny(d, name, machineParts) {
 			return true
 		}
 	}

@@ -11,10 +11,8 @@ events:
   - do: drop call
     after: 24.985541608s
     with: {machine: w-1}
-  - do: power on
-    after: 55.304812834s
   - do: sign defrag
-    after: 6.039315967s
+    after: 61.344128801s
     with: {leader: allowed, machine: cp-1}
   - do: service hangs
     after: 31.272404165s

@@ -2,10 +2,8 @@
 seed: 930766
 setup: {apply: set, busy: set, reference: set, waves: set}
 events:
-  - do: kill agent
-    after: 24.519385072s
   - do: heal agent
-    after: 52.872414886s
+    after: 77.391799958s
   - do: aim
     after: 32.4341586s
     with: {by: sysctl, changes all machines: set, dwell: set, hurt: soak.stops-mounts, interruptions end after: 4m0s, machines: all, stage: held rollout, start: hurt workloads}
