@@ -99,7 +99,7 @@ func NoteWait(d *steps.Decision, r Request) { noteWait(d, r, Decide(d, r)) }
 
 func noteWait(d *steps.Decision, r Request, v Verdict) {
 	if !v.Admitted() {
-		d.Plan.Waits.Add(r.Machine, v.EndedBy)
+		d.Plan.Waits.Add(core.Wait{Machine: r.Machine, Message: v.Message, EndedBy: v.EndedBy, Refused: true})
 	}
 	if slices.Contains([]Reason{ManualReboots, Calendar, Postponed}, v.Reason) {
 		d.Plan.Waits.Declared = true

@@ -167,7 +167,7 @@ func (f *roller) change(name string) *core.Action {
 			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: diag.New(move.Act.Why)}
 			return move.Act
 		} else if !move.Done() {
-			f.Plan.Waits.Add(name, core.Time)
+			f.Plan.Waits.Add(core.Wait{Machine: name, Message: move.Wait, EndedBy: core.Time})
 			f.verdicts[name] = core.Verdict{Reason: "RollingOut", Message: move.Wait}
 			return nil
 		}

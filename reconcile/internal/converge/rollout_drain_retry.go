@@ -22,9 +22,9 @@ func (f *roller) reportFailedDrain(m *schema.TalosMachine, r *statefile.RolloutS
 	if retry == steps.RetryDue {
 		return false
 	}
-	f.Plan.Waits.Add(name, core.Person)
 	f.verdicts[name] = core.Verdictf("DrainFailed", "%s was not rebooted: %s", name, why).
 		With(steps.FailedDrainRemedies(f.In, core.Reboot(name), name)...)
+	f.Plan.Waits.Add(core.Wait{Machine: name, Message: f.verdicts[name].Message, EndedBy: core.Person})
 	return true
 }
 

@@ -1,6 +1,11 @@
 package core
 
-import "slices"
+import (
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/diag"
+)
 
 // Awaited is who or what can end a wait.
 type Awaited int
@@ -16,10 +21,18 @@ const (
 	Person
 )
 
-// Wait is a step that a decision did not start. Machine is empty for a step of the whole cluster.
+// Wait is a step that a decision could not start or finish.
 type Wait struct {
+	// Machine is empty for a step of the whole cluster.
 	Machine string
+	// Message is what the step waits for. Its remedies are the exits.
+	Message diag.Message
 	EndedBy Awaited
+	// Refused is set if admission has not let the step start.
+	Refused bool
+	// Since is when the wait began, and Limit how long it may last. Both are zero if it has no limit.
+	Since time.Time
+	Limit time.Duration
 }
 
 // Waits is what keeps a decision from doing more. It is not stored.
@@ -33,9 +46,25 @@ type Waits struct {
 	EtcdNeedsPerson bool
 }
 
-// Add records a step that waits.
-func (w *Waits) Add(machine string, endedBy Awaited) {
-	w.Steps = append(w.Steps, Wait{machine, endedBy})
+// Add records a wait.
+func (w *Waits) Add(wait Wait) { w.Steps = append(w.Steps, wait) }
+
+// Refusal returns why admission has refused a machine in this decision, or diag.None. Of several
+// refusals, it returns the first one for a reason other than the agent's own work.
+func (w Waits) Refusal(machine string) diag.Message {
+	queued := diag.None
+	for _, step := range w.Steps {
+		if step.Machine != machine || !step.Refused {
+			continue
+		}
+		if step.EndedBy != OwnWork {
+			return step.Message
+		}
+		if queued == diag.None {
+			queued = step.Message
+		}
+	}
+	return queued
 }
 
 // Any reports whether any step has such a wait.
@@ -45,5 +74,5 @@ func (w Waits) Any(endedBy Awaited) bool {
 
 // NeedsPerson reports whether a step of the machine waits for a person.
 func (w Waits) NeedsPerson(machine string) bool {
-	return slices.Contains(w.Steps, Wait{machine, Person})
+	return slices.ContainsFunc(w.Steps, func(step Wait) bool { return step.Machine == machine && step.EndedBy == Person })
 }

@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
@@ -17,7 +18,8 @@ func noteWaits(d *steps.Decision) {
 	waits.Preparing = d.Results[activity.Upgrade].Active
 	waits.EtcdNeedsPerson = etcdNeedsPerson(d)
 	if len(d.Wanted) > d.In.Cluster.Object.Spec.ControlPlane.Count {
-		waits.Add("", core.Person) // A replacement ends with a signed removal.
+		surplus := diag.New("a control plane is being replaced").With(core.FinishReplacement...)
+		waits.Add(core.Wait{Message: surplus, EndedBy: core.Person})
 	}
 }
 
