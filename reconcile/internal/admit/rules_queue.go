@@ -76,7 +76,7 @@ func checkTurn(d *steps.Decision, r Request) Verdict {
 	briefWait := slices.ContainsFunc(d.Wanted, func(name string) bool {
 		seen, _ := d.In.Observed(name)
 		record := d.Next.Machines[name].Unhealthy
-		return record != nil && core.RunsReady(seen) && d.In.Elapsed(core.UnhealthyMoment(name), record.Since) < d.In.Timing.ComeBack
+		return record != nil && core.RunsReady(seen) && d.In.Elapsed(record.Since) < d.In.Timing.ComeBack
 	})
 	if briefWait || r.Turn.Last {
 		return waitf("%s goes first", first)

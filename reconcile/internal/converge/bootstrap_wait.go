@@ -77,7 +77,7 @@ func bootstrapStatus(in *core.Input, record *statefile.BootstrapRecord) core.Ver
 	if !responds || seen.Mode != talos.ModeConfigured {
 		return core.Verdictf("Bootstrapping", "bootstrap on %s: %s", name, bootstrapUnreachable)
 	}
-	age := in.Elapsed(core.BootstrapMoment, wait.Since)
+	age := in.Elapsed(wait.Since)
 	if failure := etcdFailure(in, name, age); failure != diag.None {
 		return core.Verdictf(reasonBootstrapFailed, "etcd does not start on %s: %s", name, failure)
 	}

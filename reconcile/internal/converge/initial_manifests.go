@@ -100,7 +100,7 @@ func createObjects(d *steps.Decision) steps.Result {
 		return steps.Result{}
 	case result.Failure == "":
 		return steps.Resultf("ApplyingInitialManifests", "creating the objects of the initial manifests")
-	case result.Output == core.JobWaiting && d.In.Elapsed(core.InitialManifestsMoment, record.Since) < d.In.Timing.ComeBack:
+	case result.Output == core.JobWaiting && d.In.Elapsed(record.Since) < d.In.Timing.ComeBack:
 		return steps.Resultf("ApplyingInitialManifests", "waiting to create %s", result.Failure)
 	}
 	return steps.Resultf("InitialManifestFailed", "%s; Ichor retries with the newest commit", result.Failure).

@@ -76,7 +76,7 @@ func patience(in *core.Input, join *statefile.JoinState) time.Duration {
 
 // tooSoon reports whether a repair is still backing off.
 func tooSoon(in *core.Input, join *statefile.JoinState) bool {
-	return join != nil && join.Acts > 0 && in.Elapsed(core.RepairMoment(join), join.ActAt) < patience(in, join)
+	return join != nil && join.Acts > 0 && in.Elapsed(join.ActAt) < patience(in, join)
 }
 
 // RepairMembers removes a learner that was not promoted, and a member that never got a name.
@@ -96,7 +96,7 @@ func RepairMembers(in *core.Input, next *statefile.State, etcd core.EtcdView, sa
 		case member.Name == "":
 			kind, grace = "an unnamed etcd member", in.Timing.NamelessGrace
 		}
-		age := in.ElapsedAtLeast(core.JoinMoment(key), join.FirstSeen)
+		age := in.ElapsedAtLeast(join.FirstSeen)
 		if age < grace {
 			says[join.Machine] = core.Verdictf("Joining", "%s has been %s (%s) since %s; Ichor repairs it after %s",
 				join.Machine, kind, key, join.FirstSeen.Format(time.RFC3339), grace)

@@ -114,7 +114,7 @@ func repairPhaseOf(in *core.Input, join *statefile.JoinState, boot string) repai
 	if join.BootID != boot {
 		return repairDue
 	}
-	if in.Elapsed(core.RepairMoment(join), join.ActAt) < in.Timing.MendCap {
+	if in.Elapsed(join.ActAt) < in.Timing.MendCap {
 		return repairSent
 	}
 	return repairIgnored

@@ -69,7 +69,7 @@ func (f *roller) stateOf(name string) configState {
 
 // timeInPhase returns how long a machine has been in its phase.
 func (f *roller) timeInPhase(r *statefile.RolloutState) time.Duration {
-	return f.In.Elapsed(core.RolloutMoment(r), r.Since)
+	return f.In.Elapsed(r.Since)
 }
 
 // resume continues with one machine, and ends the rollout there once it is done.

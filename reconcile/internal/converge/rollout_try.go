@@ -26,7 +26,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 	}
 	limit := core.TryTimeout(f.In.Timing, core.IsControlPlane(m))
 	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
-	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && f.In.Elapsed(core.RolloutMoment(r), r.Since) >= limit/2
+	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && f.In.Elapsed(r.Since) >= limit/2
 	lost, blame := core.LostCheck(f.In, r)
 	if lost == "" && (why == "" || noWorse) {
 		if f.Queued(activity.Rollout) != diag.None {

@@ -2,7 +2,6 @@ package core
 
 import (
 	"slices"
-	"time"
 
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/statefile"
@@ -14,21 +13,6 @@ type Gates struct {
 	View *healthgate.View
 	// AssumeOpen is set in forecasts.
 	AssumeOpen bool
-}
-
-// GateMoment names the moments of a wait.
-func GateMoment(w *statefile.GateWait) string { return "gates " + w.Owner + " " + w.Machine }
-
-func gateMoments(s *statefile.State, add func(string, time.Time)) {
-	for _, w := range s.GateWaits {
-		moment := GateMoment(w)
-		add(moment, w.Interrupted)
-		for _, g := range w.Gates {
-			add(moment, g.Since)
-			add(moment, g.OpenSince)
-			add(moment, g.Advanced)
-		}
-	}
 }
 
 func cloneGateWaits(waits []*statefile.GateWait) (clones []*statefile.GateWait) {

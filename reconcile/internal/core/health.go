@@ -37,7 +37,7 @@ func AwaitsLease(in *Input, s *statefile.State, name string) bool {
 		return false
 	}
 	seen, _ := in.Observed(name)
-	quiet := in.Elapsed(quietMoment(name), memory.Unhealthy.QuietSince)
+	quiet := in.Elapsed(memory.Unhealthy.QuietSince)
 	return quiet >= in.Timing.Quiet && !leaseRenewed(in, seen, quiet) && len(Problems(seen)) == 0
 }
 
@@ -73,7 +73,7 @@ func TrackHealth(in *Input, name string, memory *statefile.MachineState) {
 		record.Instance = instance
 	}
 	memory.Unhealthy = &record
-	if quiet := in.Elapsed(quietMoment(name), record.QuietSince); ready && quiet >= in.Timing.Quiet && leaseRenewed(in, seen, quiet) {
+	if quiet := in.Elapsed(record.QuietSince); ready && quiet >= in.Timing.Quiet && leaseRenewed(in, seen, quiet) {
 		memory.Unhealthy = nil
 	}
 }
@@ -102,7 +102,7 @@ func FailingFor(in *Input, s *statefile.State, name string, limit time.Duration)
 	}
 	seen, _ := in.Observed(name)
 	return (seen.Stage == "running" || seen.Stage == "booting") && !RunsReady(seen) &&
-		in.Elapsed(UnhealthyMoment(name), memory.Unhealthy.Since) >= limit
+		in.Elapsed(memory.Unhealthy.Since) >= limit
 }
 
 // Booting reports whether a machine is in the normal course of a boot. A control plane whose etcd
@@ -121,7 +121,7 @@ func NeedsRepair(in *Input, s *statefile.State, name string) bool {
 // RecentlyUnhealthy reports whether a machine responds and is not healthy, but may merely be starting.
 func RecentlyUnhealthy(in *Input, s *statefile.State, name string) bool {
 	record := s.Machines[name].Unhealthy
-	return record != nil && !record.Since.IsZero() && in.Elapsed(UnhealthyMoment(name), record.Since) < in.Timing.Patience
+	return record != nil && !record.Since.IsZero() && in.Elapsed(record.Since) < in.Timing.Patience
 }
 
 // OtherAPIServerDown returns why the API server on name must not be interrupted, or diag.None.

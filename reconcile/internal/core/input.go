@@ -182,7 +182,7 @@ type Input struct {
 	// WriterAge is the monotonic time since the takeover. If nil, State.Writer.Since is used.
 	WriterAge *time.Duration
 	// ages holds the monotonic age of each moment in the state. If nil, Now is used.
-	ages   map[timeMark]momentAge
+	ages   *Ages
 	Timing Timing
 	// TrustedNetworks are the networks in which a first config requires no fingerprint.
 	TrustedNetworks []netip.Prefix
@@ -205,6 +205,7 @@ type Input struct {
 	promotion      Promotion
 	jobResult      func(Action) JobResult
 	jobs           []Action
+	waits          *Waits
 }
 
 // Previous is a cluster as of the commit before the one that is being applied.
@@ -233,7 +234,7 @@ func (in *Input) QueueOperation(name string) { in.turn = cmp.Or(in.turn, name) }
 func (in *Input) QueuedOperation() string { return in.turn }
 
 // SetAges makes timeouts use the monotonic clock instead of Input.Now.
-func (in *Input) SetAges(ages map[timeMark]momentAge) { in.ages = ages }
+func (in *Input) SetAges(ages *Ages) { in.ages = ages }
 
 // Aside returns the totals of the workers that a forecast has left out.
 func (in *Input) Aside() *AsideWorkers { return &in.aside }

@@ -181,7 +181,7 @@ func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
 	if stranded := nodeaddress.Stranded(seen.Active, seen.Observation); stranded != "" {
 		return stranded, true
 	}
-	passed, age := strings.Split(r.Passed, ","), in.Elapsed(RolloutMoment(r), r.Since)
+	passed, age := strings.Split(r.Passed, ","), in.Elapsed(r.Since)
 	why, blame = lostPath(in, r)
 	switch {
 	case slices.Contains(passed, checkReadyz) && seen.APIServer.Blocked:

@@ -8,9 +8,6 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// SoakMoment names the last update of State.Soaks.
-const SoakMoment = "soak"
-
 // Promotion is what a decision knows about spec.rollout.after, in both directions.
 type Promotion struct {
 	// Followed is set if another cluster waits for this one's versions.

@@ -17,9 +17,6 @@ type NextBundle struct {
 // FactDroppedCA is the fact of an ActPruneClientCAs that holds the old CA's fingerprint.
 const FactDroppedCA = "dropped"
 
-// RotationMoment names the moment of CARotation.Since.
-const RotationMoment = "rotation"
-
 // LeftAccepting reports whether a machine accepts a new CA only because its rotation was cancelled.
 // That is ordinary drift. Any other stage is kept until a rotation changes it.
 func LeftAccepting(s *statefile.State, machine string, at talos.CAStage) bool {

@@ -2,7 +2,6 @@ package core
 
 import (
 	"slices"
-	"time"
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -40,18 +39,6 @@ func ShutdownMachines(c Cluster, s *statefile.State) map[string]string {
 		}
 	}
 	return machines
-}
-
-// ShutdownMoment names the silence of a machine in a cluster shutdown.
-func ShutdownMoment(machine string) string { return "shutdown " + machine }
-
-func shutdownMoments(c *statefile.ClusterShutdown, add func(string, time.Time)) {
-	if c == nil {
-		return
-	}
-	for _, m := range c.Machines {
-		add(ShutdownMoment(m.Name), m.SilentSince)
-	}
 }
 
 func cloneShutdown(c *statefile.ClusterShutdown) *statefile.ClusterShutdown {

@@ -3,7 +3,6 @@ package core
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/statefile"
@@ -32,9 +31,6 @@ const (
 // RegistryProbe is the component of a pull that only tests a registry.
 const RegistryProbe talos.Component = "probe"
 
-// TrialMoment names the moments of the workload check.
-const TrialMoment = "trial"
-
 // Affected reports whether workloads are worse on a machine, so that the next change goes there first.
 // Until that is reported, only a newer commit does, because pods that flap would reorder every rollout.
 func Affected(s *statefile.State, name string) bool {
@@ -58,24 +54,6 @@ func SeenOn(f statefile.Finding, name string) bool {
 		return !f.Unobserved && slices.Contains(f.On, name)
 	}
 	return f.Machine == name
-}
-
-func workloadMoments(s *statefile.State, add func(string, time.Time)) {
-	t := s.Trial
-	if t == nil {
-		return
-	}
-	add(TrialMoment, t.Since)
-	add(TrialMoment, t.Recovered)
-	for _, f := range t.Findings {
-		add(TrialMoment, f.Since)
-	}
-	if t.Unread != nil {
-		add(TrialMoment, t.Unread.Since)
-	}
-	if t.Stranding != nil {
-		add(TrialMoment, t.Stranding.Since)
-	}
 }
 
 func cloneTrial(t *statefile.Trial) *statefile.Trial {

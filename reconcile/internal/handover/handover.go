@@ -78,7 +78,7 @@ func others(d *steps.Decision, name string) []string {
 
 func factsOf(d *steps.Decision, h *statefile.Handover, l lease) facts {
 	unhealthy := func(other string) bool { return core.Unhealthy(d.In, d.Next, other) != "" }
-	waited := d.In.ElapsedAtLeast(core.HandoverMoment, h.Since)
+	waited := d.In.ElapsedAtLeast(h.Since)
 	return facts{
 		lease:          l,
 		othersHealthy:  !slices.ContainsFunc(others(d, h.Machine), unhealthy),

@@ -151,7 +151,7 @@ func (s Situation) turnMove(r *statefile.CARotation, p steps.Progress) move {
 
 // rotationAge returns the time spent on the current machine or phase since the last resume.
 func (s Situation) rotationAge(r *statefile.CARotation) time.Duration {
-	return min(s.In.ElapsedAtLeast(core.RotationMoment, r.Since), s.Since())
+	return min(s.In.ElapsedAtLeast(r.Since), s.Since())
 }
 
 func (s Situation) endPhase(r *statefile.CARotation) move {

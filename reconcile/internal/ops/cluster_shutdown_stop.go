@@ -179,7 +179,7 @@ func (c clusterShutdown) watch(m *statefile.ShutdownMachine) diag.Message {
 	}
 	if m.SilentSince.IsZero() {
 		m.SilentSince = c.In.Timestamp()
-	} else if c.In.ElapsedAtLeast(core.ShutdownMoment(m.Name), m.SilentSince) >= c.In.Timing.Silent {
+	} else if c.In.ElapsedAtLeast(m.SilentSince) >= c.In.Timing.Silent {
 		// The last known boot tells a repaired network from returning power.
 		m.Off, m.Witnessed, m.BootID = true, known, cmp.Or(m.BootID, c.Next.Machines[m.Name].BootID, "unknown")
 	}

@@ -58,7 +58,7 @@ func (s Situation) readyAgain(name, id string) move {
 	service, _ := talos.ServiceNamed(seen.Services, id)
 	missing := ""
 	switch why := core.Unhealthy(s.In, s.Next, name); {
-	case s.In.ElapsedAtLeast(core.StepMoment(s.Op), s.Op.StepSince) < s.In.Timing.ServiceQuiet:
+	case s.In.ElapsedAtLeast(s.Op.StepSince) < s.In.Timing.ServiceQuiet:
 		missing = fmt.Sprintf("%s restarted; waiting %s before checking that the Node is Ready", id, s.In.Timing.ServiceQuiet)
 	case !ok:
 		missing = name + " is unreachable"

@@ -209,7 +209,7 @@ func GoneSilent(in *core.Input, op *statefile.OperationState, name string, long 
 	since := fmt.Sprintf("it has been unreachable since %s", op.SilentSince.Format("15:04:05Z"))
 	alone := onlyControlPlane(in, name)
 	switch problem := in.Kubernetes.Problem; {
-	case in.ElapsedAtLeast(core.SilentMoment(op), op.SilentSince) < long:
+	case in.ElapsedAtLeast(op.SilentSince) < long:
 		return false, diag.New(since)
 	case problem != "" && alone:
 		return true, diag.New(since + ", as has the Kubernetes API that ran on it")

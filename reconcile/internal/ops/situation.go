@@ -41,7 +41,7 @@ func (s Situation) Since() time.Duration {
 	if s.Op.StepSince.IsZero() {
 		return 0
 	}
-	return s.In.Elapsed(core.StepMoment(s.Op), s.Op.StepSince)
+	return s.In.Elapsed(s.Op.StepSince)
 }
 
 // overdue reports whether the current step has waited too long for the operation's machine.

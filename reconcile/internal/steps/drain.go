@@ -86,7 +86,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	}
 	e, view := *kept, in.Kubernetes
 	limit := in.Cluster.Object.Spec.Rollout.Drain.Limit()
-	since := in.Elapsed(core.DrainMoment(machine, e), e.Since)
+	since := in.Elapsed(e.Since)
 	if since >= limit/2 && waitsForMate(in, machine) {
 		e.Since, since = in.Timestamp(), 0
 	}

@@ -122,7 +122,7 @@ type gateWait struct {
 }
 
 func (w gateWait) age(of time.Time) time.Duration {
-	return w.In.Elapsed(core.GateMoment(w.GateWait), of)
+	return w.In.Elapsed(of)
 }
 
 // node returns the machine's Node. Storage may outlive it, so the hostname stands in.
@@ -154,7 +154,7 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result) statefil
 	switch {
 	case result.Open:
 		g.OpenSince = cmp.Or(g.OpenSince, now)
-		if w.In.ElapsedAtLeast(core.GateMoment(w.GateWait), g.OpenSince) >= gate.Hold {
+		if w.In.ElapsedAtLeast(g.OpenSince) >= gate.Hold {
 			g.Message = ""
 			g.Since = time.Time{}
 			g.Blocked = false

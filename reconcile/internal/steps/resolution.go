@@ -32,7 +32,7 @@ func Elapsed(in *core.Input, next *statefile.State, intent statefile.Intent, qui
 	if intent.Writer.Epoch != next.Writer.Epoch {
 		return in.TimeAsWriter(next) >= quiet
 	}
-	return in.ElapsedAtLeast(core.CallMoment(intent), intent.At) >= quiet
+	return in.ElapsedAtLeast(intent.At) >= quiet
 }
 
 // LostEtcdRemedies are for an overdue intent that only an unavailable etcd can resolve.

@@ -121,6 +121,6 @@ func waitsForMate(in *core.Input, name string) bool {
 	overdue := in.Cluster.Object.Spec.Rollout.Drain.Limit() + core.InstallTimeout(in.Timing) + in.Timing.Return
 	return core.InWave(in.State, name) && slices.ContainsFunc(in.State.Flights, func(f statefile.Flight) bool {
 		e := core.DrainOf(f)
-		return f.Machine() != name && !core.Failed(f) && drain.Over(e) && in.Elapsed(core.DrainMoment(f.Machine(), e), e.Since) < overdue
+		return f.Machine() != name && !core.Failed(f) && drain.Over(e) && in.Elapsed(e.Since) < overdue
 	})
 }

@@ -39,7 +39,7 @@ func reverted(f statefile.Finding) bool {
 
 // Age returns the time since one of the record's moments.
 func Age(d *steps.Decision, since time.Time) time.Duration {
-	return d.In.Elapsed(core.TrialMoment, since)
+	return d.In.Elapsed(since)
 }
 
 func settings(d *steps.Decision) *schema.WorkloadsSpec {

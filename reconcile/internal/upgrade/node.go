@@ -77,7 +77,7 @@ func (n node) enter(phase string) steps.Result {
 }
 
 func (n node) after(limit time.Duration) bool {
-	return n.In.Elapsed(core.UpgradeMoment(n.Machine), n.Since) >= limit
+	return n.In.Elapsed(n.Since) >= limit
 }
 
 // overdue is after for a wait whose end stops the upgrade or leaves work undone.

@@ -44,7 +44,7 @@ func (n node) awaitDrainRetry() steps.Result {
 		return n.stayStopped()
 	}
 	retry, why := steps.AwaitDrainRetry(n.In, steps.FailedDrain{
-		Machine: n.Machine, Cause: n.Diagnose(), Failures: n.Failures, At: n.Since, Age: n.In.Elapsed(core.UpgradeMoment(n.Machine), n.Since),
+		Machine: n.Machine, Cause: n.Diagnose(), Failures: n.Failures, At: n.Since, Age: n.In.Elapsed(n.Since),
 	})
 	if retry == steps.RetryDue {
 		return steps.Result{}

@@ -30,7 +30,7 @@ func TrackSoaks(d *steps.Decision, healthy func(*statefile.State) bool) {
 	now := observeSoaks(d)
 	now.Healthy = healthy(d.Next)
 	if was != nil {
-		elapsed := d.In.ElapsedAtLeast(core.SoakMoment, was.ObservedAt)
+		elapsed := d.In.ElapsedAtLeast(was.ObservedAt)
 		same := func(a, b statefile.Soak) bool { return a.Version == b.Version && a.Mixed == b.Mixed }
 		switch unobserved := p.SincePass > 2*(d.In.Timing.Steady+d.In.Timing.Observe); {
 		case unobserved || now.Healthy != was.Healthy || !same(now.Talos, was.Talos) || !same(now.Kubernetes, was.Kubernetes):

@@ -111,7 +111,7 @@ func onCourse(d *steps.Decision, f statefile.Flight) bool {
 
 // drainsSlowly reports whether a drain, which may be nil, takes longer than usual.
 func drainsSlowly(in *core.Input, name string, e *statefile.Evacuation) bool {
-	return e != nil && !drain.Over(e) && in.Elapsed(core.DrainMoment(name, e), e.Since) >= in.Timing.Patience
+	return e != nil && !drain.Over(e) && in.Elapsed(e.Since) >= in.Timing.Patience
 }
 
 // missing reports whether a machine in flight does not respond, and no recent reboot explains that.
@@ -121,9 +121,9 @@ func missing(d *steps.Decision, f statefile.Flight) bool {
 	}
 	switch {
 	case f.Node != nil && f.Node.Phase == core.UpgradeReboot:
-		return d.In.Elapsed(core.UpgradeMoment(f.Node.Machine), f.Node.Since) >= d.In.Timing.ComeBack
+		return d.In.Elapsed(f.Node.Since) >= d.In.Timing.ComeBack
 	case f.Rollout != nil && f.Rollout.Phase == core.PhaseReboot:
-		return d.In.Elapsed(core.RolloutMoment(f.Rollout), f.Rollout.Since) >= d.In.Timing.ComeBack
+		return d.In.Elapsed(f.Rollout.Since) >= d.In.Timing.ComeBack
 	}
 	return true
 }
