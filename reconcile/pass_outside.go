@@ -74,9 +74,13 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 		Endpoints:    map[string]talos.Fact{},
 	}
 	for url, endpoint := range w.kube.endpoints {
-		outside.Endpoints[url] = talos.No
-		if endpoint.problem == "" {
+		switch {
+		case endpoint.problem == "":
 			outside.Endpoints[url] = talos.Yes
+		case direct && nodes.Problem != "":
+			outside.Endpoints[url] = talos.Unknown // Kubernetes fails by every route, so this says nothing about one of them.
+		default:
+			outside.Endpoints[url] = talos.No
 		}
 	}
 	if nodes.Problem == "" {

@@ -45,8 +45,6 @@ type track struct {
 	sick, alone, spare time.Time
 	// unhealthySince is zero unless it responds and is not healthy. failing is the last time at which that had lasted.
 	unhealthySince, failing time.Time
-	// answeredWith is the last config with which the cluster endpoint answered while no work was under way there.
-	answeredWith *model.Config
 	// unavailableSince is zero unless it is down or cordoned.
 	unavailableSince time.Time
 	// cordonAge is the age of Ichor's cordon, and idleCordon the part of it in which nothing was wrong.
@@ -104,21 +102,11 @@ func (v *clusterReports) trackMachines() {
 
 // trackFailing records whether a machine responds and has been unhealthy for too long to be starting.
 func (t *track) trackFailing(m *model.Machine) {
-	if m.Cluster.KubernetesDown == "" && t.began.IsZero() {
-		t.answeredWith = m.Active
-	}
-	unhealthy := machineSymptom(m).cause != "" || m.NotReady() != "" || m.Harmed() || t.lostEndpoint(m)
+	unhealthy := machineSymptom(m).cause != "" || m.NotReady() != "" || m.Harmed()
 	t.unhealthySince = while(m.Up() && unhealthy, t.unhealthySince)
 	if !t.unhealthySince.IsZero() && time.Since(t.unhealthySince) >= steady {
 		t.failing = time.Now()
 	}
-}
-
-// lostEndpoint reports whether the cluster endpoint has stopped answering during a control plane's config change.
-// No client can tell whether the change is the cause.
-func (t *track) lostEndpoint(m *model.Machine) bool {
-	changed := t.answeredWith != nil && m.Active != nil && m.Active.Digest != t.answeredWith.Digest
-	return m.ControlPlane() && m.Cluster.KubernetesDown != "" && changed
 }
 
 // needsRepair reports whether a config may be what repairs the machine, so that it need not wait.

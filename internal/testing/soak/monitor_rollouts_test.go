@@ -93,7 +93,7 @@ func TestRules_Freeze(t *testing.T) {
 	}, func(s *scenario) { s.cluster.frozen = true })
 }
 
-func TestRules_OutageExcusesOnlyAChangedControlPlane(t *testing.T) {
+func TestRules_OutageExcusesNoStaging(t *testing.T) {
 	misbehave(t, func(f *forged) {
 		f.locked(func() { f.c.KubernetesDown = "connection refused" })
 		f.show("Degraded", 2*steady)
@@ -103,7 +103,7 @@ func TestRules_OutageExcusesOnlyAChangedControlPlane(t *testing.T) {
 		f.locked(func() { f.machine("cp-1").Active = f.machine("cp-1").Persistent })
 		f.show("Degraded", 2*steady)
 		f.stage("cp-1", "second")
-		f.expect()
+		f.expect("is staged on prod/cp-1 in a freeze")
 	}, func(s *scenario) { s.cluster.frozen = true })
 }
 

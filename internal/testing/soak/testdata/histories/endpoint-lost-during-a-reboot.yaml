@@ -1,4 +1,4 @@
-# A control plane whose endpoint does not answer after its change is failing, so it gets the next config outside the window.
+# An outage of Kubernetes during a control plane's change is no lost path, so the next config waits for the window.
 seed: 920407
 setup: {further agents: "2", hosted: set, waves: set, windows: set, workers: "1"}
 events:
