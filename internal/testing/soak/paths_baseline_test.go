@@ -2,6 +2,7 @@ package soak
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 func TestPaths_RevertMayCloseWhatItsChangeOpened(t *testing.T) {
@@ -90,7 +92,7 @@ func TestNextBoot_ExistingMistakeIsNotRebooted(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		s.inheritNodeIPMistake()
 		require.Contains(s.t, s.problems(), "NoAddressAtBoot")
-		require.NotContains(s.t, s.shownRemedies(), "reboot")
+		require.NotRegexp(s.t, `reboot \S+ --cluster`, s.shownRemedies(), "only an override reboots it")
 
 		reboot := s.awaitOperation(s.signAction("reboot", "cp-1", ""), statefile.OperationPaused)
 		require.Contains(s.t, reboot.Message, "nodeIP.validSubnets")
@@ -196,4 +198,27 @@ func TestStalledBootstrap_RetryLetsAnotherRepairPass(t *testing.T) {
 	n := slices.IndexFunc(cases, func(c scopeCase) bool { return c.name == "agent/stalled-bootstrap/pause,observe-mode" })
 	options := Options{Replay: cases[n].record}
 	report(t, history(t, cases[n].record.Seed, sharedKeys(t), options), options, "replay it with: make scope CASE='"+cases[n].name+"'")
+}
+
+// A second address, as from a VPN extension, is lost until the next boot.
+func TestNextBoot_OverrideRebootsAMachineThatHasLostItsAddress(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		lostIn := -1
+		w := s.machine("w-1")
+		s.misreport("w-1", func() bool { return w.Boot == lostIn }, func(o *talos.Observation) { o.Addresses = []string{"192.168.7.5"} })
+		s.commit(s.cluster.nodeIPPatch("10.0.1.0/24"))
+		s.requireResult(statefile.ResultSuccess)
+		s.locked(func() { lostIn = w.Boot })
+		s.eachSecond(func() { w.Partitioned = w.Boot == lostIn })
+		s.sleep(10 * time.Minute)
+		require.Contains(s.t, s.problems(), "NoAddressAtBoot")
+		require.Contains(s.t, s.shownRemedies(), "correct the setting")
+
+		printed := regexp.MustCompile(`'(ichor node reboot w-1 --skip-gates[^']*)'`).FindStringSubmatch(s.shownRemedies())
+		require.NotNil(s.t, printed, s.shownRemedies())
+		op := s.awaitCompletedOrPaused(s.typed(printed[1]))
+		require.Equal(s.t, statefile.OperationCompleted, op.Phase, op.Message)
+		s.awaitReady()
+	}, unreported)
 }

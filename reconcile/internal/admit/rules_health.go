@@ -100,8 +100,7 @@ func checkBootAddresses(d *steps.Decision, r Request) Verdict {
 	if stranded == "" {
 		return Verdict{}
 	}
-	return stopf("%s must not reboot before it has a corrected config: %s", r.Machine, stranded).
-		With(remedy.Edit("correct that setting").When("if Git still has it"))
+	return stopf("%s is not rebooted: %s", r.Machine, core.ExplainStranded(r.Machine, stranded))
 }
 
 // checkRequestedReboot also accepts a failing machine, which the reboot may repair.

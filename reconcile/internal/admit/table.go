@@ -174,7 +174,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, workloadRules),
-	Override:     workloadRules,
+	Override:     slices.Concat([]Reason{NoAddressAtBoot}, workloadRules),
 	SignedReboot: {WorkersDown, StagedTooEarly},
 	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, workloadRules),

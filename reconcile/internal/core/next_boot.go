@@ -4,7 +4,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 )
 
@@ -29,4 +31,15 @@ func StrandedByBoot(seen Seen) string {
 		return nodeaddress.Stranded(seen.Persistent, seen.Observation)
 	}
 	return nodeaddress.Stranded(seen.Active, seen.Observation)
+}
+
+// ExplainStranded adds both possible causes to the result of StrandedByBoot. No observation tells them apart.
+func ExplainStranded(machine, stranded string) diag.Message {
+	if stranded == "" {
+		return diag.None
+	}
+	return diag.New(stranded+"; either that setting is wrong, or the machine has lost an address").With(
+		remedy.Edit("correct the setting").When("if it is wrong"),
+		Reboot(machine).Flag("--skip-gates").When("if a boot restores the address"),
+	)
 }

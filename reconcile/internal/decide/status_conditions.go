@@ -93,7 +93,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if unreachable, known := kubeletPathCondition(d.In, m.Metadata.Name, seen); known {
 		set(conditionKubeletUnreachable, unreachable)
 	}
-	set(conditionNoAddress, diag.New(core.StrandedByBoot(seen)))
+	set(conditionNoAddress, core.ExplainStranded(m.Metadata.Name, core.StrandedByBoot(seen)))
 	node, endpoint, volumes := outsideConditions(d, m, seen)
 	set(conditionNodeUnchecked, diag.New(node))
 	set(conditionEndpointUnreachable, endpoint)

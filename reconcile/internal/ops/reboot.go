@@ -22,7 +22,11 @@ func refuseReboot(s Situation) (refuse, wait diag.Message) {
 	if refuse != diag.None {
 		return refuse, diag.None
 	}
-	refuse, wait = admit.Check(s.Decision, admit.Request{Step: admit.RequestedReboot, Machine: m.Metadata.Name, SkipDrain: s.skipsDrain()}).Split()
+	request := admit.Request{Step: admit.RequestedReboot, Machine: m.Metadata.Name, SkipDrain: s.skipsDrain()}
+	if admit.Overrides(s.Spec.Node) {
+		request.Exceptions = []core.Exception{admit.Override}
+	}
+	refuse, wait = admit.Check(s.Decision, request).Split()
 	return refuse, cmp.Or(wait, s.awaitWrites(m))
 }
 
