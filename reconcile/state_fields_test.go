@@ -30,7 +30,7 @@ var unredacted = map[string]string{
 	"BackupSnapshot":   "Name Drill",
 	"BackupState":      "Destination LastReason LastDuration Drilling",
 	"BootEntry":        "Version Schematic Image",
-	"BootstrapRecord":  "Machine UUID",
+	"BootstrapRecord":  "Machine UUID FirstKubernetes",
 	"BootstrapWait":    "AcceptedIn Progress",
 	"PathBaseline":     "Config Working",
 	"UnprovedChange":   "Change Digest",

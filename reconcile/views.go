@@ -62,6 +62,8 @@ type Comparer struct {
 	previous map[string]*previousConfig
 	// join has the versions of first configs.
 	join upgrade.Versions
+	// versionIsConfig renders the Kubernetes version in Git, instead of the one that a machine runs.
+	versionIsConfig bool
 	// state has the etcd and CoreDNS images that are held.
 	state *statefile.State
 }
@@ -174,6 +176,10 @@ func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*t
 		return pinned, err
 	}
 	key.running = upgrade.Unpin(key.running, pinned.Desired, c.state, key.machine)
+	if c.versionIsConfig {
+		key.running = talos.Versions{Etcd: key.running.Etcd, CoreDNS: key.running.CoreDNS, Installer: key.running.Installer}
+		key.pin = talos.Versions{Installer: key.pin.Installer}
+	}
 	return c.render(m, key)
 }
 
@@ -219,7 +225,9 @@ func (c *Comparer) seen(m *schema.TalosMachine, o talos.Observation) Seen {
 	if m == nil || o.Mode == talos.ModeUnknown || !m.Spec.Approved {
 		return Seen{Observation: o, Config: ConfigView{Owner: talos.StateAnnotationOf(o.Active)}}
 	}
-	return Seen{Observation: o, Config: c.View(m, o)}
+	view := c.View(m, o)
+	view.VersionIsConfig = c.versionIsConfig
+	return Seen{Observation: o, Config: view}
 }
 
 // View compares an observed machine with its desired config.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -18,6 +19,7 @@ import (
 func (c *Comparer) Compare(cluster Cluster, state *statefile.State, observed map[string]talos.Observation, fleets iter.Seq[*schema.Fleet]) map[string]Seen {
 	c.FollowMembers(observed)
 	c.FollowState(state)
+	c.versionIsConfig = upgrade.VersionIsConfig(c.cluster, state, observed)
 	in := &core.Input{Cluster: cluster, State: state, Seen: make(map[string]Seen, len(observed))}
 	for name, o := range observed {
 		in.Seen[name] = c.seen(cluster.Machine(name), o)

@@ -268,6 +268,10 @@ type BootstrapRecord struct {
 	Adopted bool `json:"adopted,omitempty"`
 	// Wait is set from a call that has ended without etcd data until Done.
 	Wait BootstrapWait `json:"wait,omitzero"`
+	// AwaitsKubernetes is set from the bootstrap of a new cluster until an API server has run.
+	AwaitsKubernetes bool `json:"awaitsKubernetes,omitempty"`
+	// FirstKubernetes is the version with which the first one answered, while other machines still lack it.
+	FirstKubernetes string `json:"firstKubernetes,omitempty"`
 }
 
 // BootstrapWait follows a machine whose etcd has not started after a bootstrap.

@@ -143,6 +143,7 @@ func (c *Cluster) Tick() {
 		m.stepBoot()
 		m.askTrustd()
 		m.StepAPIServer(c.now())
+		m.trackFirstServer()
 	}
 	c.stepTrust()
 	c.electVIP()

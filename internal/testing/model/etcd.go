@@ -26,6 +26,10 @@ type Etcd struct {
 	// inUse is the size of the live data, and sizes that of each member's file. Zero is the initial size.
 	inUse int64
 	sizes map[uint64]int64
+	// unwritten is set from a bootstrap until an API server has served.
+	unwritten bool
+	// stillborn has the Kubernetes releases that machines had meanwhile, and that have never served.
+	stillborn map[string]bool
 }
 
 // Held reports whether any machine holds data of e.
@@ -178,7 +182,10 @@ func (m *Machine) join() {
 }
 
 // Bootstrap starts a new, empty etcd on the machine.
-func (m *Machine) Bootstrap() { m.StartEtcd(0x11 + uint64(len(m.Cluster.Etcds))) }
+func (m *Machine) Bootstrap() {
+	m.StartEtcd(0x11 + uint64(len(m.Cluster.Etcds)))
+	m.Etcd.unwritten = !m.Cluster.scripted
+}
 
 // StartEtcd makes the machine the only member of a new etcd.
 func (m *Machine) StartEtcd(id uint64) {

@@ -13,6 +13,7 @@ import (
 const (
 	initialDBSize  = 64 << 20
 	initialDBInUse = 16 << 20
+	emptyDBSize    = 20 << 10
 	defaultQuota   = 2 << 30
 )
 
@@ -34,6 +35,9 @@ func (e *Etcd) defragment(id uint64) {
 
 // DBSize returns the size of the member's database file, and the part in use.
 func (m *Machine) DBSize() (size, inUse int64) {
+	if m.Etcd.unwritten && m.Etcd.inUse == 0 && len(m.Etcd.sizes) == 0 {
+		return emptyDBSize, emptyDBSize
+	}
 	inUse = cmp.Or(m.Etcd.inUse, initialDBInUse)
 	return max(cmp.Or(m.Etcd.sizes[m.Member], initialDBSize), inUse), inUse
 }

@@ -42,12 +42,18 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 		if other == m {
 			server = talos.ReleaseOf(t.Config.Images.APIServer)
 		}
+		if other != m && m.Cluster.NeverServed(server) {
+			continue
+		}
 		// Through KubePrism, each of these may reach any API server.
 		for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
 			if client := talos.ReleaseOf(t.Config.Images.Of(c)); semver.Compare(semver.MajorMinor(client), server) > 0 {
 				o.violate(ruleVersionSkew, "%s sets %s %s, and the API server on %s is at %s", what, c, client, other.Name, server)
 			}
 		}
+	}
+	if m.Active != nil && m.Cluster.NeverServed(talos.ReleaseOf(m.Active.Images.Kubelet)) {
+		return
 	}
 	for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
 		u := state.Upgrade

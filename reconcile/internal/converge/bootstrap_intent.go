@@ -35,7 +35,7 @@ func etcdServiceID(seen core.Seen) string {
 func recordBootstrap(s *statefile.State, a core.Action, intent statefile.Intent) {
 	s.Intent.Facts = map[string]string{factEtcdService: a.Service}
 	maps.Copy(s.Intent.Facts, a.Facts)
-	s.Bootstrap = cmp.Or(s.Bootstrap, &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At})
+	s.Bootstrap = cmp.Or(s.Bootstrap, &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At, AwaitsKubernetes: s.Origin == statefile.OriginNew})
 }
 
 func reportBootstrap(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {

@@ -131,6 +131,8 @@ type ConfigView struct {
 	Installer talos.Installer
 	// Images are those in the active config, and Targets those that Git declares.
 	Images, Targets talos.Images
+	// VersionIsConfig is set if the desired config has the Kubernetes images in Targets, because the cluster is new.
+	VersionIsConfig bool
 	// OnlyInstaller is set if the active and the desired config differ in the installer alone.
 	OnlyInstaller bool
 	// OnlyInstallOptions is set if they differ in the installer's options, and at most in its image besides.

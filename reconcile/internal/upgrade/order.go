@@ -103,6 +103,8 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 // kubernetesQueue returns the remaining steps in order. open is false once no machine, not even a
 // paused one, can be behind.
 func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
+	// The first API server may yet answer with the old version, which then needs the upgrade.
+	open = d.Next.Bootstrap != nil && d.Next.Bootstrap.AwaitsKubernetes
 	machines := affectedFirst(d, holdersLast(d))
 	handover.Reorder(d, machines, func(name string) bool { return compareComponent(d.In.Seen[name], talos.ControllerManager) == behind })
 	for _, c := range core.KubernetesComponents {

@@ -18,6 +18,7 @@ import (
 // TrackRequests records the requests of a new commit and drops those that are fulfilled. It must
 // run before the machines' conditions are updated.
 func TrackRequests(d *steps.Decision) {
+	trackFirstVersion(d)
 	if previous := d.In.Previous(); previous != nil {
 		requestChanges(d, previous)
 	}

@@ -37,10 +37,10 @@ func NeedsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
 }
 
 // compareComponent compares the release in the active config with Git's. It returns 0 if either is
-// not known.
+// not known, or if the config rollout changes it.
 func compareComponent(seen core.Seen, c talos.Component) int {
 	from, to := seen.Config.Images.Of(c), seen.Config.Targets.Of(c)
-	if from == to {
+	if from == to || seen.Config.VersionIsConfig {
 		return 0
 	}
 	if from, to = talos.ReleaseOf(from), talos.ReleaseOf(to); from == "" || to == "" {

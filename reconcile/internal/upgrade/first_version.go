@@ -1,0 +1,94 @@
+package upgrade
+
+import (
+	"maps"
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The rules of a Kubernetes upgrade protect what an API server has written, and need a cluster that works.
+// A new cluster has neither, so its version is ordinary config until an API server has answered. Machines
+// that are still on another version then take the one that has answered in the same way.
+
+// emptyEtcdLimit is well above the size of an empty etcd database, and below that of the objects that an API
+// server creates in its first minutes. It exposes a server that ran while Ichor was not watching.
+const emptyEtcdLimit = 256 << 10
+
+// VersionIsConfig reports whether the Kubernetes version in Git reaches the machines as ordinary config. s may be nil.
+func VersionIsConfig(cluster *schema.TalosCluster, s *statefile.State, observed map[string]talos.Observation) bool {
+	if s == nil || s.Bootstrap == nil {
+		return false
+	}
+	all := slices.Collect(maps.Values(observed))
+	record := followFirstVersion(*s.Bootstrap, cluster, all)
+	etcdIsKnown := slices.ContainsFunc(all, func(o talos.Observation) bool { return o.Etcd.DBSizeInUse > 0 })
+	return record.FirstKubernetes != "" || record.AwaitsKubernetes && etcdIsKnown
+}
+
+// followFirstVersion updates the record of a bootstrap with what the machines show.
+func followFirstVersion(record statefile.BootstrapRecord, cluster *schema.TalosCluster, observed []talos.Observation) statefile.BootstrapRecord {
+	declared := cluster.Spec.KubernetesVersion
+	if record.FirstKubernetes != declared {
+		record.FirstKubernetes = ""
+	}
+	if !record.AwaitsKubernetes {
+		return record
+	}
+	var running []string
+	written := false
+	for _, o := range observed {
+		if runsAPIServer(o) {
+			running = append(running, talos.ReleaseOf(talos.ImagesOf(o.Active).APIServer))
+		}
+		written = written || o.Etcd.DBSizeInUse > emptyEtcdLimit
+	}
+	record.AwaitsKubernetes = len(running) == 0 && !written
+	if slices.Equal(slices.Compact(running), []string{declared}) {
+		record.FirstKubernetes = declared
+	}
+	return record
+}
+
+// runsAPIServer relies on the pod if the agent has no route to the server.
+func runsAPIServer(o talos.Observation) bool {
+	if !o.APIServer.Blocked {
+		return o.APIServer.Ready == talos.Yes
+	}
+	return slices.ContainsFunc(o.StaticPods, func(pod talos.StaticPod) bool { return pod.Name == string(talos.APIServer) && pod.Ready })
+}
+
+// trackFirstVersion stores the progress of a new cluster's first version.
+func trackFirstVersion(d *steps.Decision) {
+	record := d.Next.Bootstrap
+	if record == nil || !record.AwaitsKubernetes && record.FirstKubernetes == "" {
+		return
+	}
+	var observed []talos.Observation
+	for _, seen := range d.In.Seen {
+		observed = append(observed, seen.Observation)
+	}
+	*record = followFirstVersion(*record, d.In.Cluster.Object, observed)
+	lacks := func(m *schema.TalosMachine) bool { return lacksVersion(d, m.Metadata.Name, record.FirstKubernetes) }
+	if !slices.ContainsFunc(d.In.Cluster.Machines, lacks) {
+		record.FirstKubernetes = ""
+	}
+}
+
+// lacksVersion reports whether a machine has yet to keep the Kubernetes images in Git.
+func lacksVersion(d *steps.Decision, name, version string) bool {
+	memory, view := d.Next.Machines[name], d.In.Seen[name].Config
+	switch {
+	case !enrolled(memory):
+		return false
+	case view.Active == "" || view.Wanted == "":
+		return memory.Kubernetes != "" && memory.Kubernetes != version
+	case core.Trying(d.Next, name):
+		return true // Talos may roll the images back.
+	}
+	return slices.ContainsFunc(core.KubernetesComponents, func(c talos.Component) bool { return view.Images.Of(c) != view.Targets.Of(c) })
+}
