@@ -205,6 +205,9 @@ type MachineState struct {
 	Unproved *UnprovedChange `json:"unproved,omitempty"`
 	// Withheld is the digest of a config that waited for its reboot while the machine was last healthy.
 	Withheld string `json:"withheld,omitempty"`
+	// PreviousSettings is the settings digest of the config with which the machine was healthy before its last
+	// change. It is kept until the machine has that config again, or gets another Talos image.
+	PreviousSettings string `json:"previousSettings,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
 	// FailedVolumes are the declared volumes that failed while nothing was changing.

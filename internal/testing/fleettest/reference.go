@@ -80,6 +80,17 @@ ingress: [{subnet: %s}]
 `, network)
 }
 
+// TrustdRule is a further document for FirewallPatch that lets the workers in a network get their certificates.
+func TrustdRule(network string) string {
+	return fmt.Sprintf(`---
+apiVersion: v1alpha1
+kind: NetworkRuleConfig
+name: trustd
+portSelector: {ports: [50001], protocol: tcp}
+ingress: [{subnet: %s}]
+`, network)
+}
+
 // KubeletRule is a further document for FirewallPatch that opens the kubelet's port to a network.
 func KubeletRule(network string) string {
 	return fmt.Sprintf(`---

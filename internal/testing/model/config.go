@@ -129,10 +129,10 @@ func (c *Config) Has(key string) bool {
 	return found.(bool)
 }
 
-// LockedOut reports whether the active config makes the machine unreachable.
+// LockedOut reports whether an active config makes the machine unreachable.
 func (m *Machine) LockedOut() bool {
 	needed := SettingFor(m.Schematic)
-	return m.Active.Has(SettingLocksOut) || m.unaddressed() || needed != "" && m.Active != nil && !m.Active.Has(needed)
+	return m.Active.Has(SettingLocksOut) || m.unaddressed() || m.awaitsCertificate() || needed != "" && m.Active != nil && !m.Active.Has(needed)
 }
 
 // validate returns the config of a request that Talos would accept.

@@ -18,3 +18,20 @@ func (c *Config) admitsClients() bool {
 
 // observable reports whether a client can connect, or still has a connection from earlier in this boot.
 func (m *Machine) observable() bool { return m.Active.admitsClients() || m.bootConfig.admitsClients() }
+
+// admitsToTrustd reports whether a control plane's firewall lets a worker ask for its certificate.
+func (m *Machine) admitsToTrustd(worker *Machine) bool {
+	from, err := netip.ParseAddr(worker.IP)
+	return err != nil || m.Active == nil || m.Active.Provider == nil || firewall.Admits(m.Active.Provider, from, constants.TrustdPort)
+}
+
+// awaitsCertificate reports whether a worker has no Talos API, because the firewalls of the control planes have
+// kept it from trustd since it booted. Its kubelet runs all the same.
+func (m *Machine) awaitsCertificate() bool {
+	if m.ControlPlane() || m.Active == nil || m.trust.fromTrustd != nil {
+		return false
+	}
+	signs := func(cp *Machine) bool { return cp.ControlPlane() && cp.Active != nil }
+	admits := func(cp *Machine) bool { return signs(cp) && cp.admitsToTrustd(m) }
+	return m.Cluster.find(signs) != nil && m.Cluster.find(admits) == nil
+}

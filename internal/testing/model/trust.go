@@ -46,7 +46,7 @@ func (m *Machine) askTrustd() {
 		return
 	}
 	signer := m.Cluster.find(func(other *Machine) bool {
-		return other.ControlPlane() && other.Up() && !other.Partitioned && trusts(m.Active.talosCAs, other.TalosCAs())
+		return other.ControlPlane() && other.Up() && !other.Partitioned && other.admitsToTrustd(m) && trusts(m.Active.talosCAs, other.TalosCAs())
 	})
 	if signer != nil && !m.Partitioned {
 		m.trust.fromTrustd, m.trust.askedWith = signer.TalosCAs(), m.Active.talosCAs

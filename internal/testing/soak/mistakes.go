@@ -26,7 +26,7 @@ func (c *wantedCluster) addMistake(files map[string]string, folder string) {
 	case spoilsNodeIP:
 		patch = c.nodeIPPatch("10.50.0.0/24")
 	case spoilsFirewall:
-		patch = fleettest.FirewallPatch(model.ClientAddress + "/32")
+		patch = fleettest.FirewallPatch(model.ClientAddress+"/32") + fleettest.TrustdRule("10.0.0.0/8")
 	case spoilsTime:
 		patch = "apiVersion: v1alpha1\nkind: TimeSyncConfig\nntp: {servers: [" + model.DeadTimeServer + "]}\n"
 	}

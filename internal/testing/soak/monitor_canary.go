@@ -41,6 +41,15 @@ func (v *clusterReports) noteSurvival(m *model.Machine, t *track) {
 	}
 }
 
+// hasRun reports whether a machine has run every line of a config without harm. o may be nil.
+func (o *reports) hasRun(m *model.Machine, config *model.Config) bool {
+	if o == nil || config == nil {
+		return false
+	}
+	ran := o.of(m.Cluster).track(m).ran
+	return !slices.ContainsFunc(config.Lines(), func(line string) bool { return !ran[line] })
+}
+
 // noteFirstConfig records the config that a machine is installed with, which is no change to it.
 func (v *clusterReports) noteFirstConfig(m *model.Machine, config *model.Config) {
 	if config != nil {

@@ -42,10 +42,12 @@ func (o *monitor) workers(t taken, i *meant, what string) {
 	if m.ControlPlane() || !stops && (c.parallel <= 1 || t.Action != "config-try" && t.Action != "install") {
 		return
 	}
+	returns := t.Action == "config-try" && o.reports.hasRun(m, t.Config)
 	together, finished := []string{m.Name}, 0
 	for _, other := range c.Machines {
 		switch {
 		case other == m || other.ControlPlane():
+		case returns && downByCall(other): // A return without a reboot does not wait for a worker that is down.
 		case downByCall(other), !stops && other.BeforeTry != nil && o.isPending(other):
 			if together = append(together, other.Name); c.zoneOf(other.Name) != c.zoneOf(m.Name) {
 				o.violate(ruleWaves, "%s was accepted while %s was interrupted in another zone", what, other.Name)

@@ -190,7 +190,7 @@ func TestPaths_OneThatNeverWorkedBlocksNothing(t *testing.T) {
 				require.True(s.t, hasCondition(s.state(), "w-1", "KubeletUnreachable"))
 
 				s.cluster.spoiled = ""
-				withPatch(fleettest.FirewallPatch(model.ClientAddress+"/32") + kubeletRule)(s)
+				withPatch(fleettest.FirewallPatch(model.ClientAddress+"/32") + kubeletRule + fleettest.TrustdRule("10.0.1.0/24"))(s)
 				s.push("the kubelet's port")
 				require.Empty(s.t, s.requireResult(statefile.ResultSuccess).Problems)
 			}, setup, unreported, spoilWith(spoilsFirewall), func(s *scenario) { s.cluster.c.DeadEndpoint = s.cluster.endpoint })

@@ -88,15 +88,18 @@ var everydayHolds = map[string]func(*scenario){
 		s.harmWorkers(sysctl(model.SettingCrashesPods))
 		s.die("w-4")
 		s.sleep(2 * time.Minute)
-		s.cluster.addRollout("maxUnavailableWorkers: 2") // The printed remedy.
 		s.commit("")
 	},
 	"dead worker reboot": func(s *scenario) {
 		s.harmWorkers(fileWith(model.SettingCrashesPods))
 		s.die("w-4")
 		s.sleep(2 * time.Minute)
-		s.cluster.addRollout("maxUnavailableWorkers: 2") // The printed remedy.
 		s.commit("")
+		s.sleep(20 * time.Minute)
+		require.Equal(s.t, []string{"w-1"}, s.calls("reboot"), "only the change has rebooted it")
+		require.Regexp(s.t, "w-4 is unreachable .* raise spec.rollout.maxUnavailableWorkers", s.state().Machines["w-1"].Ready.Message)
+		s.cluster.addRollout("maxUnavailableWorkers: 2")
+		s.push("the printed remedy")
 	},
 }
 

@@ -36,6 +36,9 @@ const (
 	SendStaged
 	// Reboot drains the machine, and boots its staged config.
 	Reboot
+	// LiveReturn and ReturnWithReboot ask whether a return could start if other work gave up its turn.
+	LiveReturn
+	ReturnWithReboot
 	// RequestedReboot is the reboot that an operation requests.
 	RequestedReboot
 	// StagedConfig lets the next reboot, whatever causes it, bring a change to the workloads.

@@ -1,6 +1,8 @@
 package admit
 
 import (
+	"slices"
+
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -15,6 +17,9 @@ func Send(d *steps.Decision, call core.Action) Verdict {
 	switch {
 	case call.Kind == core.ActTry:
 		r.Step = SendTry
+		if slices.Contains(call.Exceptions, Return) {
+			r.Exceptions = append(r.Exceptions, Return)
+		}
 	case call.Kind == core.ActStage && call.Facts[canary.FactUnstage] == "":
 		r.Step = SendStaged
 	default:

@@ -40,6 +40,7 @@ const (
 	RolloutInFlight
 	UpgradeInFlight
 	ConfigFirst
+	ReturnFirst
 	VersionReverted
 	EtcdUnhealthy
 	Obstacle
@@ -84,6 +85,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	RolloutInFlight:      checkRollouts,
 	UpgradeInFlight:      checkUpgrades,
 	ConfigFirst:          checkConfigFirst,
+	ReturnFirst:          checkReturns,
 	VersionReverted:      checkVersionsDeclared,
 	EtcdUnhealthy:        checkEtcd,
 	Obstacle:             func(_ *steps.Decision, r Request) Verdict { return waitIf(r.Obstacle) },
@@ -105,6 +107,8 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 
 var (
 	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing}
+	// returnRules are those of Config that a return would still have to pass if it had the turn.
+	returnRules = []Reason{RollingBack, Unlisted, RunEnding, Obstacle, NotRunning, ControlPlaneNeeded, Replacing, WorkloadsWorse, WouldStrand, WorkloadsUnread}
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
 	// workloadRules follow those for the cluster, because only they need further reads.
@@ -124,16 +128,18 @@ var rulesOf = map[Step][]Reason{
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
 	Reboot:           slices.Concat([]Reason{ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
+	LiveReturn:       returnRules,
+	ReturnWithReboot: slices.Concat([]Reason{ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
 	RequestedReboot:  {NoAddressAtBoot, UnfitToReboot},
 	StagedConfig:     workloadRules,
-	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{NoAddressAtBoot, UnfitToInstall}, workloadRules),
+	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{ReturnFirst, NoAddressAtBoot, UnfitToInstall}, workloadRules),
 	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, NoAddressAtBoot, UnfitToInstall}, workloadRules, []Reason{ImageRefused}),
 	InstalledTalos:   clusterRules,
 	SecondDrain:      {Postponed},
 	Install:          {UnfitToInstall},
 	DrainedForConfig: workloadRules,
 	DrainedForTalos:  workloadRules,
-	Kubernetes:       slices.Concat([]Reason{Postponed}, clusterRules, []Reason{UnfitToRestart, ConfigFirst}, workloadRules),
+	Kubernetes:       slices.Concat([]Reason{Postponed}, clusterRules, []Reason{ReturnFirst, UnfitToRestart, ConfigFirst}, workloadRules),
 	Taints:           workloadRules,
 	Labels:           {WouldStrand, WorkloadsUnread, WorkloadsNotCompared},
 	Manifests:        slices.Concat([]Reason{VersionReverted}, clusterRules, []Reason{Obstacle}, workloadRules),
@@ -148,7 +154,10 @@ const (
 	Alarm core.Exception = "alarm"
 	// Repair means that the machine is failing, and the change may be what repairs it.
 	Repair core.Exception = "repair"
-	// Rollback means that the machine returns to the config with which it worked.
+	// Return means that the machine takes a config that it has run before, as [Returns] defines. Unavailable
+	// workers still hold up its reboot, through UnfitToReboot.
+	Return core.Exception = "return"
+	// Rollback means that Ichor has decided on that return, because the machine has failed with its new config.
 	Rollback core.Exception = "rollback"
 	// Correction means that the workloads are worse, and that their hold does not protect the machine.
 	Correction core.Exception = "correction"
@@ -171,6 +180,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Unchecked:    workloadRules,
 	Alarm:        workloadRules,
 	Repair:       slices.Concat([]Reason{CanaryFirst, StagedTooEarly, LastManager, SignedRebootFirst}, workloadRules),
+	Return:       {WorkersDown, FailedElsewhere},
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, workloadRules),
@@ -200,6 +210,7 @@ func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
 	addIf(Repair, r.Signed != nil && core.NeedsRepair(d.In, d.Next, r.Machine))
 	switch partOf(r.Step) {
 	case statefile.PartConfig:
+		addIf(Return, Returns(d, r.Machine))
 		addIf(Repair, flight.Component != nil && !core.RunsReady(d.In.Seen[r.Machine]))
 		addIf(EndpointMove, d.In.Seen[r.Machine].Config.MovesEndpointLive())
 	case statefile.PartManifests:
@@ -216,7 +227,7 @@ func Overrides(signed *schema.NodeOperation) bool {
 
 func partOf(step Step) statefile.PartKind {
 	switch step {
-	case Queue, Try, Stage, KeepStaged, Config, SendTry, SendStaged, Reboot, RequestedReboot, StagedConfig, DrainedForConfig:
+	case Queue, Try, Stage, KeepStaged, Config, SendTry, SendStaged, Reboot, LiveReturn, ReturnWithReboot, RequestedReboot, StagedConfig, DrainedForConfig:
 		return statefile.PartConfig
 	case Kubernetes:
 		return statefile.PartKubernetes

@@ -17,7 +17,7 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 		return core.Person
 	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot:
 		return core.Person
-	case LastManager, SignedRebootFirst, OutOfTurn, UpgradeFirst:
+	case LastManager, SignedRebootFirst, OutOfTurn, UpgradeFirst, ReturnFirst:
 		return core.OwnWork
 	case Queued, OperationFirst, RollingBack, CanaryFirst, RolloutInFlight, UpgradeInFlight, ConfigFirst, Obstacle:
 		return core.OwnWork

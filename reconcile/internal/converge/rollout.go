@@ -99,6 +99,8 @@ func (f *roller) advance() steps.Result {
 	}
 	if core.AnyRollout(f.Next) == nil && !core.WaveWaits(f.Next) && !f.yielded {
 		calls = f.start(changed, staged)
+	} else if len(calls) == 0 && !f.yielded {
+		calls = f.overtake(changed, staged)
 	}
 	calls = append(calls, f.refill(changed, staged, calls)...)
 	calls = append(calls, f.startRollbacks(changed, staged, calls)...)

@@ -115,9 +115,6 @@ func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.
 	}
 	if v := f.ask(admit.Config, m); !v.Admitted() {
 		f.verdicts[name] = core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: %s", name, v.Message)
-		if v.Reason == admit.WorkersDown && otherNeedsRepair(f.Decision, name) {
-			endRollout(f.Next, r) // The repair that it waits for is queued behind it.
-		}
 		return nil
 	}
 	request := f.turnRequest(m)

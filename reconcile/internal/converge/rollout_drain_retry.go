@@ -2,7 +2,6 @@ package converge
 
 import (
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -14,9 +13,6 @@ func (f *roller) reportFailedDrain(m *schema.TalosMachine, r *statefile.RolloutS
 	name := r.Machine
 	if !core.DrainFailed(r) || !f.stillNeedsDrain(r) {
 		return false
-	}
-	if otherNeedsRepair(f.Decision, name) && !f.ask(admit.Reboot, m).Admitted() {
-		return false // The repair is queued behind this machine.
 	}
 	retry, why := steps.AwaitDrainRetry(f.In, steps.FailedDrain{Machine: name, Cause: diag.New(r.Cause), Failures: r.Failures, At: r.Since, Age: f.timeInPhase(r)})
 	if retry == steps.RetryDue {

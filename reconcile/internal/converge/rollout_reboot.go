@@ -190,9 +190,6 @@ func (f *roller) awaitNextDrain(m *schema.TalosMachine, r *statefile.RolloutStat
 		}
 	}
 	if why != diag.None {
-		if otherNeedsRepair(f.Decision, name) {
-			return nil, true // It may be waiting for that machine, whose repair is queued behind it.
-		}
 		f.verdicts[name] = core.Verdictf("RebootRequired", "%s has a config change that needs a reboot; %s", name, why)
 	}
 	if f.needsNoReboot(name) || f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {

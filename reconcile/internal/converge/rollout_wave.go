@@ -73,9 +73,14 @@ func appendCall(calls []core.Action, call *core.Action) []core.Action {
 // resumeWave gives each flight without a pending call its turn. Retries wait for the others.
 func (f *roller) resumeWave() (calls []core.Action) {
 	var retry *statefile.RolloutState
+	overtaking := f.overtaking()
 	for _, flight := range core.Rollouts(f.Next) {
 		switch {
 		case flight.Rollout == nil || flight.Intent != nil:
+		case flight.Rollout == overtaking:
+			calls = appendCall(calls, f.resume(flight.Rollout))
+		case overtaking != nil:
+			f.reportOvertaken(flight, overtaking)
 		case retries(flight):
 			retry = cmp.Or(retry, flight.Rollout)
 		default:

@@ -397,7 +397,7 @@ func DeadMemberHint(in *Input, etcd EtcdView) diag.Message {
 			if Trying(in.State, name) {
 				return diag.Newf("; etcd accepts no new member while %s is down", name).With(AwaitTry)
 			}
-			return diag.Newf("; etcd accepts no new member while %s is down", name).With(remedy.Do("bring it back"), RemoveGone(name))
+			return diag.Newf("; etcd accepts no new member while %s is down", name).With(remedy.Do("bring it back"), RemoveIfDown(in, name))
 		}
 	}
 	return diag.None

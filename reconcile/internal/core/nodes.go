@@ -21,6 +21,21 @@ func (in *Input) ListedNodes() *KubernetesView {
 	return in.outside.Nodes
 }
 
+// NodeIsReady reports whether this pass has read a Ready Node for a machine, whose Talos API need not respond.
+func NodeIsReady(in *Input, name string) bool {
+	view := in.ListedNodes()
+	return view != nil && view.Nodes[name].Ready == kube.Yes
+}
+
+// NodeLeftBoot reports whether a machine's Node is Ready in another boot than the given one.
+func NodeLeftBoot(in *Input, name, boot string) bool {
+	if !NodeIsReady(in, name) {
+		return false
+	}
+	reported := in.ListedNodes().Nodes[name].BootID
+	return reported != "" && reported != boot
+}
+
 // MachineWithUUID returns the machine in Git or the state that has a UUID, or "".
 func (in *Input) MachineWithUUID(uuid string) string {
 	for _, name := range in.names() {

@@ -44,6 +44,14 @@ func RemoveGone(machine string) remedy.Remedy {
 	return remedy.Run("ichor node remove %s --gone", machine).When("if it is permanently down")
 }
 
+// RemoveIfDown is RemoveGone, or no remedy if the machine's Node shows that it runs.
+func RemoveIfDown(in *Input, machine string) remedy.Remedy {
+	if NodeIsReady(in, machine) {
+		return remedy.Remedy{}
+	}
+	return RemoveGone(machine)
+}
+
 // Resume continues an operation from its current pause.
 func Resume(op *statefile.OperationState) remedy.Remedy {
 	return remedy.Run("ichor operation resume %s --pause %s", op.Name, strconv.Itoa(op.Pause))

@@ -36,6 +36,7 @@ func Decide(in core.Input) core.Plan {
 	trial.Track(d)
 	trackKernel(d)
 	trackPaths(d)
+	trackPreviousSettings(d)
 	reportCordons(d)
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
@@ -71,6 +72,7 @@ func decide(d *steps.Decision) {
 	if foreignLock(d) {
 		return
 	}
+	d.NextReturn = converge.NextReturn(d)
 	if intent := d.Next.Intent; intent != nil {
 		if d.Plan.Resolved = settleIntent(d, *intent); d.Plan.Resolved == nil {
 			return

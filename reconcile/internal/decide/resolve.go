@@ -30,11 +30,27 @@ func settleIntent(d *steps.Decision, intent statefile.Intent) *core.ResolvedInte
 		return &core.ResolvedIntent{Intent: intent,
 			Outcome: fmt.Sprintf("%s on %s: the machine is unreachable, and operation %s ended the wait", intent.Action, intent.Machine, repair.Name)}
 	}
+	if yieldsToReturn(d, intent) {
+		core.DropIntent(d.Next, intent) // It counts as sent too, and its work goes on waiting for the machine.
+		return &core.ResolvedIntent{Intent: intent,
+			Outcome: fmt.Sprintf("%s on %s: the machine is unreachable, and %s returns to its previous config meanwhile", intent.Action, intent.Machine, d.NextReturn)}
+	}
 	d.Cluster = converge.ReportPending(d, intent, say)
 	if op := core.OperationOf(d.Next, intent.Operation); op != nil && !d.Cluster.None() {
 		d.Verdicts[intent.Machine] = core.Verdictf("Operating", "%s is busy with operation %s: %s", intent.Machine, op.Name, op.Diagnose())
 	}
 	return nil
+}
+
+// yieldsToReturn reports whether a return ends the wait for the outcome of a reboot. A machine that responds may
+// still be acting on the call, and the repair of a join has no other record of its wait.
+func yieldsToReturn(d *steps.Decision, intent statefile.Intent) bool {
+	_, responds := d.In.Observed(intent.Machine)
+	if intent.Action != string(core.ActReboot) || responds || activity.Join.HasLock(d.Next) {
+		return false
+	}
+	quiet := steps.Elapsed(d.In, d.Next, intent, d.In.Timing.WriterQuiet)
+	return quiet && steps.YieldsToReturn(d, intent.Machine, d.In.IntentAge(intent))
 }
 
 // settleWave settles the intent of each flight, and reports whether all are resolved.

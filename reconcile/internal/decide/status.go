@@ -108,6 +108,8 @@ func repairRemedy(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) rem
 	switch {
 	case seen.Unwitnessed:
 		return remedy.Do("check the node proxy first, because nothing responds through it")
+	case looked && seen.Mode == talos.ModeUnknown && core.NodeIsReady(d.In, name) && !core.Trying(d.Next, name):
+		return remedy.Do("check that firewalls admit Ichor to its port 50000, and workers to port 50001 of the control planes").When("if its Node stays Ready")
 	case looked && seen.Mode == talos.ModeUnknown:
 		// A worker's removal would wait until etcd accepts writes.
 		if core.IsControlPlane(m) || !d.Etcd.ReadOnly() {

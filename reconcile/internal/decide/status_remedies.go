@@ -164,6 +164,8 @@ func removalBlocked(d *steps.Decision, m *schema.TalosMachine) bool {
 	switch {
 	case d.Cluster.Reason == "Paused", d.In.Observes(), recordedFault(d.Next, core.ConditionNoQuorum) != nil:
 		return true
+	case core.NodeIsReady(d.In, name):
+		return true // It runs, and only its Talos API is unreachable.
 	case core.Trying(d.Next, name):
 		return true // The change may have cut it off, and Talos rolls that back.
 	}

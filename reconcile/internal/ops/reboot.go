@@ -69,6 +69,9 @@ func (s Situation) finishReboot(name string) move {
 		case seen.BootID != s.Op.BootID && core.NeedsRepair(s.In, s.Next, name) && seen.Config.Wanted != "" && seen.Config.Wanted != seen.Config.Active:
 			// The lock would keep out the config that may repair it.
 			return s.fail(name, s.describeCorrection(name, state))
+		case steps.YieldsToReturn(s.Decision, name, s.Since()):
+			return move{Pause: diag.Newf("%s; %s returns to its previous config meanwhile, and %s completes once %s is back",
+				state, s.NextReturn, s.Op.Name, name).With(remedy.Do("wait for that"))}
 		}
 		state = diag.Newf("%s%s", state, steps.WaitNote(s.In, name, s.Op.StepSince))
 	}

@@ -71,7 +71,7 @@ func RefuseRemove(s Situation) (refuse, wait diag.Message) {
 		return diag.Newf("%s responds, so it cannot be removed as gone", r.name).
 			With(remedy.Cancel.Then(remedy.Run("ichor node remove %s", r.name).As("sign a removal without --gone"))), diag.None
 	case !node.Gone && !r.answers:
-		return diag.Newf("%s is unreachable and cannot be wiped", r.name).With(remedy.Do("start it"), core.RemoveGone(r.name)), diag.None
+		return diag.Newf("%s is unreachable and cannot be wiped", r.name).With(remedy.Do("start it"), core.RemoveIfDown(s.In, r.name)), diag.None
 	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
 		return diag.None, diag.Newf("waiting for %s to finish its install, so that it can be wiped", r.name)
 	case !r.controlPlane && steps.RunningRole(s.In, r.name) == schema.RoleControlPlane:

@@ -220,7 +220,7 @@ func (d *Decision) CheckCapacity(name, action string, skipDrain bool) diag.Messa
 // machine that is unreachable.
 func FailedDrainRemedies(in *core.Input, retry remedy.Remedy, machine string) []remedy.Remedy {
 	if _, responds := in.Observed(machine); !responds {
-		return []remedy.Remedy{remedy.Do("start it"), core.RemoveGone(machine)}
+		return []remedy.Remedy{remedy.Do("start it"), core.RemoveIfDown(in, machine)}
 	}
 	// The drain is repeated by itself, so a signed retry could reboot the machine a second time.
 	return []remedy.Remedy{remedy.Do("let its pods be evicted"), SkipDrainRemedy(retry)}

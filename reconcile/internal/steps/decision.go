@@ -42,6 +42,8 @@ type Decision struct {
 	Verifications int
 	// SkipsDrain lists the machines for which a verified operation with skipDrain awaits its turn.
 	SkipsDrain []string
+	// NextReturn is a machine whose return to its previous config waits for nothing but its turn, or "".
+	NextReturn string
 	// awaited holds the waits for health gates that this decision has continued.
 	awaited []*statefile.GateWait
 	// Comparison is nil until this decision needs the workloads.

@@ -31,6 +31,9 @@ func AgentNodeNote(next *statefile.State, act core.Action) string {
 func awaitMachine(d *Decision, name, left string) string {
 	seen, ok := d.In.Observed(name)
 	switch {
+	case !ok && core.NodeLeftBoot(d.In, name, left):
+		return fmt.Sprintf("%s has rebooted and its Node is Ready, but its Talos API is unreachable (%s)", name,
+			cmp.Or(d.In.Seen[name].Problem, "another machine responds at its address"))
 	case !ok:
 		return fmt.Sprintf("%s is unreachable (%s)", name, cmp.Or(d.In.Seen[name].Problem, "another machine responds at its address"))
 	case seen.Mode == talos.ModeMaintenance:
@@ -83,6 +86,8 @@ func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	switch {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
 		return Done(diag.New("it has a new boot ID"))
+	case !ok && left >= in.Timing.Patience && core.NodeLeftBoot(in, intent.Machine, intent.BootID):
+		return Done(diag.New("its Node is Ready with a new boot ID"))
 	case left >= in.Timing.Return:
 		return Outcome{Result: ResolveTimedOut, Message: diag.Newf("it did not reboot within %s; the request is not repeated", in.Timing.Return),
 			Failure: diag.Newf("%s did not reboot within %s (%s%s); the request is not repeated, because it may still take effect; "+
@@ -99,7 +104,7 @@ func WaitNote(in *core.Input, name string, since time.Time) diag.Message {
 	if _, responds := in.Observed(name); responds || in.Now.Sub(since) < in.Timing.Patience {
 		return diag.None
 	}
-	return diag.Newf("; the wait ends at %s", since.Add(in.Timing.Return).Format("15:04:05Z")).With(core.RemoveGone(name))
+	return diag.Newf("; the wait ends at %s", since.Add(in.Timing.Return).Format("15:04:05Z")).With(core.RemoveIfDown(in, name))
 }
 
 // DescribeBoot describes a machine that was asked to go down.
@@ -129,4 +134,14 @@ func ResponseNote(in *core.Input, intent statefile.Intent) string {
 		return "; its response was: " + intent.Message
 	}
 	return "; the request may not have reached it"
+}
+
+// YieldsToReturn reports whether work that has only been waiting for its machine must let another machine
+// return to its previous config, which may be what ends the wait. A return that needs a reboot keeps its
+// place, because the awaited machine may just be slow.
+func YieldsToReturn(d *Decision, awaited string, waited time.Duration) bool {
+	if d.NextReturn == "" || d.In.Seen[d.NextReturn].Config.NeedsReboot {
+		return false
+	}
+	return waited >= d.In.Timing.Patience && core.RecordedDown(d.Next, awaited)
 }

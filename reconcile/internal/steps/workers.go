@@ -81,7 +81,7 @@ func TooManyWorkersDown(d *Decision, name string, drain bool) diag.Message {
 		remedies = []remedy.Remedy{core.AwaitTry}
 	} else if !responds {
 		state = "unreachable"
-		remedies = []remedy.Remedy{remedy.Do("start it"), core.RemoveGone(first)}
+		remedies = []remedy.Remedy{remedy.Do("start it"), core.RemoveIfDown(in, first)}
 	} else if core.RunsReady(seen) {
 		state = "cordoned"
 		remedies = []remedy.Remedy{remedy.Run("kubectl uncordon %s", in.Hostname(first))}

@@ -108,9 +108,12 @@ func changesRelease(d *steps.Decision, name string, part statefile.Part) bool {
 	return part.Kind == statefile.PartKubernetes
 }
 
-// carriesRepair reports whether a machine whose pods fail may take a config that boots only with this part.
+// carriesRepair reports whether a machine that was changed, or whose pods fail, may take a config that boots only
+// with this part. A revert is such a config if a new image and its settings were merged before it.
 func carriesRepair(d *steps.Decision, name string, part statefile.Part) bool {
-	if part.Kind != statefile.PartTalos || !PodsFail(d.Next.Trial, name) {
+	t := d.Next.Trial
+	changed := sentPart(t, name, ConfigPart) != nil
+	if part.Kind != statefile.PartTalos || !changed && !PodsFail(t, name) {
 		return false
 	}
 	return core.ChangesContents(d.Next.Machines[name], d.In.Seen[name]) && MayRepair(d, name, ConfigPart)

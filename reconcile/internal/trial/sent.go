@@ -164,6 +164,9 @@ func Reverts(d *steps.Decision, name string) bool {
 	return p != nil && p.From == d.In.Seen[name].Config.WantedSettings
 }
 
+// SentImage reports whether the changes that are on trial include a machine's Talos image.
+func SentImage(t *statefile.Trial, name string) bool { return sentPart(t, name, TalosPart) != nil }
+
 // anyLacks reports whether a machine that responds has yet to get a part.
 func anyLacks(d *steps.Decision, part statefile.Part) bool {
 	return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {

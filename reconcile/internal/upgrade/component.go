@@ -110,6 +110,8 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 			With(remedy.Do("repair the machine"), remedy.Revert))
 	case needsConfig:
 		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", c.Machine, missing))
+	case steps.YieldsToReturn(d, c.Machine, d.In.Elapsed(c.Since)):
+		return waiting(diag.Newf("%s (%s); %s returns to its previous config meanwhile", describeStep(c), missing, d.NextReturn))
 	default:
 		return working("%s (%s)", describeStep(c), missing)
 	}

@@ -176,5 +176,8 @@ func NeedsImageFirst(d *steps.Decision, name string) bool {
 	if seen.Config.Wanted == seen.Config.Active || seen.Config.OnlyInstaller || seen.Config.OnlyInstallOptions {
 		return false
 	}
+	if admit.Returns(d, name) {
+		return false // The machine has run it on this image.
+	}
 	return core.ChangesContents(d.Next.Machines[name], seen) && !core.RollingBack(d.Next) && !d.Etcd.ReadOnly()
 }

@@ -24,7 +24,7 @@ func HoldsConfig(d *steps.Decision, name string) diag.Message {
 	if d.Next.Upgrade == nil && !core.TalosAhead(seen) && !hasComponent(seen, ahead) {
 		return diag.None
 	}
-	if why := needsItsImage(d, name, seen); why != diag.None {
+	if why := needsItsImage(d, name, seen); why != diag.None || admit.Returns(d, name) {
 		return why
 	}
 	if core.RollingBack(d.Next) || d.Etcd.ReadOnly() || core.NeedsRepair(d.In, d.Next, name) {

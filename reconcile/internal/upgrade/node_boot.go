@@ -62,7 +62,7 @@ func (n node) reboot() steps.Result {
 		if !expired || !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
 			r := working("waiting for the installer on %s, whose result was lost", n.Machine)
 			if _, responds := n.In.Observed(n.Machine); !responds && n.after(n.In.Timing.Patience) {
-				r.Message = diag.Newf("%s%s", r.Message, diag.New("; it is unreachable").With(core.RemoveGone(n.Machine)))
+				r.Message = diag.Newf("%s%s", r.Message, diag.New("; it is unreachable").With(core.RemoveIfDown(n.In, n.Machine)))
 			}
 			r.Active = !expired || !n.after(core.InstallTimeout(n.In.Timing)+n.In.Timing.ComeBack)
 			return r
@@ -200,6 +200,8 @@ func (n node) awaitHealth(step steps.Step) steps.Result {
 	case late:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s)%s",
 			n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).With(remedy.Do("check its console")))
+	case steps.YieldsToReturn(n.Decision, n.Machine, n.In.Elapsed(n.Since)):
+		return waiting(diag.Newf("%s; %s returns to its previous config meanwhile", step.Wait, n.NextReturn))
 	case n.signed == nil && n.bootNeedsConfig():
 		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", n.Machine, step.Wait))
 	}
