@@ -47,18 +47,21 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 		s.awaitCluster("^RolledBack: ")
 		s.sleep(5 * time.Minute)
 		require.Contains(s.t, fmt.Sprint(s.state().Machines["cp-1"].Conditions), "talosctl -n "+s.machine("cp-1").IP+" rollback")
+		remedies := s.read().Problems[0].Remedies
+		require.Len(s.t, remedies, 2, "there is one remedy for each result of the check")
+		require.Regexp(s.t, "^detach any boot media, then check which entry .*, then if that is the running system, .*--boot-entry-checked[^']*'; "+
+			"if the menu selects the other system, run 'talosctl .* rollback', then run .*--boot-entry-checked", s.read().Problems[0].Remedy)
 	}, withSlowEtcd)
 }
 
-func TestQuorum_NoRestoreIsAdvisedDuringABoot(t *testing.T) {
+func TestQuorum_WaitingPrecedesTheRestoreDuringABoot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.power(false, "cp-1")
 		s.sleep(10 * time.Minute)
 		s.power(true, "cp-1")
 		s.awaitStatus("cp-1", "boot")
-		require.Contains(s.t, fmt.Sprint(s.state().Machines["cp-1"].Conditions), "wait for the boot of cp-1")
-		require.NotContains(s.t, s.state().Ready.Message, "ichor restore")
+		require.Regexp(s.t, "wait for the boot of cp-1; if etcd does not return, .*ichor restore", fmt.Sprint(s.state().Machines["cp-1"].Conditions))
 		s.awaitReady()
 	}, withSlowEtcd, withBackups)
 }

@@ -61,12 +61,7 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	case len(members)-len(wiped) < need:
 		return v.With(restore)
 	case len(booting) > 0:
-		wait := remedy.Do("wait for the boot of %s", plural.List(booting, 7))
-		if slices.ContainsFunc(booting, func(name string) bool { return d.In.Record(name).Unhealthy == nil }) {
-			// Without an agent, nothing has recorded how long the boot has lasted, and nothing will.
-			return v.With(wait, restore.When("if etcd does not return"))
-		}
-		return v.With(wait)
+		return v.With(remedy.Do("wait for the boot of %s", plural.List(booting, 7)), restore.When("if etcd does not return"))
 	case len(members)-len(empty) < need:
 		return v.With(restore)
 	case len(silent) > 0:

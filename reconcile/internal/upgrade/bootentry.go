@@ -77,11 +77,14 @@ func bootEntryObjection(d *steps.Decision, name string, seen core.Seen) core.Ver
 		seen.TalosVersion, name).With(bootEntryRemedies(d.In, name)...)
 }
 
+// bootEntryRemedies has one sequence of steps for each result of the check.
 func bootEntryRemedies(in *core.Input, name string) []remedy.Remedy {
+	check := remedy.Do("detach any boot media").Then(remedy.Do("check which entry its boot menu selects, even if you revert the commit"))
+	install := remedy.Run("ichor node upgrade %s --boot-entry-checked", name)
+	rollBack := remedy.Run("talosctl -n %s rollback", core.Host(in.Endpoint(name)))
 	return []remedy.Remedy{
-		remedy.Do("check which entry its boot menu selects").When("even if you revert the commit"),
-		remedy.Run("talosctl -n %s rollback", core.Host(in.Endpoint(name))).When("if that is not the running system"),
-		remedy.Run("ichor node upgrade %s --boot-entry-checked", name).When("to install again after that check"),
+		check.Then(install.As("if that is the running system, install again")),
+		rollBack.Then(install).When("if the menu selects the other system"),
 	}
 }
 

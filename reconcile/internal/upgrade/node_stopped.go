@@ -30,7 +30,7 @@ func (n node) stopRolledBack() steps.Result {
 		doubt = "; no result of the install was seen, so it may never have started"
 	}
 	return n.stop(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s%s",
-		n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), doubt).With(remedy.Do("detach any boot media")).
+		n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), doubt).
 		With(bootEntryRemedies(n.In, n.Machine)...))
 }
 
