@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -106,7 +107,7 @@ func reportCordons(d *steps.Decision) {
 }
 
 // reportOrphanedCordon reports a cordon of Ichor that the state does not record, as after a restore,
-// from the first failure to remove it until it is gone.
+// from the first failure to remove it, or the pause of that restore, until it is gone.
 func reportOrphanedCordon(d *steps.Decision, name string) {
 	memory := d.Next.Machines[name]
 	seen, _ := d.In.Observed(name)
@@ -115,9 +116,11 @@ func reportOrphanedCordon(d *steps.Decision, name string) {
 		return
 	}
 	node, known := core.NodeOf(d.In, name)
-	if known && d.In.Deferred[name] != "" {
+	restore := core.Restoring(d.Next)
+	paused := restore != nil && restore.Phase == statefile.OperationPaused
+	if paused || known && d.In.Deferred[name] != "" {
 		core.RaiseCondition(d.In, memory, conditionCordoned, diag.Newf("Ichor cordoned %s, and could not remove the cordon yet", name).
-			With(remedy.Run("kubectl uncordon %s", node.Name).When("once the machine can run pods")))
+			With(remedy.Run("kubectl uncordon %s", cmp.Or(node.Name, d.In.Hostname(name))).When("once the machine can run pods")))
 	}
 }
 
@@ -128,7 +131,7 @@ func machinePaused(d *steps.Decision, name string) (paused bool) {
 	return paused
 }
 
-// cordonAge uses the wall clock, because it only starts a report and the drain's moment ends with its work.
+// cordonAge uses the wall clock, because it only starts a report.
 func cordonAge(d *steps.Decision, e *statefile.Evacuation) time.Duration {
 	return d.In.Now.Sub(e.Since)
 }

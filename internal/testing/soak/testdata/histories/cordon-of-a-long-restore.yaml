@@ -1,4 +1,4 @@
-# Breaks missing-report. etcd fills up during a restore, and no problem names the cordon that the restore then cannot remove.
+# etcd fills up during a restore, which pauses. A problem must name the cordon that the restore then cannot remove.
 seed: 950678
 setup: {backups: set, further agents: "1", further control planes: "2", hosted: set, workers: "2"}
 events:
