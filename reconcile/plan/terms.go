@@ -24,7 +24,7 @@ type Foreground struct {
 	// Patience is how long to wait for a machine that an earlier run has rebooted. Nothing after that
 	// machine can be forecast until it responds.
 	Patience time.Duration
-	// Waiting, if set, is called when such a wait begins.
+	// Waiting, if set, is called when such a wait begins, and then once a minute.
 	Waiting func(machine string)
 	// Applied is set if the cluster is already on this commit. A newer rule that refuses the commit
 	// then stops neither its backups nor its operations.
@@ -36,16 +36,20 @@ type Foreground struct {
 // observe observes the machines, after any wait that [Foreground] asks for.
 func (c *clusterPlan) observe(ctx context.Context, in *reconcile.Input, targets []talos.Target) map[string]talos.Observation {
 	run := cmp.Or(c.options.Look.Foreground, &Foreground{})
-	for start, told := time.Now(), ""; ; {
+	start := time.Now()
+	var told string
+	var toldAt time.Time
+	for {
 		seen := reconcile.Observe(ctx, c.nodes, targets, in.Timing)
 		away := rebooting(in, seen)
 		if away == "" || time.Since(start) >= run.Patience {
 			return seen
 		}
-		if away != told && run.Waiting != nil {
+		if run.Waiting != nil && (away != told || time.Since(toldAt) >= time.Minute) {
 			run.Waiting(away)
+			told, toldAt = away, time.Now()
 		}
-		if told = away; sleep.For(ctx, clock.RealClock{}, time.Second) != nil {
+		if sleep.For(ctx, clock.RealClock{}, time.Second) != nil {
 			return seen
 		}
 	}

@@ -22,6 +22,27 @@ import (
 
 // Apply applies HEAD to the cluster that args names, or to all.
 func (r *Runner) Apply(ctx context.Context, args []string) error {
+	if r.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, r.Timeout)
+		defer cancel()
+	}
+	err := r.apply(ctx, args)
+	if _, waits := errors.AsType[*WaitError](err); err == nil || waits || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return err
+	}
+	return &WaitError{Err: fmt.Errorf("%s before the work had an outcome", r.whyStopped(ctx)), Hint: "run 'ichor apply' again"}
+}
+
+// whyStopped describes the end of ctx.
+func (r *Runner) whyStopped(ctx context.Context) string {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Sprintf("--timeout %s passed", r.Timeout)
+	}
+	return "interrupted"
+}
+
+func (r *Runner) apply(ctx context.Context, args []string) error {
 	target, err := r.target(ctx, args)
 	if err != nil {
 		return cmp.Or(r.continueRestores(ctx, args, ""), err)
@@ -149,11 +170,6 @@ func (r *Runner) openLog() *runlog.File {
 
 // runApply reconciles in the foreground, prints the final status, and returns the outcome.
 func (r *Runner) runApply(ctx context.Context, target applyTarget, agent *reconcile.Agent, agreed agreement, shown runProgress, logPath string) error {
-	if r.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, r.Timeout)
-		defer cancel()
-	}
 	started := r.Clock.Now().Truncate(time.Second)
 	var installed atomic.Bool
 	show := func(report reconcile.ClusterReport) {

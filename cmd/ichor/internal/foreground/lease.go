@@ -23,11 +23,6 @@ func (r *Runner) awaitOtherRuns(ctx context.Context, clusters []string) (string,
 		return "", err
 	}
 	defer store.Close()
-	if r.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, r.Timeout+statefile.LeaseTTL)
-		defer cancel()
-	}
 	replaces := ""
 	for _, cluster := range clusters {
 		beat, running, err := r.watchLease(ctx, store, cluster)

@@ -110,10 +110,7 @@ func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error
 			settling++
 		}
 	}
-	cause := "interrupted"
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		cause = fmt.Sprintf("--timeout %s passed", r.Timeout)
-	}
+	cause := r.whyStopped(ctx)
 	if open := openOperations(known, r.operations); len(open) > 0 {
 		return interruptedOperations(cause, open)
 	}

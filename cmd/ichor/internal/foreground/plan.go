@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
@@ -122,9 +123,12 @@ func (r *Runner) livePlan(ctx context.Context, target applyTarget, cluster *sche
 	}
 	if !r.DryRun {
 		request.Patience = r.Timing.ComeBack
+		began := r.Clock.Now()
 		request.Waiting = func(machine string) {
-			fmt.Fprintf(r.Err, "Waiting for %s to finish its reboot before planning.\n", printable.Text(machine))
+			left := max(0, request.Patience-r.Clock.Since(began)).Round(time.Second)
+			fmt.Fprintf(r.Err, "Waiting for %s to finish its reboot before planning. Ichor plans without it in %s.\n", printable.Text(machine), left)
 		}
 	}
-	return r.Host.Plan(ctx, request)
+	report, err := r.Host.Plan(ctx, request)
+	return report, cmp.Or(err, ctx.Err()) // An observation that was cut short shows the machines as unreachable.
 }
