@@ -70,7 +70,7 @@ func (a *Agent) ApplyRun(ctx context.Context, run Run) (Report, error) {
 	return report, ctx.Err()
 }
 
-// apply makes passes until the cluster's wait has reached its limit. It keeps observing while
+// apply makes passes until the cluster's wait has reached its limit, and its backups have ended. It keeps observing while
 // other clusters are working, because its status counts as live for as long as the lease is held.
 func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 	defer w.close()
@@ -81,9 +81,11 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 		}
 	})
 	timer := status.NewRestTimer(a.timing)
+	backups := backgroundBackups{worker: w}
+	defer backups.stop()
 	for {
 		pause := w.once(ctx)
-		w.takeDueBackups(ctx)
+		backups.advance(ctx)
 		if ctx.Err() != nil {
 			return
 		}
@@ -93,7 +95,7 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 		timer.Enter(w.restOf(report, run), a.clock.Now())
 		report.GivesUpAt = timer.GivesUpAt()
 		run.Progress(report)
-		if !timer.Expired() {
+		if !timer.Expired() || backups.running() {
 			w.sleep(ctx, min(pause, a.timing.Busy))
 			continue
 		}
@@ -102,18 +104,6 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 			return
 		}
 		w.sleep(ctx, pause)
-	}
-}
-
-// takeDueBackups blocks the passes, so it must not delay a call or the confirmation of a tried config.
-func (w *worker) takeDueBackups(ctx context.Context) {
-	s := w.report().State
-	if w.due == nil || !w.owned || s == nil {
-		return
-	}
-	if len(s.Intents()) == 0 && !activity.Trying(s) {
-		w.due(ctx)
-		w.refresh()
 	}
 }
 

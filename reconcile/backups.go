@@ -98,6 +98,7 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 		want.Nodes = append(want.Nodes, w.nodes.Member(talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name), ControlPlane: true}))
 	}
 	if w.agent.single {
+		w.keeper.Update(want) // A hold must reach the backups that still run.
 		w.due = func(ctx context.Context) { w.keeper.Once(ctx, want) }
 		return
 	}

@@ -140,6 +140,9 @@ func (k *Keeper) Once(ctx context.Context, want Want) {
 	group.Wait()
 }
 
+// Update changes the input of the work that Once is running.
+func (k *Keeper) Update(want Want) { k.update(want) }
+
 // Stop cancels all work without waiting, for example when another process becomes the writer.
 func (k *Keeper) Stop() {
 	k.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -169,4 +170,30 @@ func TestApply_CompletesTheShutdownOfAMachineThatIsBack(t *testing.T) {
 		require.Empty(t, s.each(cordonOf))
 		require.Equal(t, statefile.OperationCompleted, s.operationNamed(name).Phase)
 	}, withoutAgent)
+}
+
+func TestApply_StaysCurrentDuringASlowSnapshot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.notices(time.Hour)
+		s.pushLive()
+		var during *reconcile.ClusterStatus
+		ended := s.apply(func(p *process) {
+			var watch func(string)
+			watch = func(point string) {
+				if !strings.Contains(point, "before put etcd-20") {
+					p.after(1, watch)
+					return
+				}
+				time.Sleep(10 * time.Minute)
+				during = s.read()
+			}
+			p.after(1, watch)
+		})
+		require.NotNil(s.t, during, "the run has ended before its snapshot")
+		require.Equal(s.t, "Healthy", during.Health.Status)
+		require.Equal(s.t, statefile.ResultSuccess, during.Sync.Result, "the rollout has waited for the snapshot")
+		require.Equal(s.t, "Succeeded", ended.Backups[0].Reason)
+	}, withoutAgent, withBackups, unreported)
 }
