@@ -35,7 +35,7 @@ func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
 // noteObserved records that the stored state reflects the observations in the input.
 func (w *worker) noteObserved(in *core.Input) {
 	w.promotion.observed = w.promotion.began
-	details := status.DetailsOf(in)
+	details := status.DetailsOf(in, w.decided.Waits)
 	w.sizes.Smooth(details.Etcd, in.Now)
 	details.Revision = w.unstored.details()
 	details.Snapshots, details.Reasons = w.keeper.Labels(), w.reasons.Update(in, w.agent.scrubber.Text)

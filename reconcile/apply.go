@@ -118,10 +118,7 @@ func (w *worker) publishRefusals(commit string) {
 
 // restOf returns what the run waits for in this cluster.
 func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
-	limits := status.Limits{Timing: w.agent.timing}
-	if w.good != nil {
-		limits.Cluster = w.good.Fleet.Cluster(w.name)
-	}
+	limits := status.LimitsOf(w.agent.timing, w.decided.Waits)
 	if refused := w.contract.Refused(); len(refused) > 0 {
 		return restAfterRefusal(report, refused, limits)
 	}

@@ -72,7 +72,7 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	ops.ReportReturn(&in, observed)
 	status.DropEndedStalls(observed, plan.Waits)
 	redactMessages(observed, agent.scrubber)
-	return observed, status.DetailsOf(&in), nil
+	return observed, status.DetailsOf(&in, plan.Waits), nil
 }
 
 // mayFinishChange reports whether a machine's health could complete its change. A rollback has ended that change.

@@ -126,10 +126,11 @@ func (w *worker) passWith(ctx context.Context, cached bool) (time.Duration, erro
 		return w.agent.timing.Busy, nil
 	}
 	w.idle = idle
+	interval := w.agent.timing.Steady
 	if plan.Held {
-		return min(w.agent.timing.Held, w.agent.timing.Steady), nil
+		interval = min(interval, w.agent.timing.Held)
 	}
-	return w.agent.timing.Steady, nil
+	return plan.Waits.Sooner(interval), nil
 }
 
 // plan selects the revision, validating commits against the evidence in latest, and decides.
@@ -147,7 +148,7 @@ func (w *worker) plan(ctx context.Context, state, latest *statefile.State, head 
 // markStalls records in the plan's next state which waits have outlasted their limit.
 func (w *worker) markStalls(state *statefile.State, plan Plan, in core.Input) {
 	plan.Waits.Preparing = plan.Waits.Preparing || w.jobs.awaited
-	w.stalls.Mark(state, plan, status.Limits{Timing: w.agent.timing, Cluster: in.Cluster.Object}, in.Now)
+	w.stalls.Mark(state, plan, status.LimitsOf(w.agent.timing, plan.Waits), in.Now)
 }
 
 // open creates the node and state clients once the secrets bundle decrypts, and again when it

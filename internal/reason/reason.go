@@ -67,7 +67,6 @@ type Trait uint16
 
 const (
 	NeedsOperator  Trait = 1 << iota // the reason normally lasts until a person acts
-	SlowPoll                         // the agent polls the cluster at the idle rate although it is not Ready
 	Inoperable                       // node operations cannot run on the machine
 	BlocksRotation                   // the machine cannot take part in a CA rotation
 	Approvable                       // an approval clears the reason

@@ -16,13 +16,16 @@ progress: a new call, a new reason of a machine, or a new step of an operation. 
 ~ichor apply~ keeps running counts.
 
 A running operation, the change of a machine, an image pull, a health gate and the workload check have timeouts of their own. While one of them
-is under way, the limit grows by 30 minutes and by the timeouts and the settling time in ~spec.rollout~, which makes 65 minutes by default.
-During a restore, it grows by 150 minutes instead.
+is under way, the limit is 65 minutes. A timeout above 20 minutes adds the difference.
+During a restore, the limit is 165 minutes.
+
+Once no other work waits, the same limit applies to what Ichor does not finish by itself: the replacement of a control plane (~Transitioning~), and the
+conditions ~UpgradePending~, ~Ahead~ and ~NotInEffect~. The problem has the remedies of that message.
 
 Nothing stalls in a cluster that is paused, shut down or in observe mode, or whose own reason is a warning or worse. Most waits are also excused while:
 
 - A change waits for manual reboots, a window, a freeze or a soak.
-- A machine is paused or shut down, an operation is paused, or a control plane is being replaced.
+- A machine is paused or shut down, or an operation is paused.
 - Another machine is down, or has a problem as its reason. Solve that problem first.
 
 The remedies below follow those of the message. An operation that is pending counts as ~Operating~.

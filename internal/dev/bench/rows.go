@@ -53,6 +53,7 @@ var waveTimes = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmar
 var (
 	checkTimes    = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmark)CheckTimes$", "1x"}}
 	pathTimes     = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmark)PathTimes$", "1x"}}
+	waitTimes     = []job{{"ichor.maesh.dev/internal/testing/soak", "^(Test|Benchmark)WaitTimes$", "1x"}}
 	manySettings  = []job{{"ichor.maesh.dev/validate", "^BenchmarkManySettings$", "10x"}}
 	workloadReads = []job{{"ichor.maesh.dev/kube", "^BenchmarkWorkloads$", "20x"}}
 )
@@ -162,6 +163,12 @@ var rows = []row{
 		time: figure{"CheckTimes/upgrade_on", virtual}, peer: figure{"CheckTimes/upgrade_off", virtual}, peerTitle: "Without it", target: 1.05},
 	{title: "Their live change with the checks of paths", jobs: pathTimes,
 		time: figure{"PathTimes/on", virtual}, peer: figure{"PathTimes/off", virtual}, peerTitle: "Without them", target: 1.02},
+	{title: "Polling: an hour in `DrainFailed`, during a rollout", jobs: waitTimes,
+		time: figure{"WaitTimes/rollout", cpu}, peer: figure{"WaitTimes/idle", cpu}, peerTitle: "An idle hour", target: 1.2},
+	{title: "Polling: that hour during an upgrade", jobs: waitTimes,
+		time: figure{"WaitTimes/upgrade", cpu}, peer: figure{"WaitTimes/idle", cpu}, peerTitle: "An idle hour", target: 1.2},
+	{title: "Polling: a healthy rollout with reboots, in virtual time", jobs: waitTimes,
+		time: figure{"WaitTimes/default", virtual}, peer: figure{"WaitTimes/fast", virtual}, peerTitle: "Never polling slowly", target: 1.01},
 	{title: "One read of the workload check among 30,000 pods", jobs: workloadReads,
 		time: figure{"Workloads/30000_pods", cpu}, peer: figure{"Workloads/3000_pods", cpu}, peerTitle: "3,000 pods", target: 12},
 	{title: "That read of the workload check, in memory", jobs: workloadReads,

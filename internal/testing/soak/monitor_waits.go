@@ -35,18 +35,17 @@ func (v *clusterReports) checkWait(status *reconcile.ClusterStatus) {
 	}
 }
 
-// askedFor are the reasons and conditions of the waits that the manual leaves to the user.
-var askedFor = []string{"Paused", "ShutDown", "Transitioning", "UpgradePending", "Ahead", "NotInEffect"}
+// askedFor are the reasons of a cluster or a machine that the user has stopped.
+var askedFor = []string{"Paused", "ShutDown"}
 
-var rebootPolicy = regexp.MustCompile(`manual|window|freeze|once \S+ has rebooted`)
+// rolloutPolicy matches a wait for manual reboots, a window, a freeze or a soak.
+var rolloutPolicy = regexp.MustCompile(`manual|window|freeze|once \S+ has rebooted|has run it for`)
 
 func waitsAsAsked(status *reconcile.ClusterStatus) bool {
 	for _, m := range status.Machines {
-		if m.Reason == "RebootRequired" && rebootPolicy.MatchString(m.Message) {
-			return true
-		}
 		for _, c := range m.Conditions {
-			if slices.Contains(askedFor, c.Reason) || slices.Contains(askedFor, c.Type) {
+			postponable := c.Reason == "RebootRequired" || c.Type == "UpgradePending"
+			if slices.Contains(askedFor, c.Reason) || postponable && rolloutPolicy.MatchString(c.Message) {
 				return true
 			}
 		}

@@ -50,7 +50,7 @@ func Postponement(d *steps.Decision, step Step) diag.Message {
 	}
 	if d.Next.Revision.Refused != nil {
 		// That commit may have been meant to stop the upgrade.
-		return diag.New("it is on hold because the newest commit is refused")
+		return diag.New("it is on hold because the newest commit is refused").With(remedy.Edit("correct or revert that commit"))
 	}
 	soak := d.In.Promotion().KubernetesWait
 	if step == Talos {
@@ -63,7 +63,7 @@ func Postponement(d *steps.Decision, step Step) diag.Message {
 		return diag.New("reboots are manual").With(remedy.Run("ichor node upgrade MACHINE"))
 	}
 	if _, what := d.In.CalendarWait(d.Next); what != diag.None {
-		return diag.Newf("it waits for %s", what)
+		return diag.Newf("it waits for %s", what).With(changeCalendar)
 	}
 	return diag.None
 }

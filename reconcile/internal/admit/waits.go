@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -99,9 +100,50 @@ func NoteWait(d *steps.Decision, r Request) { noteWait(d, r, Decide(d, r)) }
 
 func noteWait(d *steps.Decision, r Request, v Verdict) {
 	if !v.Admitted() {
-		d.Plan.Waits.Add(core.Wait{Machine: r.Machine, Message: v.Message, EndedBy: v.EndedBy, Refused: true})
+		d.Plan.Waits.Add(waitOf(r, v))
 	}
 	if slices.Contains([]Reason{ManualReboots, Calendar, Postponed}, v.Reason) {
 		d.Plan.Waits.Declared = true
 	}
+}
+
+// waitOf returns the wait of a refused step. One that needs a person always has an exit.
+func waitOf(r Request, v Verdict) core.Wait {
+	message := v.Message
+	if v.EndedBy == core.Person && len(message.Remedies()) == 0 {
+		message = message.With(exitOf[v.Reason].Bind(remedy.Machine, r.Machine))
+	}
+	return core.Wait{Kind: core.ForAdmission, Machine: r.Machine, Message: message, EndedBy: v.EndedBy}
+}
+
+var (
+	changeCalendar = remedy.Edit("change spec.rollout.windows or spec.rollout.freezes").When("to continue earlier")
+	makeRoom       = remedy.Do("uncordon or add a machine that can take its place")
+)
+
+// exitOf has the exit of each rule that can wait for a person, for a refusal that names none itself.
+var exitOf = map[Reason]remedy.Remedy{
+	ManualReboots:      remedy.Edit("set spec.rollout.reboots to automatic"),
+	Calendar:           changeCalendar,
+	Postponed:          changeCalendar,
+	StagedTooEarly:     changeCalendar,
+	Unlisted:           remedy.Apply,
+	RunEnding:          remedy.Apply,
+	FailedElsewhere:    remedy.Revert,
+	ManagerUnproved:    remedy.Revert,
+	UnsafeConfig:       remedy.Revert,
+	ImageRefused:       remedy.Revert,
+	WorkloadsWorse:     remedy.Revert,
+	VersionReverted:    remedy.Edit("raise the version in Git"),
+	Replacing:          core.RaiseCount,
+	ForeignConfig:      remedy.Do("apply its running config again"),
+	AlarmFirst:         core.SeeStatus,
+	NoAddressAtBoot:    remedy.Edit("correct the subnets"),
+	WorkloadsUnread:    remedy.Do("allow Ichor to reach the Kubernetes API"),
+	WorkersDown:        remedy.Edit("raise spec.rollout.maxUnavailableWorkers"),
+	EtcdUnhealthy:      core.SeeStatus,
+	ControlPlaneNeeded: core.SeeStatus,
+	UnfitToRestart:     core.SeeStatus,
+	UnfitToReboot:      makeRoom,
+	UnfitToInstall:     makeRoom,
 }

@@ -88,7 +88,7 @@ func ResolveRepair(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 		return steps.Ineffective("the machine refused it: " + intent.Message)
 	case resultLost && staysUp && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.MendCap):
 		return steps.Ineffective("the call had no effect")
-	case d.In.IntentAge(intent) > d.In.Timing.MendCap:
+	case d.In.AwaitCall(intent, d.In.Timing.MendCap).Expired():
 		return steps.TimedOut(fmt.Sprintf("no effect was observed within %s; the call is not repeated before the next boot", d.In.Timing.MendCap))
 	}
 	return steps.Waiting(diag.New("waiting for the machine to reboot"))

@@ -34,12 +34,13 @@ func (f *roller) apply(m *schema.TalosMachine, r *statefile.RolloutState) (actio
 			return f.retry(m, r), false
 		}
 	case sendingTry, trying:
+		tried := f.await(r, core.TryTimeout(f.In.Timing, core.IsControlPlane(m))) // Talos keeps this time.
 		if state == configChange {
 			f.revertedTry(r, seen)
 			return nil, false
 		}
 		if phase == trying && state == configUnstored && !f.late(r) {
-			return f.verifyTry(m, r, seen), false
+			return f.verifyTry(m, r, seen, tried), false
 		}
 	case settling:
 		if f.isBack(r) {
@@ -53,7 +54,9 @@ func (f *roller) apply(m *schema.TalosMachine, r *statefile.RolloutState) (actio
 	return nil, f.awaitConfig(r)
 }
 
-func (f *roller) late(r *statefile.RolloutState) bool { return f.timeInPhase(r) > f.In.Timing.ComeBack }
+func (f *roller) late(r *statefile.RolloutState) bool {
+	return f.await(r, f.In.Timing.ComeBack).Expired()
+}
 
 // isBack reports whether the machine responds, and is as healthy as before its change.
 func (f *roller) isBack(r *statefile.RolloutState) bool {
@@ -129,7 +132,7 @@ func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.
 }
 
 func (f *roller) retryIsDue(r *statefile.RolloutState) bool {
-	return f.timeInPhase(r) >= 12*f.In.Timing.Retry
+	return f.In.Await(core.Wait{Kind: core.ForRetry, Machine: r.Machine, Since: r.Since, Limit: 12 * f.In.Timing.Retry}).Expired()
 }
 
 // again records an ineffective call and schedules a retry, up to maxFailures attempts.

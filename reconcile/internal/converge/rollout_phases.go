@@ -72,6 +72,11 @@ func (f *roller) timeInPhase(r *statefile.RolloutState) time.Duration {
 	return f.In.Elapsed(r.Since)
 }
 
+// await records that a machine may stay in its phase for so long.
+func (f *roller) await(r *statefile.RolloutState, limit time.Duration) core.Wait {
+	return f.In.AwaitStep(r.Machine, r.Since, limit)
+}
+
 // resume continues with one machine, and ends the rollout there once it is done.
 func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 	if f.abandons(r) {

@@ -248,7 +248,7 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 		endRollout(f.Next, r)
 		f.yielded = true
 		return nil
-	case checking && f.timeInPhase(r) < f.In.Cluster.Object.Spec.Rollout.Drain.Limit():
+	case checking && f.await(r, f.In.Cluster.Object.Spec.Rollout.Drain.Limit()).Running():
 		f.verdicts[name] = core.Verdictf("RollingOut", "waiting to reboot %s for a config change: %s", name, why)
 		return nil
 	case checking, step.Stuck != diag.None:

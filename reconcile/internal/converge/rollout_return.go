@@ -40,7 +40,7 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, r *statefile.RolloutState) 
 		// A machine that booted late gets the same time to recover, and is then rolled back.
 		deadline += f.In.Timing.ComeBack
 	}
-	if f.timeInPhase(r) >= deadline && !f.In.Stabilizing(name) {
+	if f.await(r, deadline).Expired() && !f.In.Stabilizing(name) {
 		f.stop(r, diag.Newf("%s did not come back within %s of its reboot for a config change: %s; it is not rebooted again, and the rollout is stopped",
 			name, f.In.Timing.Return, step.Wait).With(stoppedRemedies...))
 	}

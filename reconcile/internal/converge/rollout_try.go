@@ -15,7 +15,7 @@ import (
 
 // verifyTry confirms a tried config once the machine is healthy with it. Talos rolls back a config
 // that is not confirmed in time.
-func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, seen core.Seen) *core.Action {
+func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, seen core.Seen, tried core.Wait) *core.Action {
 	name := m.Metadata.Name
 	if memory := f.Next.Machines[name]; memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && core.NodeIsNew(r, seen) {
 		r.WasReady, r.Failing = false, health.Node // A new cluster may not have its CNI yet.
@@ -24,9 +24,8 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 	if !core.Bootstrapped(f.Next) { // The try may have begun before Talos listed etcd, which cannot run yet.
 		caused = slices.DeleteFunc(caused, func(p health.Problem) bool { return p.Component == health.Etcd })
 	}
-	limit := core.TryTimeout(f.In.Timing, core.IsControlPlane(m))
 	// A machine may be unable to become healthy for unrelated reasons, such as a missing CNI.
-	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && f.In.Elapsed(r.Since) >= limit/2
+	noWorse := !r.WasReady && len(caused) == 0 && !core.RunsReady(seen) && tried.Age >= tried.Limit/2
 	lost, blame := core.LostCheck(f.In, r)
 	if lost == "" && (why == "" || noWorse) {
 		if f.Queued(activity.Rollout) != diag.None {
@@ -49,7 +48,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 	if apiServerCrashes(r, seen) && r.From == f.Next.Machines[name].ConfigDigest && startRollback(f.Next, r, r.Cause) {
 		return nil
 	}
-	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, limit)
+	f.verdicts[name] = core.Verdictf("RollingOut", "%s is trying a new config: %s; it rolls back unless it is healthy within %s", name, why, tried.Limit)
 	return nil
 }
 

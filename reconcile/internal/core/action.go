@@ -253,7 +253,7 @@ type Plan struct {
 	Restore *RestoreOrder
 	// Jobs are idempotent calls to run in the background once Next is stored.
 	Jobs []Action
-	// Waits tells a foreground run who can let the remaining work continue.
+	// Waits has the steps that wait, and who can let them continue.
 	Waits Waits
 }
 

@@ -121,5 +121,8 @@ func (t Timing) Scaled(n float64) Timing {
 // InstallTimeout returns t.Install or its default.
 func InstallTimeout(t Timing) time.Duration { return cmp.Or(t.Install, DefaultTiming().Install) }
 
+// PullTimeout bounds an image pull, which is the slowest background call.
+func PullTimeout(t Timing) time.Duration { return 3 * InstallTimeout(t) }
+
 // LegacyUpgradeTimeout covers the one-call upgrade's own pull and drain, and the install.
 func LegacyUpgradeTimeout(t Timing) time.Duration { return 2 * InstallTimeout(t) }

@@ -1,10 +1,12 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/statefile"
 )
 
 // Awaited is who or what can end a wait.
@@ -21,18 +23,73 @@ const (
 	Person
 )
 
-// Wait is a step that a decision could not start or finish.
+// WaitKind is the part of the work that waits.
+type WaitKind int
+
+const (
+	// ForStep is a step of a change or an operation that has begun.
+	ForStep WaitKind = iota
+	// ForAdmission is a step that admission has not let start.
+	ForAdmission
+	// ForGate is a health gate that is closed, and ForGateHold one that must stay open.
+	ForGate
+	ForGateHold
+	// ForWorkloads is the workload check of a machine, or the settling time of the cluster.
+	ForWorkloads
+	// ForRetry is the delay before failed work is repeated.
+	ForRetry
+)
+
+// Wait is a step that a decision could not start or finish. Deadlines, stalls, the end of a
+// foreground run and the polling rate derive from it.
 type Wait struct {
+	Kind WaitKind
 	// Machine is empty for a step of the whole cluster.
 	Machine string
-	// Message is what the step waits for. Its remedies are the exits.
+	// Message is what the step waits for, and its remedies are the exits. It defaults to the machine's status.
 	Message diag.Message
 	EndedBy Awaited
-	// Refused is set if admission has not let the step start.
-	Refused bool
-	// Since is when the wait began, and Limit how long it may last. Both are zero if it has no limit.
+	// Since is when the wait began, and Limit how long it may last. Without a limit, it ends as a
+	// stall, or by an exit.
 	Since time.Time
 	Limit time.Duration
+	// Age is the monotonic time since it began.
+	Age time.Duration
+}
+
+// Expired reports whether the wait has reached its limit.
+func (w Wait) Expired() bool { return w.Limit > 0 && w.Age >= w.Limit }
+
+// Running reports whether the wait has a limit, and has not reached it.
+func (w Wait) Running() bool { return w.Age < w.Limit }
+
+// Deadline returns when a wait with a limit expires. It is for display, because the clock may be set.
+func (w Wait) Deadline() time.Time { return w.Since.Add(w.Limit) }
+
+// RecordWaitsIn sets where Await records.
+func (in *Input) RecordWaitsIn(waits *Waits) { in.waits = waits }
+
+// Await records a wait with a limit, and returns it with its age. The step must decide by the
+// result, so that it times out at the deadline that is shown. EndedBy defaults to Time.
+func (in *Input) Await(w Wait) Wait {
+	if !w.Since.IsZero() {
+		w.Age = max(w.Age, in.Elapsed(w.Since))
+	}
+	w.EndedBy = cmp.Or(w.EndedBy, Time)
+	if in.waits != nil {
+		in.waits.Add(w)
+	}
+	return w
+}
+
+// AwaitStep is Await for a step on one machine.
+func (in *Input) AwaitStep(machine string, since time.Time, limit time.Duration) Wait {
+	return in.Await(Wait{Machine: machine, Since: since, Limit: limit})
+}
+
+// AwaitCall is Await for the effect of a call.
+func (in *Input) AwaitCall(intent statefile.Intent, limit time.Duration) Wait {
+	return in.Await(Wait{Machine: intent.Machine, Since: intent.At, Limit: limit, Age: in.IntentAge(intent)})
 }
 
 // Waits is what keeps a decision from doing more. It is not stored.
@@ -54,7 +111,7 @@ func (w *Waits) Add(wait Wait) { w.Steps = append(w.Steps, wait) }
 func (w Waits) Refusal(machine string) diag.Message {
 	queued := diag.None
 	for _, step := range w.Steps {
-		if step.Machine != machine || !step.Refused {
+		if step.Machine != machine || step.Kind != ForAdmission {
 			continue
 		}
 		if step.EndedBy != OwnWork {
@@ -67,9 +124,34 @@ func (w Waits) Refusal(machine string) diag.Message {
 	return queued
 }
 
-// Any reports whether any step has such a wait.
+// Any reports whether any step has such a wait, which has not expired.
 func (w Waits) Any(endedBy Awaited) bool {
-	return slices.ContainsFunc(w.Steps, func(step Wait) bool { return step.EndedBy == endedBy })
+	return slices.ContainsFunc(w.Steps, func(step Wait) bool { return step.EndedBy == endedBy && !step.Expired() })
+}
+
+// Runs reports whether a wait of that kind has yet to reach its limit.
+func (w Waits) Runs(kind WaitKind) bool {
+	return slices.ContainsFunc(w.Steps, func(step Wait) bool { return step.Kind == kind && step.Running() })
+}
+
+// LongestLimit returns the longest limit of a step under way, or zero. The delay of a retry is none.
+func (w Waits) LongestLimit() (longest time.Duration) {
+	for _, step := range w.Steps {
+		if step.Kind != ForRetry && step.Running() {
+			longest = max(longest, step.Limit)
+		}
+	}
+	return longest
+}
+
+// Sooner returns the time until the next wait expires, if that is less than interval.
+func (w Waits) Sooner(interval time.Duration) time.Duration {
+	for _, step := range w.Steps {
+		if step.Running() {
+			interval = min(interval, step.Limit-step.Age)
+		}
+	}
+	return interval
 }
 
 // NeedsPerson reports whether a step of the machine waits for a person.

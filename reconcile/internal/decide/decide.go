@@ -26,6 +26,7 @@ import (
 func Decide(in core.Input) core.Plan {
 	in.Seen = core.AcceptNetworkChanges(&in)
 	d := steps.NewDecision(&in)
+	in.RecordWaitsIn(&d.Plan.Waits)
 	decide(d)
 	converge.TrackInitialNetworks(d)
 	converge.RestartHungKubelet(d)

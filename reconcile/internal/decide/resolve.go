@@ -91,6 +91,9 @@ func Resolve(in *core.Input, next *statefile.State, etcd core.EtcdView, intent s
 		return steps.ResolveWait, diag.Newf("another writer started %s; waiting %s before continuing", what, in.Timing.WriterQuiet)
 	}
 	if in.Sending[intent.Nonce] && intent.Outcome == "" {
+		if core.ActionKind(intent.Action) == core.ActInstall {
+			in.AwaitCall(intent, core.InstallTimeout(in.Timing)) // The gate ends the call then.
+		}
 		return steps.ResolveWait, diag.New(what + ": the call has not returned")
 	}
 	resolve := converge.Resolver(intent)

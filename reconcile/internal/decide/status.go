@@ -11,7 +11,6 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/activity"
@@ -88,10 +87,6 @@ func writeStatus(d *steps.Decision) {
 	setReady(d, &d.Next.Ready, false, withAlarm(d, clusterStatus(d, ready, total, notReady, quorum), notReady))
 	d.Next.Ready.Status = d.Next.Ready.Reason == "Ready"
 	settleRemedies(d)
-	awaitsRemoval := d.Next.Ready.Reason == "Transitioning" && ready == total
-	if !d.Next.Ready.Status && !awaitsRemoval && !reason.Status.Of(d.Next.Ready.Reason).Is(reason.SlowPoll) {
-		d.Plan.Busy = true
-	}
 	d.Plan.Next = d.Next
 }
 

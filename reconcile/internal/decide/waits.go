@@ -8,11 +8,15 @@ import (
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
-// noteWaits adds the waits of the work that does not ask for admission. It needs the machines' statuses.
+// noteWaits adds the waits of the work that does not ask for admission, and sets the polling rate.
+// It needs the machines' statuses.
 func noteWaits(d *steps.Decision) {
 	waits := &d.Plan.Waits
 	waits.Preparing = d.Results[activity.Upgrade].Active
@@ -21,6 +25,23 @@ func noteWaits(d *steps.Decision) {
 		surplus := diag.New("a control plane is being replaced").With(core.FinishReplacement...)
 		waits.Add(core.Wait{Message: surplus, EndedBy: core.Person})
 	}
+	trial.NoteWaits(d)
+	for n, wait := range waits.Steps {
+		if wait.Message == diag.None {
+			waits.Steps[n].Message = statusOf(d.Next, wait.Machine)
+		}
+	}
+	if status.NeedsWatching(d.Plan) {
+		d.Plan.Busy = true
+	}
+}
+
+// statusOf returns the message of a machine, or else that of the cluster.
+func statusOf(s *statefile.State, machine string) diag.Message {
+	if m := s.Machines[machine]; m != nil {
+		return m.Ready.Diagnose()
+	}
+	return s.Ready.Diagnose()
 }
 
 // etcdNeedsPerson reports whether etcd does not run, and the agent cannot start it.

@@ -152,15 +152,15 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		Mode: talos.ApplyNoReboot, send: sendConfig,
 	},
 	core.ActPull: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: pullTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: core.PullTimeout,
 		onNode: true, send: sendPull,
 	},
 	core.ActRefreshImage: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: pullTimeout,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: core.PullTimeout,
 		onNode: true, send: sendPull,
 	},
 	core.ActAwaitFirstInstall: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: pullTimeout, inObserveMode: true,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: core.PullTimeout, inObserveMode: true,
 		onNode: true, send: sendAwaitFirstInstall,
 	},
 	core.ActAwaitInstaller: {
@@ -168,7 +168,7 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		onNode: true, send: sendAwaitInstaller,
 	},
 	core.ActSettleInstall: {
-		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: pullTimeout, inObserveMode: true,
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: core.PullTimeout, inObserveMode: true,
 		onNode: true, send: sendSettleInstall,
 	},
 	core.ActCheckKubernetes: {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"ichor.maesh.dev/internal/intent"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -14,9 +13,6 @@ import (
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
-
-// pullTimeout is generous, because a pull that is cancelled may have to start over.
-func pullTimeout(t core.Timing) time.Duration { return 3 * core.InstallTimeout(t) }
 
 // errInstallerFailed marks an install that ran and exited with a non-zero code.
 var errInstallerFailed = errors.New("the installer exited")

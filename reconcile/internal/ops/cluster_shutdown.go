@@ -202,7 +202,7 @@ func (c clusterShutdown) snapshot() move {
 	m := nextBackup(sub)
 	memory := c.In.State.Backups[b.Metadata.Name]
 	started := memory != nil && memory.Attempt != nil
-	overdue := waited && c.Since() >= c.In.Timing.ComeBack
+	overdue := waited && c.timedOut(c.In.Timing.ComeBack)
 	if m.Wait != diag.None && overdue && !started {
 		m.Pause, m.Wait = m.Wait, diag.None
 	}

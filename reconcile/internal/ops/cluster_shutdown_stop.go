@@ -206,7 +206,7 @@ func (c clusterShutdown) stopGroup(group stopGroup, left []*statefile.ShutdownMa
 		names = append(names, m.Name)
 		seen, _ := c.In.Observed(m.Name)
 		if !c.due(m) {
-			if c.Op.Step == step && c.Since() >= c.In.Timing.Return && c.In.WatchedFor(c.In.Timing.Silent) {
+			if c.Op.Step == step && c.timedOut(c.In.Timing.Return) && c.In.WatchedFor(c.In.Timing.Silent) {
 				if c.In.Seen[m.Name].Unwitnessed {
 					return move{Pause: diag.Newf("cannot confirm that %s is off: %s", m.Name, unwitnessedSilence)}
 				}

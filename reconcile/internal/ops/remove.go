@@ -270,7 +270,7 @@ func (s Situation) takenOut(r removed, wiped bool) (move, bool) {
 		return move{}, true
 	}
 	if m, out := s.leave(r); !out {
-		if m.Wait != diag.None && s.Op.Step == stepLeave && s.Since() >= s.In.Timing.Return {
+		if m.Wait != diag.None && s.Op.Step == stepLeave && s.timedOut(s.In.Timing.Return) {
 			return s.fail(r.name, diag.Newf("could not remove %s from etcd within %s: %s", r.name, s.In.Timing.Return, m.Wait).
 				With(remedy.Do("fix the cause").Then(remedy.Resume))), false
 		}
@@ -413,7 +413,7 @@ func (s Situation) silent(r removed) (move, bool) {
 	switch {
 	case off:
 		return move{}, true
-	case s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Wiped+2*s.In.Timing.Return && s.In.WatchedFor(s.In.Timing.Wiped):
+	case s.Op.Step == stepWipe && s.timedOut(s.In.Timing.Wiped+2*s.In.Timing.Return) && s.In.WatchedFor(s.In.Timing.Wiped):
 		return s.fail(r.name, diag.Newf("cannot confirm that %s is off after the wipe request: %s", r.name, say).
 			With(remedy.Do("check the machine, and wait until it is off or in maintenance mode").Then(remedy.Resume))), false
 	}
@@ -422,7 +422,7 @@ func (s Situation) silent(r removed) (move, bool) {
 
 // unwiped waits up to Timing.Return for a machine that cannot be wiped yet.
 func (s Situation) unwiped(r removed, why string) (move, bool) {
-	if s.Op.Step == stepWipe && s.Since() >= s.In.Timing.Return {
+	if s.Op.Step == stepWipe && s.timedOut(s.In.Timing.Return) {
 		return s.fail(r.name, diag.Newf("%s has left etcd but could not be wiped within %s: %s", r.name, s.In.Timing.Return, why).
 			With(remedy.Do("start it").Then(remedy.Resume), remedy.Cancel.Then(core.RemoveGone(r.name)).When("if it is permanently down"))), false
 	}
@@ -453,7 +453,7 @@ func (s Situation) deleteNode(r removed) move {
 		return move{Step: StepDelete, needKubernetes: true}
 	}
 	if problem := s.In.Kubernetes.Problem; problem != "" && !s.beforeEtcd() {
-		if s.Op.Step == StepDelete && s.Since() >= s.In.Timing.ComeBack {
+		if s.Op.Step == StepDelete && s.timedOut(s.In.Timing.ComeBack) {
 			return s.fail(r.name, diag.Newf("%s has left the cluster, but its Node cannot be deleted: the Kubernetes API is unavailable: %s", r.name, problem).
 				With(remedy.Resume.When("once the API responds")))
 		}

@@ -36,7 +36,6 @@ func resolveLeave(s Situation, intent statefile.Intent) steps.Outcome {
 func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
 	name := intent.Machine
 	seen, ok := s.In.Observed(name)
-	age := s.In.IntentAge(intent)
 	switch {
 	case ok && seen.Mode == talos.ModeMaintenance:
 		return steps.Done(diag.New("it is wiped and in maintenance mode"))
@@ -55,7 +54,7 @@ func resolveWipe(s Situation, intent statefile.Intent) steps.Outcome {
 	if off && intent.Facts["then"] == "powers off" {
 		return steps.Done(say)
 	}
-	if age >= s.In.Timing.Wiped+s.In.Timing.Return && s.In.WatchedFor(s.In.Timing.Wiped) {
+	if s.In.AwaitCall(intent, s.In.Timing.Wiped+s.In.Timing.Return).Expired() && s.In.WatchedFor(s.In.Timing.Wiped) {
 		return steps.Outcome{Result: steps.ResolveTimedOut, Message: say,
 			Failure: diag.Newf("%s has not come back after the wipe request: %s", name, say).
 				With(remedy.Do("check its console, and wait until it is off or in maintenance mode").Then(remedy.Resume))}

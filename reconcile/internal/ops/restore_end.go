@@ -80,7 +80,7 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note diag.Message, pen
 	case b == nil || b.Spec.Suspend:
 		why = "the backup is suspended or no longer in Git"
 	case why != "":
-	case s.Op.Step == stepRequested && s.Since() >= s.In.Timing.ComeBack:
+	case s.Op.Step == stepRequested && s.timedOut(s.In.Timing.ComeBack):
 		why = "it did not finish within " + core.FormatDuration(s.In.Timing.ComeBack)
 	default:
 		return diag.None, true

@@ -107,7 +107,7 @@ func (s Situation) resting(name string) move {
 	}
 	seen, ok := s.In.Observed(name)
 	if ok && seen.BootID == s.Op.BootID && s.Op.Phase != statefile.OperationShutDown {
-		if s.Since() >= s.In.Timing.Return {
+		if s.timedOut(s.In.Timing.Return) {
 			return s.fail(name, diag.Newf("%s did not shut down", name).
 				With(remedy.Cancel.Then(remedy.Run("ichor node shutdown %s", name).As("sign a new one"))))
 		}
@@ -150,7 +150,7 @@ func nodeOffMessage(op *statefile.OperationState) diag.Message {
 func resolveShutdown(s Situation, intent statefile.Intent) steps.Outcome {
 	name := intent.Machine
 	seen, ok := s.In.Observed(name)
-	late := s.In.IntentAge(intent) >= s.In.Timing.Return
+	late := s.In.AwaitCall(intent, s.In.Timing.Return).Expired()
 	configured := ok && seen.Mode == talos.ModeConfigured
 	rebooted := configured && seen.BootID != "" && seen.BootID != intent.BootID
 	acknowledged := intent.Outcome == statefile.OutcomeOK

@@ -44,9 +44,14 @@ func (s Situation) Since() time.Duration {
 	return s.In.Elapsed(s.Op.StepSince)
 }
 
-// overdue reports whether the current step has waited too long for the operation's machine.
+// timedOut records the limit of the current step, and reports whether the step has reached it.
+func (s Situation) timedOut(limit time.Duration) bool {
+	return s.In.AwaitStep(s.Op.Target, s.Op.StepSince, limit).Expired()
+}
+
+// overdue is timedOut for a step that waits until the operation's machine is healthy.
 func (s Situation) overdue(limit time.Duration) bool {
-	return s.Since() >= limit && !s.In.Stabilizing(s.Op.Target)
+	return s.timedOut(limit) && !s.In.Stabilizing(s.Op.Target)
 }
 
 func (s Situation) report(machine, reason string, message diag.Message) {

@@ -167,8 +167,10 @@ func (c *ClusterStatus) countMachines() string {
 }
 
 // member reports whether the cluster is meant to have the machine.
-func (m MachineStatus) member() bool {
-	return !m.Removed && m.Reason != "NotApproved" && m.Reason != "Unmanaged" && m.Reason != "ControlPlaneOverCap"
+func (m MachineStatus) member() bool { return isMember(m.Removed, m.Reason) }
+
+func isMember(removed bool, why string) bool {
+	return !removed && why != "NotApproved" && why != "Unmanaged" && why != "ControlPlaneOverCap"
 }
 
 // down returns why the machine is down although Ichor did not take it down, or nil. An older agent

@@ -2,88 +2,53 @@ package status
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/healthgate"
-	"ichor.maesh.dev/reconcile/internal/ops"
-	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 )
 
 // stepGates is the step of a cluster or an operation that waits for health gates.
 const stepGates = "gates"
 
-// deadlinesOf returns when each step under way times out, or nil. It is only for display: the engine
-// times the steps itself, and allows more time after a restart.
-func deadlinesOf(in *core.Input) (list []statefile.Deadline) {
-	s := in.State
-	add := func(subject, step string, at time.Time) {
-		if !at.IsZero() {
-			list = append(list, statefile.Deadline{Subject: subject, Step: step, At: at.UTC()})
+// deadlinesOf returns the first deadline of each step of s that a decision has timed, or nil.
+func deadlinesOf(s *statefile.State, waits core.Waits) (list []statefile.Deadline) {
+	for _, wait := range waits.Steps {
+		deadline, shown := deadlineFor(s, wait)
+		if !shown || !wait.Running() || wait.Since.IsZero() {
+			continue
 		}
-	}
-	for _, m := range in.Cluster.Machines {
-		name := m.Metadata.Name
-		f := core.FlightOf(s, name)
-		add(name, workOf(f).Step, flightDeadline(in, f, core.IsControlPlane(m)))
-		add(name, core.ReasonCheckingWorkloads, trial.Deadline(in, s.Trial, name))
-	}
-	for _, op := range s.Operations {
-		if op.Phase == statefile.OperationRunning {
-			add(op.Digest, op.Step, ops.Deadline(in, op))
+		deadline.At = wait.Deadline().UTC()
+		n := slices.IndexFunc(list, func(d statefile.Deadline) bool { return d.Subject == deadline.Subject && d.Step == deadline.Step })
+		if n < 0 {
+			list = append(list, deadline)
+		} else if deadline.At.Before(list[n].At) {
+			list[n] = deadline
 		}
-	}
-	add("", stepGates, gateDeadline(in, s))
-	if settling(s.Trial) {
-		add("", core.ReasonCheckingWorkloads, trial.SettlesAt(in, s.Trial))
 	}
 	return list
 }
 
-// flightDeadline returns the zero time for a step without a timeout.
-func flightDeadline(in *core.Input, f statefile.Flight, controlPlane bool) time.Time {
-	timing := in.Timing
-	if e := core.DrainOf(f); e != nil && workOf(f).Step == stepDraining {
-		return e.Since.Add(in.Cluster.Object.Spec.Rollout.Drain.Limit())
-	}
-	switch {
-	case f.Rollback != nil, !core.Stopped(f).None():
-	case f.Rollout != nil:
-		switch r := f.Rollout; r.Phase {
-		case core.PhaseTry, core.PhaseTried:
-			return r.Since.Add(core.TryTimeout(timing, controlPlane))
-		case core.PhaseConfirm, core.PhaseSettle, core.PhaseStage:
-			return r.Since.Add(timing.ComeBack)
-		case core.PhaseReboot:
-			return r.Since.Add(timing.Return)
+// deadlineFor names the step of a wait as readers know it.
+func deadlineFor(s *statefile.State, wait core.Wait) (_ statefile.Deadline, shown bool) {
+	switch wait.Kind {
+	case core.ForGate:
+		return statefile.Deadline{Step: stepGates}, true
+	case core.ForWorkloads:
+		return statefile.Deadline{Subject: wait.Machine, Step: core.ReasonCheckingWorkloads}, true
+	case core.ForStep:
+		if step := workOf(core.FlightOf(s, wait.Machine)).Step; step != "" {
+			return statefile.Deadline{Subject: wait.Machine, Step: step}, true
 		}
-	case f.Component != nil:
-		return f.Component.Since.Add(timing.ComeBack)
-	case f.Node != nil && f.Node.Phase == core.UpgradeInstalling:
-		return f.Node.Since.Add(core.InstallTimeout(timing))
-	case f.Node != nil && f.Node.Phase == core.UpgradeReboot:
-		return f.Node.Since.Add(timing.Return)
-	}
-	return time.Time{}
-}
-
-// gateDeadline returns when the first closed gate counts as blocked, or the zero time.
-func gateDeadline(in *core.Input, s *statefile.State) (first time.Time) {
-	for _, wait := range s.GateWaits {
-		timeouts := map[string]time.Duration{}
-		for _, gate := range healthgate.Of(in.Cluster.Object.Spec.Rollout) {
-			timeouts[gate.Name] = gate.Timeout
-		}
-		for _, gate := range wait.Gates {
-			closed := gate.Message != "" && !gate.Blocked && gate.OpenSince.IsZero()
-			at := gate.Since.Add(timeouts[gate.Name])
-			if closed && (first.IsZero() || at.Before(first)) {
-				first = at
-			}
+		op := core.FindOperation(s, func(op *statefile.OperationState) bool {
+			return op.Phase == statefile.OperationRunning && op.Target == wait.Machine && op.Step != ""
+		})
+		if op != nil {
+			return statefile.Deadline{Subject: op.Digest, Step: op.Step}, true
 		}
 	}
-	return first
+	return statefile.Deadline{}, false
 }
 
 // MachineDeadline returns when the step of a machine times out, or the zero time if that is not known.

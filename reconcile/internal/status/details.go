@@ -60,8 +60,8 @@ type BackupRequestStatus struct {
 }
 
 // DetailsOf returns what an agent publishes about a cluster in addition to its state.
-func DetailsOf(in *core.Input) *statefile.Details {
-	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}, Volumes: volumesOf(in), Deadlines: deadlinesOf(in)}
+func DetailsOf(in *core.Input, waits core.Waits) *statefile.Details {
+	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}, Volumes: volumesOf(in), Deadlines: deadlinesOf(in.State, waits)}
 	for _, b := range in.Cluster.Backups {
 		settings := statefile.BackupSettings{Schedule: b.Spec.Cron(), Suspended: b.Spec.Suspend}
 		settings.Retention.KeepLast, settings.Retention.KeepDaily, settings.Retention.KeepWeekly = b.Spec.Kept()

@@ -21,14 +21,14 @@ func TestDetails(t *testing.T) {
 			Metadata: schema.ObjectMeta{Name: m.Name}, Spec: schema.MachineSpec{Role: schema.RoleControlPlane, UUID: m.Name, Hostname: m.Name},
 		})
 	}
-	require.Nil(t, DetailsOf(in).Etcd, "no machine has responded")
+	require.Nil(t, DetailsOf(in, core.Waits{}).Etcd, "no machine has responded")
 	for _, m := range members[:2] {
 		in.Seen[m.Name] = core.Seen{Observation: talos.Observation{
 			UUID: m.Name, Etcd: talos.EtcdObservation{MemberID: m.ID, Leader: 1, Members: members, ServiceHealthy: talos.Yes},
 		}}
 	}
 	status := StatusOf(in.State, nil)
-	AddHeartbeat(&status, statefile.Heartbeat{Progress: statefile.Progress{Details: DetailsOf(in)}})
+	AddHeartbeat(&status, statefile.Heartbeat{Progress: statefile.Progress{Details: DetailsOf(in, core.Waits{})}})
 	require.Equal(t, []statefile.EtcdMemberSummary{
 		{ID: core.HexID(2), Machine: "cp-1", Healthy: true}, {ID: core.HexID(1), Machine: "cp-2", Healthy: true, Leader: true}, {ID: core.HexID(3), Machine: "cp-3"},
 	}, status.Etcd.Members)

@@ -3,8 +3,6 @@ package status
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -32,16 +30,6 @@ func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits
 	return rest
 }
 
-// quietPeriodRuns reports whether a machine is ready, and has yet to stay so for long enough.
-func quietPeriodRuns(s *statefile.State) bool {
-	for _, m := range s.Machines {
-		if m.Unhealthy != nil && !m.Unhealthy.QuietSince.IsZero() {
-			return true
-		}
-	}
-	return false
-}
-
 func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
 	if c.Reason == "Paused" || c.Reason == "Locked" {
 		return Rest{} // Not even the work in flight advances.
@@ -65,7 +53,7 @@ func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Li
 	if len(s.Intents()) == 0 && awaitsDowngrade(c, s) {
 		return limits.forStabilizing()
 	}
-	if settling(s.Trial) {
+	if trial.Settling(s.Trial) {
 		return limits.ForOwnWork()
 	}
 	if len(s.Intents()) > 0 {
@@ -100,7 +88,7 @@ func awaitsDowngrade(c ClusterStatus, s *statefile.State) bool {
 
 // restOfPending is RestOf for work that is due, while nothing is in flight.
 func restOfPending(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
-	if slices.ContainsFunc(s.GateWaits, reopened) {
+	if waits.Runs(core.ForGateHold) {
 		return limits.ForOwnWork()
 	}
 	if c.Ready || needsPerson(c.Reason) {
@@ -115,40 +103,17 @@ func restOfPending(c ClusterStatus, s *statefile.State, waits core.Waits, limits
 	if c.Reason == "OriginUnknown" && !c.anyMember(MachineStatus.unreachable) {
 		return Rest{core.Time, limits.Timing.Patience} // A backup destination cannot be listed.
 	}
-	if onlyPersonHelps(c, waits) {
+	if onlyPersonHelps(s, waits) {
 		return limits.ForPerson()
 	}
 	return limits.ForRecovery()
 }
-
-// onlyPersonHelps reports whether something waits for a person, and nothing else can advance.
-func onlyPersonHelps(c ClusterStatus, waits core.Waits) bool {
-	if waits.Any(core.Time) || c.anyMember(MachineStatus.mayRecover) {
-		return false
-	}
-	if waits.Any(core.Recovery) {
-		// No machine recovers by itself, so the step waits for a repair if one of them is unhealthy.
-		return c.anyMember(func(m MachineStatus) bool { return !m.Healthy && needsPerson(m.Reason) })
-	}
-	return waits.Any(core.Person) || c.anyMember(func(m MachineStatus) bool { return needsPerson(m.Reason) })
-}
-
-func needsPerson(why string) bool { return reason.Status.Of(why).Is(reason.NeedsOperator) }
 
 func (c *ClusterStatus) anyMember(match func(MachineStatus) bool) bool {
 	return slices.ContainsFunc(c.Machines, func(m MachineStatus) bool { return m.member() && match(m) })
 }
 
 func (m MachineStatus) unreachable() bool { return m.Reason == "Unreachable" }
-
-// mayRecover reports whether a machine is starting, or has a fault that may pass.
-func (m MachineStatus) mayRecover() bool {
-	if m.Ready || needsPerson(m.Reason) {
-		return false
-	}
-	awaitsAdmission := m.Healthy && m.outOfSync()
-	return !awaitsAdmission
-}
 
 // workAdvances reports whether an operation, a rollout or an upgrade is in a step that has a deadline.
 func workAdvances(s *statefile.State) bool {
@@ -215,20 +180,6 @@ func preparing(s *statefile.State, waits core.Waits) bool {
 	return waits.Preparing || trial.Strands(s.Trial) || trial.AwaitsTimeout(s.Trial)
 }
 
-// reopened reports whether gates that had timed out only have to stay open for their hold.
-func reopened(wait *statefile.GateWait) bool {
-	blocked := xslices.Filter(wait.Gates, func(g statefile.GateStatus) bool { return g.Blocked })
-	return len(blocked) > 0 && !slices.ContainsFunc(blocked, func(g statefile.GateStatus) bool { return g.OpenSince.IsZero() })
-}
-
-// settling reports whether the workloads are watched after a change, and have shown no harm. t may be nil.
-func settling(t *statefile.Trial) bool {
-	if t == nil || t.Phase != statefile.TrialWatching {
-		return false
-	}
-	return len(t.Findings) == 0 && t.Unread == nil
-}
-
 // unfinished reports whether a flight has a rollback, or a change that has not stopped.
 func unfinished(f statefile.Flight) bool {
 	switch {
@@ -263,7 +214,7 @@ func OperationsAtRest(s *statefile.State, digests []string) bool {
 	if s.Manifests.Pending() && !upgradeRemains(s) || s.Ready.Reason == "SyncingManifests" {
 		return false
 	}
-	if settling(s.Trial) {
+	if trial.Settling(s.Trial) {
 		return false // Without an agent, nothing else would finish the check of its change.
 	}
 	return !inFlight(s) && len(s.Intents()) == 0

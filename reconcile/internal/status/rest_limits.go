@@ -6,7 +6,6 @@ import (
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -17,10 +16,16 @@ type Rest struct {
 	Limit time.Duration
 }
 
-// Limits gives each kind of wait its limit. Cluster may be nil.
+// Limits gives each kind of wait its limit.
 type Limits struct {
-	Timing  core.Timing
-	Cluster *schema.TalosCluster
+	Timing core.Timing
+	// Step is the longest limit of the steps under way.
+	Step time.Duration
+}
+
+// LimitsOf returns the limits after a decision.
+func LimitsOf(timing core.Timing, waits core.Waits) Limits {
+	return Limits{Timing: timing, Step: waits.LongestLimit()}
 }
 
 // ForPerson allows a few more passes, because the agent may be between two steps.
@@ -33,27 +38,11 @@ func (l Limits) ForRecovery() Rest { return Rest{core.Recovery, l.Timing.Return}
 func (l Limits) ForCleanup() Rest { return Rest{core.Recovery, l.Timing.ComeBack} }
 
 // ForOwnWork outlasts the deadline of every step, so it only ends a run in which none has applied.
-func (l Limits) ForOwnWork() Rest {
-	return Rest{core.OwnWork, l.stepTimeouts() + l.Timing.Return} // The steps end with a reboot.
-}
+func (l Limits) ForOwnWork() Rest { return Rest{core.OwnWork, l.ownWork() + l.Timing.Return} }
 
-// stepTimeouts adds up the timeouts of an image pull and of the steps in spec.rollout.
-func (l Limits) stepTimeouts() time.Duration {
-	limit := 3 * core.InstallTimeout(l.Timing)
-	if l.Cluster != nil {
-		rollout := l.Cluster.Spec.Rollout
-		limit += rollout.Drain.Limit() + rollout.Workloads.Limit()
-		if rollout.Workloads != nil {
-			limit += time.Duration(rollout.Workloads.Settle)
-		}
-		if rollout.Storage != nil {
-			limit += rollout.Storage.Limit()
-		}
-		for _, gate := range rollout.Gates {
-			limit += gate.Limit()
-		}
-	}
-	return limit
+// ownWork covers a background call, and then the step under way or a reboot.
+func (l Limits) ownWork() time.Duration {
+	return core.PullTimeout(l.Timing) + max(l.Step, l.Timing.Return)
 }
 
 // beforeStall is how long a wait may last before it is a problem. A step that has a timeout gets that time in addition.
@@ -64,7 +53,7 @@ func (l Limits) beforeStall(s *statefile.State, waits core.Waits) Rest {
 		return Rest{core.OwnWork, limit + recovery.DefaultTiming().All} // One step transfers the whole snapshot.
 	}
 	if hasTimeout(s, waits) {
-		return Rest{core.OwnWork, limit + l.stepTimeouts()}
+		return Rest{core.OwnWork, limit + l.ownWork()}
 	}
 	return Rest{core.Recovery, limit}
 }

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"slices"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -19,15 +18,26 @@ type StallWatch struct {
 	epoch uint64
 	// since is when the stall began, or nil if there is none.
 	since *time.Time
+	// atRest is set while the timer is for unfinished changes. Work that starts gets a new one.
+	atRest bool
+}
+
+// watchedWaits returns the waits of the agent's work or, if it is at rest, the changes that it leaves unfinished.
+func watchedWaits(s *statefile.State, waits core.Waits) (_ map[string]core.Verdict, atRest bool) {
+	if ofWork := limitedWaits(s, waits); len(ofWork) > 0 {
+		return ofWork, false
+	}
+	return unfinishedChanges(s, waits), true
 }
 
 // Mark sets or clears the condition Stalled in the next state of a plan, which was decided from stored.
 func (w *StallWatch) Mark(stored *statefile.State, plan core.Plan, limits Limits, now time.Time) {
-	waits := limitedWaits(plan.Next, plan.Waits)
-	if len(waits) == 0 {
+	waits, atRest := watchedWaits(plan.Next, plan.Waits)
+	if len(waits) == 0 || w.timer != nil && atRest != w.atRest {
 		*w = StallWatch{}
 	} else {
 		w.advance(stored, plan, limits, now)
+		w.atRest = atRest
 	}
 	for name, m := range plan.Next.Machines {
 		wait, waiting := waits[name]
@@ -57,7 +67,7 @@ func (w *StallWatch) advance(stored *statefile.State, plan core.Plan, limits Lim
 
 // hasTimeout reports whether a step is under way that fails by itself if it takes too long.
 func hasTimeout(s *statefile.State, waits core.Waits) bool {
-	return workAdvances(s) || settling(s.Trial) || preparing(s, waits) || slices.ContainsFunc(s.GateWaits, reopened)
+	return waits.LongestLimit() > 0 || workAdvances(s) || preparing(s, waits)
 }
 
 // stalledSince returns the start of the stall that a state records, or nil.
@@ -73,7 +83,7 @@ func stalledSince(s *statefile.State) *time.Time {
 // DropEndedStalls clears the condition Stalled of the machines that an observation no longer shows
 // waiting. It is for a reader, which cannot time a wait itself.
 func DropEndedStalls(s *statefile.State, waits core.Waits) {
-	remaining := limitedWaits(s, waits)
+	remaining, _ := watchedWaits(s, waits)
 	for name, m := range s.Machines {
 		if c := core.FindCondition(m, conditionStalled); c != nil && remaining[name].Reason != c.Reason {
 			core.DropCondition(m, conditionStalled)

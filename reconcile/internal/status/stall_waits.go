@@ -6,6 +6,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -17,7 +18,7 @@ func limitedWaits(s *statefile.State, waits core.Waits) map[string]core.Verdict 
 	if s.Observing || stopsAllWork(s) {
 		return nil
 	}
-	if own := machineWaits(s, func(_ string, w *reason.Wait) bool { return w.Independent }); len(own) > 0 {
+	if own := machineWaits(s, waits, func(_ string, w *reason.Wait) bool { return w.Independent }); len(own) > 0 {
 		return own
 	}
 	if waits.Declared || holdsUpOthers(s) {
@@ -25,20 +26,52 @@ func limitedWaits(s *statefile.State, waits core.Waits) map[string]core.Verdict 
 	}
 	// MachinesNotReady only counts the machines, which have their own reasons.
 	if why := s.Ready.Reason; reason.WaitOf(why) != nil && why != "MachinesNotReady" {
-		return sharedWait(awaitedMachines(s, waits), why, s.Ready.Diagnose())
+		return sharedWait(awaitedMachines(s, waits), why, s.Ready.Diagnose(), waits)
 	}
 	if op := core.FindOperation(s, isOpen); op != nil {
 		message := diag.Newf("operation %s: %s", op.Name, op.Diagnose())
 		if op.Phase == statefile.OperationPending {
 			message = message.With(core.Cancel(op).When("if you no longer need it"))
 		}
-		return sharedWait(orControlPlanes(s, []string{op.Target}), "Operating", message)
+		return sharedWait(orControlPlanes(s, []string{op.Target}), "Operating", message, waits)
+	}
+	if s.Ready.Reason == "Transitioning" {
+		return nil // The other changes follow the replacement, which unfinishedChanges has.
 	}
 	awaited := awaitedMachines(s, waits)
-	if first := machineWaits(s, func(name string, _ *reason.Wait) bool { return slices.Contains(awaited, name) }); len(first) > 0 {
+	if first := machineWaits(s, waits, func(name string, _ *reason.Wait) bool { return slices.Contains(awaited, name) }); len(first) > 0 {
 		return first
 	}
-	return machineWaits(s, func(string, *reason.Wait) bool { return true })
+	return machineWaits(s, waits, func(string, *reason.Wait) bool { return true })
+}
+
+// unfinishedChanges returns, by machine, what Git declares and Ichor does not complete by itself: the
+// replacement of a control plane, and versions or settings that are not in effect.
+func unfinishedChanges(s *statefile.State, waits core.Waits) map[string]core.Verdict {
+	if s.Observing || stopsAllWork(s) || holdsUpOthers(s) {
+		return nil
+	}
+	found := map[string]core.Verdict{}
+	if why := s.Ready.Reason; why == "Transitioning" {
+		for _, name := range orControlPlanes(s, nil) {
+			found[name] = withExit(reason.Status.Of(why), s.Ready.Diagnose())
+		}
+		return found
+	}
+	for name, m := range s.Machines {
+		for _, kind := range core.NotInEffect {
+			c := core.FindCondition(m, kind)
+			postponed := waits.Declared && kind != core.ConditionAhead // The manifest sync follows an upgrade.
+			if c != nil && !postponed && isMember(m.Removed, m.Ready.Reason) {
+				found[name] = withExit(reason.Condition.Of(kind), c.Diagnose())
+			}
+		}
+	}
+	return found
+}
+
+func withExit(info reason.Info, message diag.Message) core.Verdict {
+	return core.Verdict{Reason: info.Name, Message: message.With(remediesOf(message, info)...)}
 }
 
 func isOpen(op *statefile.OperationState) bool {
@@ -54,7 +87,7 @@ func stopsAllWork(s *statefile.State) bool {
 // holdsUpOthers reports whether changes may be waiting for something that the status already reports.
 func holdsUpOthers(s *statefile.State) bool {
 	paused := core.FindOperation(s, func(op *statefile.OperationState) bool { return op.Phase == statefile.OperationPaused })
-	if paused != nil || s.Ready.Reason == "Transitioning" {
+	if paused != nil {
 		return true
 	}
 	for _, m := range s.Machines {
@@ -72,22 +105,24 @@ func holdsUpOthers(s *statefile.State) bool {
 }
 
 // machineWaits returns the selected waits of the machines that are not already reported as down.
-func machineWaits(s *statefile.State, selects func(machine string, w *reason.Wait) bool) map[string]core.Verdict {
+func machineWaits(s *statefile.State, waits core.Waits, selects func(machine string, w *reason.Wait) bool) map[string]core.Verdict {
 	found := map[string]core.Verdict{}
 	for name, m := range s.Machines {
 		wait := reason.WaitOf(m.Ready.Reason)
 		if wait != nil && selects(name, wait) && core.FindCondition(m, core.ConditionDown) == nil {
-			maps.Copy(found, sharedWait([]string{name}, m.Ready.Reason, m.Ready.Diagnose()))
+			maps.Copy(found, sharedWait([]string{name}, m.Ready.Reason, m.Ready.Diagnose(), waits))
 		}
 	}
 	return found
 }
 
-// sharedWait gives one wait to each machine. The remedies of the message stay first, because they suit its case.
-func sharedWait(machines []string, why string, message diag.Message) map[string]core.Verdict {
+// sharedWait gives one wait to each machine. The remedies of the message and the exits of the
+// machine's refusal stay first, because they suit its case.
+func sharedWait(machines []string, why string, message diag.Message, waits core.Waits) map[string]core.Verdict {
 	found := map[string]core.Verdict{}
 	for _, name := range machines {
-		found[name] = core.Verdict{Reason: why, Message: message.With(reason.WaitOf(why).Remedies...)}
+		exits := remedy.Merge(waits.Refusal(name).Remedies(), reason.WaitOf(why).Remedies)
+		found[name] = core.Verdict{Reason: why, Message: message.With(exits...)}
 	}
 	return found
 }

@@ -330,13 +330,18 @@ func machineStatus(s *statefile.State, name string, planned core.Downtime) Machi
 		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: planned.Starting(name)}
 	status.Cordoned, status.Work = cordoned(s, name), workOf(core.FlightOf(s, name))
 	status.excused = status.starting || planned.Explains(name)
-	if m.Ready.Reason == "Unmanaged" {
-		return status // Nothing tracks its health.
-	}
-	observed := m.Managed || m.BootID != "" && status.member()
-	status.Healthy = observed && !m.Removed && !core.RecordedDown(s, name) && status.condition(core.ConditionDown) == nil &&
-		!reason.Status.Of(m.Ready.Reason).Is(reason.Degrades|reason.Down)
+	status.Healthy = isHealthy(s, name)
 	return status
+}
+
+func isHealthy(s *statefile.State, name string) bool {
+	m := s.Machines[name]
+	if m.Removed || m.Ready.Reason == "Unmanaged" { // Nothing tracks its health.
+		return false
+	}
+	observed := m.Managed || m.BootID != "" && isMember(m.Removed, m.Ready.Reason)
+	down := core.RecordedDown(s, name) || core.FindCondition(m, core.ConditionDown) != nil
+	return observed && !down && !reason.Status.Of(m.Ready.Reason).Is(reason.Degrades|reason.Down)
 }
 
 func backupStatus(name string, b *statefile.BackupState) BackupStatus {

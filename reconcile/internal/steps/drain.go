@@ -90,6 +90,7 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	if since >= limit/2 && waitsForMate(in, machine) {
 		e.Since, since = in.Timestamp(), 0
 	}
+	in.AwaitStep(machine, e.Since, limit)
 	if in.Stabilizing(machine) {
 		since = min(since, limit/2) // Nobody was evicting its pods meanwhile.
 	}

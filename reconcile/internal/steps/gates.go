@@ -167,8 +167,12 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result) statefil
 		g.OpenSince = time.Time{}
 	}
 	g.Since = cmp.Or(g.Since, now)
-	// A gate that has opened in time may finish its hold.
-	g.Blocked = w.age(g.Since) >= gate.Timeout && (g.Blocked || !result.Open)
+	if result.Open { // A gate that has opened in time may finish its hold.
+		w.In.Await(core.Wait{Kind: core.ForGateHold, Machine: w.Machine, Since: g.OpenSince, Limit: gate.Hold})
+		g.Blocked = g.Blocked && w.age(g.Since) >= gate.Timeout
+	} else {
+		g.Blocked = w.In.Await(core.Wait{Kind: core.ForGate, Machine: w.Machine, Since: g.Since, Limit: gate.Timeout}).Expired()
+	}
 	if g.Blocked {
 		state = "has not passed within " + core.FormatDuration(gate.Timeout)
 	}

@@ -82,13 +82,13 @@ func GoingDown(stage string) bool {
 // call be repeated.
 func ResolveReboot(in *core.Input, intent statefile.Intent) Outcome {
 	seen, ok := in.Observed(intent.Machine)
-	left := in.IntentAge(intent)
+	wait := in.AwaitCall(intent, in.Timing.Return)
 	switch {
 	case ok && seen.Mode == talos.ModeConfigured && seen.BootID != "" && seen.BootID != intent.BootID:
 		return Done(diag.New("it has a new boot ID"))
-	case !ok && left >= in.Timing.Patience && core.NodeLeftBoot(in, intent.Machine, intent.BootID):
+	case !ok && wait.Age >= in.Timing.Patience && core.NodeLeftBoot(in, intent.Machine, intent.BootID):
 		return Done(diag.New("its Node is Ready with a new boot ID"))
-	case left >= in.Timing.Return:
+	case wait.Expired():
 		return Outcome{Result: ResolveTimedOut, Message: diag.Newf("it did not reboot within %s; the request is not repeated", in.Timing.Return),
 			Failure: diag.Newf("%s did not reboot within %s (%s%s); the request is not repeated, because it may still take effect; "+
 				"this operation completes once it is back",

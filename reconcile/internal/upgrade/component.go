@@ -74,7 +74,7 @@ func stepPhaseOf(d *steps.Decision, c *statefile.ComponentUpgrade, seen core.See
 }
 
 func stepIsLate(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
-	return d.In.Elapsed(c.Since) >= d.In.Timing.ComeBack
+	return d.In.AwaitStep(c.Machine, c.Since, d.In.Timing.ComeBack).Expired()
 }
 
 // advanceComponent sets the images and waits for their effect. It does not use try mode, whose

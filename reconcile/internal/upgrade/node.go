@@ -80,9 +80,9 @@ func (n node) after(limit time.Duration) bool {
 	return n.In.Elapsed(n.Since) >= limit
 }
 
-// overdue is after for a wait whose end stops the upgrade or leaves work undone.
+// overdue is after for a wait whose end stops the upgrade. It records that wait.
 func (n node) overdue(limit time.Duration) bool {
-	return n.after(limit) && !n.In.Stabilizing(n.Machine)
+	return n.In.AwaitStep(n.Machine, n.Since, limit).Expired() && !n.In.Stabilizing(n.Machine)
 }
 
 // queued returns why the upgrade must not plan a call, or diag.None. An operation already has its turn.
@@ -192,7 +192,7 @@ func (n node) prepareReboot() steps.Result {
 		return steps.Result{}
 	case step.Stage != steps.StageDrain:
 		r := working("waiting to reboot %s: %s", n.Machine, why)
-		r.Active = !n.overdue(n.In.Timing.Patience)
+		r.Active = !n.after(n.In.Timing.Patience) || n.In.Stabilizing(n.Machine)
 		if !r.Active {
 			n.releaseCordon()
 		}
