@@ -56,6 +56,7 @@ func (w *worker) progress() statefile.Progress {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, Suspect: w.toRevert, ForgeProblem: forge, Starts: w.starts, Stop: w.stop}
+	p.HeldChanges = w.heldChanges
 	p.Current = !w.agent.single && w.failure == "" && w.agent.clock.Since(w.observedAt) <= passOverdue
 	if !p.Current {
 		p.ObservedAt, p.Once, p.Problem = w.observedAt.UTC(), w.agent.single && !w.observedAt.IsZero(), w.failure

@@ -115,6 +115,8 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	var applied status.Applied
 	if w.observed {
 		applied = status.Applied{Files: fmt.Sprintf("%.8x", w.good.Declared(w.name)), Versions: describeVersions(w.good.Cluster(w.name))}
+		w.traceHolds(state, next.Entries)
+		applied.Held = w.filesOfHeld(state)
 		next.Reverts = status.AdvanceReverts(next.Reverts, &c, now)
 	}
 	next.Entries = status.AdvanceHistory(next.Entries, &c, applied, now)
@@ -123,6 +125,7 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, w.agent.forgeProblem()
 	c.Runner = status.RunnerOf(w.agent.runner, c.Branch)
 	c.Suspect = w.suspectCommit(next.Entries)
+	c.HeldChanges = w.changesOfHeld()
 	c.Assess()
 	if w.agent.config.Notify != nil {
 		var messages []Notification
@@ -136,5 +139,6 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	defer w.mu.Unlock()
 	w.last.History, w.last.Reverts, w.lastSuccess = w.history.Entries, w.history.Reverts, lastSuccess
 	w.toRevert = c.Suspect
+	w.heldChanges = c.HeldChanges
 	w.starts = status.AdvanceStarts(w.starts, &c, now)
 }

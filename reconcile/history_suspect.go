@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// maxSuspectSearch is how many later commits may leave the cluster's files as they are.
+// maxSuspectSearch is how many commits are searched for the ones to revert.
 const maxSuspectSearch = 20
 
 // suspect caches the search for the commit to revert.
@@ -27,27 +27,36 @@ func (w *worker) suspectCommit(history []statefile.HistoryEntry) string {
 		return ""
 	}
 	if head := w.good.Revision; w.suspect.applied != head.Commit {
-		w.suspect = suspect{applied: head.Commit, commit: w.commitThatChanged(head, good.Files, bad.Files)}
+		w.suspect = suspect{applied: head.Commit}
+		changes := w.changesSince(good.Files, head)
+		if len(changes) == 1 && w.filesOf(head) == bad.Files {
+			w.suspect.commit = changes[0]
+		}
 	}
 	return w.suspect.commit
 }
 
-// commitThatChanged returns the newest commit that changed the cluster's files, if it changed them from good to bad.
-func (w *worker) commitThatChanged(commit *gitsource.Revision, good, bad string) string {
+// changesSince returns the commits that have changed the cluster's files since they were good, from
+// commit backwards. It returns nil if it does not find those files.
+func (w *worker) changesSince(good string, commit *gitsource.Revision) (changes []string) {
 	for range maxSuspectSearch {
-		if w.filesOf(commit) != bad || len(commit.Parents) == 0 {
-			return ""
+		if len(commit.Parents) == 0 {
+			return nil
 		}
 		parent, err := w.agent.source.At(commit.Parents[0])
 		if err != nil {
-			return ""
+			return nil
 		}
-		if w.filesOf(parent) == good && good != bad {
-			return commit.Commit
+		before := w.filesOf(parent)
+		if before != w.filesOf(commit) {
+			changes = append(changes, commit.Commit)
+		}
+		if before == good {
+			return changes
 		}
 		commit = parent
 	}
-	return ""
+	return nil
 }
 
 // filesOf identifies the cluster's files as its history does. It returns "" if the commit lacks the cluster.

@@ -61,6 +61,8 @@ type worker struct {
 	storedFiles clusterFiles
 	unstored    *unstoredCommit
 	suspect     suspect
+	// origins caches what brought the change of each commit that the workloads hold.
+	origins map[string]origin
 	// earlier is why the bundle was opened from an older commit that the cluster may never have had.
 	// No state is created from such a bundle.
 	earlier string
@@ -151,6 +153,7 @@ type worker struct {
 	details     *statefile.Details
 	lastSuccess *statefile.Commit
 	toRevert    string
+	heldChanges *statefile.HeldChanges
 	starts      *statefile.Starts
 	stop        *contract.Stop
 	// historyErr is why the journal could not be read or written after the last pass.

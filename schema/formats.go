@@ -115,6 +115,7 @@ func nameFormats() map[string]*format {
 			pattern: `^[0-9a-f]{16}$`},
 		"uuid": {want: "a UUID, such as 4c4c4544-0039-3510-8052-b4c04f4e3732", pattern: `^` + uuidPattern + `$`,
 			check: ownUUID, normal: strings.ToLower},
+		"commit": {want: `the hash that "ichor status" prints: 12 to 64 lower-case hex digits`, pattern: `^[0-9a-f]{12,64}$`},
 		"sha256": {want: "a SHA-256 as 64 lower-case hex digits", pattern: `^[0-9a-f]{64}$`},
 		"fingerprint": {want: "a base64 SHA-256 (44 characters), as shown on the machine's console",
 			pattern: `^[A-Za-z0-9+/]{43}=$`, check: digestBase64},

@@ -114,6 +114,8 @@ func refusals() []refusal {
 		{"a duration without a unit", clusterYAML + "  rollout: {drain: {timeout: 10}}\n", `14:30: spec.rollout.drain.timeout is "10"; it must be a duration with a unit`, structural},
 		{"a duration of nothing", clusterYAML + "  rollout: {drain: {timeout: 0s}}\n", `it must be greater than zero`, false},
 		{"a duration that never ends", clusterYAML + "  rollout: {drain: {timeout: 10000h}}\n", `it must be at most a year`, false},
+		{"a short hash to accept", clusterYAML + "  rollout: {workloads: {accept: 7115703f}}\n", `spec.rollout.workloads.accept is "7115703f"; it must be the hash that "ichor status" prints`, structural},
+		{"a hash that YAML reads as a number", clusterYAML + "  rollout: {workloads: {accept: 711570397371}}\n", `not the number 711570397371; put it in quotes`, structural},
 		{"a settling time without a unit", clusterYAML + "  rollout: {workloads: {settle: 90}}\n", `spec.rollout.workloads.settle is "90"; it must be a duration with a unit`, structural},
 		{"a settling time of zero", clusterYAML + "  rollout: {workloads: {settle: 0s}}\n", `it must be greater than zero`, false},
 		{"a reboot policy that doesn't exist", clusterYAML + "  rollout: {reboots: auto}\n", `it must be automatic, window or manual`, structural},

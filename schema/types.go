@@ -272,8 +272,8 @@ type WorkloadsSpec struct {
 	Settle Duration `json:"settle,omitempty"`
 	// Ignore lists what is not compared: workloads as NAMESPACE/NAME, devices such as nvidia.com/gpu, CSI drivers and kernel settings. A * matches any text without a slash.
 	Ignore []string `json:"ignore,omitempty"`
-	// Accept is the hash of a held commit, with at least 12 digits. Its hold ends, and the check starts again from the workloads as they are.
-	Accept string `json:"accept,omitempty"`
+	// Accept is the hash of a held commit. Its hold ends, and the check starts again from the workloads as they are.
+	Accept string `json:"accept,omitempty" is:"commit"`
 }
 
 // Window is a period in which reboots may start. A reboot in progress continues after it closes.

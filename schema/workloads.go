@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -26,6 +27,11 @@ func (w *WorkloadsSpec) Ignores(name string) bool {
 		matches, _ := path.Match(pattern, name) // checkWorkloads has refused invalid patterns.
 		return matches
 	})
+}
+
+// Accepts reports whether the hold of a commit is accepted.
+func (w *WorkloadsSpec) Accepts(commit string) bool {
+	return w != nil && w.Accept != "" && strings.HasPrefix(commit, w.Accept)
 }
 
 func (d *decoder) checkWorkloads(w *WorkloadsSpec) {

@@ -30,6 +30,8 @@ type Progress struct {
 	LastSuccess *Commit `json:"lastSuccess,omitempty"`
 	// Suspect is the one commit that has changed the files since they last succeeded, or "".
 	Suspect string `json:"suspect,omitempty"`
+	// HeldChanges is nil unless the workloads hold a commit.
+	HeldChanges *HeldChanges `json:"heldChanges,omitempty"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"forgeProblem,omitempty"`
 	// Starts is nil unless the cluster has a problem whose start the state does not record.
@@ -37,6 +39,10 @@ type Progress struct {
 	// Stop is nil unless a foreground run ended at a call that its plan had not listed.
 	Stop *contract.Stop `json:"stop,omitempty"`
 }
+
+// HeldChanges maps a held commit to the commits that brought its change, the newest first. One push
+// can have several, and the held commit itself need not change the cluster.
+type HeldChanges map[string][]string
 
 // Runner is the kind of process that holds, or last held, a lease.
 type Runner string

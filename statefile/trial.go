@@ -45,7 +45,7 @@ type SentCommit struct {
 	// Awaiting has the machines that have not been sent a part since, by its Kubernetes component or
 	// else its kind. The manifests belong to the machine "".
 	Awaiting map[string][]string `json:"awaiting,omitempty"`
-	// Settings has a digest of each key whose value their configs would change, unless there are many.
+	// Settings was written by earlier releases, and is no longer used.
 	Settings string `json:"settings,omitempty"`
 }
 
@@ -234,7 +234,7 @@ const (
 	FindingOpen FindingPhase = "Open"
 	// FindingFailed has outlasted the timeout.
 	FindingFailed FindingPhase = "Failed"
-	// FindingRetrying had failed, and has another timeout because a correction was sent.
+	// FindingRetrying has outlasted the timeout, and has another one because a newer commit may repair it.
 	FindingRetrying FindingPhase = "Retrying"
 	// FindingOutlasted has outlasted the revert of its change. Its hold ended earlier, with Part.Revert.
 	FindingOutlasted FindingPhase = "Outlasted"

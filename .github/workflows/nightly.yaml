@@ -23,7 +23,7 @@ jobs:
         check-latest: true
         cache: false
     # Each run has its own range of seeds, which a re-run repeats.
-    - run: make soak LARGE=1 SEEDS=500 FIRST=$((10000000 + GITHUB_RUN_NUMBER * 500)) | tee soak.log
+    - run: make soak LARGE=1 FULL=1 SEEDS=500 FIRST=$((10000000 + GITHUB_RUN_NUMBER * 500)) | tee soak.log
     # Only safety and liveness fail the job.
     - name: Publish the rate of quality breaches
       if: ${{ !cancelled() }}

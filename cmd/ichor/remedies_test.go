@@ -138,7 +138,7 @@ func TestRemedies_EveryCommandParses(t *testing.T) {
 	for command, file := range commands {
 		r := remedy.Remedy{Steps: []remedy.Step{{Kind: remedy.KindCommand, Command: strings.Fields(command)}}}.Bind(remedy.Operation, "op")
 		for _, runner := range []remedy.Runner{remedy.Agent, remedy.NoAgent} {
-			renderer := remedy.Renderer{Cluster: "prod", Machine: "w-1", Backup: "hourly", Commit: "abc", Runner: runner}
+			renderer := remedy.Renderer{Cluster: "prod", Machine: "w-1", Backup: "hourly", Commits: []string{"abc"}, Runner: runner}
 			text := remedy.Sentence(renderer.Complete([]remedy.Remedy{r}))
 			assert.NoError(t, checkRemedy(text), "%s: %s", file, text)
 			assert.NotRegexp(t, "CLUSTER|MACHINE|BACKUP|OPERATION|COMMIT", text, file)

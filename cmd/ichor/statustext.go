@@ -161,6 +161,9 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 	sync := c.Sync.CommitOutcome
 	sync.Reason = cmp.Or(c.Sync.WaitingFor, sync.Reason)
 	fmt.Fprintf(a.out, "  sync: %s for commit %s\n", a.clean(describeResult(sync)), a.clean(describeCommit(c.Sync.Attempted)))
+	if held := c.Sync.Held; held != nil {
+		fmt.Fprintf(a.out, "  held commit: %s\n", a.clean(describeCommit(*held)))
+	}
 	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  last successful commit: %s\n", a.clean(describeCommit(*last)))
 	}

@@ -177,6 +177,8 @@ var conditions = []Info{
 	{"DefragmentFailed", Warning, NeedsOperator, "The last scheduled defragmentation stopped at this member", either{do("fix the cause in the message, then defragment the member")}, "operations/etcd.md#scheduled-defragmentation"},
 	{"KubeletCertificateExpiring", Warning, NeedsOperator, "The kubelet has run for 330 days, and its self-signed certificate lasts a year", either{run("ichor node restart-service MACHINE kubelet --cluster CLUSTER")}, "operations/reboot.md#restart-a-service"},
 	{"WorkloadsRegressed", Fault, NeedsOperator | FailsCommit | Degrades, "Workloads are worse than before the change", either{do("follow the message")}, "workloads.md#when-workloads-are-worse"},
+	{"WorkloadsWorse", Warning, 0, "Workloads are worse, and the change is held", either{do("follow the message")}, "workloads.md#when-workloads-are-worse"},
+	{"WorkloadLossAccepted", Notice, 0, "Workloads were worse when their hold was accepted", either{do("check that the loss is the one that you expected")}, "workloads.md#accepting-a-hold"},
 	{"FailingPodExcused", Notice, 0, "A pod began to fail during the last change, which the workload check did not count", either{do("check whether the change has caused that")}, "workloads.md#limits"},
 	{"FailingPodsVanished", Notice, 0, "Pods failed on the machine after its change, and were removed before they recovered", either{do("check that new pods of the workload work on the machine")}, "workloads.md#limits"},
 	{"WorkloadsUnchecked", Notice, 0, "The workloads could not be read before the last change, which was made without the check", either{do("allow Ichor to reach the Kubernetes API")}, "workloads.md#when-workloads-cannot-be-read"},

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // Placeholder is a word in a command that stands for a name which its author does not know.
@@ -50,16 +52,15 @@ func (r Remedy) Needs(p Placeholder) bool {
 	return slices.ContainsFunc(r.Steps, func(s Step) bool { return s.needs(p) })
 }
 
-// Bind replaces a placeholder, unless the name is empty.
-func (r Remedy) Bind(p Placeholder, name string) Remedy {
-	if name == "" {
+// Bind replaces a placeholder with one argument for each name, unless none is known.
+func (r Remedy) Bind(p Placeholder, names ...string) Remedy {
+	if len(names) == 0 || names[0] == "" {
 		return r
 	}
 	r.Steps = slices.Clone(r.Steps)
 	for n, step := range r.Steps {
 		if at := slices.Index(step.Command, string(p)); at >= 0 {
-			r.Steps[n].Command = slices.Clone(step.Command)
-			r.Steps[n].Command[at] = argument(name)
+			r.Steps[n].Command = slices.Concat(step.Command[:at], xslices.Map(names, argument), step.Command[at+1:])
 		}
 	}
 	return r

@@ -16,7 +16,7 @@ func TestComplete(t *testing.T) {
 		LocalAgent: {revert, downgrade},
 		NoAgent:    {revert, "ichor apply prod", downgrade + " --follow"},
 	} {
-		complete := Renderer{Cluster: "prod", Machine: "w-1", Commit: "abc", Runner: runner}.Complete([]Remedy{goBack})
+		complete := Renderer{Cluster: "prod", Machine: "w-1", Commits: []string{"abc"}, Runner: runner}.Complete([]Remedy{goBack})
 		require.Equal(t, []Part{{"revert the commit", want}}, complete[0].Parts())
 	}
 	require.True(t, goBack.Needs(Machine), "completing a shared remedy must not change it")

@@ -27,9 +27,9 @@ type Renderer struct {
 	Cluster string
 	Machine string
 	Backup  string
-	// Commit is the one to revert.
-	Commit string
-	Runner Runner
+	// Commits are those to revert, the newest first.
+	Commits []string
+	Runner  Runner
 }
 
 // Complete returns remedies whose commands work as printed, with every step up to the cluster's change.
@@ -58,7 +58,7 @@ func (c Renderer) Text(remedies ...Remedy) string {
 
 // name fills in the names and flags of each command.
 func (c Renderer) name(r Remedy) Remedy {
-	r = r.Bind(Cluster, c.Cluster).Bind(Machine, c.Machine).Bind(Backup, c.Backup).Bind(Commit, c.Commit)
+	r = r.Bind(Cluster, c.Cluster).Bind(Machine, c.Machine).Bind(Backup, c.Backup).Bind(Commit, c.Commits...)
 	r.Steps = slices.Clone(r.Steps)
 	for n, step := range r.Steps {
 		switch {

@@ -59,8 +59,15 @@ func (c *clusterPlan) noteWorkloads(in reconcile.Input) {
 	}
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
 	worse := xslices.Filter(trial.Holding(in.State.Trial), func(f statefile.Finding) bool { return !spec.Ignores(f.Name) })
-	if spec.On() && len(worse) > 0 {
-		c.note("the last change has not passed its check (%s); steps that are marked as held wait until that ends or is ignored, or the change is reverted", c.clean(trial.Describe(worse)))
+	if !spec.On() || len(worse) == 0 {
+		return
+	}
+	held := trial.SuspectCommits(in.State.Trial)
+	losses := c.clean(trial.Describe(worse))
+	if trial.AcceptsHold((*core.Input)(&in), in.State.Trial) {
+		c.note("workloads.accept ends the hold, and accepts this: %s", losses)
+	} else if len(held) > 0 {
+		c.note("commit %.12s has not passed its check (%s); steps that are marked as held wait until that ends, is accepted or is reverted", held[0], losses)
 	}
 }
 

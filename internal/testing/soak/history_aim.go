@@ -77,6 +77,9 @@ func (r *run) aim() bool {
 	if r.oneIn(2, "dwell") {
 		r.dwell(c)
 	}
+	if r.features.busy && r.oneIn(4, "accept the hold") {
+		r.acceptPrintedHold(c)
+	}
 	return true
 }
 

@@ -88,7 +88,10 @@ func (r *run) drawEvents(options Options) int {
 	count := 12 + r.lot.IntN(20)
 	switch {
 	case r.events != nil:
-	case r.features.calm: // Each aimed event is a small history.
+	case options.Full && !r.features.calm:
+	case options.Full: // Each aimed event is a small history.
+		count /= 4
+	case r.features.calm:
 		count /= 8
 	case options.Small:
 		count /= 3

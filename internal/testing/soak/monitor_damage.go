@@ -16,6 +16,8 @@ import (
 type change struct {
 	// baseline is empty until a commit has succeeded.
 	baseline model.Baseline
+	// accepted is the damage that there was when a user accepted a hold.
+	accepted []model.Casualty
 	// from is the last successful commit before it, and commit the one that the agent applies.
 	from, commit string
 	succeeded    bool
@@ -59,7 +61,7 @@ func (o *monitor) checkDamage(c *cluster) {
 	}
 	c.change.succeeded = true
 	for _, d := range c.DamageSince(c.change.baseline) {
-		if namesVanishedPods(status.OutcomeOf(c.change.commit).Message, d) {
+		if namesVanishedPods(status.OutcomeOf(c.change.commit).Message, d) || slices.Contains(c.change.accepted, d) {
 			continue
 		}
 		if !userAccepts(d, o.w.treeOf(c.change.from), o.w.treeOf(c.change.commit)) {

@@ -188,6 +188,14 @@ func (r *run) seeToRemedies(c *wantedCluster, state *statefile.State) {
 	}
 }
 
+// ruleOfRemedies returns the rule that a remedy breaks if it does not work. After a single fault, one is guaranteed to.
+func (w *World) ruleOfRemedies() rule {
+	if w.countFaults() <= 1 {
+		return ruleOnlyRemedy
+	}
+	return ruleRemedy
+}
+
 // checkRemedies judges the remedies that were run, and reports whether an operation is under way.
 func (r *run) checkRemedies(state *statefile.State) (busy bool) {
 	for _, op := range state.Operations {
@@ -198,7 +206,9 @@ func (r *run) checkRemedies(state *statefile.State) (busy bool) {
 		// So does the reboot of one of several failing etcd members, which look alike without a quorum.
 		late := (r.w.slowdown > 1 || r.anotherMemberHangs(state.Cluster.Name, op.Target)) && strings.Contains(op.Message, op.Name+" completes once")
 		if is && (op.Phase == statefile.OperationRefused || op.Phase == statefile.OperationPaused && !late) {
-			r.locked(func() { r.w.monitor.violate(ruleRemedy, "the remedy %q is %s: %s", command, op.Phase, op.Message) })
+			r.locked(func() {
+				r.w.monitor.violate(r.w.ruleOfRemedies(), "the remedy %q is %s: %s", command, op.Phase, op.Message)
+			})
 		}
 		if op.Phase.Over() || op.Phase == statefile.OperationPaused {
 			delete(r.advice.pending, op.Digest)
@@ -224,7 +234,9 @@ func (r *run) runRemedy(c *wantedCluster, state *statefile.State, x remedy) stri
 	}
 	r.advice.ran[x.command] = time.Now()
 	if err != nil || len(blockers) > 0 {
-		r.locked(func() { r.w.monitor.violate(ruleRemedy, "the remedy %q is blocked: %v %q", x.command, err, blockers) })
+		r.locked(func() {
+			r.w.monitor.violate(r.w.ruleOfRemedies(), "the remedy %q is blocked: %v %q", x.command, err, blockers)
+		})
 		return ""
 	}
 	name := draft.Operation.Metadata.Name
@@ -252,31 +264,4 @@ func (r *run) draft(state *statefile.State, request runop.Request) (*runop.Draft
 		return nil, nil, err
 	}
 	return draft, runop.Plan(engine, fleet, state, draft, nil, time.Now()).Blockers, nil
-}
-
-var printedAccept = regexp.MustCompile(`workloads.accept to "(\w+)"`)
-
-// seeToHold accepts a hold that lasts although Git is right. That excuses no damage in checkDamage.
-func (r *run) seeToHold(c *wantedCluster, state *statefile.State) {
-	key := "hold of " + c.c.Name
-	held := printedAccept.FindStringSubmatch(state.Ready.Message)
-	if held == nil || r.advice.ran[key].IsZero() {
-		r.advice.ran[key] = time.Now()
-	}
-	if time.Since(r.advice.ran[key]) < 4*readingTime {
-		return
-	}
-	delete(r.advice.ran, key)
-	r.locked(func() { r.w.monitor.violate(ruleLastResort, "the operator accepts a hold: %s", state.Ready.Message) })
-	r.acceptHold(c, held[1])
-}
-
-var acceptField = regexp.MustCompile(`workloads: \{(accept: '\w+', )?`)
-
-func (r *run) acceptHold(c *wantedCluster, commit string) {
-	if !acceptField.MatchString(c.rollout) {
-		c.addRollout("workloads: {}")
-	}
-	c.rollout = acceptField.ReplaceAllString(c.rollout, "workloads: {accept: '"+commit+"', ")
-	r.push("accept " + commit)
 }

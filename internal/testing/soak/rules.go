@@ -57,6 +57,7 @@ const (
 	ruleRepair         rule = "repair"
 	ruleCordon         rule = "cordon"
 	ruleEndlessWait    rule = "endless-wait"
+	ruleOnlyRemedy     rule = "single-fault-remedy"
 	ruleNeedlessStop   rule = "needless-stop"
 	ruleSecondRun      rule = "second-run"
 	ruleRemedy         rule = "remedy"
@@ -101,6 +102,7 @@ var classes = map[rule]class{
 	ruleRepair:      classLiveness,
 	ruleCordon:      classLiveness,
 	ruleEndlessWait: classLiveness,
+	ruleOnlyRemedy:  classLiveness,
 
 	ruleNeedlessStop: classQuality,
 	ruleSecondRun:    classQuality,

@@ -56,6 +56,23 @@ func TestClasses_DecideWhetherAHistoryFails(t *testing.T) {
 	}
 }
 
+func TestRemedies_AreGuaranteedAfterASingleFault(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		faults map[string]int
+		want   class
+	}{
+		{nil, classLiveness},
+		{map[string]int{"power cut": 1, "version raised": 2, "printed remedy run": 1}, classLiveness},
+		{map[string]int{"git away": 40}, classLiveness},
+		{map[string]int{"power cut": 2}, classQuality},
+		{map[string]int{"power cut": 1, "git away": 40}, classQuality},
+	} {
+		w := &World{faults: test.faults}
+		require.Equal(t, test.want, classes[w.ruleOfRemedies()], "%v", test.faults)
+	}
+}
+
 func TestLastResort_IsUsedOnceAndEndsAStuckHistory(t *testing.T) {
 	t.Parallel()
 	losesCalls := sabotage{hand: func(context.Context, *session, taken, func(context.Context) error) error { return model.ErrNoAnswer }}

@@ -121,6 +121,8 @@ type Options struct {
 	Observe bool
 	// Small saves CPU with a smaller cluster, fewer events, no lasting faults, and a second cluster only for a promotion.
 	Small bool
+	// Full keeps all 12 to 31 events of the seed, or a quarter of them in a calm history.
+	Full bool
 	// Replay, if set, replaces the generator and all of the options above.
 	Replay *Record
 	// Strict lets the breach of a quality rule fail the history too. A history without faults is always strict.

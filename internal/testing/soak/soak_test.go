@@ -34,6 +34,7 @@ var (
 	observe   = flag.Bool("soak.observe", false, "let the events happen in observe mode")
 	slow      = flag.Bool("soak.slow", false, "make the machines ten times slower")
 	small     = flag.Bool("soak.small", false, "use small clusters, and no lasting faults")
+	full      = flag.Bool("soak.full", false, "keep all events of each seed")
 	strict    = flag.Bool("soak.strict", false, "let the breach of a quality rule fail a history too")
 	minimize  = flag.Bool("soak.shrink", true, "search for the shortest history that fails in the same way")
 	verbose   = flag.Bool("soak.v", false, "print every history, and the agents' logs of one that failed")
@@ -61,7 +62,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Busy: *busy, Apply: *applies, Small: *small, Strict: *strict}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Busy: *busy, Apply: *applies, Small: *small, Full: *full, Strict: *strict}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -108,6 +109,9 @@ func command(seed uint64, options Options) string {
 	}
 	if !options.Small {
 		text += " LARGE=1"
+	}
+	if options.Full {
+		text += " FULL=1"
 	}
 	if options.Strict {
 		text += " STRICT=1"

@@ -53,7 +53,7 @@ func TestTrial_RevertOfBothCommitsReachesWaitingMachines(t *testing.T) {
 		s.push("a file")
 		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
 		s.commit("")
-		s.acceptHold(s.cluster, printedAccept.FindStringSubmatch(s.requireRegressed())[1])
+		s.acceptHold(s.cluster, valueToAccept(s.requireRegressed()))
 		s.requireSuccessWith(web)
 	}, onTrial, unreported, func(s *scenario) { s.cluster.dedicated = false })
 }
@@ -65,7 +65,7 @@ func TestTrial_CauseNamesTheHeldCommit(t *testing.T) {
 		held := s.w.git.Tip()
 		s.requireRegressed()
 		s.pushLive()
-		require.Contains(t, s.requireRegressed(), "the earlier commit "+held[:12])
+		require.Contains(t, s.requireRegressed(), "commit "+held[:12]+" goes no further")
 	}, onTrial, unreported)
 }
 

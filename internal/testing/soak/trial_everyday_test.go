@@ -121,18 +121,3 @@ func TestEverydayHolds(t *testing.T) {
 		})
 	}
 }
-
-func TestTrial_AcceptWorksOnce(t *testing.T) {
-	tryChange(t, 3, func(s *scenario) {
-		s.commitToWorkers(sysctl(model.SettingCrashesPods))
-		s.acceptHold(s.cluster, printedAccept.FindStringSubmatch(s.requireRegressed())[1])
-		s.sleep(time.Minute)
-		s.requireRegressed()
-		s.unrelatedCommits(1)
-		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
-		require.Empty(s.t, s.calls("reboot"))
-		s.commit("")
-		s.requireVerdict(statefile.ResultSuccess, "")
-		require.Empty(s.t, s.hurtMachines())
-	}, unreported)
-}

@@ -154,14 +154,35 @@ func TestHarmfulHistories(t *testing.T) {
 	}
 }
 
-// playHarm checks that one commit which removes the cause succeeds. Before that, an unrelated commit must not take
-// a harm further if it only hurts its own machine, because the pods of all others then work.
+// dependOnHurtMachines adds a workload that fails on every machine while any machine is hurt.
+func (s *scenario) dependOnHurtMachines(replicas int) {
+	client := s.startWorkload(model.Workload{Name: "client"}, replicas)
+	s.eachSecond(func() {
+		down := slices.ContainsFunc(s.cluster.c.Machines, func(m *model.Machine) bool { return m.Hurt() != "" })
+		client.FailWhere(func(int, *model.Machine, time.Duration) bool { return down })
+	})
+}
+
+// commitLikeABot pushes unrelated changes, at intervals that are shorter and longer than the timeout.
+func (s *scenario) commitLikeABot() {
+	for range 1 + s.lot.IntN(4) {
+		s.pushLive()
+		s.sleep(time.Duration(30+s.lot.IntN(240)) * time.Second)
+	}
+}
+
+// playHarm checks that one commit which removes the cause succeeds. Before that, unrelated commits must not take
+// a harm further if it is one of the changed machine's own, even if the other machines' pods depend on that.
 func playHarm(t *testing.T, seed uint64, harm string, by carrier) {
 	lot := lotOf(seed, 0)
 	workers := 2 + lot.IntN(2)
 	play(t, 1, workers, func(s *scenario) {
 		s.lot = lot
 		victim := s.deployVictim(seed, 2*workers)
+		ownHarm := slices.Contains(model.Hurts[:3], harm)
+		if ownHarm && model.Draw(seed, "shared dependency")%2 == 0 {
+			s.dependOnHurtMachines(workers)
+		}
 		s.sleep(time.Duration(lot.IntN(60)) * time.Second)
 		var before model.Baseline
 		s.locked(func() { before = s.cluster.c.Baseline() })
@@ -171,13 +192,16 @@ func playHarm(t *testing.T, seed uint64, harm string, by carrier) {
 		} else {
 			s.requireRegressed()
 		}
-		if model.Draw(seed, "unrelated")%3 == 0 && slices.Contains(model.Hurts[:3], harm) {
+		if ownHarm && model.Draw(seed, "unrelated")%3 != 1 {
 			held := s.hurtMachines()
-			s.pushLive()
+			s.commitLikeABot()
 			s.requireRegressed()
 			require.Equal(s.t, held, s.hurtMachines())
 		}
 		by.repair(s)
+		if model.Draw(seed, "bot after the repair")%3 == 0 {
+			s.commitLikeABot()
+		}
 		s.requireVerdict(statefile.ResultSuccess, "")
 		require.Empty(s.t, s.hurtMachines())
 		require.Empty(s.t, s.each(cordonOf))

@@ -55,7 +55,7 @@ func TestHold_RevertWhileAffectedMachineIsDead(t *testing.T) {
 		s.pushLive()
 		s.awaitCluster("^WorkloadsRegressed")
 		s.die("w-1")
-		s.awaitCluster("w-1 is unreachable, and holds the other machines")
+		s.awaitCluster(`w-1 is unreachable, so commit \w+ goes no further`)
 		s.cluster.live = 0
 		s.declare("maxUnavailableWorkers: 2")
 		s.sleep(2 * time.Hour)

@@ -130,11 +130,11 @@ func TestWorkloads_WaysOut(t *testing.T) {
 		"ignore":   func(s *scenario) { s.declare("workloads: {ignore: ['example.com/*']}") },
 		"off":      func(s *scenario) { s.declare("workloads: {enabled: false}") },
 		"signature": func(s *scenario) {
-			s.awaitOperation(s.follow("reboot cp-1 --skip-gates"), statefile.OperationCompleted)
+			s.awaitOperation(s.typed("ichor node reboot cp-1 --skip-gates --cluster prod"), statefile.OperationCompleted)
 			s.requireHeld("w-1 had 2", "cp-1", "w-1")
-			s.awaitOperation(s.follow("reboot w-1 --skip-gates"), statefile.OperationCompleted)
+			s.awaitOperation(s.typed("ichor node reboot w-1 --skip-gates --cluster prod"), statefile.OperationCompleted)
 			s.requireHeld("w-2 had 2", "cp-1", "w-1", "w-2")
-			s.follow("reboot w-2 --skip-gates")
+			s.typed("ichor node reboot w-2 --skip-gates --cluster prod")
 		},
 		"revert": func(s *scenario) {
 			s.bump("v1.13.6", "v1.36.2")

@@ -65,6 +65,8 @@ func findings(o Observation) (list []finding) {
 		switch {
 		case p.Kind == status.KindAgent, !o.Current && p.ID != status.RefusedID:
 			continue
+		case p.Reason == core.WorkloadsWorse:
+			continue // The pods may only be slow. Their failure is announced at the timeout.
 		case p.Kind == status.KindChange:
 			blameCommit(&f, c)
 		case p.Kind == status.KindOperation:
@@ -95,6 +97,9 @@ func blameCommit(f *finding, c *status.ClusterStatus) {
 			return
 		}
 		commit, f.Occurrence = applied.Commit, applied.Hash
+		if f.Reason == core.WorkloadsRegressed && c.Sync.Held != nil {
+			commit = *c.Sync.Held
+		}
 	}
 	f.wait, f.Title, f.context = 0, fmt.Sprintf("commit %.12s failed", commit.Hash), []string{describeCommit(commit)}
 }

@@ -22,6 +22,8 @@ type Workloads struct {
 // The reasons and conditions of the workload check.
 const (
 	ReasonCheckingWorkloads = "CheckingWorkloads"
+	WorkloadsWorse          = "WorkloadsWorse"
+	WorkloadLossAccepted    = "WorkloadLossAccepted"
 	WorkloadsRegressed      = "WorkloadsRegressed"
 	WorkloadsUnchecked      = "WorkloadsUnchecked"
 	FailingPodsVanished     = "FailingPodsVanished"

@@ -34,6 +34,7 @@ func (c *ClusterStatus) Assess() {
 		attempted = r.Commit
 	}
 	c.Health, c.Sync.Attempted, c.Sync.CommitOutcome = c.health(), c.Commit(attempted), c.OutcomeOf(attempted)
+	c.Sync.Held = c.heldCommit()
 	c.Sync.WaitingFor = ""
 	switch c.Sync.Result {
 	case statefile.ResultSuccess:
@@ -60,6 +61,7 @@ func (c *ClusterStatus) problems() []Problem {
 	}
 	c.noteRecoveries(list)
 	c.noteReturns(list)
+	c.describeHolds(list)
 	slices.SortStableFunc(list, CompareProblems)
 	c.linkProblems(list)
 	c.offerDowngrades(list)
@@ -83,7 +85,7 @@ func (c *ClusterStatus) noteRecoveries(list []Problem) {
 	}
 }
 
-// noteReturns updates the problem of stopped work whose machine is back, but has yet to stay healthy.
+// noteReturns updates the problem of stopped work whose machine is back with the change, but has yet to stay healthy.
 func (c *ClusterStatus) noteReturns(list []Problem) {
 	first := remedy.Do("wait until it has stayed healthy")
 	if c.Runner == remedy.NoAgent {
@@ -92,7 +94,7 @@ func (c *ClusterStatus) noteReturns(list []Problem) {
 	for n, p := range list {
 		name := p.Subject.Name
 		stopped := p.Reason == "RolloutStopped" || p.Reason == "UpgradeStopped"
-		if !stopped || !c.anyMember(func(m MachineStatus) bool { return m.Name == name && m.recovering() }) {
+		if !stopped || !c.anyMember(func(m MachineStatus) bool { return m.Name == name && m.recovering() && !m.rolledBack }) {
 			continue
 		}
 		list[n].Cause += fmt.Sprintf(" (%s is back now)", name)

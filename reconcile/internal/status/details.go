@@ -123,6 +123,7 @@ func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	c.skew = h.Skew
 	c.Runner = RunnerOf(h.Runner, h.Branch)
 	c.Suspect = h.Suspect
+	c.HeldChanges = h.HeldChanges
 	c.renderMessages()
 	c.Assess()
 }

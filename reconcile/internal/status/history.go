@@ -18,6 +18,8 @@ const (
 type Applied struct {
 	// Files is a digest of the cluster's files, and Versions names its Talos and Kubernetes versions.
 	Files, Versions string
+	// Held has the digests of the files at the commits that the workloads hold.
+	Held []string
 }
 
 // AdvanceHistory returns the history after an observation. It does not modify its argument. A
@@ -34,6 +36,7 @@ func AdvanceHistory(history []statefile.HistoryEntry, c *ClusterStatus, applied 
 			h.add(statefile.HistoryEntry{Commit: c.Commit(c.Revision.Applied), Files: applied.Files})
 		}
 		h.settle(h.last(isApplied), c.OutcomeOf(c.Revision.Applied))
+		h.failHeld(c, applied.Held)
 		h.followUpgrade(c, applied.Versions)
 	}
 	if refused != nil {

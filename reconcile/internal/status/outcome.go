@@ -19,6 +19,8 @@ type Sync struct {
 	Attempted statefile.Commit `json:"attempted"`
 	// LastSuccessful is nil if no commit is known to have succeeded.
 	LastSuccessful *statefile.Commit `json:"lastSuccessful"`
+	// Held is the commit that goes no further because workloads are worse, or nil. It may be older than Attempted.
+	Held *statefile.Commit `json:"held,omitempty"`
 	// WaitingFor is the reason or condition that keeps a pending commit from succeeding.
 	WaitingFor string `json:"waitingFor,omitempty"`
 }
@@ -81,7 +83,7 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	}
 	for _, p := range c.reportedProblems() {
 		if p.Kind == KindChange && (p.Reason != core.WorkloadsRegressed || c.blamedForWorkloads()) {
-			return outcome(statefile.ResultFailure, p.Reason, p.message.Text(remedy.Renderer{Cluster: c.Name}))
+			return c.failureBy(p)
 		}
 	}
 	if c.Observing && !c.stale() {
@@ -102,11 +104,20 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	return pending
 }
 
-// doubtfulPods returns what a success leaves in doubt, or "".
+// failureBy returns the outcome of a commit that a problem fails.
+func (c *ClusterStatus) failureBy(p Problem) statefile.CommitOutcome {
+	renderer := remedy.Renderer{Cluster: c.Name}
+	if isHold(p) {
+		renderer.Commits = c.commitsToRevert(p)
+	}
+	return outcome(statefile.ResultFailure, p.Reason, p.message.Text(renderer))
+}
+
+// doubtfulPods returns the losses that a success accepts, and what it leaves in doubt, or "".
 func (c *ClusterStatus) doubtfulPods() string {
 	var messages []string
 	for _, m := range c.Machines {
-		for _, kind := range []string{core.FailingPodsVanished, core.FailingPodExcused} {
+		for _, kind := range []string{core.WorkloadLossAccepted, core.FailingPodsVanished, core.FailingPodExcused} {
 			if condition := m.condition(kind); condition != nil {
 				messages = append(messages, condition.Message)
 			}

@@ -33,11 +33,18 @@ type Problem struct {
 	// Since is when the problem started, or "" if that is not known.
 	Since    string   `json:"since"`
 	Machines []string `json:"machines,omitempty"`
+	// Deadline is when the wait that the problem describes times out, or "".
+	Deadline string `json:"deadline,omitempty"`
 	// Occurrence changes if the problem happens again before it has been resolved.
 	Occurrence string `json:"-"`
 
 	// message is what the agent reported, without the remedies of its reason.
 	message diag.Message
+}
+
+// TimeLeft returns the whole seconds until the deadline, or zero if there is none or it has passed.
+func (p Problem) TimeLeft(now time.Time) time.Duration {
+	return max(0, ParseTime(p.Deadline).Sub(now).Truncate(time.Second))
 }
 
 // Subject is what has a problem. If several machines have it, this is the one that its cause describes.

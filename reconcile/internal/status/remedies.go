@@ -114,7 +114,7 @@ func (c *ClusterStatus) complete(p Problem) Problem {
 	if c.Observing && p.Reason == core.ReasonManagedElsewhere {
 		p.Remedies = core.ObserveElsewhere
 	}
-	renderer.Commit = fmt.Sprintf("%.12s", c.commitToRevert(p))
+	renderer.Commits = c.commitsToRevert(p)
 	p.Remedies = slices.DeleteFunc(renderer.Complete(p.Remedies), func(r remedy.Remedy) bool { return r.Needs(remedy.Machine) })
 	if len(p.Remedies) == 0 {
 		p.Remedies = []remedy.Remedy{remedy.Do("fix the cause")}
@@ -123,16 +123,21 @@ func (c *ClusterStatus) complete(p Problem) Problem {
 	return p
 }
 
-// commitToRevert returns "" if only a person can tell.
-func (c *ClusterStatus) commitToRevert(p Problem) string {
-	if p.ID != RefusedID {
-		return c.Suspect
+// commitsToRevert returns short hashes, or nil if only a person can tell.
+func (c *ClusterStatus) commitsToRevert(p Problem) []string {
+	var commits []string
+	switch {
+	case p.ID == RefusedID:
+		refused := c.Revision.Refused.Commit
+		if at := c.position(refused); at >= 0 && c.position(c.Revision.Applied) == at+1 {
+			commits = []string{refused}
+		}
+	case isHold(p):
+		commits = c.heldChanges()
+	case c.Suspect != "":
+		commits = []string{c.Suspect}
 	}
-	refused := c.Revision.Refused.Commit
-	if at := c.position(refused); at >= 0 && c.position(c.Revision.Applied) == at+1 {
-		return refused
-	}
-	return ""
+	return xslices.Map(commits, func(hash string) string { return fmt.Sprintf("%.12s", hash) })
 }
 
 // waitsOn returns the wait of the pending commit, or nil if it has no remedy.

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -46,6 +47,8 @@ type ClusterStatus struct {
 	Runner remedy.Runner `json:"-"`
 	// Suspect is the commit that a remedy reverts, or "".
 	Suspect string `json:"-"`
+	// HeldChanges has the commits that the remedy of a hold reverts. It may be nil.
+	HeldChanges *statefile.HeldChanges `json:"-"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"-"`
 	// Reverts lists the manual changes that the agent has undone, oldest first. It is nil unless the
@@ -88,6 +91,8 @@ type ClusterStatus struct {
 	diagnosis diag.Message
 	// since is when the cluster got its reason.
 	since time.Time
+	// held are the commits that the workloads hold.
+	held []string
 	// starts are published by the agent, and may be nil.
 	starts *statefile.Starts
 	// deadlines are published too. skew is how far the reader's clock is ahead of the agent's.
@@ -164,6 +169,8 @@ type MachineStatus struct {
 
 	// starting is set during the machine's first install, and excused whenever it may be down on purpose.
 	starting, excused bool
+	// rolledBack is set if the machine no longer runs the config that its rollout has sent, or is about to lose it.
+	rolledBack bool
 }
 
 // BackupStatus is a TalosEtcdBackup in a ClusterStatus.
@@ -307,6 +314,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	})
 	sortMachines(status.Machines)
 	status.diagnosis = s.Ready.Diagnosis
+	status.held = trial.HeldCommits(s)
 	status.renderMessages()
 	status.Assess()
 	return status
@@ -329,6 +337,8 @@ func machineStatus(s *statefile.State, name string, planned core.Downtime) Machi
 		Conditions: append([]statefile.Condition{m.Ready}, m.Conditions...), TalosVersion: m.TalosVersion, BootID: m.BootID, UUID: m.UUID, Hostname: m.Hostname,
 		KubernetesVersion: m.Kubernetes, EtcdMember: m.MemberID, Managed: m.Managed, Removed: m.Removed, starting: planned.Starting(name)}
 	status.Cordoned, status.Work = cordoned(s, name), workOf(core.FlightOf(s, name))
+	flight := core.FlightOf(s, name)
+	status.rolledBack = flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Digest != m.ConfigDigest
 	status.excused = status.starting || planned.Explains(name)
 	status.Healthy = isHealthy(s, name)
 	return status

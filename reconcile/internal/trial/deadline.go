@@ -24,17 +24,27 @@ func SettlesAt(in *core.Input, t *statefile.Trial) time.Time {
 // Deadline returns when the oldest open finding of a machine fails the change. It is zero while no
 // timeout runs. t may be nil.
 func Deadline(in *core.Input, t *statefile.Trial, machine string) (first time.Time) {
-	if t == nil || t.Phase == statefile.TrialWorking {
+	if t == nil {
 		return first
 	}
 	for _, f := range findingsOf(t, machine) {
-		open := f.Phase == statefile.FindingOpen && !f.Unobserved || f.Phase == statefile.FindingRetrying
-		at := later(f.Since, t.Since).Add(in.Cluster.Object.Spec.Rollout.Workloads.Limit())
-		if open && (first.IsZero() || at.Before(first)) {
+		since, runs := timerOf(in, t, f)
+		at := since.Add(in.Cluster.Object.Spec.Rollout.Workloads.Limit())
+		if runs && (first.IsZero() || at.Before(first)) {
 			first = at
 		}
 	}
 	return first
+}
+
+// timerOf returns when the timeout began after which a finding enters its next phase.
+func timerOf(in *core.Input, t *statefile.Trial, f statefile.Finding) (since time.Time, runs bool) {
+	open := f.Phase == statefile.FindingOpen
+	if open && hasNewerCommit(in, t, f) {
+		return f.Since, true
+	}
+	awaited := open && !f.Unobserved || f.Phase == statefile.FindingRetrying
+	return later(f.Since, t.Since), awaited && t.Phase != statefile.TrialWorking
 }
 
 func later(a, b time.Time) time.Time {

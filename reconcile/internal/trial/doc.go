@@ -4,12 +4,15 @@
 // and while there is a finding, the change is held. Ichor never asks which commit caused it. The held change is
 // what Ichor was sending when it saw the finding (sent.go).
 //
-// A hold protects the machines that still await the held change and whose pods work. Any other machine may take
-// a newer commit, one at a time, so a revert or a correction reaches the cause wherever that is (hold.go).
+// The machines that have yet to get the held commit wait. Any other machine may take a newer commit, one at a time,
+// and every machine may return to its earlier config (hold.go). No rule can let every fix pass and still protect
+// the waiting machines, because the observations are the same until one is changed. A fix that is held therefore
+// needs a user's acceptance, and is no reason for another rule.
 //
 // A hold ends in one of these ways:
 //
 //   - The workloads are seen to work again. What Ichor cannot see has not recovered (evidence.go).
+//   - A user accepts the hold in Git, which ends the whole trial (accept.go).
 //   - A user ignores the workload, turns the check off, or accepts, pauses or removes its machine (excuse.go).
 //   - Git reverts the change. The finding is still reported, and holds again if the change returns (git.go).
 //

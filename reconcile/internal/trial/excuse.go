@@ -2,23 +2,12 @@ package trial
 
 import (
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/regression"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 )
-
-// accepted reports whether Git accepts the workloads as they are. The next machine then starts a new trial,
-// whose findings name a later commit, so the setting works once.
-func accepted(d *steps.Decision) bool {
-	spec := settings(d)
-	if d.Next.Trial == nil || spec == nil || len(spec.Accept) < 12 {
-		return false
-	}
-	return slices.ContainsFunc(d.Next.Trial.Findings, func(f statefile.Finding) bool { return strings.HasPrefix(f.Commit, spec.Accept) })
-}
 
 // Accept ends the findings of a machine, because an operator has signed for that.
 func Accept(d *steps.Decision, name string) {

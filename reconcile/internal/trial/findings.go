@@ -78,8 +78,9 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 
 // update returns a finding with what the latest comparison says about it.
 func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) statefile.Finding {
-	if f.Unobserved && !now.Unobserved && !f.Phase.Reported() {
-		f.Since = d.In.Timestamp() // The timeout counts only time in which the failure was seen.
+	seenAgain := f.Unobserved && !now.Unobserved
+	if seenAgain && !f.Phase.Reported() && t.Phase != statefile.TrialWorking {
+		f.Since = d.In.Timestamp() // Its machine was away, and its pods need time to start.
 	}
 	if f.Symptom == statefile.SymptomElsewhere && now.Symptom != statefile.SymptomElsewhere {
 		f.Machine = now.Machine // The machine on which the pods fail has been changed.
@@ -161,16 +162,29 @@ func commitOfNew(t *statefile.Trial, f statefile.Finding) string {
 func factsOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) findingFacts {
 	return findingFacts{
 		persists:     Age(d, f.Since) >= d.In.Timing.Patience,
-		overdue:      overdue(d, t, f),
+		lasted:       lasted(d, f),
+		undisturbed:  undisturbed(d, t),
+		newerCommit:  hasNewerCommit(d.In, t, f),
 		reverted:     reverted(f),
 		awaitsRevert: lacksAny(d, f.Machine, f.Parts),
 	}
 }
 
-func overdue(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
+// undisturbed reports whether Ichor has disrupted nothing for the timeout.
+func undisturbed(d *steps.Decision, t *statefile.Trial) bool {
 	if t.Phase == statefile.TrialWorking || d.Next.Lock != nil {
 		return false
 	}
+	return Age(d, t.Since) >= settings(d).Limit()
+}
+
+// hasNewerCommit reports whether Git has moved on from the commit that a finding holds.
+func hasNewerCommit(in *core.Input, t *statefile.Trial, f statefile.Finding) bool {
+	return commitHeldBy(t, f) != in.Cluster.Commit
+}
+
+// lasted reports whether a finding is known to be worse now, and was first seen a whole timeout ago.
+func lasted(d *steps.Decision, f statefile.Finding) bool {
 	if f.Unobserved && !f.Phase.Reported() {
 		return false
 	}
@@ -183,5 +197,5 @@ func overdue(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
 	if d.In.TimeAsWriter(d.Next) < min(d.In.Timing.Patience, settings(d).Limit()) {
 		return false // A pod may have recovered and failed again while no process watched.
 	}
-	return min(Age(d, f.Since), Age(d, t.Since)) >= settings(d).Limit()
+	return Age(d, f.Since) >= settings(d).Limit()
 }

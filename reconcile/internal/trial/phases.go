@@ -8,15 +8,19 @@ import (
 type findingFacts struct {
 	// persists is set once it is older than a pod's usual restart.
 	persists bool
-	// overdue is set once it has lasted for the timeout while Ichor disrupted nothing.
-	overdue bool
+	// lasted is set once it has lasted for the timeout.
+	lasted bool
+	// undisturbed is set once Ichor has disrupted nothing for the timeout.
+	undisturbed bool
+	// newerCommit is set if a commit has followed the held one.
+	newerCommit bool
 	// reverted is set if Git has reverted all of its parts.
 	reverted bool
 	// awaitsRevert is set if its machine has yet to get that revert.
 	awaitsRevert bool
 }
 
-// nextFindingPhase has every transition but the one to Retrying, which a call makes.
+// nextFindingPhase has every transition but the one from Failed to Retrying, which a call makes.
 func nextFindingPhase(phase statefile.FindingPhase, f findingFacts) statefile.FindingPhase {
 	switch phase {
 	case statefile.FindingNoticed:
@@ -24,8 +28,12 @@ func nextFindingPhase(phase statefile.FindingPhase, f findingFacts) statefile.Fi
 			return statefile.FindingOpen
 		}
 	case statefile.FindingOpen, statefile.FindingRetrying:
-		if f.overdue {
+		if f.lasted && f.undisturbed {
 			return nextFindingPhase(statefile.FindingFailed, f)
+		}
+		// A newer commit gets its own time to repair the workload, but does not postpone the report.
+		if f.lasted && f.newerCommit {
+			return statefile.FindingRetrying
 		}
 	case statefile.FindingFailed:
 		if f.reverted && !f.awaitsRevert {

@@ -3,6 +3,7 @@ package trial
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
@@ -10,7 +11,6 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -23,7 +23,7 @@ const (
 	reasonReverted      = "Reverted"
 )
 
-// report keeps the condition of each machine that has reported findings.
+// report keeps the conditions of each machine that has findings.
 func report(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		outdated := d.In.Previous() != nil && len(d.Plan.Actions) == 0 && !steps.BeingChanged(d.Next, name)
@@ -31,19 +31,40 @@ func report(d *steps.Decision) {
 			core.DropCondition(memory, core.WorkloadsUnchecked)
 			dropDoubts(memory)
 		}
-		v := regressionOf(d, name)
-		if v.None() {
-			core.DropCondition(memory, core.WorkloadsRegressed)
-			continue
-		}
-		since := d.In.Timestamp()
-		if had := core.FindCondition(memory, core.WorkloadsRegressed); had != nil {
-			since = had.Since
-		}
-		condition := statefile.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Since: since}
-		condition.SetMessage(v.Message)
-		core.SetCondition(memory, condition)
+		reportRegression(d, name, memory)
+		reportWarning(d, name, memory)
 	}
+}
+
+func reportRegression(d *steps.Decision, name string, memory *statefile.MachineState) {
+	v := regressionOf(d, name)
+	if v.None() {
+		core.DropCondition(memory, core.WorkloadsRegressed)
+		return
+	}
+	since := d.In.Timestamp()
+	if had := core.FindCondition(memory, core.WorkloadsRegressed); had != nil {
+		since = had.Since
+	}
+	condition := statefile.Condition{Type: core.WorkloadsRegressed, Status: true, Reason: v.Reason, Since: since}
+	condition.SetMessage(v.Message)
+	core.SetCondition(memory, condition)
+}
+
+// reportWarning shows the findings of a machine that have outlasted a pod's usual start, until one is reported.
+func reportWarning(d *steps.Decision, name string, memory *statefile.MachineState) {
+	var findings []statefile.Finding
+	if t := d.Next.Trial; t != nil {
+		findings = findingsOf(t, name)
+	}
+	lasting := xslices.Filter(findings, func(f statefile.Finding) bool {
+		return f.Phase == statefile.FindingOpen && Age(d, f.Since) >= d.In.Timing.Patience
+	})
+	if len(lasting) == 0 || slices.ContainsFunc(findings, isReported) {
+		core.DropCondition(memory, core.WorkloadsWorse)
+		return
+	}
+	core.RaiseCondition(d.In, memory, core.WorkloadsWorse, diag.Newf("%s; %s", Describe(lasting), advice(d, name, lasting)))
 }
 
 // regressionOf describes the reported findings of a machine, or returns the zero Verdict. Its reason is
@@ -53,33 +74,20 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 	if t == nil {
 		return core.Verdict{}
 	}
-	findings := xslices.Filter(findingsOf(t, name), func(f statefile.Finding) bool { return f.Phase.Reported() })
+	findings := xslices.Filter(findingsOf(t, name), isReported)
 	if len(findings) == 0 {
 		return core.Verdict{}
 	}
-	repairing := repairPending(d)
-	if failing := xslices.Filter(findings, hasFailed); len(failing) > 0 && !repairing {
-		return core.Verdictf(core.WorkloadsRegressed, "%s; %s", Describe(failing), holdRemedy(d, name, failing))
+	if failing := xslices.Filter(findings, hasFailed); len(failing) > 0 && !repairPending(d) {
+		return core.Verdictf(core.WorkloadsRegressed, "%s; %s", Describe(failing), advice(d, name, failing))
 	}
 	if comparedPhase(findings) == statefile.MachineReverted {
-		return core.Verdictf(reasonReverted, "%s; %s", Describe(findings), revertedRemedy(d, name, findings))
+		return core.Verdictf(reasonReverted, "%s; %s", Describe(findings), advice(d, name, findings))
 	}
-	if !repairing && comparedPhase(findings) == statefile.MachineChecking {
-		return core.Verdictf(reasonChangePending, "%s", Describe(findings)).
-			With(remedy.Do("wait up to %s for the latest change to repair that", core.FormatDuration(settings(d).Limit())))
-	}
-	return core.Verdictf(reasonChangePending, "%s; the next change goes to the affected machines first", Describe(findings)).
-		With(pendingRemedies(d, name)...).With(acceptRemedy(findings))
+	return core.Verdictf(reasonChangePending, "%s; %s", Describe(findings), advice(d, name, findings))
 }
 
-// pendingRemedies say how a change that waits in Git reaches a machine.
-func pendingRemedies(d *steps.Decision, name string) []remedy.Remedy {
-	manual := d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
-	if manual && d.In.Seen[name].Config.NeedsReboot {
-		return []remedy.Remedy{remedy.Run("ichor node reboot %s", name).As("reboot it with that change")}
-	}
-	return []remedy.Remedy{remedy.Do("wait for that change"), remedy.Apply.When("if there is no agent")}
-}
+func isReported(f statefile.Finding) bool { return f.Phase.Reported() }
 
 // hasFailed reports whether a finding fails the commit once nothing is left that may repair it.
 func hasFailed(f statefile.Finding) bool { return f.Phase == statefile.FindingFailed && !reverted(f) }
@@ -94,50 +102,6 @@ func Describe(findings []statefile.Finding) string {
 		texts = append(texts, fmt.Sprintf("%d more are worse", more))
 	}
 	return strings.Join(texts, "; ")
-}
-
-func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {
-	if len(worseIn(findings)) == 1 {
-		return remedy.Edit("add %s to spec.rollout.workloads.ignore", findings[0].Name)
-	}
-	return remedy.Edit("add their names to spec.rollout.workloads.ignore")
-}
-
-func acceptRemedy(findings []statefile.Finding) remedy.Remedy {
-	return remedy.Edit("set spec.rollout.workloads.accept to \"%.12s\"", findings[0].Commit).When("to continue from here")
-}
-
-func holdRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
-	if _, responds := d.In.Observed(name); !responds {
-		return diag.New(name+" is unreachable, and holds the other machines").
-			With(remedy.Do("start it"), remedy.Edit("pause it"), remedy.Revert)
-	}
-	change := "the change"
-	if held := commitHeldBy(d.Next.Trial, findings[0]); held != "" && held != d.In.Cluster.Commit {
-		change = fmt.Sprintf("the earlier commit %.12s", held)
-	}
-	message := change + " goes no further until that recovers"
-	if f := findings[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
-		message = change + " goes no further until such a pod works on " + name
-	}
-	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
-	if hasNoNode(findings[0]) { // A drain is the first thing that asks for new pods.
-		remedies = append(remedies, remedy.Edit("revert an older commit").When("if that keeps new pods from starting"))
-	}
-	remedies = append(remedies, ignoreRemedy(findings), acceptRemedy(findings))
-	return diag.New(message).With(remedies...)
-}
-
-func revertedRemedy(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
-	if m := d.In.Cluster.Machine(name); m != nil && lacks(d, m, ConfigPart) {
-		return diag.New("the change is reverted in Git, but " + name + " has yet to get that").
-			With(pendingRemedies(d, name)...)
-	}
-	repair := remedy.Do("repair that")
-	if seen := d.In.Seen[name]; older(seen.Config.Installer.Version, seen.TalosVersion) {
-		repair = remedy.Run("ichor node upgrade %s --allow-downgrade", name)
-	}
-	return diag.New("the change is reverted, and holds no other machine").With(repair, ignoreRemedy(findings))
 }
 
 // MachineVerdict returns the status of a machine that is otherwise Ready, or the zero Verdict.

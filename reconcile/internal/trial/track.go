@@ -18,7 +18,8 @@ func Follow(d *steps.Decision) {
 	if d.In.Workloads.Readable { // A forecast keeps the choice.
 		chooseFirstWorker(d)
 	}
-	if !settings(d).On() || accepted(d) {
+	forgetAcceptedLosses(d)
+	if !settings(d).On() {
 		d.Next.Trial = nil
 	}
 	t := d.Next.Trial
@@ -29,6 +30,10 @@ func Follow(d *steps.Decision) {
 		t.Stranding = nil
 	}
 	dropExcused(d, t)
+	if AcceptsHold(d.In, t) && !changeUnderWay(d, t) {
+		acceptLosses(d, t)
+		return
+	}
 	crossOff(d, t)
 	for n := range t.Findings {
 		followReverts(d, &t.Findings[n])

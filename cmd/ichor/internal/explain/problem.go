@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/mitchellh/go-wordwrap"
 
@@ -54,6 +55,9 @@ func (p Printer) Cause(c *reconcile.ClusterStatus, problem reconcile.Problem) {
 	}
 	for _, cause := range causes {
 		p.text("cause: %s", cause)
+	}
+	if left := problem.TimeLeft(time.Now()); left > 0 {
+		p.text("times out in %s", left)
 	}
 	if problem.ID != "" {
 		p.titles("also", c.Consequences(problem.ID))

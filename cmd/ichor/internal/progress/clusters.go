@@ -316,7 +316,8 @@ func (k *cluster) followProblems(c reconcile.ClusterStatus, quiet bool) (events 
 	open := map[string]bool{}
 	for _, p := range c.Problems {
 		text := fmt.Sprintf("%s (%s)", p.Title, p.Reason)
-		if p.Severity < reason.Fault || open[text] || p.Kind == "operation" {
+		urgent := p.Severity >= reason.Fault || p.Reason == "WorkloadsWorse"
+		if !urgent || open[text] || p.Kind == "operation" {
 			continue
 		}
 		open[text] = true

@@ -1,0 +1,91 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestTrial_AcceptWorksOnce(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		s.acceptHold(s.cluster, valueToAccept(s.requireRegressed()))
+		s.sleep(time.Minute)
+		s.requireRegressed()
+		s.unrelatedCommits(1)
+		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
+		require.Empty(s.t, s.calls("reboot"))
+		s.commit("")
+		s.requireVerdict(statefile.ResultSuccess, "")
+		require.Empty(s.t, s.hurtMachines())
+	}, unreported)
+}
+
+// harmOnlyFirstWorker pushes a setting for all workers, which only w-1 loses its devices to.
+func (s *scenario) harmOnlyFirstWorker() (commit string) {
+	s.locked(func() { s.machine("w-1").HurtsWith = "vm.swappiness" })
+	s.commitToWorkers(sysctl("vm.swappiness"))
+	return s.w.git.Tip()
+}
+
+func TestTrial_OutcomeNamesTheAcceptedLoss(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		held := s.harmOnlyFirstWorker()
+		s.acceptDamage(s.cluster, valueToAccept(s.requireRegressed()))
+		s.sleep(20 * time.Second)
+		s.pushLive() // A bot's commit replaces the one that accepts, before that has an outcome.
+		require.Regexp(s.t, "^accepted after commit "+held[:12]+": .*w-1", s.requireVerdict(statefile.ResultSuccess, ""))
+		require.Equal(s.t, []string{"w-1", "w-2"}, s.having("vm.swappiness"))
+		require.Empty(s.t, s.calls("reboot"))
+
+		s.sleep(24 * time.Hour)
+		require.Empty(s.t, s.read().Problems)
+		s.pushLive()
+		require.Empty(s.t, s.requireVerdict(statefile.ResultSuccess, ""), "a later outcome repeats the loss")
+	}, unreported)
+}
+
+func TestTrial_AcceptWithoutAnAgent(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		held := s.harmOnlyFirstWorker()
+		s.requireApplied(statefile.ResultFailure, "WorkloadsRegressed")
+		status := s.read()
+		require.Contains(s.t, status.Problems[0].Remedy, "'git revert --no-edit -m 1 "+held[:12]+"'")
+		s.acceptDamage(s.cluster, valueToAccept(status.Sync.Message))
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.Contains(s.t, s.read().Sync.Message, "accepted after commit "+held[:12])
+		require.Equal(s.t, []string{"w-1", "w-2"}, s.having("vm.swappiness"))
+		require.Empty(s.t, s.calls("reboot"))
+	}, withoutAgent, unreported)
+}
+
+func TestTrial_StaleAcceptDoesNothing(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		earlier := s.w.git.Tip()
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		s.requireRegressed()
+		s.acceptHold(s.cluster, earlier)
+		s.requireRegressed()
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+	}, unreported)
+}
+
+func TestTrial_AcceptSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{0, 10 * time.Second, 35 * time.Second, 2 * time.Minute} {
+		t.Run(delay.String(), func(t *testing.T) {
+			tryChange(t, 2, func(s *scenario) {
+				s.harmOnlyFirstWorker()
+				s.acceptDamage(s.cluster, valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")))
+				s.sleep(delay)
+				s.restartAgent()
+				require.Contains(s.t, s.requireVerdict(statefile.ResultSuccess, ""), "accepted after commit")
+			}, unreported)
+		})
+	}
+}

@@ -1,0 +1,31 @@
+package trial
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// SuspectCommits returns the commits that the findings hold, however briefly. t may be nil.
+func SuspectCommits(t *statefile.Trial) []string { return commitsOf(t, Holding(t)) }
+
+// HeldCommits returns the commits whose hold the status shows. The one with the oldest report is first.
+func HeldCommits(s *statefile.State) []string {
+	shown := xslices.Filter(Holding(s.Trial), func(f statefile.Finding) bool {
+		m := s.Machines[f.Machine]
+		return isReported(f) || m != nil && core.FindCondition(m, core.WorkloadsWorse) != nil
+	})
+	return commitsOf(s.Trial, shown)
+}
+
+func commitsOf(t *statefile.Trial, findings []statefile.Finding) (commits []string) {
+	for _, f := range findings {
+		commit := commitHeldBy(t, f)
+		if commit != "" && !slices.Contains(commits, commit) {
+			commits = append(commits, commit)
+		}
+	}
+	return commits
+}
