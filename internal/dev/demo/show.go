@@ -37,6 +37,12 @@ var timeOfDay = regexp.MustCompile(`^\d\d:\d\d:\d\d `)
 // show runs ichor in the checkout, and prints the lines that match one of the patterns. It fails unless
 // the command exits with code, and every pattern matches a line.
 func (d *demo) show(ctx context.Context, code int, args []string, patterns ...string) error {
+	_, err := d.showAndRead(ctx, code, args, patterns...)
+	return err
+}
+
+// showAndRead is show, and also returns all that the command has printed.
+func (d *demo) showAndRead(ctx context.Context, code int, args []string, patterns ...string) (string, error) {
 	command := "ichor " + strings.Join(args, " ")
 	d.narrate("$ " + command)
 	ctx, cancel := context.WithTimeout(ctx, bringUpLimit)
@@ -46,11 +52,11 @@ func (d *demo) show(ctx context.Context, code int, args []string, patterns ...st
 	cmd.Env = append(os.Environ(), d.settings()...)
 	pipe, err := cmd.StdoutPipe()
 	if err != nil {
-		return err
+		return "", err
 	}
 	cmd.Stderr = cmd.Stdout
 	if err := cmd.Start(); err != nil {
-		return err
+		return "", err
 	}
 	var all strings.Builder
 	missing := slices.Clone(patterns)
@@ -68,11 +74,11 @@ func (d *demo) show(ctx context.Context, code int, args []string, patterns ...st
 	fmt.Fprintf(d.details, "$ %s\n%s", command, all.String())
 	switch {
 	case ctx.Err() != nil:
-		return ctx.Err()
+		return "", ctx.Err()
 	case cmd.ProcessState.ExitCode() != code:
-		return errors.Join(fmt.Errorf("%s did not exit with code %d:\n%s", command, code, all.String()), err)
+		return "", errors.Join(fmt.Errorf("%s did not exit with code %d:\n%s", command, code, all.String()), err)
 	case len(missing) > 0:
-		return fmt.Errorf("%s printed no line that matches %q:\n%s", command, missing, all.String())
+		return "", fmt.Errorf("%s printed no line that matches %q:\n%s", command, missing, all.String())
 	}
-	return lines.Err()
+	return all.String(), lines.Err()
 }

@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"regexp"
+	"strings"
 )
 
 // story is the short demo. It shows a user's commands, and checks each result on the machines as the tour does.
@@ -70,17 +73,31 @@ func (d *demo) tellBadChange(ctx context.Context) error {
 	if err := d.rollBackBadChange(ctx); err != nil {
 		return err
 	}
-	if err := d.show(ctx, 1, awaitHead, `^ichor: commit .* failed`, `^cause: `, `^remedy: `); err != nil {
+	printed, err := d.showAndRead(ctx, 1, awaitHead, `^ichor: commit .* failed`, `^cause: `, `^remedy: `, `^git revert `)
+	if err != nil {
 		return err
 	}
-	if err := d.showGit(ctx, "revert", "--no-edit", "HEAD"); err != nil {
+	if err := d.followRevert(ctx, printed); err != nil {
 		return err
 	}
-	if err := d.showGit(ctx, "push"); err != nil {
-		return err
-	}
-	err := d.show(ctx, 0, awaitHead, `^sync: success`)
+	err = d.show(ctx, 0, awaitHead, `^sync: success`)
 	return d.confirm(err, "only one API server went down, and it is back")
+}
+
+var revertRemedy = regexp.MustCompile(`remedy: revert the commit:\n +git (revert .*)\n +git (push)\n`)
+
+// followRevert runs the commands of the first remedy that was printed, which must be a revert.
+func (d *demo) followRevert(ctx context.Context, printed string) error {
+	commands := revertRemedy.FindStringSubmatch(printed)
+	if commands == nil {
+		return fmt.Errorf("the first remedy is not a revert:\n%s", printed)
+	}
+	for _, args := range commands[1:] {
+		if err := d.showGit(ctx, strings.Fields(args)...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (d *demo) tellBackup(ctx context.Context) error {
