@@ -19,6 +19,8 @@ type problemRow struct {
 	reconcile.Problem
 	Tone  tone
 	Start instant
+	// Left is the time until its deadline, or zero.
+	Left time.Duration
 	// Consequences are the titles of the problems that follow from this one.
 	Consequences string
 }
@@ -47,7 +49,7 @@ func problemRows(c *reconcile.ClusterStatus, now time.Time) (rows []problemRow, 
 				p.Remedies = nil
 			}
 			titles := xslices.Map(c.Consequences(p.ID), func(p reconcile.Problem) string { return p.Title })
-			rows = append(rows, problemRow{p, problemBadge(p).Tone, parseInstant(p.Since, now), plural.Clauses(titles, listLimit)})
+			rows = append(rows, problemRow{p, problemBadge(p).Tone, parseInstant(p.Since, now), p.TimeLeft(now), plural.Clauses(titles, listLimit)})
 		}
 	}
 	return rows, more
