@@ -34,18 +34,16 @@ packages-matching = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclu
 # These packages have only integration tests or whole histories, or test the simulator. The unit tier does not link them.
 NOT_UNIT := /test/|/soak$$|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest
 UNIT = $$(go list ./... | grep -vE '$(NOT_UNIT)')
-# The unit tier builds only these packages differently.
-TAGGED = $(call packages-matching,'^//go:build .*!unit')
 LONG := AgentKilled|Histories|^TestLong_
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # These packages have tests that need Kubernetes's own servers, which take minutes to build.
 KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
 # These packages play whole scenarios in real time. The slowest start first.
-SCENARIOS := ./test/e2e ./cmd/ichor ./talos
+SCENARIOS := ./test/e2e ./cmd/ichor ./reconcile ./talos
 # These packages only compute, so their tests pass however little CPU they get.
 MODEL := ./internal/testing/soak ./test/compat
-# The scenarios of each rule in docs/guarantees.md, on the model.
-GUARANTEES := ^Test(Canary|Trial|Handover|Cordon|Drain|Failure|Contract|Notices|LivePlan|Paths|NextBoot)_
+# The main scenarios of each rule in docs/guarantees.md, on the model.
+GUARANTEES := ^($(shell grep '^Test' internal/testing/soak/main_scenarios.txt | paste -s -d '|' -))$$
 # One agent, from a push to a restore.
 LIFECYCLE := ^TestBackupDirectory_RestoreRecoverAndMoveToS3$$
 # This lists the first argument's packages in order, without those of the second.
@@ -56,7 +54,11 @@ SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim .
 WITH_KUBE = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers
 WITH_PROGRAMS = ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs
 # Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
-INTEGRATION = $(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- $(TESTFLAGS) -p 2 -parallel 3 -timeout 30m
+PACING := -p 2 -parallel 3 -timeout 30m
+INTEGRATION = $(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- $(TESTFLAGS) $(PACING)
+# Go cannot see what a child process depends on, but it repeats a test that has read a variable whose value has changed.
+# Finding a program reads PATH, so this entry, which names no directory, keeps only such tests out of the cache.
+RERUN_PROGRAMS := PATH="$$PATH:$(CURDIR)/bin/run-$(shell date +%s)-$$$$"
 
 BINDIR ?= $(if $(PREFIX),$(PREFIX)/bin,$(or $(shell go env GOBIN),$(shell go env GOPATH | cut -d '$(if $(filter Windows_NT,$(OS)),;,:)' -f 1)/bin))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
@@ -70,7 +72,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager
-.PHONY: build test test-unit test-unit-tagged test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross scope soak soak-farm
+.PHONY: build test test-unit test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross scope soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -103,20 +105,18 @@ test-dist: dist bin/crane test-packager ## run the binaries from the archive, th
 	go test $(TESTFLAGS) -v -timeout 40m -run '^TestDist' ./test/e2e -dist $(VERSION)
 
 test-unit: ## tests without servers or network; unchanged packages come from Go's test cache
-	go test -short -tags unit -skip '$(LONG)' $(BUILDFLAGS) $(UNIT)
+	$(RERUN_PROGRAMS) go test -short -tags unit -skip '$(LONG)' $(BUILDFLAGS) $(UNIT)
 
-test-unit-tagged: ## test-unit for the packages that have !unit files
-	$(MAKE) --no-print-directory test-unit UNIT="$(TAGGED)"
-
-test: test-programs ## each package's tests, with the reconciler's scenarios and the restore's decisions, GUARANTEES and LIFECYCLE
-	$(INTEGRATION) -skip '$(LONG)' $(call without,./reconcile ./...,$(SCENARIOS) $(MODEL) $(TOOLS) ./test/kube/...)
-	$(MAKE) --no-print-directory test-unit-tagged
-	$(WITH_PROGRAMS) go test -run '$(GUARANTEES)|$(LIFECYCLE)' -skip '$(LONG)' $(TESTFLAGS) -timeout 30m ./test/e2e ./internal/testing/soak
+test: test-programs ## each package's own tests, GUARANTEES and LIFECYCLE; those that start no program come from Go's test cache
+	$(RERUN_PROGRAMS) $(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- -tags unit $(BUILDFLAGS) $(PACING) -skip '$(LONG)' \
+	  $(call without,./...,$(SCENARIOS) $(MODEL) $(TOOLS) ./test/kube/...)
+	$(RERUN_PROGRAMS) go test -short -tags unit -skip '$(LONG)' $(BUILDFLAGS) $(filter-out ./test/e2e,$(SCENARIOS))
+	$(RERUN_PROGRAMS) $(WITH_PROGRAMS) go test -run '$(GUARANTEES)|$(LIFECYCLE)' $(BUILDFLAGS) -timeout 30m ./test/e2e ./internal/testing/soak
 
 test-programs:
 	go build -ldflags=-s -o bin/test-programs/ ./cmd/...
 
-test-scenarios: test-programs ## every other feature end to end, and the tests of TOOLS
+test-scenarios: test-programs ## every other feature end to end, the reconciler's scenarios, and the tests of TOOLS
 	$(INTEGRATION) -skip '$(LONG)|$(LIFECYCLE)' $(call without,$(SCENARIOS) $(TOOLS),$(MODEL))
 
 # A pattern cannot say "GUARANTEES, unless LONG", so the long tests get their own run.
@@ -216,10 +216,10 @@ bench: ## measure the table of docs/dev/benchmarks.md and update the page (ONLY=
 SEEDS ?= 100
 FIRST ?= 1
 
-soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [BUSY=1] [APPLY=1] [OBSERVE=1] [LARGE=1] [STRICT=1] [ONLY=events])
+soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [BUSY=1] [APPLY=1] [OBSERVE=1] [LARGE=1] [FULL=1] [STRICT=1] [ONLY=events])
 	go test ./internal/testing/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
 	  $(if $(RESTORES),-soak.restores) $(if $(FROZEN),-soak.frozen) $(if $(HOSTED),-soak.hosted) $(if $(SLOW),-soak.slow) \
-	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(BUSY),-soak.busy) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(LARGE),,-soak.small) $(if $(STRICT),-soak.strict) $(if $(ONLY),-soak.only $(ONLY))
+	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(BUSY),-soak.busy) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(LARGE),,-soak.small) $(if $(FULL),-soak.full) $(if $(STRICT),-soak.strict) $(if $(ONLY),-soak.only $(ONLY))
 
 SHARD ?= 1/1
 

@@ -30,7 +30,19 @@ jobs:
     - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       with:
         init-shell: none
+    # Each commit saves its own cache, and starts from the newest one with the same modules.
+    - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      with:
+        path: |
+          /go/pkg/mod
+          /go/cache
+        key: go-${{ matrix.part }}-${{ hashFiles('**/go.sum') }}-${{ github.sha }}
+        restore-keys: go-${{ matrix.part }}-${{ hashFiles('**/go.sum') }}-
     - name: Run the tests
+      env:
+        GOCACHE: /go/cache/build
+        STATICCHECK_CACHE: /go/cache/staticcheck
+        GOLANGCI_LINT_CACHE: /go/cache/golangci-lint
       run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
         .ci/run ${{ matrix.part }}
@@ -50,7 +62,6 @@ jobs:
       with:
         go-version: "1.26"
         check-latest: true
-        cache: false
     # This fills the build cache, so that the build does not count against the time limit of the test.
     - run: go build ./cmd/ichor
     - run: go test ./test/smoke ./internal/file/fileurl
@@ -66,7 +77,6 @@ jobs:
       with:
         go-version: "1.26"
         check-latest: true
-        cache: false
     - run: make test-race
 
   vulnerabilities:
@@ -80,5 +90,5 @@ jobs:
       with:
         go-version: "1.26" # Releases are built with it.
         check-latest: true
-        cache: false
+        cache: false # It would take the key of the race job, which has far more to compile.
     - run: make vulncheck

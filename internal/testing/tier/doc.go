@@ -24,9 +24,14 @@
 // `make test-long` passes the pattern to -run, and links only the packages that declare such a
 // test. The other targets pass it to -skip, so every feature needs an end-to-end test that is not long.
 //
-// Of the Makefile's SCENARIOS, MODEL and TOOLS packages, `make test` runs only GUARANTEES, LIFECYCLE
-// and the unit tests of cmd/ichor and talos. `make test-long` runs the rest. A test in MODEL must not
-// depend on real time, because CI runs it at the lowest priority.
+// Of the Makefile's SCENARIOS, MODEL and TOOLS packages, `make test` runs only LIFECYCLE, the scenarios
+// in internal/testing/soak/main_scenarios.txt, and the unit tests of cmd/ichor, reconcile and talos.
+// `make test-long` runs the rest. A test in MODEL must not depend on real time, because CI runs it at
+// the lowest priority.
+//
+// `make test` and `make test-unit` take a package's result from Go's test cache unless one of its tests
+// has looked for a program on PATH, as [Need] and exec.Command do. Go does not notice that a program
+// which a test starts by its full path has changed, so such a test must look for one too.
 //
 // `make test` does not build Kubernetes's servers, so it skips the tests that need them. `make test-long`
 // runs those in the Makefile's KUBE packages. Elsewhere, such a test must be long.
