@@ -133,16 +133,7 @@ func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
 	}
 	waits := w.decided.Waits
 	waits.Preparing = waits.Preparing || w.jobs.awaited
-	rest := status.RestOf(report.Status(w.agent.clock.Now()), report.State, waits, limits)
-	if rest.For == core.Person && w.mayRepeatDrain(report.State) {
-		return limits.ForCleanup()
-	}
-	return rest
-}
-
-// mayRepeatDrain reports whether a failed drain waits for its dry run, or for what must precede the next attempt.
-func (w *worker) mayRepeatDrain(s *statefile.State) bool {
-	return slices.ContainsFunc(w.decided.Jobs, core.Polled) && (w.jobs.awaited || len(s.GateWaits) > 0)
+	return status.RestOf(report.Status(w.agent.clock.Now()), report.State, waits, limits)
 }
 
 // restAfterRefusal ends a run whose contract has refused a call, once the work in flight has ended.

@@ -27,6 +27,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		Sending: sending, Deferred: w.stillDeferred(), Operations: operations, Restore: w.restoreView(), NodeName: nodeNameIn(w.agent.config.NodeName, w.name),
 		LocalAddresses: localAddresses(), RecoverFlags: w.agent.config.RecoverFlags, StateEndpoint: w.agent.config.StateEndpoint}
 	in.NextBundle, in.OnlyOperations = w.nextBundle(), w.onlyOperations
+	in.Foreground = w.agent.runner == statefile.RunnerApply
 	in.Workloads.Readable = w.agent.config.OpenKubernetes != nil
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
 	w.observePromotion(ctx, &in, identities)

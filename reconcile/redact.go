@@ -66,6 +66,10 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	for _, m := range s.Machines {
 		redact(&m.Ready.Message)
 		redactParts(&m.Ready.Diagnosis)
+		if m.FailedDrain != nil {
+			redact(&m.FailedDrain.Cause)
+			redactParts(&m.FailedDrain.Diagnosis)
+		}
 		for n := range m.Conditions {
 			redact(&m.Conditions[n].Message)
 			redactParts(&m.Conditions[n].Diagnosis)

@@ -51,6 +51,7 @@ var unredacted = map[string]string{
 	"UnstartedCall":    "Action BootID",
 	"JoinState":        "Machine Step BootID",
 	"DiskKeys":         "State Others Boot Opened",
+	"FailedDrain":      "Settings",
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",
 	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +

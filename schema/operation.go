@@ -87,6 +87,7 @@ const (
 	ActionEtcdRejoin     = "etcd-rejoin"
 	ActionRemove         = "remove"
 	ActionUpgrade        = "upgrade"
+	ActionRetry          = "retry"
 )
 
 // NodeOperation is an action on one machine.

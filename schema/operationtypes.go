@@ -129,6 +129,12 @@ machine's name. A disk that is in use is refused.
   Running                erases the data disks named with --disk`,
 	summary: summarizeReclaim,
 }, {
+	Kind: OperationNode, Action: ActionRetry, Body: "node", Target: TargetMachine,
+	Short: "Retry a failed drain, or a config that was rolled back",
+	Long: `Gives the rollout or upgrade that has stopped at a machine one more attempt, after you have fixed a
+cause outside Git. The attempt skips nothing: the drain, windows and checks apply as usual.`,
+	summary: summaryOf("retries the failed drain or config change of %s"),
+}, {
 	Kind: OperationEtcdBackup, Body: "etcdBackup", Target: TargetBackup,
 	Short: "Take one snapshot of etcd now",
 	Long: `Requests one snapshot with a signed operation. BACKUP names the TalosEtcdBackup, and is optional if

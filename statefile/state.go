@@ -230,6 +230,8 @@ type MachineState struct {
 	LastReconciled time.Time `json:"lastReconciled,omitzero"`
 	// Upgrade is set while the machine is to be upgraded.
 	Upgrade *UpgradeRequest `json:"upgrade,omitempty"`
+	// FailedDrain is set from a drain that has failed until one succeeds or none is needed.
+	FailedDrain *FailedDrain `json:"failedDrain,omitempty"`
 	// PreviousAddress is where the machine was before Git changed Address, until it has moved.
 	PreviousAddress string `json:"previousAddress,omitempty"`
 	// InstalledOn is the boot to which an install was sent, until that boot ends.

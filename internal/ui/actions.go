@@ -40,6 +40,7 @@ var actions = []action{
 		applies: func(s subject) bool { return awaitsApproval(*s.machine) }},
 	{id: "adopt", kind: schema.OperationAdopt, on: schema.TargetMachine, label: "Adopt", title: "Adopt %s",
 		applies: func(s subject) bool { return reason.Status.Of(s.machine.Reason).Is(reason.Adoptable) }},
+	{id: schema.ActionRetry, kind: schema.OperationNode, on: schema.TargetMachine, label: "Retry", title: "Retry the change of %s", applies: mayRetry},
 	{id: schema.ActionReboot, kind: schema.OperationNode, on: schema.TargetMachine, label: "Reboot", title: "Reboot %s", applies: mayGoDown},
 	{id: schema.ActionRestartService, kind: schema.OperationNode, on: schema.TargetMachine, label: "Restart the kubelet", title: "Restart a service on %s",
 		help: "Restart the kubelet without draining the machine. Talos does not allow restarting its other services", applies: operable},
@@ -99,6 +100,11 @@ var actions = []action{
 func operable(s subject) bool {
 	m := s.machine
 	return m.Managed && !m.Removed && !awaitsApproval(*m) && !reason.Status.Of(m.Reason).Is(reason.Inoperable)
+}
+
+// mayRetry follows the machine's status, which names the retry only while there is something to retry.
+func mayRetry(s subject) bool {
+	return strings.Contains(s.machine.Message, "'ichor node retry "+s.machine.Name+" ")
 }
 
 // mayGoDown reports whether the machine can be rebooted or shut down.

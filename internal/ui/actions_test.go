@@ -69,6 +69,7 @@ func TestChoice_Command(t *testing.T) {
 	for _, c := range []struct{ action, form, want string }{
 		{"reboot", "target=w-1&skipDrain=on&gone=on", "ichor node reboot w-1 --cluster prod --skip-drain"},
 		{"reboot", "target=w-1&reason=it's+$(late)", `ichor node reboot w-1 --cluster prod --reason 'it'\''s $(late)'`},
+		{"retry", "target=w-1", "ichor node retry w-1 --cluster prod"},
 		{"restart-service", "target=w-1", "ichor node restart-service w-1 kubelet --cluster prod"},
 		{"remove", "target=w-1&then=reboot", "ichor node remove w-1 --cluster prod --then reboot"},
 		{"remove", "target=w-1&then=reboot&gone=on", "ichor node remove w-1 --cluster prod --gone"},

@@ -265,6 +265,9 @@ func (r *run) seeToRollout(c *wantedCluster, state *statefile.State) {
 	if want != nil && r.runsCommit(c, want.m) {
 		return // Nothing is left to repair, so the stop must end by itself.
 	}
+	if r.awaitsRetry(c, state) {
+		return
+	}
 	key := fmt.Sprint("rollout ", stopped.Machine, stopped.Since)
 	switch {
 	case want != nil && !r.resumed[key]:

@@ -81,10 +81,9 @@ func TestDrainRetry_WithoutAgent(t *testing.T) {
 		change(s)
 		s.requireApplied(statefile.ResultFailure, "DrainFailed")
 
-		started := time.Now()
-		s.requireApplied(statefile.ResultFailure, "DrainFailed")
-		require.Less(s.t, time.Since(started), 2*time.Minute)
 		require.Equal(s.t, 1, s.cordonsOf("w-1"))
+		s.requireApplied(statefile.ResultFailure, "DrainFailed")
+		require.Equal(s.t, 2, s.cordonsOf("w-1"), "each run makes one attempt")
 
 		release()
 		s.requireApplied(statefile.ResultSuccess, "")
@@ -92,20 +91,192 @@ func TestDrainRetry_WithoutAgent(t *testing.T) {
 	}, withoutAgent)
 }
 
-func TestDrainRetry_BacksOffIfOnlyTheRealDrainFails(t *testing.T) {
+// A CI job may run 'ichor apply' for every commit of a bot.
+func TestDrainRetry_RunsShareTheBound(t *testing.T) {
 	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
-		s.locked(func() { s.machine("w-1").Node.Attached = "pv-data" })
+		s.requireApplied(statefile.ResultSuccess, "")
+		release := s.holdDrain("w-1")
 		change(s)
-		s.sleep(5 * time.Hour)
-		s.awaitStatus("w-1", "^DrainFailed: .*pv-data.*the next attempt is at")
-		require.Equal(s.t, 6, s.cordonsOf("w-1"), "the delays are 0, 10, 20, 40, 80 and 160 minutes")
-		require.Empty(s.t, s.each(cordonOf))
+		for range 5 {
+			s.requireApplied(statefile.ResultFailure, "DrainFailed")
+			s.pushLive()
+		}
+		require.Equal(s.t, 3, s.cordonsOf("w-1"))
 
-		s.locked(func() { s.machine("w-1").Node.Attached = "" })
-		s.sleep(5 * time.Hour)
+		release()
+		s.typed("ichor node retry w-1 --cluster prod")
+		s.requireApplied(statefile.ResultSuccess, "")
+		require.Equal(s.t, 1, s.rebootsOf("w-1"))
+	}, withoutAgent, unreported)
+}
+
+const repeatedOnRequest = "^DrainFailed: .*attempts, the drain is repeated only on request.*ichor node retry w-1.*--skip-drain"
+
+// Each pod passes its own dry run, but the budget lets only one go, which then has no room.
+func TestDrainRetry_StopsAfterThreeOutages(t *testing.T) {
+	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
+		api := s.startWorkload(model.Workload{Name: "api", Pinned: "w-1", MinAvailable: 1}, 2)
+		wiki := s.startWorkload(model.Workload{Name: "wiki", Pinned: "w-1"}, 1)
+		s.sleep(time.Minute)
+		var down time.Duration
+		s.eachSecond(func() {
+			if ready, _ := wiki.Ready(); ready == 0 {
+				down += time.Second
+			}
+		})
+		change(s)
+		s.sleep(12 * time.Hour)
+		s.awaitStatus("w-1", repeatedOnRequest)
+		require.Equal(s.t, 3, s.cordonsOf("w-1"))
+		s.locked(func() { require.Less(s.t, down, 35*time.Minute) })
+
+		s.retryAsPrinted("w-1")
+		s.sleep(time.Hour)
+		s.awaitStatus("w-1", repeatedOnRequest)
+		require.Equal(s.t, 4, s.cordonsOf("w-1"), "a retry is one attempt")
+
+		s.locked(func() { api.MinAvailable = 0 })
+		s.retryAsPrinted("w-1")
+		s.awaitRebootWithin(10 * time.Minute)
 		s.requireSuccess()
+		require.Nil(s.t, s.state().Machines["w-1"].FailedDrain)
+	}, unreported)
+}
+
+// holdVolumeOf fails the drains of a machine, although their dry runs pass.
+func (s *scenario) holdVolumeOf(name string) (release func()) {
+	s.locked(func() { s.machine(name).Node.Attached = "pv-data" })
+	return func() { s.locked(func() { s.machine(name).Node.Attached = "" }) }
+}
+
+func TestDrainRetry_NothingElseResetsTheBound(t *testing.T) {
+	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
+		release := s.holdVolumeOf("w-1")
+		change(s)
+		s.awaitStatus("w-1", repeatedOnRequest)
+		for _, event := range []func(){func() { s.pushLive() }, s.restartAgent, func() { s.freezeFor(10 * time.Minute) }} {
+			event()
+			s.sleep(30 * time.Minute)
+			s.awaitStatus("w-1", repeatedOnRequest)
+			require.Equal(s.t, 3, s.cordonsOf("w-1"))
+		}
+		release()
+		require.Empty(s.t, s.converge(patience), "the scripted operator follows the status")
 		require.Equal(s.t, 1, s.rebootsOf("w-1"))
 	}, unreported)
+}
+
+// Each commit ends the drain before its timeout.
+func TestDrainRetry_FrequentCommitsDoNotRepeatABlockedDrain(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.holdDrain("w-1")
+		changeWithReboot(s)
+		for range 12 {
+			s.sleep(8 * time.Minute)
+			s.pushLive()
+		}
+		s.awaitStatus("w-1", repeatedOnRequest)
+		require.Equal(t, 3, s.cordonsOf("w-1"))
+	}, unreported)
+}
+
+func TestDrainRetry_ALaterChangeHasAllItsAttempts(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.holdVolumeOf("w-1")
+		s.commitToWorkers(fileWith("valid"))
+		s.awaitStatus("w-1", repeatedOnRequest)
+		s.commitToWorkers("")
+		s.awaitReady()
+		require.Nil(t, s.state().Machines["w-1"].FailedDrain)
+
+		s.sleep(24 * time.Hour)
+		upgradeTalos(s)
+		s.awaitStatus("w-1", repeatedOnRequest)
+		require.Equal(t, 6, s.cordonsOf("w-1"))
+	}, unreported)
+}
+
+// movePrimaryOnCordon blocks the drain of w-1 with a database whose operator moves the primary off a
+// cordoned Node, once there is a standby. A dry run does not cordon, so it never passes.
+func (s *scenario) movePrimaryOnCordon() (addStandby func()) {
+	standby := false
+	s.holdDrain("w-1")
+	s.eachSecond(func() {
+		if n := s.machine("w-1").Node; standby && n.Unschedulable {
+			n.Held = ""
+		}
+	})
+	return func() { s.locked(func() { standby = true }) }
+}
+
+func TestDrainRetry_RequestNeedsNoDryRun(t *testing.T) {
+	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
+		addStandby := s.movePrimaryOnCordon()
+		change(s)
+		s.awaitStatus("w-1", "^DrainFailed: .*ichor node retry w-1.*--skip-drain")
+		s.awaitCordons()
+		addStandby()
+		s.retryAsPrinted("w-1")
+		s.awaitRebootWithin(10 * time.Minute)
+		s.requireSuccess()
+		require.Equal(s.t, 2, s.cordonsOf("w-1"))
+		require.Equal(s.t, 1, s.rebootsOf("w-1"))
+	}, unreported)
+}
+
+func TestDrainRetry_RunNeedsNoDryRun(t *testing.T) {
+	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		addStandby := s.movePrimaryOnCordon()
+		change(s)
+		s.requireApplied(statefile.ResultFailure, "DrainFailed")
+		addStandby()
+		s.requireApplied(statefile.ResultSuccess, "")
+	}, withoutAgent, unreported)
+}
+
+func TestDrainRetry_OtherEventsEndTheStop(t *testing.T) {
+	t.Parallel()
+	for name, then := range map[string]func(s *scenario, release func()){
+		"drained by hand": func(s *scenario, release func()) {
+			s.setCordon("w-1", true, "")
+			release()
+			s.sleep(20 * time.Minute)
+			s.setCordon("w-1", false, "")
+		},
+		"power cycle": func(s *scenario, release func()) {
+			s.locked(s.machine("w-1").PowerCycle)
+			release()
+		},
+		"live change": func(s *scenario, release func()) {
+			s.pushLive()
+			s.sleep(30 * time.Minute)
+			require.Equal(s.t, 1, s.cordonsOf("w-1"))
+			release()
+		},
+		"removed": func(s *scenario, _ func()) {
+			s.die("w-1")
+			s.sleep(5 * time.Minute)
+			s.awaitOperation(s.signAction("remove", "w-1", "    gone: true\n"), statefile.OperationCompleted)
+		},
+	} {
+		for work, change := range drainingChanges {
+			t.Run(name+"/"+work, func(t *testing.T) {
+				t.Parallel()
+				play(t, 1, 2, func(s *scenario) {
+					release := s.holdDrain("w-1")
+					change(s)
+					s.awaitStatus("w-1", "^DrainFailed")
+					s.awaitCordons()
+					then(s, release)
+					succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == statefile.ResultSuccess }
+					require.True(t, s.until(time.Hour, succeeded))
+				}, unreported)
+			})
+		}
+	}
 }
 
 func TestDrainRetry_WaitsForFreezePauseAndObserveMode(t *testing.T) {
@@ -157,7 +328,18 @@ func TestDrainRetry_NoCordonAfterAFreezeWhileBlocked(t *testing.T) {
 	})
 }
 
-// Earlier releases stopped permanently after three drains, and installing a newer one must reboot nothing.
+// storeAsRelease moves the count of failed drains into the flight, where earlier releases kept it.
+func storeAsRelease(state *statefile.State, failures int) {
+	settings := state.Machines["w-1"].FailedDrain.Settings
+	state.Machines["w-1"].FailedDrain = nil
+	if r := state.Rollout; r != nil {
+		r.Failures = failures
+		return
+	}
+	state.Upgrade.Node.Failures, state.Upgrade.Node.DrainSettings = failures, settings
+}
+
+// Installing a newer Ichor must not reboot a machine at which an earlier one has given up.
 func TestDrainRetry_KeepsTheStopOfAnEarlierRelease(t *testing.T) {
 	eachDrainingChange(t, func(s *scenario, change func(*scenario)) {
 		release := s.holdDrain("w-1")
@@ -165,16 +347,20 @@ func TestDrainRetry_KeepsTheStopOfAnEarlierRelease(t *testing.T) {
 		s.awaitStatus("w-1", "^DrainFailed")
 		s.awaitCordons()
 		s.editState(func(state *statefile.State) {
+			storeAsRelease(state, 3)
 			if r := state.Rollout; r != nil {
-				r.Failures, r.Phase, r.Stopped = 3, "drain", "w-1 was not rebooted after 3 attempts"
+				r.Phase, r.Stopped = "drain", "w-1 was not rebooted after 3 attempts"
 			} else {
-				state.Upgrade.Node.Failures, state.Upgrade.Node.Stopped = 3, "could not drain w-1 (attempt 3 of 3)"
+				state.Upgrade.Node.Stopped = "could not drain w-1 (attempt 3 of 3)"
 			}
 		})
 		release()
 		s.sleep(time.Hour)
 		require.Equal(s.t, 1, s.cordonsOf("w-1"))
 		require.Zero(s.t, s.rebootsOf("w-1"))
+
+		s.retryAsPrinted("w-1")
+		s.awaitRebootWithin(10 * time.Minute)
 	})
 }
 

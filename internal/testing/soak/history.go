@@ -21,10 +21,10 @@ func events() []event {
 		{6, (*run).pushLive}, {4, (*run).pushReboot}, {2, (*run).pushBad}, {2, (*run).pushOverCap}, {2, (*run).pushSpoiled}, {2, (*run).pushGrow}, {1, (*run).pushShrink},
 		{2, (*run).pushWorker}, {2, (*run).renew}, {3, (*run).pushUpgrade}, {3, (*run).pushRevert}, {3, (*run).rotate},
 		{7, (*run).signReboot}, {3, (*run).signShutdown}, {2, (*run).signRestart}, {2, (*run).signDefrag}, {2, (*run).signForfeit}, {3, (*run).signRemove},
-		{3, (*run).signControl}, {3, (*run).signForged},
+		{3, (*run).signControl}, {3, (*run).signForged}, {2, (*run).signRetry},
 		{2, (*run).shutDownCluster}, {4, (*run).signPause},
 		{4, (*run).powerCycle}, {3, (*run).powerOff}, {4, (*run).powerOn}, {6, (*run).network}, {2, (*run).isolate}, {2, (*run).kubernetesAway}, {3, (*run).loseAnswers},
-		{2, (*run).hold}, {2, (*run).drop}, {2, (*run).drift},
+		{2, (*run).hold}, {1, (*run).holdVolume}, {2, (*run).drop}, {2, (*run).drift},
 		{7, (*run).storeFault}, {3, (*run).gitAway}, {1, (*run).gitRewound}, {9, (*run).kill}, {7, (*run).freeze}, {2, (*run).jump}, {6, (*run).heal},
 	}
 }
@@ -248,6 +248,24 @@ func (r *run) signForfeit() bool {
 	return r.signNode(schema.RoleControlPlane, "etcd-forfeit-leadership", "")
 }
 
+// signRetry retries a machine whose status offers that, or else any machine.
+func (r *run) signRetry() bool {
+	c, m := r.aMachine("")
+	state := r.stateOf(c.c)
+	if m == nil || state == nil {
+		return false
+	}
+	remedies, _ := printedRemedies(state)
+	for _, x := range remedies {
+		if x.Action == schema.ActionRetry && c.machines[x.Target] != nil {
+			m = c.machines[x.Target].m
+		}
+	}
+	name := r.sign(c.c, nodeBody(m, schema.ActionRetry, ""), false, time.Hour)
+	r.push(fmt.Sprintf("%s: retry %s of %s", name, m.Name, c.c.Name))
+	return true
+}
+
 func (r *run) signDefrag() bool {
 	more := ""
 	if r.oneOf("leader", "refused", "allowed") == "allowed" {
@@ -421,6 +439,18 @@ func (r *run) hold() bool {
 	return true
 }
 
+// holdVolume blocks a machine's drains in a way that no dry run shows.
+func (r *run) holdVolume() bool {
+	_, m := r.aMachine("")
+	if m == nil || m.Node == nil || m.Node.Unschedulable {
+		return false
+	}
+	r.w.say("a volume does not detach from %s/%s", m.Cluster.Name, m.Name)
+	r.w.befell("drain held")
+	r.locked(func() { m.Node.Attached = "pv-data" })
+	return true
+}
+
 func (r *run) drop() bool {
 	_, m := r.aMachine("")
 	if m == nil {
@@ -520,6 +550,7 @@ func (r *run) healAll() {
 				m.ClearFaults()
 				if m.Node != nil {
 					m.Node.Held = ""
+					m.Node.Attached = ""
 				}
 				if !m.Powered && m.Wiped == 0 {
 					m.PowerOn()

@@ -26,6 +26,8 @@ func actions() map[string]func(*run) bool {
 		"sign shutdown":           (*run).signShutdown,
 		"sign restart":            (*run).signRestart,
 		"sign defrag":             (*run).signDefrag,
+		"sign retry":              (*run).signRetry,
+		"hold volume":             (*run).holdVolume,
 		"sign forfeit":            (*run).signForfeit,
 		"sign removal":            (*run).signRemove,
 		"resume or cancel":        (*run).signControl,

@@ -64,7 +64,7 @@ func (w *World) newOperation() (*cluster, *schema.TalosOperation) {
 
 func runsAtApplied(spec schema.OperationSpec, state *statefile.State) bool {
 	if node := spec.Node; node != nil {
-		return node.Action != schema.ActionUpgrade && state.Machines[node.MachineRef.Name] != nil
+		return node.Action != schema.ActionUpgrade && node.Action != schema.ActionRetry && state.Machines[node.MachineRef.Name] != nil
 	}
 	return spec.Kind == schema.OperationEtcdBackup || spec.Kind == schema.OperationEtcdRestore
 }

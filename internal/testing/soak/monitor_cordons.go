@@ -98,6 +98,9 @@ func (o *reports) draining(p *process, call model.Call) {
 	m, v := call.Machine, o.of(call.Machine.Cluster)
 	v.trackMachines()
 	t := v.track(m)
+	if call.Method == "Evict" && cordonedUnsigned(m) && v.applied != nil && !v.late(p) {
+		v.checkAttempts(m, t)
+	}
 	// The repair of a failing machine has its own rules.
 	if !cordonedUnsigned(m) || v.applied == nil || v.late(p) || time.Since(t.sick) < 2*steady {
 		return

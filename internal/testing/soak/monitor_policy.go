@@ -13,6 +13,8 @@ import (
 type policy struct {
 	// text has all of the cluster's files, and configs what its machines' configs depend on.
 	text, configs string
+	// drain is the text of spec.rollout.drain.
+	drain string
 	// paused has the paused machines, and the cluster's name if that is paused.
 	paused                            []string
 	observes, manual, skipsLoneWorker bool
@@ -27,6 +29,7 @@ var (
 	pausedName       = regexp.MustCompile(`name: ([\w-]+), annotations: \{ichor.maesh.dev/paused`)
 	freezePeriod     = regexp.MustCompile(`from: "([^"]+)", to: "([^"]+)"`)
 	unavailableLimit = regexp.MustCompile(`maxUnavailableWorkers: (\d+)(%?)`)
+	drainSettings    = regexp.MustCompile(`drain: \{[^}]*\}`)
 	// policyLines are the lines that change no config.
 	policyLines = regexp.MustCompile(`(?m)^(metadata|  rollout|  mode|  etcd|  approvalDecision):.*\n`)
 )
@@ -43,6 +46,7 @@ func policyOf(cluster string, files map[string]string) policy {
 	p := policy{text: text.String(), configs: policyLines.ReplaceAllString(text.String(), ""), maxUnavailable: 1,
 		observes: has("mode: observe"), manual: has("reboots: manual"), skipsLoneWorker: has("skipLoneWorker: true"),
 		windows: has("schedule: '*/20 "), follows: has("after: {cluster: " + clusterNames()[1])}
+	p.drain = drainSettings.FindString(spec)
 	for _, match := range pausedName.FindAllStringSubmatch(p.text, -1) {
 		p.paused = append(p.paused, match[1])
 	}

@@ -18,6 +18,8 @@ type rollouts struct {
 	// survived has the config lines and Talos versions that a machine has run, by role.
 	survived map[fact]bool
 	failures []failure
+	// retries has the digests of the signed retries that have completed.
+	retries map[string]bool
 	// disturbed is the last time at which a fault could explain a failure.
 	disturbed time.Time
 	// starved is for how long budgets have blocked all drains of a wave.
@@ -57,6 +59,7 @@ type track struct {
 	rollbackDue *declaration
 	// unrepaired is for how long Ichor could have removed a harmful config.
 	unrepaired time.Duration
+	drains     drains
 	hurts
 }
 
@@ -156,6 +159,8 @@ func (o *reports) wrote(cluster string, s *statefile.State) {
 		busy[op.Target] = busy[op.Target] || !op.Phase.Over()
 	}
 	v.forgetFailures()
+	v.followDrains(s)
+	v.followRetries(s)
 	v.checkHolds(s)
 	for _, m := range v.c.Machines {
 		t := v.track(m)

@@ -32,6 +32,7 @@ type checkpoint struct {
 	Remaining []string
 	Outcome   *outcome        `json:",omitempty"`
 	Workloads *savedWorkloads `json:",omitempty"`
+	Drain     *savedDrain     `json:",omitempty"`
 
 	State, Backups []*statefile.Object
 	Labels         map[string]map[string]string

@@ -47,6 +47,10 @@ func TestRecordReleaseFixture(t *testing.T) {
 		time.Sleep(time.Until(epoch))
 		f.recordWorkloads(t, &keys)
 	})
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(epoch))
+		f.recordDrains(t, &keys)
+	})
 	data, err := json.Marshal(f)
 	require.NoError(t, err)
 	// Checkpoints repeat each other at distances beyond gzip's window.
@@ -71,7 +75,9 @@ func (f *releaseFixture) useKeys(t *testing.T, keys *Keys, cluster *ClusterKeys)
 	keys.Clusters = []*ClusterKeys{cluster}
 	keys.Identities, err = sealed.ParseIdentities("identity", []byte(f.AgeIdentity))
 	require.NoError(t, err)
-	keys.Signers, err = operation.ParseAllowedSigners("allowed_signers", []byte(f.AllowedSigners))
+	// A test may sign further operations, and does not have the key that the recorder had.
+	signers := f.AllowedSigners + `tester namespaces="ichor-operation@*,ichor-override@*" ` + string(ssh.MarshalAuthorizedKey(keys.alice.PublicKey()))
+	keys.Signers, err = operation.ParseAllowedSigners("allowed_signers", []byte(signers))
 	require.NoError(t, err)
 }
 

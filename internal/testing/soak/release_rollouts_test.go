@@ -178,6 +178,9 @@ func testOutcome(t *testing.T, keys *Keys, p *checkpoint) {
 		p.loadWorkloads(c)
 	}
 	defer startFixtureRun(t, r)()
+	if p.Drain != nil && p.Drain.Request != "" {
+		p.requestDrain(&scenario{run: r, t: t, cluster: &wantedCluster{c: c}})
+	}
 	if p.Workloads != nil {
 		p.finishWorkloads(&scenario{run: r, t: t, cluster: &wantedCluster{c: c}})
 	} else {

@@ -47,6 +47,8 @@ type reader struct {
 	// undo takes back the files of badCommit.
 	badCommit string
 	undo      func()
+	// keepsCommit is set if the commit is right, so that the reader reverts nothing.
+	keepsCommit bool
 	// unsent is set from a change of the files until a step delivers it.
 	unsent bool
 	// reasons are those whose remedies were followed.
@@ -116,6 +118,9 @@ func (r *reader) canFollow(x jsonRemedy) bool {
 	if x.Awaits != "" || !regexp.MustCompile("^(|"+r.agrees+")$").MatchString(x.When) {
 		return false
 	}
+	if r.keepsCommit && slices.ContainsFunc(x.Steps, func(step jsonStep) bool { return slices.Contains(step.Command, "revert") }) {
+		return false
+	}
 	return !slices.ContainsFunc(x.Steps, func(step jsonStep) bool { return step.Kind != "command" && r.byHand(step) == nil })
 }
 
@@ -172,9 +177,13 @@ func (r *reader) signAsPrinted(command string) {
 	command, follows := strings.CutSuffix(command, " --follow")
 	require.Equal(r.t, r.noAgent, follows, command)
 	name := r.typed(command)
-	if follows {
-		r.runOwn(name)
-	} else {
+	switch {
+	case !follows:
 		r.awaitOperation(name, statefile.OperationCompleted)
+	case strings.HasPrefix(command, "ichor node retry "):
+		r.apply(nil) // Its question covers the whole change.
+		require.Equal(r.t, statefile.OperationCompleted, r.operationNamed(name).Phase)
+	default:
+		r.runOwn(name)
 	}
 }

@@ -64,6 +64,21 @@ var remedyCases = []remedyCase{
 		r.locked(func() { r.cluster.c.ApproverDown = true })
 		badPatch(signedKubelets)(r)
 	}},
+	{"an approver that is installed late", "RolloutStopped", 1, 1, func(r *reader) {
+		installApprover := r.rollBackForMissingApprover()
+		r.look()
+		installApprover()
+		r.agrees = "if you have fixed a cause outside Git"
+		r.keepsCommit = true
+	}},
+	{"a volume blocks three drains", "DrainFailed", 1, 1, func(r *reader) {
+		r.able["let its pods be evicted"] = r.holdVolumeOf("w-1")
+		upgradeTalos(r.scenario)
+		for r.cordonsOf("w-1") < 3 {
+			r.look()
+		}
+		r.look()
+	}},
 	{"not Ready after an upgrade", "UpgradeStopped", 3, 1, badImage(model.ImageNeverReady)},
 	{"the only control plane is not Ready after an upgrade", "UpgradeStopped", 1, 0, badImage(model.ImageNeverReady)},
 	{"a mistyped version", "ImagePullFailed", 1, 0, badImage(model.ImageMissing)},

@@ -138,6 +138,8 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return x.Gone && m.Scrapped()
 	case m.Scrapped():
 		return false
+	case x.Action == schema.ActionRetry:
+		return retryHelps(c, m, state.Machines[x.Target].Ready)
 	case x.Kind == schema.OperationAdopt: // A paused operation keeps the message of its pause.
 		return !state.Machines[x.Target].Managed
 	case x.Action == schema.ActionEtcdRejoin && m.Etcd != nil && m.Etcd.Has(m.Member):
@@ -156,10 +158,28 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	return true
 }
 
+// retryHelps reports whether the cause of a stop is gone, and Ichor does not continue by itself.
+func retryHelps(c *wantedCluster, m *model.Machine, status statefile.Condition) bool {
+	if status.Reason != "DrainFailed" {
+		return c.spoiled == "" && !c.c.ApproverDown
+	}
+	blocked := m.Node == nil || m.Node.Held != "" || m.Node.Attached != "" || m.DrainStarved()
+	return !blocked && strings.Contains(status.Message, "only on request")
+}
+
 // awaitsRemedy reports whether the status prints a remedy that applies.
 func awaitsRemedy(c *wantedCluster, state *statefile.State) bool {
 	remedies, _ := printedRemedies(state)
 	return slices.ContainsFunc(remedies, func(x remedy) bool { return x.applies(c, state) })
+}
+
+// awaitsRetry reports whether the status prints a retry that applies, and that has not just been run.
+func (r *run) awaitsRetry(c *wantedCluster, state *statefile.State) bool {
+	remedies, _ := printedRemedies(state)
+	return slices.ContainsFunc(remedies, func(x remedy) bool {
+		ran := time.Since(r.advice.ran[x.command])
+		return x.Action == schema.ActionRetry && x.applies(c, state) && (ran < readingTime || ran >= repeatAfter)
+	})
 }
 
 // seeToRemedies runs the first printed remedy that applies, once the previous one has finished.

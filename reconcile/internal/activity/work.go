@@ -37,7 +37,8 @@ func Of[Kind ~string](kind Kind, action string) Work {
 	return Work(strings.TrimSpace(string(kind) + " " + action))
 }
 
-var lockFree = []Work{InitialManifests, FirstConfig, Backup, Of(schema.OperationEtcdBackup, ""), Of(schema.OperationAdopt, ""), Of(schema.OperationAdoptCluster, "")}
+var lockFree = []Work{InitialManifests, FirstConfig, Backup, Of(schema.OperationEtcdBackup, ""), Of(schema.OperationAdopt, ""),
+	Of(schema.OperationAdoptCluster, ""), Of(schema.OperationNode, schema.ActionRetry)}
 
 // NeedsLock reports whether the work takes the cluster lock, or needs it to be free.
 func (w Work) NeedsLock() bool { return !slices.Contains(lockFree, w) }

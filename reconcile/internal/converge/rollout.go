@@ -131,7 +131,7 @@ var stoppedRemedies = []remedy.Remedy{remedy.Do("repair the machine"), remedy.Re
 func (f *roller) stop(r *statefile.RolloutState, why diag.Message) {
 	r.SetStopped(why)
 	releaseLock(f.Next)
-	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: why}
+	f.reportStop(r)
 }
 
 // begin starts the rollout on the next machine or wave.

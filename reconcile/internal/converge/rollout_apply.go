@@ -87,7 +87,7 @@ func (f *roller) watchStopped(r *statefile.RolloutState) (done bool) {
 	if arrived && f.isBack(r) {
 		return true
 	}
-	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()}
+	f.reportStop(r)
 	return false
 }
 
@@ -164,6 +164,6 @@ func (f *roller) revertedTry(r *statefile.RolloutState, seen core.Seen) {
 		return
 	}
 	if phaseOf(r).stopped() {
-		f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()}
+		f.reportStop(r)
 	}
 }

@@ -14,13 +14,11 @@ func (f *roller) reportFailedDrain(m *schema.TalosMachine, r *statefile.RolloutS
 	if !core.DrainFailed(r) || !f.stillNeedsDrain(r) {
 		return false
 	}
-	retry, why := steps.AwaitDrainRetry(f.In, steps.FailedDrain{Machine: name, Cause: diag.New(r.Cause), Failures: r.Failures, At: r.Since, Age: f.timeInPhase(r)})
-	if retry == steps.RetryDue {
+	why := steps.AwaitDrainRetry(f.Decision, name, core.Reboot(name))
+	if why == diag.None {
 		return false
 	}
-	f.verdicts[name] = core.Verdictf("DrainFailed", "%s was not rebooted: %s", name, why).
-		With(steps.FailedDrainRemedies(f.In, core.Reboot(name), name)...)
-	f.Plan.Waits.Add(core.Wait{Machine: name, Message: f.verdicts[name].Message, EndedBy: core.Person})
+	f.verdicts[name] = core.Verdictf(core.ReasonDrainFailed, "%s was not rebooted: %s", name, why)
 	return true
 }
 

@@ -89,17 +89,17 @@ func (f *roller) awaitGates(name string) diag.Message {
 // reboot continues the phases that boot a staged config, even outside a window. done ends the rollout on the machine.
 func (f *roller) reboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
 	phase := phaseOf(r)
-	newDrainSettings := r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In)
-	if newDrainSettings && (phase == stoppedAtReboot || phase == awaitingDrain) {
-		return nil, true // They may let the drain succeed, so start again at once.
-	}
 	if phase == stoppedAtReboot {
 		return f.watchStoppedReboot(m, r)
 	}
 	f.verdicts[r.Machine] = core.Verdictf("RollingOut", "%s has a config change that needs a reboot (%s since %s)", r.Machine, DescribePhase(r.Phase), r.Since.Format("15:04:05Z"))
 	switch phase {
 	case draining:
-		if f.needsNoReboot(r.Machine) || f.backsOut(r) {
+		if f.needsNoReboot(r.Machine) {
+			steps.RecordInterruptedDrain(f.Decision, r.Machine, r.Evacuation)
+			return f.startUncordon(m, r)
+		}
+		if f.backsOut(r) {
 			return f.startUncordon(m, r)
 		}
 		seen, _ := f.In.Observed(r.Machine)
@@ -141,10 +141,13 @@ func (f *roller) uncordon(m *schema.TalosMachine, r *statefile.RolloutState) (ac
 
 // watchStoppedReboot is done once Git has changed, or the machine is healthy with the config.
 func (f *roller) watchStoppedReboot(m *schema.TalosMachine, r *statefile.RolloutState) (action *core.Action, done bool) {
+	if r.DrainSettings != "" && r.DrainSettings != steps.DrainSettings(f.In) {
+		return nil, true // An earlier release has stopped at the drain, and names new settings as a remedy.
+	}
 	if act := f.disrupt(m, r, steps.StageUncordon).Act; act != nil && !f.Etcd.ReadOnly() {
 		return act, false
 	}
-	f.verdicts[r.Machine] = core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()}
+	f.reportStop(r)
 	state := f.stateOf(r.Machine)
 	if state == configUnknown {
 		return nil, false
@@ -272,6 +275,7 @@ func (f *roller) drain(m *schema.TalosMachine, r *statefile.RolloutState, seen c
 // giveUp uncordons a machine that could not be drained, and counts the attempt.
 func (f *roller) giveUp(m *schema.TalosMachine, r *statefile.RolloutState, why diag.Message) *core.Action {
 	name := m.Metadata.Name
+	steps.RecordFailedDrain(f.Decision, name, r.Evacuation, why)
 	r.Failures++
 	r.Cause = why.Cause()
 	r.DrainSettings = steps.DrainSettings(f.In)

@@ -94,7 +94,7 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 	}
 }
 
-// endRollback leaves a stopped rollout, which holds the failed config back until Git changes.
+// endRollback leaves a stopped rollout, which holds the failed config back until Git changes or a retry is signed.
 func endRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, message diag.Message) {
 	if d.Next.Intent != nil || core.FlightOf(d.Next, b.Machine).Intent != nil {
 		return

@@ -54,7 +54,7 @@ func needsRecord(d *steps.Decision, r *statefile.RolloutState) bool {
 	case staging, draining:
 		return false // The machine does not run the change.
 	case awaitingDrain:
-		return core.DrainFailed(r) // Without the record, the next drain would not wait for a dry run.
+		return core.DrainFailed(r) // The status keeps reporting it.
 	}
 	view := d.In.Seen[r.Machine].Config
 	if view.Wanted == "" || core.Unhealthy(d.In, d.Next, r.Machine) != "" {

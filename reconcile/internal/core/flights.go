@@ -207,6 +207,14 @@ func DrainFailed(r *statefile.RolloutState) bool {
 	return r != nil && r.Stopped == "" && r.Phase == PhaseLater && r.DrainSettings != ""
 }
 
+// ReasonDrainFailed is the status of a machine whose rollout or upgrade waits to repeat a drain.
+const ReasonDrainFailed = "DrainFailed"
+
+// UpgradeDrainFailed is DrainFailed for a Talos upgrade, which may be nil.
+func UpgradeDrainFailed(n *statefile.NodeUpgrade) bool {
+	return n != nil && n.Stopped != "" && n.Reason == ReasonDrainFailed
+}
+
 // DrainOf returns the drain of a machine in flight, or nil.
 func DrainOf(f statefile.Flight) (e *statefile.Evacuation) {
 	if f.Rollout != nil {

@@ -174,6 +174,8 @@ type Input struct {
 	NextBundle     NextBundle
 	// Operations is nil if the decision should ignore signed operations.
 	Operations *Operations
+	// Foreground is set in a run that ends by itself, such as 'ichor apply'.
+	Foreground bool
 	// OnlyOperations keeps other changes from starting, in a run that is for an operation.
 	OnlyOperations bool
 	// Unlisted is what the contract of this run has refused.

@@ -39,6 +39,9 @@ func Reboot(machine string) remedy.Remedy { return remedy.Run("ichor node reboot
 // Upgrade signs an upgrade.
 func Upgrade(machine string) remedy.Remedy { return remedy.Run("ichor node upgrade %s", machine) }
 
+// Retry requests one more attempt of a failed drain, or of a config that was rolled back.
+func Retry(machine string) remedy.Remedy { return remedy.Run("ichor node retry %s", machine) }
+
 // RemoveGone is for a machine that may never respond again.
 func RemoveGone(machine string) remedy.Remedy {
 	return remedy.Run("ichor node remove %s --gone", machine).When("if it is permanently down")

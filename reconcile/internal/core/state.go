@@ -102,6 +102,7 @@ func cloneMachine(m *statefile.MachineState) *statefile.MachineState {
 	c.HeldImages = maps.Clone(m.HeldImages)
 	c.Unproved = clonePointer(m.Unproved)
 	c.Keys = clonePointer(m.Keys)
+	c.FailedDrain = clonePointer(m.FailedDrain)
 	c.Kernel = clonePointer(m.Kernel)
 	if c.Kernel != nil {
 		c.Kernel.Failed = slices.Clone(m.Kernel.Failed)

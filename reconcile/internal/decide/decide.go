@@ -54,6 +54,7 @@ func decide(d *steps.Decision) {
 	upgrade.TrackRequests(d)
 	converge.TrackKubeProxy(d)
 	recordObservations(d)
+	converge.TrackFailedDrains(d)
 	converge.TrackProofs(d)
 	converge.FollowRollbacks(d)
 	trial.Follow(d)

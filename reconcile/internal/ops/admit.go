@@ -47,6 +47,7 @@ const (
 	RefusedTargetNotManaged  operation.Reason = "TargetNotManaged"
 	refusedOperationUnknown  operation.Reason = "OperationUnknown"
 	refusedNotPaused         operation.Reason = "NotPaused"
+	refusedNothingToDo       operation.Reason = "NothingToDo"
 	refusedOtherPause        operation.Reason = "OtherPause"
 	refusedIsRunning         operation.Reason = "IsRunning"
 	refusedIsOver            operation.Reason = "IsOver"

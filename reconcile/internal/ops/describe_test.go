@@ -184,6 +184,8 @@ func plans() []planned {
 			spec: nodeSpec("etcd-disarm", "cp-1", func(n *schema.NodeOperation) { n.AllowCorrupt = true })},
 		{story: "a member does not rejoin", controlPlanes: 3, spec: nodeSpec("etcd-rejoin", "cp-3"), state: remembered(three...)},
 		{story: "a corrupt member rejoins", controlPlanes: 3, spec: nodeSpec("etcd-rejoin", "cp-3"), state: alarmed("EtcdCorrupt")},
+		{story: "there is nothing to retry", controlPlanes: 3, spec: nodeSpec("retry", "cp-1"), state: remembered(three...)},
+		{story: "a retry is planned without a state", controlPlanes: 3, spec: nodeSpec("retry", "cp-1")},
 		{story: "the leader hands over", controlPlanes: 3, spec: nodeSpec("etcd-forfeit-leadership", "cp-1"), state: remembered(three...)},
 		{story: "the only member can't hand over", controlPlanes: 1, spec: nodeSpec("etcd-forfeit-leadership", "cp-1"), state: remembered("cp-1")},
 		{story: "a worker is removed", controlPlanes: 3, workers: 2, spec: nodeSpec("remove", "w-1"), state: remembered(three...)},

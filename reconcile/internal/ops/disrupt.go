@@ -95,6 +95,7 @@ func (s Situation) prepare(step steps.Step) move {
 	case action == schema.ActionRemove:
 		return s.fail(name, step.Stuck)
 	}
+	steps.RecordFailedDrain(s.Decision, name, s.Op.Evacuation, step.Stuck)
 	if len(step.Stuck.Remedies()) == 0 {
 		step.Stuck = step.Stuck.With(remedy.Do("let the pods be evicted"))
 	}

@@ -46,7 +46,7 @@ func Disruptions(c core.Cluster, s *statefile.State, op *statefile.OperationStat
 // Modelled reports whether a forecast can follow an operation's calls. It assumes that others succeed.
 func Modelled(op *statefile.OperationState) bool {
 	kind := schema.OperationKind(op.Kind)
-	return IsControl(kind) || op.Action == schema.ActionReboot || op.Action == schema.ActionUpgrade ||
+	return IsControl(kind) || slices.Contains([]string{schema.ActionReboot, schema.ActionUpgrade, schema.ActionRetry}, op.Action) ||
 		slices.Contains([]schema.OperationKind{schema.OperationAdopt, schema.OperationAdoptCluster, schema.OperationBootstrap}, kind)
 }
 

@@ -41,6 +41,9 @@ type move struct {
 
 // Procedure implements one operation kind or node action.
 type Procedure struct {
+	// decline, if set, returns why there is nothing to do. The operation is then refused instead of
+	// paused, because a resume would apply it to a situation that its signer has not seen.
+	decline func(Situation) diag.Message
 	// check returns why the operation cannot start, naming the object, values and remedy. Temporary
 	// causes, such as a control plane replacement, are returned as wait.
 	check func(Situation) (refuse, wait diag.Message)

@@ -89,6 +89,12 @@ func start(d *steps.Decision, op *statefile.OperationState) {
 		refuseAccepted(d, op, refusal.Reason, diag.New(refusal.Message))
 		return
 	}
+	if decline := procedureOf(op).decline; decline != nil {
+		if why := decline(newSituation(d, op, spec)); why != diag.None {
+			refuseAccepted(d, op, refusedNothingToDo, why)
+			return
+		}
+	}
 	if why := mayNotStart(d, op, spec); why != diag.None {
 		// Leave JudgedAt alone, or every pass would write the state while the operation waits.
 		markVerified(d, op)

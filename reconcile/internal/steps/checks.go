@@ -216,16 +216,6 @@ func (d *Decision) CheckCapacity(name, action string, skipDrain bool) diag.Messa
 		With(makeRoom, SkipDrainRemedy(core.NodeAction(action, name)))
 }
 
-// FailedDrainRemedies are for a drain that has failed. Skipping the drain does not help a
-// machine that is unreachable.
-func FailedDrainRemedies(in *core.Input, retry remedy.Remedy, machine string) []remedy.Remedy {
-	if _, responds := in.Observed(machine); !responds {
-		return []remedy.Remedy{remedy.Do("start it"), core.RemoveIfDown(in, machine)}
-	}
-	// The drain is repeated by itself, so a signed retry could reboot the machine a second time.
-	return []remedy.Remedy{remedy.Do("let its pods be evicted"), SkipDrainRemedy(retry)}
-}
-
 // SkipDrainRemedy runs an operation without its drain.
 func SkipDrainRemedy(operation remedy.Remedy) remedy.Remedy {
 	return operation.Flag("--skip-drain").When("to proceed without a drain")

@@ -2,7 +2,6 @@ package steps
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
@@ -129,7 +128,7 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 		case StageDrain:
 			p.Wait = x.Queued
 			if p.Done() && x.Drain != nil {
-				p = x.Drain(d.In, x.Machine, x.Owner, x.Record)
+				p = x.drain(d)
 			}
 			if p.Done() && x.Admit != nil {
 				p.Wait = cmp.Or(x.Admit())
@@ -156,6 +155,29 @@ func Disrupt(d *Decision, x Disruption, from Stage) Step {
 	}
 }
 
+// drain continues the drain. One that would begin without a permit is stuck on the last failure
+// instead. A drain that is skipped needs none, and an operation is its own.
+func (x Disruption) drain(d *Decision) Progress {
+	var before *statefile.Evacuation
+	if *x.Record != nil {
+		before = new(**x.Record)
+	}
+	p := x.Drain(d.In, x.Machine, x.Owner, x.Record)
+	memory := d.Next.Machines[x.Machine]
+	if memory == nil {
+		return p
+	}
+	begins := p.Act != nil && !reachedNode(before)
+	if begins && x.Gates.Operation == "" && !seekDrainPermit(d, x.Machine) {
+		*x.Record = before
+		return Progress{Stuck: memory.FailedDrain.Diagnose()}
+	}
+	if e := *x.Record; e != nil && e.Drained {
+		memory.FailedDrain = nil
+	}
+	return p
+}
+
 func (x Disruption) awaitReturn(d *Decision) Progress {
 	missing := awaitMachine(d, x.Machine, x.Boot)
 	switch e := *x.Record; {
@@ -165,10 +187,4 @@ func (x Disruption) awaitReturn(d *Decision) Progress {
 		return Progress{NeedKubernetes: true}
 	}
 	return Progress{Wait: diag.New(awaitNode(d.In, x.Machine))}
-}
-
-// DrainSettings identifies the settings that a drain failed with. New ones permit another attempt.
-func DrainSettings(in *core.Input) string {
-	spec := in.Cluster.Object.Spec.Rollout.Drain
-	return fmt.Sprintf("timeout=%s force=%t", spec.Limit(), spec.Force)
 }

@@ -1,68 +1,150 @@
 package steps
 
 import (
+	"fmt"
+	"slices"
 	"strings"
-	"time"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
-// FailedDrain is the last drain of an upgrade or a rollout on one machine.
-type FailedDrain struct {
-	Machine string
-	// Cause is why it failed, and Failures counts the failed attempts, including this one.
-	Cause    diag.Message
-	Failures int
-	// At is when it failed, and Age the monotonic time since.
-	At  time.Time
-	Age time.Duration
+// After a drain has failed, every further one needs a permit, which lasts for one attempt. An agent
+// grants it when a dry run passes, and a foreground run grants one of its own. Neither does so after
+// maxDrainAttempts, because a dry run cannot show that a drain will succeed. A signature always does.
+
+// maxDrainAttempts is how often a machine's pods are evicted in vain before a person must decide.
+const maxDrainAttempts = 3
+
+// DrainSettings identifies the settings that a drain failed with. New ones start the count again.
+func DrainSettings(in *core.Input) string {
+	spec := in.Cluster.Object.Spec.Rollout.Drain
+	return fmt.Sprintf("timeout=%s force=%t", spec.Limit(), spec.Force)
 }
 
-// DrainRetry is whether a failed drain may be repeated.
-type DrainRetry int
-
-// The answers of AwaitDrainRetry.
-const (
-	RetryUnknown DrainRetry = iota // The first dry run has not ended.
-	RetryRefused
-	RetryDelayed
-	RetryDue
-)
-
-// maxDoublings keeps the delay from overflowing. It is about 20 years by then.
-const maxDoublings = 20
-
-// retryDelay is zero after the first failure. A later one has followed a dry run that passed, so no
-// dry run will show the end of its cause, and the delay doubles each time.
-func retryDelay(t core.Timing, failures int) time.Duration {
-	if failures < 2 {
-		return 0
+// RecordFailedDrain ends an attempt, and uses up its permit. e is nil if the drain has not begun.
+func RecordFailedDrain(d *Decision, machine string, e *statefile.Evacuation, why diag.Message) {
+	memory := d.Next.Machines[machine]
+	if memory.FailedDrain == nil {
+		memory.FailedDrain = &statefile.FailedDrain{}
 	}
-	return t.ComeBack << min(failures-2, maxDoublings)
+	failed := memory.FailedDrain
+	if reachedNode(e) {
+		failed.Attempts++
+	}
+	failed.Permitted = false
+	failed.Settings = DrainSettings(d.In)
+	failed.Epoch = d.Next.Writer.Epoch
+	failed.SetCause(why)
 }
 
-// AwaitDrainRetry lets a failed drain be repeated once its delay is over and a dry run of its
-// evictions passes. Until then, it also returns what the drain waits for.
-func AwaitDrainRetry(in *core.Input, failed FailedDrain) (DrainRetry, diag.Message) {
-	const untilDryRun = "%s; the drain is repeated once a dry run of its evictions passes"
-	if delay := retryDelay(in.Timing, failed.Failures); failed.Age < delay {
-		return RetryDelayed, diag.Newf("%s; the next attempt is at %s, or when spec.rollout.drain changes", failed.Cause, failed.At.Add(delay).Format(time.RFC3339))
+// RecordInterruptedDrain counts a drain that a commit ends while evictions are refused. Frequent
+// commits would otherwise repeat it forever, because it would never reach its timeout.
+func RecordInterruptedDrain(d *Decision, machine string, e *statefile.Evacuation) {
+	if !reachedNode(e) || drain.Over(e) {
+		return
 	}
-	result := in.Job(core.Action{
-		Kind: core.ActPreviewDrain, Machine: failed.Machine, Attempt: failed.Failures, Digest: failed.At.Format(time.RFC3339Nano),
-		Force: in.Cluster.Object.Spec.Rollout.Drain.Force, Why: "testing the drain of " + failed.Machine,
-	})
+	d.In.RequestKubernetes()
+	if d.In.Kubernetes == nil {
+		return
+	}
+	last := d.In.Kubernetes.LastDrain(core.DrainKey(machine, e))
+	if last == nil || !slices.ContainsFunc(last.Left, func(pod kube.Pod) bool { return pod.Why != "" }) {
+		return
+	}
+	why := diag.Newf("could not drain %s before Git changed: %s", machine, drain.Remaining(last))
+	RecordFailedDrain(d, machine, e, why.With(adviceRemedies(last.Advice())...))
+	failed := d.Next.Machines[machine].FailedDrain
+	failed.Permitted = !exhausted(failed) // It might have succeeded in the time that it had left.
+}
+
+// reachedNode reports whether a drain has got as far as its cordon.
+func reachedNode(e *statefile.Evacuation) bool { return e != nil && e.NodeUID != "" }
+
+func exhausted(failed *statefile.FailedDrain) bool { return failed.Attempts >= maxDrainAttempts }
+
+// seekDrainPermit reports whether a machine may be drained, after granting any permit that is due.
+func seekDrainPermit(d *Decision, machine string) bool {
+	failed := d.Next.Machines[machine].FailedDrain
 	switch {
-	case result.Done:
-		return RetryDue, diag.None
-	case result.Failure == "":
-		return RetryUnknown, diag.Newf(untilDryRun, failed.Cause)
+	case failed == nil, failed.Permitted:
+		return true
+	case exhausted(failed), d.In.OnlyOperations:
+		return false
+	case d.In.Foreground:
+		failed.Permitted = failed.Epoch != d.Next.Writer.Epoch
+	default:
+		failed.Permitted = d.In.Job(dryRun(d, machine)).Done
 	}
-	advice := strings.FieldsFunc(result.Output, func(r rune) bool { return r == '\n' })
-	return RetryRefused, diag.Newf(untilDryRun, diag.Newf("cannot drain %s: %s", failed.Machine, result.Failure)).With(adviceRemedies(advice)...)
+	return failed.Permitted
+}
+
+func dryRun(d *Decision, machine string) core.Action {
+	failed := d.Next.Machines[machine].FailedDrain
+	return core.Action{
+		Kind: core.ActPreviewDrain, Machine: machine, Attempt: failed.Attempts, Digest: failed.Settings,
+		Force: d.In.Cluster.Object.Spec.Rollout.Drain.Force, Why: "testing the drain of " + machine,
+	}
+}
+
+// AwaitDrainRetry returns what a failed drain waits for, or diag.None once it may be repeated.
+// operation signs the reboot or the upgrade that needs the drain.
+func AwaitDrainRetry(d *Decision, machine string, operation remedy.Remedy) diag.Message {
+	if seekDrainPermit(d, machine) {
+		return diag.None
+	}
+	why := DescribeFailedDrain(d, machine, operation)
+	d.Plan.Waits.Add(core.Wait{Machine: machine, Message: why, EndedBy: core.Person})
+	return why
+}
+
+// DescribeFailedDrain returns why a machine's drain has failed, when it is repeated, and the remedies.
+func DescribeFailedDrain(d *Decision, machine string, operation remedy.Remedy) diag.Message {
+	failed := d.Next.Machines[machine].FailedDrain
+	why := failed.Diagnose()
+	if result := d.In.LastJobResult(dryRun(d, machine)); result.Failure != "" {
+		advice := strings.FieldsFunc(result.Output, func(r rune) bool { return r == '\n' })
+		why = diag.Newf("cannot drain %s: %s", machine, result.Failure).With(adviceRemedies(advice)...)
+	}
+	fix, lastResort := FailedDrainRemedies(d.In, machine, operation)
+	why = why.With(fix)
+	retry := core.Retry(machine)
+	if op := PausedDisruption(d.Next, machine); op != nil {
+		retry = core.Resume(op)
+	}
+	if exhausted(failed) {
+		why = why.Map(func(r remedy.Remedy) remedy.Remedy { return r.Then(retry) })
+		return diag.Newf("%s; after %d attempts, the drain is repeated only on request", why, failed.Attempts).With(lastResort)
+	}
+	when := "once a dry run of its evictions passes"
+	if d.In.Foreground {
+		when = "by the next run"
+	}
+	return diag.Newf("%s; the drain is repeated %s", why, when).With(retry.When("to repeat it now"), lastResort)
+}
+
+// FailedDrainRemedies returns what lets a drain succeed, and how to do without it. Skipping the
+// drain does not help a machine that is unreachable.
+func FailedDrainRemedies(in *core.Input, machine string, operation remedy.Remedy) (fix, lastResort remedy.Remedy) {
+	if _, responds := in.Observed(machine); !responds {
+		return remedy.Do("start it"), core.RemoveIfDown(in, machine)
+	}
+	return remedy.Do("let its pods be evicted"), SkipDrainRemedy(operation)
+}
+
+// PausedDisruption returns the paused reboot or upgrade of a machine, or nil. Its resume is the
+// request for another drain, and a retry beside it would reboot the machine twice.
+func PausedDisruption(s *statefile.State, machine string) *statefile.OperationState {
+	return core.FindOperation(s, func(op *statefile.OperationState) bool {
+		drains := op.Action == schema.ActionReboot && op.Sent[string(core.ActReboot)] == 0 || op.Action == schema.ActionUpgrade
+		return drains && op.Target == machine && op.Phase == statefile.OperationPaused
+	})
 }
 
 func adviceRemedies(advice []string) []remedy.Remedy {

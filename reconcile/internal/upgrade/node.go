@@ -29,7 +29,6 @@ const maxInstalls = 2
 const (
 	reasonRolledBack    = "RolledBack"
 	reasonInstallFailed = "InstallFailed"
-	reasonDrainFailed   = "DrainFailed"
 	reasonNeedsApproval = "NeedsApproval"
 )
 
@@ -153,7 +152,11 @@ func (n node) prepare() steps.Result {
 	if r := n.watchEarlyBoot(); !r.None() {
 		return r
 	}
-	if !n.wanted() || n.signed == nil && waves.BacksOut(n.Decision, core.Upgrades(n.Next), n.Machine) {
+	if !n.wanted() {
+		steps.RecordInterruptedDrain(n.Decision, n.Machine, n.Evacuation)
+		return n.end()
+	}
+	if n.signed == nil && waves.BacksOut(n.Decision, core.Upgrades(n.Next), n.Machine) {
 		return n.end()
 	}
 	step := n.disrupt(steps.StageCheck)
@@ -221,16 +224,6 @@ func (n node) secondDrainWaits() diag.Message {
 		}
 	}
 	return diag.None
-}
-
-func (n node) stopDrain(why diag.Message) steps.Result {
-	n.Failures++
-	n.DrainSettings = steps.DrainSettings(n.In)
-	return n.stop(n.drainVerdict(why))
-}
-
-func (n node) drainVerdict(why diag.Message) core.Verdict {
-	return core.Verdict{Reason: reasonDrainFailed, Message: why.With(steps.FailedDrainRemedies(n.In, core.Upgrade(n.Machine), n.Machine)...)}
 }
 
 func stepResult(step steps.Step, doing string) steps.Result {

@@ -23,7 +23,7 @@ const (
 	installed
 	booting
 	finishing
-	// drainFailed has installed nothing, and is repeated once a dry run passes.
+	// drainFailed has installed nothing, and waits for a permit to drain again.
 	drainFailed
 	// secondDrainFailed boots its install next even after a revert, so its record must stay.
 	secondDrainFailed
@@ -58,7 +58,7 @@ func failureOf(n *statefile.NodeUpgrade) nodePhase {
 	switch {
 	case n.Phase == core.UpgradeDrain:
 		return drainFailed
-	case n.Reason == reasonDrainFailed:
+	case n.Reason == core.ReasonDrainFailed:
 		return secondDrainFailed
 	case n.Reason == reasonInstallFailed:
 		return installFailed

@@ -56,7 +56,7 @@ func (n node) watchStopped() steps.Result {
 	case n.signed != nil:
 		return n.failure()
 	case n.phase() == secondDrainFailed:
-		return n.watchSecondDrain()
+		return n.watchDrain()
 	case n.retargeted():
 		return n.giveUp()
 	case n.configCorrected():

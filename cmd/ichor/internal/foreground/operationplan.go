@@ -71,7 +71,11 @@ func (r *Runner) PlanOperation(ctx context.Context, p *submit.Proposal) (*Operat
 	if err := checkAdoptable(p.Draft.Operation.Spec, plans[0].Cluster); err != nil {
 		return nil, err
 	}
-	return &OperationPlan{More: beyondOperations(target, plans[0], r.digests()), proposal: p, target: target, cluster: plans[0], text: text.String()}, nil
+	more := beyondOperations(target, plans[0], r.digests())
+	if node := p.Draft.Operation.Spec.Node; more == "" && node != nil && node.Action == schema.ActionRetry {
+		more = "the retry continues the change on every machine that lacks it"
+	}
+	return &OperationPlan{More: more, proposal: p, target: target, cluster: plans[0], text: text.String()}, nil
 }
 
 func (r *Runner) operationTarget(ctx context.Context, p *submit.Proposal) (applyTarget, error) {

@@ -96,6 +96,9 @@ func needsNewest(request runop.Request, progress rollout, applied, newest declar
 	case schema.OperationAdopt, schema.OperationAdoptCluster, schema.OperationBootstrap:
 		return true // They release configs, which must not be outdated.
 	}
+	if request.Action == schema.ActionRetry {
+		return true // A later commit may have reverted the config.
+	}
 	if Protects(newest.Cluster.Object, newest.Machine) {
 		return true
 	}
