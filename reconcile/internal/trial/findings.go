@@ -162,29 +162,20 @@ func commitOfNew(t *statefile.Trial, f statefile.Finding) string {
 func factsOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) findingFacts {
 	return findingFacts{
 		persists:     Age(d, f.Since) >= d.In.Timing.Patience,
-		lasted:       lasted(d, f),
-		undisturbed:  undisturbed(d, t),
-		newerCommit:  hasNewerCommit(d.In, t, f),
+		overdue:      timeoutOf(d, t, f).Expired() && knownToFail(d, f),
+		newerCommit:  hasNewerCommit(d, t, f),
 		reverted:     reverted(f),
 		awaitsRevert: lacksAny(d, f.Machine, f.Parts),
 	}
 }
 
-// undisturbed reports whether Ichor has disrupted nothing for the timeout.
-func undisturbed(d *steps.Decision, t *statefile.Trial) bool {
-	if t.Phase == statefile.TrialWorking || d.Next.Lock != nil {
-		return false
-	}
-	return Age(d, t.Since) >= settings(d).Limit()
-}
-
 // hasNewerCommit reports whether Git has moved on from the commit that a finding holds.
-func hasNewerCommit(in *core.Input, t *statefile.Trial, f statefile.Finding) bool {
-	return commitHeldBy(t, f) != in.Cluster.Commit
+func hasNewerCommit(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
+	return commitHeldBy(t, f) != d.In.Cluster.Commit
 }
 
-// lasted reports whether a finding is known to be worse now, and was first seen a whole timeout ago.
-func lasted(d *steps.Decision, f statefile.Finding) bool {
+// knownToFail reports whether this process has seen enough to report a finding.
+func knownToFail(d *steps.Decision, f statefile.Finding) bool {
 	if f.Unobserved && !f.Phase.Reported() {
 		return false
 	}
@@ -194,8 +185,6 @@ func lasted(d *steps.Decision, f statefile.Finding) bool {
 	if f.Kind == workload.Registry && d.In.TimeAsWriter(d.Next) < d.In.Timing.Quiet {
 		return false // This process has only just repeated the pull.
 	}
-	if d.In.TimeAsWriter(d.Next) < min(d.In.Timing.Patience, settings(d).Limit()) {
-		return false // A pod may have recovered and failed again while no process watched.
-	}
-	return Age(d, f.Since) >= settings(d).Limit()
+	// A pod may have recovered and failed again while no process watched.
+	return d.In.TimeAsWriter(d.Next) >= min(d.In.Timing.Patience, settings(d).Limit())
 }

@@ -71,32 +71,64 @@ func Passes(d *steps.Decision, name string, part statefile.Part) bool {
 		holds = append(holds, statefile.Finding{Commit: t.Unread.Commit, Parts: m.Parts})
 	}
 	for _, f := range holds {
-		if !admits(d, t, f, name, part) {
+		if !admits(factsOfHold(d, t, f, name, part)) {
 			return false
 		}
 	}
 	return len(holds) > 0
 }
 
+// holdFacts decide whether one finding lets one machine take one part.
+type holdFacts struct {
+	// returns is set if the part is the config that the machine had before the change.
+	returns bool
+	// newVersion is set if the part is another Talos or Kubernetes release that no repair needs.
+	newVersion bool
+	// versionHeld is set if the held change has a version.
+	versionHeld bool
+	// waits is set if the part would bring the held commit to the machine.
+	waits bool
+	// kubernetes is set for a Kubernetes component.
+	kubernetes bool
+	// podsFail is set if workloads have been worse on the machine for the timeout.
+	podsFail bool
+	// failsWithChange is set if the finding is on another machine, which already has the held change.
+	failsWithChange bool
+}
+
 // admits is the rule of a hold. Whatever it refuses, a user can let through with workloads.accept.
-func admits(d *steps.Decision, t *statefile.Trial, f statefile.Finding, name string, part statefile.Part) bool {
-	held := commitHeldBy(t, f)
-	switch {
-	case part.Kind == statefile.PartConfig && Reverts(d, name):
+func admits(f holdFacts) bool {
+	if f.returns {
 		return true
-	case changesRelease(d, name, part) && !carriesRepair(d, name, part) && !slices.ContainsFunc(f.Parts, isVersion):
+	}
+	if f.newVersion && !f.versionHeld {
 		return false // A version is not taken back, and the hold is about something else.
-	case held != d.In.Cluster.Commit && !awaits(t, held, name, part):
+	}
+	if !f.waits {
 		return true
-	case part.Kind == statefile.PartKubernetes:
+	}
+	if f.kubernetes {
 		return false // A component serves the whole cluster, whatever fails on its own machine.
 	}
-	// The held change may be the repair of this machine, unless pods also fail on one that has it.
-	other := d.In.Cluster.Machine(f.Machine)
-	if other == nil || f.Machine == name || f.Symptom == statefile.SymptomElsewhere {
-		return PodsFail(t, name)
+	// The held change may be the repair of this machine, unless pods fail with it too.
+	return f.podsFail && !f.failsWithChange
+}
+
+func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, name string, part statefile.Part) holdFacts {
+	held := commitHeldBy(t, f)
+	facts := holdFacts{
+		returns:     part.Kind == statefile.PartConfig && Reverts(d, name),
+		newVersion:  changesRelease(d, name, part) && !carriesRepair(d, name, part),
+		versionHeld: slices.ContainsFunc(f.Parts, isVersion),
+		waits:       !hasNewerCommit(d, t, f) || awaits(t, held, name, part),
+		kubernetes:  part.Kind == statefile.PartKubernetes,
+		podsFail:    PodsFail(t, name),
 	}
-	return PodsFail(t, name) && awaits(t, held, f.Machine, part) && lacks(d, other, part)
+	other := d.In.Cluster.Machine(f.Machine)
+	if other != nil && f.Machine != name && f.Symptom != statefile.SymptomElsewhere {
+		facts.failsWithChange = !awaits(t, held, f.Machine, part) || !lacks(d, other, part)
+	}
+	return facts
 }
 
 // changesRelease is false for an image that only has other extensions.

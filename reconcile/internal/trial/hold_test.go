@@ -8,6 +8,25 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
+func TestAdmits(t *testing.T) {
+	for name, c := range map[string]struct {
+		facts holdFacts
+		want  bool
+	}{
+		"a machine that waits":                     {holdFacts{waits: true}, false},
+		"a machine that has the held commit":       {holdFacts{}, true},
+		"a return":                                 {holdFacts{returns: true, waits: true, failsWithChange: true}, true},
+		"a waiting machine whose pods fail":        {holdFacts{waits: true, podsFail: true}, true},
+		"the same, if they fail with the change":   {holdFacts{waits: true, podsFail: true, failsWithChange: true}, false},
+		"the same, for a Kubernetes component":     {holdFacts{waits: true, podsFail: true, kubernetes: true}, false},
+		"a new version while a config is held":     {holdFacts{newVersion: true, podsFail: true}, false},
+		"a new version while a version is held":    {holdFacts{newVersion: true, versionHeld: true}, true},
+		"the same, for a machine that still waits": {holdFacts{newVersion: true, versionHeld: true, waits: true}, false},
+	} {
+		require.Equal(t, c.want, admits(c.facts), name)
+	}
+}
+
 func TestSettingsOf(t *testing.T) {
 	held := settingsOf("--- a\n+++ b\n machine:\n+  sysctls:\n+    memory: 22Gi\n")
 	require.Len(t, held, 1)

@@ -8,10 +8,8 @@ import (
 type findingFacts struct {
 	// persists is set once it is older than a pod's usual restart.
 	persists bool
-	// lasted is set once it has lasted for the timeout.
-	lasted bool
-	// undisturbed is set once Ichor has disrupted nothing for the timeout.
-	undisturbed bool
+	// overdue is set once its timeout has ended.
+	overdue bool
 	// newerCommit is set if a commit has followed the held one.
 	newerCommit bool
 	// reverted is set if Git has reverted all of its parts.
@@ -27,13 +25,16 @@ func nextFindingPhase(phase statefile.FindingPhase, f findingFacts) statefile.Fi
 		if f.persists {
 			return statefile.FindingOpen
 		}
-	case statefile.FindingOpen, statefile.FindingRetrying:
-		if f.lasted && f.undisturbed {
+	case statefile.FindingOpen:
+		if f.overdue && f.newerCommit {
+			return statefile.FindingRetrying // That commit gets its own time to repair the workload.
+		}
+		if f.overdue {
 			return nextFindingPhase(statefile.FindingFailed, f)
 		}
-		// A newer commit gets its own time to repair the workload, but does not postpone the report.
-		if f.lasted && f.newerCommit {
-			return statefile.FindingRetrying
+	case statefile.FindingRetrying:
+		if f.overdue {
+			return nextFindingPhase(statefile.FindingFailed, f)
 		}
 	case statefile.FindingFailed:
 		if f.reverted && !f.awaitsRevert {

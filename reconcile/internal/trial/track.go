@@ -102,7 +102,7 @@ func needsComparison(d *steps.Decision) bool {
 func advance(d *steps.Decision, t *statefile.Trial) {
 	facts := trialFacts{
 		disrupting: disrupting(d, t),
-		settled:    settled(d, t),
+		settled:    settlingOf(d, t).Expired(),
 		noWorse:    noWorse(d, t),
 		unfinished: unfinished(d),
 	}
@@ -136,10 +136,6 @@ func setPhase(d *steps.Decision, t *statefile.Trial, phase statefile.TrialPhase)
 }
 
 func settlingTime(d *steps.Decision) time.Duration { return SettlingTime(settings(d), d.In.Timing) }
-
-func settled(d *steps.Decision, t *statefile.Trial) bool {
-	return Age(d, later(t.Since, t.Recovered)) >= settlingTime(d)
-}
 
 func disrupting(d *steps.Decision, t *statefile.Trial) bool {
 	if d.Next.Lock != nil || t.Sync == statefile.SyncRunning {

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -16,21 +17,61 @@ func Settling(t *statefile.Trial) bool {
 	return len(t.Findings) == 0 && t.Unread == nil
 }
 
+// SettlingTime is 90 seconds by default, which covers three failures of a probe with a long period. spec may be nil.
+func SettlingTime(spec *schema.WorkloadsSpec, timing core.Timing) time.Duration {
+	if spec != nil && spec.Settle > 0 {
+		return time.Duration(spec.Settle)
+	}
+	return 3 * timing.Quiet
+}
+
 // NoteWaits records the timeouts and the settling time that run after a decision.
 func NoteWaits(d *steps.Decision) {
 	t := d.Next.Trial
 	if t == nil {
 		return
 	}
-	await := func(machine string, end time.Time, limit time.Duration) {
-		d.In.Await(core.Wait{Kind: core.ForWorkloads, Machine: machine, Since: end.Add(-limit), Limit: limit})
-	}
-	for _, m := range d.In.Cluster.Machines {
-		if end := Deadline(d.In, t, m.Metadata.Name); !end.IsZero() {
-			await(m.Metadata.Name, end, settings(d).Limit())
+	for _, f := range t.Findings {
+		if timeout := timeoutOf(d, t, f); timeout.Limit > 0 {
+			d.In.Await(timeout)
 		}
 	}
 	if Settling(t) {
-		await("", SettlesAt(d.In, t), SettlingTime(settings(d), d.In.Timing))
+		d.In.Await(settlingOf(d, t))
 	}
+}
+
+// timeoutOf returns the wait after which a finding enters its next phase. It has no limit while no timeout runs.
+func timeoutOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) core.Wait {
+	open := f.Phase == statefile.FindingOpen
+	if open && hasNewerCommit(d, t, f) {
+		return waitSince(d, f.Machine, f.Since, settings(d).Limit()) // Further commits do not postpone the report.
+	}
+	awaited := open && !f.Unobserved || f.Phase == statefile.FindingRetrying
+	disrupted := t.Phase == statefile.TrialWorking || d.Next.Lock != nil
+	if !awaited || disrupted {
+		return core.Wait{}
+	}
+	return waitSince(d, f.Machine, later(d, f.Since, t.Since), settings(d).Limit())
+}
+
+// settlingOf returns the wait for late failures.
+func settlingOf(d *steps.Decision, t *statefile.Trial) core.Wait {
+	since := t.Since
+	if !t.Recovered.IsZero() {
+		since = later(d, t.Since, t.Recovered)
+	}
+	return waitSince(d, "", since, settlingTime(d))
+}
+
+func waitSince(d *steps.Decision, machine string, since time.Time, limit time.Duration) core.Wait {
+	return core.Wait{Kind: core.ForWorkloads, Machine: machine, Since: since, Age: Age(d, since), Limit: limit}
+}
+
+// later compares by the monotonic clock, because the wall clock may have been set in between.
+func later(d *steps.Decision, a, b time.Time) time.Time {
+	if Age(d, a) < Age(d, b) {
+		return a
+	}
+	return b
 }
