@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -102,9 +103,10 @@ func operable(s subject) bool {
 	return m.Managed && !m.Removed && !awaitsApproval(*m) && !reason.Status.Of(m.Reason).Is(reason.Inoperable)
 }
 
-// mayRetry follows the machine's status, which names the retry only while there is something to retry.
+// mayRetry follows the remedies, which name the retry only while there is something to retry.
 func mayRetry(s subject) bool {
-	return strings.Contains(s.machine.Message, "'ichor node retry "+s.machine.Name+" ")
+	retries := func(r remedy.Remedy) bool { return r.Runs("ichor", "node", schema.ActionRetry, s.machine.Name) }
+	return slices.ContainsFunc(s.cluster.Problems, func(p reconcile.Problem) bool { return slices.ContainsFunc(p.Remedies, retries) })
 }
 
 // mayGoDown reports whether the machine can be rebooted or shut down.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
 
@@ -61,6 +63,14 @@ func TestActions_MatchOperationTypes(t *testing.T) {
 		if kind.Kind == schema.OperationNode {
 			require.NotNil(t, actionByID(kind.Action), kind.Action)
 		}
+	}
+}
+
+func TestActions_RetryFollowsTheRemedies(t *testing.T) {
+	failed := reconcile.Problem{Remedies: []remedy.Remedy{remedy.Do("let its pods be evicted").Then(remedy.Run("ichor node retry w-1"))}}
+	c := &reconcile.ClusterStatus{Name: "prod", Problems: []reconcile.Problem{failed}}
+	for name, offered := range map[string]int{"w-1": 1, "w-2": 0} {
+		require.Len(t, offeredByID(subject{cluster: c, machine: &reconcile.MachineStatus{Name: name}}, schema.ActionRetry), offered, name)
 	}
 }
 

@@ -107,7 +107,7 @@ func TestDrainRetry_RunsShareTheBound(t *testing.T) {
 		s.typed("ichor node retry w-1 --cluster prod")
 		s.requireApplied(statefile.ResultSuccess, "")
 		require.Equal(s.t, 1, s.rebootsOf("w-1"))
-	}, withoutAgent, unreported)
+	}, withoutAgent)
 }
 
 const repeatedOnRequest = "^DrainFailed: .*attempts, the drain is repeated only on request.*ichor node retry w-1.*--skip-drain"
@@ -125,7 +125,7 @@ func TestDrainRetry_StopsAfterThreeOutages(t *testing.T) {
 			}
 		})
 		change(s)
-		s.sleep(12 * time.Hour)
+		s.sleep(6 * time.Hour)
 		s.awaitStatus("w-1", repeatedOnRequest)
 		require.Equal(s.t, 3, s.cordonsOf("w-1"))
 		s.locked(func() { require.Less(s.t, down, 35*time.Minute) })
@@ -140,7 +140,7 @@ func TestDrainRetry_StopsAfterThreeOutages(t *testing.T) {
 		s.awaitRebootWithin(10 * time.Minute)
 		s.requireSuccess()
 		require.Nil(s.t, s.state().Machines["w-1"].FailedDrain)
-	}, unreported)
+	})
 }
 
 // holdVolumeOf fails the drains of a machine, although their dry runs pass.
@@ -163,7 +163,7 @@ func TestDrainRetry_NothingElseResetsTheBound(t *testing.T) {
 		release()
 		require.Empty(s.t, s.converge(patience), "the scripted operator follows the status")
 		require.Equal(s.t, 1, s.rebootsOf("w-1"))
-	}, unreported)
+	})
 }
 
 // Each commit ends the drain before its timeout.
@@ -178,7 +178,7 @@ func TestDrainRetry_FrequentCommitsDoNotRepeatABlockedDrain(t *testing.T) {
 		}
 		s.awaitStatus("w-1", repeatedOnRequest)
 		require.Equal(t, 3, s.cordonsOf("w-1"))
-	}, unreported)
+	})
 }
 
 func TestDrainRetry_ALaterChangeHasAllItsAttempts(t *testing.T) {
@@ -195,7 +195,7 @@ func TestDrainRetry_ALaterChangeHasAllItsAttempts(t *testing.T) {
 		upgradeTalos(s)
 		s.awaitStatus("w-1", repeatedOnRequest)
 		require.Equal(t, 6, s.cordonsOf("w-1"))
-	}, unreported)
+	})
 }
 
 // movePrimaryOnCordon blocks the drain of w-1 with a database whose operator moves the primary off a
@@ -223,7 +223,7 @@ func TestDrainRetry_RequestNeedsNoDryRun(t *testing.T) {
 		s.requireSuccess()
 		require.Equal(s.t, 2, s.cordonsOf("w-1"))
 		require.Equal(s.t, 1, s.rebootsOf("w-1"))
-	}, unreported)
+	})
 }
 
 func TestDrainRetry_RunNeedsNoDryRun(t *testing.T) {

@@ -21,10 +21,10 @@ func events() []event {
 		{6, (*run).pushLive}, {4, (*run).pushReboot}, {2, (*run).pushBad}, {2, (*run).pushOverCap}, {2, (*run).pushSpoiled}, {2, (*run).pushGrow}, {1, (*run).pushShrink},
 		{2, (*run).pushWorker}, {2, (*run).renew}, {3, (*run).pushUpgrade}, {3, (*run).pushRevert}, {3, (*run).rotate},
 		{7, (*run).signReboot}, {3, (*run).signShutdown}, {2, (*run).signRestart}, {2, (*run).signDefrag}, {2, (*run).signForfeit}, {3, (*run).signRemove},
-		{3, (*run).signControl}, {3, (*run).signForged}, {2, (*run).signRetry},
+		{3, (*run).signControl}, {3, (*run).signForged},
 		{2, (*run).shutDownCluster}, {4, (*run).signPause},
 		{4, (*run).powerCycle}, {3, (*run).powerOff}, {4, (*run).powerOn}, {6, (*run).network}, {2, (*run).isolate}, {2, (*run).kubernetesAway}, {3, (*run).loseAnswers},
-		{2, (*run).hold}, {1, (*run).holdVolume}, {2, (*run).drop}, {2, (*run).drift},
+		{2, (*run).hold}, {2, (*run).drop}, {2, (*run).drift},
 		{7, (*run).storeFault}, {3, (*run).gitAway}, {1, (*run).gitRewound}, {9, (*run).kill}, {7, (*run).freeze}, {2, (*run).jump}, {6, (*run).heal},
 	}
 }
@@ -242,8 +242,16 @@ func (r *run) signNode(role schema.Role, action, more string) bool {
 	return true
 }
 
-func (r *run) signReboot() bool  { return r.signNode("", "reboot", "") }
-func (r *run) signRestart() bool { return r.signNode("", "restart-service", "    service: kubelet\n") }
+func (r *run) signReboot() bool { return r.signNode("", "reboot", "") }
+
+// signRestart shares its draw with a retry, so that each seed keeps its other events.
+func (r *run) signRestart() bool {
+	if r.choose.flag("retry instead", r.w.draw("retry", r.steps)%2 == 0) {
+		return r.signRetry()
+	}
+	return r.signNode("", "restart-service", "    service: kubelet\n")
+}
+
 func (r *run) signForfeit() bool {
 	return r.signNode(schema.RoleControlPlane, "etcd-forfeit-leadership", "")
 }
@@ -424,6 +432,9 @@ func (r *run) kubernetesAway() bool {
 }
 
 func (r *run) hold() bool {
+	if r.choose.flag("volume instead", r.w.draw("held volume", r.steps)%3 == 0) {
+		return r.holdVolume()
+	}
 	_, m := r.aMachine("")
 	if m == nil || m.Node == nil {
 		return false

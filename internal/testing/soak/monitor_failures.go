@@ -120,7 +120,7 @@ func (v *clusterReports) noteDisturbance() {
 		v.applied != nil && v.applied.spoiled ||
 		slices.ContainsFunc(v.parts, (*part).faulty) ||
 		slices.ContainsFunc(c.Machines, func(m *model.Machine) bool {
-			blocked := m.Node != nil && m.Node.Unschedulable && (m.Node.Held != "" || m.Node.Attached != "" || m.DrainStarved()) || m.Stuck()
+			blocked := m.Node != nil && m.Node.Unschedulable && (m.Node.Held != "" || m.Node.Attached != "" || m.Node.BarePod != "" || m.DrainStarved()) || m.Stuck()
 			late := slices.ContainsFunc(slices.Collect(maps.Values(m.Delays)), func(d time.Duration) bool { return d > returnLimit })
 			unapproved := c.ApproverDown && m.LacksServingCertificate()
 			return blocked || late || unapproved || m.Hung != "" || m.Partitioned || m.Faulty() || time.Since(m.TouchedAt) < steady || m.Harmed() || m.HasBrokenImage() || m.ManagerIsFatal()

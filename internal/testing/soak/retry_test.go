@@ -49,7 +49,7 @@ func TestRetry_ConfigSucceedsOnceItsApproverIsInstalled(t *testing.T) {
 		require.Equal(t, []string{"cp-1", "cp-1", "cp-1", "w-1"}, s.calls("config-try"))
 		require.Empty(t, s.calls("reboot"))
 		require.Equal(t, "Healthy", s.problems())
-	}, unreported)
+	})
 }
 
 func TestRetry_ConfigWithoutAgent(t *testing.T) {
@@ -134,16 +134,53 @@ func TestRetry_AgentKilled(t *testing.T) {
 	for name, change := range drainingChanges {
 		t.Run(name, func(t *testing.T) {
 			killAtEachEffect(t, "retrying the failed drain of one "+name, 1, func(s *scenario, arm func()) {
-				s.holdDrain("w-1")
+				s.locked(func() { s.machine("w-1").Node.BarePod = "default/debug" }) // The drain fails after few calls.
 				change(s)
 				s.awaitStatus("w-1", "^DrainFailed")
 				s.awaitCordons()
 				arm()
 				s.retryAsPrinted("w-1")
-				s.sleep(40 * time.Minute)
+				s.sleep(20 * time.Minute)
 				s.awaitStatus("w-1", "^DrainFailed")
 				require.Equal(s.t, 2, s.cordonsOf("w-1"), "the retry is neither lost nor used twice")
 			})
 		})
 	}
+}
+
+func TestRetry_Histories(t *testing.T) {
+	t.Parallel()
+	events := []event{{3, (*run).holdVolume}, {2, (*run).pushReboot}, {1, (*run).pushLive}, {2, (*run).signRetry}, {1, (*run).kill}, {6, (*run).idle}}
+	for seed := range uint64(10) {
+		result := runSeed(t, seed, sharedKeys(t), Options{Small: true, Full: true, events: events})
+		if result.Checked["retry"] > 0 && result.Checked["repeated drain"] >= mostFailedDrains {
+			return
+		}
+	}
+	t.Fatal("no history retries a drain that has failed three times")
+}
+
+func TestRules_FailedDrainsAreBounded(t *testing.T) {
+	misbehave(t, func(f *forged) {
+		m := f.machine("w-1")
+		failed := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {Ready: statefile.Condition{Reason: "DrainFailed"}}}}
+		drainInVain := func() {
+			f.locked(func() {
+				f.checkAttempts(m, f.track(m))
+				f.followDrains(failed)
+				f.followRetries(failed)
+			})
+		}
+		for range mostFailedDrains {
+			drainInVain()
+		}
+		f.expect()
+		failed.Operations = []*statefile.OperationState{{Digest: "1", Action: "retry", Target: "w-1", Phase: statefile.OperationCompleted}}
+		drainInVain()
+		f.expect("evicted after 3 failed drains")
+		drainInVain()
+		f.expect()
+		drainInVain()
+		f.expect("evicted after 5 failed drains")
+	})
 }
