@@ -56,8 +56,8 @@ func TestContract_PlanSeesTheRevertOfAnUnreachableMachine(t *testing.T) {
 	}, withoutAgent, func(s *scenario) { s.cluster.rollout = "maxUnavailableWorkers: 2" })
 }
 
-// The forecast does not know that the revert repairs w-1, so it reaches no other worker.
-func TestContract_OneRunFinishesARevert(t *testing.T) {
+// The forecast does not know that the correction repairs w-1, so it reaches no other worker.
+func TestContract_OneRunFinishesACorrection(t *testing.T) {
 	t.Parallel()
 	const setting = "vm.swappiness"
 	play(t, 1, 3, func(s *scenario) {
@@ -67,7 +67,7 @@ func TestContract_OneRunFinishesARevert(t *testing.T) {
 		s.misreport("w-1", func() bool { return s.machine("w-1").Active.Has(setting) }, nodeNotReady)
 		s.apply(nil)
 
-		s.commit("")
+		s.commit(sysctl("vm.overcommit_ratio"))
 		require.Regexp(t, `this run may change the config of .*w-2, w-3 to match Git`, s.applyPlanText())
 		s.requireApplied(statefile.ResultSuccess, "")
 		require.False(t, s.stopped)
