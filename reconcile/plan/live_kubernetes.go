@@ -2,11 +2,13 @@ package plan
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
@@ -65,4 +67,26 @@ func (c *clusterPlan) readKubernetes(ctx context.Context, in *core.Input, f reco
 		c.note("to proceed without a drain, sign the reboot or upgrade with --skip-drain")
 	}
 	return err
+}
+
+// readSilentNodes lets the forecast tell a machine that is down from one that only lacks its Talos API.
+// A failure to read them is noted later, by noteKubernetes.
+func (c *clusterPlan) readSilentNodes(ctx context.Context, in *core.Input) {
+	silent := slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		return in.Record(m.Metadata.Name).Managed && in.Seen[m.Metadata.Name].Mode == talos.ModeUnknown
+	})
+	if !silent || c.options.Look.Kubernetes == nil || !mayServeAPI(in) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, kubernetesTimeout)
+	defer cancel()
+	api, err := c.kubernetes(ctx, in.Cluster)
+	if err != nil {
+		return
+	}
+	if nodes, err := api.Nodes(ctx); err == nil {
+		var view core.KubernetesView
+		core.MatchNodes(&view, in, nodes)
+		in.SetPlanNodes(&view)
+	}
 }

@@ -13,8 +13,11 @@ import (
 	"ichor.maesh.dev/internal/contract"
 	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -41,7 +44,10 @@ func (c *clusterPlan) observe(ctx context.Context, in *reconcile.Input, targets 
 	var toldAt time.Time
 	for {
 		seen := reconcile.Observe(ctx, c.nodes, targets, in.Timing)
-		away := rebooting(in, seen)
+		away := rebooting(in, seen, in.Now.Add(-in.Timing.Return))
+		if away != "" && c.hasLiveReturn(in, seen) { // The run would not wait any longer either.
+			away = rebooting(in, seen, in.Now.Add(time.Since(start)-in.Timing.Patience))
+		}
 		if away == "" || time.Since(start) >= run.Patience {
 			return seen
 		}
@@ -55,19 +61,29 @@ func (c *clusterPlan) observe(ctx context.Context, in *reconcile.Input, targets 
 	}
 }
 
-// rebooting returns a machine that was recently told to reboot and has not booted yet, or "".
-func rebooting(in *reconcile.Input, seen map[string]talos.Observation) string {
+// hasLiveReturn reports whether a machine is to take its previous config without a reboot.
+func (c *clusterPlan) hasLiveReturn(in *reconcile.Input, seen map[string]talos.Observation) bool {
+	compared := c.after.compare.Compare(in.Cluster, c.state, seen, slices.Values([]*schema.Fleet{}))
+	d := &steps.Decision{In: &core.Input{Cluster: in.Cluster, State: in.State, Seen: compared}, Next: in.State}
+	return slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		view := compared[m.Metadata.Name].Config
+		return view.Active != view.Wanted && !view.NeedsReboot && admit.Returns(d, m.Metadata.Name)
+	})
+}
+
+// rebooting returns a machine that was told to reboot after a time and has not booted yet, or "".
+func rebooting(in *reconcile.Input, seen map[string]talos.Observation, after time.Time) string {
 	for _, intent := range in.State.Intents() {
 		o, kind := seen[intent.Machine], core.ActionKind(intent.Action)
 		sameBoot := o.BootID == intent.BootID && intent.Outcome == statefile.OutcomeOK
-		if (kind == core.ActReboot || kind == core.ActLegacyUpgrade) && in.Now.Sub(intent.At) < in.Timing.Return && (o.Mode == talos.ModeUnknown || sameBoot) {
+		if (kind == core.ActReboot || kind == core.ActLegacyUpgrade) && intent.At.After(after) && (o.Mode == talos.ModeUnknown || sameBoot) {
 			return intent.Machine
 		}
 	}
 	for _, f := range in.State.AllFlights() {
 		r, n := f.Rollout, f.Node
-		sent := core.Advances(r) && r.Phase == core.PhaseReboot && in.Now.Sub(r.Since) < in.Timing.Return ||
-			n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot && in.Now.Sub(n.Since) < in.Timing.Return
+		sent := core.Advances(r) && r.Phase == core.PhaseReboot && r.Since.After(after) ||
+			n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot && n.Since.After(after)
 		if o := seen[f.Machine()]; sent && o.Stage != "running" && o.Stage != "booting" {
 			return f.Machine()
 		}
@@ -169,6 +185,9 @@ func (c *clusterPlan) describeUnreachable(in reconcile.Input, end *statefile.Sta
 		return
 	}
 	c.out.Unreachable = append(c.out.Unreachable, name)
+	if core.FlightOf(in.State, name).Node != nil {
+		c.mayChange("to finish its upgrade once it responds", name)
+	}
 	before := in.State.Machines[name]
 	mayBeNew := before == nil || !before.Managed && !before.Removed
 	if mayBeNew && !in.Cluster.Object.Spec.Observes() {

@@ -123,7 +123,7 @@ func (v *clusterReports) noteDisturbance() {
 			blocked := m.Node != nil && m.Node.Unschedulable && (m.Node.Held != "" || m.Node.Attached != "" || m.Node.BarePod != "" || m.DrainStarved()) || m.Stuck()
 			late := slices.ContainsFunc(slices.Collect(maps.Values(m.Delays)), func(d time.Duration) bool { return d > returnLimit })
 			unapproved := c.ApproverDown && m.LacksServingCertificate()
-			return blocked || late || unapproved || m.Hung != "" || m.Partitioned || m.Faulty() || time.Since(m.TouchedAt) < steady || m.Harmed() || m.HasBrokenImage() || m.ManagerIsFatal()
+			return blocked || late || unapproved || m.Hung != "" || m.Partitioned || m.Faulty() || m.LockedOut() || time.Since(m.TouchedAt) < steady || m.Harmed() || m.HasBrokenImage() || m.ManagerIsFatal()
 		})
 	if faulty {
 		v.disturbed = time.Now()

@@ -75,8 +75,6 @@ func TestReturn_StopsAtItsFirstFailure(t *testing.T) {
 	}, unreported)
 }
 
-const trustdFirewall = "clusters/prod/pool.yaml"
-
 // closeTrustd gives the control plane a firewall that succeeds, and leaves each worker without a Talos API after its next boot.
 func (s *scenario) closeTrustd() {
 	s.patchOnly(fleettest.FirewallPatch("0.0.0.0/0")+kubeletRule, "cp-1")
@@ -84,7 +82,7 @@ func (s *scenario) closeTrustd() {
 }
 
 func (s *scenario) openTrustd() {
-	delete(s.fleet.bad, trustdFirewall)
+	delete(s.fleet.bad, "clusters/prod/pool.yaml")
 	delete(s.fleet.bad, "clusters/prod/machines/cp-1.yaml")
 	s.push("the revert of the firewall")
 }
@@ -140,45 +138,71 @@ func TestReturn_OvertakesAWaitForAMachine(t *testing.T) {
 					require.Regexp(s.t, "Node (is|stays) Ready", s.state().Machines["w-1"].Ready.Message)
 					require.NotContains(s.t, s.shownRemedies()+s.state().Machines["w-1"].Ready.Message, "--gone")
 				})
-			}, unreported)
+			})
 		})
 		t.Run(name+" that has timed out", func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				revertBehind(s, work, 25*time.Minute, func() { require.NotContains(s.t, s.shownRemedies(), "--gone") })
-			}, unreported)
+			})
 		})
 		t.Run(name+" without a Ready Node", func(t *testing.T) {
 			play(t, 1, 2, func(s *scenario) {
 				w := s.machine("w-1")
 				s.eachSecond(func() { w.Partitioned = w.LockedOut() })
 				revertBehind(s, work, 4*time.Minute, func() { require.NotNil(s.t, s.state().Intent) })
-			}, unreported)
+			})
 		})
 	}
 }
 
-func TestReturn_OvertakesWithApply(t *testing.T) {
+func TestReturn_OvertakesASignedUpgrade(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
-		s.requireApplied(statefile.ResultSuccess, "")
-		s.closeTrustd()
-		s.requireApplied(statefile.ResultSuccess, "")
-		reboot := s.signAction("reboot", "w-1", "")
-		s.apply(func(p *process) { time.AfterFunc(3*time.Minute, func() { p.kill("by the user") }) })
-		require.True(s.t, s.lockedOut("w-1"))
+		revertBehind(s, func(s *scenario) {
+			workerReboots["upgrade"](s)
+			s.awaitStatus("w-1", "^Ready")
+			s.typed("ichor node upgrade w-1")
+		}, 4*time.Minute, func() {})
+	}, manualReboots)
+}
 
-		reverted := time.Now()
-		s.openTrustd()
-		s.requireApplied(statefile.ResultSuccess, "")
-		require.Less(s.t, time.Since(reverted), 10*time.Minute)
-		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed(reboot).Phase)
-	}, withoutAgent, unreported)
+// The user interrupts the run that waits for w-1, reverts the firewall, and runs 'ichor apply' again.
+func TestReturn_OvertakesWithApply(t *testing.T) {
+	t.Parallel()
+	for name, work := range workerReboots {
+		for _, waited := range []time.Duration{30 * time.Second, 3 * time.Minute} {
+			t.Run(name+" after "+waited.String(), func(t *testing.T) {
+				play(t, 1, 2, func(s *scenario) {
+					s.requireApplied(statefile.ResultSuccess, "")
+					s.closeTrustd()
+					s.requireApplied(statefile.ResultSuccess, "")
+					work(s)
+					s.apply(func(p *process) {
+						go func() {
+							s.until(time.Hour, func() bool { return len(s.calls("reboot")) > 0 })
+							s.sleep(waited)
+							p.kill("by the user")
+						}()
+					})
+
+					require.False(s.t, s.stopped)
+					reverted := time.Now()
+					s.openTrustd()
+					require.NotContains(s.t, s.applyPlanText(), "--gone")
+					s.requireApplied(statefile.ResultSuccess, "")
+					require.False(s.t, s.stopped)
+					require.Less(s.t, time.Since(reverted), 10*time.Minute)
+					require.Equal(s.t, []string{"w-1"}, s.calls("reboot"))
+				}, withoutAgent)
+			})
+		}
+	}
 }
 
 func TestReturnOvertakes_AgentKilled(t *testing.T) {
 	t.Parallel()
 	for name, work := range workerReboots {
-		killAtEachEffect(t, "a return behind a "+name, 2, func(s *scenario, arm func()) { revertBehind(s, work, 4*time.Minute, arm) }, unreported)
+		killAtEachEffect(t, "a return behind a "+name, 2, func(s *scenario, arm func()) { revertBehind(s, work, 4*time.Minute, arm) })
 	}
 }
 

@@ -169,6 +169,7 @@ type Input struct {
 	Kubernetes     *KubernetesView
 	wantKubernetes bool
 	outside        *Outside
+	planNodes      *KubernetesView
 	Gates          Gates
 	Workloads      Workloads
 	NextBundle     NextBundle

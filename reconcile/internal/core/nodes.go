@@ -21,19 +21,30 @@ func (in *Input) ListedNodes() *KubernetesView {
 	return in.outside.Nodes
 }
 
-// NodeIsReady reports whether this pass has read a Ready Node for a machine, whose Talos API need not respond.
+// SetPlanNodes gives a forecast, which observes nothing from outside, the Nodes that its live plan has read.
+func (in *Input) SetPlanNodes(view *KubernetesView) { in.planNodes = view }
+
+// readyNode returns a machine's Node if that shows it to be running. Its Talos API need not respond.
+func readyNode(in *Input, name string) (node kube.Node, ready bool) {
+	view := cmp.Or(in.ListedNodes(), in.planNodes)
+	if view == nil {
+		return kube.Node{}, false
+	}
+	node = view.Nodes[name]
+	// While etcd refuses writes, the Node of a dead machine stays Ready.
+	return node, node.Ready == kube.Yes && !ViewEtcd(in).ReadOnly()
+}
+
+// NodeIsReady reports whether Kubernetes shows that a machine runs.
 func NodeIsReady(in *Input, name string) bool {
-	view := in.ListedNodes()
-	return view != nil && view.Nodes[name].Ready == kube.Yes
+	_, ready := readyNode(in, name)
+	return ready
 }
 
 // NodeLeftBoot reports whether a machine's Node is Ready in another boot than the given one.
 func NodeLeftBoot(in *Input, name, boot string) bool {
-	if !NodeIsReady(in, name) {
-		return false
-	}
-	reported := in.ListedNodes().Nodes[name].BootID
-	return reported != "" && reported != boot
+	node, ready := readyNode(in, name)
+	return ready && node.BootID != "" && node.BootID != boot
 }
 
 // MachineWithUUID returns the machine in Git or the state that has a UUID, or "".
