@@ -60,7 +60,17 @@ func TestFirstVersion_IsCorrectedByApply(t *testing.T) {
 
 func TestFirstVersion_AgentKilled(t *testing.T) {
 	t.Parallel()
-	killAtEachEffect(t, "the correction of a first version", 1, correctFirstVersion, beforeReady, unreported, startingBroken("v1.36.22"))
+	atEachPoint(t, "the correction of a first version", 4, func(t *testing.T, point int) (killed bool) {
+		play(t, 1, 1, func(s *scenario) {
+			var first *process
+			correctFirstVersion(s, func() {
+				first = s.hosts[0].process
+				s.locked(func() { killAtEffect(first, point) })
+			})
+			killed = first.isDead()
+		}, beforeReady, unreported, startingBroken("v1.36.22"))
+		return killed
+	})
 }
 
 // The run ends before the API server starts. When Ichor next looks, that server has run and is down.
