@@ -167,8 +167,72 @@ func TestReports_SilentWait(t *testing.T) {
 		f.status.Sync.Result, f.status.Reason = statefile.ResultPending, "Upgrading"
 		wait()
 		f.expect("without a problem")
+		for _, kind := range []string{"UpgradePending", "Ahead", "NotInEffect"} {
+			f.status.Machines = []reconcile.MachineStatus{{Conditions: []statefile.Condition{{Type: kind, Reason: kind, Status: true}}}}
+			f.status.Reason = "Transitioning"
+			wait()
+			f.expect("without a problem")
+		}
 		f.status.Problems = []reconcile.Problem{{}}
 		wait()
 		f.expect()
+	})
+}
+
+func TestStall_OfWhatIchorDoesNotFinish(t *testing.T) {
+	t.Parallel()
+	setVersion := func(version string) func(*scenario) {
+		return func(s *scenario) { s.locked(func() { s.machine("cp-1").Version = version }) }
+	}
+	acknowledge := func(s *scenario) {
+		s.editCluster("{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/acknowledged: done}}")
+	}
+	for name, c := range map[string]struct {
+		begin, end func(*scenario)
+		exit       string
+	}{
+		"UpgradePending": {setVersion("v1.13.5"), setVersion("v1.13.6"), "ichor node adopt cp-1"},
+		"Ahead":          {setVersion("v1.13.7"), upgradeTalos, "raise the version in Git"},
+		"NotInEffect":    {func(s *scenario) { s.commit("cluster: {proxy: {disabled: true}}") }, acknowledge, "ichor.maesh.dev/acknowledged"},
+		"Transitioning":  {(*scenario).approveReplacement, nil, "ichor node remove"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 0, func(s *scenario) {
+				c.begin(s)
+				s.sleep(14 * time.Minute)
+				require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
+				require.Empty(s.t, s.read().Problems)
+
+				s.sleep(11 * time.Minute)
+				stall := stallOf(s.read())
+				require.NotNil(s.t, stall, s.read().Message)
+				require.Contains(s.t, stall.Remedy, c.exit)
+
+				s.hosts[0].process.kill("for a restart")
+				s.sleep(5 * time.Minute)
+				require.Equal(s.t, stall.Since, stallOf(s.read()).Since)
+				if c.end != nil {
+					c.end(s)
+					s.requireSuccess()
+					require.Empty(s.t, s.read().Problems)
+				}
+			})
+		})
+	}
+}
+
+func TestStall_OfAnUnfinishedChangeIsNotInheritedByOtherWork(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.locked(func() { s.machine("w-1").Version = "v1.13.7" })
+		s.sleep(20 * time.Minute)
+		require.NotNil(s.t, stallOf(s.read()))
+		s.pushLive()
+		s.awaitCall("config-try", "cp-1")
+		s.sleep(20 * time.Second)
+		require.Nil(s.t, stallOf(s.read()))
+		s.sleep(30 * time.Minute)
+		require.Equal(s.t, []string{"w-1"}, stallOf(s.read()).Machines)
 	})
 }

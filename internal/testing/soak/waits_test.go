@@ -72,6 +72,30 @@ func TestDeadline_OfAReboot(t *testing.T) {
 	}, unreported)
 }
 
+func TestDeadline_OfATry(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingLocksOut))
+		s.awaitCall("config-try", "w-1")
+		rollsBack := time.Now().Add(2 * time.Minute)
+		s.sleep(time.Minute)
+		c := s.read()
+		require.WithinDuration(t, rollsBack, c.MachineDeadline(machineIn(c, "w-1")), 10*time.Second)
+	}, unreported)
+}
+
+func TestDeadline_OfAComponent(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		upgradeKubernetes(s)
+		s.await("the kubelet of w-1", func(*statefile.State) bool {
+			return strings.HasPrefix(machineIn(s.read(), "w-1").Work.Step, "starting")
+		})
+		s.die("w-1")
+		s.requireStepEndsOnTime("starting")
+	}, unreported)
+}
+
 func TestDeadline_OfTheWorkloadCheck(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {

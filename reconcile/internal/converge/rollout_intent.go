@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -81,7 +82,10 @@ func resolveConfig(d *steps.Decision, r *statefile.RolloutState, intent statefil
 	view := seen.Config
 	answered := ok && seen.Mode == talos.ModeConfigured && view.Active != ""
 	if !answered {
-		if d.In.IntentAge(intent) <= d.In.Timing.ComeBack {
+		if intent.Action == string(core.ActTry) { // Talos then rolls back a config that has cut the machine off.
+			d.In.AwaitCall(intent, core.TryTimeout(d.In.Timing, memory.Role == string(schema.RoleControlPlane)))
+		}
+		if d.In.AwaitCall(intent, d.In.Timing.ComeBack).Running() {
 			return steps.Waiting(diag.New("waiting for the machine to report the config"))
 		}
 		r.SetStopped(diag.Newf("%s has been unreachable for %s since its config changed (%s); the rollout is stopped",

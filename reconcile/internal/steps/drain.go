@@ -86,11 +86,10 @@ func DrainNode(in *core.Input, machine, owner string, kept **statefile.Evacuatio
 	}
 	e, view := *kept, in.Kubernetes
 	limit := in.Cluster.Object.Spec.Rollout.Drain.Limit()
-	since := in.Elapsed(e.Since)
-	if since >= limit/2 && waitsForMate(in, machine) {
-		e.Since, since = in.Timestamp(), 0
+	if in.Elapsed(e.Since) >= limit/2 && waitsForMate(in, machine) {
+		e.Since = in.Timestamp()
 	}
-	in.AwaitStep(machine, e.Since, limit)
+	since := in.AwaitStep(machine, e.Since, limit).Age
 	if in.Stabilizing(machine) {
 		since = min(since, limit/2) // Nobody was evicting its pods meanwhile.
 	}
