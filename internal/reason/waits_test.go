@@ -19,8 +19,8 @@ A running operation, the change of a machine, an image pull, a health gate and t
 is under way, the limit is 65 minutes. A timeout above 20 minutes adds the difference.
 During a restore, the limit is 165 minutes.
 
-Once no other work waits, the same limit applies to what Ichor does not finish by itself: the replacement of a control plane (~Transitioning~), and the
-conditions ~UpgradePending~, ~Ahead~ and ~NotInEffect~. The problem has the remedies of that message.
+The 15 minutes also apply to what Ichor does not finish by itself: the replacement of a control plane (~Transitioning~), and the
+conditions ~UpgradePending~, ~Ahead~ and ~NotInEffect~. Only the time without other work counts for them, and other commits do not restart it.
 
 Nothing stalls in a cluster that is paused, shut down or in observe mode, or whose own reason is a warning or worse. Most waits are also excused while:
 

@@ -222,17 +222,20 @@ func TestStall_OfWhatIchorDoesNotFinish(t *testing.T) {
 	}
 }
 
-func TestStall_OfAnUnfinishedChangeIsNotInheritedByOtherWork(t *testing.T) {
+func TestStall_OfAnUnfinishedChangeOutlastsOtherCommits(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		s.locked(func() { s.machine("w-1").Version = "v1.13.7" })
-		s.sleep(20 * time.Minute)
-		require.NotNil(s.t, stallOf(s.read()))
-		s.pushLive()
-		s.awaitCall("config-try", "cp-1")
-		s.sleep(20 * time.Second)
-		require.Nil(s.t, stallOf(s.read()))
-		s.sleep(30 * time.Minute)
-		require.Equal(s.t, []string{"w-1"}, stallOf(s.read()).Machines)
+		commit := func() *reconcile.Problem {
+			s.pushLive()
+			s.sleep(12 * time.Minute)
+			return stallOf(s.read())
+		}
+		require.Nil(s.t, commit())
+		commit()
+		stall := commit()
+		require.NotNil(s.t, stall)
+		require.Equal(s.t, []string{"w-1"}, stall.Machines)
+		require.Equal(s.t, stall, commit())
 	})
 }

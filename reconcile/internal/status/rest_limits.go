@@ -47,8 +47,7 @@ func (l Limits) ownWork() time.Duration {
 
 // beforeStall is how long a wait may last before it is a problem. A step that has a timeout gets that time in addition.
 func (l Limits) beforeStall(s *statefile.State, waits core.Waits) Rest {
-	scale := float64(l.Timing.Return) / float64(core.DefaultTiming().Return)
-	limit := time.Duration(scale * float64(reason.WaitLimit))
+	limit := l.withoutProgress()
 	if core.Restoring(s) != nil || s.Ready.Reason == "Locked" {
 		return Rest{core.OwnWork, limit + recovery.DefaultTiming().All} // One step transfers the whole snapshot.
 	}
@@ -56,6 +55,12 @@ func (l Limits) beforeStall(s *statefile.State, waits core.Waits) Rest {
 		return Rest{core.OwnWork, limit + l.ownWork()}
 	}
 	return Rest{core.Recovery, limit}
+}
+
+// withoutProgress is reason.WaitLimit at the time scale of the machines.
+func (l Limits) withoutProgress() time.Duration {
+	scale := float64(l.Timing.Return) / float64(core.DefaultTiming().Return)
+	return time.Duration(scale * float64(reason.WaitLimit))
 }
 
 // forCall outlasts the time after which a call without an effect is reported.

@@ -3,6 +3,7 @@ package status
 import (
 	"time"
 
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -18,41 +19,34 @@ type StallWatch struct {
 	epoch uint64
 	// since is when the stall began, or nil if there is none.
 	since *time.Time
-	// atRest is set while the timer is for unfinished changes. Work that starts gets a new one.
-	atRest bool
-}
-
-// watchedWaits returns the waits of the agent's work or, if it is at rest, the changes that it leaves unfinished.
-func watchedWaits(s *statefile.State, waits core.Waits) (_ map[string]core.Verdict, atRest bool) {
-	if ofWork := limitedWaits(s, waits); len(ofWork) > 0 {
-		return ofWork, false
-	}
-	return unfinishedChanges(s, waits), true
+	// unfinished times the changes that no work completes.
+	unfinished unfinishedWatch
 }
 
 // Mark sets or clears the condition Stalled in the next state of a plan, which was decided from stored.
 func (w *StallWatch) Mark(stored *statefile.State, plan core.Plan, limits Limits, now time.Time) {
-	waits, atRest := watchedWaits(plan.Next, plan.Waits)
-	if len(waits) == 0 || w.timer != nil && atRest != w.atRest {
-		*w = StallWatch{}
+	waits := limitedWaits(plan.Next, plan.Waits)
+	if len(waits) == 0 {
+		*w = StallWatch{unfinished: w.unfinished}
 	} else {
 		w.advance(stored, plan, limits, now)
-		w.atRest = atRest
 	}
+	overdue := w.unfinished.advance(plan, len(waits) > 0, limits, now)
 	for name, m := range plan.Next.Machines {
-		wait, waiting := waits[name]
-		if !waiting || w.since == nil {
+		if wait, waiting := waits[name]; waiting && w.since != nil {
+			core.SetCondition(m, wait.Condition(conditionStalled, *w.since))
+		} else if stall, is := overdue[name]; is {
+			core.SetCondition(m, stall)
+		} else {
 			core.DropCondition(m, conditionStalled)
-			continue
 		}
-		core.SetCondition(m, wait.Condition(conditionStalled, *w.since))
 	}
 }
 
 func (w *StallWatch) advance(stored *statefile.State, plan core.Plan, limits Limits, now time.Time) {
 	if w.timer == nil || w.epoch != stored.Writer.Epoch {
 		// A new process inherits a stall, and repeating the calls of the last one is no progress.
-		*w = StallWatch{timer: NewRestTimer(limits.Timing), epoch: stored.Writer.Epoch, since: stalledSince(stored)}
+		*w = StallWatch{timer: NewRestTimer(limits.Timing), epoch: stored.Writer.Epoch, since: stalledSince(stored), unfinished: w.unfinished}
 		w.timer.NoteProgress(core.Plan{Next: stored, Actions: plan.Actions, Jobs: plan.Jobs})
 	}
 	if w.timer.NoteProgress(plan) {
@@ -70,10 +64,10 @@ func hasTimeout(s *statefile.State, waits core.Waits) bool {
 	return waits.LongestLimit() > 0 || workAdvances(s) || preparing(s, waits)
 }
 
-// stalledSince returns the start of the stall that a state records, or nil.
+// stalledSince returns the start of the stall of work that a state records, or nil.
 func stalledSince(s *statefile.State) *time.Time {
 	for _, m := range s.Machines {
-		if c := core.FindCondition(m, conditionStalled); c != nil {
+		if c := core.FindCondition(m, conditionStalled); c != nil && reason.WaitOf(c.Reason) != nil {
 			return new(c.Since)
 		}
 	}
@@ -83,9 +77,10 @@ func stalledSince(s *statefile.State) *time.Time {
 // DropEndedStalls clears the condition Stalled of the machines that an observation no longer shows
 // waiting. It is for a reader, which cannot time a wait itself.
 func DropEndedStalls(s *statefile.State, waits core.Waits) {
-	remaining, _ := watchedWaits(s, waits)
+	remaining := limitedWaits(s, waits)
+	unfinished := unfinishedChanges(s, waits, len(remaining) > 0)
 	for name, m := range s.Machines {
-		if c := core.FindCondition(m, conditionStalled); c != nil && remaining[name].Reason != c.Reason {
+		if c := core.FindCondition(m, conditionStalled); c != nil && remaining[name].Reason != c.Reason && unfinished[name].Reason != c.Reason {
 			core.DropCondition(m, conditionStalled)
 		}
 	}

@@ -45,35 +45,6 @@ func limitedWaits(s *statefile.State, waits core.Waits) map[string]core.Verdict 
 	return machineWaits(s, waits, func(string, *reason.Wait) bool { return true })
 }
 
-// unfinishedChanges returns, by machine, what Git declares and Ichor does not complete by itself: the
-// replacement of a control plane, and versions or settings that are not in effect.
-func unfinishedChanges(s *statefile.State, waits core.Waits) map[string]core.Verdict {
-	if s.Observing || stopsAllWork(s) || holdsUpOthers(s) {
-		return nil
-	}
-	found := map[string]core.Verdict{}
-	if why := s.Ready.Reason; why == "Transitioning" {
-		for _, name := range orControlPlanes(s, nil) {
-			found[name] = withExit(reason.Status.Of(why), s.Ready.Diagnose())
-		}
-		return found
-	}
-	for name, m := range s.Machines {
-		for _, kind := range core.NotInEffect {
-			c := core.FindCondition(m, kind)
-			postponed := waits.Declared && kind != core.ConditionAhead // The manifest sync follows an upgrade.
-			if c != nil && !postponed && isMember(m.Removed, m.Ready.Reason) {
-				found[name] = withExit(reason.Condition.Of(kind), c.Diagnose())
-			}
-		}
-	}
-	return found
-}
-
-func withExit(info reason.Info, message diag.Message) core.Verdict {
-	return core.Verdict{Reason: info.Name, Message: message.With(remediesOf(message, info)...)}
-}
-
 func isOpen(op *statefile.OperationState) bool {
 	return op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning
 }
