@@ -42,7 +42,10 @@ func (w *unfinishedWatch) advance(plan core.Plan, working bool, limits Limits, n
 // settings that are not in effect. It returns none while an operation or an upgrade may be completing them.
 func unfinishedChanges(s *statefile.State, waits core.Waits, working bool) map[string]core.Verdict {
 	replacing := s.Ready.Reason == "Transitioning"
-	if s.Observing || stopsAllWork(s) || holdsUpOthers(s) || working && (replacing || s.Upgrade != nil) {
+	if s.Observing || stopsAllWork(s) || holdsUpOthers(s) {
+		return nil
+	}
+	if working && (replacing || s.Upgrade != nil) {
 		return nil
 	}
 	found := map[string]core.Verdict{}
