@@ -89,3 +89,34 @@ func TestTrial_AcceptSurvivesARestart(t *testing.T) {
 		})
 	}
 }
+
+// A later commit harms w-2 while an earlier one is held on w-1.
+func TestTrial_AcceptCoversNoLaterCommit(t *testing.T) {
+	t.Parallel()
+	for name, wait := range map[string]func(*scenario){
+		"in the same push": func(*scenario) {},
+		"during its try":   func(s *scenario) { s.awaitCallTo("config-try", "w-2") },
+		"during its hold":  func(s *scenario) { s.sleep(10 * time.Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			tryChange(t, 3, func(s *scenario) {
+				s.locked(func() { s.machine("w-1").HurtsWith = swappiness })
+				s.patchOnly(sysctl(swappiness), "w-1")
+				s.push("a setting for w-1")
+				earlier := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
+				const file = "clusters/prod/machines/w-2.yaml"
+				s.fleet.bad[file] = s.fleet.files()[file] + "  patches: [{file: ../later.yaml}]\n"
+				s.fleet.bad["clusters/prod/later.yaml"] = sysctl(model.SettingCrashesPods)
+				s.push("a setting for w-2")
+				wait(s)
+				s.acceptHold(s.cluster, earlier)
+				later := valueToAccept(s.requireRegressed())
+				require.NotEqual(s.t, earlier, later)
+
+				s.acceptDamage(s.cluster, later)
+				outcome := s.requireVerdict(statefile.ResultSuccess, "")
+				require.Regexp(s.t, "w-1.*w-2", outcome)
+			}, unreported)
+		})
+	}
+}

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -12,20 +13,34 @@ import (
 
 // spec.rollout.workloads.accept ends a trial. The findings of the next trial name a later commit, so the setting works once.
 
-// AcceptsHold reports whether the settings accept a hold of the record. t may be nil.
+// AcceptsHold reports whether the settings accept every commit that the record's findings name. A commit
+// stands for those that were sent before it, but never for a later one. t may be nil.
 func AcceptsHold(in *core.Input, t *statefile.Trial) bool {
 	if t == nil {
 		return false
 	}
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
-	return slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool {
-		return spec.Accepts(f.Commit) || spec.Accepts(commitHeldBy(t, f))
-	})
+	accepted := slices.IndexFunc(t.Sent, func(sent statefile.SentCommit) bool { return spec.Accepts(sent.Commit) })
+	held := commitsOf(t, xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Phase != statefile.FindingNoticed }))
+	for _, commit := range held {
+		if !spec.Accepts(commit) && turnOf(t, commit) >= accepted {
+			return false
+		}
+	}
+	return len(held) > 0
 }
 
-// changeUnderWay reports whether a machine has yet to finish its change. Without its baseline, nothing would check it.
-func changeUnderWay(d *steps.Decision, t *statefile.Trial) bool {
-	return slices.ContainsFunc(inPhase(t, statefile.MachineChanging), func(name string) bool { return steps.BeingChanged(d.Next, name) })
+// turnOf returns a commit's place in the order of sending, or -1 if an earlier release has not recorded it.
+func turnOf(t *statefile.Trial, commit string) int {
+	return slices.IndexFunc(t.Sent, func(sent statefile.SentCommit) bool { return sent.Commit == commit })
+}
+
+// allLossesKnown reports whether the latest change has had the time to show its own losses, which nobody has accepted.
+func allLossesKnown(d *steps.Decision, t *statefile.Trial) bool {
+	if t.Phase == statefile.TrialWorking || !Compared(d) || t.Unread != nil {
+		return false
+	}
+	return Age(d, t.Since) >= min(settlingTime(d), settings(d).Limit())
 }
 
 // acceptLosses ends the trial, and records its findings for the outcome.
@@ -38,6 +53,7 @@ func acceptLosses(d *steps.Decision, t *statefile.Trial) {
 		}
 	}
 	d.Next.Trial = nil
+	d.Plan.Busy = true // The next machine can start.
 }
 
 // forgetAcceptedLosses keeps a later outcome from repeating the losses that a successful commit has named.
@@ -50,6 +66,15 @@ func forgetAcceptedLosses(d *steps.Decision) {
 	}
 }
 
-func acceptRemedy(t *statefile.Trial, findings []statefile.Finding) remedy.Remedy {
-	return remedy.Edit(`set spec.rollout.workloads.accept to "%.12s"`, commitHeldBy(t, findings[0])).When("to continue anyway")
+// acceptRemedy names the newest commit whose hold the status shows, so that one value ends all of them.
+func acceptRemedy(d *steps.Decision, findings []statefile.Finding) remedy.Remedy {
+	t := d.Next.Trial
+	shown := xslices.Filter(t.Findings, func(f statefile.Finding) bool { return isReported(f) || warrantsWarning(d, f) })
+	newest := commitHeldBy(t, findings[0])
+	for _, commit := range commitsOf(t, shown) {
+		if turnOf(t, commit) > turnOf(t, newest) {
+			newest = commit
+		}
+	}
+	return remedy.Edit(`set spec.rollout.workloads.accept to "%.12s"`, newest).When("to continue anyway")
 }

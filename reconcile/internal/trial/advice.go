@@ -21,14 +21,14 @@ func advice(d *steps.Decision, name string, findings []statefile.Finding) diag.M
 	held := fmt.Sprintf("commit %.12s", commitHeldBy(t, holding[0]))
 	if _, responds := d.In.Observed(name); !responds {
 		return diag.Newf("%s is unreachable, so %s goes no further", name, held).
-			With(remedy.Do("start it"), remedy.Edit("pause it"), remedy.Revert, acceptRemedy(t, holding))
+			With(remedy.Do("start it"), remedy.Edit("pause it"), remedy.Revert, acceptRemedy(d, holding))
 	}
 	until := "that recovers"
 	if f := holding[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
 		until = "such a pod works on " + name
 	}
 	hold := diag.Newf("%s goes no further until %s", held, until)
-	return diag.Join(hold, possibleRepair(d, name, holding)).With(choices(t, holding)...)
+	return diag.Join(hold, possibleRepair(d, name, holding)).With(choices(d, holding)...)
 }
 
 // possibleRepair describes the change that may yet repair the findings, or returns diag.None.
@@ -67,12 +67,12 @@ func pendingChange(d *steps.Decision, name, change string) diag.Message {
 }
 
 // choices are the ways in which a person can end a hold.
-func choices(t *statefile.Trial, findings []statefile.Finding) []remedy.Remedy {
+func choices(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
 	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
 	if hasNoNode(findings[0]) { // A drain is the first thing that asks for new pods.
 		remedies = append(remedies, remedy.Edit("revert an older commit").When("if that keeps new pods from starting"))
 	}
-	return append(remedies, acceptRemedy(t, findings), ignoreRemedy(findings))
+	return append(remedies, acceptRemedy(d, findings), ignoreRemedy(findings))
 }
 
 func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
@@ -89,7 +89,7 @@ func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Find
 	} else {
 		message = orWait(message)
 	}
-	return message.With(acceptRemedy(t, findings), ignoreRemedy(findings))
+	return message.With(acceptRemedy(d, findings), ignoreRemedy(findings))
 }
 
 // orWait advises waiting if nobody has to act.

@@ -197,6 +197,9 @@ func PreviewHold(in core.Input) func(core.Action) bool {
 	in.Workloads.Readable = true // A forecast would assume the recovery.
 	d := steps.NewDecision(&in)
 	Follow(d)
+	if AcceptsHold(d.In, d.Next.Trial) {
+		d.Next.Trial = nil
+	}
 	return func(a core.Action) bool {
 		if len(Holding(d.Next.Trial)) == 0 || core.NeedsRepair(d.In, d.Next, a.Machine) {
 			return false

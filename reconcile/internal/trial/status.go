@@ -57,9 +57,7 @@ func reportWarning(d *steps.Decision, name string, memory *statefile.MachineStat
 	if t := d.Next.Trial; t != nil {
 		findings = findingsOf(t, name)
 	}
-	lasting := xslices.Filter(findings, func(f statefile.Finding) bool {
-		return f.Phase == statefile.FindingOpen && Age(d, f.Since) >= d.In.Timing.Patience
-	})
+	lasting := xslices.Filter(findings, func(f statefile.Finding) bool { return warrantsWarning(d, f) })
 	if len(lasting) == 0 || slices.ContainsFunc(findings, isReported) {
 		core.DropCondition(memory, core.WorkloadsWorse)
 		return
@@ -85,6 +83,10 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 		return core.Verdictf(reasonReverted, "%s; %s", Describe(findings), advice(d, name, findings))
 	}
 	return core.Verdictf(reasonChangePending, "%s; %s", Describe(findings), advice(d, name, findings))
+}
+
+func warrantsWarning(d *steps.Decision, f statefile.Finding) bool {
+	return f.Phase == statefile.FindingOpen && Age(d, f.Since) >= d.In.Timing.Patience
 }
 
 func isReported(f statefile.Finding) bool { return f.Phase.Reported() }

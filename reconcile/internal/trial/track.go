@@ -30,10 +30,6 @@ func Follow(d *steps.Decision) {
 		t.Stranding = nil
 	}
 	dropExcused(d, t)
-	if AcceptsHold(d.In, t) && !changeUnderWay(d, t) {
-		acceptLosses(d, t)
-		return
-	}
 	crossOff(d, t)
 	for n := range t.Findings {
 		followReverts(d, &t.Findings[n])
@@ -66,7 +62,10 @@ func Track(d *steps.Decision) {
 			Compare(d)
 		}
 		recordCalls(d)
-		if t := d.Next.Trial; t != nil {
+		t := d.Next.Trial
+		if AcceptsHold(d.In, t) && allLossesKnown(d, t) {
+			acceptLosses(d, t)
+		} else if t != nil {
 			advance(d, t)
 		}
 	}
