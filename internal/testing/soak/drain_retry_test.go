@@ -458,3 +458,18 @@ func TestDrainRetry_AfterAnInstallFollowsThePolicy(t *testing.T) {
 		})
 	}
 }
+
+// No eviction is refused here, and each drain is interrupted before its timeout.
+func TestDrainRetry_CommitsDoNotRepeatADrainThatAVolumeBlocks(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.holdVolumeOf("w-1")
+		changeWithReboot(s)
+		for range 6 {
+			s.sleep(8 * time.Minute)
+			s.pushLive()
+		}
+		s.awaitStatus("w-1", "^DrainFailed")
+		require.Equal(s.t, 3, s.cordonsOf("w-1"))
+	}, unreported)
+}

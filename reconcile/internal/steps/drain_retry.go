@@ -2,14 +2,12 @@ package steps
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -44,22 +42,20 @@ func RecordFailedDrain(d *Decision, machine string, e *statefile.Evacuation, why
 	failed.SetCause(why)
 }
 
-// RecordInterruptedDrain counts a drain that a commit ends while evictions are refused. Frequent
+// RecordInterruptedDrain counts a drain that a commit ends before it has finished. Frequent
 // commits would otherwise repeat it forever, because it would never reach its timeout.
 func RecordInterruptedDrain(d *Decision, machine string, e *statefile.Evacuation) {
 	if !reachedNode(e) || drain.Over(e) {
 		return
 	}
+	why := diag.Newf("could not drain %s before Git changed", machine)
 	d.In.RequestKubernetes()
-	if d.In.Kubernetes == nil {
-		return
+	if d.In.Kubernetes != nil {
+		if last := d.In.Kubernetes.LastDrain(core.DrainKey(machine, e)); last != nil {
+			why = diag.Newf("%s: %s", why, drain.Remaining(last)).With(adviceRemedies(last.Advice())...)
+		}
 	}
-	last := d.In.Kubernetes.LastDrain(core.DrainKey(machine, e))
-	if last == nil || !slices.ContainsFunc(last.Left, func(pod kube.Pod) bool { return pod.Why != "" }) {
-		return
-	}
-	why := diag.Newf("could not drain %s before Git changed: %s", machine, drain.Remaining(last))
-	RecordFailedDrain(d, machine, e, why.With(adviceRemedies(last.Advice())...))
+	RecordFailedDrain(d, machine, e, why)
 	failed := d.Next.Machines[machine].FailedDrain
 	failed.Permitted = !exhausted(failed) // It might have succeeded in the time that it had left.
 }
