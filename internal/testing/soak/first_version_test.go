@@ -93,6 +93,22 @@ func TestFirstVersion_AnUnobservedAPIServerCounts(t *testing.T) {
 		s.bump("v1.13.6", "v1.36.1")
 		s.apply(func(p *process) { time.AfterFunc(15*time.Minute, func() { p.kill("by the user") }) })
 		require.Equal(s.t, "v1.36.2", s.each(kubeletInConfig))
-		require.False(s.t, s.state().Bootstrap.AwaitsKubernetes)
 	}, withoutAgent, unreported)
+}
+
+// An API server writes its first objects before it is ready.
+func TestFirstVersion_ReachesWorkersAfterEtcdHasFilled(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.sleep(15 * time.Minute)
+		var serving time.Time
+		starting := func() bool {
+			serving = while(s.machine("cp-1").Serves(), serving)
+			return !serving.IsZero() && time.Since(serving) < 15*time.Second
+		}
+		s.misreport("cp-1", starting, func(o *talos.Observation) { o.APIServer.Ready = talos.No })
+		s.bump("v1.13.6", "v1.36.2")
+		s.requireVerdict(statefile.ResultSuccess, "")
+		require.NotContains(s.t, s.each(kubeletInConfig), "v1.36.22")
+	}, beforeReady, unreported, startingBroken("v1.36.22"))
 }

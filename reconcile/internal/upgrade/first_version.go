@@ -26,8 +26,17 @@ func VersionIsConfig(cluster *schema.TalosCluster, s *statefile.State, observed 
 	}
 	all := slices.Collect(maps.Values(observed))
 	record := followFirstVersion(*s.Bootstrap, cluster, all)
-	etcdIsKnown := slices.ContainsFunc(all, func(o talos.Observation) bool { return o.Etcd.DBSizeInUse > 0 })
-	return record.FirstKubernetes != "" || record.AwaitsKubernetes && etcdIsKnown
+	return record.FirstKubernetes != "" || record.AwaitsKubernetes && etcdIsEmpty(all)
+}
+
+// etcdIsEmpty is false if no member is observed. An API server writes before it is ready, so the record
+// outlasts that, until the server shows which version has written.
+func etcdIsEmpty(observed []talos.Observation) bool {
+	var largest int64
+	for _, o := range observed {
+		largest = max(largest, o.Etcd.DBSizeInUse)
+	}
+	return largest > 0 && largest <= emptyEtcdLimit
 }
 
 // followFirstVersion updates the record of a bootstrap with what the machines show.
@@ -40,14 +49,12 @@ func followFirstVersion(record statefile.BootstrapRecord, cluster *schema.TalosC
 		return record
 	}
 	var running []string
-	written := false
 	for _, o := range observed {
 		if runsAPIServer(o) {
 			running = append(running, talos.ReleaseOf(talos.ImagesOf(o.Active).APIServer))
 		}
-		written = written || o.Etcd.DBSizeInUse > emptyEtcdLimit
 	}
-	record.AwaitsKubernetes = len(running) == 0 && !written
+	record.AwaitsKubernetes = len(running) == 0
 	if slices.Equal(slices.Compact(running), []string{declared}) {
 		record.FirstKubernetes = declared
 	}
