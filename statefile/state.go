@@ -208,6 +208,8 @@ type MachineState struct {
 	// PreviousSettings is the settings digest of the config with which the machine was healthy before its last
 	// change. It is kept until the machine has that config again, or gets another Talos image.
 	PreviousSettings string `json:"previousSettings,omitempty"`
+	// Returned is set if the machine's last change was a return, while other machines have yet to return.
+	Returned bool `json:"returned,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
 	// FailedVolumes are the declared volumes that failed while nothing was changing.

@@ -1,9 +1,12 @@
 package admit
 
 import (
+	"slices"
+
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/statefile"
 )
 
 // Returns reports whether a machine is to take a config that it has already run on its present Talos image.
@@ -21,6 +24,17 @@ func Returns(d *steps.Decision, name string) bool {
 	}
 	// The workload check remembers the config from before all the commits that it is checking.
 	return trial.Reverts(d, name) && !trial.SentImage(d.Next.Trial, name)
+}
+
+// downAfterReturn reports whether another worker has returned and is down. The old config may no longer work.
+func downAfterReturn(d *steps.Decision, name string) bool {
+	return slices.ContainsFunc(d.Workers().Down, func(other string) bool { return other != name && d.Next.Machines[other].Returned })
+}
+
+// passesReboot reports whether a machine would change without a reboot while the rollout awaits that of another.
+func passesReboot(d *steps.Decision, name string) bool {
+	rebooting := core.FindRollout(d.Next, func(r *statefile.RolloutState) bool { return r.Machine != name && r.Phase == core.PhaseReboot })
+	return rebooting != nil && !d.In.Seen[name].Config.NeedsReboot
 }
 
 // checkReturns lets a return go before the next step of an upgrade.

@@ -108,7 +108,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 var (
 	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing}
 	// returnRules are those of Config that a return would still have to pass if it had the turn.
-	returnRules = []Reason{RollingBack, Unlisted, RunEnding, Obstacle, NotRunning, ControlPlaneNeeded, Replacing, WorkloadsWorse, WouldStrand, WorkloadsUnread}
+	returnRules = []Reason{RollingBack, Unlisted, RunEnding, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing, WorkloadsWorse, WouldStrand, WorkloadsUnread}
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
 	// workloadRules follow those for the cluster, because only they need further reads.
@@ -154,9 +154,13 @@ const (
 	Alarm core.Exception = "alarm"
 	// Repair means that the machine is failing, and the change may be what repairs it.
 	Repair core.Exception = "repair"
-	// Return means that the machine takes a config that it has run before, as [Returns] defines. Unavailable
-	// workers still hold up its reboot, through UnfitToReboot.
+	// Return means that the machine takes a config that it has run before, as [Returns] defines.
 	Return core.Exception = "return"
+	// SafeReturn means that no worker is down after its own return. Unavailable workers still hold up a
+	// reboot, through UnfitToReboot.
+	SafeReturn core.Exception = "safe return"
+	// Overtaking means that a return passes another machine's reboot, for which any operation waits too.
+	Overtaking core.Exception = "overtaking"
 	// Rollback means that Ichor has decided on that return, because the machine has failed with its new config.
 	Rollback core.Exception = "rollback"
 	// Correction means that the workloads are worse, and that their hold does not protect the machine.
@@ -165,6 +169,8 @@ const (
 	Started core.Exception = "started"
 	// Override means that an operator has signed with --skip-gates or --allow-downgrade.
 	Override core.Exception = "override"
+	// LostAddress means that an operator has signed a reboot with --skip-gates, because a boot restores an address.
+	LostAddress core.Exception = "lost address"
 	// SignedReboot means that an operation reboots the machine at any time, and has its own check of the other workers.
 	SignedReboot core.Exception = "signed reboot"
 	// EndpointMove means that a change without a reboot moves the cluster endpoint, which a replacement may need first.
@@ -180,11 +186,14 @@ var waivedBy = map[core.Exception][]Reason{
 	Unchecked:    workloadRules,
 	Alarm:        workloadRules,
 	Repair:       slices.Concat([]Reason{CanaryFirst, StagedTooEarly, LastManager, SignedRebootFirst}, workloadRules),
-	Return:       {WorkersDown, FailedElsewhere},
+	Return:       {FailedElsewhere},
+	SafeReturn:   {WorkersDown},
+	Overtaking:   {OperationFirst},
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, workloadRules),
-	Override:     slices.Concat([]Reason{NoAddressAtBoot}, workloadRules),
+	Override:     workloadRules,
+	LostAddress:  {NoAddressAtBoot},
 	SignedReboot: {WorkersDown, StagedTooEarly},
 	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, workloadRules),
@@ -210,7 +219,10 @@ func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
 	addIf(Repair, r.Signed != nil && core.NeedsRepair(d.In, d.Next, r.Machine))
 	switch partOf(r.Step) {
 	case statefile.PartConfig:
-		addIf(Return, Returns(d, r.Machine))
+		returns := Returns(d, r.Machine)
+		addIf(Return, returns)
+		addIf(SafeReturn, returns && !downAfterReturn(d, r.Machine))
+		addIf(Overtaking, returns && passesReboot(d, r.Machine))
 		addIf(Repair, flight.Component != nil && !core.RunsReady(d.In.Seen[r.Machine]))
 		addIf(EndpointMove, d.In.Seen[r.Machine].Config.MovesEndpointLive())
 	case statefile.PartManifests:

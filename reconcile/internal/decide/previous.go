@@ -9,6 +9,7 @@ import (
 // trackPreviousSettings remembers the config that each machine leaves, so that a later revert is known to be a return.
 // A return records nothing, so committing the reverted change again is an ordinary change.
 func trackPreviousSettings(d *steps.Decision) {
+	endReturns(d)
 	for name, memory := range d.Next.Machines {
 		view := d.In.Seen[name].Config
 		settled := view.Active == view.Wanted && core.FlightOf(d.Next, name).Machine() == ""
@@ -23,10 +24,23 @@ func trackPreviousSettings(d *steps.Decision) {
 		case core.ActInstall, core.ActLegacyUpgrade:
 			memory.PreviousSettings = "" // The new image may not work with that config.
 		case core.ActTry, core.ActStage:
-			changes := view.WantedSettings != view.ActiveSettings && !admit.Returns(d, a.Machine)
+			memory.Returned = admit.Returns(d, a.Machine)
+			changes := view.WantedSettings != view.ActiveSettings && !memory.Returned
 			if changes && !core.RecordedDown(d.Next, a.Machine) {
 				memory.PreviousSettings = view.ActiveSettings
 			}
 		}
+	}
+}
+
+// endReturns forgets which machines have returned once none is left to follow them.
+func endReturns(d *steps.Decision) {
+	for _, m := range d.In.Cluster.Machines {
+		if admit.Returns(d, m.Metadata.Name) {
+			return
+		}
+	}
+	for _, memory := range d.Next.Machines {
+		memory.Returned = false
 	}
 }

@@ -23,8 +23,8 @@ func refuseReboot(s Situation) (refuse, wait diag.Message) {
 		return refuse, diag.None
 	}
 	request := admit.Request{Step: admit.RequestedReboot, Machine: m.Metadata.Name, SkipDrain: s.skipsDrain()}
-	if admit.Overrides(s.Spec.Node) {
-		request.Exceptions = []core.Exception{admit.Override}
+	if s.Spec.Node.SkipGates {
+		request.Exceptions = []core.Exception{admit.LostAddress}
 	}
 	refuse, wait = admit.Check(s.Decision, request).Split()
 	return refuse, cmp.Or(wait, s.awaitWrites(m))
