@@ -99,7 +99,7 @@ func bootstrapStatus(in *core.Input, record *statefile.BootstrapRecord) core.Ver
 	default:
 		cause = "its service is " + describeService(seen.Etcd)
 	}
-	if age < limit {
+	if in.AwaitStep(name, wait.Since, limit).Running() {
 		return core.Verdictf("Bootstrapping", "etcd has not started on %s, because %s", name, cause)
 	}
 	return core.Verdictf(reasonBootstrapFailed, "etcd has not started on %s within %s, because %s", name, core.FormatDuration(limit), cause).

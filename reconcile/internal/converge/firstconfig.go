@@ -193,7 +193,7 @@ func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome ste
 			memory.ConfigDigest = ""
 		}
 		return steps.Ineffective("the machine is still in maintenance mode and has not rebooted, so the config did not arrive")
-	case d.In.IntentAge(intent) > d.In.Timing.ComeBack:
+	case d.In.AwaitCall(intent, d.In.Timing.ComeBack).Expired():
 		return steps.TimedOut(fmt.Sprintf("the machine has been unreachable for %s; its config is treated as sent", d.In.Timing.ComeBack))
 	}
 	return steps.Waiting(diag.New("waiting for the machine to confirm its config"))

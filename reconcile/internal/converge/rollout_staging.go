@@ -93,7 +93,7 @@ func (f *roller) describeStagingWait(name string, v admit.Verdict) core.Verdict 
 // canaryHint returns a message suffix with the remedy for a canary that does not proceed by itself.
 func (f *roller) canaryHint(name string) diag.Message {
 	if _, responds := f.In.Observed(name); !responds {
-		return diag.Newf("; %s is unreachable", name).With(remedy.Do("start it"), remedy.Edit("pause it"), core.RemoveGone(name))
+		return diag.Newf("; %s is unreachable", name).With(remedy.Do("start it"), remedy.Edit("pause it"), core.RemoveIfDown(f.In, name))
 	}
 	if core.NeedsRepair(f.In, f.Next, name) {
 		return diag.Newf("; %s is failing", name).

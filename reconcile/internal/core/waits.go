@@ -75,6 +75,11 @@ func (in *Input) Await(w Wait) Wait {
 	if !w.Since.IsZero() {
 		w.Age = max(w.Age, in.Elapsed(w.Since))
 	}
+	return in.AwaitAged(w)
+}
+
+// AwaitAged is Await for a wait whose age the step has measured, because ending early would be unsafe.
+func (in *Input) AwaitAged(w Wait) Wait {
 	w.EndedBy = cmp.Or(w.EndedBy, Time)
 	if in.waits != nil {
 		in.waits.Add(w)

@@ -78,12 +78,15 @@ func others(d *steps.Decision, name string) []string {
 
 func factsOf(d *steps.Decision, h *statefile.Handover, l lease) facts {
 	unhealthy := func(other string) bool { return core.Unhealthy(d.In, d.Next, other) != "" }
-	waited := d.In.ElapsedAtLeast(h.Since)
+	wait := core.Wait{Machine: h.Machine, Since: h.Since, Limit: d.In.Timing.ComeBack, Age: d.In.ElapsedAtLeast(h.Since)}
+	if h.Phase == statefile.HandoverWaiting || h.Phase == statefile.HandoverReleasing {
+		d.In.AwaitAged(wait)
+	}
 	return facts{
 		lease:          l,
 		othersHealthy:  !slices.ContainsFunc(others(d, h.Machine), unhealthy),
-		justReleased:   h.Releases > 0 && waited < d.In.Timing.Quiet,
-		deadlinePassed: waited >= d.In.Timing.ComeBack,
+		justReleased:   h.Releases > 0 && wait.Age < d.In.Timing.Quiet,
+		deadlinePassed: wait.Expired(),
 	}
 }
 

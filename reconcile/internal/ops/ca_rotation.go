@@ -118,7 +118,7 @@ func (s Situation) rotateMachines(r *statefile.CARotation) move {
 		s.startTurn(r, names[next])
 	}
 	p := s.rotateMachine(r, r.Machine)
-	if limit := s.In.Timing.ComeBack; !p.Done() && s.rotationAge(r) >= limit && !s.In.Stabilizing(r.Machine) {
+	if limit := s.In.Timing.ComeBack; !p.Done() && s.rotationTimedOut(r, limit) && !s.In.Stabilizing(r.Machine) {
 		return s.pauseRotation(diag.Newf("%s has not finished %s within %s: %s", r.Machine, phaseGoal(r), core.FormatDuration(limit),
 			cmp.Or(p.Wait, diag.New("its config does not keep the change"))))
 	}
@@ -154,6 +154,15 @@ func (s Situation) rotationAge(r *statefile.CARotation) time.Duration {
 	return min(s.In.ElapsedAtLeast(r.Since), s.Since())
 }
 
+// rotationTimedOut records the limit of the current machine or phase, and reports whether it has been reached.
+func (s Situation) rotationTimedOut(r *statefile.CARotation, limit time.Duration) bool {
+	since := r.Since
+	if s.Op.StepSince.After(since) {
+		since = s.Op.StepSince
+	}
+	return s.In.AwaitAged(core.Wait{Machine: s.Op.Target, Since: since, Limit: limit, Age: s.rotationAge(r)}).Expired()
+}
+
 func (s Situation) endPhase(r *statefile.CARotation) move {
 	if why := leftBehind(s.Decision); why != diag.None {
 		return s.pauseRotation(why)
@@ -184,7 +193,7 @@ func (s Situation) finishRotation(r *statefile.CARotation) move {
 		job.Operation, job.Attempt = s.Op.Digest, s.Op.Pause+1
 		switch result := s.In.Job(job); {
 		case result.Done:
-		case result.Failure != "" && s.rotationAge(r) >= s.In.Timing.ComeBack:
+		case result.Failure != "" && s.rotationTimedOut(r, s.In.Timing.ComeBack):
 			return move{Pause: diag.Newf("the controller manager, the scheduler and aggregated API servers may still accept the old CA: %s", result.Failure).
 				With(remedy.Do("fix the cause").Then(remedy.Resume))}
 		default:

@@ -73,7 +73,7 @@ func (s Situation) switchControlPlanes(r *statefile.CARotation) move {
 	if r.Failure == "" {
 		p = s.rotateMachine(r, r.Machine)
 	}
-	if p.Act != nil && s.rotationAge(r) >= s.In.Timing.ComeBack {
+	if p.Act != nil && s.rotationTimedOut(r, s.In.Timing.ComeBack) {
 		r.Failure, r.Since = "the config of "+r.Machine+" does not keep the change", s.In.Timestamp()
 		p = steps.Progress{Wait: diag.New(r.Failure)}
 	}
@@ -101,7 +101,7 @@ func (s Situation) turnStalled(r *statefile.CARotation) bool {
 	if _, _, why := s.rotatable(bundles.RotationOf(r), r.Machine); why != diag.None {
 		limit = s.In.Timing.Patience
 	}
-	return r.Failure != "" || s.rotationAge(r) >= limit
+	return r.Failure != "" || s.rotationTimedOut(r, limit)
 }
 
 // nextToSwitch returns the control plane that starts a new turn, or "" if the current turn goes on.

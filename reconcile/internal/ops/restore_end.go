@@ -45,7 +45,7 @@ func (s Situation) restartAfterRestore(view *core.RestoreView) (note diag.Messag
 	if older {
 		restarted, limit = s.restartPods(ca)
 	}
-	late := s.Op.Step == stepRequested || s.Op.Step == stepRestartPods && s.Since() >= limit
+	late := s.Op.Step == stepRequested || s.Op.Step == stepRestartPods && s.timedOut(limit)
 	if !late && (!pruned.Done || !restarted.Done) {
 		return diag.None, true
 	}

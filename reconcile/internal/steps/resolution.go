@@ -29,10 +29,19 @@ func NoEffect(in *core.Input, next *statefile.State, intent statefile.Intent, qu
 // Elapsed reports whether at least quiet has passed since a call started. For another writer's
 // call, it counts from the takeover.
 func Elapsed(in *core.Input, next *statefile.State, intent statefile.Intent, quiet time.Duration) bool {
+	return leastAge(in, next, intent) >= quiet
+}
+
+// AwaitQuiet is Elapsed for the limit of a step, and records that wait.
+func AwaitQuiet(d *Decision, intent statefile.Intent, limit time.Duration) core.Wait {
+	return d.In.AwaitAged(core.Wait{Machine: intent.Machine, Since: intent.At, Limit: limit, Age: leastAge(d.In, d.Next, intent)})
+}
+
+func leastAge(in *core.Input, next *statefile.State, intent statefile.Intent) time.Duration {
 	if intent.Writer.Epoch != next.Writer.Epoch {
-		return in.TimeAsWriter(next) >= quiet
+		return in.TimeAsWriter(next)
 	}
-	return in.ElapsedAtLeast(intent.At) >= quiet
+	return in.ElapsedAtLeast(intent.At)
 }
 
 // LostEtcdRemedies are for an overdue intent that only an unavailable etcd can resolve.

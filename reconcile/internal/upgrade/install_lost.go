@@ -16,7 +16,7 @@ func (n node) readLostInstall(intent statefile.Intent) (_ statefile.Intent, wait
 	limit := core.InstallTimeout(n.In.Timing)
 	wait = fmt.Sprintf("waiting for the installer on %s, whose result was lost", n.Machine)
 	switch boot := n.seen().BootID; {
-	case boot == "" && !steps.Elapsed(n.In, n.Next, intent, limit):
+	case boot == "" && steps.AwaitQuiet(n.Decision, intent, limit).Running():
 		return intent, wait
 	case boot != intent.BootID:
 		return intent, ""
@@ -25,7 +25,7 @@ func (n node) readLostInstall(intent statefile.Intent) (_ statefile.Intent, wait
 	job.Nonce = intent.Nonce
 	job.Pulled = cmp.Or(n.Pulled, n.Image)
 	switch result := n.In.Job(*job); {
-	case !result.Done && !steps.Elapsed(n.In, n.Next, intent, limit+n.In.Timing.ComeBack):
+	case !result.Done && steps.AwaitQuiet(n.Decision, intent, limit+n.In.Timing.ComeBack).Running():
 		return intent, wait
 	case !result.Done, result.Output == "":
 	case result.Output == core.InstallNeverStarted:

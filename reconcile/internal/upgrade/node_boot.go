@@ -58,7 +58,8 @@ func (n node) reboot() steps.Result {
 	}
 	if n.Phase == core.UpgradeInstalling {
 		// The installer outlives its stream, and the request may arrive until its deadline.
-		expired := n.In.ElapsedAtLeast(n.Since) >= core.InstallTimeout(n.In.Timing)
+		install := core.Wait{Machine: n.Machine, Since: n.Since, Limit: core.InstallTimeout(n.In.Timing), Age: n.In.ElapsedAtLeast(n.Since)}
+		expired := n.In.AwaitAged(install).Expired()
 		if !expired || !n.In.Job(*n.call(core.ActAwaitInstaller, "")).Done {
 			r := working("waiting for the installer on %s, whose result was lost", n.Machine)
 			if _, responds := n.In.Observed(n.Machine); !responds && n.after(n.In.Timing.Patience) {

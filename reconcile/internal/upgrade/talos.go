@@ -63,7 +63,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 	}
 	m := queue[0]
 	if _, responds := d.In.Observed(m.Metadata.Name); !responds && !core.IsControlPlane(m) {
-		next := core.RemoveGone(m.Metadata.Name)
+		next := core.RemoveIfDown(d.In, m.Metadata.Name)
 		if core.Trying(d.Next, m.Metadata.Name) {
 			next = core.AwaitTry
 		}
