@@ -86,6 +86,7 @@ var remedyCases = []remedyCase{
 	{"a config that hurts workloads", "WorkloadsRegressed", 1, 2, func(r *reader) {
 		r.startWeb(3)
 		badPatch(fileWith(model.SettingStopsMounts))(r)
+		r.sleep(20 * time.Minute) // The reader would otherwise follow the warning.
 	}},
 	{"a worker without power", "Unreachable", 1, 1, func(r *reader) {
 		r.power(false, "w-1")

@@ -1,4 +1,5 @@
 # A revert must reach a worker whose fault shows only after other machines have changed.
+# Its image is then repaired without a commit, and no pod returns to show that, so the hold needs one accept.
 seed: 648489
 setup: {apply: set, busy: set, calm: set, further control planes: "2", reference: set, second cluster: set, workers: "1"}
 events:
