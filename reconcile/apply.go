@@ -94,6 +94,9 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 		timer.NoteProgress(w.decided)
 		timer.Enter(w.restOf(report, run), a.clock.Now())
 		report.GivesUpAt = timer.GivesUpAt()
+		if end, bounded := ctx.Deadline(); bounded && end.Before(report.GivesUpAt) {
+			report.GivesUpAt = end
+		}
 		run.Progress(report)
 		if !timer.Expired() || backups.running() {
 			w.sleep(ctx, min(pause, a.timing.Busy))

@@ -1,9 +1,6 @@
 package reconcile
 
 import (
-	"slices"
-
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 )
@@ -12,7 +9,8 @@ import (
 type origin struct {
 	// files identifies the cluster's files at that commit, as its history does.
 	files string
-	// changes are the commits that led to those files from the ones that were applied before, the newest first.
+	// changes are the commits that led to those files from the last ones that succeeded, the newest first.
+	// Any of them may be the cause, because a fault can show late, and an accept changes no machine itself.
 	changes []string
 }
 
@@ -37,14 +35,24 @@ func (w *worker) originOf(hash string, history []statefile.HistoryEntry) origin 
 		return origin{}
 	}
 	found := origin{files: w.filesOf(commit)}
-	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
-	for n, e := range slices.Backward(applied) {
-		if e.Files == found.files && n > 0 && applied[n-1].Files != e.Files {
-			found.changes = w.changesSince(applied[n-1].Files, commit)
-			break
-		}
+	if good := filesBefore(history, found.files); good != "" {
+		found.changes = w.changesSince(good, commit)
 	}
 	return found
+}
+
+// filesBefore returns the files that last succeeded before the given ones were applied. If none has, as after
+// an adoption, it returns the first ones that were applied.
+func filesBefore(history []statefile.HistoryEntry, held string) (good string) {
+	var lastGood string
+	for _, e := range history {
+		if e.Files == held {
+			good = lastGood
+		} else if lastGood == "" || e.Files != "" && e.Result == statefile.ResultSuccess {
+			lastGood = e.Files
+		}
+	}
+	return good
 }
 
 // filesOfHeld returns the digests of the files at the commits that the status shows as held.

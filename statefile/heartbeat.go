@@ -40,8 +40,8 @@ type Progress struct {
 	Stop *contract.Stop `json:"stop,omitempty"`
 }
 
-// HeldChanges maps a held commit to the commits that brought its change, the newest first. One push
-// can have several, and the held commit itself need not change the cluster.
+// HeldChanges maps a held commit to the commits that have changed the cluster between its last success
+// and that one, the newest first.
 type HeldChanges map[string][]string
 
 // Runner is the kind of process that holds, or last held, a lease.

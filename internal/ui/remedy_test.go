@@ -26,7 +26,7 @@ func TestPages_ShowRemedy(t *testing.T) {
 		"/clusters/prod":                     "What to do: review it, then run: ichor state accept prod",
 		"/clusters/prod/machines/w-1":        "ichor approve w-1 --cluster prod --push",
 		"/clusters/prod/backups":             "ichor check --cluster prod",
-		"/clusters/staging":                  "ichor node upgrade w-2 --cluster staging",
+		"/clusters/staging":                  "ichor node retry w-2 --cluster staging",
 		"/clusters/edge/machines/w-1":        "Talos v1.13.7 is desired What to do:",
 		"/clusters/edge/operations/remove-1": "What to do: use a key listed in the allowed signers",
 	} {

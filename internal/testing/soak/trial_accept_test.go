@@ -13,9 +13,10 @@ import (
 func TestTrial_AcceptWorksOnce(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
-		s.acceptHold(s.cluster, valueToAccept(s.requireRegressed()))
+		harmful := valueToAccept(s.requireRegressed())
+		s.acceptHold(s.cluster, harmful)
 		s.sleep(time.Minute)
-		s.requireRegressed()
+		require.Contains(s.t, s.requireRegressed(), "the commits since the last success with 'git revert --no-edit -m 1 "+s.w.git.Tip()[:12]+" "+harmful+"'")
 		s.unrelatedCommits(1)
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
 		require.Empty(s.t, s.calls("reboot"))
@@ -70,7 +71,7 @@ func TestTrial_StaleAcceptDoesNothing(t *testing.T) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
 		s.requireRegressed()
 		s.acceptHold(s.cluster, earlier)
-		s.requireRegressed()
+		require.Contains(s.t, s.requireRegressed(), "workloads.accept names another commit")
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
 	}, unreported)
 }
@@ -119,4 +120,14 @@ func TestTrial_AcceptCoversNoLaterCommit(t *testing.T) {
 			}, unreported)
 		})
 	}
+}
+
+func TestTrial_RevertEndsAnAcceptedLoss(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		s.acceptHold(s.cluster, valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")))
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.commit("")
+		require.Empty(s.t, s.requireVerdict(statefile.ResultSuccess, ""))
+	}, unreported)
 }

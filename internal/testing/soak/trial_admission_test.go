@@ -30,7 +30,7 @@ func TestTrial_RevertOnAnotherRolePassesTheHold(t *testing.T) {
 				s.push("a file for the workers")
 				message := s.requireRegressed()
 				require.Contains(t, message, model.Refusal)
-				require.Contains(t, message, "revert an older commit")
+				require.Contains(t, message, "if an older commit keeps new pods from starting")
 				require.Equal(t, []string{"w-1"}, s.having("valid"))
 
 				delete(s.fleet.bad, controlPlanePatch)

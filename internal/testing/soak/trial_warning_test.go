@@ -120,3 +120,19 @@ func TestTrial_BlockedRevertPrintsTheRefusal(t *testing.T) {
 		require.True(s.t, s.until(20*time.Minute, func() bool { return len(s.hurtMachines()) == 0 }))
 	}, unreported)
 }
+
+// The only pod of w-1 has no Node, and a dead worker then costs the workload another one.
+func TestTrial_DeadWorkerDoesNotHideTheHarmfulCommit(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		s.startWorkload(model.Workload{Name: "db", Pinned: "w-1"}, 1)
+		s.startWeb(3)
+		s.commitToWorkers(fileWith(model.SettingNoRoom))
+		harmful := s.w.git.Tip()
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.pushLive()
+		s.sleep(5 * time.Minute)
+		s.die("w-3")
+		s.sleep(10 * time.Minute)
+		require.Regexp(s.t, `'git revert --no-edit -m 1 (\w+ )?`+harmful[:12]+`'`, s.awaitProblem("WorkloadsRegressed", time.Minute).Remedy)
+	}, unreported)
+}

@@ -25,6 +25,9 @@ func trackPreviousSettings(d *steps.Decision) {
 			memory.PreviousSettings = "" // The new image may not work with that config.
 		case core.ActTry, core.ActStage:
 			memory.Returned = admit.Returns(d, a.Machine)
+			if memory.Returned {
+				core.DropCondition(memory, core.WorkloadLossAccepted) // The change that caused it is gone.
+			}
 			changes := view.WantedSettings != view.ActiveSettings && !memory.Returned
 			if changes && !core.RecordedDown(d.Next, a.Machine) {
 				memory.PreviousSettings = view.ActiveSettings

@@ -1,9 +1,7 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
@@ -25,18 +23,20 @@ func (c *ClusterStatus) heldCommit() *statefile.Commit {
 }
 
 // heldChanges returns the commits whose revert undoes the held ones, or nil if the agent has not published them.
-func (c *ClusterStatus) heldChanges() []string {
-	var changes []string
+func (c *ClusterStatus) heldChanges() (longest []string) {
+	if c.HeldChanges == nil {
+		return nil
+	}
 	for _, held := range c.held {
-		if c.HeldChanges == nil || len((*c.HeldChanges)[held]) == 0 {
+		changes := (*c.HeldChanges)[held]
+		if len(changes) == 0 {
 			return nil // A part of the revert would leave the hold in place.
 		}
-		changes = append(changes, (*c.HeldChanges)[held]...)
+		if len(changes) > len(longest) {
+			longest = changes // It includes those of the earlier commits.
+		}
 	}
-	// Git must revert the newest commit first. Commits that are too old for the branch's list come last.
-	age := func(hash string) uint { return uint(c.position(hash)) }
-	slices.SortStableFunc(changes, func(a, b string) int { return cmp.Compare(age(a), age(b)) })
-	return slices.Compact(changes)
+	return longest
 }
 
 // describeHolds gives the problems of a hold their commit and their deadline.

@@ -28,7 +28,31 @@ func advice(d *steps.Decision, name string, findings []statefile.Finding) diag.M
 		until = "such a pod works on " + name
 	}
 	hold := diag.Newf("%s goes no further until %s", held, until)
-	return diag.Join(hold, possibleRepair(d, name, holding)).With(choices(d, holding)...)
+	return diag.Join(hold, unusedAccept(d), hiddenBy(d, holding), possibleRepair(d, name, holding)).With(choices(d, holding)...)
+}
+
+// unusedAccept says that the value of workloads.accept does not end this hold, or returns diag.None.
+func unusedAccept(d *steps.Decision) diag.Message {
+	spec := settings(d)
+	if spec == nil || spec.Accept == "" || AcceptsHold(d.In, d.Next.Trial) {
+		return diag.None
+	}
+	return diag.New("workloads.accept names another commit")
+}
+
+// hiddenBy names a machine that is down while no finding can be judged, or returns diag.None.
+func hiddenBy(d *steps.Decision, findings []statefile.Finding) diag.Message {
+	if slices.ContainsFunc(findings, func(f statefile.Finding) bool { return !f.Unobserved || f.Symptom != statefile.SymptomElsewhere }) {
+		return diag.None
+	}
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		if isDown(d, name) && !steps.BeingChanged(d.Next, name) {
+			return diag.Newf("the missing pods may only be those of %s, which is down", name).
+				With(remedy.Do("start %s", name), remedy.Edit("pause %s", name))
+		}
+	}
+	return diag.None
 }
 
 // possibleRepair describes the change that may yet repair the findings, or returns diag.None.
@@ -70,7 +94,7 @@ func pendingChange(d *steps.Decision, name, change string) diag.Message {
 func choices(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
 	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
 	if hasNoNode(findings[0]) { // A drain is the first thing that asks for new pods.
-		remedies = append(remedies, remedy.Edit("revert an older commit").When("if that keeps new pods from starting"))
+		remedies = append(remedies, remedy.Edit("revert the older commit").When("if an older commit keeps new pods from starting"))
 	}
 	return append(remedies, acceptRemedy(d, findings), ignoreRemedy(findings))
 }
@@ -79,25 +103,28 @@ func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Find
 	t := d.Next.Trial
 	change := fmt.Sprintf("commit %.12s", commitHeldBy(t, findings[0]))
 	if m := d.In.Cluster.Machine(name); m != nil && lacks(d, m, ConfigPart) {
-		return orWait(pendingChange(d, name, "the revert of "+change))
+		return orWait(d, pendingChange(d, name, "the revert of "+change))
 	}
-	message := diag.Newf("%s is reverted, and holds no other machine", change)
+	message := diag.Join(diag.Newf("%s is reverted, and holds no other machine", change), hiddenBy(d, findings))
 	if seen := d.In.Seen[name]; older(seen.Config.Installer.Version, seen.TalosVersion) {
 		message = message.With(remedy.Run("ichor node upgrade %s --allow-downgrade", name))
 	} else if comparedPhase(findings) == statefile.MachineReverted {
 		message = message.With(remedy.Do("repair that"))
 	} else {
-		message = orWait(message)
+		message = orWait(d, message)
 	}
 	return message.With(acceptRemedy(d, findings), ignoreRemedy(findings))
 }
 
 // orWait advises waiting if nobody has to act.
-func orWait(message diag.Message) diag.Message {
+func orWait(d *steps.Decision, message diag.Message) diag.Message {
 	if len(message.Remedies()) > 0 {
 		return message
 	}
-	return message.With(remedy.Do("wait for the workloads to recover"), remedy.Apply.When("if there is no agent"))
+	if d.In.Foreground {
+		return message.With(remedy.Apply.When("to see whether the workloads recover"))
+	}
+	return message.With(remedy.Do("wait for the workloads to recover"))
 }
 
 func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {

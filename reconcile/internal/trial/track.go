@@ -101,7 +101,7 @@ func needsComparison(d *steps.Decision) bool {
 func advance(d *steps.Decision, t *statefile.Trial) {
 	facts := trialFacts{
 		disrupting: disrupting(d, t),
-		settled:    settlingOf(d, t).Expired(),
+		settled:    !settlingOf(d, t).Running(),
 		noWorse:    noWorse(d, t),
 		unfinished: unfinished(d),
 	}
@@ -170,12 +170,16 @@ func unfinished(d *steps.Decision) bool {
 	}
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
-		down := d.Next.Machines[name].Managed && !setAside(d, name) && !d.Eligible(name)
-		if down || lacksAny(d, name, machineParts) {
+		if isDown(d, name) || lacksAny(d, name, machineParts) {
 			return true
 		}
 	}
 	return false
+}
+
+// isDown reports whether a machine that the cluster should have cannot be changed now.
+func isDown(d *steps.Decision, name string) bool {
+	return d.Next.Machines[name].Managed && !setAside(d, name) && !d.Eligible(name)
 }
 
 // keepOnlyReverted reduces a closed record to what shows whether its reverted findings have recovered.

@@ -82,7 +82,7 @@ func (t *Tracker) Observe(c reconcile.ClusterStatus, now, givesUp time.Time) (Fr
 	if first {
 		known.faultyAtFirst = faultyMachines(c)
 	}
-	events = append(events, known.followProblems(c, first && t.Only == nil || t.repairs(c, known))...)
+	events = append(events, known.followProblems(c, now, first && t.Only == nil || t.repairs(c, known))...)
 	events = append(events, t.followSettling(c, known)...)
 	if why := t.awaited(c); len(known.frame.Rows) == 0 && why != "" {
 		known.frame.Rows = []Row{{c.Name, stepWaiting, why, waitLimit(c, givesUp)}}
@@ -312,7 +312,7 @@ func (t *Tracker) repairs(c reconcile.ClusterStatus, k *cluster) bool {
 }
 
 // followProblems reports each new fault once. quiet is set for those that the user knows, or that a final status shows.
-func (k *cluster) followProblems(c reconcile.ClusterStatus, quiet bool) (events []Event) {
+func (k *cluster) followProblems(c reconcile.ClusterStatus, now time.Time, quiet bool) (events []Event) {
 	open := map[string]bool{}
 	for _, p := range c.Problems {
 		text := fmt.Sprintf("%s (%s)", p.Title, p.Reason)
@@ -322,7 +322,7 @@ func (k *cluster) followProblems(c reconcile.ClusterStatus, quiet bool) (events 
 		}
 		open[text] = true
 		if !quiet && !k.problems[text] && p.FollowsFrom == "" {
-			events = append(events, Event{text, Failed})
+			events = append(events, Event{text + waitNote(p, now), Failed})
 		}
 	}
 	// Work that is under way stands still without an agent.
@@ -333,6 +333,15 @@ func (k *cluster) followProblems(c reconcile.ClusterStatus, quiet bool) (events 
 	}
 	k.problems = open
 	return events
+}
+
+// waitNote describes a problem that the command will wait out, so that the user can act sooner.
+func waitNote(p reconcile.Problem, now time.Time) string {
+	left := p.TimeLeft(now)
+	if left == 0 {
+		return ""
+	}
+	return fmt.Sprintf(": %s (times out in %s); 'ichor status' lists your choices", FirstClause(p.Cause), left)
 }
 
 var (

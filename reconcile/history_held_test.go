@@ -1,0 +1,30 @@
+package reconcile
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+)
+
+func TestFilesBefore(t *testing.T) {
+	entry := func(files string, result statefile.Result) statefile.HistoryEntry {
+		return statefile.HistoryEntry{Files: files, CommitOutcome: statefile.CommitOutcome{Result: result}}
+	}
+	good := entry("good", statefile.ResultSuccess)
+	held := entry("held", statefile.ResultFailure)
+	upgrade := entry("", statefile.ResultSuccess)
+	for name, c := range map[string]struct {
+		history []statefile.HistoryEntry
+		want    string
+	}{
+		"the previous commit":     {[]statefile.HistoryEntry{entry("old", statefile.ResultSuccess), good, upgrade, held}, "good"},
+		"after an earlier hold":   {[]statefile.HistoryEntry{good, entry("accepted", statefile.ResultFailure), held}, "good"},
+		"before a later commit":   {[]statefile.HistoryEntry{good, held, entry("later", statefile.ResultSuccess)}, "good"},
+		"no success yet":          {[]statefile.HistoryEntry{entry("adopted", statefile.ResultSuperseded), held}, "adopted"},
+		"the history has no more": {[]statefile.HistoryEntry{held}, ""},
+	} {
+		require.Equal(t, c.want, filesBefore(c.history, "held"), name)
+	}
+}
