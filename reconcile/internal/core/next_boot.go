@@ -40,6 +40,6 @@ func ExplainStranded(machine, stranded string) diag.Message {
 	}
 	return diag.New(stranded+"; either that setting is wrong, or the machine has lost an address").With(
 		remedy.Edit("correct the setting").When("if it is wrong"),
-		Reboot(machine).Flag("--skip-gates").When("if a boot restores the address"),
+		remedy.Run("ichor node reboot %s --skip-gates", machine).When("if a boot restores the address"),
 	)
 }
