@@ -176,11 +176,21 @@ func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*t
 		return pinned, err
 	}
 	key.running = upgrade.Unpin(key.running, pinned.Desired, c.state, key.machine)
-	if c.versionIsConfig {
+	if c.versionIsConfig || c.joinsLate(m) {
 		key.running = talos.Versions{Etcd: key.running.Etcd, CoreDNS: key.running.CoreDNS, Installer: key.running.Installer}
 		key.pin = talos.Versions{Installer: key.pin.Installer}
 	}
+	if c.joinsLate(m) {
+		installer := key.pin.Installer
+		key.pin = c.join.Pin(c.cluster, m)
+		key.pin.Installer = installer
+	}
 	return c.render(m, key)
+}
+
+// joinsLate is false while the version of the control planes is not known.
+func (c *Comparer) joinsLate(m *schema.TalosMachine) bool {
+	return c.join.Kubernetes != "" && upgrade.JoinsLate(c.state, m)
 }
 
 func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendered, error) {
@@ -226,7 +236,7 @@ func (c *Comparer) seen(m *schema.TalosMachine, o talos.Observation) Seen {
 		return Seen{Observation: o, Config: ConfigView{Owner: talos.StateAnnotationOf(o.Active)}}
 	}
 	view := c.View(m, o)
-	view.VersionIsConfig = c.versionIsConfig
+	view.VersionIsConfig = c.versionIsConfig || c.joinsLate(m)
 	return Seen{Observation: o, Config: view}
 }
 

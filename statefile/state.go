@@ -208,7 +208,7 @@ type MachineState struct {
 	// PreviousSettings is the settings digest of the config with which the machine was healthy before its last
 	// change. It is kept until the machine has that config again, or gets another Talos image.
 	PreviousSettings string `json:"previousSettings,omitempty"`
-	// Returned is set if the machine's last change was a return, while other machines have yet to return.
+	// Returned is set if the machine's last change was a return, while it is down or other machines have yet to return.
 	Returned bool `json:"returned,omitempty"`
 	// Unhealthy is nil while the machine is healthy.
 	Unhealthy *Unhealthy `json:"unhealthy,omitempty"`
@@ -279,6 +279,8 @@ type BootstrapRecord struct {
 	AwaitsKubernetes bool `json:"awaitsKubernetes,omitempty"`
 	// FirstKubernetes is the version with which the first one answered, while other machines still lack it.
 	FirstKubernetes string `json:"firstKubernetes,omitempty"`
+	// LateWorkers is set if Git left that version before every worker had it, until each has been Ready.
+	LateWorkers bool `json:"lateWorkers,omitempty"`
 }
 
 // BootstrapWait follows a machine whose etcd has not started after a bootstrap.

@@ -112,3 +112,19 @@ func TestFirstVersion_ReachesWorkersAfterEtcdHasFilled(t *testing.T) {
 		require.NotContains(s.t, s.each(kubeletInConfig), "v1.36.22")
 	}, beforeReady, unreported, startingBroken("v1.36.22"))
 }
+
+func TestFirstVersion_ReachesAWorkerThatWasOffUntilTheNextOne(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.sleep(10 * time.Minute)
+		s.power(false, "w-2")
+		s.bump("v1.13.6", "v1.36.2")
+		s.sleep(10 * time.Minute)
+		s.bump("v1.13.6", "v1.36.3")
+		s.sleep(time.Minute)
+		s.power(true, "w-2")
+		s.requireVerdict(statefile.ResultSuccess, "")
+		require.Equal(s.t, "v1.36.3 v1.36.3 v1.36.3", s.each(kubeletInConfig))
+		require.False(s.t, s.state().Bootstrap.LateWorkers)
+	}, beforeReady, unreported, startingBroken("v1.36.22"))
+}

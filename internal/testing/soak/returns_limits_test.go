@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/talos"
 )
 
 // The old config no longer works: each worker dies soon after it has passed with it.
@@ -30,7 +32,13 @@ func TestReturn_StopsWhenItTakesWorkersDown(t *testing.T) {
 			}
 		})
 		s.commit("")
-		s.sleep(20 * time.Minute)
+		s.sleep(8 * time.Minute)
+		// Losing sight of the others must not end the stop.
+		end := time.Now().Add(20 * time.Second)
+		for _, name := range workers {
+			s.misreport(name, func() bool { return time.Now().Before(end) }, func(o *talos.Observation) { *o = talos.Observation{At: o.At, Problem: "no route"} })
+		}
+		s.sleep(10 * time.Minute)
 		s.locked(func() { require.Equal(s.t, 3, down, "an ordinary change reaches as many") })
 	}, unreported)
 }

@@ -11,8 +11,11 @@ import (
 func MayRetryConfig(d *steps.Decision, name string) bool {
 	flight := core.FlightOf(d.Next, name)
 	r := flight.Rollout
-	if r == nil || r.Stopped == "" || flight.Rollback != nil || flight.Intent != nil || rebootSent(r) {
+	if r == nil || r.Stopped == "" {
 		return false
+	}
+	if flight.Rollback != nil || flight.Intent != nil || rebootSent(r) {
+		return false // The machine may still change.
 	}
 	seen, _ := d.In.Observed(name)
 	return seen.Config.Wanted == r.Digest && seen.Config.Active != "" && seen.Config.Active != r.Digest

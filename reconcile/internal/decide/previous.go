@@ -36,14 +36,17 @@ func trackPreviousSettings(d *steps.Decision) {
 	}
 }
 
-// endReturns forgets which machines have returned once none is left to follow them.
+// endReturns forgets which machines have returned once none is seen to follow them. One that is down
+// keeps its mark, because the others may only be out of sight.
 func endReturns(d *steps.Decision) {
 	for _, m := range d.In.Cluster.Machines {
 		if admit.Returns(d, m.Metadata.Name) {
 			return
 		}
 	}
-	for _, memory := range d.Next.Machines {
-		memory.Returned = false
+	for name, memory := range d.Next.Machines {
+		if !core.RecordedDown(d.Next, name) {
+			memory.Returned = false
+		}
 	}
 }

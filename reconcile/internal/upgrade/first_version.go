@@ -29,6 +29,16 @@ func VersionIsConfig(cluster *schema.TalosCluster, s *statefile.State, observed 
 	return record.FirstKubernetes != "" || record.AwaitsKubernetes && etcdIsEmpty(all)
 }
 
+// JoinsLate reports whether a worker may have missed the correction of the first version. It takes the version
+// of the control planes as config, like a worker that is added. s may be nil.
+func JoinsLate(s *statefile.State, m *schema.TalosMachine) bool {
+	if s == nil || s.Bootstrap == nil || !s.Bootstrap.LateWorkers || core.IsControlPlane(m) {
+		return false
+	}
+	memory := s.Machines[m.Metadata.Name]
+	return memory != nil && memory.ConfigSentTo != "" && memory.LastReconciled.IsZero()
+}
+
 // etcdIsEmpty is false if no member is observed. An API server writes before it is ready, so the record
 // outlasts that, until the server shows which version has written.
 func etcdIsEmpty(observed []talos.Observation) bool {
@@ -42,8 +52,9 @@ func etcdIsEmpty(observed []talos.Observation) bool {
 // followFirstVersion updates the record of a bootstrap with what the machines show.
 func followFirstVersion(record statefile.BootstrapRecord, cluster *schema.TalosCluster, observed []talos.Observation) statefile.BootstrapRecord {
 	declared := cluster.Spec.KubernetesVersion
-	if record.FirstKubernetes != declared {
+	if record.FirstKubernetes != "" && record.FirstKubernetes != declared {
 		record.FirstKubernetes = ""
+		record.LateWorkers = true
 	}
 	if !record.AwaitsKubernetes {
 		return record
@@ -72,7 +83,11 @@ func runsAPIServer(o talos.Observation) bool {
 // trackFirstVersion stores the progress of a new cluster's first version.
 func trackFirstVersion(d *steps.Decision) {
 	record := d.Next.Bootstrap
-	if record == nil || !record.AwaitsKubernetes && record.FirstKubernetes == "" {
+	if record == nil {
+		return
+	}
+	record.LateWorkers = slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool { return JoinsLate(d.Next, m) })
+	if !record.AwaitsKubernetes && record.FirstKubernetes == "" {
 		return
 	}
 	var observed []talos.Observation
