@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"slices"
+
 	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 )
@@ -35,24 +37,51 @@ func (w *worker) originOf(hash string, history []statefile.HistoryEntry) origin 
 		return origin{}
 	}
 	found := origin{files: w.filesOf(commit)}
-	if good := filesBefore(history, found.files); good != "" {
-		found.changes = w.changesSince(good, commit)
+	previous, good := filesBefore(history, found.files)
+	if previous == "" {
+		return found
+	}
+	found.changes = w.changesSince(previous, commit)
+	for _, earlier := range w.changesSince(good, commit) {
+		if !slices.Contains(found.changes, earlier) && w.mayRevert(earlier) {
+			found.changes = append(found.changes, earlier)
+		}
 	}
 	return found
 }
 
-// filesBefore returns the files that last succeeded before the given ones were applied. If none has, as after
-// an adoption, it returns the first ones that were applied.
-func filesBefore(history []statefile.HistoryEntry, held string) (good string) {
-	var lastGood string
+// mayRevert is false for a commit that a procedure has followed, such as a CA rotation or a removal.
+// The agent would refuse its revert, and with it that of the others.
+func (w *worker) mayRevert(hash string) bool {
+	commit, err := w.agent.source.At(hash)
+	if err != nil {
+		return false
+	}
+	parent, err := w.agent.source.At(commit.Parents[0])
+	if err != nil {
+		return false
+	}
+	return w.agent.history.Load(commit).Membership(w.name) == w.agent.history.Load(parent).Membership(w.name)
+}
+
+// filesBefore returns the files that were applied just before the held ones, and those that had last succeeded
+// then. If none had, as after an adoption, good are the first ones that were applied.
+func filesBefore(history []statefile.HistoryEntry, held string) (previous, good string) {
+	var last, lastGood string
 	for _, e := range history {
+		if e.Files == "" {
+			continue
+		}
 		if e.Files == held {
-			good = lastGood
-		} else if lastGood == "" || e.Files != "" && e.Result == statefile.ResultSuccess {
+			previous, good = last, lastGood
+			continue
+		}
+		last = e.Files
+		if lastGood == "" || e.Result == statefile.ResultSuccess {
 			lastGood = e.Files
 		}
 	}
-	return good
+	return previous, good
 }
 
 // filesOfHeld returns the digests of the files at the commits that the status shows as held.

@@ -16,15 +16,16 @@ func TestFilesBefore(t *testing.T) {
 	held := entry("held", statefile.ResultFailure)
 	upgrade := entry("", statefile.ResultSuccess)
 	for name, c := range map[string]struct {
-		history []statefile.HistoryEntry
-		want    string
+		history        []statefile.HistoryEntry
+		previous, good string
 	}{
-		"the previous commit":     {[]statefile.HistoryEntry{entry("old", statefile.ResultSuccess), good, upgrade, held}, "good"},
-		"after an earlier hold":   {[]statefile.HistoryEntry{good, entry("accepted", statefile.ResultFailure), held}, "good"},
-		"before a later commit":   {[]statefile.HistoryEntry{good, held, entry("later", statefile.ResultSuccess)}, "good"},
-		"no success yet":          {[]statefile.HistoryEntry{entry("adopted", statefile.ResultSuperseded), held}, "adopted"},
-		"the history has no more": {[]statefile.HistoryEntry{held}, ""},
+		"the previous commit":     {[]statefile.HistoryEntry{entry("old", statefile.ResultSuccess), good, upgrade, held}, "good", "good"},
+		"after an earlier hold":   {[]statefile.HistoryEntry{good, entry("accepted", statefile.ResultFailure), held}, "accepted", "good"},
+		"before a later commit":   {[]statefile.HistoryEntry{good, held, entry("later", statefile.ResultSuccess)}, "good", "good"},
+		"no success yet":          {[]statefile.HistoryEntry{entry("adopted", statefile.ResultSuperseded), held}, "adopted", "adopted"},
+		"the history has no more": {[]statefile.HistoryEntry{held}, "", ""},
 	} {
-		require.Equal(t, c.want, filesBefore(c.history, "held"), name)
+		previous, good := filesBefore(c.history, "held")
+		require.Equal(t, []string{c.previous, c.good}, []string{previous, good}, name)
 	}
 }

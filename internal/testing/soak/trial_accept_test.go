@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 func TestTrial_AcceptWorksOnce(t *testing.T) {
@@ -105,10 +106,7 @@ func TestTrial_AcceptCoversNoLaterCommit(t *testing.T) {
 				s.patchOnly(sysctl(swappiness), "w-1")
 				s.push("a setting for w-1")
 				earlier := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
-				const file = "clusters/prod/machines/w-2.yaml"
-				s.fleet.bad[file] = s.fleet.files()[file] + "  patches: [{file: ../later.yaml}]\n"
-				s.fleet.bad["clusters/prod/later.yaml"] = sysctl(model.SettingCrashesPods)
-				s.push("a setting for w-2")
+				s.patchSecondWorker(sysctl(model.SettingCrashesPods))
 				wait(s)
 				s.acceptHold(s.cluster, earlier)
 				later := valueToAccept(s.requireRegressed())
@@ -130,4 +128,61 @@ func TestTrial_RevertEndsAnAcceptedLoss(t *testing.T) {
 		s.commit("")
 		require.Empty(s.t, s.requireVerdict(statefile.ResultSuccess, ""))
 	}, unreported)
+}
+
+func TestTrial_AcceptIsNotStarvedByABot(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.harmOnlyFirstWorker()
+		held := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
+		s.pushLive()
+		s.sleep(30 * time.Second)
+		s.acceptDamage(s.cluster, held)
+		for range 6 {
+			s.sleep(time.Minute)
+			s.pushLive()
+		}
+		require.Nil(s.t, s.read().Sync.Held)
+		require.Contains(s.t, s.requireVerdict(statefile.ResultSuccess, ""), "accepted after commit")
+	}, unreported)
+}
+
+// The later commit is still settling when the accept arrives, and its pods fail just before that ends.
+func TestTrial_AcceptCoversNoLateFault(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.startWeb(4)
+		s.locked(func() {
+			s.cluster.c.LateAfter = 4 * time.Minute
+			s.machine("w-1").HurtsWith = swappiness
+		})
+		s.patchOnly(sysctl(swappiness), "w-1")
+		s.push("a setting for w-1")
+		earlier := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
+		s.patchSecondWorker(sysctl(model.SettingFailsLate))
+		s.awaitCallTo("config-try", "w-2")
+		s.acceptDamage(s.cluster, earlier)
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+	}, unreported, withPlugins, func(s *scenario) { s.cluster.addRollout("workloads: {settle: 4m}") })
+}
+
+func (s *scenario) patchSecondWorker(patch string) {
+	const file = "clusters/prod/machines/w-2.yaml"
+	s.fleet.bad[file] = s.fleet.files()[file] + "  patches: [{file: ../later.yaml}]\n"
+	s.fleet.bad["clusters/prod/later.yaml"] = patch
+	s.push("a setting for w-2")
+}
+
+func TestTrial_RevertLeavesARotationAlone(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		harmful := valueToAccept(s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed"))
+		s.awaitOperation(s.signRotation(s.cluster, talos.AuthorityTalos), statefile.OperationCompleted)
+		s.cluster.rotations.pending = false
+		s.cluster.rotations.finished++
+		s.push("the end of the rotation")
+		s.sleep(3 * time.Minute)
+		s.acceptHold(s.cluster, harmful)
+		s.sleep(time.Minute)
+		require.Contains(s.t, s.requireRegressed(), "'git revert --no-edit -m 1 "+s.w.git.Tip()[:12]+" "+harmful+"'")
+	}, unreported, withBackups)
 }

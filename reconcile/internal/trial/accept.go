@@ -13,21 +13,27 @@ import (
 
 // spec.rollout.workloads.accept ends a trial. The findings of the next trial name a later commit, so the setting works once.
 
-// AcceptsHold reports whether the settings accept every commit that the record's findings name. A commit
-// stands for those that were sent before it, but never for a later one. t may be nil.
+// AcceptsHold reports whether the settings accept every commit that the record holds. t may be nil.
 func AcceptsHold(in *core.Input, t *statefile.Trial) bool {
 	if t == nil {
 		return false
 	}
+	held := xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Phase != statefile.FindingNoticed })
+	return len(held) > 0 && acceptsAll(in, t, held)
+}
+
+// acceptsAll reports whether the settings cover the findings. A commit stands for those that were sent
+// before it, but never for a later one.
+func acceptsAll(in *core.Input, t *statefile.Trial, findings []statefile.Finding) bool {
 	spec := in.Cluster.Object.Spec.Rollout.Workloads
 	accepted := slices.IndexFunc(t.Sent, func(sent statefile.SentCommit) bool { return spec.Accepts(sent.Commit) })
-	held := commitsOf(t, xslices.Filter(t.Findings, func(f statefile.Finding) bool { return f.Phase != statefile.FindingNoticed }))
-	for _, commit := range held {
+	for _, f := range findings {
+		commit := commitHeldBy(t, f)
 		if !spec.Accepts(commit) && turnOf(t, commit) >= accepted {
 			return false
 		}
 	}
-	return len(held) > 0
+	return true
 }
 
 // turnOf returns a commit's place in the order of sending, or -1 if an earlier release has not recorded it.
@@ -39,6 +45,9 @@ func turnOf(t *statefile.Trial, commit string) int {
 func allLossesKnown(d *steps.Decision, t *statefile.Trial) bool {
 	if t.Phase == statefile.TrialWorking || !Compared(d) || t.Unread != nil {
 		return false
+	}
+	if !acceptsAll(d.In, t, t.Findings) && !waitedForFlaps(d, t) {
+		return false // A pod has only just failed after a later commit.
 	}
 	return Age(d, t.Since) >= min(settlingTime(d), settings(d).Limit())
 }

@@ -70,8 +70,11 @@ func Passes(d *steps.Decision, name string, part statefile.Part) bool {
 		}
 		holds = append(holds, statefile.Finding{Commit: t.Unread.Commit, Parts: m.Parts})
 	}
+	accepted := t.Unread == nil && AcceptsHold(d.In, t)
 	for _, f := range holds {
-		if !admits(factsOfHold(d, t, f, name, part)) {
+		facts := factsOfHold(d, t, f, name, part)
+		facts.accepted = accepted
+		if !admits(facts) {
 			return false
 		}
 	}
@@ -82,6 +85,8 @@ func Passes(d *steps.Decision, name string, part statefile.Part) bool {
 type holdFacts struct {
 	// returns is set if the part is the config that the machine had before the change.
 	returns bool
+	// accepted is set if Git accepts the hold, which ends once the latest change has settled.
+	accepted bool
 	// newVersion is set if the part is another Talos or Kubernetes release that no repair needs.
 	newVersion bool
 	// versionHeld is set if the held change has a version.
@@ -100,6 +105,9 @@ type holdFacts struct {
 func admits(f holdFacts) bool {
 	if f.returns {
 		return true
+	}
+	if f.accepted {
+		return false // Another change would start the settling time again.
 	}
 	if f.newVersion && !f.versionHeld {
 		return false // A version is not taken back, and the hold is about something else.

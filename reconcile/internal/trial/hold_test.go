@@ -15,6 +15,7 @@ func TestAdmits(t *testing.T) {
 	}{
 		"a machine that waits":                     {holdFacts{waits: true}, false},
 		"a machine that has the held commit":       {holdFacts{}, true},
+		"any machine, once the hold is accepted":   {holdFacts{accepted: true}, false},
 		"a return":                                 {holdFacts{returns: true, waits: true, failsWithChange: true}, true},
 		"a waiting machine whose pods fail":        {holdFacts{waits: true, podsFail: true}, true},
 		"the same, if they fail with the change":   {holdFacts{waits: true, podsFail: true, failsWithChange: true}, false},

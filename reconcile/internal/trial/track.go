@@ -147,8 +147,7 @@ func noWorse(d *steps.Decision, t *statefile.Trial) bool {
 	if !Compared(d) || t.Unread != nil {
 		return false
 	}
-	// In a large cluster, some pod may always have just failed.
-	waitedEnough := Age(d, t.Since) >= settlingTime(d)+settings(d).Limit()
+	waitedEnough := waitedForFlaps(d, t)
 	for _, f := range t.Findings {
 		if f.Phase == statefile.FindingNoticed && waitedEnough {
 			continue
@@ -158,6 +157,12 @@ func noWorse(d *steps.Decision, t *statefile.Trial) bool {
 		}
 	}
 	return true
+}
+
+// waitedForFlaps reports whether recent failures no longer delay the check. In a large cluster, some pod may
+// always have just failed.
+func waitedForFlaps(d *steps.Decision, t *statefile.Trial) bool {
+	return Age(d, t.Since) >= settlingTime(d)+settings(d).Limit()
 }
 
 // unfinished reports whether a machine is being changed, has yet to get a change, or is down. The commit is then pending.
