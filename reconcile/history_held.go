@@ -3,6 +3,7 @@ package reconcile
 import (
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 )
@@ -11,7 +12,7 @@ import (
 type origin struct {
 	// files identifies the cluster's files at that commit, as its history does.
 	files string
-	// changes are the commits that led to those files from the last ones that succeeded, the newest first.
+	// changes are the commits that have changed machines between the last success and that one, the newest first.
 	// Any of them may be the cause, because a fault can show late, and an accept changes no machine itself.
 	changes []string
 }
@@ -41,27 +42,32 @@ func (w *worker) originOf(hash string, history []statefile.HistoryEntry) origin 
 	if previous == "" {
 		return found
 	}
-	found.changes = w.changesSince(previous, commit)
-	for _, earlier := range w.changesSince(good, commit) {
-		if !slices.Contains(found.changes, earlier) && w.mayRevert(earlier) {
-			found.changes = append(found.changes, earlier)
+	pushed := w.changesSince(previous, commit)
+	candidates := w.changesSince(good, commit)
+	if candidates == nil {
+		candidates = pushed
+	}
+	for _, candidate := range candidates {
+		// A revert must not undo a pause, a retention or a CA rotation that was committed in the meantime.
+		change := w.changeOf(candidate)
+		if change.Machines && (!change.Management || slices.Contains(pushed, candidate)) {
+			found.changes = append(found.changes, candidate)
 		}
 	}
 	return found
 }
 
-// mayRevert is false for a commit that a procedure has followed, such as a CA rotation or a removal.
-// The agent would refuse its revert, and with it that of the others.
-func (w *worker) mayRevert(hash string) bool {
+// changeOf compares a commit, which has a parent, with the first one. It returns the zero Change if either is missing.
+func (w *worker) changeOf(hash string) revisions.Change {
 	commit, err := w.agent.source.At(hash)
 	if err != nil {
-		return false
+		return revisions.Change{}
 	}
 	parent, err := w.agent.source.At(commit.Parents[0])
 	if err != nil {
-		return false
+		return revisions.Change{}
 	}
-	return w.agent.history.Load(commit).Membership(w.name) == w.agent.history.Load(parent).Membership(w.name)
+	return w.agent.history.Load(commit).ChangeSince(w.agent.history.Load(parent), w.name)
 }
 
 // filesBefore returns the files that were applied just before the held ones, and those that had last succeeded

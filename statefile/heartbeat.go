@@ -40,7 +40,7 @@ type Progress struct {
 	Stop *contract.Stop `json:"stop,omitempty"`
 }
 
-// HeldChanges maps a held commit to the commits that have changed the cluster between its last success
+// HeldChanges maps a held commit to the commits that have changed machines between its last success
 // and that one, the newest first.
 type HeldChanges map[string][]string
 

@@ -59,7 +59,7 @@ func (c Renderer) Text(remedies ...Remedy) string {
 // name fills in the names and flags of each command.
 func (c Renderer) name(r Remedy) Remedy {
 	if len(c.Commits) > 1 && Same(r, Revert) {
-		r = r.As("revert the commits since the last success")
+		r = r.As("revert the commits that have changed machines since the last success")
 	}
 	r = r.Bind(Cluster, c.Cluster).Bind(Machine, c.Machine).Bind(Backup, c.Backup).Bind(Commit, c.Commits...)
 	r.Steps = slices.Clone(r.Steps)

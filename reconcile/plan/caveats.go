@@ -67,7 +67,7 @@ func (c *clusterPlan) noteWorkloads(in reconcile.Input) {
 	if trial.AcceptsHold((*core.Input)(&in), in.State.Trial) {
 		c.note("workloads.accept ends the hold, and accepts this: %s", losses)
 	} else if len(held) > 0 {
-		c.note("commit %.12s has not passed its check (%s); steps that are marked as held wait until that ends, is accepted or is reverted", held[0], losses)
+		c.note("commit %.12s has not passed its check (%s); any step that is marked as held waits until that ends or is accepted", held[0], losses)
 	}
 }
 

@@ -17,7 +17,7 @@ func TestTrial_AcceptWorksOnce(t *testing.T) {
 		harmful := valueToAccept(s.requireRegressed())
 		s.acceptHold(s.cluster, harmful)
 		s.sleep(time.Minute)
-		require.Contains(s.t, s.requireRegressed(), "the commits since the last success with 'git revert --no-edit -m 1 "+s.w.git.Tip()[:12]+" "+harmful+"'")
+		require.Contains(s.t, s.requireRegressed(), "'git revert --no-edit -m 1 "+harmful+"'")
 		s.unrelatedCommits(1)
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
 		require.Empty(s.t, s.calls("reboot"))
@@ -72,7 +72,7 @@ func TestTrial_StaleAcceptDoesNothing(t *testing.T) {
 		s.commitToWorkers(sysctl(model.SettingCrashesPods))
 		s.requireRegressed()
 		s.acceptHold(s.cluster, earlier)
-		require.Contains(s.t, s.requireRegressed(), "workloads.accept names another commit")
+		require.Contains(s.t, s.requireRegressed(), "workloads.accept does not cover this hold")
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
 	}, unreported)
 }
@@ -183,6 +183,6 @@ func TestTrial_RevertLeavesARotationAlone(t *testing.T) {
 		s.sleep(3 * time.Minute)
 		s.acceptHold(s.cluster, harmful)
 		s.sleep(time.Minute)
-		require.Contains(s.t, s.requireRegressed(), "'git revert --no-edit -m 1 "+s.w.git.Tip()[:12]+" "+harmful+"'")
+		require.Contains(s.t, s.requireRegressed(), "'git revert --no-edit -m 1 "+harmful+"'")
 	}, unreported, withBackups)
 }

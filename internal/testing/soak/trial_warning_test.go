@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -135,4 +136,21 @@ func TestTrial_DeadWorkerDoesNotHideTheHarmfulCommit(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		require.Regexp(s.t, `'git revert --no-edit -m 1 (\w+ )?`+harmful[:12]+`'`, s.awaitProblem("WorkloadsRegressed", time.Minute).Remedy)
 	}, unreported)
+}
+
+func TestTrial_RevertLeavesPausesAndBackupsAlone(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		harmful := s.w.git.Tip()
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+
+		const file = "clusters/prod/backup.yaml"
+		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "keepLast: 3", "keepLast: 500", 1)
+		s.pushLive()
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+		s.fleet.bad["clusters/prod/machines/w-1.yaml"] = strings.Replace(s.fleet.files()["clusters/prod/machines/w-1.yaml"],
+			"name: w-1", "name: w-1, annotations: {ichor.maesh.dev/paused: 'a new disk'}", 1)
+		s.push("pause w-1")
+		require.Regexp(s.t, `on w-2.*'git revert --no-edit -m 1 `+harmful[:12]+`'`, s.requireRegressed())
+	}, withBackups, unreported)
 }

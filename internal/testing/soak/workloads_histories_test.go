@@ -127,8 +127,8 @@ func (s *scenario) revertOrCorrect() {
 }
 
 // subtleSeeds have an operator on unchanged machines, a kubelet that rejects pods only after a reboot,
-// and autoscalers that remove or replace the failing pods.
-var subtleSeeds = []uint64{19, 23, 55, 84, 124, 144, 153, 177}
+// autoscalers that remove or replace the failing pods, and a held version beside a shared dependency and a bot.
+var subtleSeeds = []uint64{11, 21, 19, 23, 55, 84, 124, 144, 153, 177}
 
 // TestHarmfulHistories makes one harmful change beside busy workloads. It must fail, and its repair must succeed.
 func TestHarmfulHistories(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/filecache"
@@ -151,25 +150,4 @@ func (c *Contents) only(clusters map[string]bool) *schema.Fleet {
 		Backups:    xslices.Filter(c.Fleet.Backups, func(o *schema.TalosEtcdBackup) bool { return clusters[o.Spec.ClusterRef.Name] }),
 		Operations: xslices.Filter(c.Fleet.Operations, func(o *schema.TalosOperation) bool { return clusters[o.Spec.ClusterRef.Name] }),
 	}
-}
-
-// Membership identifies a cluster's approved machines and its secrets bundles.
-func (c *Contents) Membership(cluster string) Digest {
-	p := c.parts[cluster]
-	if p == nil {
-		return Digest{}
-	}
-	var items []string
-	for _, o := range p.fleet.Clusters {
-		for _, ref := range []schema.FileRef{o.Spec.Secrets, o.Spec.NextSecrets()} {
-			items = append(items, contentID(c.Fleet.Tree, path.Join(path.Dir(o.Source.File), ref.File)))
-		}
-	}
-	for _, o := range p.fleet.Machines {
-		if o.Spec.Approved {
-			items = append(items, o.Metadata.Name)
-		}
-	}
-	slices.Sort(items)
-	return sha256.Sum256([]byte(strings.Join(items, "\x00")))
 }

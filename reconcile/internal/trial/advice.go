@@ -37,7 +37,7 @@ func unusedAccept(d *steps.Decision) diag.Message {
 	if spec == nil || spec.Accept == "" || AcceptsHold(d.In, d.Next.Trial) {
 		return diag.None
 	}
-	return diag.New("workloads.accept names another commit")
+	return diag.New("the present value of workloads.accept does not cover this hold")
 }
 
 // hiddenBy names a machine that is down while no finding can be judged, or returns diag.None.

@@ -163,15 +163,15 @@ func factsOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) finding
 	return findingFacts{
 		persists:     Age(d, f.Since) >= d.In.Timing.Patience,
 		overdue:      timeoutOf(d, t, f).Expired() && knownToFail(d, f),
-		newerCommit:  hasNewerCommit(d, t, f),
+		newerCommit:  hasNewerCommit(d, f),
 		reverted:     reverted(f),
 		awaitsRevert: lacksAny(d, f.Machine, f.Parts),
 	}
 }
 
-// hasNewerCommit reports whether Git has moved on from the commit that a finding holds.
-func hasNewerCommit(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
-	return commitHeldBy(t, f) != d.In.Cluster.Commit
+// hasNewerCommit reports whether Git has moved on from the commit with which a finding began.
+func hasNewerCommit(d *steps.Decision, f statefile.Finding) bool {
+	return f.Commit != d.In.Cluster.Commit
 }
 
 // knownToFail reports whether this process has seen enough to report a finding.

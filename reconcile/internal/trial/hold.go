@@ -71,9 +71,11 @@ func Passes(d *steps.Decision, name string, part statefile.Part) bool {
 		holds = append(holds, statefile.Finding{Commit: t.Unread.Commit, Parts: m.Parts})
 	}
 	accepted := t.Unread == nil && AcceptsHold(d.In, t)
+	versionHeld := slices.ContainsFunc(holds, func(f statefile.Finding) bool { return slices.ContainsFunc(f.Parts, isVersion) })
 	for _, f := range holds {
 		facts := factsOfHold(d, t, f, name, part)
 		facts.accepted = accepted
+		facts.versionHeld = versionHeld
 		if !admits(facts) {
 			return false
 		}
@@ -89,7 +91,7 @@ type holdFacts struct {
 	accepted bool
 	// newVersion is set if the part is another Talos or Kubernetes release that no repair needs.
 	newVersion bool
-	// versionHeld is set if the held change has a version.
+	// versionHeld is set if any held change has a version.
 	versionHeld bool
 	// waits is set if the part would bring the held commit to the machine.
 	waits bool
@@ -125,12 +127,11 @@ func admits(f holdFacts) bool {
 func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, name string, part statefile.Part) holdFacts {
 	held := commitHeldBy(t, f)
 	facts := holdFacts{
-		returns:     part.Kind == statefile.PartConfig && Reverts(d, name),
-		newVersion:  changesRelease(d, name, part) && !carriesRepair(d, name, part),
-		versionHeld: slices.ContainsFunc(f.Parts, isVersion),
-		waits:       !hasNewerCommit(d, t, f) || awaits(t, held, name, part),
-		kubernetes:  part.Kind == statefile.PartKubernetes,
-		podsFail:    PodsFail(t, name),
+		returns:    part.Kind == statefile.PartConfig && Reverts(d, name),
+		newVersion: changesRelease(d, name, part) && !carriesRepair(d, name, part),
+		waits:      held == d.In.Cluster.Commit || awaits(t, held, name, part),
+		kubernetes: part.Kind == statefile.PartKubernetes,
+		podsFail:   PodsFail(t, name),
 	}
 	other := d.In.Cluster.Machine(f.Machine)
 	if other != nil && f.Machine != name && f.Symptom != statefile.SymptomElsewhere {

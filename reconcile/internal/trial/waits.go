@@ -44,7 +44,7 @@ func NoteWaits(d *steps.Decision) {
 // timeoutOf returns the wait after which a finding enters its next phase. It has no limit while no timeout runs.
 func timeoutOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) core.Wait {
 	open := f.Phase == statefile.FindingOpen
-	if open && hasNewerCommit(d, t, f) {
+	if open && hasNewerCommit(d, f) {
 		return waitSince(d, f.Machine, f.Since, settings(d).Limit()) // Further commits do not postpone the report.
 	}
 	awaited := open && !f.Unobserved || f.Phase == statefile.FindingRetrying
