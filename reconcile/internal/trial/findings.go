@@ -79,7 +79,9 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 // update returns a finding with what the latest comparison says about it.
 func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) statefile.Finding {
 	seenAgain := f.Unobserved && !now.Unobserved
-	if seenAgain && !f.Phase.Reported() && t.Phase != statefile.TrialWorking {
+	// Unrelated commits must not keep restarting the timeout, but a change that may be the repair gets a whole one.
+	mayRestart := t.Phase != statefile.TrialWorking || superseded(d, t, f)
+	if seenAgain && !f.Phase.Reported() && mayRestart {
 		f.Since = d.In.Timestamp() // Its machine was away, and its pods need time to start.
 	}
 	if f.Symptom == statefile.SymptomElsewhere && now.Symptom != statefile.SymptomElsewhere {
