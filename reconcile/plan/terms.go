@@ -76,14 +76,17 @@ func rebooting(in *reconcile.Input, seen map[string]talos.Observation, after tim
 	for _, intent := range in.State.Intents() {
 		o, kind := seen[intent.Machine], core.ActionKind(intent.Action)
 		sameBoot := o.BootID == intent.BootID && intent.Outcome == statefile.OutcomeOK
-		if (kind == core.ActReboot || kind == core.ActLegacyUpgrade) && intent.At.After(after) && (o.Mode == talos.ModeUnknown || sameBoot) {
+		reboots := kind == core.ActReboot || kind == core.ActLegacyUpgrade
+		notBack := o.Mode == talos.ModeUnknown || sameBoot
+		if reboots && intent.At.After(after) && notBack {
 			return intent.Machine
 		}
 	}
 	for _, f := range in.State.AllFlights() {
 		r, n := f.Rollout, f.Node
-		sent := core.Advances(r) && r.Phase == core.PhaseReboot && r.Since.After(after) ||
-			n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot && n.Since.After(after)
+		forConfig := core.Advances(r) && r.Phase == core.PhaseReboot
+		forUpgrade := n != nil && n.Stopped == "" && n.Phase == core.UpgradeReboot
+		sent := forConfig && r.Since.After(after) || forUpgrade && n.Since.After(after)
 		if o := seen[f.Machine()]; sent && o.Stage != "running" && o.Stage != "booting" {
 			return f.Machine()
 		}

@@ -96,7 +96,10 @@ var hidesFailure = []string{"Unreachable", "NotReady", "NodeNotReady", "EtcdUnhe
 // repairRemedy returns the operation that may repair a broken machine.
 func repairRemedy(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) remedy.Remedy {
 	name := m.Metadata.Name
-	if memory := d.Next.Machines[name]; !slices.Contains(hidesFailure, v.Reason) || d.In.Observes() || !memory.Managed && memory.ConfigSentTo == "" {
+	if !slices.Contains(hidesFailure, v.Reason) || d.In.Observes() {
+		return remedy.Remedy{}
+	}
+	if memory := d.Next.Machines[name]; !memory.Managed && memory.ConfigSentTo == "" {
 		return remedy.Remedy{}
 	}
 	seen, looked := d.In.Seen[name]

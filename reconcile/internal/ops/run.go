@@ -339,11 +339,16 @@ func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
 	return true
 }
 
+func isFirstUnrepeatableCall(a *core.Action) bool {
+	return a != nil && !core.Idempotent(a.Kind) && a.Attempt <= 1
+}
+
 // ApplyMove applies a procedure's move to the operation and the plan.
 func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, m move) {
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || m.needKubernetes && d.In.Kubernetes == nil
-	if since := d.In.Elapsed(op.StepSince); m.act != nil && !core.Idempotent(m.act.Kind) && op.Step == m.Step && since >= d.In.Timing.Return &&
-		m.act.Attempt <= 1 && !d.In.Stabilizing(m.act.Machine) {
+	since := d.In.Elapsed(op.StepSince)
+	overdue := op.Step == m.Step && since >= d.In.Timing.Return
+	if overdue && isFirstUnrepeatableCall(m.act) && !d.In.Stabilizing(m.act.Machine) {
 		spec, _ := SpecOf(op)
 		m = newSituation(d, op, spec).fail(op.Target, diag.Newf("the %s call for %s could not be sent for %s", m.act.Kind, m.act.Machine, since.Round(time.Second)).
 			With(remedy.Do("check the agent's log, fix the cause").Then(remedy.Resume)))
