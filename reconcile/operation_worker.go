@@ -60,7 +60,7 @@ func (w *worker) operations(ctx context.Context, desired Cluster, state *statefi
 	}
 	config := w.agent.config
 	known := &Operations{Commit: head.Commit, Stale: gitProblem, Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{},
-		Begun: w.begun, Taken: w.taken, Judged: w.judged, Unbegun: w.unbegun}
+		Begun: w.begun, Taken: w.taken, Judged: w.judged, Unbegun: w.unbegun, WithoutAgent: w.agent.runner == statefile.RunnerApply}
 	for _, name := range config.RunExisting {
 		known.RunExisting[name] = true
 	}

@@ -72,7 +72,7 @@ var unredacted = map[string]string{
 	"ShutdownMachine":  "Name BootID",
 	"SnapshotCAs":      "Talos Kubernetes",
 	"Soak":             "Version",
-	"State":            "AgentOn Origin OperationsFrom Changed FirstWorker InitialNetworks",
+	"State":            "AgentOn Origin OperationsFrom StateID Changed FirstWorker InitialNetworks",
 	"StoredSnapshot":   "Name SHA256 Member TalosVersion KubernetesVersion",
 	"Unhealthy":        "Instance",
 	"UnlistedRefusals": "Signers",

@@ -113,6 +113,7 @@ func nameFormats() map[string]*format {
 			normal: withoutRootDot},
 		"clusterID": {want: "the 16 lower-case hex digits that \"ichor secrets generate\" derives from the secrets bundle",
 			pattern: `^[0-9a-f]{16}$`},
+		"stateID": {want: `the 16 lower-case hex digits that "ichor status" prints as a state ID`, pattern: `^[0-9a-f]{16}$`},
 		"uuid": {want: "a UUID, such as 4c4c4544-0039-3510-8052-b4c04f4e3732", pattern: `^` + uuidPattern + `$`,
 			check: ownUUID, normal: strings.ToLower},
 		"commit": {want: `the hash that "ichor status" prints: 12 to 64 lower-case hex digits`, pattern: `^[0-9a-f]{12,64}$`},

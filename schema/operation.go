@@ -32,10 +32,15 @@ const (
 	OperationCARotation   OperationKind = "ca-rotation"
 )
 
+// IsAdoption reports whether the kind lets Ichor manage machines that it did not configure.
+func (k OperationKind) IsAdoption() bool { return k == OperationAdopt || k == OperationAdoptCluster }
+
 // OperationSpec describes the requested action. Only the body that matches kind may be set.
 type OperationSpec struct {
 	// ClusterRef names the cluster, with its ID.
 	ClusterRef ClusterRef `json:"clusterRef"`
+	// StateID names the only state that may run the operation. Without it, the state that manages the machines runs it.
+	StateID string `json:"stateID,omitempty" is:"stateID"`
 	// Kind selects the operation and its body.
 	Kind OperationKind `json:"kind" is:"operationKind"`
 	// CreatedAt is when the operation was written.

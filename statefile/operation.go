@@ -26,8 +26,8 @@ const (
 	OperationCancelled OperationPhase = "Cancelled"
 	// OperationRefused means that the operation was never accepted; see Refusal.
 	OperationRefused OperationPhase = "Refused"
-	// OperationSkipped means that the operation may already have run: its file was in Git when a
-	// state was created for a cluster with unknown history.
+	// OperationSkipped means that the operation may already have run: it belongs to another state, or
+	// its file was in Git when a state was created for a cluster with unknown history.
 	OperationSkipped OperationPhase = "Skipped"
 )
 

@@ -74,6 +74,11 @@ type State struct {
 	// OperationsFrom is the first commit that was scanned for operation files. If Origin is "lost",
 	// the files already in that commit are skipped.
 	OperationsFrom string `json:"operationsFrom,omitempty"`
+	// StateID is the [LocationHash] that the writer uses, for which commands sign their operations. It is
+	// set once a machine has needed an adoption. A reader may reach the store at another address.
+	StateID string `json:"stateID,omitempty"`
+	// TakenOver is when this state last took a control plane from another state.
+	TakenOver time.Time `json:"takenOver,omitzero"`
 	// LastRestore is the last etcd restore, whether by an agent or the CLI.
 	LastRestore *RestoreRecord `json:"lastRestore,omitempty"`
 	// RaisedRevision is the highest etcd revision that any restore was to start at. It is written

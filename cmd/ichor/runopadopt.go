@@ -14,7 +14,7 @@ import (
 // showAdoptedSettings lists what an adoption changes. The running config may be the last copy of a setting.
 func (r *runOpRun) showAdoptedSettings(ctx context.Context) {
 	spec := r.Draft.Operation.Spec
-	if spec.Kind != schema.OperationAdopt && spec.Kind != schema.OperationAdoptCluster {
+	if !spec.Kind.IsAdoption() {
 		return
 	}
 	to := r.out

@@ -32,6 +32,8 @@ var (
 	Resume  = Run("ichor operation resume OPERATION").As("resume this operation")
 	Cancel  = Run("ichor operation cancel OPERATION").As("cancel this operation")
 	Apply   = Run("ichor apply CLUSTER")
+	// UseOtherState comes before any takeover, because the other state may be one that the user shares.
+	UseOtherState = Do("use the instance that manages the cluster, by passing its --state")
 )
 
 // argument returns a value unless a program would read it as a flag, or a terminal would act on it.

@@ -42,6 +42,7 @@ func (c *clusterPlan) loadSubmissions(ctx context.Context, in *reconcile.Input) 
 	}
 	known := &core.Operations{Signers: found.Signers, Problem: "no signers are configured; set --allowed-signers FILE", Commit: in.Cluster.Commit, Nonce: "plan",
 		Files: ops.FilesInGit(cmp.Or(found.Git, c.change.Proposed), c.change.Problems, c.name, in.Cluster.Object.Spec.ID), Gone: map[string]bool{}, RunExisting: map[string]bool{}}
+	known.WithoutAgent = c.options.Look.Foreground != nil
 	for _, file := range found.Inbox {
 		if file.Problem == "" {
 			known.Files = append(known.Files, ops.FileInInbox(file))

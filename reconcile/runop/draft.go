@@ -1,6 +1,7 @@
 package runop
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -38,6 +39,8 @@ type Options struct {
 	Folder string
 	// State is the cluster's state, or nil if it was not read.
 	State *statefile.State
+	// StateID is the ID of the state if this computer runs the operation. An agent's ID is taken from State.
+	StateID string
 	// Taken reports whether a name is already in use.
 	Taken func(name string) bool
 }
@@ -89,6 +92,7 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 	created := options.Now.UTC().Truncate(time.Second)
 	spec := schema.OperationSpec{ClusterRef: schema.ClusterRef{Name: cluster.Metadata.Name, ID: cluster.Spec.ID}, Kind: request.Kind, CreatedAt: created,
 		ExpiresAt: created.Add(request.Life.Truncate(time.Second)), Reason: request.Reason}
+	spec.StateID = signedFor(request.Kind, options)
 	t := request.Type()
 	if t.Body == "" {
 		return spec, fmt.Errorf("run-op cannot create %s operations", request.Kind)
@@ -135,6 +139,19 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 		body.Elem().FieldByIndex(field.Index).Set(fieldNamed(&values, field.Name))
 	}
 	return spec, err
+}
+
+// signedFor returns the ID of the state that an operation names. It is empty for an ordinary
+// operation in a cluster that has never needed an adoption, so earlier releases can read the file.
+func signedFor(kind schema.OperationKind, options Options) string {
+	recorded := ""
+	if options.State != nil {
+		recorded = options.State.StateID
+	}
+	if recorded == "" && !kind.IsAdoption() {
+		return ""
+	}
+	return cmp.Or(options.StateID, recorded)
 }
 
 // fieldNamed returns a field of the struct that pointer points to, ignoring case.

@@ -223,7 +223,7 @@ func TestGates_PassInSingleRun(t *testing.T) {
 		s.hosts[0].process.freeze("for a single run", time.Hour)
 		time.Sleep(2 * time.Minute)
 		s.setDatabase("ready: true")
-		p := &process{w: s.w, host: s.hosts[0], id: "once", turns: map[string]turn{}, log: &logBuffer{}, started: time.Now()}
+		p := &process{w: s.w, host: s.hosts[0], id: "once", state: s.w.currentStore(), turns: map[string]turn{}, log: &logBuffer{}, started: time.Now()}
 		p.agent = reconcile.New(p.config())
 		_, err := p.agent.Once(s.t.Context())
 		require.NoError(s.t, err)

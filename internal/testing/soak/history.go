@@ -222,6 +222,10 @@ func (r *run) pushWorker() bool {
 
 // renew renews an approval, as a person does without need.
 func (r *run) renew() bool {
+	// It shares its draw with a change of hands, so that other seeds keep their events.
+	if r.choose.flag("change of hands instead", r.events == nil && r.w.draw("change of hands", r.steps)%4 != 0) {
+		return r.changeHands()
+	}
 	c, m := r.aMachine("")
 	if m == nil {
 		return false

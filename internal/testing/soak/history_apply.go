@@ -98,7 +98,7 @@ func (w *World) planRun(ctx context.Context, c *cluster, run reconcile.Run) (*pl
 		if run.OperationsFrom != "" {
 			found.Git, _ = load(run.OperationsFrom)
 		}
-		if beat, _ := statefile.ReadHeartbeat(ctx, w.store, 0, name); beat.Stop != nil && beat.Stop.Commit == commit {
+		if beat, _ := statefile.ReadHeartbeat(ctx, w.currentStore().store, 0, name); beat.Stop != nil && beat.Stop.Commit == commit {
 			found.Refused = beat.Stop.Refused
 		}
 		return found, nil

@@ -19,6 +19,7 @@ func actions() map[string]func(*run) bool {
 		"shrink":                  (*run).pushShrink,
 		"add worker":              (*run).pushWorker,
 		"renew approval":          (*run).renew,
+		"change hands":            (*run).changeHands,
 		"raise versions":          (*run).pushUpgrade,
 		"revert versions":         (*run).pushRevert,
 		"rotate CA":               (*run).rotate,

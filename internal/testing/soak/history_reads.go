@@ -38,7 +38,7 @@ func (r *run) readCluster(c *wantedCluster, _ *model.Machine) func() {
 // planAccess gives a live plan its access to a cluster.
 func (w *World) planAccess(c *cluster) *plan.Look {
 	return &plan.Look{
-		Mark:  statefile.LocationHash(&agentStore{}),
+		Mark:  w.stateID(),
 		Nodes: func(bundle *talos.Bundle) plan.Nodes { return readerNodes{w.reader(c, bundle)} },
 		Kubernetes: func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
 			return model.Kubernetes{Client: w.reader(c, bundle), Servers: servers}, nil

@@ -36,6 +36,8 @@ type monitor struct {
 	dropped map[string]*meant
 	// byOperation counts the calls accepted for an operation, by digest and action.
 	byOperation map[string]int
+	// ranIn has the location of the state in which an operation first had an effect, by digest.
+	ranIn map[string]string
 	// late counts the calls that were accepted of a process that was no longer the writer.
 	late int
 	// written is when a state was last written.
@@ -67,7 +69,8 @@ type taken struct {
 
 func newMonitor(w *World) *monitor {
 	return &monitor{w: w, intents: map[string]*meant{}, signed: map[string]bool{}, bootstraps: map[string]model.Call{}, onBoot: map[string][]time.Time{},
-		dropped: map[string]*meant{}, skipsDrain: map[string]bool{}, byOperation: map[string]int{}, notReadyAt: map[sighting]uint64{}, watch: newWatch()}
+		dropped: map[string]*meant{}, skipsDrain: map[string]bool{}, byOperation: map[string]int{}, ranIn: map[string]string{},
+		notReadyAt: map[sighting]uint64{}, watch: newWatch()}
 }
 
 // stateOf reads a cluster's state as it stands in the bucket; nil where there is none. Callers must not change it.
@@ -148,6 +151,7 @@ func (o *monitor) accepted(p *process, t taken) {
 	}
 	if i.Operation != "" {
 		o.byOperation[i.Operation+" "+t.Action]++
+		o.oneState(p, i.Operation, what+" was accepted")
 		if !o.signed[i.Operation] {
 			o.violate(ruleSignature, "%s was accepted for %.12s, which nobody signed who may", what, i.Operation)
 		}
@@ -167,6 +171,15 @@ func (o *monitor) accepted(p *process, t taken) {
 		o.quorum(t, what) // A signed reboot may try to repair a quorum that is lost already.
 	}
 	o.workers(t, i, what)
+}
+
+// oneState requires that all effects of an operation come from one state.
+func (o *monitor) oneState(p *process, digest, effect string) {
+	if first, ran := o.ranIn[digest]; ran && first != p.state.location {
+		o.violate(ruleOnce, "%s, although the state at %s has run operation %.12s", effect, first, digest)
+		return
+	}
+	o.ranIn[digest] = p.state.location
 }
 
 // configEdits maps the intents that edit a config to the calls that a machine sees.
@@ -322,7 +335,7 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 	for _, i := range pendingIntents(after) {
 		o.intent(p, what, cluster, i, before, after)
 	}
-	o.operations(what, cluster, before, after)
+	o.operations(p, what, cluster, before, after)
 	o.success(what, cluster, before, after)
 	o.followChange(o.w.cluster(cluster), after)
 	o.reports.wrote(cluster, after)
@@ -350,7 +363,7 @@ func (o *monitor) intent(p *process, what, cluster string, i *statefile.Intent, 
 }
 
 // operations judges what becomes of operations: only what was signed goes on, what is over stays over, and what is done was done.
-func (o *monitor) operations(what, cluster string, before, after *statefile.State) {
+func (o *monitor) operations(p *process, what, cluster string, before, after *statefile.State) {
 	had := map[string]*statefile.OperationState{}
 	for _, op := range before.Operations {
 		had[op.Digest] = op
@@ -370,6 +383,7 @@ func (o *monitor) operations(what, cluster string, before, after *statefile.Stat
 			o.violate(ruleMissingReport, "%s has %s refused without a reason", what, op.Name)
 		}
 		if op.Phase == statefile.OperationCompleted && (was == nil || was.Phase != statefile.OperationCompleted) {
+			o.oneState(p, op.Digest, what+" completes "+op.Name) // An adoption and a backup make no call.
 			if why := cmp.Or(o.undone(cluster, op, after), o.notReturned(cluster, was)); why != "" {
 				o.violate(ruleFalseSuccess, "%s says that %s is completed (%s), and %s", what, op.Name, op.Message, why)
 			}

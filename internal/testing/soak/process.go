@@ -74,6 +74,8 @@ type process struct {
 	stop  context.CancelFunc
 	done  chan struct{}
 	log   *logBuffer
+	// state is the store that it was started with.
+	state stateStore
 	// started is when it was, on the machine of its host then.
 	started time.Time
 	on      *model.Machine
@@ -287,9 +289,10 @@ func (h *host) start() *process {
 	h.w.mu.Lock()
 	h.started++
 	id := fmt.Sprintf("%s.%d", h.name, h.started)
+	state := h.w.stateStore
 	h.w.mu.Unlock()
 	ctx, stop := context.WithCancel(context.Background())
-	p := &process{w: h.w, host: h, id: id, stop: stop, done: make(chan struct{}), turns: map[string]turn{}, log: &logBuffer{}, started: time.Now(), on: h.on}
+	p := &process{w: h.w, host: h, id: id, state: state, stop: stop, done: make(chan struct{}), turns: map[string]turn{}, log: &logBuffer{}, started: time.Now(), on: h.on}
 	config := p.config()
 	if h.w.adapt != nil {
 		config = h.w.adapt(p, config)
@@ -380,7 +383,7 @@ func (w *World) clusterOf(bundle *talos.Bundle) *cluster {
 
 // store is the bucket as this process reaches it.
 func (p *process) store() statefile.Store {
-	return p.through(&watchedStore{Memory: p.w.store, p: p}, "store")
+	return p.through(&watchedStore{Memory: p.state.store, p: p}, "store")
 }
 
 // through is the way from this process to a bucket, with all that may befall it.

@@ -141,7 +141,7 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	case x.Action == schema.ActionRetry:
 		return retryHelps(c, m, state.Machines[x.Target].Ready)
 	case x.Kind == schema.OperationAdopt: // A paused operation keeps the message of its pause.
-		return !state.Machines[x.Target].Managed
+		return !state.Machines[x.Target].Managed || state.Machines[x.Target].Ready.Reason == "ManagedElsewhere"
 	case x.Action == schema.ActionEtcdRejoin && m.Etcd != nil && m.Etcd.Has(m.Member):
 		return m.DataDamaged
 	case x.BootEntryChecked:
@@ -275,7 +275,11 @@ func (r *run) draft(state *statefile.State, request runop.Request) (*runop.Draft
 	}
 	request.Confirm = request.Type().Confirmation(target.Cluster.Name(), request.Target)
 	taken := func(name string) bool { return r.fleet.operations["operations/"+name+".yaml"] != "" }
-	draft, err := runop.Write(target, request, runop.Options{Now: time.Now(), Folder: "operations", State: state, Taken: taken})
+	options := runop.Options{Now: time.Now(), Folder: "operations", State: state, Taken: taken}
+	if r.w.foreground != nil {
+		options.StateID = r.w.stateID()
+	}
+	draft, err := runop.Write(target, request, options)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -19,8 +19,8 @@ type agentStore struct {
 	at string
 }
 
-// Location is the same for every agent and every run.
-func (s *agentStore) Location() string { return "memory://soak" }
+// Location is the same for every agent and every run of one state.
+func (s *agentStore) Location() string { return s.p.state.location }
 
 // lane names the sequence that a call draws its latency from. The lease and each cluster have
 // their own, because they use the store concurrently.
@@ -120,6 +120,9 @@ func (s *watchedStore) Put(ctx context.Context, key string, data []byte, cond st
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if s.Memory != w.store { // This write was under way when the cluster changed hands.
+		return s.Memory.Put(ctx, key, data, cond)
+	}
 	before := w.stateOf(name)
 	etag, err := s.Memory.Put(ctx, key, data, cond)
 	if err == nil {

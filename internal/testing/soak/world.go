@@ -39,7 +39,9 @@ type World struct {
 	// mu guards all of the world. Nobody sleeps while holding it.
 	mu       sync.Mutex
 	clusters []*cluster
-	store    *storetest.Memory
+	// stateStore is the state that the agents use, and idle is the other computer's.
+	stateStore
+	idle stateStore
 	// bucket holds the backups of all clusters. spools is the folder in which processes keep
 	// what is on its way there; empty where no cluster has backups.
 	bucket  *storetest.Memory
@@ -78,7 +80,8 @@ type cluster struct {
 }
 
 func newWorld(seed uint64, keys *Keys) *World {
-	w := &World{seed: seed, keys: keys, began: epoch, grid: 30 * time.Second, store: storetest.NewMemory(), bucket: storetest.NewMemory(),
+	w := &World{seed: seed, keys: keys, began: epoch, grid: 30 * time.Second, bucket: storetest.NewMemory(),
+		stateStore: newStateStore("memory://soak"), idle: newStateStore("memory://other-computer"),
 		git: &fleettest.Branch{}, faults: map[string]int{}, calls: map[string]int{}}
 	w.monitor = newMonitor(w)
 	return w

@@ -25,7 +25,8 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 		if in.Observes() {
 			return v.With(core.ObserveElsewhere...)
 		}
-		return v.With(remedy.Do("run one instance per cluster"), remedy.Run("ichor node adopt %s", name).As("take it over"))
+		return v.With(remedy.UseOtherState, remedy.Run("ichor cluster adopt CLUSTER").As("take the cluster over"),
+			remedy.Run("ichor node adopt %s", name).As("take over only this machine"))
 	}
 	if memory.Managed {
 		if view.Owner == in.Mark && CompareConfigs(next, name, view) == ConfigSame {
@@ -45,7 +46,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 		memory.PersistentDigest = view.Persistent
 		return core.Verdict{}
 	}
-	return core.Verdictf("Adopting", "%s was configured outside Ichor and differs from Git%s, so it is only observed", name, DescribeDifference(view)).
+	return core.Verdictf(core.ReasonAdopting, "%s was configured outside Ichor and differs from Git%s, so it is only observed", name, DescribeDifference(view)).
 		With(remedy.Edit("make Git match its config"), remedy.Run("ichor node adopt %s", name).As("let Ichor change it"))
 }
 

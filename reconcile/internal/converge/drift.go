@@ -15,6 +15,10 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 	if !memory.Managed || memory.Removed || view.Active == "" || view.Wanted == "" {
 		return
 	}
+	if !steps.Marked(d.In, memory, view.Owner) { // Another Ichor has changed it, and nothing undoes that.
+		core.DropCondition(memory, core.ConditionDrifted)
+		return
+	}
 	own := []string{memory.ConfigDigest, memory.PersistentDigest, memory.StagedDigest}
 	f := core.FlightOf(s, name)
 	changing := f.Intent != nil || f.Component != nil || s.Rotation != nil || core.Restoring(s) != nil

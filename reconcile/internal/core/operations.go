@@ -40,6 +40,8 @@ type Operations struct {
 	Nonce string
 	// Skew is the local clock minus the state backend's clock.
 	Skew time.Duration
+	// WithoutAgent is set in a run that ends by itself, and in the plan of one.
+	WithoutAgent bool
 	// RunExisting names operations to run although they predate a recreated state.
 	RunExisting map[string]bool
 	// These hold this process's results by digest. Begun has the nonces of the audit/once objects
@@ -67,6 +69,8 @@ type Submitted struct {
 	Kind      schema.OperationKind
 	CreatedAt time.Time
 	ExpiresAt time.Time
+	// Spec is nil if the file could not be parsed.
+	Spec *schema.OperationSpec
 }
 
 // FileName returns the file's name as stored in the state, without terminal control characters.

@@ -14,6 +14,7 @@ import (
 const (
 	ReasonEtcdSplit        = "EtcdSplit"
 	ReasonManagedElsewhere = "ManagedElsewhere"
+	ReasonAdopting         = "Adopting"
 )
 
 // MemberWasRemoved reports whether a machine's member was seen to leave an etcd that kept running.
@@ -32,6 +33,11 @@ func WasManagedElsewhere(m *statefile.MachineState) bool {
 	return m.Ready.Reason == ReasonManagedElsewhere
 }
 
+// AwaitedAdoption reports whether the last finished decision found that someone else had configured a machine.
+func AwaitedAdoption(m *statefile.MachineState) bool {
+	return m.Ready.Reason == ReasonAdopting
+}
+
 // wentDownAfter reports whether a machine has an unplanned outage that began after a time.
 func wentDownAfter(m *statefile.MachineState, t time.Time) bool {
 	down := FindCondition(m, ConditionDown)
@@ -40,6 +46,6 @@ func wentDownAfter(m *statefile.MachineState, t time.Time) bool {
 
 // ObserveElsewhere are the remedies for a machine of another instance in observe mode, which refuses an adoption.
 var ObserveElsewhere = []remedy.Remedy{
-	remedy.Do("use the instance that manages the cluster, by passing its --state"),
+	remedy.UseOtherState,
 	remedy.Do("stop that instance").Then(remedy.Edit("remove spec.mode")).Then(remedy.Run("ichor cluster adopt CLUSTER")).When("to take the cluster over"),
 }

@@ -42,6 +42,7 @@ func Decide(in core.Input) core.Plan {
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || d.In.KubernetesRequested() && d.In.Kubernetes == nil
 	d.Plan.Jobs = d.In.RequestedJobs()
 	writeStatus(d)
+	ops.TrackOwnership(d)
 	noteWaits(d)
 	upgrade.TrackSoaks(d, status.Soaking)
 	return d.Plan

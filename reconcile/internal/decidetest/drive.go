@@ -187,7 +187,7 @@ func (d *Drive) Operation(t testing.TB, name, action, machine string, options ma
 		d.Begun = map[string]string{}
 	}
 	d.State.Operations = append(d.State.Operations, &statefile.OperationState{Name: name, Digest: operation.Digest([]byte(text)),
-		Kind: kind, Action: action, Target: machine, Source: "git", File: "operations/" + name + ".yaml", Phase: statefile.OperationRunning, AcceptedAt: at, StartedAt: at,
+		Kind: kind, Action: action, Target: machine, Source: cmp.Or(options["source"], core.SourceGit), File: "operations/" + name + ".yaml", Phase: statefile.OperationRunning, AcceptedAt: at, StartedAt: at,
 		JudgedAt: at, JudgedEpoch: d.State.Writer.Epoch, OnceNonce: "nonce", ExpiresAt: at.Add(1 << 40),
 		Data: text})
 }

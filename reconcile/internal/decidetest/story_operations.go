@@ -230,6 +230,9 @@ func (s *Story) file(arguments []string, options map[string]string) {
 	if arguments[1] == "resume" || arguments[1] == "cancel" {
 		f.Kind = schema.OperationKind(arguments[1])
 	}
+	if read, refusal := operation.Read(f.File, f.Data); refusal == nil {
+		f.Spec = &read.Spec
+	}
 	f.Signature = s.signature(text, options)
 	s.ops().files[f.File] = f
 	s.ops().commit++

@@ -44,7 +44,7 @@ func operationEvents(prev, next *statefile.State) []Event {
 		}
 	}
 	if len(skipped) > 0 {
-		message := fmt.Sprintf("skipped %s that existed when the state was created: %s",
+		message := fmt.Sprintf("skipped %s that another state may have run: %s",
 			plural.Count(len(skipped), "operation"), plural.List(skipped, maxNamed))
 		events = append(events, audited(statefile.Event{Action: "OperationsSkipped", Message: message}))
 	}

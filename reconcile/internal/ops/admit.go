@@ -70,7 +70,9 @@ func Admit(d *steps.Decision) {
 		return // A wrong clock would permanently refuse valid operations.
 	}
 	trackUnlisted(d)
+	skipNewFiles(d)
 	admitFiles(d)
+	skipUnstarted(d)
 	endPending(d)
 }
 
@@ -167,27 +169,6 @@ func keptUntil(op *statefile.OperationState) time.Time {
 // longOver reports whether a file's retention period has already ended.
 func longOver(f core.Submitted, now time.Time) bool {
 	return !f.ExpiresAt.IsZero() && now.After(f.ExpiresAt.Add(keptFor))
-}
-
-// skipExisting skips the files present when a lost state was recreated, since they may have run. It
-// returns false while the file list is stale.
-func skipExisting(d *steps.Decision) bool {
-	ops := d.In.Operations
-	if ops.Stale != "" {
-		return false
-	}
-	now := operationTime(d)
-	for _, f := range ops.Files {
-		name := strings.TrimSuffix(fileBase(f), ".yaml")
-		if longOver(f, now) || ops.RunExisting[name] || recordOfFile(d.Next, f) != nil {
-			continue
-		}
-		op := recordFile(d, f)
-		op.Phase, op.FinishedAt = statefile.OperationSkipped, now
-		op.SetMessage(diag.Newf("skipped because it existed before the state was created and may have run already; "+
-			"create a new operation, or start the agent with --run-existing-operations %s before the state is created", name))
-	}
-	return true
 }
 
 // recordFile adds a record for a new file.

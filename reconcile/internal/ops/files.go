@@ -18,12 +18,15 @@ const largestOperation = 64 << 10
 func FilesInGit(fleet *schema.Fleet, problems []schema.Problem, cluster, id string) []core.Submitted {
 	var files []core.Submitted
 	seen := map[string]bool{}
-	add := func(file string, data []byte, digest string, spec schema.OperationSpec) {
+	add := func(file string, data []byte, digest string, spec *schema.OperationSpec) {
 		if seen[file] {
 			return
 		}
 		seen[file] = true
-		s := core.Submitted{Source: core.SourceGit, File: file, Data: data, Digest: digest, Kind: spec.Kind, CreatedAt: spec.CreatedAt, ExpiresAt: spec.ExpiresAt}
+		s := core.Submitted{Source: core.SourceGit, File: file, Data: data, Digest: digest}
+		if spec != nil {
+			setSpec(&s, spec)
+		}
 		if _, signature, err := fleet.ReadRef(file, schema.FileRef{File: path.Base(file) + operation.SignatureSuffix}); err == nil {
 			s.Signature = signature
 		}
@@ -35,7 +38,7 @@ func FilesInGit(fleet *schema.Fleet, problems []schema.Problem, cluster, id stri
 	for _, p := range problems {
 		if p.Kind == schema.KindOperation && !seen[p.File] && mine(p.Cluster) { // a file may have thousands of problems
 			if data, err := boundedfile.ReadFS(fleet.Tree, p.File); err == nil {
-				add(p.File, data[:min(len(data), largestOperation)], operation.Digest(data), schema.OperationSpec{})
+				add(p.File, data[:min(len(data), largestOperation)], operation.Digest(data), nil)
 			}
 		}
 	}
@@ -45,7 +48,7 @@ func FilesInGit(fleet *schema.Fleet, problems []schema.Problem, cluster, id stri
 			continue
 		}
 		if Supported(op.Spec) { // The others are reported as ignored documents.
-			add(op.Source.File, op.Raw, operation.Digest(op.Raw), op.Spec)
+			add(op.Source.File, op.Raw, operation.Digest(op.Raw), &op.Spec)
 		}
 	}
 	return files
@@ -55,9 +58,16 @@ func FilesInGit(fleet *schema.Fleet, problems []schema.Problem, cluster, id stri
 func FileInInbox(file statefile.InboxFile) core.Submitted {
 	s := core.Submitted{Source: core.SourceInbox, File: file.Key, Data: file.Data, Signature: file.Signature, Digest: operation.Digest(file.Data)}
 	if op, refusal := operation.Read(file.Key, file.Data); refusal == nil {
-		s.Kind, s.CreatedAt, s.ExpiresAt = op.Spec.Kind, op.Spec.CreatedAt, op.Spec.ExpiresAt
+		setSpec(&s, &op.Spec)
 	}
 	return s
+}
+
+func setSpec(s *core.Submitted, spec *schema.OperationSpec) {
+	s.Spec = spec
+	s.Kind = spec.Kind
+	s.CreatedAt = spec.CreatedAt
+	s.ExpiresAt = spec.ExpiresAt
 }
 
 // fileBase returns the file's printable base name.

@@ -34,7 +34,7 @@ func FailedCommit(c reconcile.ClusterStatus) Stop {
 // Its newest commit may add only the adoption, so reverting that would change no setting.
 func failedSinceAdoption(c reconcile.ClusterStatus) bool {
 	adoption := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool {
-		return op.Kind == string(schema.OperationAdopt) || op.Kind == string(schema.OperationAdoptCluster)
+		return schema.OperationKind(op.Kind).IsAdoption()
 	})
 	return adoption != nil && c.Sync.LastSuccessful == nil && c.Suspect == ""
 }

@@ -178,7 +178,7 @@ func checkAdoptable(spec schema.OperationSpec, c plan.Cluster) error {
 
 func adopts(p clusterPlan) bool {
 	return slices.ContainsFunc(p.Operations, func(o plan.Operation) bool {
-		return o.Kind == string(schema.OperationAdopt) || o.Kind == string(schema.OperationAdoptCluster)
+		return schema.OperationKind(o.Kind).IsAdoption()
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -12,14 +11,18 @@ import (
 // An adoption is signed before that state exists, so a copy in the state's own inbox shows that it
 // was meant for this state and not for an earlier one.
 
-func isAdoption(kind schema.OperationKind) bool {
-	return kind == schema.OperationAdopt || kind == schema.OperationAdoptCluster
+// ownStateID returns the state's ID if this computer runs the operation, and "" if an agent does.
+func (p *preparer) ownStateID() string {
+	withoutAgent := p.Observe != nil || p.PreferApplied
+	if !withoutAgent || p.store == nil {
+		return ""
+	}
+	return statefile.LocationHash(p.store)
 }
 
 // adoptsIntoNewState reports whether the request is an adoption that the next 'ichor apply' would skip.
 func (p *preparer) adoptsIntoNewState() bool {
-	withoutAgent := p.Observe != nil || p.PreferApplied
-	if !withoutAgent || p.store == nil || !isAdoption(p.request.Kind) {
+	if p.ownStateID() == "" || !p.request.Kind.IsAdoption() {
 		return false
 	}
 	// An operation that awaits a review must not run before it is merged.
@@ -34,7 +37,7 @@ func InboxAdoptions(ctx context.Context, store statefile.Store, cluster string) 
 	files, _, err := statefile.ReadInbox(ctx, store, cluster)
 	var names []string
 	for _, file := range files {
-		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil && isAdoption(op.Spec.Kind) {
+		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil && op.Spec.Kind.IsAdoption() {
 			names = append(names, file.Name)
 		}
 	}

@@ -180,7 +180,7 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 		return nil, err
 	}
 	now := p.request.At
-	proposal.Draft, err = runop.Write(target, p.request.Request, runop.Options{Now: now, Folder: w.operationsDir(), State: p.state, Taken: taken})
+	proposal.Draft, err = runop.Write(target, p.request.Request, runop.Options{Now: now, Folder: w.operationsDir(), State: p.state, StateID: p.ownStateID(), Taken: taken})
 	if err != nil {
 		return nil, requestError(err)
 	}
