@@ -82,7 +82,7 @@ func Select(declared *talos.Bundle, state *statefile.State) (*talos.Bundle, erro
 		}
 	}
 	return nil, diag.Wrap(errors.New("the secrets bundle has different CAs than the machines, which would become unreachable"),
-		remedy.Edit("restore the previous bundle"), remedy.Do("follow docs/operations/ca-rotation.md").When("to change a CA"))
+		remedy.Edit("restore the previous bundle"), remedy.Do("follow docs/operations/ca-rotation.md").When("to change a CA"), remedy.UseNewerState)
 }
 
 // RotationOf returns the CAs of a rotation in the state.

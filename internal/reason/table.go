@@ -17,7 +17,7 @@ var statuses = []Info{
 	{"RevisionRewound", Fault, NeedsOperator | StopsAgent, "The branch was force-pushed, so new commits are not applied", either{do("restore the history, or start the agent once with --allow-rewind")}, "git.md#force-pushes"},
 	{"IdentityUnusable", Fault, NeedsOperator | StopsAgent, "Ichor cannot load its age identity", either{do("correct the file given as --age-identity; no restart is needed")}, ""},
 	{"WrongIdentity", Fault, NeedsOperator | StopsAgent, "The secrets bundle is not encrypted to this age identity", either{do("correct the file given as --age-identity, or add it as a recipient")}, "secrets.md#change-recipients"},
-	{"SecretsUnreadable", Fault, NeedsOperator | StopsAgent, "The secrets bundle is missing or damaged", either{edit("restore it from the Git history")}, ""},
+	{"SecretsUnreadable", Fault, NeedsOperator | StopsAgent, "The secrets bundle is missing or damaged", either{edit("restore it from the Git history"), remedy.UseNewerState}, ""},
 	{"WrongBundle", Fault, NeedsOperator | StopsAgent, "The secrets bundle was replaced by one that the cluster does not use", either{edit("restore it from the Git history")}, ""},
 	{"StateUnavailable", Fault, StopsAgent, "Ichor cannot read or write the state", either{do("restore access to the bucket or directory in the message"), run("ichor check").When("to test it")}, "stores.md#permissions"},
 	{"StateForged", Fault, NeedsOperator | StopsAgent, "The state failed authentication", either{do("find out who can write to the bucket, and restore the last valid state")}, "threats.md#bucket-access"},

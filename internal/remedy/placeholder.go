@@ -34,6 +34,8 @@ var (
 	Apply   = Run("ichor apply CLUSTER")
 	// UseOtherState comes before any takeover, because the other state may be one that the user shares.
 	UseOtherState = Do("use the instance that manages the cluster, by passing its --state")
+	// UseNewerState is for a state whose record of the CAs another state has outdated.
+	UseNewerState = Do("pass that instance's --state, or a new and empty one").When("if another Ichor instance has rotated a CA")
 )
 
 // argument returns a value unless a program would read it as a flag, or a terminal would act on it.

@@ -13,7 +13,8 @@ func (l laptop) secondComputer() laptop {
 git clone -q remote.git second; mkdir home2; cp -r home/.ssh home/.gitconfig home2`)
 	other := laptop{l.world, append(slices.Clip(l.env), "HOME="+l.path("home2"))}
 	other.run(0, `ichor config set age-identity "$PWD"/home/.config/ichor/*.agekey
-ichor config set allowed-signers "$PWD"/home/.config/ichor/*allowed_signers`)
+ichor config set allowed-signers "$PWD"/home/.config/ichor/*allowed_signers
+ichor config set backup-root "$PWD/nas"; ichor config set state "file://$PWD/home2/state"`)
 	return other
 }
 
@@ -21,7 +22,7 @@ func TestLaptop_TwoComputersTakeTurns(t *testing.T) {
 	first := newLab(t, "127.0.141")
 	second := first.secondComputer()
 
-	out := second.run(3, "cd second; ichor apply --yes")
+	out := second.run(1, "cd second; ichor apply --yes")
 	require.Regexp(t, `(?s)by passing its --state.*ichor cluster adopt prod`, out)
 	second.run(0, "cd second; ichor cluster adopt prod --yes --follow")
 	shutdown := signed(t, second.run(0, "cd second; ichor cluster shutdown prod --confirm prod --follow"))
@@ -31,7 +32,7 @@ func TestLaptop_TwoComputersTakeTurns(t *testing.T) {
 	second.run(0, "cd second; ichor apply --yes; git push -q")
 
 	before := first.changes()
-	out = first.run(3, "cd fleet; git pull -q; ichor apply --yes")
+	out = first.run(1, "cd fleet; git pull -q; ichor apply --yes")
 	require.Contains(t, out, "operation "+shutdown+" does not run (Skipped)")
 	require.Contains(t, out, "ichor cluster adopt prod")
 	require.Equal(t, before, first.changes(), "the other computer's adoption does not count here")

@@ -10,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // handOver moves to the other computer, adopts the cluster as the status says, and waits until it is at rest.
@@ -225,4 +226,53 @@ func TestLong_Hands_LaptopReturnsAfterAWeek(t *testing.T) {
 		_, snapshots := s.listed(s.cluster.c)
 		require.Less(s.t, time.Since(snapshots[0].Time), time.Hour, "the backups continue")
 	}, withoutAgent, withBackups, unreported)
+}
+
+// The returning state remembers members and machines that the other one has replaced.
+func TestHands_ReturnsAfterLargerOperations(t *testing.T) {
+	t.Parallel()
+	for name, operate := range map[string]func(*scenario){
+		"restore": func(s *scenario) {
+			require.True(s.t, s.restore(s.cluster, 0, ""))
+			s.awaitOperation(fmt.Sprint("op-", s.operationsMade), statefile.OperationCompleted)
+		},
+		"removal": func(s *scenario) { s.wipeAndRemove("w-1") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 3, 1, func(s *scenario) {
+				s.awaitFirstSnapshot()
+				s.handOver()
+				operate(s)
+				require.Empty(s.t, s.followStatus(time.Hour))
+
+				calls := s.callsFromNow()
+				s.handOver()
+				s.sleep(30 * time.Minute)
+				for _, call := range calls() {
+					require.Contains(s.t, call, "ApplyConfiguration", "only the state's ID changes")
+				}
+				require.Empty(s.t, s.outcome().Problems)
+			}, withBackups)
+		})
+	}
+}
+
+func TestHands_ReturnsAfterARotation(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.handOver()
+		s.awaitRotated(s.signRotation(s.cluster, talos.AuthorityTalos))
+		require.Empty(s.t, s.followStatus(time.Hour))
+
+		s.switchComputer()
+		s.sleep(5 * time.Minute)
+		require.Contains(s.t, s.hosts[0].process.log.String(), "a new and empty one")
+
+		s.locked(func() { s.w.idle = newStateStore("memory://new") })
+		s.switchComputer()
+		s.awaitManagedElsewhere()
+		require.True(s.t, s.adoptAsPrinted(s.cluster))
+		s.awaitConverged()
+	})
 }
