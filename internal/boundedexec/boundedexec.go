@@ -5,25 +5,29 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"strings"
 	"time"
 )
 
 const (
 	// MaxOutput is the limit of a program's standard output in bytes. docs/limits.md states it.
 	MaxOutput = 64 << 20
-	// maxErrors is how much of the end of its standard error is kept.
+	// maxErrors is how much of its standard error is kept.
 	maxErrors = 4 << 10
 )
 
 // ErrTooLarge means that a program was killed because it printed more than MaxOutput.
 var ErrTooLarge = fmt.Errorf("it printed more than %d MiB", MaxOutput>>20)
 
-// Output is like [exec.Cmd.Output], up to MaxOutput. An [exec.ExitError] has the end of the standard error.
+// Output is like [exec.Cmd.Output], up to MaxOutput. Unless cmd.Stderr is set, an [exec.ExitError]
+// has the end of the standard error.
 func Output(cmd *exec.Cmd) ([]byte, error) {
 	out := &head{stop: func() { _ = cmd.Process.Kill() }} // It may have exited already.
 	errorText := &tail{}
 	cmd.Stdout = out
-	cmd.Stderr = errorText
+	if cmd.Stderr == nil {
+		cmd.Stderr = errorText
+	}
 	if cmd.WaitDelay == 0 {
 		cmd.WaitDelay = 5 * time.Second // A child of the program can keep the pipes open.
 	}
@@ -61,6 +65,22 @@ func (t *tail) Write(p []byte) (int, error) {
 	t.data = append(t.data, p...)
 	t.data = t.data[max(0, len(t.data)-maxErrors):]
 	return len(p), nil
+}
+
+// FirstLine is a standard error for a program that reports the cause first, as a Go program does
+// when it crashes.
+type FirstLine struct{ data []byte }
+
+// Write discards everything after the first maxErrors bytes.
+func (f *FirstLine) Write(p []byte) (int, error) {
+	f.data = append(f.data, p[:min(len(p), maxErrors-len(f.data))]...)
+	return len(p), nil
+}
+
+// String returns the first line that is not empty.
+func (f *FirstLine) String() string {
+	line, _, _ := strings.Cut(strings.TrimSpace(string(f.data)), "\n")
+	return line
 }
 
 // Message returns what a program that failed with err wrote to its standard error, or "".

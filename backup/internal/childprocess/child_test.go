@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/boundedexec"
 )
 
 // deed is what a child of these tests does.
@@ -57,8 +59,14 @@ func (d deed) do() (any, error) {
 			}
 		}
 	case "chatty":
-		_, _ = io.Copy(os.Stderr, io.LimitReader(endless{}, 3*outputLimit))
+		_, _ = io.Copy(os.Stderr, io.LimitReader(endless{}, 12<<20))
 		return "said", nil
+	case "flood":
+		_, _ = io.Copy(os.Stdout, io.LimitReader(endless{}, 2*boundedexec.MaxOutput))
+	case "long crash":
+		fmt.Fprintln(os.Stderr, "fatal error: fault")
+		_, _ = io.Copy(os.Stderr, io.LimitReader(endless{}, 1<<20))
+		os.Exit(2)
 	}
 	return strings.ToUpper(d.What), nil
 }
@@ -103,4 +111,10 @@ func TestABadEndIsTheOrdersFaultOrTheMachines(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, Run(ctx, "deed", deed{"wait"}, new(string)), context.Canceled)
+}
+
+func TestRun_BoundsOutput(t *testing.T) {
+	require.ErrorIs(t, Run(t.Context(), "deed", deed{"flood"}, new(string)), boundedexec.ErrTooLarge)
+	require.EqualError(t, Run(t.Context(), "deed", deed{"long crash"}, new(string)),
+		"cannot read the database: the process that opened it crashed (fatal error: fault)")
 }

@@ -1,7 +1,6 @@
 package childprocess
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,10 +9,9 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
-)
 
-// outputLimit bounds what a child may say, in bytes.
-const outputLimit = 4 << 20
+	"ichor.maesh.dev/internal/boundedexec"
+)
 
 // FailedError: the work came to a bad end that its order is to blame for, and which. Any other error of [Run] says that nobody knows.
 type FailedError struct{ Problem string }
@@ -39,13 +37,14 @@ func Run(ctx context.Context, name string, order, answer any) error {
 		return fmt.Errorf("starting the %s: %w", name, err)
 	}
 	defer func() { _ = stdin.Close() }()
-	out, failed := &limited{}, &limited{}
-	cmd.Stdout, cmd.Stderr = out, failed
-	if err := cmd.Run(); err != nil {
-		return ended(ctx, name, err, failed)
+	crash := &boundedexec.FirstLine{}
+	cmd.Stderr = crash
+	out, err := boundedexec.Output(cmd)
+	if err != nil {
+		return ended(ctx, name, err, crash.String())
 	}
 	var said said
-	if err := json.Unmarshal(out.Bytes(), &said); err != nil {
+	if err := json.Unmarshal(out, &said); err != nil {
 		return fmt.Errorf("invalid output from the process for the %s: %w", name, err)
 	}
 	if said.Problem != "" {
@@ -64,26 +63,17 @@ func Run(ctx context.Context, name string, order, answer any) error {
 }
 
 // ended says what the end of a child means: one that broke down over the file is the file's fault.
-func ended(ctx context.Context, name string, err error, output *limited) error {
+func ended(ctx context.Context, name string, err error, crash string) error {
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("the %s was interrupted: %w", name, ctx.Err())
+	case errors.Is(err, boundedexec.ErrTooLarge):
+		return fmt.Errorf("stopped the process for the %s: %w", name, err)
 	case !errors.As(err, &exit):
 		return fmt.Errorf("starting the %s: %w", name, err)
 	case exit.ExitCode() < 0:
 		return fmt.Errorf("the process for the %s was killed (%s); the host may be out of memory", name, exit)
 	}
-	first, _, _ := strings.Cut(strings.TrimSpace(output.String()), "\n")
-	return &FailedError{fmt.Sprintf("cannot read the database: the process that opened it crashed (%s)", first)}
-}
-
-// limited keeps the beginning of what is written to it.
-type limited struct{ bytes.Buffer }
-
-func (l *limited) Write(p []byte) (int, error) {
-	if room := outputLimit - l.Len(); room > 0 {
-		l.Buffer.Write(p[:min(room, len(p))])
-	}
-	return len(p), nil
+	return &FailedError{fmt.Sprintf("cannot read the database: the process that opened it crashed (%s)", crash)}
 }
