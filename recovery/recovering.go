@@ -96,7 +96,7 @@ func (d *decision) send(after string) nextStep {
 	if tried != nil && tried.Attempt >= maxRecoveries && tried.Outcome != statefile.OutcomeRefused && !d.died(tried) && !d.earlier(tried) {
 		return stop("%s did not recover etcd after %d attempts%s", name, tried.Attempt, cmp.Or(after, "; check its console"))
 	}
-	if tried != nil && tried.Outcome == statefile.OutcomeRefused && d.since(tried) < d.Timing.Retry {
+	if tried != nil && tried.Outcome == statefile.OutcomeRefused && !d.mayRetry(tried) {
 		return wait("%s cannot recover etcd yet: %s", name, tried.Message)
 	}
 	facts := map[string]string{"data": "absent"}
@@ -107,6 +107,12 @@ func (d *decision) send(after string) nextStep {
 		return wait("cannot upload the snapshot to %s: %s", name, cmp.Or(up.Message, "the upload was interrupted"))
 	}
 	return d.act(ActUpload, name, facts, "uploading the snapshot to "+name)
+}
+
+// mayRetry reports whether a refused recovery is due again. A booting machine refuses until its CRI is up and its
+// time is in sync. Its etcd service waits for both, so a change of that service ends the delay.
+func (d *decision) mayRetry(refused *Intent) bool {
+	return d.since(refused) >= d.Timing.Retry || service(d.Seen[refused.Machine].Services) != refused.Facts[factService]
 }
 
 // uploaded says whether the target holds the snapshot, whole, for this process to use.
