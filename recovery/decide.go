@@ -189,7 +189,7 @@ func decide(in input) nextStep {
 	case PhaseJoining:
 		return d.limited(d.joining(), d.Timing.All)
 	case PhaseReconciling:
-		return d.reconciling()
+		return cmp.Or(d.alarmed(), d.reconciling())
 	}
 	return stop("the marker has phase %q, which this ichor does not support", d.m.Phase)
 }

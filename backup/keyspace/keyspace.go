@@ -41,6 +41,8 @@ type Counts struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// Kubernetes is the oldest release, such as v1.36, among the API servers' pods, or "".
 	Kubernetes string `json:"kubernetes,omitempty"`
+	// Alarms are the alarms that were active.
+	Alarms []Alarm `json:"alarms,omitempty"`
 }
 
 // Count is like [CountUpTo] without a revision limit.
@@ -51,7 +53,7 @@ func Count(db *bbolt.DB) (Counts, error) { return CountUpTo(db, math.MaxInt64) }
 // deletion. The placeholder that a revision bump leaves is not counted.
 func CountUpTo(db *bbolt.DB, upTo int64) (Counts, error) {
 	counts := Counts{Revision: 1, Resources: map[string]int64{}}
-	err := db.View(func(tx *bbolt.Tx) error {
+	err := db.View(func(tx *bbolt.Tx) (err error) {
 		bucket := tx.Bucket([]byte(keySpace))
 		if bucket == nil {
 			return fmt.Errorf("the database has no etcd key space")
@@ -75,7 +77,8 @@ func CountUpTo(db *bbolt.DB, upTo int64) (Counts, error) {
 			}
 		}
 		slices.Sort(counts.Nodes)
-		return nil
+		counts.Alarms, err = readAlarms(tx)
+		return err
 	})
 	return counts, err
 }

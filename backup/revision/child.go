@@ -27,7 +27,8 @@ const work = "rewriting of a snapshot"
 // sectorSize is what the length of a bbolt file is a multiple of; what is over is the trailer.
 const sectorSize = 512
 
-// order is what a child is to do: count what the snapshot From holds and, where To is given, write it there at revision Target.
+// order is what a child is to do: count what the snapshot From holds and, where To is given, write it there without alarms, at
+// revision Target unless that is zero.
 type order struct {
 	From   string `json:"from"`
 	To     string `json:"to,omitempty"`
@@ -76,15 +77,15 @@ func do(todo order) (Contents, error) {
 		before.Size = size
 		return before, nil
 	}
-	if err := raise(todo.To, todo.Target); err != nil {
+	if err := edit(todo.To, todo.Target); err != nil {
 		return Contents{}, err
 	}
 	after, err := countFile(todo.To, 0)
 	if err != nil {
-		return Contents{}, fmt.Errorf("after its revision was raised: %w", err)
+		return Contents{}, fmt.Errorf("after it was rewritten: %w", err)
 	}
-	if after.Keys != before.Keys || after.Revision != todo.Target {
-		return Contents{}, fmt.Errorf("raising its revision left %d of %d keys, at revision %d: its free-page list is corrupt", after.Keys, before.Keys, after.Revision)
+	if after.Keys != before.Keys || after.Revision != cmp.Or(todo.Target, before.Revision) {
+		return Contents{}, fmt.Errorf("rewriting it left %d of %d keys, at revision %d: its free-page list is corrupt", after.Keys, before.Keys, after.Revision)
 	}
 	after.Size, err = seal(copied)
 	return after, err
@@ -147,8 +148,8 @@ func countFile(path string, upTo int64) (contents Contents, err error) {
 	return contents, errors.Join(err, db.Close())
 }
 
-// raise sets the newest revision of a database and marks it to be compacted, as etcdutl does.
-func raise(path string, target int64) error {
+// edit clears the alarms of a database, and raises its revision unless target is zero.
+func edit(path string, target int64) error {
 	// An array of free pages takes the least memory. Nothing is synced: what a crash leaves is never used.
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true, NoSync: true, NoGrowSync: true, FreelistType: bbolt.FreelistArrayType,
 		Timeout: time.Second})
@@ -156,21 +157,10 @@ func raise(path string, target int64) error {
 		return fmt.Errorf("opening its database: %w", err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		keys := tx.Bucket(schema.Key.Name())
-		if keys == nil || tx.Bucket(schema.Meta.Name()) == nil {
-			return errors.New("it is not an etcd database: it has no key space")
+		if err := clearAlarms(tx); err != nil || target == 0 {
+			return err
 		}
-		newest := mvcc.Revision{Main: 1}
-		if last, _ := keys.Cursor().Last(); last != nil {
-			newest = mvcc.BytesToRev(last)
-		}
-		if target <= newest.Main {
-			return fmt.Errorf("it is already at revision %d and cannot be lowered to %d", newest.Main, target)
-		}
-		writer := writer{tx: tx}
-		writer.UnsafePut(schema.Key, mvcc.RevToBytes(mvcc.Revision{Main: target}, mvcc.NewRevBytes()), []byte{})
-		mvcc.UnsafeSetScheduledCompact(&writer, target)
-		return writer.err
+		return raise(tx, target)
 	})
 	var size int64
 	if err == nil {
@@ -183,6 +173,38 @@ func raise(path string, target int64) error {
 		return err
 	}
 	return os.Truncate(path, size) // bbolt makes room ahead
+}
+
+// clearAlarms empties the bucket of alarms. etcdutl keeps it, so the restored etcd would refuse writes.
+func clearAlarms(tx *bbolt.Tx) error {
+	name := schema.Alarm.Name()
+	if tx.Bucket(name) == nil {
+		return nil
+	}
+	if err := tx.DeleteBucket(name); err != nil {
+		return err
+	}
+	_, err := tx.CreateBucket(name)
+	return err
+}
+
+// raise sets the newest revision and marks it to be compacted, as etcdutl does.
+func raise(tx *bbolt.Tx, target int64) error {
+	keys := tx.Bucket(schema.Key.Name())
+	if keys == nil || tx.Bucket(schema.Meta.Name()) == nil {
+		return errors.New("it is not an etcd database: it has no key space")
+	}
+	newest := mvcc.Revision{Main: 1}
+	if last, _ := keys.Cursor().Last(); last != nil {
+		newest = mvcc.BytesToRev(last)
+	}
+	if target <= newest.Main {
+		return fmt.Errorf("it is already at revision %d and cannot be lowered to %d", newest.Main, target)
+	}
+	writer := writer{tx: tx}
+	writer.UnsafePut(schema.Key, mvcc.RevToBytes(mvcc.Revision{Main: target}, mvcc.NewRevBytes()), []byte{})
+	mvcc.UnsafeSetScheduledCompact(&writer, target)
+	return writer.err
 }
 
 // seal writes the trailer, and gives the file's size.

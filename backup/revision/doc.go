@@ -7,6 +7,8 @@
 // `etcdutl snapshot restore --bump-revision --mark-compacted`, applied to the snapshot because
 // Talos does not do it.
 //
+// A snapshot also records etcd's alarms. They are cleared, because the restored etcd would refuse writes.
+//
 // The database is opened in a child process of the same executable; see [RunIfChild]. The input
 // snapshot is never modified.
 package revision

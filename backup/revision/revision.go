@@ -48,12 +48,24 @@ func LookUpTo(ctx context.Context, path string, upTo int64) (Contents, error) {
 }
 
 // Rewrite verifies the snapshot at from and copies it to the new file to, with its revision raised
-// to target and marked compacted, and with a new trailer. It returns the contents of the copy,
+// to target and marked compacted, no alarms, and a new trailer. It returns the contents of the copy,
 // whose keys are the same, and does not modify the source. It fails with a [*BadError], a local
 // error or a context error, and then leaves no new file.
 func Rewrite(ctx context.Context, from, to string, target int64) (Contents, error) {
-	if target < 1 || target > ceiling {
-		return Contents{}, fmt.Errorf("cannot raise a snapshot to revision %d: it is out of range", target)
+	if target == 0 {
+		return Contents{}, outOfRange(target)
+	}
+	return rewrite(ctx, from, to, target)
+}
+
+func outOfRange(target int64) error {
+	return fmt.Errorf("cannot raise a snapshot to revision %d: it is out of range", target)
+}
+
+// rewrite is [Rewrite], and keeps the revision if target is zero.
+func rewrite(ctx context.Context, from, to string, target int64) (Contents, error) {
+	if target < 0 || target > ceiling {
+		return Contents{}, outOfRange(target)
 	}
 	if _, err := os.Lstat(to); err == nil {
 		return Contents{}, fmt.Errorf("cannot write the snapshot to %s: the file already exists", to)
@@ -82,7 +94,7 @@ type Prepared struct {
 	// Path is the path of the file.
 	Path string
 	// Before describes the original snapshot, and After the one to upload. They are equal if the
-	// revision was not raised.
+	// revision was not raised and there was no alarm.
 	Before, After Contents
 
 	folder *backup.SpoolFolder
@@ -92,7 +104,8 @@ type Prepared struct {
 func (p *Prepared) Close() error { return p.folder.Close() }
 
 // Prepare spools a plaintext snapshot of the given size and prepares it for upload. It calls choose
-// with the snapshot's revision to get the new one; zero leaves it unchanged. Reading plain must
+// with the snapshot's revision to get the new one; zero leaves it unchanged. It always clears
+// the alarms. Reading plain must
 // fail if the snapshot is incomplete, as with [backup.Destination.Open]. Errors include
 // [*BadError], those of choose and plain, local errors and context errors.
 func Prepare(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool, choose func(own int64) (int64, error)) (_ *Prepared, err error) {
@@ -123,16 +136,16 @@ func Prepare(ctx context.Context, plain io.Reader, size int64, spool *backup.Spo
 	if err != nil {
 		return nil, err
 	}
-	if target == 0 {
+	if target == 0 && len(before.Alarms) == 0 {
 		return &Prepared{Path: plainPath, Before: before, After: before, folder: folder}, nil
 	}
-	raised := filepath.Join(folder.Dir, "raised.db")
-	after, err := Rewrite(ctx, plainPath, raised, target)
+	rewritten := filepath.Join(folder.Dir, "rewritten.db")
+	after, err := rewrite(ctx, plainPath, rewritten, target)
 	if err != nil {
 		return nil, err
 	}
 	if err := os.Remove(plainPath); err != nil {
 		return nil, fmt.Errorf("spool: %w", err)
 	}
-	return &Prepared{Path: raised, Before: before, After: after, folder: folder}, nil
+	return &Prepared{Path: rewritten, Before: before, After: after, folder: folder}, nil
 }

@@ -214,6 +214,13 @@ func (m *Machine) Recover() {
 	}
 	m.StartEtcd(id)
 	m.Etcd.Data, m.Etcd.Revision = data, counts.Revision
+	for _, alarm := range counts.Alarms { // etcd's restore keeps them.
+		kind := "NOSPACE"
+		if alarm.Corrupt {
+			kind = "CORRUPT"
+		}
+		m.Etcd.Raise(alarm.Member, kind)
+	}
 }
 
 // Leave takes the machine out of etcd until it reboots. Its API server exits a little later.

@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"ichor.maesh.dev/backup/keyspace"
+	"ichor.maesh.dev/talos"
 )
 
 // An etcd without Data gains a key every growthPeriod, so that its snapshots can be told apart.
@@ -38,7 +40,39 @@ var Snapshots = sync.OnceValue(func() (all [][]byte) {
 	return all
 })
 
+// snapshot records the active alarms beside the keys, as etcd's database does.
 func (e *Etcd) snapshot(now time.Time) []byte {
+	if len(e.Alarms) == 0 {
+		return e.contents(now)
+	}
+	return WithAlarms(e.contents(now), e.Alarms...)
+}
+
+// WithAlarms returns a snapshot that records the alarms.
+func WithAlarms(snapshot []byte, alarms ...talos.EtcdAlarm) []byte {
+	snapshot, err := withDatabase(snapshot, func(db *bbolt.DB) error {
+		return db.Update(func(tx *bbolt.Tx) error {
+			bucket, err := tx.CreateBucketIfNotExists([]byte("alarm"))
+			if err != nil {
+				return err
+			}
+			for _, alarm := range alarms {
+				record := etcdserverpb.AlarmMember{MemberID: alarm.Member, Alarm: etcdserverpb.AlarmType(etcdserverpb.AlarmType_value[alarm.Kind])}
+				key, err := record.Marshal()
+				if err = errors.Join(err, bucket.Put(key, nil)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		panic(err)
+	}
+	return snapshot
+}
+
+func (e *Etcd) contents(now time.Time) []byte {
 	if e.Data != nil {
 		return e.Data
 	}

@@ -216,6 +216,9 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		say("its contents were not checked (%s)", cmp.Or(known.NotOpened, "it was not downloaded"))
 		return
 	}
+	if warning := known.Opened.CorruptionWarning(); warning != "" {
+		d.warn("%s", warning)
+	}
 	if known.File != "" {
 		say("it is uploaded from %s after you confirm: %s", known.File, holds(*known.Opened))
 		return
