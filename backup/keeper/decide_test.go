@@ -171,7 +171,7 @@ func TestTheVerdictNamesWhatIsWrongAndTheWayOut(t *testing.T) {
 			Seen: Seen{NoDelete: true, Unlisted: []string{"u"}}}, "Succeeded", []string{"pruning is incomplete: x is locked", "the credentials cannot delete", "first: u"}},
 		{"nothing yet", situation{}, "Pending", nil},
 		{"suspended", situation{Order: suspended(hourly()), Memory: good}, "Suspended", []string{"from 2026-11-29T10:00:00Z"}},
-		{"held", situation{Hold: Verdict{"Paused", "the cluster is paused"}, Memory: good}, "Paused", nil},
+		{"held", situation{Hold: Verdict{"ShutDown", "the cluster is shut down"}, Memory: good}, "ShutDown", nil},
 		{"failed", situation{Memory: with(good, func(m *statefile.BackupState) { m.LastReason, m.LastError = "Failed", "member: torn" })}, "Failed", []string{"member: torn"}},
 		{"stale, and why", situation{Now: at("12:30:00"), Memory: with(good, func(m *statefile.BackupState) { m.LastReason, m.LastError = "Failed", "member: torn" })},
 			"Stale", []string{"2.5 intervals", "member: torn"}},

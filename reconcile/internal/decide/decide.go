@@ -69,6 +69,7 @@ func decide(d *steps.Decision) {
 				f.Rollout.Epoch = 0 // An unconfirmed try reverts, which is not the change's fault.
 			}
 		}
+		ops.RunBackups(d)
 		return
 	}
 	restartPausedDrains(d)

@@ -26,6 +26,11 @@ func (s Situation) backup() *schema.TalosEtcdBackup {
 	return nil
 }
 
+// RunBackups is [Run] for a paused cluster: only signed backups proceed, because they change nothing.
+func RunBackups(d *steps.Decision) {
+	runMatching(d, func(op *statefile.OperationState) bool { return op.Kind == string(schema.OperationEtcdBackup) })
+}
+
 // refuseBackup requires a backup that exists and is not suspended.
 func refuseBackup(s Situation) (refuse, wait diag.Message) {
 	name := s.Spec.EtcdBackup.BackupRef.Name
@@ -90,7 +95,7 @@ func (s Situation) ask(name string) {
 	s.Plan.Backups = append(s.Plan.Backups, core.BackupOrder{Backup: name, Digest: s.Op.Digest, At: operationTime(s.Decision), Survivors: survivors})
 }
 
-// nextSignedBackup offers the last snapshot if a survivor's database turns out to be of no use.
+// nextSignedBackup offers the last snapshot if the remaining data turns out to be of no use.
 func nextSignedBackup(s Situation) move {
 	m := nextBackup(s)
 	memory := s.In.State.Backups[s.Spec.EtcdBackup.BackupRef.Name]

@@ -71,7 +71,7 @@ func (s Situation) snapshotAfter(view *core.RestoreView) (note diag.Message, pen
 	s.Next.LastRestore = view.Restored
 	ref := s.Spec.EtcdRestore.BackupRef
 	s.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: ref}
-	why := steps.BackupHold(s.In.Cluster, s.Next, *s.In).Message
+	why := steps.BackupHold(s.Next, *s.In).Message
 	switch b, memory := s.backup(), s.In.State.Backups[ref.Name]; {
 	case memory != nil && memory.AfterRestore.Equal(view.Restored.At) && memory.Attempt == nil:
 		if why = memory.LastError; why == "" {

@@ -95,7 +95,7 @@ func (s Situation) storePreRestore() move {
 			remedy.Do("check who can write to the bucket").When("if no operation of the cluster created it"),
 			remedy.Run("ichor restore --recover-cluster").As("finish it").When("if it belongs to this cluster"),
 		))
-	} else if hold := steps.BackupHold(s.In.Cluster, s.Next, *s.In); hold.Reason != "" && !s.Etcd.Known {
+	} else if hold := steps.BackupHold(s.Next, *s.In); hold.Reason != "" && !s.Etcd.Known {
 		m.Pause = unchanged(diag.Newf("backup %s cannot store a copy of the etcd database: %s", name, hold.Message))
 	}
 	return m

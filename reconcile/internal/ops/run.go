@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/converge"
@@ -22,10 +23,15 @@ const maxSteps = 32
 
 // Run advances started operations, then pending ones, oldest first. Any call due is in d.Signed.
 func Run(d *steps.Decision) {
+	runMatching(d, func(*statefile.OperationState) bool { return true })
+}
+
+func runMatching(d *steps.Decision, matches func(*statefile.OperationState) bool) {
 	if d.In.Operations == nil || d.Next.Origin == "" {
 		return
 	}
-	for _, op := range d.Next.Operations {
+	operations := xslices.Filter(d.Next.Operations, matches)
+	for _, op := range operations {
 		switch op.Phase {
 		case statefile.OperationRunning, statefile.OperationShutDown:
 			advance(d, op)
@@ -33,12 +39,12 @@ func Run(d *steps.Decision) {
 			completeLate(d, op)
 		}
 	}
-	for _, op := range d.Next.Operations {
+	for _, op := range operations {
 		if op.Phase == statefile.OperationPending {
 			start(d, op)
 		}
 	}
-	for _, op := range d.Next.Operations {
+	for _, op := range operations {
 		if op.Phase == statefile.OperationPending || op.Phase == statefile.OperationRunning {
 			d.Plan.Busy = true
 		}

@@ -19,8 +19,8 @@ func TestBackupsStandStillWhereTheyAreNotOurs(t *testing.T) {
 			"cp-1": {Ready: statefile.Condition{Status: true, Reason: "Ready"}}, "cp-2": {Ready: statefile.Condition{Reason: reason}}}}
 	}
 	in := core.Input{Cluster: cluster, Now: done.Add(FirstBackupPatience), State: &statefile.State{}}
-	held := BackupHold(cluster, state("ManagedElsewhere"), in)
+	held := BackupHold(state("ManagedElsewhere"), in)
 	require.Equal(t, "ManagedElsewhere", held.Reason)
 	require.Contains(t, held.Message, "cp-2 is managed by another Ichor instance")
-	require.Empty(t, BackupHold(cluster, state("Unreachable"), in).Reason)
+	require.Empty(t, BackupHold(state("Unreachable"), in).Reason)
 }

@@ -1,7 +1,6 @@
 package steps
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +16,17 @@ import (
 
 // FirstBackupPatience is how long the first snapshot waits for all etcd members to join.
 const FirstBackupPatience = 15 * time.Minute
+
+// EmptyEtcdLimit is well above the size of an empty etcd database, and below that of the objects that an API
+// server creates in its first minutes. It exposes a server that ran while Ichor was not watching.
+const EmptyEtcdLimit = 256 << 10
+
+// awaitsFirstWrites reports whether nothing has shown that a new etcd has data. A snapshot of it
+// would pass its drill, and become the default.
+func awaitsFirstWrites(state *statefile.State, in core.Input) bool {
+	hasData := slices.ContainsFunc(core.ControlPlaneNames(&in), func(name string) bool { return in.Seen[name].Etcd.DBSizeInUse > EmptyEtcdLimit })
+	return state.Bootstrap.AwaitsKubernetes && !hasData
+}
 
 // attempted reports whether any backup was ever attempted.
 func attempted(state *statefile.State) bool {
@@ -47,6 +57,10 @@ func Survivors(d *Decision) []string {
 	if d.Etcd.Known && hasLeader(*d.In) {
 		return nil
 	}
+	return withEtcdData(d)
+}
+
+func withEtcdData(d *Decision) []string {
 	return xslices.Filter(d.Wanted, func(name string) bool {
 		seen, responds := d.In.Observed(name)
 		return responds && seen.Etcd.Data == talos.Yes
@@ -64,12 +78,8 @@ func copyRequested(state *statefile.State) bool {
 }
 
 // BackupHold returns why a cluster's backups are suspended, or the zero Verdict.
-func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) keeper.Verdict {
-	why, isPaused := core.Paused(desired.Object.Metadata)
+func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
 	switch {
-	case isPaused:
-		return keeper.Verdict{Reason: "Paused",
-			Message: "snapshots, drills and pruning are suspended while the cluster is paused: " + cmp.Or(why, "no reason given")}
 	case activity.Held(state, activity.Backup):
 		return keeper.Verdict{Reason: "ShutDown", Message: "backups are suspended until the cluster is back from its shutdown"}
 	case elsewhere(state) != "":
@@ -84,6 +94,8 @@ func BackupHold(desired core.Cluster, state *statefile.State, in core.Input) kee
 	case copyRequested(state): // A copy needs no running etcd.
 	case core.PlannedDowntime(state, in.Timestamp(), false).Etcd() && !hasLeader(in):
 		return keeper.Verdict{Reason: "WaitingForEtcd", Message: "a snapshot that is due is taken once etcd is back from its planned downtime"}
+	case awaitsFirstWrites(state, in) && core.Restoring(state) == nil: // A pre-restore snapshot is never the default.
+		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once Kubernetes has written to etcd"}
 	case !attempted(state) && in.Timestamp().Sub(state.Bootstrap.Done) < FirstBackupPatience:
 		etcd := core.ViewEtcd(&in)
 		if ok, why := etcd.Intact(WantedControlPlanes(&in, Hold(&in, etcd))); !ok {

@@ -24,7 +24,7 @@ func ActiveBackup(c core.Cluster) *schema.TalosEtcdBackup {
 func AwaitSnapshot(d *Decision, backup, key string) Progress {
 	memory := cmp.Or(d.In.State.Backups[backup], &statefile.BackupState{})
 	failed := func(why diag.Message) Progress { return Progress{Stuck: cmp.Or(why, diag.New("it has not started"))} }
-	if hold := BackupHold(d.In.Cluster, d.Next, *d.In); hold.Reason != "" {
+	if hold := BackupHold(d.Next, *d.In); hold.Reason != "" {
 		return failed(diag.New(hold.Message))
 	}
 	switch snapshotPhaseOf(d.In, memory.Request, key) {

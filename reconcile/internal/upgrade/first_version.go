@@ -15,10 +15,6 @@ import (
 // A new cluster has neither, so its version is ordinary config until an API server has answered. Machines
 // that are still on another version then take the one that has answered in the same way.
 
-// emptyEtcdLimit is well above the size of an empty etcd database, and below that of the objects that an API
-// server creates in its first minutes. It exposes a server that ran while Ichor was not watching.
-const emptyEtcdLimit = 256 << 10
-
 // VersionIsConfig reports whether the Kubernetes version in Git reaches the machines as ordinary config. s may be nil.
 func VersionIsConfig(cluster *schema.TalosCluster, s *statefile.State, observed map[string]talos.Observation) bool {
 	if s == nil || s.Bootstrap == nil {
@@ -46,7 +42,7 @@ func etcdIsEmpty(observed []talos.Observation) bool {
 	for _, o := range observed {
 		largest = max(largest, o.Etcd.DBSizeInUse)
 	}
-	return largest > 0 && largest <= emptyEtcdLimit
+	return largest > 0 && largest <= steps.EmptyEtcdLimit
 }
 
 // followFirstVersion updates the record of a bootstrap with what the machines show.
