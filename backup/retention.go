@@ -26,9 +26,17 @@ type Guard struct {
 	Named map[string]string
 }
 
-// preUpgradeLife is how long a pre-upgrade snapshot is kept. It is measured against the newest
-// snapshot, since pruning follows a backup.
-const preUpgradeLife = 7 * 24 * time.Hour
+// undoLife is how long a pre-upgrade or pre-restore snapshot is kept. It is measured against the
+// newest snapshot, since pruning follows a backup.
+const undoLife = 7 * 24 * time.Hour
+
+// keptUntil returns the earliest time at which a pre-upgrade or pre-restore snapshot is pruned.
+func keptUntil(taken time.Time) string { return taken.Add(undoLife).UTC().Format(time.RFC3339) }
+
+// ReplacedNote returns the part of a restore's result that names its pre-restore snapshot.
+func ReplacedNote(name string, taken time.Time) string {
+	return fmt.Sprintf("the replaced database was stored as %s, which is kept until at least %s", name, keptUntil(taken))
+}
 
 // Prune returns the snapshots to delete, oldest first, and the reasons why others outlive the
 // retention policy. It considers only the index entries in list, which may be in any order.
@@ -38,6 +46,7 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 	wanted := wantedBy(newestFirst, r)
 	newest, drilled := newestOf(newestFirst)
 	for _, s := range slices.Backward(newestFirst) {
+		recent := newestFirst[0].Time.Sub(s.Time) < undoLife
 		switch {
 		case s.Deleting:
 			doomed = append(doomed, s.Name)
@@ -46,8 +55,10 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 			kept = append(kept, fmt.Sprintf("keeping %s: %s will restore it", s.Name, g.Named[s.Name]))
 		case s.Name == newest, s.PreRestore && s.Name > newest:
 			kept = append(kept, fmt.Sprintf("keeping %s: it is the newest", s.Name))
-		case s.PreUpgrade && newestFirst[0].Time.Sub(s.Time) < preUpgradeLife:
-			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes an upgrade", s.Name, s.Time.Add(preUpgradeLife).UTC().Format(time.RFC3339)))
+		case s.PreUpgrade && recent:
+			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes an upgrade", s.Name, keptUntil(s.Time)))
+		case s.PreRestore && recent:
+			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes a restore", s.Name, keptUntil(s.Time)))
 		case s.Name == drilled:
 			kept = append(kept, fmt.Sprintf("keeping %s: it is the newest that passed a drill", s.Name))
 		case s.Time.Before(g.Past) && !provedSince(newestFirst, g.Past):
@@ -66,8 +77,9 @@ func wantedBy(newestFirst []Snapshot, r Retention) map[string]bool {
 	newestFirst = slices.DeleteFunc(slices.Clone(newestFirst), func(s Snapshot) bool { return s.Deleting })
 	wanted := map[string]bool{}
 	r.want(newestFirst, wanted)
-	// One that is gone is said for as long as it would have stayed, and takes the place of none that is there.
-	r.want(slices.DeleteFunc(slices.Clone(newestFirst), func(s Snapshot) bool { return s.Missing }), wanted)
+	// A missing snapshot is reported for as long as it would have been kept. Like a pre-restore one, which may be
+	// corrupt, it displaces no other.
+	r.want(slices.DeleteFunc(slices.Clone(newestFirst), func(s Snapshot) bool { return s.Missing || s.PreRestore }), wanted)
 	return wanted
 }
 
@@ -110,6 +122,8 @@ func newestOf(newestFirst []Snapshot) (newest, drilled string) {
 // provedSince says whether a snapshot that is younger, and still there, is known to be good.
 func provedSince(newestFirst []Snapshot, past time.Time) bool {
 	return slices.ContainsFunc(newestFirst, func(s Snapshot) bool {
-		return s.Time.After(past) && s.Drill != nil && s.Drill.Passed && !s.Missing && !s.Deleting
+		passed := s.Drill != nil && s.Drill.Passed
+		usable := !s.Missing && !s.Deleting && !s.PreRestore
+		return s.Time.After(past) && passed && usable
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"slices"
+	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/recovery"
@@ -15,6 +17,17 @@ type owedCopy struct {
 	revision int64
 	// promised is set if etcd had no quorum, so that the plan promised a copy. waived is set if the signer gave it up.
 	promised, waived bool
+	signed           time.Time
+}
+
+// undoPeriod is how long after its signing a restore can be undone.
+const undoPeriod = 7 * 24 * time.Hour
+
+// keptCopy names the snapshots that had the writes which a restore erased.
+type keptCopy struct {
+	cluster *cluster
+	names   []string
+	until   time.Time
 }
 
 // owedBy returns what a restore that is signed now must keep. As in its plan, a copy is promised if
@@ -23,7 +36,7 @@ func owedBy(c *cluster) owedCopy {
 	var owed owedCopy
 	for _, m := range c.Machines {
 		if revision := m.DatabaseRevision(); revision > owed.revision && !m.Scrapped() {
-			owed = owedCopy{etcd: m.Etcd, revision: revision, promised: !m.Etcd.Quorum(c.Cluster)}
+			owed = owedCopy{etcd: m.Etcd, revision: revision, promised: !m.Etcd.Quorum(c.Cluster), signed: time.Now()}
 		}
 	}
 	return owed
@@ -37,13 +50,32 @@ func (o *monitor) keepsCopy(c *cluster, m *recovery.Marker, t taken, what string
 		return
 	}
 	delete(o.owed, m.Operation)
-	if stored := o.storedRevision(c); stored < owed.revision && !owed.waived {
-		o.violate(ruleOnlyCopy, "%s erases revision %d, and the bucket has only %d", what, owed.revision, stored)
+	if owed.waived {
+		return
+	}
+	names := o.snapshotsReaching(c, owed.revision)
+	if len(names) == 0 {
+		o.violate(ruleOnlyCopy, "%s erases revision %d, and no snapshot in the bucket has it", what, owed.revision)
+	}
+	o.kept = append(o.kept, keptCopy{cluster: c, names: names, until: owed.signed.Add(undoPeriod)})
+}
+
+// sparesCopy requires one of those snapshots to outlast the undo period.
+func (o *monitor) sparesCopy(p *process, c *cluster, key string) {
+	present := c.snapshots(o.w)
+	for _, kept := range o.kept {
+		if kept.cluster != c || !slices.Contains(kept.names, key) || !time.Now().Before(kept.until) {
+			continue
+		}
+		if !slices.ContainsFunc(kept.names, func(name string) bool { return name != key && slices.Contains(present, name) }) {
+			o.violate(ruleOnlyCopy, "%s prunes %s, the last copy of what a restore of %s erased, %s too early",
+				p.id, key, c.Name, time.Until(kept.until).Round(time.Minute))
+		}
 	}
 }
 
-// storedRevision opens every snapshot in a cluster's bucket, and returns the highest revision.
-func (o *monitor) storedRevision(c *cluster) (highest int64) {
+// snapshotsReaching opens every snapshot in a cluster's bucket, and returns those that have a revision.
+func (o *monitor) snapshotsReaching(c *cluster, revision int64) (names []string) {
 	for _, name := range c.snapshots(o.w) {
 		plain, err := c.destination(o.w).Open(context.Background(), name, "")
 		if err != nil {
@@ -52,9 +84,9 @@ func (o *monitor) storedRevision(c *cluster) (highest int64) {
 		var data bytes.Buffer
 		_, _ = io.Copy(&data, plain) // A partial snapshot fails its checksum below.
 		_ = plain.Close()
-		if counts, err := model.CountSnapshot(data.Bytes()); err == nil {
-			highest = max(highest, counts.Revision)
+		if counts, err := model.CountSnapshot(data.Bytes()); err == nil && counts.Revision >= revision {
+			names = append(names, name)
 		}
 	}
-	return highest
+	return names
 }

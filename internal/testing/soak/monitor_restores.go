@@ -25,6 +25,8 @@ type watch struct {
 	wipes map[string][]time.Time
 	// owed is what each signed restore must keep, by its operation's digest, until its first wipe.
 	owed map[string]owedCopy
+	// kept is where each restore has kept it since.
+	kept []keptCopy
 	// split are the clusters of which two etcds were seen to answer.
 	split map[string]bool
 }
@@ -184,6 +186,9 @@ func (o *monitor) unrestored(cluster string, op *statefile.OperationState) strin
 	if err != nil || counts.Keys != o.restores[op.Digest] {
 		return fmt.Sprintf("etcd holds %d keys (%v), and the snapshot held %d", counts.Keys, err, o.restores[op.Digest])
 	}
+	if len(counts.Alarms) > 0 {
+		return "etcd started with the alarms of its snapshot"
+	}
 	return ""
 }
 
@@ -224,6 +229,7 @@ func (o *monitor) deletes(p *process, c *cluster, key string) {
 	case !slices.Contains(c.snapshots(o.w), key): // It is gone already. judgeBuckets reports that.
 	default:
 		o.w.calls["prune"]++
+		o.sparesCopy(p, c, key)
 		newer := 0
 		for _, name := range c.snapshots(o.w) {
 			if name > key {

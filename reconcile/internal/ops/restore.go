@@ -219,6 +219,9 @@ func (s Situation) unsettled() diag.Message {
 	if _, why := s.defaultWay(); why != diag.None {
 		return diag.None // Refused regardless of etcd's health.
 	}
+	if s.Etcd.ReadOnly() {
+		return diag.None // An alarm does not clear by itself.
+	}
 	if healthy, why := s.Etcd.Healthy(s.Wanted); !healthy && len(s.Wanted) > 1 && len(spec.Without) == 0 && !s.copyRequested() {
 		return diag.Newf("etcd is not healthy (%s)", why)
 	}
@@ -396,7 +399,7 @@ func NextRestore(s Situation) move {
 			return move{Step: stepRequested, Wait: diag.New("etcd is restored; taking a snapshot of it")}
 		}
 		m = s.finishRestore(view)
-		m.Done = diag.Newf("%s%s%s%s", m.Done, s.copyNote(), note, podsNote)
+		m.Done = diag.Newf("%s%s%s", m.Done, note, podsNote)
 	case view.Problem != "" && !s.Op.Marked:
 		m.Pause = unchanged(diag.Load(view.Problem, view.Diagnosis))
 	case view.Problem != "":

@@ -27,7 +27,7 @@ func (s Situation) finishRestore(view *core.RestoreView) move {
 	for _, name := range slices.Sorted(maps.Keys(view.Cordons)) {
 		s.Next.Cordons = append(s.Next.Cordons, statefile.LeftCordon{Machine: name, Evacuation: view.Cordons[name]})
 	}
-	return move{Step: view.Step, Done: diag.New(view.Say), cancelled: view.Cancelled}
+	return move{Step: view.Step, Done: diag.New(view.Say + s.copyNote()), cancelled: view.Cancelled}
 }
 
 // restartAfterRestore removes what a snapshot may have brought back of an earlier Kubernetes CA: the

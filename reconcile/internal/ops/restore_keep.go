@@ -2,15 +2,17 @@ package ops
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
-	"maps"
-	"slices"
-	"time"
 )
 
 // snapshotOfNow stores the data that the restore replaces, so that it can be undone: a snapshot if
@@ -33,8 +35,8 @@ func (s Situation) snapshotOfNow() move {
 }
 
 func (s Situation) backupSeesMarker() bool {
-	backup := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
-	return backup != nil && backup.Ready.Reason == "RestoreInProgress"
+	memory := s.Next.Backups[s.Spec.EtcdRestore.BackupRef.Name]
+	return memory != nil && memory.Ready.Reason == "RestoreInProgress"
 }
 
 // preRestoreExpired reports whether an earlier process took the pre-restore snapshot. etcd may have
@@ -73,8 +75,8 @@ func (s Situation) backupIsSuspended() bool {
 	return isSuspended(s.In.Cluster, s.Spec.EtcdRestore.BackupRef.Name)
 }
 
-func isSuspended(cluster core.Cluster, backup string) bool {
-	return slices.ContainsFunc(cluster.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == backup && b.Spec.Suspend })
+func isSuspended(cluster core.Cluster, name string) bool {
+	return slices.ContainsFunc(cluster.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == name && b.Spec.Suspend })
 }
 
 // storePreRestore requests the pre-restore snapshot, and waits for it.
@@ -131,16 +133,19 @@ func (s Situation) copyRequested() bool {
 	return r != nil && r.Survivors != "" && s.Op.Sent[stepRequested] > s.Op.Pause
 }
 
-// copyNote tells at the end of a restore what became of the copy of a survivor's database.
+// copyNote tells at the end of a restore what became of the data that it replaced.
 func (s Situation) copyNote() string {
 	r := s.preRestoreRequest()
-	if r == nil || r.Survivors == "" {
+	if r == nil {
 		return ""
 	}
 	for _, snapshot := range s.In.State.Backups[s.Spec.EtcdRestore.BackupRef.Name].Available() {
 		if snapshot.PreRestore && !snapshot.Time.Before(s.Op.StartedAt.Truncate(time.Second)) {
-			return "; the replaced database was stored as " + snapshot.Name
+			return "; " + backup.ReplacedNote(snapshot.Name, snapshot.Time)
 		}
+	}
+	if r.Survivors == "" {
+		return ""
 	}
 	why := "its backup did not start in time"
 	if !r.Done.IsZero() && !r.Stored() {
