@@ -22,15 +22,19 @@ type asked struct {
 	node   Node
 	status EtcdStatus
 	err    error
+	// blamed is set if a CORRUPT alarm names the member, or the whole cluster.
+	blamed bool
 }
 
 // candidates orders control planes by how good it is to ask each for a snapshot: followers without errors first, so that the leader has
 // its hands free, then a leader, then members that have errors and a leader, such as one that is out of space: that is when a snapshot is
 // needed most. What is left out is said in reasons, one sentence each: a learner may lag behind for long, and a member that knows no leader
-// may have been cut off from what the others wrote.
-func candidates(members []asked) (order []Node, reasons []string) {
+// may have been cut off from what the others wrote. A blamed member comes last if withBlamed is set, and is otherwise left out.
+func candidates(members []asked, withBlamed bool) (fit []asked, reasons []string) {
 	rank := func(a asked) int {
 		switch {
+		case a.blamed:
+			return 3
 		case len(a.status.Errors) > 0:
 			return 2
 		case a.status.Leader == a.status.MemberID:
@@ -38,7 +42,6 @@ func candidates(members []asked) (order []Node, reasons []string) {
 		}
 		return 0
 	}
-	var fit []asked
 	for _, a := range members {
 		switch {
 		case a.err != nil:
@@ -48,6 +51,8 @@ func candidates(members []asked) (order []Node, reasons []string) {
 		case a.status.Leader == 0:
 			reasons = append(reasons, fmt.Sprintf("%s has no etcd leader: quorum is lost, or the member is partitioned%s", a.node.Name(),
 				inBrackets(a.status.Errors)))
+		case a.blamed && !withBlamed:
+			reasons = append(reasons, BlamedMessage(a.node.Name()))
 		default:
 			fit = append(fit, a)
 		}
@@ -58,10 +63,7 @@ func candidates(members []asked) (order []Node, reasons []string) {
 		}
 		return strings.Compare(a.node.Name(), b.node.Name())
 	})
-	for _, a := range fit {
-		order = append(order, a.node)
-	}
-	return order, reasons
+	return fit, reasons
 }
 
 func inBrackets(list []string) string {

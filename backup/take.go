@@ -43,6 +43,8 @@ type Taken struct {
 	// SealedSize and SHA256 (hex) describe the encrypted bytes to upload.
 	SealedSize int64
 	SHA256     string
+	// Blamed is set if a CORRUPT alarm puts the data in doubt. It may only become a pre-restore snapshot.
+	Blamed bool
 
 	file *SpoolFile
 	// sums is a pointer so that Taken stays comparable.
@@ -79,15 +81,30 @@ func (e *MemberError) Unwrap() []error { return e.causes }
 
 // Take reads each control plane's etcd status, then tries them in turn until a complete snapshot is
 // encrypted in the spool. The clock provides the start time and the idle timeout. It returns a
-// [*MemberError] if all fail; other errors come from the spool or ctx.
+// [*MemberError] if all fail; other errors come from the spool or ctx. It skips a member that a
+// CORRUPT alarm names.
 func Take(ctx context.Context, nodes []Node, spool *Spool, passphrase Passphrase, clock clock.WithDelayedExecution) (*Taken, error) {
-	order, reasons := candidates(askAll(ctx, nodes))
-	failed := &MemberError{Reasons: reasons}
-	for _, node := range order {
+	order, reasons := candidates(markBlamed(askAll(ctx, nodes)), false)
+	return takeFirst(ctx, order, reasons, spool, passphrase, clock)
+}
+
+// TakeReplaced is [Take] for the data that a restore is about to erase. If only a member that a
+// CORRUPT alarm names provides a snapshot, it returns that one with [Taken.Blamed] set.
+func TakeReplaced(ctx context.Context, nodes []Node, spool *Spool, passphrase Passphrase, clock clock.WithDelayedExecution) (*Taken, error) {
+	order, reasons := candidates(markBlamed(askAll(ctx, nodes)), true)
+	return takeFirst(ctx, order, reasons, spool, passphrase, clock)
+}
+
+// takeFirst returns the snapshot of the first member in order that provides one. skipped explains why others were left out.
+func takeFirst(ctx context.Context, order []asked, skipped []string, spool *Spool, passphrase Passphrase, clock clock.WithDelayedExecution) (*Taken, error) {
+	failed := &MemberError{Reasons: skipped}
+	for _, member := range order {
+		node := member.node
 		taken, err := takeFrom(ctx, node, spool, passphrase, clock)
 		var local *spoolError
 		switch {
 		case err == nil:
+			taken.Blamed = member.blamed
 			return taken, nil
 		case ctx.Err() != nil:
 			return nil, fmt.Errorf("taking a snapshot of %s: %w", node.Name(), ctx.Err())
@@ -108,7 +125,7 @@ func askAll(ctx context.Context, nodes []Node) []asked {
 	for n, node := range nodes {
 		group.Go(func() {
 			status, err := node.EtcdStatus(ctx)
-			all[n] = asked{node, status, err}
+			all[n] = asked{node: node, status: status, err: err}
 		})
 	}
 	group.Wait()

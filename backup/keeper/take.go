@@ -28,7 +28,11 @@ type result struct {
 // and the request names survivors, it copies the newest one's database.
 func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now forward) (*result, *problem) {
 	want := t.keeper.wanted()
-	taken, err := backup.Take(ctx, want.Nodes, t.keeper.options.Spool, want.Owner.Passphrase, now)
+	take := backup.Take
+	if t.precedesRestore() {
+		take = backup.TakeReplaced
+	}
+	taken, err := take(ctx, want.Nodes, t.keeper.options.Spool, want.Owner.Passphrase, now)
 	if err == nil {
 		return &result{Taken: taken, entry: t.describe(place, taken)}, nil
 	}
@@ -43,8 +47,7 @@ func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now 
 	if failure != nil {
 		return nil, failure
 	}
-	entry := copied.Mark(t.describe(place, copied.Taken))
-	if failure := refuseOlder(entry, c); failure != nil {
+	if failure := t.refuseAsDefault(copied, c); failure != nil {
 		_ = copied.Close()
 		if copied.Unread != "" { // That member may still have newer data.
 			failure = &problem{"Failed", fmt.Errorf("member: %s; %w", copied.Unread, failure)}
@@ -54,6 +57,7 @@ func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now 
 	if copied.Damaged != "" {
 		t.log.Warn("skipped damaged etcd databases", "problem", t.keeper.options.Scrubber.Text(copied.Damaged))
 	}
+	entry := copied.Mark(t.describe(place, copied.Taken))
 	return &result{Taken: copied.Taken, entry: entry, unread: t.verdict(&problem{err: errors.New(copied.Unread)}).Message}, nil
 }
 
@@ -78,10 +82,16 @@ func (t *tender) copySurvivor(ctx context.Context, names []string, now forward) 
 	return copied, nil
 }
 
-// refuseOlder keeps a member that has long been down from supplying the default snapshot.
-func refuseOlder(copied backup.Snapshot, c backup.Contents) *problem {
+// refuseAsDefault keeps a member that may be corrupt, or has long been down, from supplying the default snapshot.
+func (t *tender) refuseAsDefault(copied *survivor.Copy, c backup.Contents) *problem {
+	if t.precedesRestore() {
+		return nil
+	}
+	if copied.Blamed {
+		return &problem{reasonSurvivorUnusable, errors.New(backup.BlamedMessage(copied.Member))}
+	}
 	newest, _ := c.Find("") // Without a snapshot, its revision is zero.
-	if copied.PreRestore || copied.Revision >= newest.Revision {
+	if copied.Revision >= newest.Revision {
 		return nil
 	}
 	return &problem{reasonSurvivorUnusable, fmt.Errorf("the database of %s (revision %d) is older than snapshot %s (revision %d)",
@@ -106,10 +116,16 @@ func (t *tender) describe(place *Place, taken *backup.Taken) backup.Snapshot {
 	snapshot := place.Describe(taken, talosVersion, kubernetesVersion)
 	snapshot.CAs = want.CAs
 	snapshot.PreUpgrade = strings.HasPrefix(request.Digest, statefile.UpgradeSnapshotPrefix)
-	snapshot.PreRestore = state != nil && slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
+	snapshot.PreRestore = taken.Blamed || t.precedesRestore()
+	return snapshot
+}
+
+// precedesRestore reports whether the attempt in progress stores the data that a restore replaces.
+func (t *tender) precedesRestore() bool {
+	state, request := t.known(), t.request()
+	return state != nil && slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
 		return op.Digest == request.Digest && op.Kind == string(schema.OperationEtcdRestore) && !op.Marked
 	})
-	return snapshot
 }
 
 // versions are what the control plane runs that a snapshot came from.

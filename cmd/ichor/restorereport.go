@@ -25,7 +25,9 @@ type recoveryReport struct {
 func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 	plan, ready := p.Plan, p.Snapshot
 	r.destroys(w, p.Loss)
-	if kept := p.Replaced.Entry; kept != nil && kept.Revision > ready.Before.Revision && !r.FromSurvivor {
+	kept := p.Replaced.Entry
+	hasNewer := kept != nil && kept.Revision > ready.Before.Revision
+	if hasNewer && !p.Replaced.Blamed() && !r.FromSurvivor {
 		fmt.Fprintf(w, "\n%s has newer data (revision %d) than this snapshot. To lose none of it, run instead:\n  %s\n",
 			r.clean(kept.Member), kept.Revision, r.clean(r.SurvivorCommand))
 	}
@@ -43,6 +45,9 @@ func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 		fmt.Fprintf(w, "  the etcd revision will be raised to %d, so running clients reload their data\n", ready.After.Revision)
 	} else {
 		fmt.Fprintln(w, "  the etcd revision will not be raised, so running clients may keep stale data; restart them all")
+	}
+	if warning := ready.Before.CorruptionWarning(); warning != "" {
+		plan.Warnings = append(plan.Warnings, warning)
 	}
 	for n, s := range p.Listed {
 		switch {

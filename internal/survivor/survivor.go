@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keyspace"
 )
 
 // Database is a [backup.Node] that can read its member's database file.
@@ -57,10 +59,11 @@ var ErrDamaged = errors.New("no intact etcd database is left")
 
 var errIncomplete = errors.New("its database file is missing or incomplete")
 
-// statusTimeout bounds the question whether a member has a leader.
+// statusTimeout bounds the request for a member's status.
 const statusTimeout = 15 * time.Second
 
 // Newest copies the database of each node, and returns the intact one with the highest revision.
+// One that is [backup.Taken.Blamed] is the last choice.
 func (c Copier) Newest(ctx context.Context, nodes []backup.Node) (*Copy, error) {
 	var newest *Copy
 	var damaged, unread []string
@@ -72,7 +75,7 @@ func (c Copier) Newest(ctx context.Context, nodes []backup.Node) (*Copy, error) 
 		case err != nil:
 			unread = append(unread, fmt.Sprintf("cannot copy the etcd database of %s: %v", node.Name(), err))
 		default:
-			newest = newer(newest, copied)
+			newest = better(newest, copied)
 		}
 	}
 	if newest == nil && len(unread) > 0 {
@@ -89,12 +92,16 @@ func (c Copier) Newest(ctx context.Context, nodes []backup.Node) (*Copy, error) 
 	return newest, nil
 }
 
-// newer returns the copy with the higher revision, and closes the other. best may be nil.
-func newer(best, next *Copy) *Copy {
+// better returns the copy that is not blamed, or else has the higher revision, and closes the other. best may be nil.
+func better(best, next *Copy) *Copy {
 	if best == nil {
 		return next
 	}
-	if next.Revision > best.Revision {
+	prefer := next.Revision > best.Revision
+	if next.Blamed != best.Blamed {
+		prefer = best.Blamed
+	}
+	if prefer {
 		best, next = next, best
 	}
 	_ = next.Close()
@@ -117,8 +124,27 @@ func (c Copier) copyOne(ctx context.Context, node backup.Node) (*Copy, error) {
 		_ = taken.Close()
 		return nil, fmt.Errorf("its drill failed: %w", err)
 	}
+	taken.Blamed = isBlamed(ctx, node, counts.Alarms)
 	result := backup.DrillResult{At: c.Clock.Now().UTC(), Passed: true, Revision: counts.Revision, Keys: counts.Keys, Resources: counts.Resources}
 	return &Copy{Taken: taken, drill: result}, nil
+}
+
+// isBlamed reports whether a CORRUPT alarm in a member's database may name that member. The file
+// does not tell whose it is, so only a member that still reports its ID can be cleared.
+func isBlamed(ctx context.Context, node backup.Node, alarms []keyspace.Alarm) bool {
+	return slices.ContainsFunc(alarms, func(alarm keyspace.Alarm) bool {
+		if !alarm.Corrupt {
+			return false
+		}
+		status, err := statusOf(ctx, node)
+		return err != nil || alarm.Member == 0 || alarm.Member == status.MemberID
+	})
+}
+
+func statusOf(ctx context.Context, node backup.Node) (backup.EtcdStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	return node.EtcdStatus(ctx)
 }
 
 func (c Copier) drill(ctx context.Context, taken *backup.Taken) (drill.Counts, error) {
@@ -139,9 +165,7 @@ func isDamage(err error) bool {
 // can pass a drill with pages of different ages.
 func requireStopped(ctx context.Context, nodes []backup.Node) error {
 	for _, node := range nodes {
-		bounded, cancel := context.WithTimeout(ctx, statusTimeout)
-		status, err := node.EtcdStatus(bounded)
-		cancel()
+		status, err := statusOf(ctx, node)
 		if err == nil && status.Leader != 0 {
 			return fmt.Errorf("etcd on %s has a leader again, so its database may have changed during the copy", node.Name())
 		}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -45,7 +46,10 @@ func (l laptop) emptyTwo() {
 }
 
 // restoreRemedy waits until the status advises a restore, and returns the commands of that remedy.
-func (l laptop) restoreRemedy() (commands []string) {
+func (l laptop) restoreRemedy() []string { return l.remedyWith("ichor restore") }
+
+// remedyWith waits until the status advises a command, and returns the commands of that remedy.
+func (l laptop) remedyWith(command string) (commands []string) {
 	var status struct {
 		Clusters []struct {
 			Problems []struct {
@@ -53,7 +57,7 @@ func (l laptop) restoreRemedy() (commands []string) {
 			}
 		}
 	}
-	out := l.run(1, "cd fleet; until ichor status | grep -q 'ichor restore'; do sleep 1; done; ichor status -o json")
+	out := l.run(1, "cd fleet; until ichor status | grep -q '"+command+"'; do sleep 1; done; ichor status -o json")
 	require.NoError(l.t, json.Unmarshal([]byte(out), &status))
 	for _, problem := range status.Clusters[0].Problems {
 		for _, remedy := range problem.Remedies {
@@ -61,12 +65,12 @@ func (l laptop) restoreRemedy() (commands []string) {
 			for _, step := range remedy.Steps {
 				commands = append(commands, strings.Join(step.Command, " "))
 			}
-			if strings.HasPrefix(commands[len(commands)-1], "ichor restore") {
+			if slices.ContainsFunc(commands, func(one string) bool { return strings.HasPrefix(one, command) }) {
 				return commands
 			}
 		}
 	}
-	require.Fail(l.t, "no remedy restores", out)
+	require.Fail(l.t, "no remedy runs "+command, out)
 	return nil
 }
 

@@ -70,6 +70,12 @@ func (v EtcdView) CorruptMachines() (names []string) {
 // AllCorrupt reports a CORRUPT alarm that names no member, because no majority agrees on the data.
 func (v EtcdView) AllCorrupt() bool { return v.blames(0) }
 
+// NeedsRestore reports a CORRUPT alarm that replacing one member cannot end.
+func (v EtcdView) NeedsRestore() bool {
+	corrupt := len(v.CorruptMachines())
+	return v.AllCorrupt() || corrupt > 1 || corrupt == 1 && v.Voters() < 3
+}
+
 func (v EtcdView) blames(id uint64) bool {
 	return slices.Contains(v.Alarms, talos.EtcdAlarm{Member: id, Kind: AlarmCorrupt})
 }
@@ -115,19 +121,18 @@ func ChangesEtcd(seen Seen) bool {
 }
 
 // AlarmRemedy returns the next step against etcd's alarms. It prints a command only when the agent
-// would accept it, and no size that changes from pass to pass.
-func AlarmRemedy(in *Input, v EtcdView) diag.Message {
+// would accept it, and no size that changes from pass to pass. restore is the last resort.
+func AlarmRemedy(in *Input, v EtcdView, restore remedy.Remedy) diag.Message {
 	corrupt, over := v.CorruptMachines(), OverQuotaMachines(in, v)
 	switch {
-	case len(corrupt) == 1 && !v.AllCorrupt() && v.Voters() >= 3 && in.Cluster.Machine(corrupt[0]) != nil:
+	case len(corrupt) == 1 && !v.NeedsRestore() && in.Cluster.Machine(corrupt[0]) != nil:
 		if other := v.Unavailable(corrupt[0]); other != "" {
 			return diag.Newf("the data of %s differs from the other members", corrupt[0]).With(remedy.Do("repair %s first", other))
 		}
 		return diag.Newf("the data of %s differs from the other members", corrupt[0]).
 			With(remedy.Run("ichor etcd rejoin %s", corrupt[0]).As("replace it").Then(SeeStatus))
 	case len(corrupt) > 0 || v.AllCorrupt():
-		return diag.New("no majority of the members is known to have good data").
-			With(remedy.Do("restore a snapshot (docs/guides/disaster.md)"))
+		return diag.New("no majority of the members is known to have good data").With(restore)
 	case len(over) > 0:
 		return quotaRemedy(in, v, over)
 	case v.Corrupt():

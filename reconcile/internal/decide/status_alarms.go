@@ -56,7 +56,7 @@ func alarmVerdict(d *steps.Decision, v core.Verdict, notReady []string) core.Ver
 	if notReady = slices.DeleteFunc(notReady, func(m string) bool { return strings.HasSuffix(m, "("+alarmReason(d.Etcd)+")") }); len(notReady) > 0 {
 		others = "; also not Ready: " + strings.Join(notReady, ", ")
 	}
-	next := core.AlarmRemedy(d.In, d.Etcd)
+	next := core.AlarmRemedy(d.In, d.Etcd, steps.RestoreRemedy(d))
 	if op := repairingEtcd(d.Next); op != nil {
 		next = diag.Newf("operation %s is %s", op.Name, op.Phase)
 	}

@@ -99,7 +99,7 @@ func (s Situation) ask(name string) {
 func nextSignedBackup(s Situation) move {
 	m := nextBackup(s)
 	memory := s.In.State.Backups[s.Spec.EtcdBackup.BackupRef.Name]
-	if m.Pause != diag.None && memory.SurvivorsUnusable() {
+	if m.Pause != diag.None && (memory.SurvivorsUnusable() || s.Etcd.NeedsRestore()) {
 		m.Pause = m.Pause.With(steps.RestoreRemedy(s.Decision))
 	}
 	return m

@@ -22,8 +22,8 @@ func RecordedMembers(d *Decision) []string {
 	})
 }
 
-// RestoreRemedy returns the commands that restore an etcd without quorum. They start from a
-// survivor's database if one may be usable, and otherwise from the last snapshot.
+// RestoreRemedy returns the commands that restore an etcd that has no quorum or is corrupt. They start
+// from a survivor's database if one may be usable, and otherwise from the last snapshot.
 func RestoreRemedy(d *Decision) remedy.Remedy {
 	var first remedy.Remedy
 	var silent []string
@@ -58,6 +58,8 @@ type restoreSource struct {
 	// survivors have etcd data, and unusable is set if the last attempt found none of it worth restoring.
 	survivors []string
 	unusable  bool
+	// corrupt is set if etcd runs with a CORRUPT alarm. Its members then count as survivors that are only wiped.
+	corrupt bool
 	// backup names the one that gets the copy or has the snapshot, or is "". It must be given if there are several.
 	backup      string
 	several     bool
@@ -66,6 +68,10 @@ type restoreSource struct {
 
 func restoreSourceOf(d *Decision) restoreSource {
 	source := restoreSource{survivors: Survivors(d), several: len(d.In.Cluster.Backups) > 1}
+	if d.Etcd.Corrupt() {
+		source.corrupt = true
+		source.survivors = withEtcdData(d)
+	}
 	if b := ActiveBackup(d.In.Cluster); b != nil {
 		source.backup = b.Metadata.Name
 	}
@@ -81,7 +87,7 @@ func restoreSourceOf(d *Decision) restoreSource {
 	return source
 }
 
-func (s restoreSource) fromSurvivor() bool { return len(s.survivors) > 0 && !s.unusable }
+func (s restoreSource) fromSurvivor() bool { return len(s.survivors) > 0 && !s.unusable && !s.corrupt }
 
 // atBackup reports whether a backup has the best data, or can get it. A live restore needs that.
 func (s restoreSource) atBackup() bool {

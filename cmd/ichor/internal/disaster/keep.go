@@ -33,6 +33,9 @@ type Replaced struct {
 	taken *backup.Taken
 }
 
+// Blamed reports whether a CORRUPT alarm puts the copy in doubt.
+func (k Replaced) Blamed() bool { return k.taken != nil && k.taken.Blamed }
+
 func (k Replaced) close() {
 	if k.taken != nil {
 		_ = k.taken.Close()
@@ -68,7 +71,7 @@ func (r *Recovery) copyReplaced(ctx context.Context, machines []recovery.Machine
 // snapshotOrCopy takes a snapshot if etcd provides one, and otherwise copies the newest database. It
 // returns both a copy and an error if only some members could be read.
 func (r *Recovery) snapshotOrCopy(ctx context.Context, members []backup.Node, spool *backup.Spool) (Replaced, error) {
-	taken, err := backup.Take(ctx, members, spool, r.source.Owner.Passphrase, r.Clock)
+	taken, err := backup.TakeReplaced(ctx, members, spool, r.source.Owner.Passphrase, r.Clock)
 	if err == nil {
 		return Replaced{Entry: new(r.describe(taken)), taken: taken}, nil
 	}
@@ -110,6 +113,8 @@ func (r *Recovery) prepareSurvivor(ctx context.Context, kept Replaced, spool *ba
 		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %s", kept.Lost), fromSnapshot)
 	case kept.Entry == nil:
 		return nil, failure.Refuse(errors.New("nothing was changed: no control plane has etcd data"), fromSnapshot)
+	case noSnapshot == nil && kept.Blamed():
+		return nil, failure.Refuse(fmt.Errorf("nothing was changed: %s", backup.BlamedMessage(kept.Entry.Member)), fromSnapshot)
 	case noSnapshot == nil && kept.Entry.Revision < newest.Revision:
 		return nil, failure.Refuse(fmt.Errorf("nothing was changed: the database of %s (revision %d) is older than snapshot %s (revision %d)",
 			kept.Entry.Member, kept.Entry.Revision, newest.Name, newest.Revision), fromSnapshot)
@@ -132,13 +137,17 @@ func (r *Recovery) storeReplaced(ctx context.Context, p *Proposal) error {
 		return nil
 	}
 	entry := *p.Replaced.Entry
-	entry.PreRestore = entry.SHA256 != p.Marker.Snapshot.SHA256
+	restored := entry.SHA256 == p.Marker.Snapshot.SHA256
+	entry.PreRestore = !restored || p.Replaced.Blamed()
 	err := errors.New("there is no backup destination that can be written")
 	if r.marker.destination != nil && !r.ReadOnly() {
 		err = r.marker.destination.Store(ctx, entry, p.Replaced.taken)
 	}
 	if err == nil {
 		r.progress(fmt.Sprintf("stored the etcd data of %s as %s", entry.Member, entry.Name))
+		if entry.PreRestore {
+			p.Marker.Notes = append(p.Marker.Notes, backup.ReplacedNote(entry.Name, entry.Time))
+		}
 		return nil
 	}
 	if saveErr := r.saveInWorkDir(entry.Name, p.Replaced.taken.Sealed()); saveErr != nil {
@@ -147,7 +156,7 @@ func (r *Recovery) storeReplaced(ctx context.Context, p *Proposal) error {
 	}
 	path := filepath.Join(r.WorkDir, entry.Name)
 	saved := fmt.Sprintf("saved the etcd data of %s as %s (%s)", entry.Member, path, err)
-	if entry.PreRestore {
+	if !restored {
 		r.source.Noticef("%s; keep that file to undo the recovery with --file", saved)
 		return nil
 	}
