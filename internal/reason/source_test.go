@@ -198,7 +198,9 @@ func disagreements(produced map[use]string, table func(Kind) []Info) (problems [
 }
 
 func TestTable_MatchesSource(t *testing.T) {
-	require.Empty(t, disagreements(scan(t, os.DirFS("../.."), producers...), Kind.All))
+	produced := scan(t, os.DirFS("../.."), producers...)
+	produced[use{Backup, "Paused"}] = "an earlier release" // Its states are still read.
+	require.Empty(t, disagreements(produced, Kind.All))
 }
 
 func TestDisagreements(t *testing.T) {
