@@ -88,10 +88,10 @@ func (r *recoveryReport) destroys(w io.Writer, loss storage.Loss) {
 }
 
 func (r *recoveryReport) erases(w io.Writer, loss storage.Loss) {
-	for _, line := range slices.Concat(loss.Erased, loss.Unknown) {
+	for _, line := range slices.Concat(loss.Erased, loss.Unknown, loss.Forgotten) {
 		fmt.Fprintf(w, "  data loss %s\n", r.clean(line))
 	}
-	for _, line := range loss.Repairs {
+	for _, line := range slices.Concat(loss.Repairs, loss.Warnings) {
 		fmt.Fprintf(w, "  %s\n", r.clean(line))
 	}
 }

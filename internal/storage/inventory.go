@@ -60,6 +60,8 @@ type Replica struct {
 	Healthy bool   `json:"healthy,omitempty"`
 	// DiskID is the UUID of the disk that it was stored on.
 	DiskID string `json:"diskID,omitempty"`
+	// Directory is the random name of its data on that disk. Only its Replica object records it.
+	Directory string `json:"directory,omitempty"`
 }
 
 // Disk is a disk of a Longhorn Node.
@@ -191,6 +193,7 @@ type longhornObject struct {
 		Disks                                map[string]struct{ Path string }
 		NodeID, DiskID, DiskPath, VolumeName string
 		HealthyAt, LastHealthyAt, FailedAt   string
+		DataDirectoryName                    string
 	}
 	Status struct{ DiskStatus map[string]DiskStatus }
 }
@@ -220,7 +223,8 @@ func (inv *Inventory) addReplica(data []byte) error {
 		return nil // It has never had a whole copy.
 	}
 	inv.Replicas = append(inv.Replicas, Replica{
-		Location: Location{spec.NodeID, spec.DiskPath}, Volume: spec.VolumeName, DiskID: spec.DiskID, Healthy: spec.HealthyAt != "" && spec.FailedAt == "",
+		Location: Location{spec.NodeID, spec.DiskPath}, Volume: spec.VolumeName, DiskID: spec.DiskID, Directory: spec.DataDirectoryName,
+		Healthy: spec.HealthyAt != "" && spec.FailedAt == "",
 	})
 	return nil
 }

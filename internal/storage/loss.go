@@ -22,15 +22,22 @@ type Loss struct {
 	Unknown []string
 	// Repairs are the steps that give Longhorn its disks back afterwards.
 	Repairs []string
+	// Forgotten names the Longhorn volumes whose present replicas a restore forgets.
+	Forgotten []string
+	// Warnings need no acceptance.
+	Warnings []string
 }
 
 // NeedsAcceptance reports whether the loss is final, or may be.
-func (l Loss) NeedsAcceptance() bool { return len(l.Final)+len(l.Unknown) > 0 }
+func (l Loss) NeedsAcceptance() bool { return len(l.Final)+len(l.Unknown)+len(l.Forgotten) > 0 }
 
 // Refusal returns why the loss needs an acceptance.
 func (l Loss) Refusal() string {
 	if len(l.Final) > 0 {
 		return "the wipe can destroy storage that cannot be rebuilt"
+	}
+	if len(l.Forgotten) > 0 {
+		return "the restore can lose the data of Longhorn volumes whose replicas differ from the snapshot's"
 	}
 	return "it is unknown whether the wipe destroys storage that cannot be rebuilt"
 }
@@ -92,12 +99,20 @@ func (a *assessment) describe(w Wipe) {
 		a.Erased = append(a.Erased, fmt.Sprintf("on %s, according to %s: %s", w.Machine, a.inv.Source, strings.Join(erased, "; ")))
 	}
 	if len(unsure) > 0 {
-		a.unknown(w, "whether the wipe erases %s", strings.Join(unsure, "; "))
+		a.unknown(w, "whether the wipe erases %s%s", strings.Join(unsure, "; "), w.unreadyNote())
 	}
 	if slices.ContainsFunc(a.inv.Shards, func(shard Location) bool { return w.erases(shard) != fact.No }) {
 		a.unknown(w, "whether Longhorn's erasure-coded volumes survive the loss of their shards")
 	}
 	a.repairs(w)
+}
+
+// unreadyNote explains why data on a declared volume is in doubt.
+func (w Wipe) unreadyNote() string {
+	if len(w.Unready) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (not seen mounted, so possibly on EPHEMERAL: %s)", strings.Join(w.Unready, ", "))
 }
 
 func (a *assessment) unknown(w Wipe, format string, args ...any) {

@@ -33,6 +33,13 @@ type Wipe struct {
 	// Mounts are the mount points of its volumes that are not part of EPHEMERAL, if MountsKnown is set.
 	Mounts      []string
 	MountsKnown bool
+	// Unready are the mount points of declared volumes that were not seen ready. What is written
+	// there may be on EPHEMERAL.
+	Unready []string
+	// Locked are the mount points of the volumes whose keys the wipe destroys. LockedDevice is set
+	// if a raw volume is among those.
+	Locked       []string
+	LockedDevice bool
 	// Evicts is set if Longhorn first moves the last replicas off the machine.
 	Evicts bool
 }
@@ -51,8 +58,12 @@ func (w Wipe) Erases(file string) fact.Fact {
 	}
 	file = path.Clean(file)
 	device := !path.IsAbs(file) || within(file, "/dev") // Longhorn also names a disk by its PCI address.
-	mounted := slices.ContainsFunc(w.Mounts, func(mount string) bool { return within(file, mount) })
+	mounted := withinAny(file, w.Mounts)
 	switch {
+	case withinAny(file, w.Locked):
+		return fact.Yes
+	case withinAny(file, w.Unready), device && w.LockedDevice:
+		return fact.Unknown
 	case (device || mounted) && w.Extent == SystemDisk:
 		return fact.Unknown // It may be a partition of that disk.
 	case device || mounted:
@@ -61,6 +72,10 @@ func (w Wipe) Erases(file string) fact.Fact {
 		return fact.Unknown
 	}
 	return fact.Yes
+}
+
+func withinAny(file string, dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return within(file, dir) })
 }
 
 func within(file, dir string) bool {

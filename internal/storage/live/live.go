@@ -4,15 +4,11 @@ package live
 import (
 	"context"
 	"errors"
-	"path"
 
-	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"ichor.maesh.dev/internal/storage"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/talos"
 )
 
 // API is the part of a Kubernetes client that is needed. *kube.Client implements it.
@@ -63,46 +59,4 @@ func listIfServed(ctx context.Context, api API, q kube.Query) ([]unstructured.Un
 		return nil, nil
 	}
 	return objects, err
-}
-
-// Wipe describes the wipe of a machine's EPHEMERAL partition. The observation may be empty.
-func Wipe(machine string, o talos.Observation) storage.Wipe {
-	w := storage.Wipe{Machine: machine}
-	if o.Mode != talos.ModeConfigured {
-		return w
-	}
-	w.Hostname = o.Hostname
-	if o.Active == nil {
-		return w
-	}
-	w.MountsKnown = true
-	for _, volume := range o.Active.UserVolumeConfigs() {
-		if volume.Type().ValueOr(block.VolumeTypePartition) != block.VolumeTypeDirectory {
-			w.Mounts = append(w.Mounts, path.Join(constants.UserVolumeMountPoint, volume.Name()))
-		}
-	}
-	for _, volume := range o.Active.ExistingVolumeConfigs() {
-		w.Mounts = append(w.Mounts, path.Join(constants.UserVolumeMountPoint, volume.Name()))
-	}
-	for _, volume := range o.Active.ExternalVolumeConfigs() {
-		w.Mounts = append(w.Mounts, path.Join(constants.UserVolumeMountPoint, volume.Name()))
-	}
-	if o.Active.RawV1Alpha1() == nil {
-		return w
-	}
-	for _, disk := range o.Active.Machine().Disks() {
-		for _, partition := range disk.Partitions() {
-			w.Mounts = append(w.Mounts, partition.MountPoint())
-		}
-	}
-	return w
-}
-
-// EtcdWipe describes the wipe that deletes a machine's etcd data, as in a restore or a rejoin.
-func EtcdWipe(machine string, o talos.Observation) storage.Wipe {
-	w := Wipe(machine, o)
-	if o.Installation.EtcdHasPartition() {
-		w.Extent = storage.EtcdOnly
-	}
-	return w
 }

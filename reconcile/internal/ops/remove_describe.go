@@ -93,17 +93,19 @@ func (d *description) removalQuorum(name string, gone bool) {
 	}
 }
 
+const nextClusterMounts = "the next cluster that declares the same volume mounts it, unless its keys are locked to STATE"
+
 // removalLosses names what the wipe erases and keeps.
 func (d *description) removalLosses(node schema.NodeOperation) {
 	name := node.MachineRef.Name
 	if node.EraseSystemDisk {
 		d.warn("the whole system disk of %s is lost: Talos, its config, local and hostPath data, and the user volumes on that disk", name)
 		d.warn("%s cannot boot afterwards without an ISO, PXE or a new disk image", name)
-		d.warn("other disks are not wiped, and the next cluster that declares the same volume mounts it")
+		d.warn("other disks are not wiped, and %s", nextClusterMounts)
 		return
 	}
 	d.warn("STATE and EPHEMERAL on %s are lost: its config, pods, images, and local and hostPath data outside user volumes", name)
-	d.warn("user volume partitions and data disks are not wiped, and the next cluster that declares the same volume mounts it")
+	d.warn("user volume partitions and data disks are not wiped, and %s", nextClusterMounts)
 }
 
 // userData warns that a cloud platform may configure a wiped machine again.

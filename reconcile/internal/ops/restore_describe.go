@@ -255,7 +255,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 	switch {
 	case forecast == nil:
 		d.step("the old etcd data is removed: if etcd is healthy with two or more members, "+
-			"all but one leave it and the last is reset (EPHEMERAL is wiped); otherwise all control planes are reset (%s)", strings.Join(names, ", "))
+			"all but one leave it and the last is reset (EPHEMERAL is wiped, or only ETCD if etcd has its own partition); otherwise all control planes are reset (%s)", strings.Join(names, ", "))
 		d.step("the snapshot is restored on %s, %s, and verified", cmp.Or(restore.Target, "one control plane"), raised)
 		d.step("the other control planes join one at a time; those that left etcd are rebooted first")
 		why := "the machines were not probed"

@@ -2,7 +2,9 @@ package ops
 
 import (
 	"slices"
+	"strings"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/recovery"
 )
@@ -29,8 +31,12 @@ func (d *description) keepsPodData(names []string) bool {
 
 // partitions names what a restore wipes on the machines.
 func (d *description) partitions(names ...string) string {
-	if d.keepsPodData(names) {
-		return "ETCD"
+	own := xslices.Filter(names, func(name string) bool { return d.keepsPodData([]string{name}) })
+	switch len(own) {
+	case 0:
+		return "EPHEMERAL"
+	case len(names):
+		return "only the ETCD partition"
 	}
-	return "EPHEMERAL"
+	return "only the ETCD partition on " + strings.Join(own, ", ") + ", and EPHEMERAL on the others"
 }

@@ -16,13 +16,23 @@ import (
 // inventoryTimeout bounds the reading of the cluster's volumes.
 const inventoryTimeout = 20 * time.Second
 
-// loss returns what the wipe of the named machines would destroy. ready may be nil.
+// loss returns what the restore and the wipe of the named machines would destroy. It prefers the
+// cluster's inventory to the snapshot's. ready may be nil.
 func (r *Recovery) loss(ctx context.Context, machines []recovery.Machine, names []string, ready *snapshots.Prepared) storage.Loss {
+	restored := storage.Unread("the Kubernetes API does not respond")
+	if ready != nil {
+		restored = ready.Before.Storage
+	}
 	if len(names) == 0 {
-		return storage.Loss{}
+		return storage.Loss{}.WithRollback(restored, storage.Inventory{})
 	}
 	seen := recovery.LookAt(ctx, r.nodes, machines, nil)
-	return storage.Destroyed(r.inventory(ctx, machines, seen, ready), r.wipes(seen, names))
+	current := r.inventory(ctx, machines, seen)
+	newest := restored
+	if current.Known() {
+		newest = current
+	}
+	return storage.Destroyed(newest, r.wipes(seen, names)).WithRollback(restored, current)
 }
 
 // wipes describes the machines that are wiped, and those whose data is lost already.
@@ -51,25 +61,18 @@ func (r *Recovery) wipes(seen map[string]recovery.Seen, names []string) (wipes [
 	return wipes
 }
 
-// inventory reads the cluster if an API server still works, and otherwise the snapshot.
-func (r *Recovery) inventory(ctx context.Context, machines []recovery.Machine, seen map[string]recovery.Seen, ready *snapshots.Prepared) storage.Inventory {
-	inventory := storage.Unread("the Kubernetes API does not respond")
-	if ready != nil {
-		inventory = ready.Before.Storage
-	}
+// inventory reads the cluster. The result is unknown unless an API server still works.
+func (r *Recovery) inventory(ctx context.Context, machines []recovery.Machine, seen map[string]recovery.Seen) storage.Inventory {
 	serves := func(m recovery.Machine) bool { return seen[m.Name].Observation.APIServer.Ready == talos.Yes }
 	if !slices.ContainsFunc(machines, serves) {
-		return inventory
+		return storage.Inventory{}
 	}
 	client, _ := r.kubernetes(ctx, machines)
 	api, usable := client.(live.API)
 	if !usable {
-		return inventory
+		return storage.Inventory{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, inventoryTimeout)
 	defer cancel()
-	if current := live.Inventory(ctx, api); current.Known() {
-		return current
-	}
-	return inventory
+	return live.Inventory(ctx, api)
 }

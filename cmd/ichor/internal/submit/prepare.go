@@ -168,9 +168,8 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 			return nil, err
 		}
 	case schema.ActionRemove:
-		p.prepareRemoval()
 		if !request.Gone {
-			p.prepareNodeWipe(ctx)
+			p.prepareRemoval(p.prepareNodeWipe(ctx))
 		}
 	case schema.ActionEtcdRejoin:
 		p.prepareNodeWipe(ctx)

@@ -3,11 +3,6 @@ package submit
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
-
-	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/nodeproxy"
@@ -54,40 +49,4 @@ func (p *preparer) prepareReclaim(ctx context.Context) error {
 	p.request.Reclaim = draft.Reclaim
 	p.disks = reconcile.OperationPlan{Lost: draft.Lost, Warnings: draft.Warnings, Blockers: draft.Blockers}
 	return nil
-}
-
-// prepareRemoval names the declared volumes that a reset keeps and erases. That needs the rendered
-// config; without it, the plan only has the general warning.
-func (p *preparer) prepareRemoval() {
-	m := p.target.Machine
-	if m == nil || p.request.Gone || len(p.IdentityFiles) == 0 {
-		return
-	}
-	bundle, identities, err := p.openSecrets()
-	if err != nil {
-		return
-	}
-	rendered, err := reconcile.NewComparer(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, "").Render(m, nil, false)
-	if err != nil {
-		return
-	}
-	var kept, erased []string
-	for _, volume := range rendered.Config.UserVolumeConfigs() {
-		if volume.Type().ValueOr(block.VolumeTypePartition) == block.VolumeTypeDirectory {
-			erased = append(erased, constants.UserVolumePrefix+volume.Name())
-		}
-	}
-	for _, volume := range talos.DeclaredVolumes(rendered.Config) {
-		if !slices.Contains(erased, volume.ID) {
-			kept = append(kept, volume.ID)
-		}
-	}
-	if len(kept) > 0 && p.request.EraseSystemDisk {
-		p.disks.Warnings = append(p.disks.Warnings, fmt.Sprintf("these volumes of %s are lost if they are on its system disk: %s", m.Metadata.Name, strings.Join(kept, ", ")))
-	} else if len(kept) > 0 {
-		p.disks.Warnings = append(p.disks.Warnings, fmt.Sprintf("these volumes of %s keep their data: %s", m.Metadata.Name, strings.Join(kept, ", ")))
-	}
-	if len(erased) > 0 {
-		p.disks.Warnings = append(p.disks.Warnings, fmt.Sprintf("these volumes of %s are directories on EPHEMERAL and are lost: %s", m.Metadata.Name, strings.Join(erased, ", ")))
-	}
 }

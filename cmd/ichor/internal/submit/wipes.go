@@ -22,6 +22,8 @@ const inventoryTimeout = 20 * time.Second
 // wipeFacts is what an operation may wipe, and where the cluster keeps its data.
 type wipeFacts struct {
 	inventory storage.Inventory
+	// restored is the inventory of a restore's snapshot, and current that of the cluster. Either may be unknown.
+	restored, current storage.Inventory
 	// possible has every machine that the signature allows to be wiped, and those that are gone.
 	possible []storage.Wipe
 }
@@ -45,25 +47,27 @@ func (p *preparer) prepareRestoreWipes(ctx context.Context) {
 	if p.known.Opened == nil {
 		p.wipes.inventory = storage.Unread("the cluster was not read, nor the snapshot: %s", p.known.NotOpened)
 	}
+	p.wipes.restored = p.wipes.inventory
 	if !serves || p.OpenKubernetes == nil {
 		return
 	}
-	if current := p.readInventory(ctx, inventoryTimeout); current.Known() {
-		p.wipes.inventory = current
+	p.wipes.current = p.readInventory(ctx, inventoryTimeout)
+	if p.wipes.current.Known() {
+		p.wipes.inventory = p.wipes.current
 	}
 }
 
 // prepareNodeWipe observes the machine of a rejoin or a removal, and the cluster's volumes.
-func (p *preparer) prepareNodeWipe(ctx context.Context) {
+// It returns the observation, which may be empty.
+func (p *preparer) prepareNodeWipe(ctx context.Context) (seen talos.Observation) {
 	name := p.request.Target
-	var seen talos.Observation
 	switch {
 	case p.OpenKubernetes == nil:
 		p.wipes.inventory = storage.Unread("the cluster was not contacted")
 	case p.state == nil || len(p.IdentityFiles) == 0:
 		p.wipes.inventory = storage.Unread("reading the cluster needs --state and --age-identity")
 	case p.state.Bootstrap == nil:
-		return // No pod has run yet.
+		return seen // No pod has run yet.
 	default:
 		seen = p.observeMachine(ctx, name)
 		timeout := inventoryTimeout
@@ -72,7 +76,7 @@ func (p *preparer) prepareNodeWipe(ctx context.Context) {
 		}
 		p.wipes.inventory = p.readInventory(ctx, timeout)
 	}
-	wipe := live.Wipe(name, seen)
+	wipe := live.RemovalWipe(name, seen)
 	if p.request.Action == schema.ActionEtcdRejoin {
 		wipe = live.EtcdWipe(name, seen)
 	} else if p.request.EraseSystemDisk {
@@ -81,6 +85,7 @@ func (p *preparer) prepareNodeWipe(ctx context.Context) {
 	gates := p.target.Cluster.Object.Spec.Rollout.Storage
 	wipe.Evicts = gates != nil && gates.Longhorn != nil && !p.request.SkipGates
 	p.wipes.possible = []storage.Wipe{p.withHostname(wipe)}
+	return seen
 }
 
 // observeMachine returns an empty observation if the machine cannot be reached, or is another one.
@@ -126,7 +131,12 @@ func (p *preparer) withHostname(wipe storage.Wipe) storage.Wipe {
 // needsAcceptance reports whether a restore may erase data besides etcd's that its signer must give up.
 func (w wipeFacts) needsAcceptance(schedulable bool) bool {
 	erasesPodData := slices.ContainsFunc(w.possible, func(wipe storage.Wipe) bool { return wipe.Extent != storage.EtcdOnly })
-	return schedulable && erasesPodData || storage.Destroyed(w.inventory, w.possible).NeedsAcceptance()
+	return schedulable && erasesPodData || w.worst().NeedsAcceptance()
+}
+
+// worst returns the loss of a restore that wipes all that it may.
+func (w wipeFacts) worst() storage.Loss {
+	return storage.Destroyed(w.inventory, w.possible).WithRollback(w.restored, w.current)
 }
 
 // describeNode adds the loss of a rejoin or a removal to its plan. Typing the machine's name accepts it.
@@ -149,7 +159,9 @@ func (w wipeFacts) describeRestore(plan *reconcile.OperationPlan, accepted bool)
 		})
 	}
 	expected.describeNode(plan, true)
-	worst := storage.Destroyed(w.inventory, w.possible)
+	worst := w.worst()
+	plan.Lost = append(plan.Lost, worst.Forgotten...)
+	plan.Warnings = append(plan.Warnings, worst.Warnings...)
 	const ifAll = "if etcd is unhealthy when the restore starts, so that all control planes are wiped: %s"
 	for _, line := range worst.Final {
 		if !slices.Contains(plan.Destroys, line) {

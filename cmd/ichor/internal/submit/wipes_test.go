@@ -50,3 +50,22 @@ func TestDescribeRestore_OwnPartitionNeedsNoAcceptance(t *testing.T) {
 	require.Empty(t, plan.Destroys)
 	require.Empty(t, plan.Blockers)
 }
+
+func TestDescribeRestore_MovedReplicaNeedsAcceptance(t *testing.T) {
+	w := mirrored(storage.EtcdOnly)
+	w.restored, w.current = w.inventory, mirrored(storage.EtcdOnly).inventory
+	require.False(t, w.needsAcceptance(false))
+
+	w.current.Replicas[0].Node = "w-1"
+	require.True(t, w.needsAcceptance(false))
+	var plan reconcile.OperationPlan
+	w.describeRestore(&plan, false)
+	require.Regexp(t, "whose replicas differ from the snapshot's: db", plan.Lost)
+	require.Regexp(t, "replicas differ.*--local-data-loss accepted", plan.Blockers)
+
+	w.current = storage.Inventory{}
+	plan = reconcile.OperationPlan{}
+	w.describeRestore(&plan, false)
+	require.Regexp(t, "could not be compared", plan.Warnings)
+	require.Empty(t, plan.Blockers)
+}
