@@ -41,7 +41,7 @@ spec.fingerprint, spec.approved and spec.approvalDecision, and changes no other 
 
 The machines must be in maintenance mode. Compare each fingerprint with the machine's console: an
 approved machine receives the cluster's secrets. Approve a machine again if it was wiped, or if it
-rebooted before it was installed.`,
+rebooted before it was installed. --all lists such machines, but you must approve them by name.`,
 		Example: "  ichor approve cp-1 cp-2 cp-3\n  ichor approve --all --push",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.runApprove(cmd.Context(), f, args) },
 	}
@@ -76,6 +76,10 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 	candidates, err := a.inspectMachines(ctx, fleet, f.cluster, names)
 	if err != nil {
 		return err
+	}
+	wiped := f.all && a.nameWipedMachines(ctx, fleet, f)
+	if len(candidates) == 0 && wiped {
+		return answerNo(errors.New("nothing was approved, because --all does not renew an approval"), "approve the machines by name")
 	}
 	if len(candidates) == 0 {
 		fmt.Fprintln(a.out, "No unapproved machines; nothing was changed or pushed.")
