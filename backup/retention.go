@@ -24,6 +24,8 @@ type Guard struct {
 	Past time.Time
 	// Named maps each snapshot that a restore needs to the name of that restore.
 	Named map[string]string
+	// Rebuilt is when an empty etcd replaced an earlier one, or zero.
+	Rebuilt time.Time
 }
 
 // undoLife is how long a pre-upgrade or pre-restore snapshot is kept. It is measured against the
@@ -59,6 +61,8 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes an upgrade", s.Name, keptUntil(s.Time)))
 		case s.PreRestore && recent:
 			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes a restore", s.Name, keptUntil(s.Time)))
+		case g.keepsOfPrevious(newestFirst, s):
+			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes a rebuild", s.Name, keptUntil(g.Rebuilt)))
 		case s.Name == drilled:
 			kept = append(kept, fmt.Sprintf("keeping %s: it is the newest that passed a drill", s.Name))
 		case s.Time.Before(g.Past) && !provedSince(newestFirst, g.Past):

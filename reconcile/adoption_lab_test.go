@@ -178,7 +178,7 @@ func TestASignedBootstrapGoesOnBesideASnapshotOnce(t *testing.T) {
 
 		l.push("again", "ichor-override@prod", bootstrapBody("cp-3", l.uuid("cp-3"), "prod"))
 		report = l.run(l.config("agent-4"), inPhase("again", statefile.OperationPaused))
-		require.Contains(t, decidetest.OperationNamed(report.Clusters[0].State, "again").FailureReason, "etcd was already bootstrapped at ")
+		require.Contains(t, decidetest.OperationNamed(report.Clusters[0].State, "again").FailureReason, "etcd is already running on ")
 		require.Equal(t, map[string]int{"cp-2": 1}, l.accepted("Bootstrap"))
 	})
 }

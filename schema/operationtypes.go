@@ -164,8 +164,9 @@ use 'ichor restore --recover-cluster'.`,
 }, {
 	Kind: OperationBootstrap, Body: "bootstrap", Target: TargetMachine, ControlPlane: true, Confirm: TargetCluster, Override: true,
 	Short: "Bootstrap an empty etcd for a cluster that may have run before",
-	Long: `Allows the bootstrap of a cluster whose state was lost, or that has snapshots. To keep the data of an
-earlier etcd, restore a snapshot instead. You must type the cluster's name.`,
+	Long: `Allows the bootstrap of a cluster that was wiped, whose state was lost, or that has snapshots. No
+control plane may have etcd data. To keep the data of an earlier etcd, restore a snapshot instead.
+You must type the cluster's name.`,
 	summary: summarizeBootstrap,
 }, {
 	Kind: OperationCARotation, Body: "caRotation", Target: TargetCluster, Confirm: TargetCluster, Override: true,

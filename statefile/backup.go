@@ -12,8 +12,8 @@ type BackupState struct {
 	Destination string `json:"destination,omitempty"`
 	// LastAttempt is when the last attempt started, regardless of its outcome.
 	LastAttempt time.Time `json:"lastAttempt,omitzero"`
-	// AfterRestore is State.LastRestore.At as of the last attempt. A snapshot is due when the two
-	// differ.
+	// AfterRestore is the time of the last restore or rebuild, as of the last attempt. A snapshot is
+	// due when that changes.
 	AfterRestore time.Time `json:"afterRestore,omitzero"`
 	// LastSuccess is the start time of the newest usable snapshot at the destination.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`

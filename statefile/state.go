@@ -32,7 +32,7 @@ type State struct {
 	Revision RevisionState            `json:"revision"`
 	Ready    Condition                `json:"ready"`
 	Machines map[string]*MachineState `json:"machines,omitempty"`
-	// Bootstrap is written before the cluster's only Bootstrap call and is never removed.
+	// Bootstrap is written before the Bootstrap call and is never removed. Only a signed bootstrap replaces it.
 	Bootstrap *BootstrapRecord `json:"bootstrap,omitempty"`
 	// InitialNetworks identifies the pod network, service network and DNS domain that etcd starts with.
 	// It is set from a change of those before etcd has data, until every machine has the ones in Git.
@@ -269,7 +269,7 @@ type DiskKeys struct {
 	Unverified bool `json:"unverified,omitempty"`
 }
 
-// BootstrapRecord records the cluster's only bootstrap.
+// BootstrapRecord records the bootstrap of the cluster's etcd.
 type BootstrapRecord struct {
 	Machine string    `json:"machine"`
 	UUID    string    `json:"uuid"`
@@ -278,9 +278,11 @@ type BootstrapRecord struct {
 	Done time.Time `json:"done,omitzero"`
 	// Adopted reports whether etcd already existed when Ichor first observed the cluster.
 	Adopted bool `json:"adopted,omitempty"`
+	// Rebuild is set if the cluster had, or may have had, an earlier etcd.
+	Rebuild bool `json:"rebuild,omitempty"`
 	// Wait is set from a call that has ended without etcd data until Done.
 	Wait BootstrapWait `json:"wait,omitzero"`
-	// AwaitsKubernetes is set from the bootstrap of a new cluster until an API server has run.
+	// AwaitsKubernetes is set from the bootstrap until an API server has run.
 	AwaitsKubernetes bool `json:"awaitsKubernetes,omitempty"`
 	// FirstKubernetes is the version with which the first one answered, while other machines still lack it.
 	FirstKubernetes string `json:"firstKubernetes,omitempty"`

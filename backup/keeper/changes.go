@@ -69,9 +69,10 @@ func (t *tender) connect(ctx context.Context) (*Place, error) {
 	return place, err
 }
 
+// restoredAt returns when a restore or a rebuild last replaced etcd, or the zero time.
 func restoredAt(s *statefile.State) time.Time {
-	if s.LastRestore == nil {
-		return time.Time{}
+	if !s.RestoredSinceBootstrap() {
+		return s.RebuiltAt()
 	}
 	return s.LastRestore.At
 }

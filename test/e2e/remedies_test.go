@@ -25,7 +25,7 @@ func (l laptop) paste(commands []string) {
 	require.NotEmpty(l.t, commands)
 	for _, command := range commands {
 		answer := "y"
-		if strings.HasPrefix(command, "ichor restore") {
+		if strings.HasPrefix(command, "ichor restore") || strings.HasPrefix(command, "ichor cluster bootstrap") {
 			answer = "prod"
 		}
 		l.t.Log(command, "\n", l.typed(0, "cd fleet; "+command+" || true", answer))

@@ -183,6 +183,9 @@ func (m *Machine) join() {
 
 // Bootstrap starts a new, empty etcd on the machine.
 func (m *Machine) Bootstrap() {
+	if len(m.Cluster.Etcds) > 0 && !m.Cluster.scripted {
+		m.Cluster.forgetObjects()
+	}
 	m.StartEtcd(0x11 + uint64(len(m.Cluster.Etcds)))
 	m.Etcd.unwritten = !m.Cluster.scripted
 }

@@ -54,6 +54,18 @@ func (m *Machine) Register() *Node {
 	return m.Node
 }
 
+// forgetObjects drops the Nodes and add-ons of an earlier etcd. A kubelet registers only once, so one that has
+// registered stays without a Node until it restarts.
+func (c *Cluster) forgetObjects() {
+	c.OtherNodes, c.Addons.Created = nil, nil
+	for _, m := range c.Machines {
+		if m.Node != nil && m.Node.boot == m.Boot {
+			m.spentKubelet = m.KubeletStarted
+		}
+		m.Node = nil
+	}
+}
+
 // Heartbeats updates the Nodes of running kubelets and expires the others.
 func (c *Cluster) Heartbeats() {
 	if !c.Served() || c.ReadOnly() {
@@ -65,7 +77,8 @@ func (c *Cluster) Heartbeats() {
 	for _, m := range c.Machines {
 		running := m.Powered && m.Stage == StageRunning && !m.cutOff() && m.Hung != "kubelet" &&
 			!m.KubeletStarted.IsZero() && m.elapsed(DelayHeartbeat, m.KubeletStarted, 8*time.Second) && m.kubeletAuthenticated()
-		if running && m.Node == nil && !c.scripted {
+		registers := m.Node == nil && !m.KubeletStarted.Equal(m.spentKubelet)
+		if running && registers && !c.scripted {
 			m.Register()
 		}
 		switch n := m.Node; {

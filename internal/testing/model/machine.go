@@ -83,6 +83,8 @@ type Machine struct {
 	// Service is the state of the etcd service, or "" before it exists.
 	Service, ServiceMessage string
 	ServiceChanged          time.Time
+	// spentKubelet is the start of a kubelet that registered with an etcd that is gone.
+	spentKubelet time.Time
 	// serviceLoaded is when the boot or a bootstrap registered it. afterPull continues its start.
 	serviceLoaded time.Time
 	afterPull     func()

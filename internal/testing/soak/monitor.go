@@ -29,7 +29,7 @@ type monitor struct {
 	// skipsDrain has those of them that permit a reboot without a drain.
 	skipsDrain map[string]bool
 	// bootstraps has the last bootstrap that was accepted, by cluster.
-	bootstraps map[string]model.Call
+	bootstraps map[string]acceptedBootstrap
 	// onBoot are the calls that a boot of a machine accepted of what it must accept once.
 	onBoot map[string][]time.Time
 	// dropped has the intents of those calls that had no effect, under the same keys.
@@ -68,7 +68,7 @@ type taken struct {
 }
 
 func newMonitor(w *World) *monitor {
-	return &monitor{w: w, intents: map[string]*meant{}, signed: map[string]bool{}, bootstraps: map[string]model.Call{}, onBoot: map[string][]time.Time{},
+	return &monitor{w: w, intents: map[string]*meant{}, signed: map[string]bool{}, bootstraps: map[string]acceptedBootstrap{}, onBoot: map[string][]time.Time{},
 		dropped: map[string]*meant{}, skipsDrain: map[string]bool{}, byOperation: map[string]int{}, ranIn: map[string]string{},
 		notReadyAt: map[sighting]uint64{}, watch: newWatch()}
 }
@@ -223,7 +223,7 @@ func (o *monitor) explains(t taken, state *statefile.State) *meant {
 func (o *monitor) once(t taken, i *meant, what string) {
 	switch t.Action {
 	case "bootstrap":
-		o.bootstrap(t, what)
+		o.bootstrap(t, i.Operation, what)
 	case "wipe-disks":
 		if o.byOperation[i.Operation+" "+t.Action] != 1 {
 			o.violate(ruleOnce, "%s was accepted before for that operation, or has none", what)
@@ -329,7 +329,7 @@ func (o *monitor) wrote(p *process, cluster string, before, after *statefile.Sta
 	if before == nil {
 		before = &statefile.State{}
 	}
-	if before.Bootstrap != nil && (after.Bootstrap == nil || after.Bootstrap.Machine != before.Bootstrap.Machine || !before.Bootstrap.Done.IsZero() && after.Bootstrap.Done.IsZero()) {
+	if forgetsBootstrap(before, after) {
 		o.violate(ruleOneEtcd, "%s forgets the bootstrap of %s", what, before.Bootstrap.Machine)
 	}
 	for _, i := range pendingIntents(after) {

@@ -22,7 +22,7 @@ func TestMonitor_RepeatedBootstrap(t *testing.T) {
 	} {
 		w := newWorld(1, sharedKeys(t))
 		m := w.addMachine(w.addCluster("prod", 1, w.keys.Clusters[0]), "cp-1", schema.RoleControlPlane)
-		accept := func() { w.monitor.bootstrap(taken{Call: model.Call{Machine: m, BootID: m.BootID()}}, name) }
+		accept := func() { w.monitor.bootstrap(taken{Call: model.Call{Machine: m, BootID: m.BootID()}}, "", name) }
 		accept()
 		test.between(m)
 		accept()

@@ -26,7 +26,7 @@ func LostStateRemedies(controlPlanes ...string) []remedy.Remedy {
 	return remedies
 }
 
-// bootstrap plans the cluster's only Bootstrap call, on the earliest approved control plane. Every
+// bootstrap plans a new cluster's only Bootstrap call, on the earliest approved control plane. Every
 // guard must hold in this pass's observations; anything unknown blocks it.
 func bootstrap(d *steps.Decision) steps.Result {
 	core.ReleaseLock(d.Next, core.LockBootstrap) // Earlier releases kept it between two calls.
@@ -73,6 +73,24 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 	if len(wanted) == 0 {
 		return diag.New("no control plane is approved").With(steps.ApproveAll...)
 	}
+	return cmp.Or(notSeenEmpty(in, next, wanted, says), otherMembers(in, next, wanted))
+}
+
+// BootstrapMayClear reports whether a bootstrap is blocked only until the control planes have
+// installed, booted and reported.
+func BootstrapMayClear(d *steps.Decision) bool {
+	for _, name := range d.Wanted {
+		seen, _ := d.In.Observed(name)
+		needsOperator := seen.Mode == talos.ModeMaintenance && d.Verdicts[name].Reason != "Configuring"
+		if needsOperator || seen.Etcd.Data == talos.Yes {
+			return false
+		}
+	}
+	return notSeenEmpty(d.In, d.Next, d.Wanted, d.Verdicts) != diag.None
+}
+
+// notSeenEmpty describes the first wanted control plane that is not ready for a new etcd, or returns diag.None.
+func notSeenEmpty(in *core.Input, next *statefile.State, wanted []string, says map[string]core.Verdict) diag.Message {
 	if next.Intent != nil {
 		return diag.Newf("the result of %s on %s is not known yet", next.Intent.Action, next.Intent.Machine)
 	}
@@ -106,14 +124,22 @@ func CannotBootstrap(in *core.Input, next *statefile.State, wanted []string, say
 			return diag.Newf("%s has accepted a bootstrap, and its etcd may still start", name)
 		}
 	}
-	return otherMembers(in, next, wanted)
+	return diag.None
 }
 
 // otherMembers describes a machine outside wanted that may be an etcd member, or returns diag.None.
 func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.Message {
 	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
-		if m := next.Machines[name]; m.MemberID != "" && !m.Removed && !slices.Contains(wanted, name) {
-			return diag.Newf("%s was last seen as an etcd member and is not a desired control plane", name)
+		memory := next.Machines[name]
+		if memory.MemberID == "" || memory.Removed || slices.Contains(wanted, name) {
+			continue
+		}
+		seen, _ := in.Observed(name)
+		if seen.Mode != talos.ModeMaintenance && seen.Etcd.Data != talos.No {
+			return diag.Newf("%s was last seen as an etcd member and is not a desired control plane", name).With(
+				remedy.Do("wipe it, and boot it into maintenance mode"),
+				remedy.Do("see docs/operations/bootstrap.md").When("if it is permanently down"),
+			)
 		}
 	}
 	// Any machine with a certificate of this cluster counts, even if its UUID is unexpected.

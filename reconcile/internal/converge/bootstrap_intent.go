@@ -35,7 +35,20 @@ func etcdServiceID(seen core.Seen) string {
 func recordBootstrap(s *statefile.State, a core.Action, intent statefile.Intent) {
 	s.Intent.Facts = map[string]string{factEtcdService: a.Service}
 	maps.Copy(s.Intent.Facts, a.Facts)
-	s.Bootstrap = cmp.Or(s.Bootstrap, &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At, AwaitsKubernetes: s.Origin == statefile.OriginNew})
+	if core.AwaitsEtcd(s) {
+		return // The call is a repeat.
+	}
+	rebuild := core.Bootstrapped(s) || core.MayHaveRun(s) // The gate admits that only for a signed operation.
+	s.Bootstrap = &statefile.BootstrapRecord{Machine: a.Machine, UUID: a.UUID, At: intent.At, Rebuild: rebuild, AwaitsKubernetes: true}
+	forgetMembers(s)
+}
+
+// forgetMembers drops what the state knows of the members of an earlier etcd.
+func forgetMembers(s *statefile.State) {
+	s.Joins = nil
+	for _, memory := range s.Machines {
+		memory.MemberID = ""
+	}
 }
 
 func reportBootstrap(d *steps.Decision, intent statefile.Intent, progress core.Verdict) core.Verdict {

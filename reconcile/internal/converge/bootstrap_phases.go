@@ -10,16 +10,17 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// A new cluster goes through these phases, and never back:
+// A new cluster goes through these phases:
 //
 //	bootstrapDue -> bootstrapStarted -> bootstrapDone
 //
-// An etcd that is found running leads to bootstrapDone from any phase.
+// An etcd that is found running leads to bootstrapDone from any phase. Only a signed bootstrap leaves
+// that phase, for bootstrapForbidden.
 
 type bootstrapPhase int
 
 const (
-	// bootstrapForbidden may have run before its state was created, so it needs a signed operation.
+	// bootstrapForbidden may have run before, so it needs a signed operation.
 	bootstrapForbidden bootstrapPhase = iota
 	bootstrapDue
 	// bootstrapStarted has stored an intent. Only the same machine may get another call.
@@ -31,7 +32,7 @@ func bootstrapPhaseOf(s *statefile.State) bootstrapPhase {
 	switch {
 	case core.Bootstrapped(s):
 		return bootstrapDone
-	case s.Origin != statefile.OriginNew:
+	case core.MayHaveRun(s):
 		return bootstrapForbidden
 	case s.Bootstrap != nil:
 		return bootstrapStarted
@@ -49,15 +50,25 @@ func MayBootstrap(s *statefile.State) bool {
 func bootstrapTarget(d *steps.Decision) (string, core.Verdict) {
 	switch bootstrapPhaseOf(d.Next) {
 	case bootstrapForbidden:
-		return "", core.Verdict{Reason: "NotBootstrapped",
-			Message: diag.New("no control plane has etcd data, but the cluster may have run before this state was created, so it is not bootstrapped automatically").
-				With(LostStateRemedies(d.Wanted...)...)}
+		return "", awaitSignature(d)
 	case bootstrapDue:
 		return startBootstrap(d)
 	case bootstrapStarted:
 		return retryBootstrap(d)
 	}
 	return "", core.Verdict{}
+}
+
+func awaitSignature(d *steps.Decision) core.Verdict {
+	past, candidates := "may have run before this state was created", d.Wanted
+	if d.Next.Origin == statefile.OriginNew {
+		past = "has run before"
+	}
+	if d.Next.Bootstrap != nil {
+		candidates = []string{d.Next.Bootstrap.Machine}
+	}
+	return core.Verdictf("NotBootstrapped", "no control plane has etcd data, but the cluster %s, so it is not bootstrapped automatically", past).
+		With(LostStateRemedies(candidates...)...)
 }
 
 func startBootstrap(d *steps.Decision) (string, core.Verdict) {

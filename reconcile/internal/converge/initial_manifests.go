@@ -40,7 +40,7 @@ func manifestsPhaseOf(in *core.Input, s *statefile.State) manifestsPhase {
 	switch {
 	case s.InitialManifests == nil, s.Bootstrap == nil:
 		return manifestsNotDue
-	case s.Bootstrap.Adopted, s.LastRestore != nil, empty && anyNodeReady(in):
+	case s.Bootstrap.Adopted, s.RestoredSinceBootstrap(), empty && anyNodeReady(in):
 		return manifestsObsolete
 	case !core.Bootstrapped(s):
 		return manifestsNotDue

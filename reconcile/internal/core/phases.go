@@ -31,3 +31,8 @@ func AwaitsEtcd(s *statefile.State) bool { return s.Bootstrap != nil && s.Bootst
 
 // Bootstrapped reports whether the cluster is known to have an etcd, whoever started it.
 func Bootstrapped(s *statefile.State) bool { return s.Bootstrap != nil && !s.Bootstrap.Done.IsZero() }
+
+// MayHaveRun reports whether the cluster may have had an etcd before the one that its state records.
+func MayHaveRun(s *statefile.State) bool {
+	return s.Origin != statefile.OriginNew || s.Bootstrap != nil && s.Bootstrap.Rebuild
+}

@@ -58,6 +58,8 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	booting := xslices.Filter(members, func(name string) bool { return core.Booting(d.In, d.Next, name) })
 	restore := steps.RestoreRemedy(d)
 	switch {
+	case len(empty) == len(members):
+		return v.With(restore, steps.RebuildRemedy(d))
 	case len(members)-len(wiped) < need:
 		return v.With(restore)
 	case len(booting) > 0:

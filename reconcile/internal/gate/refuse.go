@@ -190,21 +190,25 @@ func refuseLease(a Attempt) string {
 	return ""
 }
 
-// refuseBootstrap keeps a second bootstrap from ever being sent.
+// refuseBootstrap keeps a second etcd from being started. Only a signed operation may replace one whose data is gone.
 func refuseBootstrap(a Attempt) string {
 	if a.Action.Kind != core.ActBootstrap {
 		return ""
 	}
 	record := a.State.Bootstrap
+	op := core.AcceptedOperation(a.State, a.Action.Operation)
+	signed := a.Action.Operation != "" && op != nil
+	mayRebuild := signed && op.Sent[string(core.ActBootstrap)] == 0
+	otherMachine := record != nil && (record.Machine != a.Action.Machine || !strings.EqualFold(record.UUID, a.UUID))
 	switch {
 	case a.Action.Facts["data"] != "absent":
 		return "the machine had etcd data, or may have had some, when the call was planned"
-	case a.State.Origin != statefile.OriginNew && a.Action.Operation == "": // A signed operation overrides this.
-		return "the cluster may have run before this state was created"
-	case record != nil && !record.Done.IsZero():
+	case core.MayHaveRun(a.State) && !signed:
+		return "the cluster may have run before, so only a signed operation can bootstrap it"
+	case core.Bootstrapped(a.State) && !mayRebuild:
 		return fmt.Sprintf("the cluster was already bootstrapped on %s at %s; a second bootstrap would create a second cluster", record.Machine,
 			record.Done.Format(time.RFC3339))
-	case record != nil && (record.Machine != a.Action.Machine || !strings.EqualFold(record.UUID, a.UUID)):
+	case core.AwaitsEtcd(a.State) && otherMachine:
 		return fmt.Sprintf("a bootstrap of %s (%s) was started at %s, so no other machine can be bootstrapped", record.Machine, record.UUID,
 			record.At.Format(time.RFC3339))
 	case a.Objection != "":

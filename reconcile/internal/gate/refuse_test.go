@@ -95,7 +95,7 @@ func TestTheGateRefuses(t *testing.T) {
 			a.State.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", UUID: "another"}
 		}, "a bootstrap of cp-2 (another) was started"},
 		{"a bootstrap beside an etcd that answers", core.ActBootstrap, func(a *Attempt) { a.Etcd = threeVoters() }, "etcd is already running on cp-1 (members: 3)"},
-		{"a bootstrap where the past isn't known", core.ActBootstrap, func(a *Attempt) { a.State.Origin = statefile.OriginLost }, "may have run before this state was created"},
+		{"a bootstrap where the past isn't known", core.ActBootstrap, func(a *Attempt) { a.State.Origin = statefile.OriginLost }, "may have run before, so only a signed operation"},
 		{"a reboot that leaves one of three", core.ActReboot, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},
 		{"a reset that leaves one of three", core.ActReset, func(a *Attempt) { a.Etcd.Joined["cp-3"] = false }, "2 of 3 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},
 		{"a reboot of one of two", core.ActReboot, func(a *Attempt) { a.Etcd.Members = a.Etcd.Members[:2] }, "2 of 2 etcd members are healthy; without cp-2 there would be 1, and quorum is 2"},

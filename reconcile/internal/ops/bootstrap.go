@@ -1,12 +1,15 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 )
@@ -24,16 +27,20 @@ func refuseSignedBootstrap(s Situation) (refuse, wait diag.Message) {
 	switch record := s.Next.Bootstrap; {
 	case s.Spec.Bootstrap.Confirm != s.In.Cluster.Name():
 		return diag.Newf("a bootstrap must set confirm: %s (the cluster's name)", s.In.Cluster.Name()), diag.None
-	case record != nil && !record.Done.IsZero():
+	case core.Bootstrapped(s.Next) && s.sent(core.ActBootstrap) > 0: // One signature starts one etcd.
 		return diag.Newf("etcd was already bootstrapped at %s on %s; a second bootstrap would create a second cluster", record.Done.Format(time.RFC3339), record.Machine), diag.None
-	case record != nil && record.Machine != name:
+	case core.AwaitsEtcd(s.Next) && record.Machine != name:
 		return diag.Newf("a bootstrap of %s was started at %s, so no other machine can be bootstrapped", record.Machine, record.At.Format(time.RFC3339)), diag.None
 	case s.Etcd.Known:
 		return diag.Newf("etcd is already running on %s with %s", s.Etcd.Source, plural.Count(len(s.Etcd.Members), "member")), diag.None
 	case !slices.Contains(s.Wanted, name):
 		return diag.Newf("%s is not a desired control plane in Git", name), diag.None
 	}
-	return converge.CannotBootstrap(s.In, s.Next, s.Wanted, s.Verdicts), diag.None
+	why := converge.CannotBootstrap(s.In, s.Next, s.Wanted, s.Verdicts)
+	if converge.BootstrapMayClear(s.Decision) {
+		return s.waitWithDeadline(why)
+	}
+	return why, diag.None
 }
 
 func nextSignedBootstrap(s Situation) move {
@@ -46,11 +53,12 @@ func nextSignedBootstrap(s Situation) move {
 			return move{Step: stepBootstrap, Pause: pause, Wait: wait}
 		}
 	}
-	if refuse, _ := refuseSignedBootstrap(s); refuse != diag.None {
+	why := cmp.Or(refuseSignedBootstrap(s))
+	if why != diag.None {
 		if s.Op.Step == stepBootstrap && s.Since() >= s.In.Timing.Patience {
-			return move{Step: stepBootstrap, Pause: refuse}
+			return move{Step: stepBootstrap, Pause: why}
 		}
-		return move{Step: stepBootstrap, Wait: refuse}
+		return move{Step: stepBootstrap, Wait: why}
 	}
 	seen, _ := s.In.Observed(name)
 	return move{Step: stepBootstrap, act: converge.BootstrapAction(name, seen, fmt.Sprintf("operation %s permits a bootstrap even if the cluster ran before", s.Op.Name))}
@@ -70,17 +78,34 @@ func describeBootstrap(d *description) {
 	name := ref.Name
 	d.target(ref)
 	d.step("it starts when every desired control plane is configured, booted and has no etcd data")
-	d.step("an empty etcd is bootstrapped on %s, even if the cluster ran before; a cluster is bootstrapped only once", name)
+	d.step("an empty etcd is bootstrapped on %s, even if the cluster ran before", name)
 	d.step("the other control planes join it")
 	d.warn("any previous etcd data of %s is not restored; to keep it, use 'ichor restore --recover-cluster' instead", d.cluster.Name())
 	d.warn("if another etcd of %s is still running, this creates a second cluster", d.cluster.Name())
-	if d.state != nil && d.state.Bootstrap != nil && (core.Bootstrapped(d.state) || d.state.Bootstrap.Machine != name) {
+	switch {
+	case d.state == nil:
+	case core.Bootstrapped(d.state):
+		d.rebuilds()
+	case core.AwaitsEtcd(d.state) && d.state.Bootstrap.Machine != name:
 		record := d.state.Bootstrap
-		when := "started"
-		if !record.Done.IsZero() {
-			when = "completed"
-		}
-		d.block("the bootstrap of %s already %s on %s at %s; a second bootstrap would create a second cluster", d.cluster.Name(), when, record.Machine,
+		d.block("the bootstrap of %s already started on %s at %s; a second bootstrap would create a second cluster", d.cluster.Name(), record.Machine,
 			record.At.UTC().Format(time.RFC3339))
 	}
+}
+
+// rebuilds describes the bootstrap of a cluster that has had an etcd.
+func (d *description) rebuilds() {
+	members := xslices.Filter(d.approvedControlPlanes(), func(name string) bool {
+		memory := d.state.Machines[name]
+		return memory != nil && memory.MemberID != "" && memory.Unhealthy == nil
+	})
+	if len(members) > 0 {
+		d.refuse(diag.Newf("etcd still runs on %s; a second bootstrap would create a second cluster", plural.List(members, 7)).
+			With(remedy.Do("wipe every control plane first").When("to start again with an empty cluster")))
+		return
+	}
+	if len(d.cluster.Backups) > 0 {
+		d.warn("the snapshots of the previous cluster stay restorable; the newest is kept for at least 7 days, and retention applies to the others")
+	}
+	d.warn("workers that were not wiped keep running the previous cluster's pods, and join the new cluster only after a reboot")
 }

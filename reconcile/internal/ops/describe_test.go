@@ -207,6 +207,10 @@ func plans() []planned {
 				at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 				s.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", At: at, Done: at}
 			}),
+		planned{story: "etcd still runs", controlPlanes: 3, spec: bootstrap, state: remembered(three...)}.
+			with(func(s *statefile.State) {
+				s.Bootstrap = &statefile.BootstrapRecord{Machine: "cp-2", Done: time.Unix(1, 0)}
+			}),
 		planned{story: "a paused removal goes on", controlPlanes: 3, spec: resume, state: remembered(three...)}.with(withOperation(at("Paused", 2))),
 		planned{story: "a resume was signed for an earlier pause", controlPlanes: 3, spec: resume, state: remembered(three...)}.with(withOperation(at("Paused", 3))),
 		planned{story: "what runs can't be resumed", controlPlanes: 3, spec: resume, state: remembered(three...)}.with(withOperation(at("Running", 1))),

@@ -109,8 +109,7 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait diag.Message) {
 	if s.Etcd.Split != "" {
 		return diag.New(s.Etcd.Split).With(remedy.Do("inspect both, and restore one from a backup")), diag.None
 	}
-	record := s.Next.Bootstrap
-	bootstraps := s.Next.Origin == statefile.OriginNew && (record == nil || record.Done.IsZero())
+	bootstraps := !core.MayHaveRun(s.Next) && !core.Bootstrapped(s.Next)
 	if !s.Etcd.Known && !bootstraps {
 		return diag.New("cannot check etcd's quorum, because no control plane returns a member list").
 			With(remedy.Do("wait for etcd, or restore it")), diag.None

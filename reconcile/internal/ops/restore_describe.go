@@ -174,6 +174,9 @@ func (d *description) restores(restore schema.RestoreOperation) {
 	}
 	at, _ := backup.ParseName(restore.Snapshot.Name)
 	line := fmt.Sprintf("%s: taken %s, %s ago", restore.Snapshot.Name, at.Format(time.RFC3339), inDays(known.Now.Sub(at)))
+	if d.state != nil && at.Before(d.state.RebuiltAt()) {
+		d.warn("the snapshot is of the previous cluster: an empty etcd was bootstrapped at %s", d.state.RebuiltAt().UTC().Format(time.RFC3339))
+	}
 	s := known.Snapshot
 	if s == nil && known.File != "" {
 		say("%s, according to --taken-at or the file's name", line)

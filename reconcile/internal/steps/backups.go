@@ -28,10 +28,10 @@ func awaitsFirstWrites(state *statefile.State, in core.Input) bool {
 	return state.Bootstrap.AwaitsKubernetes && !hasData
 }
 
-// attempted reports whether any backup was ever attempted.
+// attempted reports whether any backup of the present cluster was attempted.
 func attempted(state *statefile.State) bool {
 	for _, b := range state.Backups {
-		if !b.LastAttempt.IsZero() {
+		if b.LastAttempt.After(state.RebuiltAt()) {
 			return true
 		}
 	}
