@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"strings"
 
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -12,6 +13,7 @@ import (
 
 // noteMoves explains changes to a machine's address or hostname, or to the cluster's endpoint.
 func (c *clusterPlan) noteMoves(in reconcile.Input) {
+	c.noteMovedMembers(in)
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
 		if strings.Contains(in.Seen[name].Config.Why, core.FieldHostname) {
@@ -29,6 +31,29 @@ func (c *clusterPlan) noteMoves(in reconcile.Input) {
 			c.note("the cluster's endpoint is the old address of %s; move it to a virtual IP or DNS name first", name)
 		}
 	}
+}
+
+// noteMovedMembers warns if too few etcd members keep their addresses to be a quorum. A sole member
+// has no peer to find.
+func (c *clusterPlan) noteMovedMembers(in reconcile.Input) {
+	var moved []string
+	members := 0
+	for _, m := range in.Cluster.Machines {
+		record := in.State.Machines[m.Metadata.Name]
+		if record == nil || record.MemberID == "" {
+			continue
+		}
+		members++
+		if record.Address != "" && core.Host(record.Address) != core.Host(m.Spec.Endpoint) {
+			moved = append(moved, m.Metadata.Name)
+		}
+	}
+	if members < 2 || members-len(moved) > members/2 {
+		return
+	}
+	c.note("%d of %d etcd members move (%s), and they know each other by address: unless they move one at a time while connected, "+
+		"etcd loses quorum until they have their old addresses again, or until a restore, which wipes the control planes",
+		len(moved), members, plural.List(moved, 7))
 }
 
 func (c *clusterPlan) noteIssuer(m *schema.TalosMachine, o talos.Observation) {

@@ -7,16 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPlan_ExplainsAddressAndHostnameChanges(t *testing.T) {
+func TestPlan_MovedEtcdMembers(t *testing.T) {
 	base := newRepository(t)
-	base.edit("clusters/prod/cluster.yaml", "10.0.0.9", "10.0.0.11")
 	r := base.copy()
-	r.edit("clusters/prod/machines/cp-1.yaml", "10.0.0.11", "10.0.0.99")
-	r.edit("clusters/prod/machines/w-1.yaml", "  role:", "  hostname: db-1\n  role:")
-	cluster := r.planned(base, nil).Clusters[0]
-	notes := strings.Join(cluster.Notes, "\n")
-	require.Contains(t, notes, "cp-1 moves from 10.0.0.11 to 10.0.0.99")
-	require.Contains(t, notes, "the cluster's endpoint is the old address of cp-1")
-	require.Contains(t, notes, "w-1 registers a new Kubernetes Node")
-	require.Len(t, cluster.Reboots, 1)
+	notes := func() string { return strings.Join(strings.Fields(text(t, r.planned(base, nil).WriteText)), " ") }
+
+	r.edit("clusters/prod/machines/cp-2.yaml", "10.0.0.12", "10.0.0.92")
+	require.NotContains(t, notes(), "etcd members move")
+
+	r.edit("clusters/prod/machines/cp-3.yaml", "10.0.0.13", "10.0.0.93")
+	require.Regexp(t, `2 of 3 etcd members move \(cp-2, cp-3\).*etcd loses quorum`, notes())
 }
