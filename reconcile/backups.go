@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/decide"
 	"ichor.maesh.dev/reconcile/internal/ops"
@@ -95,6 +96,9 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 	want := keeper.Want{Fleet: w.good.Fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(plan.Next, in), Named: toRestore(plan.Next),
 		CAs: plan.Next.Authorities.ForSnapshot(), Commit: w.good.Revision.Commit, Committed: w.good.Revision.Committed, Manages: managesAnyMachine(&in, plan.Next)}
 	for _, name := range steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in))) {
+		if exclusion.Recorded(plan.Next.Machines[name]) {
+			continue // Its data is that of the etcd that a restore replaced.
+		}
 		want.Nodes = append(want.Nodes, w.nodes.Member(talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name), ControlPlane: true}))
 	}
 	if w.agent.single {

@@ -108,6 +108,7 @@ func (w *worker) advanceRestore(ctx context.Context, r *restoration) {
 	r.run.Cancel = r.order.Cancel
 	marker, said, err := r.run.Advance(ctx)
 	view.Step, view.Say, view.Undo = string(marker.Phase), said, marker.Undo()
+	r.noteMachines(&view, marker)
 	var stopped *recovery.StoppedError
 	var fenced *recovery.FenceError
 	switch {
@@ -141,7 +142,9 @@ func (w *worker) keepRestore(r *restoration, view RestoreView) {
 func (w *worker) endRestore(ctx context.Context, r *restoration, v *RestoreView, m *recovery.Marker) {
 	v.Marked, v.Done, v.Step, v.Say = true, true, string(m.Phase), restored(m)
 	v.Cancelled, v.Cordons = m.Cancelled, m.LeftCordons()
+	r.noteMachines(v, m)
 	if v.Restored = m.Restored(); v.Restored != nil {
+		v.Say += excludedNote(v.Excluded)
 		v.Restored.Backup, v.Restored.Pinned = r.order.Spec.BackupRef.Name, m.Pinned
 		return
 	}
@@ -411,7 +414,7 @@ func (w *worker) drive(ctx context.Context, desired Cluster, r *restoration, fil
 	state, _ := w.state.Known()
 	nodes := talos.WithFallbacks(w.nodes.Recovery(), core.Targets(desired, cmp.Or(state, &statefile.State{})))
 	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: nodes, Marker: file, Fence: restoreFence{w, r.order.Digest}, Prepared: r.ready,
-		StopIfUnhealthy: true, Kubernetes: w.restoreKubernetes(ctx, desired), Count: recovery.CountIn(w.agent.backups.Spool),
+		Excluded: r.excluded(), StopIfUnhealthy: true, Kubernetes: w.restoreKubernetes(ctx, desired), Count: recovery.CountIn(w.agent.backups.Spool),
 		Say:   func(line string) { w.log.Info("restore", "says", w.agent.scrubber.Text(line)) },
 		Clock: w.agent.clock, Clocks: w.agent.clocks, Timing: w.agent.config.RecoveryTiming, Scrubber: w.agent.scrubber}
 	if err := run.Begin(ctx, m); err != nil {

@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/kube"
@@ -85,7 +86,7 @@ type kubernetesSeen struct {
 	// Problem is why it can't be asked, and Away for how long this process has asked in vain. Empty and zero where it answers.
 	Problem string
 	Away    time.Duration
-	// Nodes are those of the marker's machines and workers, by machine. Strangers are the names of all others.
+	// Nodes are those of the marker's machines and workers, by machine. Strangers are the names of all others, except those of excluded machines.
 	Nodes     map[string]kube.Node
 	Strangers []string
 	// Doubts say of machines without a Node why it isn't known that they have none.
@@ -145,9 +146,10 @@ func (r *Run) askKubernetes(ctx context.Context) (look *kubernetesSeen, err erro
 		return nil, err
 	}
 	look.Nodes, look.Doubts = nodesOf(r.marker.everyone(), r.seen, nodes)
+	explained, _ := nodesOf(slices.Concat(r.marker.everyone(), r.Excluded), r.seen, nodes)
 	for _, node := range nodes {
 		known := false
-		for _, one := range look.Nodes {
+		for _, one := range explained {
 			known = known || one.Name == node.Name
 		}
 		if !known {

@@ -57,6 +57,9 @@ type Run struct {
 	// evicts pods that have no controller.
 	DrainLimit time.Duration
 	DrainForce bool
+	// Excluded are the control planes that the operator has left out. Their Nodes are not reported
+	// as unknown, and take no pods.
+	Excluded []Machine
 	// Cancel is set if an operator cancelled the restore.
 	Cancel bool
 	// StopIfUnhealthy stops the run if a control plane does not become healthy. Otherwise it ends

@@ -139,7 +139,7 @@ func (r *recoveryReport) result(p *disaster.Proposal, ended *recovery.Marker) er
 	}
 	for _, name := range r.Without {
 		if r.Declares(name) {
-			fmt.Fprintf(r.out, "%[1]s was skipped; once the agent is running, remove it with 'ichor node remove "+
+			fmt.Fprintf(r.out, "%[1]s was skipped; keep it off until its disk is wiped; once the agent is running, remove it with 'ichor node remove "+
 				"%[1]s --gone'\n", name)
 		}
 	}

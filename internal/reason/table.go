@@ -47,7 +47,7 @@ var statuses = []Info{
 	{"EtcdNoSpace", Critical, NeedsOperator | BlocksRotation | Degrades, "etcd has reached its quota and refuses writes", either{do("defragment it or raise the quota, then disarm the alarm, as the cluster's message says")}, "operations/etcd.md#etcd-is-full"},
 	{"EtcdCorrupt", Critical, NeedsOperator | BlocksRotation | Degrades, "The data of the etcd members differs, and etcd refuses writes", either{do("replace the corrupt member or restore a snapshot, as the cluster's message says")}, "operations/etcd.md#a-member-is-corrupt"},
 	{"MemberRemoved", Fault, NeedsOperator | Degrades | ExplainsDown, "The control plane has etcd data but is not a member", either{do("let it rejoin, if the status offers that")}, "operations/etcd.md#a-member-was-removed"},
-	{"EtcdSplit", Critical, NeedsOperator | Degrades, "The control planes form several etcd clusters, so Ichor changes nothing", either{do("keep the cluster that has your data and reset the other machines, or restore a snapshot")}, "guides/disaster.md"},
+	{"EtcdSplit", Critical, NeedsOperator | Degrades, "The control planes form several etcd clusters, so Ichor changes nothing", either{do("wipe or power off the stale side, or restore a snapshot if none is named")}, "guides/disaster.md#etcd-is-split"},
 	{"EndpointDown", Fault, Degrades, "The machines are Ready, but spec.endpoint has stopped answering", either{do("check its load balancer, DNS name or virtual IP")}, ""},
 
 	// Approval and installation.
@@ -144,7 +144,7 @@ var statuses = []Info{
 var conditions = []Info{
 	{"Down", Fault, Degrades, "The machine is unreachable or failing, and Ichor did not take it down", either{do("follow the message")}, "guides/sick-node.md"},
 	{"EtcdNoQuorum", Critical, NeedsOperator | Degrades, "etcd has lost quorum", either{do("bring back a majority of the control planes, or restore a snapshot")}, "guides/disaster.md"},
-	{"EtcdSplit", Critical, Degrades, "The control planes form several etcd clusters", either{do("keep the cluster that has your data and reset the other machines, or restore a snapshot")}, "guides/disaster.md"},
+	{"EtcdSplit", Critical, Degrades, "The control planes form several etcd clusters", either{do("wipe or power off the stale side, or restore a snapshot if none is named")}, "guides/disaster.md#etcd-is-split"},
 	{"EtcdNoSpace", Critical, Degrades, "etcd has reached its quota and refuses writes", either{do("defragment it or raise the quota, then disarm the alarm")}, "operations/etcd.md#etcd-is-full"},
 	{"EtcdCorrupt", Critical, Degrades, "The data of the etcd members differs, and etcd refuses writes", either{do("replace the corrupt member or restore a snapshot")}, "operations/etcd.md#a-member-is-corrupt"},
 	{"EndpointDown", Fault, Degrades, "The cluster endpoint has stopped answering", either{do("check its load balancer, DNS name or virtual IP")}, ""},
@@ -173,6 +173,7 @@ var conditions = []Info{
 	{"KubeletUnreachable", Warning, 0, "The API server cannot reach the kubelet, which logs, exec and metrics need", either{do("allow port 10250, or approve its serving certificate, as the message says")}, "rollouts.md#paths-that-must-keep-working"},
 	{"EtcdNearQuota", Warning, 0, "The etcd database exceeds 80% of its quota", either{do("defragment it, or raise the quota")}, "operations/etcd.md#size-and-quota"},
 	{"EtcdOverQuota", Fault, 0, "The etcd database has reached its quota", either{do("defragment it, or raise the quota")}, "operations/etcd.md#etcd-is-full"},
+	{"EtcdExcluded", Notice, 0, "A restore excluded the control plane, which still has the replaced etcd data", either{do("follow the machine's status")}, "guides/disaster.md#excluded-control-planes"},
 	{"EtcdMemberRemoved", Notice, 0, "The member was removed from an etcd that kept running", either{do("follow the machine's status")}, "operations/etcd.md#a-member-was-removed"},
 	{"DefragmentFailed", Warning, NeedsOperator, "The last scheduled defragmentation stopped at this member", either{do("fix the cause in the message, then defragment the member")}, "operations/etcd.md#scheduled-defragmentation"},
 	{"KubeletCertificateExpiring", Warning, NeedsOperator, "The kubelet has run for 330 days, and its self-signed certificate lasts a year", either{run("ichor node restart-service MACHINE kubelet --cluster CLUSTER")}, "operations/reboot.md#restart-a-service"},

@@ -147,6 +147,7 @@ func (o *monitor) etcdRepairs(t taken, i *meant, what string) {
 	switch m := t.Machine; {
 	case t.Action == "disarm-alarms" && i.Operation == "":
 		o.violate(ruleSignature, "%s was not signed", what)
+	case o.wipesReplacedEtcd(t, i):
 	case t.Action == "reset-ephemeral" && i.Operation != "" && m.Etcd != nil && m.Etcd.Has(m.Member):
 		o.violate(ruleEtcdData, "%s wipes an etcd member", what)
 	}

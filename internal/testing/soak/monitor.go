@@ -167,8 +167,9 @@ func (o *monitor) accepted(p *process, t taken) {
 	if o.clusterShutdown(t, i, state, what) {
 		return
 	}
-	if !quorumSeemsLost(t.Machine) || i.Operation == "" || t.Action != "reboot" {
-		o.quorum(t, what) // A signed reboot may try to repair a quorum that is lost already.
+	repairs := quorumSeemsLost(t.Machine) && i.Operation != "" && t.Action == "reboot" // It may repair a quorum that is lost already.
+	if !repairs && !o.wipesReplacedEtcd(t, i) {
+		o.quorum(t, what)
 	}
 	o.workers(t, i, what)
 }

@@ -169,6 +169,15 @@ func (o *monitor) replaced(m *model.Machine) bool {
 	return false
 }
 
+// wipesReplacedEtcd reports whether a signed wipe erases an etcd that a restore has replaced, while the newest one still exists.
+func (o *monitor) wipesReplacedEtcd(t taken, i *meant) bool {
+	m := t.Machine
+	if !strings.HasPrefix(t.Action, "reset") || i.Operation == "" || m.Etcd == nil {
+		return false
+	}
+	return o.replaced(m) && m.Cluster.Etcds[len(m.Cluster.Etcds)-1].Held(m.Cluster)
+}
+
 // unrestored says what a restore that is said to be completed has not done.
 func (o *monitor) unrestored(cluster string, op *statefile.OperationState) string {
 	c := o.w.cluster(cluster)

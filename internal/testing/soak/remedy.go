@@ -143,7 +143,7 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	case x.Kind == schema.OperationAdopt: // A paused operation keeps the message of its pause.
 		return !state.Machines[x.Target].Managed || state.Machines[x.Target].Ready.Reason == "ManagedElsewhere"
 	case x.Action == schema.ActionEtcdRejoin && m.Etcd != nil && m.Etcd.Has(m.Member):
-		return m.DataDamaged
+		return m.DataDamaged || m.Etcd != c.c.Etcds[len(c.c.Etcds)-1]
 	case x.BootEntryChecked:
 		return m.RunsDefault()
 	case x.AllowDowngrade:

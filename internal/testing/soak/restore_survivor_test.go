@@ -299,7 +299,7 @@ func TestSurvivor_RemovedMajorityThatReturnsIsPoweredOff(t *testing.T) {
 		s.locked(func() { s.w.monitor.split["prod"] = true }) // The operator starts the second etcd, against the plan's warning.
 		setDead(false)
 		s.await("the split", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdSplit" })
-		require.Contains(s.t, s.shownRemedies(), "power off the removed cp-2, cp-3")
+		require.Contains(s.t, s.shownRemedies(), "power off cp-2, cp-3")
 		require.NotContains(s.t, s.shownRemedies(), "restore one")
 	}, withBackups, unreported)
 }

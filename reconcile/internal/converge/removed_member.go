@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -102,9 +104,13 @@ func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, s
 	holds := d.Etcd.Holds(name)
 	corrupt := d.Etcd.CorruptMachines()
 	outvoted := slices.Equal(corrupt, []string{name}) && holds && d.Etcd.Voters() >= 3
+	surplus := core.StaleSurplus(d.In, d.Etcd, name)
 	switch {
-	case d.Etcd.Split != "":
-		return diag.New(d.Etcd.Split).With(remedy.Do("inspect both, and restore one from a backup"))
+	case d.Etcd.Split != "" && !d.Etcd.RunsStale(name):
+		return diag.New(d.Etcd.Split).With(core.SeeStatus)
+	case len(surplus) > 0:
+		return diag.Newf("the stale etcd would keep its quorum, and %s could join it again", name).
+			With(remedy.Do("power off %s", plural.List(surplus, 7)))
 	case !d.Etcd.Known:
 		return diag.Newf("no control plane returns a member list, so the data on %s may be the only copy", name).
 			With(remedy.Do("wait for etcd, or restore it"))
@@ -122,7 +128,7 @@ func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, s
 		return diag.Newf("%s has no etcd data, so it joins by itself", name)
 	case seen.Etcd.Data != talos.Yes:
 		return diag.Newf("cannot read whether %s has etcd data", name)
-	case !holds && !core.MemberWasRemoved(d.Next.Machines[name]):
+	case !holds && !core.HasStaleData(d.Next.Machines[name]):
 		return diag.Newf("Ichor did not see %s leave the running etcd, so its data may be the only copy of another one", name).
 			With(core.EraseEtcdData(core.Host(d.In.Endpoint(name)), seen).When("if you do not need it"))
 	}
@@ -191,10 +197,9 @@ func RejoinRemedy(d *steps.Decision, name string) remedy.Remedy {
 // Ichor is repairing it already.
 func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	seen, _ := d.In.Observed(name)
-	if !d.Etcd.Known || d.Etcd.Split != "" || d.Etcd.Holds(name) {
-		return core.Verdict{}
-	}
-	if seen.Etcd.Data != talos.Yes || seen.Etcd.Members != nil {
+	outside := d.Etcd.Known && d.Etcd.Split == "" && !d.Etcd.Holds(name)
+	stranded := outside && seen.Etcd.Data == talos.Yes && seen.Etcd.Members == nil
+	if !stranded && !d.Etcd.RunsStale(name) {
 		return core.Verdict{}
 	}
 	for _, join := range d.Next.Joins {
@@ -205,6 +210,9 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 	message := fmt.Sprintf("%s is not an etcd member, and cannot join with the etcd data that it has", name)
 	if core.MemberWasRemoved(d.Next.Machines[name]) {
 		message = fmt.Sprintf("the etcd member of %s was removed, and it cannot join with its old data", name)
+	}
+	if exclusion.Recorded(d.Next.Machines[name]) {
+		message = fmt.Sprintf("a restore excluded %s, and it is running again with its stale etcd data", name)
 	}
 	if voters, healthy, need := d.Etcd.Quorum(); healthy == need {
 		message += fmt.Sprintf("; etcd has %d of %d voters and needs %d, so one more failure loses quorum", healthy, voters, need)

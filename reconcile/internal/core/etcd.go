@@ -21,8 +21,11 @@ type EtcdView struct {
 	Known   bool
 	Source  string
 	Members []talos.EtcdMember
-	// Split describes two machines that report different etcd clusters, or is "".
+	// Split describes machines that report different etcd clusters, or is "".
 	Split string
+	// Stale names the machines on the side of a split that an operator has given up. The other
+	// fields then describe only the other side.
+	Stale []string
 	// Machine maps member IDs to machine names, where known. Member is the inverse.
 	Machine map[uint64]string
 	Member  map[string]talos.EtcdMember
@@ -44,7 +47,7 @@ func ViewEtcd(in *Input) EtcdView {
 	for _, name := range names {
 		seen, ok := in.Observed(name)
 		v.Stopped[name] = etcdStopped(seen)
-		if !ok || seen.Etcd.Members == nil {
+		if !ok || seen.Etcd.Members == nil || SignedOut(in.Record(name)) {
 			continue
 		}
 		for _, alarm := range seen.Etcd.Alarms {
@@ -81,6 +84,7 @@ func ViewEtcd(in *Input) EtcdView {
 		// etcd lists each alarm among its errors.
 		v.Joined[name] = works && len(etcd.Errors) <= len(etcd.Alarms) && !v.blames(member.ID)
 	}
+	v.noteStale(in, names)
 	return v
 }
 

@@ -73,9 +73,11 @@ type RestoreView struct {
 	Undo recovery.Undo
 	// Restored is set once a restore that replaced etcd has ended. Cancelled is set if a
 	// cancellation ended it. Cordons holds the machines that it could not uncordon.
-	Restored  *statefile.RestoreRecord
-	Cancelled bool
-	Cordons   map[string]statefile.Evacuation
+	Restored *statefile.RestoreRecord
+	// RestoredOn is set once the restored etcd runs. Excluded are the machines that the operation leaves out.
+	RestoredOn, Excluded []recovery.Machine
+	Cancelled            bool
+	Cordons              map[string]statefile.Evacuation
 	// Step is the marker's phase, and Say the progress message.
 	Step, Say string
 	// Problem is why the restore cannot continue, with the remedy.

@@ -130,6 +130,7 @@ func foreignLock(d *steps.Decision) bool {
 func recordObservations(d *steps.Decision) {
 	d.Next.AgentOn, d.Next.Observing = agentOn(d), d.In.Observes()
 	converge.TrackRemovedMembers(d)
+	converge.TrackExclusions(d)
 	recordNodes(d)
 	for name, memory := range d.Next.Machines {
 		memory.FailedVolumes = core.ToleratedVolumes(d.In, name)
@@ -166,7 +167,8 @@ func recordObservations(d *steps.Decision) {
 		if !seen.Installing() && !memory.Installs { // That is the version of the boot medium.
 			keep(&memory.TalosVersion, seen.TalosVersion)
 		}
-		if seen.Etcd.MemberID != 0 && (!d.Etcd.Known || d.Etcd.Has(seen.Etcd.MemberID)) {
+		presumed := !d.Etcd.Known && !core.SignedOut(memory)
+		if seen.Etcd.MemberID != 0 && (presumed || d.Etcd.Has(seen.Etcd.MemberID)) {
 			noteFirstJoin(d, memory)
 			memory.MemberID = core.HexID(seen.Etcd.MemberID)
 		}

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
@@ -103,17 +104,20 @@ func repairRemedy(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) rem
 		return remedy.Remedy{}
 	}
 	seen, looked := d.In.Seen[name]
+	silent := looked && seen.Mode == talos.ModeUnknown
 	switch {
 	case seen.Unwitnessed:
 		return remedy.Do("check the node proxy first, because nothing responds through it")
-	case looked && seen.Mode == talos.ModeUnknown && core.NodeIsReady(d.In, name) && !core.Trying(d.Next, name):
+	case silent && exclusion.Recorded(d.Next.Machines[name]): // Its Node may be Ready only in the snapshot.
+		return core.RemoveGone(name)
+	case silent && core.NodeIsReady(d.In, name) && !core.Trying(d.Next, name):
 		return remedy.Do("check that firewalls admit Ichor to its port 50000, and workers to port 50001 of the control planes").When("if its Node stays Ready")
-	case looked && seen.Mode == talos.ModeUnknown:
+	case silent:
 		// A worker's removal would wait until etcd accepts writes.
 		if core.IsControlPlane(m) || !d.Etcd.ReadOnly() {
 			return core.RemoveGone(name)
 		}
-	case core.MemberWasRemoved(d.Next.Machines[name]): // A reboot cannot make it a member.
+	case core.HasStaleData(d.Next.Machines[name]): // A reboot cannot make it a member.
 	case core.MajorityLostData(d.In): // No machine becomes Ready before a restore.
 	case slices.ContainsFunc(v.Message.Remedies(), func(r remedy.Remedy) bool { return r.Runs("ichor", "node", "reboot", name) }):
 	case core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && !d.Etcd.ExplainsFailure(seen):
@@ -273,7 +277,8 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	if v := memberAlarm(d, name); !v.None() {
 		return v
 	}
-	if core.IsControlPlane(m) && d.Etcd.Known && !d.Etcd.Joined[name] {
+	unjoined := core.IsControlPlane(m) && d.Etcd.Known && !d.Etcd.Joined[name]
+	if unjoined || d.Etcd.RunsStale(name) {
 		return notJoined(d, name, seen)
 	}
 	why := core.Unhealthy(d.In, d.Next, name)

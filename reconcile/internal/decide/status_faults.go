@@ -1,15 +1,12 @@
 package decide
 
 import (
-	"maps"
-	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -146,14 +143,10 @@ func recordedFault(s *statefile.State, condition string) *statefile.Condition {
 }
 
 func describeSplit(d *steps.Decision) diag.Message {
-	split := diag.Newf("%s; no changes are made", d.Etcd.Split)
-	removed := xslices.Filter(slices.Sorted(maps.Keys(d.Next.Machines)), func(name string) bool {
-		return d.Next.Machines[name].Removed && d.In.Seen[name].Etcd.Members != nil
-	})
-	if len(removed) > 0 {
-		return split.With(remedy.Do("power off the removed %s, and then start and reclaim one at a time", plural.List(removed, 7)))
+	if !d.Etcd.SplitUndecided() {
+		return diag.New(d.Etcd.Split).With(converge.StaleSideRemedies(d)...)
 	}
-	return split.With(remedy.Do("inspect both, and restore one from a backup"))
+	return diag.Newf("%s; no changes are made", d.Etcd.Split).With(remedy.Do("inspect both, and restore one from a backup"))
 }
 
 func describeAlarm(d *steps.Decision) diag.Message {

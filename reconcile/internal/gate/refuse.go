@@ -229,8 +229,8 @@ func refuseQuorum(a Attempt) string {
 	if policy == LeavesEtcdAlone || a.Worker && policy != removesMember && policy != pausesMember {
 		return ""
 	}
-	if a.Etcd.Split != "" {
-		return a.Etcd.Split + "; inspect both, and restore one from a backup"
+	if a.Etcd.Split != "" && !wipesStaleSide(a) {
+		return a.Etcd.Split + "; end the split first"
 	}
 	if (a.Action.Kind == core.ActReboot || core.Installs(a.Action.Kind)) && a.Action.Lock != core.LockJoins && a.Etcd.Stopped[a.Action.Machine] {
 		return "" // No quorum depends on it.
@@ -266,6 +266,12 @@ func refuseQuorum(a Attempt) string {
 		return why + "; wait until all members are healthy"
 	}
 	return ""
+}
+
+// wipesStaleSide reports whether an operation erases a machine on the stale side of a split.
+func wipesStaleSide(a Attempt) bool {
+	erases := a.Action.Kind == core.ActReset || a.Action.Kind == core.ActResetMachine
+	return erases && a.Action.Operation != "" && a.Etcd.RunsStale(a.Action.Machine)
 }
 
 // repairs reports whether an operation stops a machine that is failing already.

@@ -42,7 +42,7 @@ func unsettledConfig(seen core.Seen) bool {
 }
 
 func stagedConfig(s *statefile.State, name string) diag.Message {
-	if core.MemberWasRemoved(s.Machines[name]) { // It would not be Ready after a reboot.
+	if core.HasStaleData(s.Machines[name]) { // It would not be Ready after a reboot.
 		return diag.Newf("a config is staged on %s, whose etcd member was removed", name).
 			With(remedy.Do("let it rejoin first, as its status describes"))
 	}

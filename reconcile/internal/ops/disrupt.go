@@ -32,6 +32,8 @@ func (s Situation) disruption(check func(Situation) (refuse, wait diag.Message))
 	switch m := s.In.Cluster.Machine(x.Machine); {
 	case node.SkipDrain:
 		x.Drain = steps.WithoutDrain("the operation sets skipDrain")
+	case s.Etcd.RunsStale(x.Machine):
+		x.Drain = steps.WithoutDrain("either side of the split could have received the evictions")
 	case node.Action == schema.ActionRemove:
 		// A PodDisruptionBudget may guard the last replica on the disk that is wiped.
 		x.Drain = steps.DrainNode

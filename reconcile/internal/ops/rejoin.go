@@ -89,8 +89,13 @@ func resolveRejoin(s Situation, intent statefile.Intent) steps.Outcome {
 
 func describeRejoin(d *description, _ *schema.TalosMachine, node schema.NodeOperation) {
 	name := node.MachineRef.Name
-	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd, is its only corrupt member, keeps crashing, or hangs for 10 minutes", name)
-	d.evacuates(name)
+	d.step("it starts when all other etcd members are healthy, and %s has been removed from etcd or excluded from a restore, is its only corrupt member, keeps crashing, or hangs for 10 minutes", name)
+	if d.state != nil && core.WasSplit(d.state) {
+		d.step("%s is not drained while etcd is split", name)
+		d.warn("everything that was written to the stale etcd is lost")
+	} else {
+		d.evacuates(name)
+	}
 	switch {
 	case d.state == nil || d.state.Machines[name] == nil || d.state.Machines[name].MemberID == "":
 	case d.state.Ready.Reason == core.ReasonEtcdCorrupt:

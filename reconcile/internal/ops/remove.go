@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/reuse"
@@ -70,6 +71,9 @@ func RefuseRemove(s Situation) (refuse, wait diag.Message) {
 	case node.Gone && r.answers:
 		return diag.Newf("%s responds, so it cannot be removed as gone", r.name).
 			With(remedy.Cancel.Then(remedy.Run("ichor node remove %s", r.name).As("sign a removal without --gone"))), diag.None
+	case !node.Gone && !r.answers && exclusion.Recorded(memory):
+		return diag.Newf("%s is unreachable and cannot be wiped, and a restore excluded it", r.name).
+			With(remedy.Cancel.Then(core.RemoveGone(r.name))), diag.None
 	case !node.Gone && !r.answers:
 		return diag.Newf("%s is unreachable and cannot be wiped", r.name).With(remedy.Do("start it"), core.RemoveIfDown(s.In, r.name)), diag.None
 	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
@@ -107,7 +111,7 @@ func RefuseRemove(s Situation) (refuse, wait diag.Message) {
 // mayLoseControlPlane returns why a control plane's removal is refused or must wait.
 func (s Situation) mayLoseControlPlane(r removed) (refuse, wait diag.Message) {
 	if s.Etcd.Split != "" {
-		return diag.New(s.Etcd.Split).With(remedy.Do("inspect both, and restore one from a backup")), diag.None
+		return diag.New(s.Etcd.Split).With(core.SeeStatus), diag.None
 	}
 	bootstraps := !core.MayHaveRun(s.Next) && !core.Bootstrapped(s.Next)
 	if !s.Etcd.Known && !bootstraps {

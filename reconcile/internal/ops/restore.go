@@ -48,6 +48,7 @@ func runRestore(d *steps.Decision, op *statefile.OperationState) {
 	if op.Phase == statefile.OperationPaused && op.Marked {
 		endIfFinishedByHand(d, op)
 	}
+	recordExclusions(d, op)
 	d.Plan.Busy = true
 	if core.Restoring(d.Next) == nil {
 		d.Results[activity.Manifests] = upgrade.SyncManifests(d)

@@ -8,13 +8,30 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
+
+// recordExclusions marks the control planes that a restore leaves out, from the moment at which
+// the restored etcd runs. Until then, a cancel could keep the old one.
+func recordExclusions(d *steps.Decision, op *statefile.OperationState) {
+	view := d.In.Restore
+	if view == nil || view.Digest != op.Digest || len(view.RestoredOn) == 0 {
+		return
+	}
+	restored := xslices.Map(view.RestoredOn, func(m recovery.Machine) string { return m.UUID })
+	without := xslices.Map(view.Excluded, func(m recovery.Machine) string { return m.Name })
+	exclusion.Record(d.Next, restored, without, d.In.Timestamp())
+	converge.TrackExclusions(d)
+}
 
 // leftBehind returns a refusal if a held, unapproved or undeclared control plane may keep old etcd
 // data. Enough of them could form a quorum beside the restored etcd. If etcd responds, Way checks

@@ -153,6 +153,8 @@ func (c *ClusterStatus) countMachines() string {
 			down = append(down, fmt.Sprintf("%s (%s)", m.Name, condition.Reason))
 		case m.Healthy:
 			healthy++
+		case m.excluded():
+			down = append(down, fmt.Sprintf("%s (%s)", m.Name, m.Reason))
 		case m.Managed || m.starting:
 			planned = append(planned, fmt.Sprintf("%s (%s)", m.Name, m.Reason))
 		default:

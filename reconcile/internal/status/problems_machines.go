@@ -25,7 +25,9 @@ func (c *ClusterStatus) downMachines() (list []Problem) {
 		switch down.Reason {
 		case "Unreachable":
 			p.Title = m.Name + " is unreachable"
-			p.Remedies = remedy.Merge(info.Remedies, p.Remedies)
+			if !m.excluded() {
+				p.Remedies = remedy.Merge(info.Remedies, p.Remedies)
+			}
 		case "Stabilizing":
 			p.Remedies = []remedy.Remedy{remedy.Do("wait until it has stayed healthy")}
 		}

@@ -3,6 +3,7 @@ package status
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -68,7 +69,7 @@ func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Li
 	if c.Sync.Result == statefile.ResultPending {
 		return restOfPending(c, s, waits, limits)
 	}
-	if c.Ready {
+	if c.Ready || c.onlyLacksExcluded() {
 		return Rest{}
 	}
 	if c.Reason == "SyncingManifests" { // A restore requests a sync without a commit.
@@ -114,6 +115,15 @@ func (c *ClusterStatus) anyMember(match func(MachineStatus) bool) bool {
 }
 
 func (m MachineStatus) unreachable() bool { return m.Reason == "Unreachable" }
+
+// excluded reports whether a restore has left the machine out. Only a person can bring it back.
+func (m MachineStatus) excluded() bool { return m.condition(exclusion.Condition) != nil }
+
+// onlyLacksExcluded reports whether the cluster is Ready except for excluded machines.
+func (c *ClusterStatus) onlyLacksExcluded() bool {
+	awaited := c.anyMember(func(m MachineStatus) bool { return !m.Ready && !m.excluded() })
+	return c.Reason == "MachinesNotReady" && !awaited
+}
 
 // workAdvances reports whether an operation, a rollout or an upgrade is in a step that has a deadline.
 func workAdvances(s *statefile.State) bool {

@@ -63,7 +63,7 @@ func Survivors(d *Decision) []string {
 func withEtcdData(d *Decision) []string {
 	return xslices.Filter(d.Wanted, func(name string) bool {
 		seen, responds := d.In.Observed(name)
-		return responds && seen.Etcd.Data == talos.Yes
+		return responds && seen.Etcd.Data == talos.Yes && !core.SignedOut(d.Next.Machines[name])
 	})
 }
 
@@ -88,7 +88,7 @@ func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
 				"run only one Ichor instance per cluster", elsewhere(state))}
 	case !core.Bootstrapped(state):
 		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
-	case core.WasSplit(state):
+	case core.WasSplit(state) && len(core.ViewEtcd(&in).Stale) == 0:
 		return keeper.Verdict{Reason: "EtcdSplit",
 			Message: "the control planes are in different etcd clusters; snapshots are suspended until you choose one, so that good snapshots are not pruned"}
 	case copyRequested(state): // A copy needs no running etcd.

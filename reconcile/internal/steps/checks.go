@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
@@ -66,6 +67,8 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 	switch {
 	case !looked:
 		return core.Verdictf("NotLookedAt", "%s has not been probed yet", name)
+	case seen.Mode == talos.ModeUnknown && exclusion.Recorded(d.Next.Machines[name]):
+		return core.Verdictf("Unreachable", "%s (%s) is unreachable, and a restore excluded it", name, m.Spec.Endpoint).With(core.KeepOff)
 	case seen.Mode == talos.ModeUnknown:
 		if seen.DialProblem != "" { // Problem already names the machine and its address.
 			return core.Verdict{Reason: "Unreachable", Message: diag.New(seen.Problem)}

@@ -88,7 +88,7 @@ func isMember(in *core.Input, etcd core.EtcdView, name string) bool {
 		_, listed := etcd.Member[name]
 		return listed
 	}
-	if core.MemberWasRemoved(in.Record(name)) {
+	if core.HasStaleData(in.Record(name)) {
 		return false // Its data is stale.
 	}
 	seen, ok := in.Observed(name)

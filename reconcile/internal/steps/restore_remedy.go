@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
@@ -37,6 +38,11 @@ func RestoreRemedy(d *Decision) remedy.Remedy {
 			first = first.Then(Approve(name)) // Its fingerprint has changed.
 		default:
 			installed = true
+		}
+	}
+	for _, name := range d.Wanted {
+		if _, responds := d.In.Observed(name); !responds && exclusion.Recorded(d.In.Record(name)) {
+			silent = append(silent, name) // It is no member, but a restore must account for it.
 		}
 	}
 	source := restoreSourceOf(d)

@@ -40,7 +40,7 @@ func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, erro
 	}
 	run := &recovery.Run{
 		Nodes: r.nodes, Marker: r.marker, Fence: fence, Kubernetes: kubernetes, Config: r.config, Count: recovery.CountIn(p.spool), Say: r.progress,
-		Clock: r.Clock, Clocks: statefile.SystemClocks(), Timing: r.Timing, Scrubber: r.source.Scrubber,
+		Clock: r.Clock, Clocks: statefile.SystemClocks(), Timing: r.Timing, Scrubber: r.source.Scrubber, Excluded: r.excluded(m),
 	}
 	if p.Snapshot != nil {
 		run.Prepared = p.Snapshot.Prepared
@@ -73,6 +73,9 @@ func (r *Recovery) Run(ctx context.Context, p *Proposal) (*recovery.Marker, erro
 func (r *Recovery) release(ctx context.Context, ended *recovery.Marker, why string, fence recovery.Fence) error {
 	last := r.lastRestore(ctx)
 	if state, ok := fence.(*recovery.StateFence); ok {
+		if err := r.recordExclusions(ctx, ended, state); err != nil {
+			return err
+		}
 		if err := state.Release(ctx, why, r.record(ended)); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/progress"
 	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 )
@@ -73,7 +74,7 @@ func (p *applyProgress) show(report reconcile.ClusterReport) {
 	c := report.Status(p.console.Clock.Now())
 	for _, m := range c.Machines {
 		switch subject := "machine " + m.Name; {
-		case m.Reason == "Unreachable":
+		case m.Reason == "Unreachable" && !slices.ContainsFunc(m.Conditions, exclusion.Is):
 			line(subject, "waiting for "+m.Name+" to respond")
 		case m.Message != c.Message && (!m.Ready || p.shown[c.Name+"/"+subject] != ""):
 			line(subject, m.Message)

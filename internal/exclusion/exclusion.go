@@ -1,0 +1,59 @@
+// Package exclusion records which control planes a restore has left out. Their disks still hold
+// the etcd that the restore replaced, and enough of them can run it beside the restored one.
+//
+// The agent and 'ichor restore --recover-cluster' both write the record. It is a condition of the
+// machine, so that earlier releases can read the state.
+package exclusion
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Condition marks an excluded machine until it is seen without its old data.
+const Condition = "EtcdExcluded"
+
+// Is reports whether a condition is that of an excluded machine.
+func Is(c statefile.Condition) bool { return c.Type == Condition }
+
+// Recorded reports whether a machine is excluded. The record may be nil.
+func Recorded(m *statefile.MachineState) bool {
+	return m != nil && slices.ContainsFunc(m.Conditions, Is)
+}
+
+// Record notes that etcd was restored on the machines with the given UUIDs. It marks every other
+// installed control plane, and the machines named in without, which a new state may not know yet.
+func Record(s *statefile.State, restored, without []string, at time.Time) {
+	for _, name := range without {
+		if s.Machines == nil {
+			s.Machines = map[string]*statefile.MachineState{}
+		}
+		if s.Machines[name] == nil {
+			s.Machines[name] = &statefile.MachineState{}
+		}
+	}
+	for name, m := range s.Machines {
+		installed := m.Role == string(schema.RoleControlPlane) && (m.Managed || m.MemberID != "") && !m.Removed
+		switch {
+		case slices.ContainsFunc(restored, func(uuid string) bool { return uuid != "" && strings.EqualFold(uuid, m.UUID) }):
+			Clear(m)
+		case Recorded(m):
+		case installed || slices.Contains(without, name):
+			m.MemberID = ""
+			m.Conditions = append(m.Conditions, statefile.Condition{Type: Condition, Status: true, Reason: Condition, Since: at,
+				Message: "a restore excluded it, so its etcd data is stale"})
+		}
+	}
+}
+
+// Clear ends a machine's exclusion.
+func Clear(m *statefile.MachineState) {
+	m.Conditions = slices.DeleteFunc(slices.Clone(m.Conditions), Is)
+	if len(m.Conditions) == 0 {
+		m.Conditions = nil // Match the decoded form.
+	}
+}
