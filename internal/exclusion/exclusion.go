@@ -14,11 +14,11 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// Condition marks an excluded machine until it is seen without its old data.
-const Condition = "EtcdExcluded"
+// conditionExcluded marks an excluded machine until it is seen without its old data.
+const conditionExcluded = "EtcdExcluded"
 
 // Is reports whether a condition is that of an excluded machine.
-func Is(c statefile.Condition) bool { return c.Type == Condition }
+func Is(c statefile.Condition) bool { return c.Type == conditionExcluded }
 
 // Recorded reports whether a machine is excluded. The record may be nil.
 func Recorded(m *statefile.MachineState) bool {
@@ -44,10 +44,14 @@ func Record(s *statefile.State, restored, without []string, at time.Time) {
 		case Recorded(m):
 		case installed || slices.Contains(without, name):
 			m.MemberID = ""
-			m.Conditions = append(m.Conditions, statefile.Condition{Type: Condition, Status: true, Reason: Condition, Since: at,
-				Message: "a restore excluded it, so its etcd data is stale"})
+			m.Conditions = append(m.Conditions, raised(conditionExcluded, "a restore excluded it, so its etcd data is stale", at))
 		}
 	}
+}
+
+// raised returns a condition that is true and is its own reason.
+func raised(condition, message string, since time.Time) statefile.Condition {
+	return statefile.Condition{Type: condition, Status: true, Reason: condition, Message: message, Since: since}
 }
 
 // Clear ends a machine's exclusion.

@@ -20,7 +20,7 @@ import (
 )
 
 // producers are the trees that write reasons into a status.
-var producers = []string{"reconcile", "backup/keeper", "operation"}
+var producers = []string{"reconcile", "backup/keeper", "operation", "internal/exclusion"}
 
 var camelCase = regexp.MustCompile(`^[A-Z][a-z]+([A-Z][A-Za-z]+)*$`)
 

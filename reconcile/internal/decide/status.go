@@ -8,8 +8,8 @@ import (
 	"sort"
 	"strings"
 
-	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/remedy"

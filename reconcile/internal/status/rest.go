@@ -117,7 +117,7 @@ func (c *ClusterStatus) anyMember(match func(MachineStatus) bool) bool {
 func (m MachineStatus) unreachable() bool { return m.Reason == "Unreachable" }
 
 // excluded reports whether a restore has left the machine out. Only a person can bring it back.
-func (m MachineStatus) excluded() bool { return m.condition(exclusion.Condition) != nil }
+func (m MachineStatus) excluded() bool { return slices.ContainsFunc(m.Conditions, exclusion.Is) }
 
 // onlyLacksExcluded reports whether the cluster is Ready except for excluded machines.
 func (c *ClusterStatus) onlyLacksExcluded() bool {
