@@ -146,40 +146,74 @@ var returns = map[string]func(s *scenario, wait func()){
 	},
 }
 
-// playReturns spreads each return over three periods.
-func playReturns(t *testing.T, period time.Duration) {
+// requireKeepsRestoredEtcd restores the cluster on cp-3, plays a story, and requires that only that etcd is left.
+func (s *scenario) requireKeepsRestoredEtcd(story func()) {
+	s.restoreWithout("cp-1", "cp-2")
+	restored := s.machine("cp-3")
+	etcd, boot := restored.Etcd, restored.BootID()
+	raised := s.state().RaisedRevision
+	story()
+	s.awaitReady()
+	s.sleep(10 * time.Minute)
+
+	require.Equal(s.t, "Healthy", s.problems())
+	_, snapshots := s.listed(s.cluster.c)
+	require.GreaterOrEqual(s.t, snapshots[0].Revision, raised)
+	s.locked(func() {
+		require.Equal(s.t, boot, restored.BootID())
+		require.Len(s.t, s.cluster.c.LiveEtcds(), 1)
+		require.Same(s.t, etcd, s.cluster.c.LiveEtcds()[0])
+	})
+}
+
+func TestExcluded_MachinesReturn(t *testing.T) {
+	t.Parallel()
 	for name, comeBack := range returns {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			play(t, 3, 0, func(s *scenario) {
-				s.restoreWithout("cp-1", "cp-2")
-				restored := s.machine("cp-3")
-				etcd, boot := restored.Etcd, restored.BootID()
-				comeBack(s, func() { s.sleep(period) })
-				s.awaitReady()
-				s.sleep(period)
-
-				require.Equal(s.t, "Healthy", s.problems())
-				_, snapshots := s.listed(s.cluster.c)
-				require.GreaterOrEqual(s.t, snapshots[0].Revision, s.state().RaisedRevision)
-				s.locked(func() {
-					require.Equal(s.t, boot, restored.BootID())
-					require.Len(s.t, s.cluster.c.LiveEtcds(), 1)
-					require.Same(s.t, etcd, s.cluster.c.LiveEtcds()[0])
-				})
+				s.requireKeepsRestoredEtcd(func() { comeBack(s, func() { s.sleep(10 * time.Minute) }) })
 			}, withBackups, unreported)
 		})
 	}
 }
 
-func TestExcluded_MachinesReturn(t *testing.T) {
+// In the week after a restore, retention runs, the lost machines return, and two computers take turns.
+func TestLong_Excluded_WeekAfterRestore(t *testing.T) {
 	t.Parallel()
-	playReturns(t, 10*time.Minute)
+	const halfWeek = 7 * 12 * time.Hour
+	play(t, 3, 0, func(s *scenario) {
+		s.requireKeepsRestoredEtcd(func() {
+			s.replaceAsPrinted()
+			s.sleep(halfWeek)
+			s.revive("cp-1", "cp-2")
+			s.awaitSplit("cp-1, cp-2", "cp-3")
+			s.reclaimAsPrinted("cp-1", "cp-2")
+			s.handOver()
+			s.sleep(halfWeek)
+			s.handOver()
+		})
+	}, withBackups, unreported, drilling("0 * * * *", "keepLast: 3", "30 4 * * *"))
 }
 
-func TestLong_Excluded_MachinesReturnWithinAWeek(t *testing.T) {
+// The other computer has gone on with the excluded machines. The first one's record must not outlive that.
+func TestExcluded_RecordEndsWhenAnotherStateTakesTheMachine(t *testing.T) {
 	t.Parallel()
-	playReturns(t, 7*24*time.Hour/3)
+	play(t, 3, 0, func(s *scenario) {
+		s.restoreWithout("cp-1", "cp-2")
+		s.die("cp-3")
+		s.revive("cp-1", "cp-2")
+		s.switchComputer()
+		s.awaitManagedElsewhere()
+		s.awaitOperation(s.typed("ichor node remove cp-3 --gone --cluster prod"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		s.sleep(10 * time.Minute)
+
+		s.switchComputer()
+		s.awaitManagedElsewhere()
+		require.False(s.t, exclusion.Recorded(s.state().Machines["cp-1"]))
+		require.NotContains(s.t, s.shownRemedies(), "power off")
+	}, withBackups, unreported)
 }
 
 func TestExcluded_StaleSideIsNeverTakenForTheCluster(t *testing.T) {

@@ -11,7 +11,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// TrackExclusions ends the exclusion of each machine that shows that its old etcd data is gone.
+// TrackExclusions ends the exclusion of each machine that shows that its old etcd data is gone,
+// or that another state has taken.
 func TrackExclusions(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		if !exclusion.Recorded(memory) {
@@ -20,7 +21,9 @@ func TrackExclusions(d *steps.Decision) {
 		seen, _ := d.In.Observed(name)
 		wiped := seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No
 		joined := !d.Etcd.SplitUndecided() && d.Etcd.Has(seen.Etcd.MemberID)
-		if wiped || joined {
+		// The other state may have restored etcd on it since.
+		takenOver := memory.Managed && !steps.Marked(d.In, memory, seen.Config.Owner)
+		if wiped || joined || takenOver {
 			exclusion.Clear(memory)
 		}
 	}
