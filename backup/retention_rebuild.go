@@ -1,13 +1,28 @@
 package backup
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
-// keepsOfPrevious reports whether s is the newest, or the newest drilled, snapshot from before a recent rebuild.
-func (g Guard) keepsOfPrevious(newestFirst []Snapshot, s Snapshot) bool {
-	if !s.Time.Before(g.Rebuilt) || newestFirst[0].Time.Sub(g.Rebuilt) >= undoLife {
-		return false
+// keptForRebuilds returns the snapshots that are kept for a recent rebuild, with the time of the new
+// cluster's first snapshot. They are the previous cluster's last one and its last drilled one.
+//
+// A rebuild shows in the index as a revision that falls, so every state sees it. The first snapshot
+// of the new cluster is kept as well, because it is that evidence.
+func keptForRebuilds(newestFirst []Snapshot) map[string]time.Time {
+	ordinary := slices.DeleteFunc(slices.Clone(newestFirst), func(s Snapshot) bool { return s.PreRestore || s.Deleting || s.Missing })
+	kept := map[string]time.Time{}
+	for n := len(ordinary) - 1; n > 0; n-- {
+		last, first := ordinary[n], ordinary[n-1]
+		rebuilt := first.Revision > 0 && first.Revision < last.Revision
+		if !rebuilt || newestFirst[0].Time.Sub(first.Time) >= undoLife {
+			continue
+		}
+		_, drilled := newestOf(ordinary[n:])
+		for _, name := range []string{first.Name, last.Name, drilled} {
+			kept[name] = first.Time
+		}
 	}
-	first := slices.IndexFunc(newestFirst, func(other Snapshot) bool { return other.Time.Before(g.Rebuilt) })
-	newest, drilled := newestOf(newestFirst[first:])
-	return s.Name == newest || s.Name == drilled
+	return kept
 }

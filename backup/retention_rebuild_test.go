@@ -7,17 +7,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPrune_KeepsThePreviousClusterForAWeek(t *testing.T) {
+func TestPrune_KeepsEachPreviousClusterForAWeek(t *testing.T) {
 	rebuilt := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
-	taken := func(name string, after time.Duration, drilled bool) Snapshot {
-		return Snapshot{Name: name, Time: rebuilt.Add(after), Drill: &DrillResult{Passed: drilled}}
+	taken := func(name string, after time.Duration, revision int64, drilled bool) Snapshot {
+		return Snapshot{Name: name, Time: rebuilt.Add(after), Revision: revision, Drill: &DrillResult{Passed: drilled}}
 	}
-	previous := []Snapshot{taken("1", -3*time.Hour, true), taken("2", -2*time.Hour, true), taken("3", -time.Hour, false), taken("4", -time.Minute, false)}
+	earlier := []Snapshot{
+		taken("1", -4*time.Hour, 900, true), taken("2", -3*time.Hour, 910, true), taken("3", -2*time.Hour, 920, false), taken("4", -time.Hour, 930, false),
+		taken("5", 0, 300, false), taken("6", time.Hour, 310, false), taken("7", 2*time.Hour, 320, false),
+		taken("8", 3*time.Hour, 300, false),
+	}
 	for age, want := range map[time.Duration][]string{
-		undoLife - time.Minute: {"1", "3"},
-		undoLife:               {"1", "2", "3", "4"},
+		undoLife - time.Minute: {"1", "3", "6"},
+		undoLife:               {"1", "3", "4", "5", "6"},
+		undoLife + 3*time.Hour: {"1", "2", "3", "4", "5", "6", "7", "8"},
 	} {
-		doomed, _ := Prune(append(previous, taken("5", age, true)), Retention{Last: 1}, Guard{Past: rebuilt, Rebuilt: rebuilt})
+		doomed, _ := Prune(append(earlier, taken("9", age, 5000, true)), Retention{Last: 1}, Guard{})
 		require.Equal(t, want, doomed, age)
 	}
 }

@@ -67,6 +67,8 @@ type Want struct {
 	Manages bool
 	// Nodes are the control planes that may provide snapshots.
 	Nodes []backup.Node
+	// Excluded are those that a restore has left out. They provide only a pre-restore snapshot that names them.
+	Excluded []backup.Node
 	// CAs are recorded with each snapshot.
 	CAs statefile.SnapshotCAs
 	// Hold suspends backups if its Reason is set.

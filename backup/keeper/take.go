@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/survivor"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -32,7 +33,7 @@ func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now 
 	if t.precedesRestore() {
 		take = backup.TakeReplaced
 	}
-	taken, err := take(ctx, want.Nodes, t.keeper.options.Spool, want.Owner.Passphrase, now)
+	taken, err := take(ctx, t.nodes(), t.keeper.options.Spool, want.Owner.Passphrase, now)
 	if err == nil {
 		return &result{Taken: taken, entry: t.describe(place, taken)}, nil
 	}
@@ -61,15 +62,27 @@ func (t *tender) take(ctx context.Context, place *Place, c backup.Contents, now 
 	return &result{Taken: copied.Taken, entry: entry, unread: t.verdict(&problem{err: errors.New(copied.Unread)}).Message}, nil
 }
 
+// nodes returns the control planes that the attempt in progress may read.
+func (t *tender) nodes() []backup.Node {
+	want := t.keeper.wanted()
+	if !t.precedesRestore() {
+		return want.Nodes
+	}
+	survivors := strings.Split(t.request().Survivors, ",")
+	named := xslices.Filter(want.Excluded, func(node backup.Node) bool { return slices.Contains(survivors, node.Name()) })
+	return slices.Concat(want.Nodes, named)
+}
+
 func (t *tender) copySurvivor(ctx context.Context, names []string, now forward) (*survivor.Copy, *problem) {
 	want, options := t.keeper.wanted(), t.keeper.options
+	known := t.nodes()
 	var nodes []backup.Node
 	for _, name := range names {
-		at := slices.IndexFunc(want.Nodes, func(node backup.Node) bool { return node.Name() == name })
+		at := slices.IndexFunc(known, func(node backup.Node) bool { return node.Name() == name })
 		if at < 0 {
 			return nil, &problem{"Failed", fmt.Errorf("member: %s is no longer an approved control plane", name)}
 		}
-		nodes = append(nodes, want.Nodes[at])
+		nodes = append(nodes, known[at])
 	}
 	copier := survivor.Copier{Spool: options.Spool, Passphrase: want.Owner.Passphrase, Clock: now, Drill: options.Drill}
 	copied, err := copier.Newest(ctx, nodes)
