@@ -96,10 +96,12 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 	want := keeper.Want{Fleet: w.good.Fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(plan.Next, in), Named: toRestore(plan.Next),
 		CAs: plan.Next.Authorities.ForSnapshot(), Commit: w.good.Revision.Commit, Committed: w.good.Revision.Committed, Manages: managesAnyMachine(&in, plan.Next)}
 	for _, name := range steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in))) {
+		node := w.nodes.Member(talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name), ControlPlane: true})
 		if exclusion.Recorded(plan.Next.Machines[name]) {
-			continue // Its data is that of the etcd that a restore replaced.
+			want.Excluded = append(want.Excluded, node)
+		} else {
+			want.Nodes = append(want.Nodes, node)
 		}
-		want.Nodes = append(want.Nodes, w.nodes.Member(talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name), ControlPlane: true}))
 	}
 	if w.agent.single {
 		w.keeper.Update(want) // A hold must reach the backups that still run.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -41,7 +40,7 @@ func managesAnyMachine(in *core.Input, state *statefile.State) bool {
 		if record == nil || !record.Managed {
 			continue
 		}
-		if seen.Config.Owner != "" && steps.Marked(in, record, seen.Config.Owner) {
+		if seen.Config.Owner != "" && core.Marked(in, record, seen.Config.Owner) {
 			return true
 		}
 	}

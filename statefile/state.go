@@ -202,6 +202,8 @@ type MachineState struct {
 	Removed bool `json:"removed,omitempty"`
 	// RemovalCreated is spec.createdAt of that removal. Earlier releases did not record it.
 	RemovalCreated time.Time `json:"removalCreated,omitzero"`
+	// StaleMember is the ID of its member in an etcd that a restore has replaced without it, if that is known.
+	StaleMember string `json:"staleMember,omitempty"`
 	// PersistentDigest is the digest of the config for the next boot, as Ichor last left it.
 	PersistentDigest string `json:"persistentDigest,omitempty"`
 	// StagedDigest is the digest of a config that Ichor staged and the machine has not yet booted.

@@ -2,7 +2,7 @@
 // the etcd that the restore replaced, and enough of them can run it beside the restored one.
 //
 // The agent and 'ichor restore --recover-cluster' both write the record. It is a condition of the
-// machine, so that earlier releases can read the state.
+// machine, with the ID of its old member.
 package exclusion
 
 import (
@@ -43,6 +43,7 @@ func Record(s *statefile.State, restored, without []string, at time.Time) {
 			Clear(m)
 		case Recorded(m):
 		case installed || slices.Contains(without, name):
+			m.StaleMember = m.MemberID
 			m.MemberID = ""
 			m.Conditions = append(m.Conditions, raised(conditionExcluded, "a restore excluded it, so its etcd data is stale", at))
 		}
@@ -56,6 +57,7 @@ func raised(condition, message string, since time.Time) statefile.Condition {
 
 // Clear ends a machine's exclusion.
 func Clear(m *statefile.MachineState) {
+	m.StaleMember = ""
 	m.Conditions = slices.DeleteFunc(slices.Clone(m.Conditions), Is)
 	if len(m.Conditions) == 0 {
 		m.Conditions = nil // Match the decoded form.

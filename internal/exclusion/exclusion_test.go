@@ -29,6 +29,7 @@ func TestRecord(t *testing.T) {
 	Record(s, []string{"a"}, []string{"unknown"}, first)
 	require.ElementsMatch(t, []string{"lost", "unknown"}, excluded())
 	require.Empty(t, s.Machines["lost"].MemberID)
+	require.Equal(t, "2", s.Machines["lost"].StaleMember)
 
 	Record(s, []string{"b"}, nil, first.Add(time.Hour))
 	require.ElementsMatch(t, []string{"restored", "unknown"}, excluded(), "a later restore includes the lost machine")

@@ -148,7 +148,9 @@ func signedFor(kind schema.OperationKind, options Options) string {
 	if options.State != nil {
 		recorded = options.State.StateID
 	}
-	if recorded == "" && !kind.IsAdoption() {
+	// These kinds act on machines that carry another state's ID, or none.
+	unmarked := kind.IsAdoption() || kind == schema.OperationBootstrap || kind == schema.OperationEtcdRestore
+	if recorded == "" && !unmarked {
 		return ""
 	}
 	return cmp.Or(options.StateID, recorded)

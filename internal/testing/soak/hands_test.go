@@ -276,3 +276,24 @@ func TestHands_ReturnsAfterARotation(t *testing.T) {
 		s.awaitConverged()
 	})
 }
+
+func TestHands_RebuildIsNotRepeatedAfterAnotherWipe(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.switchComputer()
+		s.apply(nil)
+		s.switchComputer()
+		s.eraseEtcd("cp-1")
+		s.apply(nil)
+		bootstrap := s.typed("ichor cluster bootstrap cp-1")
+		s.apply(nil)
+
+		s.resetToMaintenance(s.machine("cp-1"))
+		s.approveNow(s.machine("cp-1"))
+		s.switchComputer()
+		s.apply(nil)
+		s.requireSkipped(bootstrap, "was signed for state ID")
+		require.Equal(s.t, 2, s.etcdCount())
+	}, withoutAgent, unreported)
+}

@@ -196,7 +196,7 @@ func TestLong_Excluded_WeekAfterRestore(t *testing.T) {
 	}, withBackups, unreported, drilling("0 * * * *", "keepLast: 3", "30 4 * * *"))
 }
 
-// The other computer has gone on with the excluded machines. The first one's record must not outlive that.
+// The other computer has restored etcd on the excluded machines. The first one's record must not outlive that.
 func TestExcluded_RecordEndsWhenAnotherStateTakesTheMachine(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
@@ -205,14 +205,18 @@ func TestExcluded_RecordEndsWhenAnotherStateTakesTheMachine(t *testing.T) {
 		s.revive("cp-1", "cp-2")
 		s.switchComputer()
 		s.awaitManagedElsewhere()
-		s.awaitOperation(s.typed("ichor node remove cp-3 --gone --cluster prod"), statefile.OperationCompleted)
-		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		s.typed("ichor node adopt cp-1")
+		s.awaitOperation(s.typed("ichor node adopt cp-2"), statefile.OperationCompleted)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.awaitOperation("op-2", statefile.OperationCompleted)
 		s.sleep(10 * time.Minute)
 
+		s.revive("cp-3")
 		s.switchComputer()
-		s.awaitManagedElsewhere()
+		s.sleep(10 * time.Minute)
 		require.False(s.t, exclusion.Recorded(s.state().Machines["cp-1"]))
-		require.NotContains(s.t, s.shownRemedies(), "power off")
+		require.False(s.t, exclusion.Recorded(s.state().Machines["cp-2"]))
+		require.NotRegexp(s.t, "power off|rejoin cp-[12]", s.shownRemedies())
 	}, withBackups, unreported)
 }
 

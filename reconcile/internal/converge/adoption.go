@@ -19,7 +19,7 @@ func Adopt(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen c
 	name := m.Metadata.Name
 	memory := next.Machines[name]
 	view := seen.Config
-	if !steps.Marked(in, memory, view.Owner) {
+	if !core.Marked(in, memory, view.Owner) {
 		v := core.Verdictf(core.ReasonManagedElsewhere, "%s is managed by another Ichor instance (state ID %s; ours is %s), so it is only observed",
 			name, view.Owner, in.Mark)
 		if in.Observes() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -131,7 +132,8 @@ func notSeenEmpty(in *core.Input, next *statefile.State, wanted []string, says m
 func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.Message {
 	for _, name := range slices.Sorted(maps.Keys(next.Machines)) {
 		memory := next.Machines[name]
-		if memory.MemberID == "" || memory.Removed || slices.Contains(wanted, name) {
+		wasMember := memory.MemberID != "" || exclusion.Recorded(memory)
+		if !wasMember || memory.Removed || slices.Contains(wanted, name) {
 			continue
 		}
 		seen, _ := in.Observed(name)

@@ -15,7 +15,7 @@ func TrackDrift(d *steps.Decision, name string, seen core.Seen) {
 	if !memory.Managed || memory.Removed || view.Active == "" || view.Wanted == "" {
 		return
 	}
-	if !steps.Marked(d.In, memory, view.Owner) { // Another Ichor has changed it, and nothing undoes that.
+	if !core.Marked(d.In, memory, view.Owner) { // Another Ichor has changed it, and nothing undoes that.
 		core.DropCondition(memory, core.ConditionDrifted)
 		return
 	}

@@ -8,22 +8,17 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/reclaim"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/talos"
 )
 
-// TrackExclusions ends the exclusion of each machine that shows that its old etcd data is gone,
-// or that another state has taken.
+// TrackExclusions ends the exclusion of each machine that may no longer have its old etcd data.
 func TrackExclusions(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
 		if !exclusion.Recorded(memory) {
 			continue
 		}
 		seen, _ := d.In.Observed(name)
-		wiped := seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No
 		joined := !d.Etcd.SplitUndecided() && d.Etcd.Has(seen.Etcd.MemberID)
-		// The other state may have restored etcd on it since.
-		takenOver := memory.Managed && !steps.Marked(d.In, memory, seen.Config.Owner)
-		if wiped || joined || takenOver {
+		if joined || !core.StillExcluded(d.In, memory, seen) {
 			exclusion.Clear(memory)
 		}
 	}

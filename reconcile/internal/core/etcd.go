@@ -47,7 +47,7 @@ func ViewEtcd(in *Input) EtcdView {
 	for _, name := range names {
 		seen, ok := in.Observed(name)
 		v.Stopped[name] = etcdStopped(seen)
-		if !ok || seen.Etcd.Members == nil || SignedOut(in.Record(name)) {
+		if !ok || seen.Etcd.Members == nil || SignedOut(in, name) {
 			continue
 		}
 		for _, alarm := range seen.Etcd.Alarms {

@@ -8,14 +8,39 @@ import (
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // KeepOff is the remedy for an unreachable machine that a restore has excluded.
 var KeepOff = remedy.Do("keep it off until its disk is wiped, because it could start the old etcd again")
 
+// IsKeepOff reports whether a remedy is KeepOff, under any condition.
+func IsKeepOff(r remedy.Remedy) bool {
+	return len(r.Steps) > 0 && r.Steps[0].Text == KeepOff.Steps[0].Text
+}
+
 // SignedOut reports whether an operator has declared that a machine is no part of etcd, by a
 // removal or by a restore without it. Whatever etcd it runs is not the cluster's.
-func SignedOut(m *statefile.MachineState) bool { return m.Removed || exclusion.Recorded(m) }
+func SignedOut(in *Input, name string) bool {
+	seen, _ := in.Observed(name)
+	return in.Record(name).Removed || StillExcluded(in, in.Record(name), seen)
+}
+
+// StillExcluded reports whether a restore has left a machine out, and nothing shows that its etcd data
+// has changed since. Without an agent, a machine can be wiped and join between two runs.
+func StillExcluded(in *Input, record *statefile.MachineState, seen Seen) bool {
+	if !exclusion.Recorded(record) {
+		return false
+	}
+	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No {
+		return false
+	}
+	if record.Managed && !Marked(in, record, seen.Config.Owner) {
+		return false // The state that took it may have restored etcd on it.
+	}
+	bothKnown := record.StaleMember != "" && seen.Etcd.MemberID != 0
+	return !bothKnown || HexID(seen.Etcd.MemberID) == record.StaleMember
+}
 
 // HasStaleData reports whether a machine's etcd data is known not to be the only copy.
 func HasStaleData(m *statefile.MachineState) bool {
@@ -29,7 +54,7 @@ func (v *EtcdView) noteStale(in *Input, names []string) {
 		return
 	}
 	for _, name := range names {
-		if seen, _ := in.Observed(name); seen.Etcd.Members != nil && SignedOut(in.Record(name)) && !v.Holds(name) {
+		if seen, _ := in.Observed(name); seen.Etcd.Members != nil && SignedOut(in, name) && !v.Holds(name) {
 			v.Stale = append(v.Stale, name)
 		}
 	}

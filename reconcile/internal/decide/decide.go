@@ -167,7 +167,7 @@ func recordObservations(d *steps.Decision) {
 		if !seen.Installing() && !memory.Installs { // That is the version of the boot medium.
 			keep(&memory.TalosVersion, seen.TalosVersion)
 		}
-		presumed := !d.Etcd.Known && !core.SignedOut(memory)
+		presumed := !d.Etcd.Known && !core.SignedOut(d.In, name)
 		if seen.Etcd.MemberID != 0 && (presumed || d.Etcd.Has(seen.Etcd.MemberID)) {
 			noteFirstJoin(d, memory)
 			memory.MemberID = core.HexID(seen.Etcd.MemberID)
@@ -176,7 +176,10 @@ func recordObservations(d *steps.Decision) {
 	if !d.Etcd.Known {
 		return
 	}
-	for _, memory := range d.Next.Machines {
+	for name, memory := range d.Next.Machines {
+		if _, responds := d.In.Observed(name); !responds && core.Restoring(d.Next) != nil {
+			continue // The restore records the member of an excluded machine.
+		}
 		if id, ok := core.MemberKey(memory.MemberID); ok && !d.Etcd.Has(id) {
 			memory.MemberID = ""
 		}

@@ -8,7 +8,6 @@ import (
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -58,7 +57,7 @@ func nextAdopt(s Situation) move {
 func (s Situation) isAdopted(name string) bool {
 	seen, _ := s.In.Observed(name)
 	memory := s.Next.Machines[name]
-	return memory.Managed && steps.Marked(s.In, memory, seen.Config.Owner)
+	return memory.Managed && core.Marked(s.In, memory, seen.Config.Owner)
 }
 
 // adopt marks a machine as managed. It sends nothing: a normal rollout applies any changes.

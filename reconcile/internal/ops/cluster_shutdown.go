@@ -56,7 +56,7 @@ func (s Situation) mayNotStop(name string, seen core.Seen) diag.Message {
 				With(remedy.Edit("remove its %s annotation, or power it off yourself", schema.AnnotationPaused))
 		}
 	}
-	if memory := s.Next.Machines[name]; !memory.Managed || !steps.Marked(s.In, memory, seen.Config.Owner) {
+	if memory := s.Next.Machines[name]; !memory.Managed || !core.Marked(s.In, memory, seen.Config.Owner) {
 		return diag.Newf("%s is not managed by this agent", name).
 			With(remedy.Run("ichor node adopt %s", name), remedy.Do("power it off yourself"))
 	}

@@ -92,7 +92,7 @@ func RefuseRemove(s Situation) (refuse, wait diag.Message) {
 	case !node.Gone && r.seen.Mode == talos.ModeConfigured && r.seen.Config.Active == "" && r.seen.Active == nil:
 		return diag.Newf("cannot read the config of %s (%s) to check whether another Ichor instance manages it", r.name,
 			cmp.Or(r.seen.Problem, "no reason given")), diag.None
-	case !node.Gone && r.seen.Mode == talos.ModeConfigured && !steps.Marked(s.In, memory, r.seen.Config.Owner):
+	case !node.Gone && r.seen.Mode == talos.ModeConfigured && !core.Marked(s.In, memory, r.seen.Config.Owner):
 		return diag.Newf("%s is managed by another Ichor instance", r.name), diag.None
 	}
 	// It would stall with the lock, which the repair of etcd needs. A dead member may be in the way of that.

@@ -31,8 +31,8 @@ func leftToAnotherState(d *steps.Decision, spec schema.OperationSpec, digest str
 		return diag.None // It can only pause, resume or cancel this state's own work.
 	}
 	if name := ownedElsewhere(d, spec); name != "" && !handsOverToAgent(d, spec) {
-		return diag.Newf("skipped because %s names another Ichor instance (state ID %s), which may have run it; "+
-			"to run it here, sign it again and pass --state", name, d.In.Seen[name].Config.Owner)
+		return diag.Newf("skipped because %s names another Ichor instance (state ID %s), which may run it; "+
+			"to run it here, delete its file, sign it again and pass --state", name, d.In.Seen[name].Config.Owner)
 	}
 	if spec.CreatedAt.Before(d.Next.TakenOver.Truncate(time.Second)) { // Files have whole seconds.
 		return diag.Newf("skipped because it was signed before this state took over from another one at %s, so it may have run already; "+
@@ -71,7 +71,7 @@ func handsOverToAgent(d *steps.Decision, spec schema.OperationSpec) bool {
 	}
 	for name, memory := range d.Next.Machines {
 		seen, _ := d.In.Observed(name)
-		if memory.Managed && !steps.Marked(d.In, memory, seen.Config.Owner) {
+		if memory.Managed && !core.Marked(d.In, memory, seen.Config.Owner) {
 			return false
 		}
 	}

@@ -25,7 +25,7 @@ func (c *ClusterStatus) downMachines() (list []Problem) {
 		switch down.Reason {
 		case "Unreachable":
 			p.Title = m.Name + " is unreachable"
-			if !m.excluded() {
+			if !slices.ContainsFunc(p.Remedies, core.IsKeepOff) {
 				p.Remedies = remedy.Merge(info.Remedies, p.Remedies)
 			}
 		case "Stabilizing":

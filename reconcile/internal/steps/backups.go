@@ -60,11 +60,18 @@ func Survivors(d *Decision) []string {
 	return withEtcdData(d)
 }
 
+// withEtcdData omits the machines that were signed out, unless a restore is about to erase them and
+// no other has data. They could have the only copy of what was written since they returned.
 func withEtcdData(d *Decision) []string {
-	return xslices.Filter(d.Wanted, func(name string) bool {
+	all := xslices.Filter(d.Wanted, func(name string) bool {
 		seen, responds := d.In.Observed(name)
-		return responds && seen.Etcd.Data == talos.Yes && !core.SignedOut(d.Next.Machines[name])
+		return responds && seen.Etcd.Data == talos.Yes
 	})
+	current := xslices.Filter(all, func(name string) bool { return !core.SignedOut(d.In, name) })
+	if len(current) == 0 && core.Restoring(d.Next) != nil {
+		return all
+	}
+	return current
 }
 
 // copyRequested reports whether an operation waits for a copy of a survivor's database.
@@ -79,6 +86,7 @@ func copyRequested(state *statefile.State) bool {
 
 // BackupHold returns why a cluster's backups are suspended, or the zero Verdict.
 func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
+	etcd := core.ViewEtcd(&in)
 	switch {
 	case activity.Held(state, activity.Backup):
 		return keeper.Verdict{Reason: "ShutDown", Message: "backups are suspended until the cluster is back from its shutdown"}
@@ -88,7 +96,7 @@ func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
 				"run only one Ichor instance per cluster", elsewhere(state))}
 	case !core.Bootstrapped(state):
 		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
-	case core.WasSplit(state) && len(core.ViewEtcd(&in).Stale) == 0:
+	case etcd.SplitUndecided(), core.WasSplit(state) && len(etcd.Stale) == 0:
 		return keeper.Verdict{Reason: "EtcdSplit",
 			Message: "the control planes are in different etcd clusters; snapshots are suspended until you choose one, so that good snapshots are not pruned"}
 	case copyRequested(state): // A copy needs no running etcd.
@@ -97,7 +105,6 @@ func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
 	case awaitsFirstWrites(state, in) && core.Restoring(state) == nil: // A pre-restore snapshot is never the default.
 		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once Kubernetes has written to etcd"}
 	case !attempted(state) && in.Timestamp().Sub(state.Bootstrap.Done) < FirstBackupPatience:
-		etcd := core.ViewEtcd(&in)
 		if ok, why := etcd.Intact(WantedControlPlanes(&in, Hold(&in, etcd))); !ok {
 			return keeper.Verdict{Reason: "WaitingForEtcd",
 				Message: fmt.Sprintf("the first snapshot is taken once etcd is healthy, or at most %s after the bootstrap: %s", FirstBackupPatience, why)}

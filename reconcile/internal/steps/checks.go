@@ -13,12 +13,6 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Marked reports whether an ownership mark lets this Ichor manage a machine: it is empty, this
-// state's, or the previous owner's between a signed adopt and the next config change.
-func Marked(in *core.Input, memory *statefile.MachineState, owner string) bool {
-	return owner == "" || owner == in.Mark || memory != nil && owner == memory.TakenFrom
-}
-
 // Excluded returns why a machine must be left alone regardless of its health, if it must.
 func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 	name := m.Metadata.Name
@@ -69,6 +63,9 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 		return core.Verdictf("NotLookedAt", "%s has not been probed yet", name)
 	case seen.Mode == talos.ModeUnknown && exclusion.Recorded(d.Next.Machines[name]):
 		return core.Verdictf("Unreachable", "%s (%s) is unreachable, and a restore excluded it", name, m.Spec.Endpoint).With(core.KeepOff)
+	case seen.Mode == talos.ModeUnknown && d.mayBeExcluded(m):
+		return core.Verdictf("Unreachable", "%s (%s) is unreachable, and the running etcd does not list it", name, m.Spec.Endpoint).
+			With(core.KeepOff.When("if a restore has excluded it"), remedy.Do("start it, and check its network and spec.endpoint").When("otherwise"))
 	case seen.Mode == talos.ModeUnknown:
 		if seen.DialProblem != "" { // Problem already names the machine and its address.
 			return core.Verdict{Reason: "Unreachable", Message: diag.New(seen.Problem)}
@@ -86,6 +83,16 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 		With(core.WrongMachineRemedy)
 }
 
+// mayBeExcluded reports whether another state's restore could have left a control plane out.
+func (d *Decision) mayBeExcluded(m *schema.TalosMachine) bool {
+	name := m.Metadata.Name
+	memory := d.Next.Machines[name]
+	unlisted := core.IsControlPlane(m) && d.Etcd.Known && !d.Etcd.Holds(name)
+	installing := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero()
+	sharedPast := d.Next.StateID != "" || d.Next.Origin == statefile.OriginLost
+	return unlisted && sharedPast && !installing
+}
+
 // Eligible reports whether a machine may be changed: not excluded, and observed to be managed.
 func (d *Decision) Eligible(name string) bool {
 	m := d.In.Cluster.Machine(name)
@@ -93,7 +100,7 @@ func (d *Decision) Eligible(name string) bool {
 		return false
 	}
 	seen, ok := d.In.Observed(name)
-	return ok && seen.Mode == talos.ModeConfigured && seen.Config.Active != "" && Marked(d.In, d.Next.Machines[name], seen.Config.Owner)
+	return ok && seen.Mode == talos.ModeConfigured && seen.Config.Active != "" && core.Marked(d.In, d.Next.Machines[name], seen.Config.Owner)
 }
 
 // A machine that booted with a bad config never becomes healthy, so the reboot that brings the
@@ -171,7 +178,7 @@ func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, diag.Message
 // WhyUnmanaged returns why Ichor may not change a reachable machine.
 func (d *Decision) WhyUnmanaged(name string, seen core.Seen) string {
 	switch {
-	case !Marked(d.In, d.Next.Machines[name], seen.Config.Owner):
+	case !core.Marked(d.In, d.Next.Machines[name], seen.Config.Owner):
 		return "another instance manages it"
 	case seen.Config.Active == "":
 		return "its config cannot be read"
