@@ -89,7 +89,7 @@ func (w *world) state() *statefile.State {
 	return state
 }
 
-// sign puts a signed file into Git.
+// sign puts a signed file into Git, or an adoption into the inbox, so that it counts for this state.
 func (w *world) sign(name, body string) {
 	w.t.Helper()
 	text := decidetest.OperationText(name, schema.ClusterID(w.bundle.ClusterID()), w.model.Now, 4*time.Hour, body)
@@ -100,7 +100,11 @@ func (w *world) sign(name, body string) {
 		op := decidetest.OperationNamed(w.state(), controlled)
 		override = op != nil && op.Override
 	}
-	w.files = append(w.files, Submitted{Source: core.SourceGit, File: "operations/" + name + ".yaml", Data: []byte(text), Digest: operation.Digest([]byte(text)),
+	source := core.SourceGit
+	if read.Spec.Kind.IsAdoption() {
+		source = core.SourceInbox
+	}
+	w.files = append(w.files, Submitted{Source: source, File: "operations/" + name + ".yaml", Data: []byte(text), Digest: operation.Digest([]byte(text)),
 		Kind: read.Spec.Kind, ExpiresAt: read.Spec.ExpiresAt, Signature: w.alice.Sign(text, operation.Namespaces(read.Spec, override)[0])})
 }
 

@@ -77,7 +77,7 @@ type State struct {
 	// StateID is the [LocationHash] that the writer uses, for which commands sign their operations. It is
 	// set once a machine has needed an adoption. A reader may reach the store at another address.
 	StateID string `json:"stateID,omitempty"`
-	// TakenOver is when this state last took a control plane from another state.
+	// TakenOver is when this state last adopted a machine of another state, or gave a control plane its own ID.
 	TakenOver time.Time `json:"takenOver,omitzero"`
 	// LastRestore is the last etcd restore, whether by an agent or the CLI.
 	LastRestore *RestoreRecord `json:"lastRestore,omitempty"`

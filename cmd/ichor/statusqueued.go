@@ -21,7 +21,9 @@ func addQueued(ctx context.Context, status *reconcile.Status, store statefile.St
 	for n := range status.Clusters {
 		c := &status.Clusters[n]
 		for _, op := range inCheckout {
-			listQueued(c, op, "git", now)
+			if op.Spec.StateID == "" || op.Spec.StateID == statefile.LocationHash(store) {
+				listQueued(c, op, "git", now)
+			}
 		}
 		// A reader may lack the right to list the inbox, and still gets the rest of the status.
 		files, _, _ := statefile.ReadInbox(ctx, store, c.Name)

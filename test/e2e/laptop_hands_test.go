@@ -32,7 +32,8 @@ func TestLaptop_TwoComputersTakeTurns(t *testing.T) {
 	second.run(0, "cd second; ichor apply --yes; git push -q")
 
 	before := first.changes()
-	out = first.run(1, "cd fleet; git pull -q; ichor apply --yes")
+	require.NotContains(t, first.run(0, "cd fleet; git pull -q; ichor status || true"), "queued until")
+	out = first.run(1, "cd fleet; ichor apply --yes")
 	require.Contains(t, out, "operation "+shutdown+" does not run (Skipped)")
 	require.Contains(t, out, "ichor cluster adopt prod")
 	require.Equal(t, before, first.changes(), "the other computer's adoption does not count here")

@@ -197,7 +197,7 @@ func TestLong_Excluded_WeekAfterRestore(t *testing.T) {
 }
 
 // The other computer has restored etcd on the excluded machines. The first one's record must not outlive that.
-func TestExcluded_RecordEndsWhenAnotherStateTakesTheMachine(t *testing.T) {
+func TestExcluded_RecordEndsWithAnotherStatesRestore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.restoreWithout("cp-1", "cp-2")

@@ -35,8 +35,8 @@ func StillExcluded(in *Input, record *statefile.MachineState, seen Seen) bool {
 	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No {
 		return false
 	}
-	if record.Managed && !Marked(in, record, seen.Config.Owner) {
-		return false // The state that took it may have restored etcd on it.
+	if len(seen.Etcd.Members) == 1 && !Marked(in, record, seen.Config.Owner) {
+		return false // Another state has restored etcd on it, which can give it the same ID again.
 	}
 	bothKnown := record.StaleMember != "" && seen.Etcd.MemberID != 0
 	return !bothKnown || HexID(seen.Etcd.MemberID) == record.StaleMember

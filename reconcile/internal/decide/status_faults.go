@@ -116,7 +116,7 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 		set(condition, v)
 	}
 	set(core.ConditionNoQuorum, quorum)
-	if d.Etcd.Known {
+	if d.Etcd.Known || steps.AllSeenEmpty(d) {
 		when(conditionEtcdSplit, d.Etcd.Split != "", describeSplit)
 		when(conditionEtcdCorrupt, d.Etcd.Corrupt(), describeAlarm)
 		when(conditionEtcdNoSpace, d.Etcd.ReadOnly() && !d.Etcd.Corrupt(), describeAlarm)

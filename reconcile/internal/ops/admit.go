@@ -70,6 +70,7 @@ func Admit(d *steps.Decision) {
 		return // A wrong clock would permanently refuse valid operations.
 	}
 	trackUnlisted(d)
+	yieldToActiveState(d)
 	skipNewFiles(d)
 	admitFiles(d)
 	skipUnstarted(d)

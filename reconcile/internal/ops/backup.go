@@ -41,6 +41,10 @@ func refuseBackup(s Situation) (refuse, wait diag.Message) {
 	case b.Spec.Suspend:
 		return diag.Newf("backup %s is suspended", name).With(remedy.Edit("set spec.suspend: false").Then(remedy.Resume)), diag.None
 	}
+	if other := steps.Elsewhere(s.Next); other != "" { // It stays pending, so that it can be cancelled.
+		return diag.None, diag.Newf("%s is managed by another Ichor instance, so this one takes no snapshots", other).
+			With(remedy.UseOtherState, remedy.Run("ichor node adopt %s", other).As("take it over"))
+	}
 	return diag.None, diag.None
 }
 

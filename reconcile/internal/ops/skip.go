@@ -98,7 +98,8 @@ func TrackOwnership(d *steps.Decision) {
 			d.Next.StateID = d.In.Mark
 		}
 		// TakenFrom is set by the adoption, and cleared once the machine has this state's ID.
-		if core.IsControlPlane(m) && memory.TakenFrom != d.In.Record(name).TakenFrom {
+		changed := memory.TakenFrom != d.In.Record(name).TakenFrom
+		if changed && (memory.TakenFrom != "" || core.IsControlPlane(m)) {
 			d.Next.TakenOver = d.In.Timestamp()
 		}
 	}
@@ -124,6 +125,21 @@ func skipNewFiles(d *steps.Decision) {
 		if why := leftToAnotherState(d, *f.Spec, f.Digest); why != diag.None {
 			finish(d, recordFile(d, f), statefile.OperationSkipped, why)
 			room--
+		}
+	}
+}
+
+// yieldToActiveState ends the adoption of the machines that still carry another state's ID, if an
+// operation has been signed for that state since. It is in use, and may have replaced what was adopted.
+func yieldToActiveState(d *steps.Decision) {
+	for _, f := range d.In.Operations.Files {
+		if f.Spec == nil || f.Spec.StateID == "" || !f.CreatedAt.After(d.Next.TakenOver) {
+			continue
+		}
+		for _, memory := range d.Next.Machines {
+			if memory.TakenFrom == f.Spec.StateID && isNewFile(d, f) {
+				memory.TakenFrom = ""
+			}
 		}
 	}
 }

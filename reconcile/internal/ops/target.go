@@ -38,7 +38,8 @@ func CheckTarget(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	}
 	m, memory := d.In.Cluster.Machine(ref.Name), d.Next.Machines[ref.Name]
 	removal := spec.Node != nil && spec.Node.Action == schema.ActionRemove
-	if seen, ok := d.In.Observed(ref.Name); ok && spec.Node != nil && seen.Config.Owner != "" && seen.Config.Owner != d.In.Mark {
+	seen, _ := d.In.Observed(ref.Name)
+	if spec.Node != nil && !core.Marked(d.In, memory, seen.Config.Owner) {
 		return &operation.Refusal{Reason: RefusedTargetNotManaged,
 			Message: fmt.Sprintf("%s is managed by another Ichor instance (state ID %s)", ref.Name, seen.Config.Owner)}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -38,10 +39,11 @@ func attempted(state *statefile.State) bool {
 	return false
 }
 
-// elsewhere returns a machine that another Ichor manages, or "".
-func elsewhere(state *statefile.State) string {
+// Elsewhere returns a machine of the cluster that another Ichor manages, or "".
+func Elsewhere(state *statefile.State) string {
 	for _, name := range slices.Sorted(maps.Keys(state.Machines)) {
-		if core.WasManagedElsewhere(state.Machines[name]) {
+		memory := state.Machines[name]
+		if core.WasManagedElsewhere(memory) && !exclusion.Recorded(memory) {
 			return name
 		}
 	}
@@ -90,10 +92,10 @@ func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
 	switch {
 	case activity.Held(state, activity.Backup):
 		return keeper.Verdict{Reason: "ShutDown", Message: "backups are suspended until the cluster is back from its shutdown"}
-	case elsewhere(state) != "":
+	case Elsewhere(state) != "":
 		return keeper.Verdict{Reason: "ManagedElsewhere",
 			Message: fmt.Sprintf("%s is managed by another Ichor instance, so this one takes no snapshots and runs no drills or pruning; "+
-				"run only one Ichor instance per cluster", elsewhere(state))}
+				"run only one Ichor instance per cluster", Elsewhere(state))}
 	case !core.Bootstrapped(state):
 		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
 	case etcd.SplitUndecided(), core.WasSplit(state) && len(etcd.Stale) == 0:

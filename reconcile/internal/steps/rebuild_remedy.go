@@ -10,7 +10,7 @@ import (
 // RebuildRemedy returns the commands that start an empty etcd, if every control plane is seen to have
 // no data. A CA rotation needs etcd to finish, so it leaves only a restore.
 func RebuildRemedy(d *Decision) remedy.Remedy {
-	if len(d.Wanted) == 0 || d.In.Observes() || d.Next.Rotation != nil {
+	if !AllSeenEmpty(d) || d.In.Observes() || d.Next.Rotation != nil {
 		return remedy.Remedy{}
 	}
 	var first remedy.Remedy
@@ -22,9 +22,18 @@ func RebuildRemedy(d *Decision) remedy.Remedy {
 		seen, _ := d.In.Observed(name)
 		if seen.Mode == talos.ModeMaintenance {
 			first = first.Then(Approve(name))
-		} else if seen.Etcd.Data != talos.No {
-			return remedy.Remedy{}
 		}
 	}
 	return first.Then(remedy.Run("ichor cluster bootstrap %s", d.Wanted[0])).When("to start again with an empty cluster")
+}
+
+// AllSeenEmpty reports whether there are control planes, and each shows that it has no etcd data.
+func AllSeenEmpty(d *Decision) bool {
+	for _, name := range d.Wanted {
+		seen, _ := d.In.Observed(name)
+		if seen.Mode != talos.ModeMaintenance && seen.Etcd.Data != talos.No {
+			return false
+		}
+	}
+	return len(d.Wanted) > 0
 }

@@ -49,7 +49,7 @@ func RestoreRemedy(d *Decision) remedy.Remedy {
 	agentCanRestore := d.Next.AgentOn == "" && d.Cluster.Reason != "Paused" && !d.In.Observes()
 	var restore remedy.Remedy
 	if agentCanRestore && installed && source.atBackup() {
-		first, restore = source.live(first)
+		first, restore = source.live(first.Then(adoptSurvivors(d)))
 	} else {
 		first, restore = source.withoutAgent(first)
 	}
@@ -57,6 +57,18 @@ func RestoreRemedy(d *Decision) remedy.Remedy {
 		restore = restore.Flag("--without %s", name)
 	}
 	return first.Then(restore)
+}
+
+// adoptSurvivors returns the commands that take the responding members from another state. They name
+// each machine, because the adoption of a cluster needs all of them.
+func adoptSurvivors(d *Decision) (adoptions remedy.Remedy) {
+	for _, name := range RecordedMembers(d) {
+		seen, _ := d.In.Observed(name)
+		if !core.Marked(d.In, d.Next.Machines[name], seen.Config.Owner) {
+			adoptions = adoptions.Then(remedy.Run("ichor node adopt %s", name).As("take %s from the other Ichor instance", name))
+		}
+	}
+	return adoptions
 }
 
 // restoreSource is what a restore could start from.
