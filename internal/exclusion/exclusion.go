@@ -37,7 +37,8 @@ func Record(s *statefile.State, restored, without []string, at time.Time) {
 		}
 	}
 	for name, m := range s.Machines {
-		installed := m.Role == string(schema.RoleControlPlane) && (m.Managed || m.MemberID != "") && !m.Removed
+		controlPlane := m.Role == string(schema.RoleControlPlane) && !m.Removed
+		installed := controlPlane && (m.Managed || m.MemberID != "")
 		switch {
 		case slices.ContainsFunc(restored, func(uuid string) bool { return uuid != "" && strings.EqualFold(uuid, m.UUID) }):
 			Clear(m)

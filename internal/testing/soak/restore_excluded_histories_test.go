@@ -33,7 +33,7 @@ func (r *run) excludedMajorityReturns() bool {
 	r.w.say("most control planes of %s die", c.c.Name)
 	setDead(true, (*model.Machine).PowerOff)
 	r.restore(c, 0, "")
-	time.Sleep(5 * time.Minute)
+	r.sleep(5 * time.Minute)
 	r.until(2*time.Hour, func() bool { return restoreOf(r.stateOf(c.c)) == nil })
 
 	r.w.say("someone starts the excluded control planes of %s", c.c.Name)

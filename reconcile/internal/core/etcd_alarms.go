@@ -73,7 +73,8 @@ func (v EtcdView) AllCorrupt() bool { return v.blames(0) }
 // NeedsRestore reports a CORRUPT alarm that replacing one member cannot end.
 func (v EtcdView) NeedsRestore() bool {
 	corrupt := len(v.CorruptMachines())
-	return v.AllCorrupt() || corrupt > 1 || corrupt == 1 && v.Voters() < 3
+	noGoodMajority := corrupt > 1 || corrupt == 1 && v.Voters() < 3
+	return v.AllCorrupt() || noGoodMajority
 }
 
 func (v EtcdView) blames(id uint64) bool {
