@@ -61,7 +61,7 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 		case s.PreRestore && recent:
 			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes a restore", s.Name, keptUntil(s.Time)))
 		case !rebuilds[s.Name].IsZero():
-			kept = append(kept, fmt.Sprintf("keeping %s until %s: the cluster was rebuilt", s.Name, keptUntil(rebuilds[s.Name])))
+			kept = append(kept, fmt.Sprintf("keeping %s until %s: etcd's revision fell, as after a rebuild", s.Name, keptUntil(rebuilds[s.Name])))
 		case s.Name == drilled:
 			kept = append(kept, fmt.Sprintf("keeping %s: it is the newest that passed a drill", s.Name))
 		case s.Time.Before(g.Past) && !provedSince(newestFirst, g.Past):

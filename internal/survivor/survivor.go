@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +18,6 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
-	"ichor.maesh.dev/backup/keyspace"
 )
 
 // Database is a [backup.Node] that can read its member's database file.
@@ -45,6 +43,7 @@ type Copy struct {
 	Unread, Damaged string
 
 	drill backup.DrillResult
+	blame blame
 }
 
 // Mark returns the index entry of the copy, given that of its [backup.Taken].
@@ -63,7 +62,7 @@ var errIncomplete = errors.New("its database file is missing or incomplete")
 const statusTimeout = 15 * time.Second
 
 // Newest copies the database of each node, and returns the intact one with the highest revision.
-// One that is [backup.Taken.Blamed] is the last choice.
+// One that a CORRUPT alarm names is the last choice.
 func (c Copier) Newest(ctx context.Context, nodes []backup.Node) (*Copy, error) {
 	var newest *Copy
 	var damaged, unread []string
@@ -92,16 +91,12 @@ func (c Copier) Newest(ctx context.Context, nodes []backup.Node) (*Copy, error) 
 	return newest, nil
 }
 
-// better returns the copy that is not blamed, or else has the higher revision, and closes the other. best may be nil.
+// better returns the copy to keep, and closes the other. best may be nil.
 func better(best, next *Copy) *Copy {
 	if best == nil {
 		return next
 	}
-	prefer := next.Revision > best.Revision
-	if next.Blamed != best.Blamed {
-		prefer = best.Blamed
-	}
-	if prefer {
+	if outranks(next, best) {
 		best, next = next, best
 	}
 	_ = next.Close()
@@ -124,21 +119,10 @@ func (c Copier) copyOne(ctx context.Context, node backup.Node) (*Copy, error) {
 		_ = taken.Close()
 		return nil, fmt.Errorf("its drill failed: %w", err)
 	}
-	taken.Blamed = isBlamed(ctx, node, counts.Alarms)
+	found := blameOf(ctx, node, counts.Alarms)
+	taken.Blamed = found == named || found == doubtful
 	result := backup.DrillResult{At: c.Clock.Now().UTC(), Passed: true, Revision: counts.Revision, Keys: counts.Keys, Resources: counts.Resources}
-	return &Copy{Taken: taken, drill: result}, nil
-}
-
-// isBlamed reports whether a CORRUPT alarm in a member's database may name that member. The file
-// does not tell whose it is, so only a member that still reports its ID can be cleared.
-func isBlamed(ctx context.Context, node backup.Node, alarms []keyspace.Alarm) bool {
-	return slices.ContainsFunc(alarms, func(alarm keyspace.Alarm) bool {
-		if !alarm.Corrupt {
-			return false
-		}
-		status, err := statusOf(ctx, node)
-		return err != nil || alarm.Member == 0 || alarm.Member == status.MemberID
-	})
+	return &Copy{Taken: taken, drill: result, blame: found}, nil
 }
 
 func statusOf(ctx context.Context, node backup.Node) (backup.EtcdStatus, error) {
