@@ -28,6 +28,8 @@ type Assessment struct {
 	Wipe []string
 	// Mark is the location hash of the state that manages the cluster, or empty if unknown.
 	Mark string
+	// TakenFrom has the mark that an adopted machine may still carry, by the machine's name.
+	TakenFrom map[string]string
 	// LastTarget is the machine on which the last restore recovered; empty when there was none.
 	LastTarget string
 	// Target is the machine that must recover. If it is empty, Assess chooses one.
@@ -163,10 +165,11 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 		p.Lines = append(p.Lines, where+" is in maintenance mode and will receive its config")
 		return
 	}
+	ours := slices.Contains([]string{"", a.Mark, a.TakenFrom[m.Name]}, seen.Owner)
 	switch {
 	case seen.MachineType == "worker":
 		block("%s is a worker; etcd can only be recovered on control planes", where)
-	case seen.Owner != "" && a.Mark != "" && seen.Owner != a.Mark:
+	case a.Mark != "" && !ours:
 		block("%s is managed by an Ichor with a different state; specify that state with --state", where)
 	case seen.Stage != "booting" && seen.Stage != "running":
 		later("%s is %s", where, cmp.Or(seen.Stage, "in an unknown stage"))

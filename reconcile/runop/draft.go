@@ -144,16 +144,17 @@ func specOf(target *Target, request Request, options Options) (schema.OperationS
 // signedFor returns the ID of the state that an operation names. It is empty for an ordinary
 // operation in a cluster that has never needed an adoption, so earlier releases can read the file.
 func signedFor(kind schema.OperationKind, options Options) string {
-	recorded := ""
-	if options.State != nil {
-		recorded = options.State.StateID
+	state := options.State
+	if state == nil { // The machines may be another state's.
+		return options.StateID
 	}
 	// These kinds act on machines that carry another state's ID, or none.
 	unmarked := kind.IsAdoption() || kind == schema.OperationBootstrap || kind == schema.OperationEtcdRestore
-	if recorded == "" && !unmarked {
-		return ""
+	elsewhere := slices.ContainsFunc(slices.Collect(maps.Values(state.Machines)), core.WasManagedElsewhere)
+	if state.StateID != "" || unmarked || elsewhere {
+		return cmp.Or(options.StateID, state.StateID)
 	}
-	return cmp.Or(options.StateID, recorded)
+	return ""
 }
 
 // fieldNamed returns a field of the struct that pointer points to, ignoring case.

@@ -212,6 +212,10 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 		last = shared
 	}
 	assessment := recovery.Assessment{Machines: r.machines, Wipe: r.Wipe, Mark: r.mark, Target: r.Target, LastTarget: recovery.LastTarget(last, state.LastRestore)}
+	assessment.TakenFrom = map[string]string{}
+	for name, m := range state.Machines {
+		assessment.TakenFrom[name] = m.TakenFrom
+	}
 	if r.NewState {
 		assessment.Mark = ""
 	}

@@ -170,6 +170,9 @@ func checkAdoptable(spec schema.OperationSpec, c plan.Cluster) error {
 		return nil
 	}
 	hint := fmt.Sprintf("start %s or, if it is permanently down, run 'ichor node remove %[1]s --gone --cluster %s --follow'; then repeat this command", missing[0], c.Name)
+	if spec.Kind == schema.OperationAdoptCluster {
+		hint += fmt.Sprintf("; if etcd has lost its quorum, instead run 'ichor node adopt MACHINE --cluster %s --follow' for each control plane that responds", c.Name)
+	}
 	if len(c.Unreachable) == len(c.Machines) {
 		hint = "check the machines' power and your network, and repeat this command"
 	}
