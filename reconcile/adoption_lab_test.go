@@ -76,13 +76,15 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		require.Contains(t, saysOf(report, "w-1").Message, "ichor node adopt w-1")
 		require.Equal(t, map[string]int{"cp-1": 1, "w-1": 1}, l.accepted("ApplyConfiguration"), "by hand, and nothing since")
 
-		adopted := func(machine string) *statefile.OperationState {
-			l.push("adopt-"+machine, "ichor-operation@prod", adoptBody(machine, l.uuid(machine)))
+		// The lab backdates its files, so after the first takeover only one that names the state runs.
+		forThisState := fmt.Sprintf("  stateID: %q\n", report.Clusters[0].State.StateID)
+		adopted := func(machine, state string) *statefile.OperationState {
+			l.push("adopt-"+machine, "ichor-operation@prod", state+adoptBody(machine, l.uuid(machine)))
 			op := decidetest.OperationNamed(l.run(l.config("adopts-"+machine), inPhase("adopt-"+machine, statefile.OperationCompleted)).Clusters[0].State, "adopt-"+machine)
 			require.Equal(t, statefile.OperationCompleted, op.Phase, op.Message)
 			return op // the rollout that follows may have the lock already
 		}
-		op := adopted("w-1")
+		op := adopted("w-1", "")
 		require.Contains(t, op.Message, "taken over from the Ichor instance with state ID elsewhere")
 		report = l.run(l.config("agent-2"), func(r Report) bool {
 			return saysOf(r, "w-1").Status && len(r.Clusters) > 0 && r.Clusters[0].State.Rollout == nil && r.Clusters[0].State.Machines["w-1"].TakenFrom == ""
@@ -92,7 +94,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		require.Equal(t, "Adopting", saysOf(report, "cp-1").Reason)
 		require.Equal(t, map[string]int{"cp-1": 1, "w-1": 3}, l.accepted("ApplyConfiguration"), "one try and one confirmation, and cp-1 is nobody's yet")
 
-		adopted("cp-1")
+		adopted("cp-1", forThisState)
 		report = l.run(l.config("agent-3"), allReady)
 		require.True(t, allReady(report), "%+v", report.Problems())
 		require.Equal(t, map[string]int{"cp-1": 3, "w-1": 3}, l.accepted("ApplyConfiguration"))
@@ -103,7 +105,7 @@ func TestASignedAdoptTakesMachinesOver(t *testing.T) {
 		}
 		require.Equal(t, map[string]int{"cp-1": 1}, l.accepted("Bootstrap"))
 		require.Empty(t, l.cordonedNodes())
-		op = l.does("adopt-again", adoptBody("w-1", l.uuid("w-1")), statefile.OperationPaused)
+		op = l.does("adopt-again", forThisState+adoptBody("w-1", l.uuid("w-1")), statefile.OperationPaused)
 		require.Contains(t, op.FailureReason, "w-1 is already managed by this Ichor instance")
 	})
 }
