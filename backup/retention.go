@@ -24,6 +24,8 @@ type Guard struct {
 	Past time.Time
 	// Named maps each snapshot that a restore needs to the name of that restore.
 	Named map[string]string
+	// Rebuilt is when an empty etcd last replaced an earlier one, or zero.
+	Rebuilt time.Time
 }
 
 // undoLife is how long a pre-upgrade or pre-restore snapshot is kept. It is measured against the
@@ -45,7 +47,7 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 	slices.SortFunc(newestFirst, func(a, b Snapshot) int { return strings.Compare(b.Name, a.Name) })
 	wanted := wantedBy(newestFirst, r)
 	newest, drilled := newestOf(newestFirst)
-	rebuilds := keptForRebuilds(newestFirst)
+	rebuilds := keptForRebuilds(newestFirst, g.Rebuilt)
 	for _, s := range slices.Backward(newestFirst) {
 		recent := newestFirst[0].Time.Sub(s.Time) < undoLife
 		switch {
@@ -61,7 +63,7 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 		case s.PreRestore && recent:
 			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes a restore", s.Name, keptUntil(s.Time)))
 		case !rebuilds[s.Name].IsZero():
-			kept = append(kept, fmt.Sprintf("keeping %s until %s: etcd's revision fell, as after a rebuild", s.Name, keptUntil(rebuilds[s.Name])))
+			kept = append(kept, fmt.Sprintf("keeping %s until %s: etcd was rebuilt, or its revision fell", s.Name, keptUntil(rebuilds[s.Name])))
 		case s.Name == drilled:
 			kept = append(kept, fmt.Sprintf("keeping %s: it is the newest that passed a drill", s.Name))
 		case s.Time.Before(g.Past) && !provedSince(newestFirst, g.Past):

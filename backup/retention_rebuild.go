@@ -8,14 +8,15 @@ import (
 // keptForRebuilds returns the snapshots that are kept for a recent rebuild, with the time of the new
 // cluster's first snapshot. They are the previous cluster's last one and its last drilled one.
 //
-// A rebuild shows in the index as a revision that falls, so every state sees it. The first snapshot
-// of the new cluster is kept as well, because it is that evidence.
-func keptForRebuilds(newestFirst []Snapshot) map[string]time.Time {
+// The state knows only its own last rebuild, at recorded. Others show in the index as a revision that
+// falls. The first snapshot of the new cluster is kept as well, because it is that evidence.
+func keptForRebuilds(newestFirst []Snapshot, recorded time.Time) map[string]time.Time {
 	ordinary := slices.DeleteFunc(slices.Clone(newestFirst), func(s Snapshot) bool { return s.PreRestore || s.Deleting || s.Missing })
 	kept := map[string]time.Time{}
 	for n := len(ordinary) - 1; n > 0; n-- {
 		last, first := ordinary[n], ordinary[n-1]
-		rebuilt := first.Revision > 0 && first.Revision < last.Revision
+		fell := first.Revision > 0 && first.Revision < last.Revision
+		rebuilt := fell || last.Time.Before(recorded) && !first.Time.Before(recorded)
 		if !rebuilt || newestFirst[0].Time.Sub(first.Time) >= undoLife {
 			continue
 		}

@@ -325,5 +325,5 @@ func guard(s *statefile.State) backup.Guard {
 	if r := s.LastRestore; r != nil && r.At.After(past) {
 		past = r.At
 	}
-	return backup.Guard{Past: past}
+	return backup.Guard{Past: past, Rebuilt: s.RebuiltAt()}
 }
