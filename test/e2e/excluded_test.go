@@ -10,6 +10,7 @@ import (
 // TestLong_Excluded_MachinesReturn follows the printed remedies from a lost quorum, through the
 // return of the lost machines with their disks, to a healthy cluster.
 func TestLong_Excluded_MachinesReturn(t *testing.T) {
+	t.Parallel()
 	for name, story := range map[string]struct {
 		network string
 		restore func(l laptop) string
