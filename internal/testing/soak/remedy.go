@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
 )
 
@@ -143,7 +144,7 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 	case x.Kind == schema.OperationAdopt: // A paused operation keeps the message of its pause.
 		return !state.Machines[x.Target].Managed || state.Machines[x.Target].Ready.Reason == "ManagedElsewhere"
 	case x.Action == schema.ActionEtcdRejoin && m.Etcd != nil && m.Etcd.Has(m.Member):
-		return m.DataDamaged || m.Etcd != c.c.Etcds[len(c.c.Etcds)-1]
+		return m.DataDamaged || blamed(m) || m.Etcd != c.c.Etcds[len(c.c.Etcds)-1]
 	case x.BootEntryChecked:
 		return m.RunsDefault()
 	case x.AllowDowngrade:
@@ -156,6 +157,10 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return installsRepair || state.Ready.Reason != "Upgrading" // Otherwise it offers to override a wait.
 	}
 	return true
+}
+
+func blamed(m *model.Machine) bool {
+	return slices.Contains(m.Etcd.Alarms, talos.EtcdAlarm{Member: m.Member, Kind: "CORRUPT"})
 }
 
 // retryHelps reports whether the cause of a stop is gone, and Ichor does not continue by itself.
