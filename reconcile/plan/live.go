@@ -137,7 +137,7 @@ func notAsked(in reconcile.Input, name string, s reconcile.Seen) string {
 	switch {
 	case s.Mode != talos.ModeConfigured:
 		return name + " is in maintenance mode and cannot be authenticated"
-	case view.Owner != "" && view.Owner != in.Mark:
+	case !core.Marked((*core.Input)(&in), in.State.Machines[name], view.Owner):
 		return fmt.Sprintf("%s is managed by another Ichor instance (state ID %s)", name, view.Owner)
 	case view.Persistent != "" && view.Persistent != view.Active:
 		return fmt.Sprintf("%s has a staged or tried config", name)

@@ -286,10 +286,11 @@ func (k *cluster) followOperations(c reconcile.ClusterStatus, only []string, fir
 	return events
 }
 
+// followBackups does not say who stored a snapshot, because another computer may share the destination.
 func (k *cluster) followBackups(c reconcile.ClusterStatus, first bool) (events []Event) {
 	for _, b := range c.Backups {
 		if !first && b.LastSuccess != "" && b.LastSuccess != k.snapshots[b.Name] {
-			events = append(events, Event{Text: fmt.Sprintf("backup %s has stored a snapshot", b.Name)})
+			events = append(events, Event{Text: fmt.Sprintf("backup %s has a new snapshot", b.Name)})
 		}
 		k.snapshots[b.Name] = b.LastSuccess
 	}
