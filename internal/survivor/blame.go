@@ -38,16 +38,11 @@ func blameOf(ctx context.Context, node backup.Node, alarms []keyspace.Alarm) bla
 	return cleared
 }
 
-// outranks reports whether a is a better copy than b. Doubt alone does not put a copy behind one
-// without an alarm, which may be much older.
+// outranks reports whether a is a better copy than b. Only a member that an alarm clears is known to be
+// good. One without an alarm may have stopped long before it.
 func outranks(a, b *Copy) bool {
-	switch {
-	case (a.blame == named) != (b.blame == named):
-		return b.blame == named
-	case a.blame == cleared && b.blame == doubtful:
-		return true
-	case a.blame == doubtful && b.blame == cleared:
-		return false
+	if (a.blame == cleared) != (b.blame == cleared) {
+		return a.blame == cleared
 	}
 	return a.Revision > b.Revision
 }

@@ -15,10 +15,11 @@ func TestOutranks(t *testing.T) {
 		return c
 	}
 	for name, pair := range map[string][2]*Copy{
-		"the newer":                            {at(9, noAlarm), at(5, noAlarm)},
-		"any before one that is named":         {at(5, doubtful), at(9, named)},
-		"one that is cleared before any doubt": {at(5, cleared), at(9, doubtful)},
-		"a newer one in doubt":                 {at(9, doubtful), at(5, noAlarm)},
+		"the newer":                              {at(9, noAlarm), at(5, noAlarm)},
+		"a named one before an old one":          {at(9, named), at(5, noAlarm)},
+		"one that is cleared before a named one": {at(5, cleared), at(9, named)},
+		"one that is cleared before any doubt":   {at(5, cleared), at(9, doubtful)},
+		"a newer one in doubt":                   {at(9, doubtful), at(5, noAlarm)},
 	} {
 		require.True(t, outranks(pair[0], pair[1]), name)
 		require.False(t, outranks(pair[1], pair[0]), name)

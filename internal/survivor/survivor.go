@@ -62,7 +62,7 @@ var errIncomplete = errors.New("its database file is missing or incomplete")
 const statusTimeout = 15 * time.Second
 
 // Newest copies the database of each node, and returns the intact one with the highest revision.
-// One that a CORRUPT alarm names is the last choice.
+// Under a CORRUPT alarm, it prefers those that the alarm does not name.
 func (c Copier) Newest(ctx context.Context, nodes []backup.Node) (*Copy, error) {
 	var newest *Copy
 	var damaged, unread []string
