@@ -15,6 +15,8 @@ type Volume struct {
 	// ID is Talos's, such as u-data.
 	ID    string
 	Ready bool
+	// Mounted is never set for a raw or swap volume. Talos mounts a volume only after it is ready, which can fail.
+	Mounted bool
 	// Phase and Message are empty if Talos has no status for the volume.
 	Phase, Message string
 	// Disk and Size are empty until Talos has located the volume, and for a directory.
@@ -48,9 +50,14 @@ func (l *look) volumes(ctx context.Context) {
 		return
 	}
 	l.read(ctx, "reading its volumes", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+		mounted, err := l.session.mountedVolumes(ctx)
+		if err != nil {
+			return nil, err
+		}
 		volumes := DeclaredVolumes(active)
 		for n := range volumes {
 			v := &volumes[n]
+			v.Mounted = mounted[v.ID]
 			status, err := l.session.volume(ctx, v.ID)
 			if err != nil {
 				return nil, err

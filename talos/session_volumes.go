@@ -74,10 +74,19 @@ func (s *Session) mounted(ctx context.Context, id string) (bool, error) {
 	if volume == nil || volume.Phase != block.VolumePhaseReady {
 		return false, err
 	}
+	mounted, err := s.mountedVolumes(ctx)
+	return mounted[id], err
+}
+
+func (s *Session) mountedVolumes(ctx context.Context) (map[string]bool, error) {
 	mounts, err := list[*block.MountStatus](ctx, s.state, block.NamespaceName, block.MountStatusType)
-	return slices.ContainsFunc(mounts, func(mount *block.MountStatus) bool {
-		return mount.TypedSpec().Spec.VolumeID == id && !mount.TypedSpec().Detached
-	}), err
+	mounted := map[string]bool{}
+	for _, mount := range mounts {
+		if !mount.TypedSpec().Detached {
+			mounted[mount.TypedSpec().Spec.VolumeID] = true
+		}
+	}
+	return mounted, err
 }
 
 func (s *Session) encrypted(ctx context.Context, id string) (Fact, error) {

@@ -37,7 +37,7 @@ type Wipe struct {
 	// there may be on EPHEMERAL.
 	Unready []string
 	// Locked are the mount points of the volumes whose keys the wipe destroys. LockedDevice is set
-	// if a raw volume is among those.
+	// if a raw volume may be among those.
 	Locked       []string
 	LockedDevice bool
 	// Evicts is set if Longhorn first moves the last replicas off the machine.

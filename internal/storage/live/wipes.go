@@ -30,7 +30,7 @@ func Wipe(machine string, o talos.Observation) storage.Wipe {
 		mount := mountPoint(volume.ID)
 		switch {
 		case mount == "", slices.Contains(directories, volume.ID):
-		case isReady(o.Volumes, volume.ID):
+		case inUse(o.Volumes, volume.ID):
 			w.Mounts = append(w.Mounts, mount)
 		default:
 			w.Unready = append(w.Unready, mount)
@@ -60,6 +60,7 @@ func EtcdWipe(machine string, o talos.Observation) storage.Wipe {
 func RemovalWipe(machine string, o talos.Observation) storage.Wipe {
 	w := Wipe(machine, o)
 	if !w.MountsKnown {
+		w.LockedDevice = true // Nothing rules that out.
 		return w
 	}
 	for _, id := range lockedVolumes(o.Active) {
@@ -88,7 +89,7 @@ func FatesInRemoval(c config.Provider, observed []talos.Volume) (fates VolumeFat
 		switch id := volume.ID; {
 		case slices.Contains(fates.Directories, id), slices.Contains(fates.Locked, id):
 		case strings.HasPrefix(id, constants.SwapVolumePrefix): // It has no data to keep.
-		case isReady(observed, id):
+		case inUse(observed, id):
 			fates.Kept = append(fates.Kept, id)
 		default:
 			fates.Unready = append(fates.Unready, id)
@@ -97,8 +98,10 @@ func FatesInRemoval(c config.Provider, observed []talos.Volume) (fates VolumeFat
 	return fates
 }
 
-func isReady(observed []talos.Volume, id string) bool {
-	return slices.ContainsFunc(observed, func(v talos.Volume) bool { return v.ID == id && v.Ready })
+// inUse reports whether a volume is ready and, unless it is a raw one, mounted.
+func inUse(observed []talos.Volume, id string) bool {
+	n := slices.IndexFunc(observed, func(v talos.Volume) bool { return v.ID == id && v.Ready })
+	return n >= 0 && (observed[n].Mounted || mountPoint(id) == "")
 }
 
 // mountPoint returns "" for a raw or swap volume.

@@ -29,7 +29,8 @@ func withVolumes(t *testing.T) talos.Observation {
 	require.NoError(t, err)
 	o := talos.Observation{Mode: talos.ModeConfigured, Hostname: "a", Active: active, Volumes: talos.DeclaredVolumes(active)}
 	for n := range o.Volumes {
-		o.Volumes[n].Ready = o.Volumes[n].ID != "u-failed"
+		o.Volumes[n].Ready = true
+		o.Volumes[n].Mounted = o.Volumes[n].ID != "u-failed" && o.Volumes[n].ID != "r-osd"
 	}
 	return o
 }

@@ -23,7 +23,7 @@ func (m *Machine) volumes() []talos.Volume {
 		case m.DataDiskDead || v.Message != "":
 			v.Phase, v.Message = "failed", noDisk
 		default:
-			v.Phase, v.Ready = "ready", true
+			v.Phase, v.Ready, v.Mounted = "ready", true, true
 		}
 	}
 	return volumes

@@ -2,6 +2,7 @@ package machined
 
 import (
 	"cmp"
+	"path"
 	"regexp"
 
 	blockapi "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
@@ -27,6 +28,8 @@ func (m *Machine) publishUserVolumes(now config.Provider) {
 		r := block.NewVolumeStatus(block.NamespaceName, id)
 		*r.TypedSpec(), wanted[id] = spec, true
 		m.put(r)
+		mounts := id[0] == 'u' || id[0] == 'e'
+		m.volumes.publishMount(id, path.Join(constants.UserVolumeMountPoint, id[2:]), &spec, mounts && spec.Phase == block.VolumePhaseReady)
 	}
 	provision := func(id, format string, request configapi.VolumeProvisioningConfig) {
 		publish(id, m.provisionVolume(Partition{Label: id, Filesystem: format, Size: cmp.Or(request.MinSize().ValueOrZero(), 100<<20)}, request))
@@ -47,6 +50,7 @@ func (m *Machine) publishUserVolumes(now config.Provider) {
 	for _, r := range all.Items {
 		if id := r.Metadata().ID(); declaredVolume.MatchString(id) && !wanted[id] {
 			m.drop(block.NewVolumeStatus(block.NamespaceName, id))
+			m.drop(block.NewMountStatus(block.NamespaceName, id))
 		}
 	}
 	m.publishDiscovered()
