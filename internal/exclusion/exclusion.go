@@ -25,8 +25,8 @@ func Recorded(m *statefile.MachineState) bool {
 	return m != nil && slices.ContainsFunc(m.Conditions, Is)
 }
 
-// Record notes that etcd was restored on the machines with the given UUIDs. It marks every other
-// installed control plane, and the machines named in without, which a new state may not know yet.
+// Record notes that a restore, which began at a time, has put etcd on the machines with the given UUIDs. It marks
+// every other installed control plane, and the machines named in without, which a new state may not know yet.
 func Record(s *statefile.State, restored, without []string, at time.Time) {
 	for _, name := range without {
 		if s.Machines == nil {
@@ -42,8 +42,9 @@ func Record(s *statefile.State, restored, without []string, at time.Time) {
 		switch {
 		case slices.ContainsFunc(restored, func(uuid string) bool { return uuid != "" && strings.EqualFold(uuid, m.UUID) }):
 			Clear(m)
-		case Recorded(m):
-		case installed || slices.Contains(without, name):
+		case slices.ContainsFunc(m.Conditions, func(c statefile.Condition) bool { return Is(c) && !c.Since.Before(at) }):
+		case Recorded(m) || installed || slices.Contains(without, name):
+			Clear(m) // It may have joined unseen since an earlier restore, with another ID.
 			m.StaleMember = m.MemberID
 			m.MemberID = ""
 			m.Conditions = append(m.Conditions, raised(conditionExcluded, "a restore excluded it, so its etcd data is stale", at))

@@ -31,8 +31,12 @@ func TestRecord(t *testing.T) {
 	require.Empty(t, s.Machines["lost"].MemberID)
 	require.Equal(t, "2", s.Machines["lost"].StaleMember)
 
+	Record(s, []string{"a"}, nil, first)
+	require.Equal(t, "2", s.Machines["lost"].StaleMember, "the same restore changes nothing")
+	Record(s, []string{"a"}, nil, first.Add(time.Minute))
+	require.Empty(t, s.Machines["lost"].StaleMember, "it may have had another member since")
+
 	Record(s, []string{"b"}, nil, first.Add(time.Hour))
 	require.ElementsMatch(t, []string{"restored", "unknown"}, excluded(), "a later restore includes the lost machine")
 	require.Len(t, s.Machines["unknown"].Conditions, 1)
-	require.Equal(t, first, s.Machines["unknown"].Conditions[0].Since)
 }

@@ -108,3 +108,48 @@ func TestExcluded_RebuildNeedsThemWiped(t *testing.T) {
 		require.Equal(s.t, 2, s.etcdCount())
 	}, withBackups, unreported)
 }
+
+func TestExcluded_SecondExclusionAfterAnUnseenJoin(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		restoreWithoutTwo := func() {
+			s.die("cp-1")
+			s.die("cp-2")
+			s.sleep(5 * time.Minute)
+			require.True(s.t, s.restore(s.cluster, 0, ""))
+			s.apply(nil)
+		}
+		s.requireApplied(statefile.ResultSuccess, "")
+		restoreWithoutTwo()
+		s.locked(func() { s.machine("cp-1").WipeEtcd(); s.machine("cp-2").WipeEtcd() })
+		s.revive("cp-1", "cp-2")
+		s.sleep(20 * time.Minute)
+		restoreWithoutTwo()
+		s.revive("cp-1", "cp-2")
+		s.sleep(20 * time.Minute)
+		s.apply(nil)
+		require.Contains(s.t, s.state().Ready.Message, "running again on cp-1, cp-2")
+		require.Equal(s.t, "cp-3", s.snapshotList()[0].Member)
+	}, withBackups, withoutAgent, unreported)
+}
+
+func TestExcluded_MembersThatAnotherStateRenewed(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.handOver()
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+		s.awaitReady()
+		s.die("cp-1")
+		s.die("cp-2")
+		s.switchComputer()
+		s.sleep(5 * time.Minute)
+		s.awaitOperation(s.typed("ichor node adopt cp-3"), statefile.OperationCompleted)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.awaitOperation("op-2", statefile.OperationCompleted)
+		s.revive("cp-1", "cp-2")
+		s.sleep(15 * time.Minute)
+		require.Contains(s.t, s.state().Ready.Message, "running again on cp-1, cp-2")
+	}, withBackups, unreported)
+}

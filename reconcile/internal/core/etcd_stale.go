@@ -38,8 +38,24 @@ func StillExcluded(in *Input, record *statefile.MachineState, seen Seen) bool {
 	if len(seen.Etcd.Members) == 1 && !Marked(in, record, seen.Config.Owner) {
 		return false // Another state has restored etcd on it, which can give it the same ID again.
 	}
-	bothKnown := record.StaleMember != "" && seen.Etcd.MemberID != 0
-	return !bothKnown || HexID(seen.Etcd.MemberID) == record.StaleMember
+	if seen.Etcd.MemberID == 0 {
+		return true
+	}
+	if members := restoredMembers(in); members != nil {
+		return !slices.ContainsFunc(members, func(m talos.EtcdMember) bool { return m.ID == seen.Etcd.MemberID })
+	}
+	return record.StaleMember == "" || HexID(seen.Etcd.MemberID) == record.StaleMember
+}
+
+// restoredMembers returns the member list of a control plane that nobody has signed out, or nil.
+func restoredMembers(in *Input) []talos.EtcdMember {
+	for _, name := range ControlPlaneNames(in) {
+		seen, _ := in.Observed(name)
+		if record := in.Record(name); seen.Etcd.Members != nil && !record.Removed && !exclusion.Recorded(record) {
+			return seen.Etcd.Members
+		}
+	}
+	return nil
 }
 
 // HasStaleData reports whether a machine's etcd data is known not to be the only copy.

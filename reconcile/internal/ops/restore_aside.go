@@ -29,7 +29,7 @@ func recordExclusions(d *steps.Decision, op *statefile.OperationState) {
 	}
 	restored := xslices.Map(view.RestoredOn, func(m recovery.Machine) string { return m.UUID })
 	without := xslices.Map(view.Excluded, func(m recovery.Machine) string { return m.Name })
-	exclusion.Record(d.Next, restored, without, d.In.Timestamp())
+	exclusion.Record(d.Next, restored, without, op.StartedAt)
 	converge.TrackExclusions(d)
 }
 

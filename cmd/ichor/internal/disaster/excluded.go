@@ -39,7 +39,7 @@ func (r *Recovery) recordExclusions(ctx context.Context, ended *recovery.Marker,
 	restored := xslices.Map(ended.Machines, func(m recovery.Machine) string { return m.UUID })
 	without := xslices.Map(r.excluded(ended), func(m recovery.Machine) string { return m.Name })
 	return fence.State.Swap(ctx, func(s *statefile.State) error {
-		exclusion.Record(s, restored, without, ended.Ended.UTC().Truncate(time.Second))
+		exclusion.Record(s, restored, without, ended.Began.UTC().Truncate(time.Second))
 		return nil
 	})
 }
