@@ -93,6 +93,7 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 		w.keeper = keeper.New(keeper.Options{State: w.state, Opener: w.agent.backups.Opener, Spool: w.agent.backups.Spool, Limits: w.agent.backups.Limits,
 			Identities: w.agent.identities, History: commitHistory{w}, Clock: w.agent.clock, Log: w.log, Scrubber: w.agent.scrubber})
 	}
+	w.endSupersededRestores(ctx, desired, plan.Next)
 	want := keeper.Want{Fleet: w.good.Fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(plan.Next, in), Named: toRestore(plan.Next),
 		CAs: plan.Next.Authorities.ForSnapshot(), Commit: w.good.Revision.Commit, Committed: w.good.Revision.Committed, Manages: managesAnyMachine(&in, plan.Next)}
 	for _, name := range steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in))) {

@@ -36,6 +36,25 @@ func TestHands_TakeoverAfterALostQuorum(t *testing.T) {
 	}, withBackups, unreported)
 }
 
+// rebuildElsewhere interrupts the restore op-1, rebuilds the cluster from the other computer, and
+// returns to the first one. It returns the calls that the machines get from then on.
+func (s *scenario) rebuildElsewhere(adopt bool) func() []string {
+	s.switchComputer()
+	s.eraseEtcd("cp-1", "cp-2", "cp-3")
+	if adopt {
+		s.awaitManagedElsewhere()
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+	}
+	s.sleep(5 * time.Minute)
+	s.awaitOperation(s.typed("ichor cluster bootstrap cp-1"), statefile.OperationCompleted)
+	s.awaitReady()
+	s.sleep(20 * time.Minute)
+	require.True(s.t, s.snapshotList()[0].Time.After(s.state().RebuiltAt()), "the new cluster has a snapshot")
+	calls := s.callsFromNow()
+	s.switchComputer()
+	return calls
+}
+
 func TestHands_InterruptedRestoreSparesARebuiltCluster(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
@@ -46,22 +65,43 @@ func TestHands_InterruptedRestoreSparesARebuiltCluster(t *testing.T) {
 		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		require.False(s.t, s.awaitStep("op-1", "looking").Marked)
-		require.NotEmpty(s.t, s.state().Machines["cp-3"].TakenFrom)
 
-		s.switchComputer()
-		s.eraseEtcd("cp-1", "cp-2", "cp-3")
-		s.sleep(5 * time.Minute)
-		request, err := parseCommand("ichor cluster bootstrap cp-1")
-		require.NoError(s.t, err)
-		signer := *s.state()
-		signer.StateID = s.w.stateID() // A command without an agent names its state.
-		s.awaitOperation(s.runRemedy(s.cluster, &signer, remedy{"ichor cluster bootstrap cp-1", request}), statefile.OperationCompleted)
-		s.awaitReady()
-
-		calls := s.callsFromNow()
-		s.switchComputer()
-		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "is not managed by this Ichor instance")
-		s.sleep(10 * time.Minute)
+		calls := s.rebuildElsewhere(false)
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Contains(s.t, paused.Message, "names another Ichor instance")
+		s.control(s.cluster, paused, false, "")
+		s.awaitOperation("op-1", statefile.OperationCancelled)
 		require.Empty(s.t, calls())
+	}, withBackups, unreported)
+}
+
+func TestHands_RebuildEndsAnotherStatesRestore(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.damageEtcd("cp-1", "cp-2")
+		s.sleep(5 * time.Minute)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.await("its marker", func(state *statefile.State) bool { return restoreOf(state) != nil && restoreOf(state).Marked })
+
+		calls := s.rebuildElsewhere(true)
+		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationCancelled).Message, "a signed bootstrap started an empty etcd")
+		require.Empty(s.t, calls())
+	}, withBackups, unreported)
+}
+
+func TestHands_InterruptedTakeoverAsksOnce(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.damageEtcd("cp-1", "cp-2")
+		s.switchComputer()
+		s.awaitManagedElsewhere()
+		s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.awaitStep("op-1", "looking")
+		s.hosts[0].process.kill("by the user")
+		s.control(s.cluster, s.awaitOperation("op-1", statefile.OperationPaused), true, "")
+		s.awaitOperation("op-1", statefile.OperationCompleted)
 	}, withBackups, unreported)
 }

@@ -70,7 +70,6 @@ func Admit(d *steps.Decision) {
 		return // A wrong clock would permanently refuse valid operations.
 	}
 	trackUnlisted(d)
-	yieldToActiveState(d)
 	skipNewFiles(d)
 	admitFiles(d)
 	skipUnstarted(d)

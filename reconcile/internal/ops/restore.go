@@ -351,6 +351,9 @@ func NextRestore(s Situation) move {
 		view = nil
 	}
 	order := &core.RestoreOrder{Digest: s.Op.Digest, Pause: s.Op.Pause, Spec: *s.Spec.EtcdRestore, Marked: s.Op.Marked, Cancel: s.Op.Cancelling}
+	if m := s.pauseIfOvertaken(); m.Pause != diag.None && (view == nil || !view.Done) {
+		return m
+	}
 	if view == nil && !s.Op.Marked {
 		if why := s.unsettled(); why != diag.None && s.missigned() == diag.None && (s.Op.Step != StepLooking || s.Since() < s.In.Timing.Patience) {
 			return move{Step: StepLooking, Wait: diag.Newf("%s; waiting up to %s for this to clear before changing anything", why, s.In.Timing.Patience)}

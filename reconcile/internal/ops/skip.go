@@ -129,21 +129,6 @@ func skipNewFiles(d *steps.Decision) {
 	}
 }
 
-// yieldToActiveState ends the adoption of the machines that still carry another state's ID, if an
-// operation has been signed for that state since. It is in use, and may have replaced what was adopted.
-func yieldToActiveState(d *steps.Decision) {
-	for _, f := range d.In.Operations.Files {
-		if f.Spec == nil || f.Spec.StateID == "" || !f.CreatedAt.After(d.Next.TakenOver) {
-			continue
-		}
-		for _, memory := range d.Next.Machines {
-			if memory.TakenFrom == f.Spec.StateID && isNewFile(d, f) {
-				memory.TakenFrom = ""
-			}
-		}
-	}
-}
-
 // skipUnstarted skips the accepted operations that turn out to be another state's. The machines may
 // have been off when they were accepted.
 func skipUnstarted(d *steps.Decision) {

@@ -1,0 +1,60 @@
+package reconcile
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/statefile"
+)
+
+// markerTimeout bounds the attempt to end one marker.
+const markerTimeout = 30 * time.Second
+
+// endSupersededRestores ends the unfinished restores that another state began before a signed
+// bootstrap. Their markers would suspend the new cluster's backups, and could be resumed over its data.
+func (w *worker) endSupersededRestores(ctx context.Context, desired Cluster, state *statefile.State) {
+	if state.RebuiltAt().IsZero() || core.Restoring(state) != nil {
+		return
+	}
+	for _, b := range desired.Backups {
+		name := b.Metadata.Name
+		if memory := state.Backups[name]; memory == nil || memory.Ready.Reason != "RestoreInProgress" {
+			continue
+		}
+		if err := w.endMarker(ctx, desired, name, state.RebuiltAt()); err != nil {
+			problem := w.agent.scrubber.Text(err.Error())
+			w.logOnce("marker "+name, problem, func() { w.log.Warn("cannot end a restore of the previous cluster", "backup", name, "problem", problem) })
+		}
+	}
+}
+
+func (w *worker) endMarker(ctx context.Context, desired Cluster, backup string, rebuilt time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
+	defer cancel()
+	place, err := w.openBackup(ctx, desired, backup)
+	if err != nil {
+		return err
+	}
+	file := place.Marker()
+	marker, err := readMarker(ctx, file)
+	if err != nil || marker == nil {
+		return err
+	}
+	if marker.Phase == recovery.PhaseDone || !marker.Began.Before(rebuilt) {
+		return nil
+	}
+	marker.Phase = recovery.PhaseDone
+	marker.Cancelled = true
+	marker.Ended = core.Stamp(w.agent.clock.Now())
+	marker.Recovered = nil // That etcd is gone.
+	marker.Notes = []string{"a signed bootstrap started an empty etcd at " + rebuilt.UTC().Format(time.RFC3339) + ", so this restore was ended"}
+	content, err := json.Marshal(marker)
+	if err != nil {
+		return fmt.Errorf("encoding the restore marker: %w", err)
+	}
+	return file.Swap(ctx, content)
+}
