@@ -96,6 +96,10 @@ func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.I
 	w.endSupersededRestores(ctx, desired, plan.Next)
 	want := keeper.Want{Fleet: w.good.Fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(plan.Next, in), Named: toRestore(plan.Next),
 		CAs: plan.Next.Authorities.ForSnapshot(), Commit: w.good.Revision.Commit, Committed: w.good.Revision.Committed, Manages: managesAnyMachine(&in, plan.Next)}
+	// The call follows this pass's hold, and the etcd that it starts is empty.
+	if slices.ContainsFunc(plan.Actions, func(a core.Action) bool { return a.Kind == core.ActBootstrap }) {
+		want.Hold = steps.AwaitsBootstrap
+	}
 	for _, name := range steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in))) {
 		node := w.nodes.Member(talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name), ControlPlane: true})
 		if exclusion.Recorded(plan.Next.Machines[name]) {

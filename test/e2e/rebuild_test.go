@@ -34,7 +34,9 @@ func TestLong_RebuildAWipedCluster(t *testing.T) {
 	require.False(t, etcd.has("/registry/previous"))
 
 	last := previous[len(previous)-1]
-	require.NotContains(t, l.run(0, "cd fleet; "+restoreNow+" --dry-run"), last, "the default is a snapshot of the new cluster")
+	plan := l.run(0, "cd fleet; "+restoreNow+" --dry-run")
+	require.NotContains(t, plan, last, "the default is a snapshot of the new cluster")
+	require.Regexp(t, `\s[1-9]\d+\s+keys`, plan, "Kubernetes had written to it")
 	require.Contains(t, l.run(0, "cd fleet; "+restoreNow+" --snapshot "+last), "the snapshot is of the previous cluster")
 	require.True(t, etcd.has("/registry/previous"))
 }

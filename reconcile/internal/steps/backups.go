@@ -86,6 +86,9 @@ func copyRequested(state *statefile.State) bool {
 	return false
 }
 
+// AwaitsBootstrap holds the backups of a cluster whose etcd has yet to start.
+var AwaitsBootstrap = keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
+
 // BackupHold returns why a cluster's backups are suspended, or the zero Verdict.
 func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
 	etcd := core.ViewEtcd(&in)
@@ -97,7 +100,7 @@ func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
 			Message: fmt.Sprintf("%s is managed by another Ichor instance, so this one takes no snapshots and runs no drills or pruning; "+
 				"run only one Ichor instance per cluster", Elsewhere(state))}
 	case !core.Bootstrapped(state):
-		return keeper.Verdict{Reason: "WaitingForBootstrap", Message: "the first snapshot is taken once etcd is bootstrapped"}
+		return AwaitsBootstrap
 	case etcd.SplitUndecided(), core.WasSplit(state) && len(etcd.Stale) == 0:
 		return keeper.Verdict{Reason: "EtcdSplit",
 			Message: "the control planes are in different etcd clusters; snapshots are suspended until you choose one, so that good snapshots are not pruned"}
