@@ -48,3 +48,19 @@ func TestBackups_FirstSnapshotWaitsForKubernetes(t *testing.T) {
 		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {apiServer: {extraArgs: {" + model.FlagStopsAPIServer + ": x}}}"
 	})
 }
+
+func TestBackups_SignedOneRunsInAPausedClusterWithoutAnAgent(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		const file = "clusters/prod/cluster.yaml"
+		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/paused: work}}", 1)
+		s.push("a pause")
+		s.apply(nil)
+		before := len(s.snapshotList())
+		require.True(s.t, s.signBackup())
+		s.apply(nil)
+		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed("op-1").Phase)
+		require.Len(s.t, s.snapshotList(), before+1)
+	}, withBackups, withoutAgent, drilling("0 0 1 7 *", "keepLast: 3", "0 0 1 7 *"))
+}

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -32,6 +33,9 @@ func RestOf(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits
 }
 
 func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Limits) Rest {
+	if c.Reason == "Paused" && backupRuns(s) {
+		return limits.ForOwnWork()
+	}
 	if c.Reason == "Paused" || c.Reason == "Locked" {
 		return Rest{} // Not even the work in flight advances.
 	}
@@ -123,6 +127,12 @@ func (m MachineStatus) excluded() bool { return slices.ContainsFunc(m.Conditions
 func (c *ClusterStatus) onlyLacksExcluded() bool {
 	awaited := c.anyMember(func(m MachineStatus) bool { return !m.Ready && !m.excluded() })
 	return c.Reason == "MachinesNotReady" && !awaited
+}
+
+func backupRuns(s *statefile.State) bool {
+	return core.FindOperation(s, func(op *statefile.OperationState) bool {
+		return op.Kind == string(schema.OperationEtcdBackup) && op.Phase == statefile.OperationRunning
+	}) != nil
 }
 
 // workAdvances reports whether an operation, a rollout or an upgrade is in a step that has a deadline.
