@@ -22,7 +22,7 @@ func leftToAnotherState(d *steps.Decision, spec schema.OperationSpec, digest str
 		if spec.StateID == d.In.Mark {
 			return diag.None
 		}
-		return diag.Newf("skipped because it was signed for state ID %s, and ours is %s", spec.StateID, d.In.Mark)
+		return diag.Newf("skipped because it was signed for state ID %s, and ours is %s; that state can still run it, unless you delete its file", spec.StateID, d.In.Mark)
 	}
 	if inInbox(d, digest) { // No other state reads this inbox.
 		return diag.None
