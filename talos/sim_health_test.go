@@ -30,7 +30,7 @@ func TestObserve_CrashLoopWithoutPodStatusAndVolumes(t *testing.T) {
 	})
 	require.Zero(t, o.StaticPods[0].Started, "Talos has no status for the pod")
 	require.Equal(t, []talos.Volume{
-		{ID: "u-data", Ready: true, Phase: "ready", Disk: "/dev/sda", Size: 1 << 30},
+		{ID: "u-data", Ready: true, Mounted: true, Phase: "ready", Disk: "/dev/sda", Size: 1 << 30},
 		{ID: "u-fast", Phase: "failed", Message: "no disks matched selector for volume"},
 	}, o.Volumes)
 }
