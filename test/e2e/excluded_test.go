@@ -29,7 +29,7 @@ func TestLong_Excluded_MachinesReturn(t *testing.T) {
 			l, etcd := newThree(t, story.network)
 			lost := []string{"cp-2", "cp-3"}
 			for _, name := range lost {
-				require.NoError(t, l.farm.Node(name).PowerOff())
+				require.NoError(t, l.farm.Node(name).PowerOffAndRefuse())
 			}
 			out := story.restore(l)
 			t.Log(out)

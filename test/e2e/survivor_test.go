@@ -29,10 +29,10 @@ cd fleet; ichor apply --yes`)
 	return l, &restorable{world: l.world}
 }
 
-// destroyTwo takes etcd's data from cp-2 and cp-3, which stay off.
+// destroyTwo takes etcd's data from cp-2 and cp-3, which stay off. If they were silent, every pass would take ten seconds.
 func (l laptop) destroyTwo() {
 	for _, name := range []string{"cp-2", "cp-3"} {
-		require.NoError(l.t, l.farm.Node(name).PowerOff())
+		require.NoError(l.t, l.farm.Node(name).PowerOffAndRefuse())
 		require.NoError(l.t, l.farm.Node(name).LoseEtcdData())
 	}
 }

@@ -265,6 +265,13 @@ func (n *Node) PowerOff() error {
 	return n.powerOff(true)
 }
 
+// PowerOffAndRefuse is PowerOff in a network that rejects connections to the machine, so that no caller waits for a timeout.
+func (n *Node) PowerOffAndRefuse() error {
+	n.power.Lock()
+	defer n.power.Unlock()
+	return n.powerOff(false)
+}
+
 // LoseEtcdData takes etcd's data from the disk of a machine that is off. It is an error where there is none, or where the machine is on.
 func (n *Node) LoseEtcdData() error {
 	if n.Powered() {
