@@ -31,7 +31,7 @@ const (
 	// AnnotationAllowChange, on a cluster, lists the dangerous config changes that may be applied.
 	AnnotationAllowChange = "ichor.maesh.dev/allow-change"
 	// AnnotationAllowUntested, on a cluster, allows the Talos minor version after the newest supported
-	// one. Its value is that version, such as v1.15.
+	// one. Its value is that minor version.
 	AnnotationAllowUntested = "ichor.maesh.dev/allow-untested"
 	// AnnotationUngatedStorage, on a cluster, ends the notice that Longhorn or Ceph has no gate. Its
 	// value is the reason.

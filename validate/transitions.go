@@ -100,7 +100,7 @@ func causeOf(danger transition.Danger, old, proposed *schema.TalosCluster) schem
 	switch {
 	case slices.Contains(transition.Network, danger.Name) && !reflect.DeepEqual(old.Spec.Network, proposed.Spec.Network):
 		return place(&proposed.Source, "spec.network")
-	case (danger.Name == ruleUpgradeOrder || danger.Name == transition.SecureMount) && old.Spec.TalosVersion != proposed.Spec.TalosVersion:
+	case (danger.Name == ruleUpgradeOrder || danger.OfVersion) && old.Spec.TalosVersion != proposed.Spec.TalosVersion:
 		return place(&proposed.Source, "spec.talosVersion")
 	case old.Spec.ContractVersion() != proposed.Spec.ContractVersion():
 		return place(&proposed.Source, "spec.contract")

@@ -23,6 +23,8 @@ type release struct {
 	waiting string
 	// noexec are the kinds whose mount.secure starts to include noexec.
 	noexec []string
+	// defaults are those that change for every machine that runs the release, whatever its contract.
+	defaults []Default
 }
 
 type imagesSince struct {
@@ -147,5 +149,9 @@ var releases = []release{
 		},
 		freed:  map[string]string{"etcd": experimentalEtcd},
 		noexec: []string{"ExistingVolumeConfig", "ExternalVolumeConfig", "UserVolumeConfig"},
+		defaults: []Default{{Name: "nts", Unless: []string{"TimeSyncConfig.servers", "TimeSyncConfig.disabled", "TimeSyncConfig.bootTimeout"},
+			Change: "gets the time with NTS unless DHCP or the platform names a time server. That needs TCP port 4460 and unredirected NTP " +
+				"to time.cloudflare.com, and etcd and the kubelet wait for it",
+			Keep: "set a time server in a patch, even time.cloudflare.com"}},
 	},
 }

@@ -24,6 +24,8 @@ type Danger struct {
 	Name string
 	// Irreversible is set if a revert does not repair the harm.
 	Irreversible bool
+	// OfVersion is set if a new Talos version is the cause.
+	OfVersion bool
 	// Message has the consequence and the safe procedure, and no value of the config.
 	Message string
 }
@@ -48,13 +50,24 @@ func Find(before, after meaning.Settings) (found []Danger) {
 		if row.irreversible {
 			message += fmt.Sprintf("; to apply it anyway, annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, row.name)
 		}
-		found = append(found, Danger{row.name, row.irreversible, message})
+		found = append(found, Danger{Name: row.name, Irreversible: row.irreversible, Message: message})
 	}
 	return found
 }
 
 // OfUpgrade returns the dangers of settings that stay the same, but mean something else to the new Talos version.
 func OfUpgrade(from, to string, before, after meaning.Settings) []Danger {
+	found := gainsNoexec(from, to, before, after)
+	for _, changed := range talosrelease.ChangedDefaults(from, to) {
+		if !slices.ContainsFunc(changed.Unless, func(setting string) bool { return after.Get(setting) != "" }) {
+			found = append(found, Danger{Name: changed.Name, OfVersion: true,
+				Message: fmt.Sprintf("Talos %s %s; to keep the old behavior, %s", to, changed.Change, changed.Keep)})
+		}
+	}
+	return found
+}
+
+func gainsNoexec(from, to string, before, after meaning.Settings) []Danger {
 	kinds := talosrelease.GainNoexec(from, to)
 	kept := documents(before, kinds...)
 	secure := slices.DeleteFunc(documents(after, kinds...), func(name string) bool {
@@ -65,14 +78,14 @@ func OfUpgrade(from, to string, before, after meaning.Settings) []Danger {
 	if slices.Sort(secure); len(secure) == 0 {
 		return nil
 	}
-	return []Danger{{Name: SecureMount, Message: fmt.Sprintf("Talos %s mounts %s with noexec, so workloads cannot run programs from there; "+
+	return []Danger{{Name: SecureMount, OfVersion: true, Message: fmt.Sprintf("Talos %s mounts %s with noexec, so workloads cannot run programs from there; "+
 		"to keep that working, set mount.secure to false in this commit", to, printable.Text(plural.List(secure, 3)))}}
 }
 
 // MissingLink is a config that does not fit the links of its machine.
 var MissingLink = Danger{Name: "missing-link"}
 
-// LostPath is a change after which Ichor cannot reach the cluster endpoint, the API server a kubelet, or a machine its time servers.
+// LostPath is a change that closes a port to another machine, or breaks another path that a machine needs.
 var LostPath = Danger{Name: "lost-path"}
 
 // Harms reports whether the danger applies to a machine that is reached at host and gets the settings after.
