@@ -7,6 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/machineconfig/ingress"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/schema"
@@ -50,6 +51,9 @@ type Settings struct {
 	NeedsTalos string
 	// ExtensionServices are the names of the config's ExtensionServiceConfig documents.
 	ExtensionServices []string
+	// Ingress is the firewall, and FirewallAt the position of its last document in a patch.
+	Ingress    ingress.Host
+	FirewallAt schema.Position
 
 	flags  []talosrelease.Flag
 	hidden hiddenPaths
@@ -65,12 +69,15 @@ func (s *Settings) Redact(value string) string {
 
 var settingKeys = []string{"hostname", "endpoint", "podSubnets", "serviceSubnets", "image"}
 
+var firewallKinds = []string{"NetworkDefaultActionConfig", "NetworkRuleConfig"}
+
 func (r *renderer) settings(rendered *Rendered) *Settings {
 	provider := rendered.Config
 	s := &Settings{TalosVersion: rendered.Installer.Version, Images: rendered.Desired, Patched: map[string]schema.Position{}, hidden: r.hidden}
 	s.Installer = rendered.Installer
 	s.RepeatedFiles = r.repeatedFiles(provider)
 	s.Tokens = TokenIssuerOf(provider)
+	s.Ingress = ingress.HostOf(provider)
 	if r.options.KeepMeaning {
 		s.Meaning = meaning.Of(provider)
 	}
@@ -105,6 +112,9 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	}
 	for _, patch := range r.applied {
 		for _, document := range patch.nodes {
+			if root := content(document); slices.Contains(firewallKinds, kindOf(root)) {
+				s.FirewallAt = patch.position(spotOf(root))
+			}
 			eachScalar(document, nil, func(keys []string, value *yaml.Node) {
 				if len(keys) > 0 && slices.Contains(settingKeys, keys[len(keys)-1]) {
 					s.Patched[value.Value] = patch.position(spotOf(value))

@@ -73,6 +73,8 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleTalosWarning, "# Talos's validator has no warning.\n# This is not a CEL rule: it checks the rendered configs.\n"},
 	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n# This " +
 		"is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleFirewall, "# A machine's ingress firewall admits the other machines to etcd, trustd, the API server, the kubelet, Flannel and the Talos API.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n# It takes each machine's endpoint for its address.\n"},
 	{ruleComponentImage, "# The installer and each enabled Kubernetes component have an image.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# Without an image, a component runs Talos's default version, so the agent sends such a config only to machines that already lack the image.\n" +
 		"# If a component other than kube-proxy already runs another minor version, first set its image to that version in a patch.\n"},

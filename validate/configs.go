@@ -315,6 +315,7 @@ func (c *configs) gather() Rendering {
 		groups.doubt = noDoubt
 	}
 	checkNodeNames(rendered)
+	c.checkFirewalls(&groups)
 	checkSchematicsUsed(withSchematic)
 	result.Findings = groups.findings()
 	for n, f := range result.Findings {

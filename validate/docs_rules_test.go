@@ -100,7 +100,7 @@ func ruleSeverities(engine *Engine) map[string]map[Severity]bool {
 	add(Error, both...)
 	add(Warning, both...)
 	add(Error, withoutCEL()...)
-	add(Warning, ruleImpossible, ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleIssuer, ruleContractChange, ruleIdleDeletion, ruleInstaller, ruleWorkloadIgnore)
+	add(Warning, ruleImpossible, ruleTalosWarning, ruleEndpointPort, ruleFirewall, rulePinnedImage, ruleIssuer, ruleContractChange, ruleIdleDeletion, ruleInstaller, ruleWorkloadIgnore)
 	return severities
 }
 
