@@ -245,7 +245,7 @@ func TestLong_Firewall_OnRealConnections(t *testing.T) {
 	text, _, _ := strings.Cut(string(l.fleet.files[file].Data), "  patches:")
 	l.fleet.write(file, text+"  patches: {worker: [{file: firewall.yaml}]}\n")
 	controlPlane := l.farm.Node("cp-1").Address() + "/32"
-	l.fleet.write("clusters/prod/firewall.yaml", fleettest.FirewallPatch(controlPlane)+fleettest.KubeletRule(controlPlane))
+	l.fleet.write("clusters/prod/firewall.yaml", fleettest.FirewallPatch(controlPlane)+fleettest.ClusterRules("127.0.0.0/8"))
 	l.source.Push(l.fleet.files)
 	before := l.accepted("ApplyConfiguration")["w-1"]
 

@@ -92,3 +92,21 @@ func (n talosNodes) ProbeCAs(ctx context.Context, target talos.Target, apiPort i
 }
 
 func (n talosNodes) Close() error { return n.client.Close() }
+
+func (n talosNodes) CheckTimeServers(ctx context.Context, target talos.Target) (string, error) {
+	session, err := n.client.Dial(ctx, target, talos.RoleReader)
+	if err != nil {
+		return "", errors.Join(talos.ErrNoConnection, err)
+	}
+	defer session.Close()
+	return session.CheckTimeServers(ctx)
+}
+
+func (n talosNodes) CheckRegistry(ctx context.Context, target talos.Target, image string) (string, error) {
+	session, err := n.client.Dial(ctx, target, talos.RoleOperator)
+	if err != nil {
+		return "", errors.Join(talos.ErrNoConnection, err)
+	}
+	defer session.Close()
+	return session.CheckRegistry(ctx, image)
+}

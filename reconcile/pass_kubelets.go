@@ -12,8 +12,11 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -22,6 +25,10 @@ const (
 	// kubeletInterval is how often the path to an unchanged kubelet is checked, and kubeletTimeout bounds one check.
 	kubeletInterval = 5 * time.Minute
 	kubeletTimeout  = 5 * time.Second
+	// kubeletRetry replaces kubeletInterval after a failure, and kubeletLasting is how long one must last to be reported.
+	kubeletRetry, kubeletLasting = 30 * time.Second, 2 * kubeletTimeout
+	// otherKubelets is how many a changed API server is asked about. One of them may fail by itself meanwhile.
+	otherKubelets = 3
 	// routineChecks limits those checks in one pass. They run together, so a pass waits for two timeouts at most.
 	routineChecks = 64
 )
@@ -29,9 +36,17 @@ const (
 // kubeletCheck is the last check of the path to one kubelet.
 type kubeletCheck struct {
 	path core.Path
-	at   statefile.Instant
+	// at is when it ended, and since when the first check with this result began.
+	at, since statefile.Instant
 	// of identifies the kubelet and its config. The result says nothing about any other.
 	of string
+}
+
+func (c kubeletCheck) interval() time.Duration {
+	if c.path.Works == talos.No {
+		return kubeletRetry
+	}
+	return kubeletInterval
 }
 
 // apiServer is a client that uses one API server.
@@ -63,7 +78,7 @@ func (w *worker) observeKubelets(ctx context.Context, in *core.Input, outside *c
 		case kubeletInstance(in, outside, name) == "":
 		case core.MustKeep(in, name, core.PathKubelet):
 			changing = append(changing, name)
-		case !checked || now.Passed(last.at) >= kubeletInterval:
+		case !checked || now.Passed(last.at) >= last.interval():
 			routine = append(routine, name)
 		}
 	}
@@ -80,6 +95,7 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 	if len(names) > 0 {
 		servers = w.readyAPIServers(ctx, in)
 	}
+	began := w.agent.clocks.Now()
 	paths := make([]core.Path, len(names))
 	var group sync.WaitGroup
 	for n, name := range names {
@@ -91,7 +107,7 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 			node := outside.Nodes.Nodes[name].Name
 			paths[n] = w.reachKubelet(ctx, asked, node)
 			if paths[n].Works == talos.No && w.kube.kubelets[name].path.Works == talos.Unknown {
-				paths[n] = w.reachKubelet(ctx, asked, node) // A first result is reported at once, so it must be no lost packet.
+				paths[n] = w.reachKubelet(ctx, asked, node) // A run without an agent may have no later check.
 			}
 		})
 	}
@@ -100,12 +116,16 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 		w.kube.kubelets = map[string]kubeletCheck{}
 	}
 	for n, name := range names {
-		last := w.kube.kubelets[name].path
-		paths[n].New = last.Works == talos.Yes
-		if paths[n].Works == talos.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
-			paths[n] = last // Otherwise one lost reply would leave the next change unchecked.
+		last := w.kube.kubelets[name]
+		check := kubeletCheck{path: paths[n], at: w.agent.clocks.Now(), since: began, of: kubeletInstance(in, outside, name)}
+		if check.path.Works == talos.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
+			check.path = last.path // Otherwise one lost reply would leave the next change unchecked.
 		}
-		w.kube.kubelets[name] = kubeletCheck{paths[n], w.agent.clocks.Now(), kubeletInstance(in, outside, name)}
+		if check.path.Works == last.path.Works {
+			check.since = last.since
+		}
+		check.path.New = check.at.Passed(check.since) < kubeletLasting
+		w.kube.kubelets[name] = check
 	}
 	outside.Kubelets = make(map[string]core.Path, len(w.kube.kubelets))
 	for name, check := range w.kube.kubelets {
@@ -124,19 +144,49 @@ func oneFor(name string, servers []apiServer) []apiServer {
 // readyAPIServers returns the API servers that have answered in this pass, or else the endpoint.
 func (w *worker) readyAPIServers(ctx context.Context, in *core.Input) (servers []apiServer) {
 	for _, m := range in.Cluster.Machines {
-		seen, _ := in.Observed(m.Metadata.Name)
-		if seen.APIServer.Ready != talos.Yes || seen.Active == nil {
-			continue
-		}
-		address := net.JoinHostPort(m.Spec.Host(), strconv.Itoa(seen.Active.K8sAPIServerConfig().APIPort()))
-		if api, err := w.openKubernetes(ctx, []string{"https://" + address}); err == nil {
-			servers = append(servers, apiServer{m.Metadata.Name, api})
+		if server, ready := w.apiServerOf(ctx, in, m); ready {
+			servers = append(servers, server)
 		}
 	}
-	if endpoint := w.kube.endpoints[in.Cluster.Object.Spec.Endpoint]; len(servers) == 0 && endpoint.problem == "" {
+	if endpoint := w.kube.endpoints[core.ClusterEndpoint(in)]; len(servers) == 0 && endpoint.problem == "" {
 		return []apiServer{{api: endpoint.api}}
 	}
 	return servers
+}
+
+func (w *worker) apiServerOf(ctx context.Context, in *core.Input, m *schema.TalosMachine) (server apiServer, ready bool) {
+	seen, _ := in.Observed(m.Metadata.Name)
+	if seen.APIServer.Ready != talos.Yes || seen.Active == nil {
+		return server, false
+	}
+	address := net.JoinHostPort(m.Spec.Host(), strconv.Itoa(seen.Active.K8sAPIServerConfig().APIPort()))
+	api, err := w.openKubernetes(ctx, []string{"https://" + address})
+	return apiServer{m.Metadata.Name, api}, err == nil
+}
+
+// reachOtherKubelet asks a control plane's API server for the kubelets of other machines, until one answers.
+func (w *worker) reachOtherKubelet(ctx context.Context, in *core.Input, outside *core.Outside, name string) (path core.Path) {
+	m := in.Cluster.Machine(name)
+	if m == nil {
+		return path
+	}
+	server, ready := w.apiServerOf(ctx, in, m)
+	if !ready || outside.Nodes.Problem != "" {
+		return path
+	}
+	others := xslices.Filter(slices.Sorted(maps.Keys(outside.Nodes.Nodes)), func(other string) bool {
+		return other != name && kubeletInstance(in, outside, other) != "" && outside.Nodes.Nodes[other].Ready == kube.Yes
+	})
+	if len(others) == 0 && core.MustKeep(in, name, core.PathOtherKubelets) {
+		return core.Path{Works: talos.Yes} // The others have gone down, which must not hold this change.
+	}
+	for _, other := range others[:min(len(others), otherKubelets)] {
+		path = w.reachKubelet(ctx, []apiServer{server}, outside.Nodes.Nodes[other].Name)
+		if path.Works == talos.Yes {
+			break
+		}
+	}
+	return path
 }
 
 // reachKubelet asks the servers together, and returns the first one's failure. The path works if one

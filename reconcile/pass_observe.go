@@ -98,6 +98,7 @@ func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
 
 // look observes the machines, and compares each with what it should run.
 func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
+	in.RenderedEndpoint = w.compare.Endpoint()
 	seen := Observe(ctx, w.nodes, targets, w.agent.timing)
 	in.Seen = w.compare.Compare(desired, in.State, seen, w.earlierFleets)
 	if again := needLinks(targets, in.Seen); len(again) > 0 {
@@ -115,7 +116,7 @@ func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Targ
 		}
 	}
 	outside := w.observeOutside(ctx, desired, in)
-	w.observeTimeServers(ctx, in, outside)
+	w.observeNeeds(ctx, in, outside)
 	in.SetOutside(outside)
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
 	w.agent.hideOpened(w.compare.identities)

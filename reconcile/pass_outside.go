@@ -42,7 +42,7 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 		return nil
 	}
 	w.followEndpoints(in)
-	e := w.kube.endpoints[desired.Object.Spec.Endpoint]
+	e := w.kube.endpoints[core.ClusterEndpoint(in)]
 	// Servers that are known to be down or blocked are not asked, so that they delay no correction.
 	direct, blocked := false, false
 	for _, seen := range in.Seen {
@@ -90,11 +90,11 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	return outside
 }
 
-// followEndpoints keeps a probe for spec.endpoint, and for each other endpoint that a machine still uses.
+// followEndpoints keeps a probe for the cluster endpoint, and for each other endpoint that a machine still uses.
 func (w *worker) followEndpoints(in *core.Input) {
 	probes := map[string]*endpointProbe{}
 	keep := func(url string) { probes[url] = cmp.Or(probes[url], w.kube.endpoints[url], &endpointProbe{}) }
-	keep(in.Cluster.Object.Spec.Endpoint)
+	keep(core.ClusterEndpoint(in))
 	for _, seen := range in.Seen {
 		if seen.Config.Wanted != "" {
 			keep(core.ActiveEndpoint(in, seen))
@@ -129,27 +129,4 @@ func (w *worker) probeEndpoint(ctx context.Context, url string, e *endpointProbe
 		e.failing = began
 	}
 	e.problem, e.slow = w.agent.scrubber.Text(err.Error()), e.probed.Passed(began) > slowFailure
-}
-
-// checkBeforeChange checks the paths of the machines that a plan is about to change, because an older
-// result could blame the change for an earlier fault. It reports whether there were any.
-func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Plan) bool {
-	outside := in.Outside()
-	if outside == nil {
-		return false
-	}
-	var kubelets, clocks []string
-	for _, a := range plan.Actions {
-		if core.RecordsPaths(in, a) && kubeletInstance(in, outside, a.Machine) != "" {
-			kubelets = append(kubelets, a.Machine)
-		}
-		if a.Kind == core.ActTry && in.Seen[a.Machine].Config.ChangesTime {
-			clocks = append(clocks, a.Machine)
-		}
-	}
-	if len(kubelets) > 0 {
-		w.checkKubelets(ctx, in, outside, kubelets, nil)
-	}
-	w.checkTimeServers(ctx, in, outside, clocks)
-	return len(kubelets)+len(clocks) > 0
 }

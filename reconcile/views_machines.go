@@ -24,6 +24,7 @@ func (c *Comparer) Compare(cluster Cluster, state *statefile.State, observed map
 	for name, o := range observed {
 		in.Seen[name] = c.seen(cluster.Machine(name), o)
 	}
+	c.addFirewalls(in)
 	if state != nil {
 		c.addPrevious(in, fleets)
 		c.addReverts(in)

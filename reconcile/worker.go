@@ -104,6 +104,9 @@ type worker struct {
 		storage   storageSurvey
 	}
 
+	// baselines has the last probes before a change, and proofs those after it.
+	baselines, proofs map[core.Probe]proof
+
 	// opFiles are the operation files of the newest revision, and inbox those delivered without Git.
 	// The other fields hold this process's results; see Operations.
 	opFiles      operationFiles

@@ -25,6 +25,9 @@ const maxReply = 8 << 20
 // ErrNotSent matches the error of a call that was rejected locally and never sent.
 var ErrNotSent = errors.New("not sent")
 
+// ErrNoConnection marks a check that has failed because no new connection to the machine could be opened.
+var ErrNoConnection = errors.New("no new connection")
+
 var errReconnect = errors.New("the connection was lost and will not be reopened")
 
 // dialOnce makes one TCP connection to address, does the TLS handshake and gives a gRPC channel over it which never

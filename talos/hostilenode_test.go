@@ -2,6 +2,7 @@ package talos
 
 import (
 	"context"
+	"io"
 	"runtime"
 	"strings"
 	"testing"
@@ -187,10 +188,31 @@ func FuzzReply(f *testing.F) {
 
 // fixedReply answers each call with the same bytes.
 type fixedReply struct {
-	grpc.ClientConnInterface
 	data []byte
 }
 
 func (r *fixedReply) Invoke(_ context.Context, _ string, _, into any, _ ...grpc.CallOption) error {
 	return newBoundedCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(r.data)}, into)
+}
+
+func (r *fixedReply) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	return &fixedStream{reply: r}, nil
+}
+
+// fixedStream has those bytes as its only message.
+type fixedStream struct {
+	grpc.ClientStream
+	reply *fixedReply
+	ended bool
+}
+
+func (*fixedStream) SendMsg(any) error { return nil }
+func (*fixedStream) CloseSend() error  { return nil }
+
+func (s *fixedStream) RecvMsg(into any) error {
+	if s.ended {
+		return io.EOF
+	}
+	s.ended = true
+	return s.reply.Invoke(context.Background(), "", nil, into)
 }

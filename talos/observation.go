@@ -58,12 +58,14 @@ type Observation struct {
 	// derived from its node identity. Such a machine can only be observed and backed up.
 	InContainer bool
 	// BootID is empty in maintenance mode, where it can't be read.
-	BootID       string
-	Stage        string // machine status: maintenance, installing, booting, running, rebooting, resetting, ...
-	Ready        bool   // meaningful only when booting or running
-	Unmet        []string
-	Hostname     string
-	Addresses    []string
+	BootID    string
+	Stage     string // machine status: maintenance, installing, booting, running, rebooting, resetting, ...
+	Ready     bool   // meaningful only when booting or running
+	Unmet     []string
+	Hostname  string
+	Addresses []string
+	// External are those of Addresses that no link has, such as a cloud's public address behind NAT.
+	External     []string
 	TalosVersion string
 	MachineType  string
 	// Active is the running config, and Persistent is the config for the next boot. They are nil if

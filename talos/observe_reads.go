@@ -184,18 +184,25 @@ func (s *Session) readHostname(ctx context.Context) (func(*Observation), error) 
 }
 
 func (s *Session) readAddresses(ctx context.Context) (func(*Observation), error) {
-	found, err := get[*network.NodeAddress](ctx, s.state, network.NamespaceName, network.NodeAddressType, network.NodeAddressCurrentID)
-	if errors.Is(err, errMissing) {
-		return func(*Observation) {}, nil
-	}
+	all, err := list[*network.NodeAddress](ctx, s.state, network.NamespaceName, network.NodeAddressType)
 	if err != nil {
 		return nil, err
 	}
-	var addresses []string
-	for _, prefix := range found.TypedSpec().Addresses {
-		addresses = append(addresses, prefix.Addr().String())
+	byID := map[string][]string{}
+	for _, found := range all {
+		id := found.Metadata().ID()
+		for _, prefix := range found.TypedSpec().Addresses {
+			byID[id] = append(byID[id], prefix.Addr().String())
+		}
 	}
-	return func(o *Observation) { o.Addresses = addresses }, nil
+	current, routed := byID[network.NodeAddressCurrentID], byID[network.NodeAddressRoutedID]
+	var external []string
+	for _, address := range current {
+		if len(routed) > 0 && !slices.Contains(routed, address) {
+			external = append(external, address)
+		}
+	}
+	return func(o *Observation) { o.Addresses, o.External = current, external }, nil
 }
 
 func (s *Session) readType(ctx context.Context) (func(*Observation), error) {

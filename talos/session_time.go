@@ -14,7 +14,7 @@ import (
 const mostTimeServers = 8
 
 // CheckTimeServers has the machine query its time servers. It returns why none of them answers, or "".
-// An error means that the result is unknown.
+// An error means that the result is unknown. A plain query says nothing about NTS, so only a failed lookup counts then.
 func (s *Session) CheckTimeServers(ctx context.Context) (problem string, err error) {
 	const doing = "checking its time servers"
 	found, err := get[*network.TimeServerStatus](ctx, s.state, network.NamespaceName, network.TimeServerStatusType, network.TimeServerID)
@@ -33,6 +33,7 @@ func (s *Session) CheckTimeServers(ctx context.Context) (problem string, err err
 		}()
 	}
 	var unknown error
+	lookups := 0
 	for range servers {
 		err := <-results
 		if err == nil {
@@ -41,9 +42,18 @@ func (s *Session) CheckTimeServers(ctx context.Context) (problem string, err err
 		if status.Code(err) != codes.Unknown { // Talos gives a failed query no code of its own.
 			unknown = s.failed(doing, err)
 		}
+		if failedLookup(status.Convert(err).Message()) {
+			lookups++
+		}
 	}
 	if unknown != nil {
 		return "", unknown
+	}
+	if lookups == len(servers) && lookups > 0 {
+		return "the lookup of its time servers fails", nil
+	}
+	if found.TypedSpec().UseNTS {
+		return "", nil
 	}
 	return "none of its time servers answers", nil // Their names may come from an encrypted patch.
 }

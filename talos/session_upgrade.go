@@ -63,9 +63,7 @@ func (s *Session) RefreshImage(ctx context.Context, store ImageStore, image stri
 // It has the registry's host, and no tag beside a digest.
 func storedName(image string) string {
 	if name, digest, pinned := strings.Cut(image, "@"); pinned {
-		if tag := strings.LastIndex(name, ":"); tag > strings.LastIndex(name, "/") {
-			image = name[:tag] + "@" + digest
-		}
+		image = repositoryOf(name) + "@" + digest
 	}
 	switch host, _, found := strings.Cut(image, "/"); {
 	case !found:

@@ -13,7 +13,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -119,14 +120,18 @@ type kubernetesAccess struct {
 }
 
 func (a *app) issueKubernetes(cmd *cobra.Command, f *kubeconfigFlags, name string) (*kubernetesAccess, error) {
-	_, cluster, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityKubernetes)
+	fleet, cluster, bundle, err := a.openCluster(cmd, f.fleet, name, f.identities, f.nextCA, talos.AuthorityKubernetes)
 	if err != nil {
 		return nil, err
 	}
-	return a.mintKubernetes(f, cluster, bundle)
+	identities, err := sealed.LoadIdentities(f.identities...)
+	if err != nil {
+		return nil, cannot(err, "")
+	}
+	return a.mintKubernetes(f, reconcile.NewComparer(fleet, cluster, bundle, identities, "").Endpoint(), bundle)
 }
 
-func (a *app) mintKubernetes(f *kubeconfigFlags, cluster *schema.TalosCluster, bundle *talos.Bundle) (*kubernetesAccess, error) {
+func (a *app) mintKubernetes(f *kubeconfigFlags, endpoint string, bundle *talos.Bundle) (*kubernetesAccess, error) {
 	minted, err := bundle.MintKubernetes(f.user, f.groups, f.life, a.clock.Now())
 	if err != nil {
 		return nil, cannot(err, "")
@@ -136,7 +141,7 @@ func (a *app) mintKubernetes(f *kubeconfigFlags, cluster *schema.TalosCluster, b
 		return nil, cannot(fmt.Errorf("encoding the key of the kubeconfig: %w", err), "")
 	}
 	return &kubernetesAccess{
-		cluster: &clientcmdapi.Cluster{Server: cluster.Spec.Endpoint, CertificateAuthorityData: bundle.KubernetesCA()},
+		cluster: &clientcmdapi.Cluster{Server: endpoint, CertificateAuthorityData: bundle.KubernetesCA()},
 		user: &clientcmdapi.AuthInfo{
 			ClientCertificateData: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: minted.Leaf.Raw}),
 			ClientKeyData:         pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),

@@ -33,7 +33,7 @@ func (a *app) downloadKubeconfig(f *uiFlags) operator.Download {
 			bundle = a.bundleInUse(ctx, w.Fleet.MachinesOf(name), bundle)
 		}
 		options := &kubeconfigFlags{user: whoIsHere(), groups: []string{talos.GroupMasters}, life: time.Hour}
-		issued, err := a.mintKubernetes(options, cluster, bundle)
+		issued, err := a.mintKubernetes(options, reconcile.NewComparer(w.Fleet, cluster, bundle, identities, "").Endpoint(), bundle)
 		if err != nil {
 			return operator.File{}, err
 		}

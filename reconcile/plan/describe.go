@@ -81,6 +81,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.noteMoves(in)
 	c.noteEndpoint(in, f)
 	c.noteUnchecked(in, f)
+	c.noteUntestedTime(in)
 	c.describeTerms(in, f)
 	c.estimate(in, f)
 }

@@ -259,6 +259,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	}
 	in := reconcile.Input{Cluster: c.after.cluster, Now: c.options.Now, Timing: reconcile.DefaultTiming(), Mark: mark,
 		TrustedNetworks: c.options.TrustedNetworks, Backups: &reconcile.Listing{}}
+	in.RenderedEndpoint = c.after.compare.Endpoint()
 	var started map[string]string
 	if c.options.Look != nil {
 		if !real {

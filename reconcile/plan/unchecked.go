@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
@@ -120,4 +121,31 @@ func (c *clusterPlan) noteUnchecked(in reconcile.Input, f reconcile.Forecast) {
 
 func sortedUnique(items []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(items)))
+}
+
+// noteUntestedTime says that a change of the time or network settings is not tested against NTS.
+func (c *clusterPlan) noteUntestedTime(in reconcile.Input) {
+	for _, m := range in.Cluster.Machines {
+		seen := in.Seen[m.Metadata.Name]
+		if !seen.Config.ChangesTime && !seen.Config.ChangesAddresses {
+			continue
+		}
+		wanted, err := c.after.compare.Desired(m, seen.Observation)
+		if err == nil && mayUseNTS(wanted) {
+			c.note("the time is not tested where Talos uses NTS, as it does from v1.14 without a time server; etcd and the kubelet wait for it at the next boot")
+			return
+		}
+	}
+}
+
+func mayUseNTS(r *talos.Rendered) bool {
+	byDefault := talosrelease.AtLeast(r.Installer.Version, "v1.14")
+	clock := r.Config.NetworkTimeSyncConfig()
+	if clock == nil {
+		return byDefault
+	}
+	if clock.Disabled() || clock.BootTimeout() > 0 {
+		return false
+	}
+	return clock.UseNTS() || byDefault && len(clock.Servers()) == 0
 }

@@ -35,7 +35,8 @@ func (c *cluster) firewall(t *testing.T) {
 		return nil
 	})
 	c.patchMachine(t, victim, "{apiVersion: v1alpha1, kind: NetworkDefaultActionConfig, ingress: block}",
-		"{apiVersion: v1alpha1, kind: NetworkRuleConfig, name: "+rule+", portSelector: {ports: [50000, 10250], protocol: tcp}, ingress: ["+strings.Join(subnets, ", ")+"]}")
+		"{apiVersion: v1alpha1, kind: NetworkRuleConfig, name: "+rule+", portSelector: {ports: [50000, 10250], protocol: tcp}, ingress: ["+strings.Join(subnets, ", ")+"]}",
+		"{apiVersion: v1alpha1, kind: NetworkRuleConfig, name: flannel, portSelector: {ports: [4789], protocol: udp}, ingress: [{subnet: 0.0.0.0/0}]}")
 	c.push(t, "Shut the agent out of a worker")
 	c.await(t, "the change to reach "+victim.name, func(context.Context) error {
 		if tried.Load() == 0 {

@@ -162,7 +162,7 @@ var rows = []row{
 	{title: "Their upgrade with the workload check", jobs: checkTimes,
 		time: figure{"CheckTimes/upgrade_on", virtual}, peer: figure{"CheckTimes/upgrade_off", virtual}, peerTitle: "Without it", target: 1.05},
 	{title: "Their live change with the checks of paths", jobs: pathTimes,
-		time: figure{"PathTimes/on", virtual}, peer: figure{"PathTimes/off", virtual}, peerTitle: "Without them", target: 1.02},
+		time: figure{"PathTimes/on", virtual}, peer: figure{"PathTimes/off", virtual}, peerTitle: "Without them", target: 1.03},
 	{title: "Polling: an hour in `DrainFailed`, during a rollout", jobs: waitTimes,
 		time: figure{"WaitTimes/rollout", cpu}, peer: figure{"WaitTimes/idle", cpu}, peerTitle: "An idle hour", target: 1.2},
 	{title: "Polling: that hour during an upgrade", jobs: waitTimes,

@@ -66,38 +66,18 @@ func BlackholePatch(network string) string {
 	return fmt.Sprintf("apiVersion: v1alpha1\nkind: BlackholeRouteConfig\nname: %s\n", network)
 }
 
-// FirewallPatch blocks all ingress except to the Talos API from a network.
-func FirewallPatch(network string) string {
-	return fmt.Sprintf(`apiVersion: v1alpha1
-kind: NetworkDefaultActionConfig
-ingress: block
----
-apiVersion: v1alpha1
-kind: NetworkRuleConfig
-name: talos-api
-portSelector: {ports: [50000], protocol: tcp}
-ingress: [{subnet: %s}]
-`, network)
+// GatewayPatch gives eth0 a default route, and keeps its DHCP address.
+func GatewayPatch(gateway string) string {
+	return fmt.Sprintf("apiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\nroutes: [{gateway: %s}]\n---\n"+
+		"apiVersion: v1alpha1\nkind: DHCPv4Config\nname: eth0\n", gateway)
 }
 
-// TrustdRule is a further document for FirewallPatch that lets the workers in a network get their certificates.
-func TrustdRule(network string) string {
-	return fmt.Sprintf(`---
-apiVersion: v1alpha1
-kind: NetworkRuleConfig
-name: trustd
-portSelector: {ports: [50001], protocol: tcp}
-ingress: [{subnet: %s}]
-`, network)
+// NameServerPatch sets the only DNS server.
+func NameServerPatch(address string) string {
+	return fmt.Sprintf("apiVersion: v1alpha1\nkind: ResolverConfig\nnameservers: [{address: %s}]\n", address)
 }
 
-// KubeletRule is a further document for FirewallPatch that opens the kubelet's port to a network.
-func KubeletRule(network string) string {
-	return fmt.Sprintf(`---
-apiVersion: v1alpha1
-kind: NetworkRuleConfig
-name: kubelet
-portSelector: {ports: [10250], protocol: tcp}
-ingress: [{subnet: %s}]
-`, network)
+// TimeServerPatch sets the only time server.
+func TimeServerPatch(server string) string {
+	return fmt.Sprintf("apiVersion: v1alpha1\nkind: TimeSyncConfig\nntp: {servers: [%s]}\n", server)
 }

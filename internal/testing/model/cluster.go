@@ -72,6 +72,10 @@ type Cluster struct {
 
 	// Images lists the faulty images.
 	Images map[string]ImageFault
+	// Offline drops the connections to registries. The machines get their images from a cache.
+	Offline bool
+	// TimeRateLimit makes the time servers ignore a query that follows another one sooner.
+	TimeRateLimit time.Duration
 	// Slowdown multiplies the time that machines need for their work, if it is above 1.
 	Slowdown int
 

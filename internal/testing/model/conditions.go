@@ -19,7 +19,7 @@ func (m *Machine) timeInSync() bool {
 }
 
 func (m *Machine) timeServerAnswers() bool {
-	if m.Active != nil && m.Active.deadTimeServer {
+	if m.Active != nil && !m.Active.uplink.GetsTime() {
 		return false
 	}
 	return m.OnlyTimeServer == "" || bytes.Contains(m.Active.Bytes, []byte(m.OnlyTimeServer))

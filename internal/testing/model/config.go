@@ -13,19 +13,24 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
+	"ichor.maesh.dev/internal/testing/uplink"
 	"ichor.maesh.dev/talos"
 )
 
 // Keys that have an effect wherever they appear in a config.
 const (
-	SettingRefused     = "soak.refused"   // fails validation
-	SettingLocksOut    = "soak.locks-out" // makes the machine unreachable
-	SettingStopsBoot   = "soak-stops-boot"
-	FlagStopsAPIServer = "soak-stops-apiserver"
+	SettingRefused  = "soak.refused"   // fails validation
+	SettingLocksOut = "soak.locks-out" // makes the machine unreachable
+	// SettingHidesKubelet drops connections to the kubelet in a way that no firewall rule shows.
+	SettingHidesKubelet = "soak.hides-kubelet"
+	SettingStopsBoot    = "soak-stops-boot"
+	FlagStopsAPIServer  = "soak-stops-apiserver"
 	// FlagRemovedIn136 stops only an API server of Kubernetes 1.36.
 	FlagRemovedIn136 = "soak-removed-flag"
-	FlagStopsKubelet = "soak-stops-kubelet"
-	FlagStopsEtcd    = "soak-stops-etcd" // read at boot only
+	// FlagDialsHostnames keeps an API server from the kubelets of other machines, whose names do not resolve.
+	FlagDialsHostnames = "soak-dials-hostnames"
+	FlagStopsKubelet   = "soak-stops-kubelet"
+	FlagStopsEtcd      = "soak-stops-etcd" // read at boot only
 )
 
 // Config is an immutable machine config. An opaque one has only a digest.
@@ -47,8 +52,7 @@ type Config struct {
 	vipLink, endpointHost string
 	// nodeSubnets and etcdSubnets select the addresses of the kubelet and etcd.
 	nodeSubnets, etcdSubnets []string
-	// deadTimeServer is set if DeadTimeServer is its only time server.
-	deadTimeServer bool
+	uplink                   uplink.Uplink
 	// hurt is what it does to pods, or "".
 	hurt string
 	// labels are those that Talos gives its Node, as KEY=VALUE.

@@ -74,8 +74,11 @@ func (e *Etcd) Machine(c *Cluster, id uint64) *Machine {
 // Alive reports whether a member answers its peers.
 func (e *Etcd) Alive(c *Cluster, id uint64) bool {
 	m := e.Machine(c, id)
-	return m != nil && m.Up() && m.Service == "Running" && !m.Partitioned && m.Hung != "etcd"
+	runs := m != nil && m.Up() && m.Service == "Running"
+	return runs && !m.cutFromPeers() && m.Hung != "etcd"
 }
+
+func (m *Machine) cutFromPeers() bool { return m.Partitioned || m.unpeered }
 
 // voters counts the voters other than except, and how many of them are alive.
 func (e *Etcd) voters(c *Cluster, except uint64) (all, alive int) {
@@ -98,7 +101,7 @@ func (e *Etcd) Quorum(c *Cluster) bool {
 
 // QuorumFor reports whether the machine can reach a quorum.
 func (e *Etcd) QuorumFor(m *Machine) bool {
-	if m.Partitioned {
+	if m.cutFromPeers() {
 		all, _ := e.voters(m.Cluster, 0)
 		return all == 1
 	}
@@ -136,6 +139,7 @@ func (e *Etcd) moveLeader(c *Cluster) {
 func (m *Machine) PeerURL() string { return "https://" + m.IP + ":2380" }
 
 func (m *Machine) stepEtcd() {
+	m.unpeered = m.unpeered && m.refusedByPeers()
 	switch {
 	case m.etcdAwaitsCondition():
 		m.startEtcdService()
@@ -157,7 +161,7 @@ func (m *Machine) stepEtcd() {
 func (m *Machine) join() {
 	c := m.Cluster
 	n := slices.IndexFunc(c.Etcds, func(e *Etcd) bool { return e.Quorum(c) })
-	if n < 0 {
+	if n < 0 || !m.mayJoin(c.Etcds[n]) {
 		return
 	}
 	e := c.Etcds[n]

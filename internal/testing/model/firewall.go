@@ -19,11 +19,14 @@ func (c *Config) admitsClients() bool {
 // observable reports whether a client can connect, or still has a connection from earlier in this boot.
 func (m *Machine) observable() bool { return m.Active.admitsClients() || m.bootConfig.admitsClients() }
 
-// admitsToTrustd reports whether a control plane's firewall lets a worker ask for its certificate.
-func (m *Machine) admitsToTrustd(worker *Machine) bool {
-	from, err := netip.ParseAddr(worker.IP)
-	return err != nil || m.Active == nil || m.Active.Provider == nil || firewall.Admits(m.Active.Provider, from, constants.TrustdPort)
+// admits reports whether the machine's firewall lets another one open a connection.
+func (m *Machine) admits(other *Machine, port uint16) bool {
+	from, err := netip.ParseAddr(other.IP)
+	return err != nil || m.Active == nil || firewall.Admits(m.Active.Provider, from, port)
 }
+
+// admitsToTrustd reports whether a control plane's firewall lets a worker ask for its certificate.
+func (m *Machine) admitsToTrustd(worker *Machine) bool { return m.admits(worker, constants.TrustdPort) }
 
 // awaitsCertificate reports whether a worker has no Talos API, because the firewalls of the control planes have
 // kept it from trustd since it booted. Its kubelet runs all the same.
@@ -34,4 +37,23 @@ func (m *Machine) awaitsCertificate() bool {
 	signs := func(cp *Machine) bool { return cp.ControlPlane() && cp.Active != nil }
 	admits := func(cp *Machine) bool { return signs(cp) && cp.admitsToTrustd(m) }
 	return m.Cluster.find(signs) != nil && m.Cluster.find(admits) == nil
+}
+
+// refusedByPeers reports whether firewalls keep a member from connecting to every other member that has a machine.
+func (m *Machine) refusedByPeers() bool {
+	isPeer := func(other *Machine) bool { return other != m && other.Etcd != nil && other.Etcd == m.Etcd }
+	connects := func(other *Machine) bool { return isPeer(other) && m.exchangesRaftWith(other) }
+	return m.Cluster.find(isPeer) != nil && m.Cluster.find(connects) == nil
+}
+
+// exchangesRaftWith needs only one open port, because a member both posts messages and fetches them as a stream.
+func (m *Machine) exchangesRaftWith(other *Machine) bool {
+	return m.admits(other, constants.EtcdPeerPort) || other.admits(m, constants.EtcdPeerPort)
+}
+
+// mayJoin reports whether the firewalls let a machine ask a member to add it.
+func (m *Machine) mayJoin(e *Etcd) bool {
+	return m.Cluster.find(func(member *Machine) bool {
+		return member.Etcd == e && member.admits(m, constants.EtcdClientPort) && m.exchangesRaftWith(member)
+	}) != nil
 }

@@ -148,8 +148,7 @@ func (m *Machine) pullLeft(name string) time.Duration {
 
 // etcdImage is the image of the etcd service.
 func (m *Machine) etcdImage() string {
-	defaults, _ := talosrelease.DefaultImages(m.Version)
-	return cmp.Or(m.Active.Images.Etcd, defaults.Etcd)
+	return cmp.Or(m.Active.Images.Etcd, m.defaultEtcd().image)
 }
 
 // cannotPull reports whether the config leaves only DeadMirror for the images of a registry.
@@ -178,8 +177,8 @@ func (s *Session) PullImage(ctx context.Context, _ talos.ImageStore, name string
 	}
 	err = s.wait(ctx, "ImagePull "+name, delay, func(m *Machine) error {
 		image, stored := m.resolve(name)
-		if host, _, _ := strings.Cut(name, "/"); !stored && m.Active.cannotPull(host) {
-			return failure(codes.Unknown, "failed to pull "+name+": "+DeadMirror+": no such host")
+		if err := m.ReachRegistry(name); err != nil && !stored {
+			return failure(codes.Unknown, "failed to pull "+name+": "+err.Error())
 		}
 		if image.fault == ImageMissing {
 			return failure(codes.NotFound, name+": not found")

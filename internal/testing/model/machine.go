@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -132,6 +131,11 @@ type Machine struct {
 	OnlyTimeServer string
 	// syncedBoot is the last boot in which one has answered.
 	syncedBoot int
+	// TimeQueries counts the queries that clients have asked for.
+	TimeQueries   int
+	lastTimeQuery time.Time
+	// unpeered is set while firewalls have kept its etcd from the other members since it booted.
+	unpeered bool
 	// ClockOffset shifts the kubelet's start time and heartbeats.
 	ClockOffset time.Duration
 	// Delays overrides the durations that [Machine.Delay] returns.
@@ -257,6 +261,7 @@ func (m *Machine) BootUp() {
 		return
 	}
 	m.Boots[m.BootID()] = m.now()
+	m.unpeered = m.refusedByPeers()
 	m.takeHostname()
 	m.Enter(StageBooting, 0, nil)
 	m.startServices()
@@ -275,7 +280,7 @@ func (m *Machine) startServices() {
 	}
 	switch {
 	case !m.ControlPlane() || m.Service != "" || !m.mounted():
-	case m.Active.Has(FlagStopsEtcd), m.DataDamaged, m.Etcd != nil && talosrelease.Etcd(m.Version) < m.Etcd.Storage:
+	case m.Active.Has(FlagStopsEtcd), m.DataDamaged, m.Etcd != nil && m.defaultEtcd().release < m.Etcd.Storage:
 		m.SetEtcdService("Waiting", "going to restart forever")
 	case m.Etcd != nil:
 		m.prepareEtcd(func() { m.SetEtcdService("Running", "started") })

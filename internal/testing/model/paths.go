@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"ichor.maesh.dev/internal/testing/firewall"
+	"ichor.maesh.dev/internal/testing/uplink"
 )
 
 // readPaths reads the settings that decide how a machine's services are reached.
@@ -23,9 +24,7 @@ func (c *Config) readPaths() {
 	if p.Machine().Type().IsControlPlane() {
 		c.etcdSubnets = p.Cluster().Etcd().AdvertisedSubnets()
 	}
-	if clock := p.NetworkTimeSyncConfig(); clock != nil {
-		c.deadTimeServer = !clock.Disabled() && slices.Equal(clock.Servers(), []string{DeadTimeServer})
-	}
+	c.uplink = uplink.Of(p)
 	for _, vip := range p.NetworkVirtualIPConfigs() {
 		c.vipLink = vip.Link()
 	}
@@ -61,6 +60,10 @@ func (m *Machine) kubeletProblem(server *Machine) string {
 		return timedOut
 	case m != server && (m.cutOff() || !firewall.Admits(m.Active.Provider, netip.MustParseAddr(server.IP), constants.KubeletPort)):
 		return timedOut
+	case m != server && m.Active.Has(SettingHidesKubelet):
+		return timedOut
+	case m != server && server.Active.Has(FlagDialsHostnames):
+		return "error dialing backend: lookup " + m.Hostname + ": no such host"
 	case m.KubeletStarted.IsZero():
 		return "error dialing backend: connection refused"
 	case m.LacksServingCertificate():

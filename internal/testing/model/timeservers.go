@@ -2,24 +2,46 @@ package model
 
 import (
 	"context"
+	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/uplink"
 	"ichor.maesh.dev/talos"
 )
 
 // DeadTimeServer never answers.
-const DeadTimeServer = "dead-ntp.example.com"
+const DeadTimeServer = uplink.DeadTimeServer
 
 // CheckTimeServers queries the servers of the active config, whether or not the time is in sync already.
 func (c Client) CheckTimeServers(ctx context.Context, target talos.Target) (problem string, err error) {
 	err = c.connect(ctx, target, "TimeCheck", 15*time.Second, func(m *Machine) error {
-		if !m.Answers() {
+		if !m.Answers() || m.Active == nil {
 			return ErrNoAnswer
 		}
-		if !m.timeServerAnswers() {
-			problem = "none of its time servers answers"
+		if !m.Active.admitsClients() {
+			return talos.ErrNoConnection
 		}
+		problem = m.queryTime()
 		return nil
 	})
 	return problem, err
 }
+
+func (m *Machine) queryTime() (problem string) {
+	link := m.Active.uplink
+	m.TimeQueries++
+	limited := m.now().Sub(m.lastTimeQuery) < m.Cluster.TimeRateLimit
+	m.lastTimeQuery = m.now()
+	if m.timeServerAnswers() && !limited {
+		return ""
+	}
+	if failsLookup(link.QueryTime(link.TimeServers()[0])) {
+		return "the lookup of its time servers fails"
+	}
+	if link.UsesNTS(m.Version) {
+		return ""
+	}
+	return "none of its time servers answers"
+}
+
+func failsLookup(err error) bool { return err != nil && strings.Contains(err.Error(), "lookup") }

@@ -135,15 +135,15 @@ func (m *Machine) EtcdVersion() string {
 	if m.Version == "v1.13.0" {
 		return "v3.6.9"
 	}
-	return talosrelease.Etcd(m.Version) + ".12"
+	return m.defaultEtcd().release + ".12"
 }
 
 // raiseStorage follows etcd, which raises the storage version once every member supports it.
 func (e *Etcd) raiseStorage(c *Cluster) {
 	oldest := ""
 	for _, member := range e.Members {
-		if m := e.Machine(c, member.ID); m != nil && (oldest == "" || talosrelease.Etcd(m.Version) < oldest) {
-			oldest = talosrelease.Etcd(m.Version)
+		if m := e.Machine(c, member.ID); m != nil && (oldest == "" || m.defaultEtcd().release < oldest) {
+			oldest = m.defaultEtcd().release
 		}
 	}
 	e.Storage = max(e.Storage, oldest)

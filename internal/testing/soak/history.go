@@ -167,6 +167,9 @@ func (r *run) pushSpoiled() bool {
 	if n := r.w.draw("spoiled path", r.steps) % 12; r.choose.flag("path instead", n < 4) {
 		c.spoiled = r.choose.option("mistake", int(n%4), spoilsEndpoint, spoilsNodeIP, spoilsFirewall, spoilsTime)
 	}
+	if n := r.w.draw("spoiled boot", r.steps) % 20; r.choose.flag("boot instead", n < 5) {
+		c.spoiled = r.choose.option("need", int(n%5), spoilsPeers, spoilsTrustd, spoilsGateway, spoilsNames, spoilsKubelet)
+	}
 	r.push("spoiled: " + c.spoiled + " on " + c.c.Name)
 	c.spoiled = ""
 	return true

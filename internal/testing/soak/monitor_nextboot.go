@@ -11,7 +11,7 @@ import (
 const bootLimit = 20 * time.Minute
 
 // judgeNextBoot cuts the power of every machine of a history that has converged. Each must return
-// with a kubelet that the API servers reach, and the endpoint must answer.
+// with its Talos API, its etcd member, its registry and a kubelet that the API servers reach, and the endpoint must answer.
 func (r *run) judgeNextBoot() {
 	r.locked(func() { r.w.monitor.reports = nil }) // Nobody is left to report the outage.
 	for _, c := range r.fleet.clusters {
@@ -44,6 +44,14 @@ func lostAfterBoot(c *wantedCluster, machines []*model.Machine) string {
 		return machines[n].Name + " has no working kubelet"
 	}
 	for _, m := range machines {
+		switch {
+		case m.LockedOut():
+			return m.Name + " has no Talos API"
+		case m.Etcd != nil && m.Etcd.Has(m.Member) && !m.Etcd.QuorumFor(m):
+			return "the etcd of " + m.Name + " has no quorum"
+		case m.ReachRegistry(m.Active.Images.Kubelet) != nil:
+			return m.Name + " cannot pull images"
+		}
 		if endpoint := m.Active.Provider.K8sClusterConfig().ClusterEndpoint().String(); !c.c.EndpointServes(endpoint) {
 			return "the endpoint of " + m.Name + ", " + endpoint + ", does not answer"
 		}

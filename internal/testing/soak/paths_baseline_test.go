@@ -20,7 +20,7 @@ func TestPaths_RevertMayCloseWhatItsChangeOpened(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.startWeb(6)
 		s.sleep(6 * time.Minute)
-		s.patchOnly(sysctl(model.SettingLosesDevice)+"\n"+kubeletRule, "w-1", "w-2")
+		s.patchOnly(sysctl(model.SettingLosesDevice)+"\n"+fleettest.PortRule(machineNetwork, fleettest.KubeletPort), "w-1", "w-2")
 		s.push("the kubelet's port, and a harmful setting")
 		s.requireResult(statefile.ResultFailure)
 		require.NotEmpty(s.t, s.hurtMachines())
@@ -47,7 +47,7 @@ func TestPaths_PauseOfAStagedMachineKeepsTheCheck(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
 		manualReboots(s)
-		s.cluster.spoiled = spoilsFirewall
+		s.cluster.spoiled = spoilsKubelet
 		changeWithReboot(s)
 		s.awaitStatus("w-1", "^RebootRequired")
 		for _, paused := range []string{"w-1", ""} {

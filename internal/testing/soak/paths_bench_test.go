@@ -22,10 +22,15 @@ func (withoutKubeletPath) ReachKubelet(context.Context, string) (string, error) 
 	return "", errors.ErrUnsupported
 }
 
+// withoutProbes has only the released methods, so the time servers and the registry are not asked.
+type withoutProbes struct{ reconcile.Nodes }
+
 func skipKubeletPath(s *scenario) {
 	s.w.spoil = func(_ *process, c *reconcile.Config) {
 		open := c.OpenKubernetes
 		c.Timing = reconcile.DefaultTiming()
+		nodes := c.OpenNodes
+		c.OpenNodes = func(bundle *talos.Bundle) reconcile.Nodes { return withoutProbes{nodes(bundle)} }
 		c.OpenKubernetes = func(bundle *talos.Bundle, servers []string) (reconcile.Kubernetes, error) {
 			api, err := open(bundle, servers)
 			return withoutKubeletPath{api.(model.Kubernetes)}, err

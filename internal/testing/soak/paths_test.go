@@ -22,8 +22,6 @@ const (
 	dhcpPatch = "---\napiVersion: v1alpha1\nkind: DHCPv4Config\nname: eth0\n"
 )
 
-var kubeletRule = fleettest.KubeletRule("10.0.1.0/24")
-
 // pathMistake leaves a machine healthy from the inside.
 type pathMistake struct {
 	name, cause string
@@ -40,7 +38,7 @@ func withPatch(patch string) func(*scenario) {
 
 var pathMistakes = []pathMistake{
 	{"a mistyped endpoint", "https://" + model.MistypedEndpoint + ":6443 does not", spoilWith(spoilsEndpoint)},
-	{"a firewall without the kubelet's port", "port 10250", spoilWith(spoilsFirewall)},
+	{spoilsKubelet, "port 10250", spoilWith(spoilsKubelet)},
 	{"no approver", "has no serving certificate", func(s *scenario) {
 		s.locked(func() { s.cluster.c.ApproverDown = true })
 		s.fleet.bad["clusters/prod/all.yaml"] = s.cluster.patch() + "  kubelet: {extraArgs: {rotate-server-certificates: 'true'}}\n"
@@ -190,10 +188,9 @@ func TestPaths_OneThatNeverWorkedBlocksNothing(t *testing.T) {
 				require.True(s.t, hasCondition(s.state(), "w-1", "KubeletUnreachable"))
 
 				s.cluster.spoiled = ""
-				withPatch(fleettest.FirewallPatch(model.ClientAddress+"/32") + kubeletRule + fleettest.TrustdRule("10.0.1.0/24"))(s)
 				s.push("the kubelet's port")
 				require.Empty(s.t, s.requireResult(statefile.ResultSuccess).Problems)
-			}, setup, unreported, spoilWith(spoilsFirewall), func(s *scenario) { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
+			}, setup, unreported, spoilWith(spoilsKubelet), func(s *scenario) { s.cluster.c.DeadEndpoint = s.cluster.endpoint })
 		})
 	}
 }
@@ -212,9 +209,8 @@ func TestPaths_EarlierFaultIsNotBlamed(t *testing.T) {
 func TestPaths_LossCanBeAllowed(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		const file = "clusters/prod/cluster.yaml"
 		s.cluster.spoiled = spoilsEndpoint
-		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/allow-change: lost-path}}", 1)
+		s.allowLostPath()
 		s.push("an endpoint that the agent has no route to")
 		s.requireResult(statefile.ResultSuccess)
 
@@ -357,7 +353,7 @@ func TestPaths_MistakeStopsHoweverItBoots(t *testing.T) {
 			s.pushLive()
 		},
 	} {
-		for _, mistake := range []string{spoilsEndpoint, spoilsFirewall} {
+		for _, mistake := range []string{spoilsEndpoint, spoilsKubelet} {
 			t.Run(mistake+"/"+way, func(t *testing.T) {
 				t.Parallel()
 				play(t, 3, 1, func(s *scenario) {

@@ -57,7 +57,8 @@ var remedyCases = []remedyCase{
 	{"a config that stops the boot", "RolloutStopped", 1, 0, badPatch(fileWith(model.SettingStopsBoot))},
 	{"a flag that crashes the API server", "RolloutStopped", 3, 0, badPatch("cluster: {apiServer: {extraArgs: {" + model.FlagStopsAPIServer + ": 'true'}}}")},
 	{"a mistyped endpoint", "RolloutStopped", 1, 1, badPath(spoilsEndpoint)},
-	{"a firewall without the kubelet's port", "RolloutStopped", 3, 0, badPath(spoilsFirewall)},
+	{spoilsKubelet, "RolloutStopped", 3, 0, badPath(spoilsKubelet)},
+	{spoilsFirewall, "ChangeRefused", 3, 0, badPath(spoilsFirewall)},
 	{"a dead time server", "RolloutStopped", 1, 0, badPath(spoilsTime)},
 	{"a wrong node IP subnet", "ChangeRefused", 1, 1, badPath(spoilsNodeIP)},
 	{"serving certificates without an approver", "RolloutStopped", 1, 1, func(r *reader) {

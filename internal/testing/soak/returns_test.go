@@ -77,7 +77,8 @@ func TestReturn_StopsAtItsFirstFailure(t *testing.T) {
 
 // closeTrustd gives the control plane a firewall that succeeds, and leaves each worker without a Talos API after its next boot.
 func (s *scenario) closeTrustd() {
-	s.patchOnly(fleettest.FirewallPatch("0.0.0.0/0")+kubeletRule, "cp-1")
+	s.allowLostPath()
+	s.patchOnly(firewallWithout(fleettest.TrustdPort), "cp-1")
 	s.push("a firewall without trustd's port")
 }
 

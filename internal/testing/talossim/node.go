@@ -121,6 +121,7 @@ func newNode(f *Farm, spec NodeSpec) (*Node, error) {
 		Link:   n.link,
 		Clock:  f.opts.Clock, TimeScale: f.opts.TimeScale,
 	})
+	f.world.Network.SetFirewall(addr, n.Config)
 	n.faults = &machined.Faults{Cut: n.front.ResetConnections}
 	return n, nil
 }

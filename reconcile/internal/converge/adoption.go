@@ -101,7 +101,7 @@ func AdoptEtcd(in *core.Input, next *statefile.State, etcd core.EtcdView) {
 }
 
 // Unmanaged returns the verdict for a machine that is in the state but not in Git.
-func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
+func Unmanaged(in *core.Input, name string, memory *statefile.MachineState) core.Verdict {
 	if memory.Removed { // The next pass drops the record.
 		return core.Verdictf("Removed", "%s was removed", name)
 	}
@@ -114,5 +114,5 @@ func Unmanaged(name string, memory *statefile.MachineState) core.Verdict {
 			)
 	}
 	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git but was not removed from the cluster", name, memory.Address).
-		With(remedy.Run("ichor node remove %s", name).When("to remove it"), core.RemoveGone(name))
+		With(remedy.Run("ichor node remove %s", name).When("to remove it"), core.RemoveIfDown(in, name))
 }

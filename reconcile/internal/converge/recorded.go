@@ -46,8 +46,5 @@ func hasDrifted(memory *statefile.MachineState) bool {
 	return core.FindCondition(memory, core.ConditionDrifted) != nil
 }
 
-// noNewConnection is a stored value of RolloutState.Cause, so it must not be reworded.
-const noNewConnection = "the agent could not open a new connection to its Talos API; a firewall rule for port 50000 must allow the agent's address"
-
 // lockedAgentOut reports whether a machine refused a new connection while it tried a config.
-func lockedAgentOut(r *statefile.RolloutState) bool { return r.Cause == noNewConnection }
+func lockedAgentOut(r *statefile.RolloutState) bool { return r.Cause == core.NoNewConnection }

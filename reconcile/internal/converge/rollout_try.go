@@ -56,7 +56,7 @@ func (f *roller) verifyTry(m *schema.TalosMachine, r *statefile.RolloutState, se
 // firewall that keeps established ones. If the try then expires, it is not repeated.
 func BlameTry(s *statefile.State, machine string) {
 	if r := core.FlightOf(s, machine).Rollout; r != nil && r.Phase == core.PhaseTried {
-		r.Cause = noNewConnection
+		r.Cause = core.NoNewConnection
 	}
 }
 

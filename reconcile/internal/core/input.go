@@ -85,7 +85,7 @@ type ConfigView struct {
 	EtcdChanges bool
 	// Unsafe is why the desired config must not be applied to this machine.
 	Unsafe string
-	// Misfit is set if that is because it does not fit the machine's addresses or links.
+	// Misfit is set if that is because it does not fit the machine's addresses or links, or shuts out another machine.
 	Misfit bool
 	Keys   KeyView
 	// Networks has a refusal that AcceptNetworkChanges may take out of Unsafe.
@@ -117,6 +117,7 @@ type ConfigView struct {
 	ChangesAddresses bool
 	// ChangesTime is set if it changes the time servers, or how their names resolve.
 	ChangesTime bool
+	Firewall    FirewallView
 	// OldEndpoint is the host of the cluster endpoint in the active config, if the desired config has another.
 	OldEndpoint string
 	// ChangesManager is set if the change reconfigures the controller manager.
@@ -145,6 +146,15 @@ type ConfigView struct {
 	Forecast bool
 }
 
+// FirewallView is what the active firewalls mean for a machine.
+type FirewallView struct {
+	// Closed describes the needed ports that its own firewall closes to other machines. ClosesEtcd is set if one is etcd's.
+	Closed     string
+	ClosesEtcd bool
+	// ShutOut describes a needed port that another machine's firewall closes to it.
+	ShutOut string
+}
+
 // FieldHostname is in ConfigView.Why if the change renames the Kubernetes Node.
 const FieldHostname = "the hostname"
 
@@ -159,6 +169,8 @@ type Listing struct {
 // Input is everything that a decision depends on.
 type Input struct {
 	Cluster Cluster
+	// RenderedEndpoint is the cluster endpoint in the rendered configs. If it is empty, spec.endpoint is used.
+	RenderedEndpoint string
 	// State is the stored state. Decide never modifies it.
 	State *statefile.State
 	// Seen holds the machines probed in this pass, by name.

@@ -3,11 +3,13 @@ package core
 import (
 	"crypto/sha256"
 	"fmt"
+	"strings"
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/nodeaddress"
+	"ichor.maesh.dev/talos"
 )
 
 const addressPrefix = "address/"
@@ -15,7 +17,7 @@ const addressPrefix = "address/"
 // addressProblems returns the services that do not run, and have no address under the active config.
 // One that still runs is no failure, because a reboot would stop it instead of repairing it.
 func addressProblems(seen Seen) (problems health.Problems) {
-	for _, m := range nodeaddress.Mismatches(seen.Active, seen.Addresses) {
+	for _, m := range nodeaddress.Mismatches(seen.Active, seen.Observation) {
 		if m.Runs(seen.Observation) {
 			continue
 		}
@@ -42,4 +44,21 @@ func ExplainStranded(machine, stranded string) diag.Message {
 		remedy.Edit("correct the setting").When("if it is wrong"),
 		remedy.Run("ichor node reboot %s --skip-gates", machine).When("if a boot restores the address"),
 	)
+}
+
+// EtcdLacks describes a need of a member's etcd that is known to be unmet, or returns "".
+func EtcdLacks(seen Seen) string {
+	if seen.Config.Firewall.ClosesEtcd {
+		return "its firewall closes etcd's ports to the other members"
+	}
+	for _, problem := range addressProblems(seen) {
+		if problem.Component == addressPrefix+health.Etcd {
+			return problem.Message
+		}
+	}
+	service, _ := talos.ServiceNamed(seen.Services, health.Etcd)
+	if service.State == "Waiting" && strings.Contains(service.Message, "time sync") {
+		return "etcd waits for the time, which needs a time server, DNS and a route"
+	}
+	return ""
 }

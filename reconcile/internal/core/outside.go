@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/storage/live"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -22,20 +21,23 @@ type Outside struct {
 	Nodes *KubernetesView
 	// Renewed bounds, by Node UID, how long ago each kubelet renewed its lease.
 	Renewed map[string]time.Duration
-	// EndpointProblem is why spec.endpoint does not answer, or "".
+	// EndpointProblem is why the cluster endpoint does not answer, or "".
 	EndpointProblem string
 	// EndpointAnswered reports that it has answered this agent, so that a missing route explains no
 	// problem. EndpointDown reports that it has then failed for the quiet period.
 	EndpointAnswered, EndpointDown bool
-	// Endpoints says whether spec.endpoint and the endpoints in the active configs answer.
+	// Endpoints says whether it and the endpoints in the active configs answer.
 	Endpoints map[string]talos.Fact
 	// Kubelets is by machine name. A result can be minutes old, unless its machine is being changed.
 	Kubelets map[string]Path
-	// TimeServers has the machines whose time or DNS servers are being changed.
-	TimeServers map[string]Path
+	// Probed has only the machines that are being changed.
+	Probed map[Probe]Path
 	// Storage is nil if the storage systems are not known. It can be minutes old.
 	Storage *live.Systems
 }
+
+// Probe identifies a need that is tested on a machine.
+type Probe struct{ Machine, Need string }
 
 // outsideView is what a machine's observation gains from [Input.SetOutside].
 type outsideView struct {
@@ -50,12 +52,6 @@ type outsideView struct {
 	renewed time.Duration
 	failure Failure
 }
-
-// The checks that a try must not break, beside the paths. The names are stored.
-const (
-	checkNode   = "node"
-	checkReadyz = "readyz"
-)
 
 // longestLease is the longest nodeLeaseDurationSeconds whose renewals, at a quarter of it, fit into a try.
 const longestLease = 120
@@ -169,28 +165,4 @@ func PassedChecks(in *Input, name string) string {
 func NodeIsNew(r *statefile.RolloutState, seen Seen) bool {
 	problems := Problems(seen)
 	return seen.outside.reporting && len(problems) == 1 && problems.Has(health.Node) && !slices.Contains(strings.Split(r.Passed, ","), checkNode)
-}
-
-// LostCheck describes a check that passed before a rollout's change and does not pass now, or
-// returns "". blame is false if the change need not be the cause.
-func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
-	if in.outside == nil {
-		return "", false
-	}
-	seen, _ := in.Observed(r.Machine)
-	if stranded := nodeaddress.Stranded(seen.Active, seen.Observation); stranded != "" {
-		return stranded, true
-	}
-	passed, age := strings.Split(r.Passed, ","), in.Elapsed(r.Since)
-	why, blame = lostPath(in, r)
-	switch {
-	case slices.Contains(passed, checkReadyz) && seen.APIServer.Blocked:
-		return "the agent can no longer connect to its API server; a firewall rule must allow the agent's address", true
-	case blame, !slices.Contains(passed, checkNode):
-	case seen.outside.unread != "":
-		return "its Node cannot be checked, because " + seen.outside.unread, false
-	case seen.outside.read && (!seen.outside.reporting || !leaseRenewed(in, seen, age)):
-		return leaseNotRenewed, age >= in.Timing.Quiet
-	}
-	return why, blame
 }

@@ -25,7 +25,7 @@ func trackPaths(d *steps.Decision) {
 		}
 		memory := d.Next.Machines[a.Machine]
 		config := cmp.Or(memory.Paths.Config, d.In.Seen[a.Machine].Config.Active)
-		working := core.WorkingPaths(d.In, d.Next, a.Machine, strings.Fields(memory.Paths.Working))
+		working := core.WorkingPaths(d.In, d.Next, a, strings.Fields(memory.Paths.Working))
 		memory.Paths = statefile.PathBaseline{}
 		if len(working) > 0 {
 			memory.Paths = statefile.PathBaseline{Config: config, Working: strings.Join(working, " ")}

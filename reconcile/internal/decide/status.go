@@ -74,7 +74,7 @@ func writeStatus(d *steps.Decision) {
 	}
 	for name, memory := range d.Next.Machines {
 		if d.In.Cluster.Machine(name) == nil {
-			setReady(d, &memory.Ready, false, converge.Unmanaged(name, memory))
+			setReady(d, &memory.Ready, false, converge.Unmanaged(d.In, name, memory))
 		}
 	}
 	if u := d.Next.Upgrade; u != nil && (d.Next.Intent == nil || !d.Upgrade.None()) {

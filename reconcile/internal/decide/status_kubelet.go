@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
@@ -57,6 +58,9 @@ func kubeletPathCondition(in *core.Input, name string, seen core.Seen) (message 
 	if path.Works != talos.No || path.New {
 		return diag.None, path.Works == talos.Yes
 	}
-	return diag.Newf("the API server cannot reach the kubelet (%s), %s", Stable(path.Problem), effect).
-		With(remedy.Edit("let the control planes connect to port 10250 in the firewall")), true
+	unreachable := diag.Newf("the API server cannot reach the kubelet (%s), %s", Stable(path.Problem), effect)
+	if !strings.Contains(path.Problem, "timed out") && !strings.Contains(path.Problem, "timeout") { // A firewall gives no reply.
+		return unreachable.With(remedy.Run("ichor node logs %s kubelet", name)), true
+	}
+	return unreachable.With(remedy.Edit("let the control planes connect to port 10250 in the firewall")), true
 }

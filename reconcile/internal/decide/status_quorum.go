@@ -62,13 +62,34 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		return v.With(restore, steps.RebuildRemedy(d))
 	case len(members)-len(wiped) < need:
 		return v.With(restore)
-	case len(booting) > 0:
-		return v.With(remedy.Do("wait for the boot of %s", plural.List(booting, 7)), restore.When("if etcd does not return"))
-	case len(members)-len(empty) < need:
-		return v.With(restore)
-	case len(silent) > 0:
-		return v.With(remedy.Do("bring them back"), restore.When("otherwise"))
 	}
-	readdress := remedy.Do("give them the old ones again, because the members know each other by address")
-	return v.With(readdress.When("if their addresses have changed"), restore.When("otherwise"))
+	var harmless []remedy.Remedy
+	if len(silent) > 0 && len(members)-len(empty) >= need {
+		harmless = append(harmless, remedy.Do("bring them back"))
+	}
+	harmless = append(harmless, repairNeeds(d, members)...)
+	// A boot helps only if the members that respond are a quorum.
+	if len(booting) > 0 && len(members)-len(silent) >= need {
+		harmless = append(harmless, remedy.Do("wait for the boot of %s", plural.List(booting, 7)))
+		return v.With(append(harmless, restore.When("if etcd does not return"))...)
+	}
+	if len(members)-len(empty) < need {
+		return v.With(restore)
+	}
+	if len(harmless) == 0 {
+		readdress := remedy.Do("give them the old ones again, because the members know each other by address")
+		harmless = append(harmless, readdress.When("if their addresses have changed"))
+	}
+	return v.With(append(harmless, restore.When("otherwise"))...)
+}
+
+// repairNeeds returns a remedy for the first member that is known to lack what its etcd needs.
+func repairNeeds(d *steps.Decision, members []string) []remedy.Remedy {
+	for _, name := range members {
+		seen, _ := d.In.Observed(name)
+		if lack := core.EtcdLacks(seen); lack != "" {
+			return []remedy.Remedy{remedy.Edit("revert or correct the config of %s, because %s", name, lack)}
+		}
+	}
+	return nil
 }

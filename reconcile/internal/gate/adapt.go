@@ -48,7 +48,8 @@ func AdaptNodes(n Nodes) TalosNodes {
 		caProbes
 		logs
 		timeServers
-	}{n, partOf[caProbes](n, missing{}), partOf[logs](n, missing{}), partOf[timeServers](n, missing{})}
+		registries
+	}{n, partOf[caProbes](n, missing{}), partOf[logs](n, missing{}), partOf[timeServers](n, missing{}), partOf[registries](n, missing{})}
 }
 
 // AdaptKubernetes completes a released Kubernetes in the same way. It returns nil for nil.
@@ -140,6 +141,10 @@ func (missing) ProbeCAs(context.Context, talos.Target, int) (talos.CAStage, erro
 }
 
 func (missing) CheckTimeServers(context.Context, talos.Target) (string, error) {
+	return "", errMissing
+}
+
+func (missing) CheckRegistry(context.Context, talos.Target, string) (string, error) {
 	return "", errMissing
 }
 

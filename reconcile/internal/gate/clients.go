@@ -35,6 +35,7 @@ type TalosNodes interface {
 	caProbes
 	logs
 	timeServers
+	registries
 }
 
 // KubernetesAPI is everything that the agent needs from Kubernetes.
@@ -95,6 +96,9 @@ type (
 	}
 	timeServers interface {
 		CheckTimeServers(ctx context.Context, target talos.Target) (problem string, err error)
+	}
+	registries interface {
+		CheckRegistry(ctx context.Context, target talos.Target, image string) (problem string, err error)
 	}
 	logs interface {
 		LastLines(ctx context.Context, target talos.Target, log health.Log, count int) ([]string, error)

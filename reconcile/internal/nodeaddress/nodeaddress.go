@@ -32,22 +32,39 @@ type Mismatch struct {
 type selection struct {
 	service, setting string
 	subnets          []string
+	// external is set if it may also select an address that no link has.
+	external bool
 }
 
 // Mismatches returns at most one Mismatch for each service. It returns none if the config or the addresses are not known.
-func Mismatches(c config.Provider, addresses []string) (found []Mismatch) {
-	if c == nil || c.Machine() == nil || c.K8sNodeConfig() == nil || c.K8sNetworkConfig() == nil || len(addresses) == 0 {
+func Mismatches(c config.Provider, o talos.Observation) (found []Mismatch) {
+	if !readable(c) || len(o.Addresses) == 0 {
 		return nil
 	}
-	own := ownAddresses(c, addresses)
-	usable := slices.DeleteFunc(slices.Clone(own), func(address netip.Addr) bool { return inKubernetesNetwork(c, address) })
 	for _, s := range selections(c) {
+		own := ownAddresses(c, o, s.external)
 		reported := slices.ContainsFunc(found, func(m Mismatch) bool { return m.Service == s.service })
-		if !reported && !selectsAny(s.subnets, usable) {
+		if !reported && !selectsAny(s.subnets, usable(c, own)) {
 			found = append(found, Mismatch{s.service, printable.Text(s.describe(own))})
 		}
 	}
 	return found
+}
+
+// Sources returns the addresses from which a machine can connect to the others. Behind NAT, they see an external one.
+func Sources(c config.Provider, o talos.Observation) []netip.Addr {
+	if !readable(c) {
+		return nil
+	}
+	return usable(c, ownAddresses(c, o, true))
+}
+
+func readable(c config.Provider) bool {
+	return c != nil && c.Machine() != nil && c.K8sNodeConfig() != nil && c.K8sNetworkConfig() != nil
+}
+
+func usable(c config.Provider, own []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(own), func(address netip.Addr) bool { return inKubernetesNetwork(c, address) })
 }
 
 // Runs reports whether the service still runs on a machine, with the address that Talos has kept.
@@ -58,7 +75,7 @@ func (m Mismatch) Runs(o talos.Observation) bool {
 
 // Stranded describes a service that runs on a machine now, and has no address under a config, or returns "".
 func Stranded(c config.Provider, o talos.Observation) string {
-	for _, m := range Mismatches(c, o.Addresses) {
+	for _, m := range Mismatches(c, o) {
 		if m.Runs(o) {
 			return m.Message
 		}
@@ -68,7 +85,7 @@ func Stranded(c config.Provider, o talos.Observation) string {
 
 func selections(c config.Provider) (all []selection) {
 	if kubelet := c.K8sKubeletConfig(); kubelet != nil && len(kubelet.ExtraArgs()["node-ip"]) == 0 {
-		s := selection{"kubelet", "nodeIP.validSubnets", c.K8sNodeConfig().NodeIP().ValidSubnets()}
+		s := selection{service: "kubelet", setting: "nodeIP.validSubnets", subnets: c.K8sNodeConfig().NodeIP().ValidSubnets()}
 		if len(s.subnets) == 0 {
 			s.setting = "the address family of the service network"
 			s.subnets = serviceFamilies(c)
@@ -77,7 +94,9 @@ func selections(c config.Provider) (all []selection) {
 	}
 	if c.Machine().Type().IsControlPlane() && c.Cluster() != nil {
 		etcd := c.Cluster().Etcd()
-		all = append(all, selection{"etcd", "etcd.advertisedSubnets", etcd.AdvertisedSubnets()}, selection{"etcd", "etcd.listenSubnets", etcd.ListenSubnets()})
+		all = append(all,
+			selection{service: "etcd", setting: "etcd.advertisedSubnets", subnets: etcd.AdvertisedSubnets(), external: true},
+			selection{service: "etcd", setting: "etcd.listenSubnets", subnets: etcd.ListenSubnets()})
 	}
 	return slices.DeleteFunc(all, func(s selection) bool { return len(s.subnets) == 0 })
 }
@@ -94,10 +113,13 @@ func serviceFamilies(c config.Provider) (subnets []string) {
 }
 
 // ownAddresses omits virtual IPs, which a machine holds only for a time.
-func ownAddresses(c config.Provider, addresses []string) (own []netip.Addr) {
-	virtual := talos.VirtualIPs(c)
-	for _, text := range addresses {
-		if address, err := netip.ParseAddr(text); err == nil && !slices.Contains(virtual, text) {
+func ownAddresses(c config.Provider, o talos.Observation, external bool) (own []netip.Addr) {
+	omitted := talos.VirtualIPs(c)
+	if !external {
+		omitted = append(omitted, o.External...)
+	}
+	for _, text := range o.Addresses {
+		if address, err := netip.ParseAddr(text); err == nil && !slices.Contains(omitted, text) {
 			own = append(own, address)
 		}
 	}

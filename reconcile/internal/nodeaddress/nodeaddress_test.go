@@ -1,12 +1,14 @@
 package nodeaddress_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile/internal/nodeaddress"
+	"ichor.maesh.dev/talos"
 )
 
 func TestMismatches(t *testing.T) {
@@ -15,6 +17,7 @@ func TestMismatches(t *testing.T) {
 	for name, test := range map[string]struct {
 		machine, cluster string
 		addresses        []string
+		external         []string
 		want             []string
 	}{
 		"defaults":          {addresses: []string{"10.0.0.11"}},
@@ -29,6 +32,11 @@ func TestMismatches(t *testing.T) {
 		"another family":      {addresses: []string{"2001:db8::1"}, want: []string{"the address family of the service network"}},
 		"service network":     {addresses: []string{"10.99.1.11"}, want: []string{"ignores addresses inside the pod and service networks"}},
 		"etcd advertises":     {cluster: "etcd: {advertisedSubnets: [10.5.0.0/24]}", addresses: []string{"10.0.0.11"}, want: []string{"etcd.advertisedSubnets"}},
+		"kubelet behind NAT":  {machine: subnets("203.0.113.0/24"), addresses: []string{"10.0.0.11"}, external: []string{"203.0.113.5"}, want: []string{"validSubnets"}},
+		"etcd behind NAT": {cluster: "etcd: {advertisedSubnets: [203.0.113.0/24]}", addresses: []string{"10.0.0.11"}, external: []string{"203.0.113.5"},
+			want: []string{"etcd.listenSubnets"}},
+		"etcd listens behind NAT": {cluster: "etcd: {advertisedSubnets: [203.0.113.0/24], listenSubnets: [10.0.0.0/24]}",
+			addresses: []string{"10.0.0.11"}, external: []string{"203.0.113.5"}},
 		"etcd listens": {cluster: "etcd: {advertisedSubnets: [10.0.0.0/24], listenSubnets: [10.5.0.0/24]}", addresses: []string{"10.0.0.11"},
 			want: []string{"etcd.listenSubnets"}},
 	} {
@@ -36,7 +44,7 @@ func TestMismatches(t *testing.T) {
 			config, err := configloader.NewFromBytes([]byte("{version: v1alpha1, machine: {type: controlplane, " + test.machine +
 				"}, cluster: {network: {podSubnets: [10.244.0.0/16], serviceSubnets: [10.96.0.0/12]}, " + test.cluster + "}}"))
 			require.NoError(t, err)
-			found := nodeaddress.Mismatches(config, test.addresses)
+			found := nodeaddress.Mismatches(config, talos.Observation{Addresses: slices.Concat(test.addresses, test.external), External: test.external})
 			require.Len(t, found, len(test.want))
 			for n, want := range test.want {
 				require.Contains(t, found[n].Message, want)

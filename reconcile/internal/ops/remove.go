@@ -184,7 +184,7 @@ func (s Situation) mayLoseMember(r removed) diag.Message {
 		if !member.Learner && on != r.name && (on == "" || !s.Etcd.Joined[on]) {
 			remove := remedy.Run("talosctl etcd remove-member %s", core.HexID(member.ID))
 			if on != "" {
-				remove = core.RemoveGone(on)
+				remove = core.RemoveIfDown(s.In, on)
 			}
 			return diag.Newf("%s: %s is unavailable", core.CountMembers(s.Etcd), cmp.Or(on, member.Name, core.HexID(member.ID))).
 				With(remedy.Do("repair it first"), remove.When("if it is permanently down"))
@@ -426,8 +426,11 @@ func (s Situation) silent(r removed) (move, bool) {
 // unwiped waits up to Timing.Return for a machine that cannot be wiped yet.
 func (s Situation) unwiped(r removed, why string) (move, bool) {
 	if s.Op.Step == stepWipe && s.timedOut(s.In.Timing.Return) {
-		return s.fail(r.name, diag.Newf("%s has left etcd but could not be wiped within %s: %s", r.name, s.In.Timing.Return, why).
-			With(remedy.Do("start it").Then(remedy.Resume), remedy.Cancel.Then(core.RemoveGone(r.name)).When("if it is permanently down"))), false
+		remedies := []remedy.Remedy{remedy.Do("start it").Then(remedy.Resume)}
+		if !core.NodeIsReady(s.In, r.name) {
+			remedies = append(remedies, remedy.Cancel.Then(core.RemoveGone(r.name)).When("if it is permanently down"))
+		}
+		return s.fail(r.name, diag.Newf("%s has left etcd but could not be wiped within %s: %s", r.name, s.In.Timing.Return, why).With(remedies...)), false
 	}
 	return move{Step: stepWipe, Wait: diag.New(why + "; waiting to wipe it")}, false
 }

@@ -157,11 +157,16 @@ func awaits(t *statefile.Trial, commit, name string, part statefile.Part) bool {
 
 // Reverts reports whether Git declares the config that a machine had before the changes that are on trial.
 func Reverts(d *steps.Decision, name string) bool {
-	if d.Next.Trial == nil {
+	return HadSettings(d.Next.Trial, name, d.In.Seen[name].Config.WantedSettings)
+}
+
+// HadSettings reports whether a machine had the settings with a digest before the changes that are on trial. t may be nil.
+func HadSettings(t *statefile.Trial, name, digest string) bool {
+	if t == nil {
 		return false
 	}
-	p := sentPart(d.Next.Trial, name, ConfigPart)
-	return p != nil && p.From == d.In.Seen[name].Config.WantedSettings
+	p := sentPart(t, name, ConfigPart)
+	return p != nil && p.From == digest
 }
 
 // SentImage reports whether the changes that are on trial include a machine's Talos image.

@@ -76,7 +76,7 @@ func (c *configs) setActive(p config.Provider) {
 	c.mu.Unlock()
 	c.m.publish(configres.NewMachineConfigWithID(p, configres.ActiveID), true)
 	c.m.publishKernel(old, p)
-	c.m.publishTimeServers(p)
+	c.m.publishTime(p, old == nil)
 	c.m.volumes.saveMeta()
 	c.m.configChanged(old, p)
 	if first {

@@ -55,7 +55,7 @@ func (m *Machine) hardware(context.Context) {
 	m.publishAddresses()
 	m.publishNetworkStatus()
 	m.publishMachineType()
-	// Without a time server that answers Talos would wait; simulated machines always find one.
+	// A machine without a config finds a time server.
 	status := timeres.NewStatus()
 	status.TypedSpec().Synced = true
 	m.put(status)

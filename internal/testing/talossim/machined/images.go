@@ -3,6 +3,7 @@ package machined
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/internal/testing/uplink"
 )
 
 // imageLifetime is how long an unused image survives garbage collection.
@@ -43,6 +45,10 @@ func (m *Machine) pull(ctx context.Context, key imageKey) (world.Image, error) {
 	}
 	if key.driver == common.ContainerDriver_CRI && !m.services.isUp("cri") {
 		return world.Image{}, status.Error(codes.Unavailable, "error connecting to containerd")
+	}
+	registry, _, _ := strings.Cut(key.name, "/")
+	if err := uplink.Of(m.conf.current()).Reach(registry); err != nil {
+		return world.Image{}, fmt.Errorf("failed to do request: %w", err)
 	}
 	image := m.image(key.name)
 	if image.Fault == world.Missing {

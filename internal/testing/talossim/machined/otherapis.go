@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"strings"
 	"time"
 
 	clusterapi "github.com/siderolabs/talos/pkg/machinery/api/cluster"
@@ -12,9 +11,12 @@ import (
 	timeapi "github.com/siderolabs/talos/pkg/machinery/api/time"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
+	timeres "github.com/siderolabs/talos/pkg/machinery/resources/time"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"ichor.maesh.dev/internal/testing/uplink"
 )
 
 type storageAPI struct {
@@ -52,18 +54,22 @@ func (t *timeAPI) Time(context.Context, *emptypb.Empty) (*timeapi.TimeResponse, 
 }
 
 func (t *timeAPI) TimeCheck(_ context.Context, in *timeapi.TimeRequest) (*timeapi.TimeResponse, error) {
-	if strings.Contains(in.GetServer(), "dead-ntp") {
-		return nil, fmt.Errorf("error querying NTP server %q: i/o timeout", in.GetServer())
+	if err := uplink.Of(t.m.conf.current()).QueryTime(in.GetServer()); err != nil {
+		return nil, fmt.Errorf("error querying NTP server %q: %w", in.GetServer(), err)
 	}
 	return t.answer(in.GetServer()), nil
 }
 
-func (m *Machine) publishTimeServers(p config.Provider) {
-	status := network.NewTimeServerStatus(network.NamespaceName, network.TimeServerID)
-	status.TypedSpec().NTPServers = []string{"time.cloudflare.com"}
-	if c := p.NetworkTimeSyncConfig(); c != nil && len(c.Servers()) > 0 {
-		status.TypedSpec().NTPServers = c.Servers()
-	}
+// publishTime follows a config. The first one of a boot decides whether the time is in sync, which it then stays.
+func (m *Machine) publishTime(p config.Provider, first bool) {
+	link := uplink.Of(p)
+	servers := network.NewTimeServerStatus(network.NamespaceName, network.TimeServerID)
+	servers.TypedSpec().NTPServers = link.TimeServers()
+	servers.TypedSpec().UseNTS = link.UsesNTS(m.TalosVersion())
+	m.put(servers)
+
+	status := timeres.NewStatus()
+	status.TypedSpec().Synced = link.GetsTime() || !first && m.synced()
 	m.put(status)
 }
 

@@ -10,6 +10,7 @@ import (
 	"errors"
 
 	"github.com/siderolabs/crypto/x509"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -63,7 +64,8 @@ func (m *Machine) askTrustd(ctx context.Context, token string, csr []byte) (cert
 	err = errors.New("no control plane is known")
 	for _, addr := range m.controlPlaneEndpoints() {
 		server := m.cfg.World.Trustd.At(addr)
-		if server == nil || !m.cfg.World.Network.Reachable(m.cfg.Address, addr) {
+		network := m.cfg.World.Network
+		if server == nil || !network.Reachable(m.cfg.Address, addr) || !network.Admits(m.cfg.Address, addr, constants.TrustdPort) {
 			err = errors.New("no trustd answers at " + addr.String())
 			continue
 		}

@@ -5,6 +5,9 @@ import (
 	"bytes"
 	"net"
 	"net/http"
+	"net/netip"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 )
 
 // senderCable lays the cable of the machine that a connection comes from. A peer says who it is in its first request.
@@ -12,10 +15,27 @@ func (cfg Config) senderCable(front net.Conn) net.Conn {
 	in := bufio.NewReaderSize(front, 8<<10)
 	peer := cfg.Network.Member(sender(in))
 	read := &buffered{Conn: front, in: in}
+	if cfg.filters(front, peer) {
+		_ = front.Close() // The peer tries again.
+		return front
+	}
 	if !peer.IsValid() || peer == cfg.Address {
 		return read
 	}
 	return cfg.Network.Link(peer).Wrap(read)
+}
+
+// filters reports whether the firewall drops a connection to the peer port. A peer does not name itself
+// in every request, so an unnamed one passes if any other machine would.
+func (cfg Config) filters(front net.Conn, peer netip.Addr) bool {
+	local, err := netip.ParseAddrPort(front.LocalAddr().String())
+	if err != nil || local.Port() != constants.EtcdPeerPort {
+		return false
+	}
+	if peer.IsValid() {
+		return !cfg.Network.Admits(peer, cfg.Address, constants.EtcdPeerPort)
+	}
+	return cfg.Network.RefusesAll(cfg.Address, constants.EtcdPeerPort)
 }
 
 type buffered struct {

@@ -3,12 +3,16 @@ package world
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/testing/firewall"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
 )
 
@@ -20,10 +24,12 @@ type Network struct {
 	links   map[netip.Addr]*apid.Link
 	on      map[netip.Addr]bool
 	members map[string]netip.Addr
+	configs map[netip.Addr]func() config.Provider
 }
 
 func newNetwork(clk clock.WithTicker) *Network {
-	return &Network{clk: clk, links: map[netip.Addr]*apid.Link{}, on: map[netip.Addr]bool{}, members: map[string]netip.Addr{}}
+	return &Network{clk: clk, links: map[netip.Addr]*apid.Link{}, on: map[netip.Addr]bool{}, members: map[string]netip.Addr{},
+		configs: map[netip.Addr]func() config.Provider{}}
 }
 
 // Link returns the cable of the machine at an address, making it when there is none yet.
@@ -54,6 +60,29 @@ func (n *Network) Reachable(from, to netip.Addr) bool {
 	on := n.on[to]
 	n.mu.Unlock()
 	return on && !n.Link(from).Partitioned() && !n.Link(to).Partitioned()
+}
+
+// SetFirewall tells the network where to find the active config of the machine at an address.
+func (n *Network) SetFirewall(addr netip.Addr, active func() config.Provider) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.configs[addr] = active
+}
+
+// Admits reports whether a machine's firewall accepts a new TCP connection from another one.
+func (n *Network) Admits(from, to netip.Addr, port uint16) bool {
+	n.mu.Lock()
+	active := n.configs[to]
+	n.mu.Unlock()
+	return from == to || active == nil || firewall.Admits(active(), from, port)
+}
+
+// RefusesAll reports whether there are other machines, and a machine's firewall admits none of them to a port.
+func (n *Network) RefusesAll(to netip.Addr, port uint16) bool {
+	n.mu.Lock()
+	others := slices.DeleteFunc(slices.Collect(maps.Keys(n.configs)), func(addr netip.Addr) bool { return addr == to })
+	n.mu.Unlock()
+	return len(others) > 0 && !slices.ContainsFunc(others, func(from netip.Addr) bool { return n.Admits(from, to, port) })
 }
 
 // Dial connects one machine to an address and port of another. The connection depends on both machines' cables.

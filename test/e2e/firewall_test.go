@@ -1,0 +1,32 @@
+package e2e
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/fleettest"
+)
+
+// TestLong_Firewall_WithoutEtcdsPort forces in a firewall that is refused, cuts the power, and follows the status.
+func TestLong_Firewall_WithoutEtcdsPort(t *testing.T) {
+	l, etcd := newThree(t, "127.0.176")
+	etcd.put("/registry/saved")
+	l.writeFile("fleet/clusters/prod/firewall.yaml", fleettest.FirewallPatch("0.0.0.0/0")+fleettest.ClusterRules("127.0.0.0/8", fleettest.EtcdPeerPort))
+	out := l.run(0, `cd fleet; printf '  patches: {all: [{file: firewall.yaml}]}\n' >> clusters/prod/cluster.yaml; git add -A; ichor validate; git commit -qm firewall`)
+	require.Contains(t, out, "closes TCP port 2380 (etcd)")
+	require.Contains(t, l.run(1, "cd fleet; ichor apply --yes"), "allow-change: lost-path")
+
+	l.run(0, `cd fleet; sed -i 's|^  name: prod$|&\n  annotations: {ichor.maesh.dev/allow-change: lost-path}|' clusters/prod/cluster.yaml
+git commit -qam force; ichor apply --yes`)
+	for _, node := range l.farm.Nodes() {
+		require.NoError(t, node.PowerOff())
+	}
+	for _, node := range l.farm.Nodes() {
+		node.PowerOn()
+	}
+	l.run(0, `cd fleet; until ichor status -o json | grep -q "revert or correct the config of cp-1, because its firewall"; do sleep 1; done`)
+
+	l.run(0, "cd fleet; git revert --no-edit HEAD HEAD~; ichor apply --yes")
+	require.True(t, etcd.has("/registry/saved"))
+}
