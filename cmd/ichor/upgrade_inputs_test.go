@@ -129,6 +129,9 @@ func TestValidate_KnowsWhatReleasesChange(t *testing.T) {
 			[]string{"the field timezone", "its units must be", "not only a date", "no such day"}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.before.talos == "" && c.after.talos == "v1.14.1" { // None of these configs names a time server.
+				c.want = append(c.want, "warning: dangerous-change: cp-1: Talos v1.14.1 gets the time with NTS")
+			}
 			out := runOnChange(t, c.before, c.after, "validate")
 			require.Len(t, regexp.MustCompile(`: (error|warning): `).FindAllString(out, -1), len(c.want), out)
 			for _, pattern := range c.want {
