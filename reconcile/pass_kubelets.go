@@ -148,7 +148,7 @@ func (w *worker) readyAPIServers(ctx context.Context, in *core.Input) (servers [
 			servers = append(servers, server)
 		}
 	}
-	if endpoint := w.kube.endpoints[core.ClusterEndpoint(in)]; len(servers) == 0 && endpoint.problem == "" {
+	if endpoint := w.kube.endpoints[in.Cluster.Endpoint()]; len(servers) == 0 && endpoint.problem == "" {
 		return []apiServer{{api: endpoint.api}}
 	}
 	return servers

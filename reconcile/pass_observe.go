@@ -20,6 +20,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 		return Plan{}, core.Input{}, trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
 	w.renewComparer(desired, identities)
+	desired.RenderedEndpoint = w.compare.Endpoint()
 	sending := w.stillSending() // Before settleUnsent: a call that ends in between is still awaited.
 	w.settleUnsent(next)
 	age := w.writerAge()
@@ -98,7 +99,6 @@ func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
 
 // look observes the machines, and compares each with what it should run.
 func (w *worker) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
-	in.RenderedEndpoint = w.compare.Endpoint()
 	seen := Observe(ctx, w.nodes, targets, w.agent.timing)
 	in.Seen = w.compare.Compare(desired, in.State, seen, w.earlierFleets)
 	if again := needLinks(targets, in.Seen); len(again) > 0 {

@@ -42,7 +42,7 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 		return nil
 	}
 	w.followEndpoints(in)
-	e := w.kube.endpoints[core.ClusterEndpoint(in)]
+	e := w.kube.endpoints[in.Cluster.Endpoint()]
 	// Servers that are known to be down or blocked are not asked, so that they delay no correction.
 	direct, blocked := false, false
 	for _, seen := range in.Seen {
@@ -94,7 +94,7 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 func (w *worker) followEndpoints(in *core.Input) {
 	probes := map[string]*endpointProbe{}
 	keep := func(url string) { probes[url] = cmp.Or(probes[url], w.kube.endpoints[url], &endpointProbe{}) }
-	keep(core.ClusterEndpoint(in))
+	keep(in.Cluster.Endpoint())
 	for _, seen := range in.Seen {
 		if seen.Config.Wanted != "" {
 			keep(core.ActiveEndpoint(in, seen))

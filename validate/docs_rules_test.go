@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 
@@ -47,14 +48,14 @@ func examples() map[string]struct{ old, proposed string } {
 		"cluster-ref-immutable": {"cluster prod\ncluster test\nmachine prod/w-1",
 			"cluster prod\ncluster test\nmachine test/w-1 uuid=" + uuidOf("prod", "w-1")},
 		"cluster-removal":    {`cluster prod`, ``},
-		"talos-version":      {"-", `cluster prod talos=v1.15.0`},
+		"talos-version":      {"-", "cluster prod talos=" + untested},
 		"kubernetes-version": {"-", `cluster prod kubernetes=v1.37.1`},
 		"contract-version":   {"-", `cluster prod talos=v1.12.4 kubernetes=v1.35.2`},
 		"talos-upgrade": {`cluster prod talos=v1.11.5 kubernetes=v1.34.1 contract=v1.11`,
 			`cluster prod talos=v1.13.6 kubernetes=v1.34.1 contract=v1.11`},
 		"kubernetes-upgrade": {`cluster prod kubernetes=v1.36.2`, `cluster prod kubernetes=v1.36.1`},
 		"talos-skew":         {"-", "cluster prod kubernetes=v1.34.1 contract=v1.11\nmachine prod/w-1 talos=v1.11.5"},
-		"talos-untested":     {"-", "cluster prod talos=v1.15.0 allow-untested=v1.15"},
+		"talos-untested":     {"-", "cluster prod talos=" + untested + " allow-untested=" + talosrelease.Untested},
 		"talos-too-old":      {"-", "cluster prod talos=v1.10.5"},
 		"installer-image":    {"-", "cluster prod talos=v1.14.1 image=ghcr.io/siderolabs/installer"},
 		"upgrade-image":      {"cluster prod", "cluster prod\nmachine prod/w-1\nremove prod/w-1 name=upgrade-w-1 action=upgrade image=ghcr.io/siderolabs/installer:v1.13.7"},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 )
 
@@ -24,7 +25,7 @@ func TestCheck_UpgradeRules(t *testing.T) {
 		"canary is promoted":     {fleet("", "talos=v1.14.3"), fleet("talos=v1.14.3", ""), ""},
 		"canary is reverted":     {fleet("", "talos=v1.14.3"), plain, "warning talos-upgrade w-1"},
 		"canary too far":         {"", fleet("talos=v1.12.4", "talos=v1.14.3"), "error talos-skew w-1"},
-		"unknown canary":         {"", fleet("talos=v1.14.3", "talos=v1.15.0"), "error talos-version w-1"},
+		"unknown canary":         {"", fleet("talos="+talosrelease.Latest, "talos="+untested), "error talos-version w-1"},
 		"hold":                   {plain, fleet("talos=v1.14.3", "talos=v1.13.6"), ""},
 		"hold too far":           {fleet("", "talos=v1.12.4"), fleet("talos=v1.14.3", "talos=v1.12.4"), "error talos-skew w-1"},
 		"released hold skips":    {fleet("", "talos=v1.12.4"), fleet("talos=v1.14.3", ""), "error talos-upgrade w-1"},

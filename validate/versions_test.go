@@ -7,8 +7,12 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/schema"
 )
+
+// untested is the first version of the Talos release that follows the supported ones.
+var untested = talosrelease.Untested + ".0"
 
 func TestVersions(t *testing.T) {
 	judge(t, []step{
@@ -22,8 +26,8 @@ func TestVersions(t *testing.T) {
 		{"a patch that came out after this program", `-`, `cluster prod talos=v1.13.99`, nil},
 		{"a candidate of a release that is known", `-`, `cluster prod talos=v1.13.7-rc.0`, nil},
 		{"a patch release newer than the machinery", `-`, `cluster prod talos=v1.14.99`, nil},
-		{"a Talos newer than all that are known", `-`, `cluster prod talos=v1.15.0`, []string{"talos-version prod/prod"}},
-		{"a candidate of a Talos newer than all that are known", `-`, `cluster prod talos=v1.15.0-alpha.0`, []string{"talos-version prod/prod"}},
+		{"a Talos newer than all that are known", `-`, "cluster prod talos=" + untested, []string{"talos-version prod/prod"}},
+		{"a candidate of a Talos newer than all that are known", `-`, "cluster prod talos=" + untested + "-alpha.0", []string{"talos-version prod/prod"}},
 		{"another major version of Talos", `-`, `cluster prod talos=v2.0.0`, []string{"talos-version prod/prod"}},
 		{"a Talos older than all that are known", `-`, `cluster prod talos=v1.1.2 contract=v1.1`, []string{"talos-version prod/prod"}},
 		{"the contract of the version", `-`, `cluster prod talos=v1.12.4 kubernetes=v1.35.0 contract=v1.12`, nil},
@@ -49,7 +53,7 @@ func TestUpgrades(t *testing.T) {
 		{"Talos goes two releases up, which Talos itself would take", talos("v1.11.5"), talos("v1.13.6"), finds("talos-upgrade")},
 		{"Talos goes three releases up", talos("v1.10.5") + " ", talos("v1.13.6"), finds("talos-upgrade")},
 		{"Talos goes one release down", talos("v1.13.6"), talos("v1.12.9"), finds("talos-upgrade")},
-		{"Talos goes up to a release that isn't known", talos("v1.14.3"), talos("v1.15.0"), finds("talos-version")},
+		{"Talos goes up to a release that isn't known", talos(talosrelease.Latest), talos(untested), finds("talos-version")},
 		{"Talos goes from a candidate to its release", talos("v1.13.0-rc.1"), talos("v1.13.0"), nil},
 		{"Talos goes from a release to its candidate", talos("v1.13.0"), talos("v1.13.0-rc.1"), finds("talos-upgrade")},
 		{"Talos goes from one candidate to the next, as a number", talos("v1.13.0-beta.9"), talos("v1.13.0-beta.10"), nil},

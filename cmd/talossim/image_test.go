@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/world"
 )
@@ -33,7 +34,7 @@ func TestCtlImage(t *testing.T) {
 }
 
 func TestUp_RefusesUnsupportedVersion(t *testing.T) {
-	for _, version := range []string{"v1.10.9", "v1.15.0", "v1.13", "latest"} {
+	for _, version := range []string{"v1.10.9", talosrelease.Untested + ".0", "v1.13", "latest"} {
 		require.ErrorContains(t, execute(t.Context(), io.Discard, "up", "--dir", folder(t), "--talos-version", version), "cannot simulate")
 	}
 }

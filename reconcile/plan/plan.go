@@ -254,12 +254,12 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 		mark = look.Mark
 	}
 	c.after = c.side(c.change.Proposed, c.change.BaseCommit+"+", newBundle, mark)
+	c.after.cluster.RenderedEndpoint = c.after.compare.Endpoint()
 	if c.hasBase {
 		c.before = c.side(c.change.Base, c.change.BaseCommit, oldBundle, mark)
 	}
 	in := reconcile.Input{Cluster: c.after.cluster, Now: c.options.Now, Timing: reconcile.DefaultTiming(), Mark: mark,
 		TrustedNetworks: c.options.TrustedNetworks, Backups: &reconcile.Listing{}}
-	in.RenderedEndpoint = c.after.compare.Endpoint()
 	var started map[string]string
 	if c.options.Look != nil {
 		if !real {

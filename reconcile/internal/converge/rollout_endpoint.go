@@ -11,7 +11,7 @@ import (
 // heldForEndpoint keeps a worker from moving to an endpoint that the control planes have yet to serve,
 // as when their change waits for a reboot.
 func heldForEndpoint(d *steps.Decision, name string) core.Verdict {
-	outside, endpoint := d.In.Outside(), core.ClusterEndpoint(d.In)
+	outside, endpoint := d.In.Outside(), d.In.Cluster.Endpoint()
 	moves := func(machine string) bool { return core.MovesEndpoint(d.In, machine) }
 	if outside == nil || outside.Endpoints[endpoint] != talos.No || core.IsControlPlane(d.In.Cluster.Machine(name)) {
 		return core.Verdict{}
@@ -21,5 +21,5 @@ func heldForEndpoint(d *steps.Decision, name string) core.Verdict {
 		return core.Verdict{}
 	}
 	return core.Verdictf("ChangePending", "the config of %s differs from Git; waiting: the endpoint %s does not answer yet, so the control planes get it first",
-		name, core.EndpointName(d.In))
+		name, core.EndpointName(d.In.Cluster))
 }

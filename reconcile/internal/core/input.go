@@ -23,6 +23,8 @@ type Cluster struct {
 	Commit   string
 	// Operations are the documents in Git, whose signatures have not been verified.
 	Operations []*schema.TalosOperation
+	// RenderedEndpoint is the cluster endpoint in the rendered configs, or empty if they were not rendered.
+	RenderedEndpoint string
 }
 
 func (c Cluster) Name() string { return c.Object.Metadata.Name }
@@ -169,8 +171,6 @@ type Listing struct {
 // Input is everything that a decision depends on.
 type Input struct {
 	Cluster Cluster
-	// RenderedEndpoint is the cluster endpoint in the rendered configs. If it is empty, spec.endpoint is used.
-	RenderedEndpoint string
 	// State is the stored state. Decide never modifies it.
 	State *statefile.State
 	// Seen holds the machines probed in this pass, by name.

@@ -103,8 +103,8 @@ func KubernetesServers(c Cluster) []string {
 			servers = append(servers, net.JoinHostPort(m.Spec.Host(), "6443"))
 		}
 	}
-	if c.Object.Spec.Endpoint != "" {
-		servers = append(servers, c.Object.Spec.Endpoint)
+	if c.Endpoint() != "" {
+		servers = append(servers, c.Endpoint())
 	}
 	return servers
 }

@@ -27,8 +27,10 @@ func WorkingPaths(in *Input, s *statefile.State, a Action, earlier []string) (wo
 		}
 		works := n.prove(in, name).Works
 		waived := n.waived != nil && n.waived(in, name)
+		met := works == talos.Yes && !waived
 		lostOtherwise := healthy && works == talos.No
-		if works == talos.Yes && !waived || slices.Contains(earlier, n.name) && !lostOtherwise {
+		stillOwed := slices.Contains(earlier, n.name) && !lostOtherwise
+		if met || stillOwed {
 			working = append(working, n.name)
 		}
 	}

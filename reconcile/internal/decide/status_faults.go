@@ -124,7 +124,7 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 	had := recordedFault(d.Next, conditionEndpointDown)
 	switch outside := d.In.Outside(); {
 	case outside == nil:
-	case outside.EndpointProblem == "", had != nil && !strings.Contains(had.Message, core.EndpointName(d.In)):
+	case outside.EndpointProblem == "", had != nil && !strings.Contains(had.Message, core.EndpointName(d.In.Cluster)):
 		set(conditionEndpointDown, core.Verdict{})
 	case !outside.EndpointAnswered: // The fault would outlast a restart, although the agent may only lack a route.
 	case outside.EndpointDown && !planned.ControlPlane():

@@ -53,7 +53,7 @@ func describeEndpoint(d *steps.Decision) diag.Message {
 		state = "no longer answers"
 		check = remedy.Do("check its load balancer, DNS name or virtual IP")
 	}
-	cause := fmt.Sprintf("the cluster endpoint %s %s (%s)", core.EndpointName(d.In), state, endpointCause(outside))
+	cause := fmt.Sprintf("the cluster endpoint %s %s (%s)", core.EndpointName(d.In.Cluster), state, endpointCause(outside))
 	if vip, held := virtualip.OfEndpoint(d.In); vip != "" && !held && d.Etcd.ReadOnly() {
 		return diag.Newf("%s; no control plane can take the virtual IP %s during the alarm, and disarming it restores the endpoint", cause, vip)
 	}

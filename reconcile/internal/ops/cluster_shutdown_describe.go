@@ -33,7 +33,7 @@ func isAddressOf(c core.Cluster, endpoint string) bool {
 		}
 		return strings.ToLower(core.Host(address))
 	}
-	return host(endpoint) == host(c.Object.Spec.Endpoint) ||
+	return host(endpoint) == host(c.Endpoint()) ||
 		slices.ContainsFunc(c.Machines, func(m *schema.TalosMachine) bool { return host(endpoint) == host(m.Spec.Endpoint) })
 }
 

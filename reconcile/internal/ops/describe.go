@@ -270,7 +270,7 @@ func (d *description) evacuates(name string) {
 
 // endpoint warns if an action takes away the control plane that the cluster's endpoint points at.
 func (d *description) endpoint(node schema.NodeOperation) {
-	name, endpoint := node.MachineRef.Name, d.cluster.Object.Spec.Endpoint
+	name, endpoint := node.MachineRef.Name, d.cluster.Endpoint()
 	var own []string
 	if m := d.cluster.Machine(name); m != nil {
 		own = append(own, m.Spec.Host(), m.Spec.Hostname)
@@ -282,10 +282,14 @@ func (d *description) endpoint(node schema.NodeOperation) {
 	if err != nil || !slices.ContainsFunc(own, func(h string) bool { return h != "" && strings.EqualFold(h, parsed.Hostname()) }) {
 		return
 	}
-	lost := fmt.Sprintf("the cluster's spec.endpoint (%s) is the address of %s: clients that use it lose the Kubernetes API", endpoint, name)
+	setting, place := "spec.endpoint ("+endpoint+")", "spec.endpoint in "+steps.FileOr(d.cluster.Object)
+	if endpoint != d.cluster.Object.Spec.Endpoint {
+		setting, place = "endpoint "+core.EndpointName(d.cluster), "the endpoint in that patch"
+	}
+	lost := fmt.Sprintf("the cluster's %s is the address of %s: clients that use it lose the Kubernetes API", setting, name)
 	switch node.Action {
 	case schema.ActionRemove:
-		d.warn("%s permanently; first point spec.endpoint in %s at a virtual IP, a load balancer or a remaining control plane", lost, steps.FileOr(d.cluster.Object))
+		d.warn("%s permanently; first point %s at a virtual IP, a load balancer or a remaining control plane", lost, place)
 	case schema.ActionReboot, schema.ActionShutdown:
 		d.warn("%s until %s is back", lost, name)
 	}

@@ -273,3 +273,19 @@ func TestADrainSaysThatItTakesTheAgentItself(t *testing.T) {
 	}
 	require.Empty(t, steps.AgentNodeNote(s, core.Action{Kind: core.ActUncordon, Machine: "w-1", Node: "node-1"}))
 }
+
+func TestDescribe_EndpointOfAPatchReplacesSpecEndpoint(t *testing.T) {
+	cluster := plannedCluster(planned{controlPlanes: 3})
+	cluster.Machine("cp-1").Spec.Endpoint = "10.0.0.11"
+	cluster.Machine("cp-2").Spec.Endpoint = "10.0.0.12"
+	cluster.Object.Spec.Endpoint = "https://10.0.0.11:6443"
+	cluster.RenderedEndpoint = "https://10.0.0.12:6443"
+	warnings := func(machine string) string {
+		op := &schema.TalosOperation{Spec: nodeSpec(schema.ActionReboot, machine)}
+		return strings.Join(ops.DescribeOperation(cluster, nil, op).Warnings, "\n")
+	}
+	require.NotContains(t, warnings("cp-1"), "is the address of")
+	require.Contains(t, warnings("cp-2"), "the cluster's endpoint that a patch sets is the address of cp-2")
+	require.NotContains(t, warnings("cp-2"), "10.0.0.12", "the patch may be encrypted")
+	require.Equal(t, cluster.RenderedEndpoint, core.KubernetesServers(cluster)[3])
+}

@@ -25,7 +25,7 @@ func MayHold(seen core.Seen, vip string) bool { return slices.Contains(vipsOf(se
 // OfEndpoint returns the virtual IP that spec.endpoint names, or "", and whether an observed
 // machine holds it.
 func OfEndpoint(in *core.Input) (vip string, held bool) {
-	endpoint, err := url.Parse(core.ClusterEndpoint(in))
+	endpoint, err := url.Parse(in.Cluster.Endpoint())
 	if err != nil {
 		return "", false
 	}

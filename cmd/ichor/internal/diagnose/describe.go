@@ -265,7 +265,8 @@ func (c *Cluster) kubernetes(ctx context.Context) (*kube.Client, error) {
 			servers = append(servers, net.JoinHostPort(m.Spec.Host(), "6443"))
 		}
 	}
-	api, err := reconcile.OpenKubernetes(time.Now)(c.bundle, append(servers, c.object.Spec.Endpoint))
+	endpoint := reconcile.NewComparer(c.fleet, c.object, c.bundle, c.identities, "").Endpoint()
+	api, err := reconcile.OpenKubernetes(time.Now)(c.bundle, append(servers, endpoint))
 	nodeproxy.Bind(ctx, api)
 	client, _ := api.(*kube.Client)
 	return client, err

@@ -143,6 +143,7 @@ func (r *Recovery) connect(ctx context.Context) (err error) {
 	}
 	r.nodes = talos.WithFallbacks(r.nodes, r.fallbacks())
 	comparer := r.comparer(cluster)
+	r.endpoint = comparer.Endpoint()
 	r.config = r.firstConfigs(cluster, comparer)
 	for _, m := range r.declared {
 		r.CustomEncryption = r.CustomEncryption || patchesEncryption(comparer, m, r.source.Bundle)

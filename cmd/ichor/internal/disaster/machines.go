@@ -44,7 +44,6 @@ func (r *Recovery) loadFleet() error {
 			r.workers = append(r.workers, recovery.Machine{Name: m.Metadata.Name, Endpoint: m.Spec.Endpoint, UUID: strings.ToLower(m.Spec.UUID)})
 		}
 	}
-	r.endpoint = cluster.Spec.Endpoint
 	return nil
 }
 

@@ -140,6 +140,9 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if err := p.findInInbox(ctx); err != nil {
 		return nil, err
 	}
+	if target.Machine != nil || request.Kind == schema.OperationEtcdRestore {
+		target.Cluster.RenderedEndpoint = p.renderedEndpoint()
+	}
 	proposal := &Proposal{
 		Branch:      cmp.Or(request.Branch, w.Watched),
 		AtApplied:   atApplied,
@@ -188,6 +191,18 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	}
 	proposal.Plan.Warnings = append(proposal.Plan.Warnings, p.budgetWarnings(ctx, proposal.Plan.Drains)...)
 	return proposal, nil
+}
+
+// renderedEndpoint returns the cluster endpoint in the rendered configs, or "" without the secrets.
+func (p *preparer) renderedEndpoint() string {
+	if len(p.IdentityFiles) == 0 {
+		return ""
+	}
+	bundle, identities, err := p.openSecrets()
+	if err != nil {
+		return ""
+	}
+	return reconcile.NewComparer(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, "").Endpoint()
 }
 
 // interrupted returns the operation that a draft would repeat, if no process is left to finish it.
