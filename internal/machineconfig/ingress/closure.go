@@ -24,9 +24,10 @@ type Closure struct {
 	// clients are all machines that connect to the service.
 	clients  []Machine
 	protocol nethelpers.Protocol
-	ports    []uint16
-	blocks   bool
-	text     string
+	// ports are those of allPorts that are closed.
+	ports, allPorts []uint16
+	blocks          bool
+	text            string
 }
 
 func (c *Closure) add(from Machine, port uint16) {
@@ -57,15 +58,15 @@ func (c Closure) describePorts() string {
 	if len(c.ports) > 1 {
 		noun = "ports"
 	}
-	return fmt.Sprintf("%s %s %s (%s)", strings.ToUpper(c.protocol.String()), noun, c.numbers(" and "), c.Service)
+	return fmt.Sprintf("%s %s %s (%s)", strings.ToUpper(c.protocol.String()), noun, numbers(c.ports, " and "), c.Service)
 }
 
-func (c Closure) numbers(separator string) string {
-	var numbers []string
-	for _, port := range slices.Sorted(slices.Values(c.ports)) {
-		numbers = append(numbers, strconv.Itoa(int(port)))
+func numbers(ports []uint16, separator string) string {
+	var texts []string
+	for _, port := range slices.Sorted(slices.Values(ports)) {
+		texts = append(texts, strconv.Itoa(int(port)))
 	}
-	return strings.Join(numbers, separator)
+	return strings.Join(texts, separator)
 }
 
 func (c Closure) describe() string {
@@ -77,14 +78,14 @@ func (c Closure) describe() string {
 	if !c.blocks {
 		return fmt.Sprintf("%s; add %s to the ingress of each NetworkRuleConfig that selects it", closed, entriesFor(c.Sources))
 	}
-	// A patch replaces an earlier rule of that name, so the rule lists every client.
+	// A patch replaces an earlier rule of that name, so the rule lists every port and client.
 	name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(string(c.Service), "the "), " ", "-"))
 	advice := "add"
 	if c.Service == TalosAPI {
 		advice = "keep a rule that admits Ichor's address and yours, and add"
 	}
 	return fmt.Sprintf("%s; %s the patch {apiVersion: v1alpha1, kind: NetworkRuleConfig, name: cluster-%s, portSelector: {ports: [%s], protocol: %s}, ingress: [%s]}",
-		closed, advice, name, c.numbers(", "), c.protocol, entriesFor(c.clients))
+		closed, advice, name, numbers(c.allPorts, ", "), c.protocol, entriesFor(c.clients))
 }
 
 // entriesFor returns ingress entries with all addresses of the machines or, for many, a private subnet

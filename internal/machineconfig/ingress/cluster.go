@@ -112,7 +112,7 @@ func (c *Cluster) evaluate(before, after Host) (found []Closure) {
 		if !f.to.has(after.controlPlane) || f.ports[0] == 0 {
 			continue
 		}
-		closure := Closure{Service: f.service, protocol: f.protocol, blocks: after.blocks}
+		closure := Closure{Service: f.service, protocol: f.protocol, allPorts: f.ports, blocks: after.blocks}
 		for _, from := range c.machines {
 			if !f.from.has(from.ControlPlane) {
 				continue

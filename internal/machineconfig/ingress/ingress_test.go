@@ -115,6 +115,12 @@ func TestClosed_ManySourcesGetOneSubnet(t *testing.T) {
 	require.Contains(t, closed[0].String(), `ingress: [{subnet: SUBNET}]`, "their common subnet is the whole Internet")
 }
 
+func TestClosed_RuleHasEveryPortOfItsService(t *testing.T) {
+	controlPlane := host(t, "controlplane", besidesEtcd+open("tcp 2379", subnet))
+	closed := cluster(controlPlane, ingress.Host{}).Closed("cp-1", controlPlane)
+	require.Regexp(t, `closes TCP port 2380 .*ports: \[2379, 2380\]`, closed[0].String())
+}
+
 func TestClosed_RuleHasEveryAddressOfEveryClient(t *testing.T) {
 	c := ingress.NewCluster([]ingress.Machine{
 		{Name: "w-1", Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.21")}},
