@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -119,6 +120,9 @@ func (w *worker) renewBaselines(ctx context.Context, in *core.Input, outside *co
 		}
 	}
 	maps.Copy(fresh, w.probe(ctx, in, outside, due))
+	// Nothing resends a lost time query, and its failure would leave the whole change unchecked.
+	again := xslices.Filter(due, func(p core.Probe) bool { return p.Need == core.PathTime && fresh[p].path.Works != talos.Yes })
+	maps.Copy(fresh, w.probe(ctx, in, outside, again))
 	w.baselines = fresh
 }
 

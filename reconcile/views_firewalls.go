@@ -31,7 +31,7 @@ func (c *Comparer) addFirewalls(in *core.Input) {
 			seen.Config.Firewall.Closed = ingress.Describe(closed)
 			seen.Config.Firewall.ClosesEtcd = closed[0].Service == ingress.Etcd
 		}
-		refusal := c.refuseFirewall(in.Cluster.Machine(source.Name), seen, *source.Host, cluster)
+		refusal := c.refuseFirewall(in.Cluster.Machine(source.Name), state, seen, *source.Host, cluster)
 		if refusal != "" && !undoesChange(state, source.Name, seen.Config) {
 			seen.Config.Unsafe = refusal
 			seen.Config.Misfit = true
@@ -47,7 +47,9 @@ func firewallSources(in *core.Input, state *statefile.State) []ingress.Machine {
 	sources := make([]ingress.Machine, 0, len(in.Cluster.Machines))
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
-		if record := state.Machines[name]; !m.Spec.Approved || record != nil && record.Removed {
+		record := cmp.Or(state.Machines[name], &statefile.MachineState{})
+		belongs := m.Spec.Approved || record.Managed // A machine keeps running if it loses its approval.
+		if !belongs || record.Removed {
 			continue
 		}
 		source := ingress.Machine{Name: name, ControlPlane: core.IsControlPlane(m)}
@@ -70,7 +72,7 @@ func firewallSources(in *core.Input, state *statefile.State) []ingress.Machine {
 }
 
 // refuseFirewall describes the needed ports that the desired config would close, or returns "".
-func (c *Comparer) refuseFirewall(m *schema.TalosMachine, seen Seen, active ingress.Host, cluster *ingress.Cluster) string {
+func (c *Comparer) refuseFirewall(m *schema.TalosMachine, state *statefile.State, seen Seen, active ingress.Host, cluster *ingress.Cluster) string {
 	view := seen.Config
 	if view.Unsafe != view.Networks.Refusal {
 		return "" // It is refused already.
@@ -87,7 +89,9 @@ func (c *Comparer) refuseFirewall(m *schema.TalosMachine, seen Seen, active ingr
 	if closed := ingress.Needed(cluster.Closes(m.Metadata.Name, active, desired)); len(closed) > 0 {
 		return fmt.Sprintf("its firewall %s; %s", ingress.Describe(closed), override)
 	}
-	if view.NeedsReboot && ingress.MayLockOut(active, desired) {
+	record := cmp.Or(state.Machines[m.Metadata.Name], &statefile.MachineState{})
+	bootsUntried := view.NeedsReboot || core.ChangesContents(record, seen)
+	if bootsUntried && ingress.MayLockOut(active, desired) {
 		return "it changes who may connect to port 50000 and needs a reboot, so Talos could not roll it back if it locks Ichor out; " +
 			"apply the firewall in a commit that needs no reboot, or, " + override
 	}

@@ -13,7 +13,7 @@ import (
 
 // noteEndpoint says what reboots and restarts of API servers do to the cluster endpoint.
 func (c *clusterPlan) noteEndpoint(in reconcile.Input, f reconcile.Forecast) {
-	endpoint, err := url.Parse(core.ClusterEndpoint((*core.Input)(&in)))
+	endpoint, err := url.Parse(in.Cluster.Endpoint())
 	if err != nil {
 		return
 	}

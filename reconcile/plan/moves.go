@@ -27,7 +27,7 @@ func (c *clusterPlan) noteMoves(in reconcile.Input) {
 			continue
 		}
 		c.note("%s moves from %s to %s; a patch, DHCP or DNS must give it that address, and Ichor tries both until then", name, record.Address, m.Spec.Endpoint)
-		if endpoint, err := url.Parse(core.ClusterEndpoint((*core.Input)(&in))); err == nil && endpoint.Hostname() == core.Host(record.Address) {
+		if endpoint, err := url.Parse(in.Cluster.Endpoint()); err == nil && endpoint.Hostname() == core.Host(record.Address) {
 			c.note("the cluster's endpoint is the old address of %s; move it to a virtual IP or DNS name first", name)
 		}
 	}

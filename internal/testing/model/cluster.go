@@ -76,6 +76,8 @@ type Cluster struct {
 	Offline bool
 	// TimeRateLimit makes the time servers ignore a query that follows another one sooner.
 	TimeRateLimit time.Duration
+	// TimeQueriesToLose is how many of the next queries get no answer.
+	TimeQueriesToLose int
 	// Slowdown multiplies the time that machines need for their work, if it is above 1.
 	Slowdown int
 

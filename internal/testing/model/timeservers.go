@@ -32,7 +32,11 @@ func (m *Machine) queryTime() (problem string) {
 	m.TimeQueries++
 	limited := m.now().Sub(m.lastTimeQuery) < m.Cluster.TimeRateLimit
 	m.lastTimeQuery = m.now()
-	if m.timeServerAnswers() && !limited {
+	lost := m.Cluster.TimeQueriesToLose > 0
+	if lost {
+		m.Cluster.TimeQueriesToLose--
+	}
+	if m.timeServerAnswers() && !limited && !lost {
 		return ""
 	}
 	if failsLookup(link.QueryTime(link.TimeServers()[0])) {

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,6 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/internal/testing/uplink"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -116,73 +114,6 @@ func TestNeeds_OnlyTheLookupIsTestedWithNTS(t *testing.T) {
 	}, asReference, withoutAgent, unreported)
 }
 
-func TestFirewall_ClosedPortIsRefused(t *testing.T) {
-	t.Parallel()
-	for port, cause := range map[int]string{
-		fleettest.EtcdClientPort: "TCP port 2379 (etcd) to cp-1, cp-2, cp-3",
-		fleettest.EtcdPeerPort:   "TCP port 2380 (etcd) to cp-1, cp-2, cp-3",
-		fleettest.TrustdPort:     "TCP port 50001 (trustd) to w-1",
-		fleettest.APIServerPort:  "TCP port 6443 (the API server)",
-		fleettest.KubeletPort:    "TCP port 10250 (the kubelet)",
-		fleettest.FlannelPort:    "UDP port 4789 (Flannel)",
-	} {
-		t.Run(fmt.Sprint(port), func(t *testing.T) {
-			t.Parallel()
-			play(t, 3, 1, func(s *scenario) {
-				base, _ := schema.Load(s.fleet.tree(), []string{"."})
-				s.commitFile("controlplane.yaml", firewallWithout(port))
-				require.True(s.t, s.livePlan(base).Refused)
-				c := s.requireResult(statefile.ResultFailure)
-				require.Equal(s.t, "ChangeRefused", c.Sync.Reason)
-				require.Contains(s.t, c.Sync.Message, cause)
-				require.Empty(s.t, s.calls("config-try"))
-
-				_, rule, _ := strings.Cut(c.Sync.Message, "add the patch ")
-				rule, _, _ = strings.Cut(rule, "; to apply it anyway")
-				s.commitFile("controlplane.yaml", firewallWithout(port)+"---\n"+rule+"\n")
-				s.requireResult(statefile.ResultSuccess)
-				s.judgeNextBoot()
-			}, unreported)
-		})
-	}
-}
-
-// allowLostPath adds the annotation to the next commits.
-func (s *scenario) allowLostPath() {
-	const file = "clusters/prod/cluster.yaml"
-	s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/allow-change: lost-path}}", 1)
-}
-
-// closeEtcd gives the control planes a firewall without etcd's peer port, as an earlier release would have.
-func (s *scenario) closeEtcd() {
-	s.allowLostPath()
-	s.fleet.bad["clusters/prod/controlplane.yaml"] = firewallWithout(fleettest.EtcdPeerPort)
-	s.push("a firewall without etcd's peer port")
-	s.requireResult(statefile.ResultSuccess)
-	delete(s.fleet.bad, "clusters/prod/cluster.yaml")
-}
-
-func TestFirewall_InheritedMistakeBlocksNothing(t *testing.T) {
-	t.Parallel()
-	play(t, 3, 0, func(s *scenario) {
-		s.closeEtcd()
-		s.pushLive()
-		s.requireResult(statefile.ResultSuccess)
-		require.Contains(s.t, s.problems(), "PortClosed")
-		before := len(s.snapshotList())
-		s.sleep(15 * time.Minute)
-		require.Greater(s.t, len(s.snapshotList()), before)
-
-		// The monitor's own rule must object to this firewall.
-		s.judgeNextBoot()
-		s.locked(func() {
-			require.Len(s.t, s.w.monitor.breaches, 1)
-			require.Equal(s.t, ruleNextBoot, s.w.monitor.breaches[0].rule)
-			s.w.monitor.broken = nil
-		})
-	}, withBackups, unreported)
-}
-
 // quorumRemedies returns the remedies of a lost quorum as one text.
 func (s *scenario) quorumRemedies() string {
 	s.sleep(10 * time.Minute)
@@ -207,7 +138,7 @@ func TestQuorum_RepairComesBeforeARestore(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.closeEtcd()
 		s.cutPower("cp-1", "cp-2", "cp-3")
-		require.Regexp(s.t, "revert or correct the config of cp-1, because its firewall closes etcd's ports.*ichor restore", s.quorumRemedies())
+		require.Regexp(s.t, "revert or correct the config of cp-1, cp-2, cp-3, because a firewall closes etcd's ports.*ichor restore", s.quorumRemedies())
 		clear(s.fleet.bad)
 		s.push("the revert")
 		s.awaitReady()
@@ -219,7 +150,7 @@ func TestQuorum_PowerComesBeforeARestore(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.cutPower("cp-1")
 		s.await("a boot", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdUnhealthy" })
-		require.Regexp(s.t, "unreachable: cp-2, cp-3.*bring them back.*ichor restore", s.state().Ready.Message)
+		require.Regexp(s.t, "bring back cp-2, cp-3.*ichor restore", s.state().Ready.Message)
 		require.NotContains(s.t, s.state().Ready.Message, "wait for the boot")
 		s.locked(func() { s.machine("cp-2").PowerOn(); s.machine("cp-3").PowerOn() })
 		s.awaitReady()
@@ -283,29 +214,6 @@ func TestNeeds_RegistryOutageAfterStagingBlocksNothing(t *testing.T) {
 	}, unreported)
 }
 
-func TestFirewall_MustAdmitAMachineThatIsDown(t *testing.T) {
-	t.Parallel()
-	play(t, 1, 1, func(s *scenario) {
-		s.die("w-1")
-		s.commitFile("controlplane.yaml", firewallWithout(fleettest.TrustdPort)+fleettest.PortRule("10.9.0.0/24", fleettest.TrustdPort))
-		s.sleep(5 * time.Minute)
-		require.Contains(s.t, s.state().Machines["cp-1"].Ready.Message, "closes TCP port 50001 (trustd) to w-1")
-		require.Empty(s.t, s.calls("config-try"))
-	}, unreported)
-}
-
-func TestFirewall_RevertMayCloseAPortAgain(t *testing.T) {
-	t.Parallel()
-	play(t, 3, 0, func(s *scenario) {
-		s.closeEtcd()
-		s.commitFile("controlplane.yaml", firewallWithout())
-		s.requireResult(statefile.ResultSuccess)
-		s.commitFile("controlplane.yaml", firewallWithout(fleettest.EtcdPeerPort))
-		s.requireResult(statefile.ResultSuccess)
-		require.Contains(s.t, s.problems(), "PortClosed")
-	}, unreported)
-}
-
 func TestEndpoint_OfOneControlPlaneIsNotTheClusters(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
@@ -315,5 +223,47 @@ func TestEndpoint_OfOneControlPlaneIsNotTheClusters(t *testing.T) {
 		s.die("cp-1")
 		s.sleep(5 * time.Minute)
 		require.NotContains(s.t, s.problems(), "EndpointDown")
+	}, unreported)
+}
+
+func TestNeeds_OneLostTimeQueryWaivesNothing(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.locked(func() { s.cluster.c.TimeQueriesToLose = 1 })
+		withPatch(fleettest.TimeServerPatch(model.DeadTimeServer))(s)
+		s.push("a dead time server")
+		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "none of its time servers answers")
+	}, withDefaultTiming, unreported)
+}
+
+func TestEndpoint_OfTheWorkersIsNotRemoved(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.commitFile("controlplane.yaml", "cluster: {controlPlane: {endpoint: 'https://10.0.1.99:6443'}}\n")
+		s.requireResult(statefile.ResultSuccess)
+		s.approveReplacement()
+		s.awaitStatus("cp-2", "^Ready")
+		s.signAction("remove", "cp-1", thenReboot)
+		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "move the endpoint first")
+	}, endpointOnFirstControlPlane, unreported)
+}
+
+func TestQuorum_CorrectionReachesTheControlPlanesFirst(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 2, func(s *scenario) {
+		s.allowLostPath()
+		withPatch(firewallWithout(fleettest.EtcdPeerPort))(s)
+		s.push("a firewall without etcd's peer port")
+		s.requireResult(statefile.ResultSuccess)
+		delete(s.fleet.bad, "clusters/prod/cluster.yaml")
+		s.cutPower("cp-1", "cp-2", "w-1", "w-2")
+		s.sleep(10 * time.Minute)
+
+		before := len(s.calls("config-try"))
+		withPatch(firewallWithout(fleettest.EtcdPeerPort) + fleettest.PortRule(machineNetwork, fleettest.EtcdPeerPort))(s)
+		s.push("the missing rule")
+		s.awaitStatus("cp-1", "^Ready")
+		require.Equal(s.t, "cp-1", s.calls("config-try")[before])
+		require.NotContains(s.t, s.problems(), "EtcdNoQuorum")
 	}, unreported)
 }

@@ -107,7 +107,7 @@ var remedyCases = []remedyCase{
 	}},
 	{"no quorum", "EtcdNoQuorum", 3, 0, func(r *reader) {
 		r.power(false, "cp-2", "cp-3")
-		r.able["bring them back"] = func() { r.power(true, "cp-2", "cp-3") }
+		r.able["bring back cp-2, cp-3"] = func() { r.power(true, "cp-2", "cp-3") }
 	}},
 	{"damaged etcd data", "EtcdUnhealthy", 3, 0, func(r *reader) {
 		r.damageEtcd("cp-2")

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/handover"
 	"ichor.maesh.dev/reconcile/internal/steps"
@@ -57,14 +58,18 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 		// The removal of a surplus member waits for this machine's API server and endpoint, so it cannot go first.
 		members = slices.Concat(members, slices.Sorted(maps.Values(d.Etcd.Machine)))
 	}
-	if ok, why := d.Etcd.Intact(members); !ok {
+	peers := d.Wanted
+	if seen.Config.Firewall.ClosesEtcd && d.Etcd.VotersIntact() {
+		// A new control plane cannot join until this machine's firewall admits it.
+		peers = xslices.Filter(d.Wanted, d.Etcd.IsVoter)
+	} else if ok, why := d.Etcd.Intact(members); !ok {
 		return waitf("control planes are changed only while etcd is healthy, but %s%s", why, core.DeadMemberHint(d.In, d.Etcd)).
 			With(surplusRemedy(d.In, d.Etcd, d.Wanted))
 	}
 	if seen.FoundAt != "" && d.Etcd.Voters() == 2 {
 		return stopf("changing its address could cost a two-member etcd its quorum").With(remedy.Edit("add a third control plane first"))
 	}
-	return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name))
+	return waitIf(core.OtherAPIServerDown(d.In, d.Next, peers, name))
 }
 
 // checkReplacement leaves the control planes alone while etcd has a surplus member.

@@ -56,6 +56,9 @@ func (f *roller) repairs(name string) bool {
 	case holdsReboots(f.In, f.Next) || !slices.Contains(f.Wanted, name):
 		return true
 	}
+	if seen, _ := f.In.Observed(name); core.EtcdLacks(seen) != "" && !seen.Config.NeedsReboot {
+		return true // It would fail with its peers too, and a try can be taken back.
+	}
 	// Nothing records the age of the change, and a control plane may fail only for lack of its peers.
 	absent := func(peer string) bool {
 		m, memory := f.In.Cluster.Machine(peer), f.Next.Machines[peer]

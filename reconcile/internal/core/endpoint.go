@@ -27,3 +27,18 @@ func ActiveEndpoint(in *Input, seen Seen) string {
 func MovesEndpoint(in *Input, name string) bool {
 	return ActiveEndpoint(in, in.Seen[name]) != in.Cluster.Endpoint()
 }
+
+// IsEndpoint reports whether Git has a control plane's own address as the cluster endpoint, or as
+// the one that a patch gives another machine.
+func IsEndpoint(in *Input, name string) bool {
+	if in.URLNames(in.Cluster.Endpoint(), name) {
+		return true
+	}
+	for other, seen := range in.Seen {
+		keepsEndpoint := seen.Active != nil && seen.Config.Wanted != "" && seen.Config.OldEndpoint == ""
+		if other != name && keepsEndpoint && in.URLNames(ActiveEndpoint(in, seen), name) {
+			return true
+		}
+	}
+	return false
+}

@@ -165,6 +165,15 @@ func (v EtcdView) Intact(wanted []string) (bool, string) {
 	return true, ""
 }
 
+// VotersIntact is like Intact for the voters alone, whatever other machines have yet to join.
+func (v EtcdView) VotersIntact() bool {
+	if v.Split != "" || !v.Known || v.Corrupt() {
+		return false
+	}
+	voters, healthy, _ := v.Quorum()
+	return healthy == voters
+}
+
 // Quorum returns the number of voters, the number of healthy voters and the quorum size.
 func (v EtcdView) Quorum() (voters, healthy, need int) {
 	for _, m := range v.Members {

@@ -81,7 +81,7 @@ func needs() []need {
 		{name: PathTime, title: "to its time servers", prove: probed(PathTime, "%s, so its kubelet would not start after a boot")},
 		// The kubelet and etcd pull their images after a wipe or an upgrade. That needs DNS and a route too.
 		{name: PathRegistry, title: "to the registry of its kubelet", external: true,
-			prove: probed(PathRegistry, "%s, so it cannot pull images (if that is intended, allow the change lost-path)")},
+			prove: probed(PathRegistry, "%s, so it cannot pull images (if that is intended, allow the change lost-path, and then retry the machine)")},
 		// A renewed lease shows that the kubelet still reaches the API.
 		{name: checkNode, baseline: beforeTry, prove: proveLease},
 	}

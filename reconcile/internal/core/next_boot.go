@@ -49,7 +49,7 @@ func ExplainStranded(machine, stranded string) diag.Message {
 // EtcdLacks describes a need of a member's etcd that is known to be unmet, or returns "".
 func EtcdLacks(seen Seen) string {
 	if seen.Config.Firewall.ClosesEtcd {
-		return "its firewall closes etcd's ports to the other members"
+		return "a firewall closes etcd's ports to the other members"
 	}
 	for _, problem := range addressProblems(seen) {
 		if problem.Component == addressPrefix+health.Etcd {

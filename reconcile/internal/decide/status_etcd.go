@@ -46,7 +46,7 @@ func describeTransition(d *steps.Decision) diag.Message {
 	}
 	oldest := oldestControlPlane(d)
 	remove := remedy.Run("ichor node remove %s", oldest).As("sign the removal of the oldest control plane")
-	if d.In.URLNames(d.In.Cluster.Endpoint(), oldest) {
+	if core.IsEndpoint(d.In, oldest) {
 		remove = remedy.Edit("move the cluster's spec.endpoint").Then(remove)
 	}
 	return diag.New(message).With(remove, core.RaiseCount)

@@ -65,7 +65,7 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	}
 	var harmless []remedy.Remedy
 	if len(silent) > 0 && len(members)-len(empty) >= need {
-		harmless = append(harmless, remedy.Do("bring them back"))
+		harmless = append(harmless, remedy.Do("bring back %s", plural.List(silent, 7)))
 	}
 	harmless = append(harmless, repairNeeds(d, members)...)
 	// A boot helps only if the members that respond are a quorum.
@@ -83,12 +83,16 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	return v.With(append(harmless, restore.When("otherwise"))...)
 }
 
-// repairNeeds returns a remedy for the first member that is known to lack what its etcd needs.
+// repairNeeds returns a remedy for the first need that a member's etcd is known to lack.
 func repairNeeds(d *steps.Decision, members []string) []remedy.Remedy {
-	for _, name := range members {
+	lackOf := func(name string) string {
 		seen, _ := d.In.Observed(name)
-		if lack := core.EtcdLacks(seen); lack != "" {
-			return []remedy.Remedy{remedy.Edit("revert or correct the config of %s, because %s", name, lack)}
+		return core.EtcdLacks(seen)
+	}
+	for _, name := range members {
+		if lack := lackOf(name); lack != "" {
+			alike := xslices.Filter(members, func(other string) bool { return lackOf(other) == lack })
+			return []remedy.Remedy{remedy.Edit("revert or correct the config of %s, because %s", plural.List(alike, 7), lack)}
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/talos"
 )
 
@@ -13,7 +14,7 @@ func (s Situation) checkEndpointMoved(r removed) (refuse, wait diag.Message) {
 	if !s.Etcd.Joined[r.name] || s.Spec.Node.SkipGates {
 		return diag.None, diag.None
 	}
-	if s.In.URLNames(s.In.Cluster.Endpoint(), r.name) {
+	if core.IsEndpoint(s.In, r.name) {
 		return diag.Newf("%s is the cluster's spec.endpoint", r.name).With(
 			remedy.Edit("move the endpoint first"),
 			remedy.Cancel.Then(remedy.Do("sign a removal with --skip-gates")).When("to remove it anyway"),

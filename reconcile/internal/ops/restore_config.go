@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 )
@@ -15,12 +16,17 @@ import (
 // stepStoppedBoot records that the operator has been asked about a boot that stops for an unknown reason.
 const stepStoppedBoot = "checking a boot"
 
+// restoredControlPlanes returns the control planes that a restore does not leave out.
+func (s Situation) restoredControlPlanes() []string {
+	return xslices.Filter(s.Wanted, func(name string) bool {
+		_, gone := s.Spec.EtcdRestore.Without[name]
+		return !gone
+	})
+}
+
 // unfinishedBoots returns the control planes of a restore that have not reached their services.
 func (s Situation) unfinishedBoots() (names []string) {
-	for _, name := range s.Wanted {
-		if _, gone := s.Spec.EtcdRestore.Without[name]; gone {
-			continue
-		}
+	for _, name := range s.restoredControlPlanes() {
 		if memory := s.Next.Machines[name]; memory != nil && memory.Withheld != "" {
 			continue // It was healthy with this config while the next one waited.
 		}
@@ -82,6 +88,23 @@ func (s Situation) doubtAboutBoot() diag.Message {
 			return diag.Newf("a restore reboots %s with its present config, and its %s", name, stranded).With(
 				remedy.Cancel.Then(remedy.Edit("correct that setting")),
 				remedy.Resume.When("only if the machine has such an address after a boot"),
+			)
+		}
+	}
+	return s.doubtAboutFirewall()
+}
+
+// doubtAboutFirewall describes a firewall that would keep the wiped control planes from joining, or returns diag.None.
+func (s Situation) doubtAboutFirewall() diag.Message {
+	names := s.restoredControlPlanes()
+	if len(names) == 1 {
+		return diag.None
+	}
+	for _, name := range names {
+		if firewall := s.In.Seen[name].Config.Firewall; firewall.ClosesEtcd {
+			return diag.Newf("a restore changes no config, and the firewall of %s %s", name, firewall.Closed).With(
+				remedy.Cancel.Then(remedy.Edit("add that to the firewall")),
+				remedy.Resume.When("only if the restored machines can reach each other"),
 			)
 		}
 	}
