@@ -38,6 +38,16 @@ func skipKubeletPath(s *scenario) {
 	}
 }
 
+func lengthenQuiet(by time.Duration) func(*scenario) {
+	return func(s *scenario) {
+		earlier := s.w.spoil
+		s.w.spoil = func(p *process, c *reconcile.Config) {
+			earlier(p, c)
+			c.Timing.Quiet += by
+		}
+	}
+}
+
 // TestPathTimes prints its results like TestCheckTimes. Without -bench, it checks a small cluster.
 func TestPathTimes(t *testing.T) {
 	live := func(s *scenario) { s.pushLive() }
@@ -45,12 +55,13 @@ func TestPathTimes(t *testing.T) {
 		require.InEpsilon(t, rolloutTime(t, 2, true, live, skipKubeletPath), rolloutTime(t, 2, true, live), 0.05)
 		return
 	}
-	// A rollout ends only at one of the agent's passes, so several sizes are averaged.
+	// A quiet period ends only at one of the agent's passes, so the runs spread its end over the time between two.
 	sizes := []int{8, 9, 10, 11, 12}
 	var on, off time.Duration
-	for _, workers := range sizes {
-		on += rolloutTime(t, workers, true, live)
-		off += rolloutTime(t, workers, true, live, skipKubeletPath)
+	for n, workers := range sizes {
+		later := lengthenQuiet(reconcile.DefaultTiming().Busy * time.Duration(n) / time.Duration(len(sizes)))
+		on += rolloutTime(t, workers, true, live, later)
+		off += rolloutTime(t, workers, true, live, skipKubeletPath, later)
 	}
 	fmt.Printf("BenchmarkPathTimes/on 1 %.0f s-virtual\n", on.Seconds()/float64(len(sizes)))
 	fmt.Printf("BenchmarkPathTimes/off 1 %.0f s-virtual\n", off.Seconds()/float64(len(sizes)))
