@@ -128,7 +128,7 @@ test-long: cross test-packager test-scenarios test-model test-kube test-slow ## 
 
 # These tests run the largest clusters, which use CPU for as long as they slow each other down.
 test-slow: test-programs kube-servers ## the LONG tests outside MODEL
-	$(WITH_KUBE) $(INTEGRATION) -parallel 2 -run '$(LONG)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL))
+	$(WITH_KUBE) $(INTEGRATION) -parallel 2 -timeout 50m -run '$(LONG)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL))
 
 # The soak's scenarios take an hour under the race detector, so its histories, foreground runs and waves stand in for them.
 test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)

@@ -48,7 +48,7 @@ func TestLong_Excluded_MachinesReturn(t *testing.T) {
 			l.run(0, "cd fleet; ichor backup now --yes --follow")
 
 			for _, name := range lost {
-				status = l.run(1, "cd fleet; until ichor status | grep -q 'ichor etcd rejoin'; do sleep 1; done; ichor status")
+				status = l.run(0, "cd fleet; until ichor status | grep 'ichor etcd rejoin'; do sleep 1; done")
 				command := regexp.MustCompile(`ichor etcd rejoin [^\n']*`).FindString(status)
 				require.Contains(t, command, name)
 				t.Log(l.run(0, "cd fleet; "+command+" --confirm "+name))

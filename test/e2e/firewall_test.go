@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,8 +26,13 @@ git commit -qam force; ichor apply --yes`)
 	for _, node := range l.farm.Nodes() {
 		node.PowerOn()
 	}
-	l.run(0, `cd fleet; until ichor status -o json | grep -q "revert or correct the config of cp-1, because its firewall"; do sleep 1; done`)
+	l.run(0, `cd fleet; until ichor status -o json | grep -q "revert or correct the config of cp-1, cp-2, cp-3, because a firewall"; do sleep 1; done`)
 
-	l.run(0, "cd fleet; git revert --no-edit HEAD HEAD~; ichor apply --yes")
+	// Without a quorum a pass takes ten seconds, which a try of the usual scale leaves no time for.
+	l.run(0, "cd fleet; git revert --no-edit HEAD HEAD~")
+	apply := l.startProcess("apply", []string{"apply", "--yes", "--time-scale", "2", "--repo", l.path("fleet")}, l.env)
+	l.run(0, `cd fleet; until ichor status | grep -q '^ *cp-1 .* true '; do sleep 1; done`)
+	etcd.put("/registry/repaired")
+	apply.stop(syscall.SIGINT)
 	require.True(t, etcd.has("/registry/saved"))
 }

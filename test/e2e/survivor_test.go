@@ -29,7 +29,7 @@ cd fleet; ichor apply --yes`)
 	return l, &restorable{world: l.world}
 }
 
-// destroyTwo takes etcd's data from cp-2 and cp-3, which stay off. If they were silent, every pass would take ten seconds.
+// destroyTwo takes etcd's data from cp-2 and cp-3, which stay off. They refuse connections, so that no pass waits for them.
 func (l laptop) destroyTwo() {
 	for _, name := range []string{"cp-2", "cp-3"} {
 		require.NoError(l.t, l.farm.Node(name).PowerOffAndRefuse())
