@@ -3,7 +3,7 @@ seed: 940166
 setup: {backups: set, busy: set, copy of the files: set, during bootstrap: set, spare control planes in prod: set, workers: "2"}
 events:
   - do: network fault
-    after: 58.722872563s
+    after: 1m25s
     with: {fault: refused, machine: cp-1}
   - do: sign restart
     after: 19.735802606s
