@@ -30,7 +30,7 @@ git commit -qam force; ichor apply --yes`)
 
 	// Without a quorum a pass takes ten seconds, which a try of the usual scale leaves no time for.
 	l.run(0, "cd fleet; git revert --no-edit HEAD HEAD~")
-	apply := l.startProcess("apply", []string{"apply", "--yes", "--time-scale", "2", "--repo", l.path("fleet")}, l.env)
+	apply := l.startProcess("apply", []string{"apply", "--yes", "--time-scale", "2", "--fleet", l.path("fleet")}, l.env)
 	l.run(0, `cd fleet; until ichor status | grep -q '^ *cp-1 .* true '; do sleep 1; done`)
 	etcd.put("/registry/repaired")
 	apply.stop(syscall.SIGINT)
