@@ -35,6 +35,8 @@ packages-matching = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclu
 NOT_UNIT := /test/|/soak$$|/internal/dev/(bench|demo|crosscheck)|/talossim($$|/conformance|/kubeapi|/member)|/s3gateway|/gittest
 UNIT = $$(go list ./... | grep -vE '$(NOT_UNIT)')
 LONG := AgentKilled|Histories|^TestLong_
+# These long tests follow a recovery for a simulated week, which takes minutes of CPU each.
+WEEKS := ^TestLong_.*Week
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # These packages have tests that need Kubernetes's own servers, which take minutes to build.
 KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
@@ -72,7 +74,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager
-.PHONY: build test test-unit test-long test-model test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross scope soak soak-farm
+.PHONY: build test test-unit test-long test-model test-weeks test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross scope soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -122,9 +124,12 @@ test-scenarios: test-programs ## every other feature end to end, the reconciler'
 # A pattern cannot say "GUARANTEES, unless LONG", so the long tests get their own run.
 test-model: test-programs ## the other scenarios on the model, its seeded histories and crash samples, and compatibility with each release
 	$(WITH_PROGRAMS) $(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 80m -skip '$(LONG)|$(GUARANTEES)' $(MODEL)
-	$(GOTEST) --jsonfile bin/$@-long.json -- $(TESTFLAGS) -timeout 80m -run '$(LONG)' $(MODEL)
+	$(GOTEST) --jsonfile bin/$@-long.json -- $(TESTFLAGS) -timeout 80m -run '$(LONG)' -skip '$(WEEKS)' $(MODEL)
 
-test-long: cross test-packager test-scenarios test-model test-kube test-slow ## every test that make test omits
+test-weeks: ## the week after each kind of recovery, on the model
+	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 30m -run '$(WEEKS)' ./internal/testing/soak
+
+test-long: cross test-packager test-scenarios test-model test-weeks test-kube test-slow ## every test that make test omits
 
 # These tests run the largest clusters, which use CPU for as long as they slow each other down.
 test-slow: test-programs kube-servers ## the LONG tests outside MODEL

@@ -1,4 +1,4 @@
-# Runs what CI only samples: random histories with new seeds, and every crash point.
+# Runs what CI only samples or omits: random histories with new seeds, every crash point, the simulated weeks and the tour.
 name: nightly
 on:
   schedule:
@@ -41,4 +41,4 @@ jobs:
         go-version: "1.26"
         check-latest: true
         cache: false
-    - run: make crash
+    - run: make --keep-going test-weeks tour crash

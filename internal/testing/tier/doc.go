@@ -23,6 +23,7 @@
 //
 // `make test-long` passes the pattern to -run, and links only the packages that declare such a
 // test. The other targets pass it to -skip, so every feature needs an end-to-end test that is not long.
+// A long test on the model with Week in its name belongs to `make test-weeks`, which CI runs only nightly.
 //
 // Of the Makefile's SCENARIOS, MODEL and TOOLS packages, `make test` runs only LIFECYCLE, the scenarios
 // in internal/testing/soak/main_scenarios.txt, and the unit tests of cmd/ichor, reconcile and talos.
