@@ -179,7 +179,8 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 		}
 	}
 	if len(clusters) == 0 {
-		return nil, answerNo(errors.New("the state contains no cluster"), "run 'ichor apply' or start 'ichor agent' with this --state; for a running cluster, run 'ichor cluster adopt CLUSTER --follow'")
+		return nil, answerNo(errors.New("the state contains no cluster"), "run 'ichor apply' or start 'ichor agent' with this --state; "+
+			"for a running cluster, pass the --state that manages it, or if that is lost, run 'ichor cluster adopt CLUSTER --follow'")
 	}
 	reader := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
 	reader.Checkout = localhead.Read(f.head).Compare

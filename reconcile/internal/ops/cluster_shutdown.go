@@ -58,7 +58,7 @@ func (s Situation) mayNotStop(name string, seen core.Seen) diag.Message {
 	}
 	if memory := s.Next.Machines[name]; !memory.Managed || !core.Marked(s.In, memory, seen.Config.Owner) {
 		return diag.Newf("%s is not managed by this agent", name).
-			With(remedy.Run("ichor node adopt %s", name), remedy.Do("power it off yourself"))
+			With(append(core.AdoptFirst(memory, name), remedy.Do("power it off yourself"))...)
 	}
 	return diag.None
 }

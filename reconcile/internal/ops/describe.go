@@ -210,7 +210,7 @@ func (d *description) target(ref schema.MachineRef) *schema.TalosMachine {
 			d.block("%s is being removed", ref.Name)
 		case d.spec.Node != nil && d.spec.Node.Action != schema.ActionRemove && (memory == nil || !memory.Managed):
 			d.refuse(diag.Newf("%s is not managed by this Ichor instance", ref.Name).
-				With(remedy.Run("ichor node adopt %s", ref.Name).As("adopt it first")))
+				With(core.AdoptFirst(memory, ref.Name)...))
 		}
 	}
 	return d.cluster.Machine(ref.Name)

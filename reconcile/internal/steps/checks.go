@@ -170,7 +170,7 @@ func (d *Decision) CheckManaged(m *schema.TalosMachine) (core.Seen, diag.Message
 		return seen, diag.Newf("%s is in maintenance mode", name)
 	case !d.Eligible(name):
 		return seen, diag.Newf("%s is not managed by this Ichor instance (%s)", name, d.WhyUnmanaged(name, seen)).
-			With(remedy.Run("ichor node adopt %s", name).As("adopt it first"))
+			With(core.AdoptFirst(d.Next.Machines[name], name)...)
 	}
 	return seen, diag.None
 }

@@ -85,7 +85,7 @@ func (s *Source) record(node *Node, o talos.Observation) {
 		s.Notef("%s: the node has another config staged for its next boot, which was not imported", node.Origin)
 	}
 	if talos.StateAnnotationOf(o.Active) != "" {
-		s.Notef("another Ichor instance already manages this cluster; a new state needs 'ichor cluster adopt' to take it over")
+		s.Notef("another Ichor instance already manages this cluster; use its --state, because a new state needs 'ichor cluster adopt' to take it over")
 	}
 }
 
