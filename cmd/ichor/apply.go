@@ -72,6 +72,9 @@ waits for a window, a signature or another action of yours.`,
 
 // prepareState selects the default state if none is set, and creates its directory.
 func (a *app) prepareState(state *stateFlags) error {
+	if state.url == "" && a.stateIsShared {
+		return cannot(errNotJoined, "save its settings, or pass --state")
+	}
 	if state.url == "" {
 		if state.url = userconfig.DefaultState(a.getenv); state.url == "" {
 			return cannot(errors.New("cannot find your home directory"), "set --state file:///PATH")

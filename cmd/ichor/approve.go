@@ -120,7 +120,8 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 	}
 	branch, err := tree.Push(ctx)
 	if err != nil {
-		return cannot(err, "the approval is committed; resolve the error and run 'git push'")
+		return cannot(err, "the approval is committed; resolve the error and run 'git push', or if the branch is protected, "+
+			"run 'git push origin HEAD:refs/heads/approve-"+approved[0]+"' and merge that branch")
 	}
 	fmt.Fprintf(a.out, "Pushed branch %s.\n", a.clean(branch))
 	return nil

@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,39 +32,72 @@ keys are flag names. Those that start with "agent." are only for 'ichor agent', 
 	for row := range slices.Chunk(userconfig.Keys(), 4) {
 		cmd.Long += "\n  " + strings.Join(row, "  ")
 	}
-	set := func(_ *cobra.Command, args []string) error { return a.setConfig(args[0], args[1:]) }
+	set := func(_ *cobra.Command, args []string) error {
+		settings, err := parseSettings(args)
+		if err != nil {
+			return err
+		}
+		return a.setConfig(settings)
+	}
+	unset := func(_ *cobra.Command, args []string) error { return a.setConfig(map[string][]string{args[0]: nil}) }
 	cmd.AddCommand(
-		&cobra.Command{Use: "set KEY VALUE...", Short: "Set a default", Args: cobra.MinimumNArgs(2), ValidArgs: userconfig.Keys(), RunE: set,
-			Example: "  ichor config set state s3://ichor-state/fleet\n  ichor config set agent.ssh-key ~/.ssh/deploy_key"},
-		&cobra.Command{Use: "unset KEY", Short: "Remove a default", Args: cobra.ExactArgs(1), ValidArgs: userconfig.Keys(), RunE: set},
+		&cobra.Command{Use: "set KEY VALUE... | KEY=VALUE...", Short: "Set defaults", Args: cobra.MinimumNArgs(1), ValidArgs: userconfig.Keys(), RunE: set,
+			Example: "  ichor config set agent.ssh-key ~/.ssh/deploy_key\n  ichor config set state=s3://ichor-state/fleet state-region=eu-1"},
+		&cobra.Command{Use: "unset KEY", Short: "Remove a default", Args: cobra.ExactArgs(1), ValidArgs: userconfig.Keys(), RunE: unset},
 		&cobra.Command{Use: "view", Short: "Print the file's path and values", Args: cobra.NoArgs,
 			RunE: func(*cobra.Command, []string) error { return a.viewConfig() }},
 	)
 	return cmd
 }
 
-func (a *app) setConfig(key string, values []string) error {
+// parseSettings returns the values of each key in the arguments of 'config set'. A repeated key is a list.
+func parseSettings(args []string) (map[string][]string, error) {
+	if len(args) > 1 && !strings.Contains(args[0], "=") {
+		return map[string][]string{args[0]: args[1:]}, nil
+	}
+	settings := map[string][]string{}
+	for n, arg := range args {
+		key, value, found := strings.Cut(arg, "=")
+		if !found {
+			return nil, usageError(fmt.Errorf("argument %d is not of the form KEY=VALUE", n+1), "see 'ichor config set --help'")
+		}
+		settings[key] = append(settings[key], value)
+	}
+	return settings, nil
+}
+
+// setConfig saves all of the settings, or none. A key without values is removed.
+func (a *app) setConfig(settings map[string][]string) error {
 	config, err := userconfig.Load(a.getenv)
 	if err != nil {
 		return err
 	}
 	checkout := savedCheckout(config)
-	if err := config.Set(key, values...); err != nil {
-		return err
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if err := config.Set(key, settings[key]...); err != nil {
+			return err
+		}
+		if err := a.checkSetting(key, settings[key]); err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
 	}
 	// Pointing the agent at a server must not lose the only record of the checkout.
-	if key == "agent.repo" && checkout != "" && savedCheckout(config) == "" {
+	if _, moved := settings["agent.repo"]; moved && checkout != "" && savedCheckout(config) == "" {
 		if err := config.Set("checkout", checkout); err != nil {
 			return err
 		}
 	}
-	// Reject a value that the flag cannot parse now, rather than when the agent starts.
-	if flag := a.agentCommand().Flags().Lookup(userconfig.Flag(key)); flag != nil && len(values) > 0 {
-		if err := setFlag(flag, values); err != nil {
-			return fmt.Errorf("%s: %w", key, err)
-		}
-	}
 	return config.Save()
+}
+
+// checkSetting rejects a value that its flag cannot parse now, rather than when a command needs it.
+func (a *app) checkSetting(key string, values []string) error {
+	name := userconfig.Flag(key)
+	flag := cmp.Or(a.agentCommand().Flags().Lookup(name), a.uiCommand().Flags().Lookup(name))
+	if flag == nil || len(values) == 0 {
+		return nil
+	}
+	return setFlag(flag, values)
 }
 
 func (a *app) viewConfig() error {
@@ -91,7 +126,7 @@ func (a *app) flagsFromConfig(cmd *cobra.Command) error {
 			flags[key] = flag
 		}
 	}
-	if top := strings.Fields(cmd.CommandPath() + " help")[1]; slices.Contains(offlineCommands, top) {
+	if slices.Contains(offlineCommands, topCommand(cmd)) {
 		delete(flags, "node-proxy") // Every command has the flag, but these must work with a broken config file.
 	}
 	if len(flags) == 0 {
@@ -131,4 +166,14 @@ func setFlag(flag *pflag.Flag, values []string) error {
 // every command, so one that a command does not need is not an error.
 func (a *app) isDefault(flag string) bool {
 	return a.getenv(environmentName(flag)) != "" || slices.Contains(a.configured, flag)
+}
+
+// savedViaState reports whether the user's defaults deliver operations through the state, as a protected branch requires.
+func (a *app) savedViaState() bool {
+	value := a.getenv(environmentName("via-state"))
+	if config, err := userconfig.Load(a.getenv); err == nil && value == "" {
+		value = cmp.Or(config.Get("via-state")...)
+	}
+	saved, _ := strconv.ParseBool(value) // The commands that have the flag report a wrong value.
+	return saved
 }

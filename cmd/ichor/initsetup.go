@@ -27,6 +27,7 @@ import (
 // initSetup is the part of init and import that commits the files and saves the user's defaults.
 type initSetup struct {
 	commit, save bool
+	viaState     bool
 	state        stateFlags
 	key          string
 	flags        *pflag.FlagSet
@@ -38,6 +39,8 @@ type initSetup struct {
 	remote     string
 	config     *userconfig.File
 	signerLine string
+	// teamFile is nil unless the saved state is in a bucket.
+	teamFile []byte
 }
 
 func (s *initSetup) add(cmd *cobra.Command) {
@@ -45,6 +48,7 @@ func (s *initSetup) add(cmd *cobra.Command) {
 	s.flags.BoolVar(&s.commit, "commit", false, "commit the new files, in a new repository if there is none")
 	s.flags.BoolVar(&s.save, "save-config", false, "save the repository, state, backup directory and new identity as your defaults, and allow --key to sign")
 	s.flags.StringVar(&s.key, "key", "", "SSH key that may sign the cluster's operations (default: your default SSH key)")
+	s.flags.BoolVar(&s.viaState, "via-state", false, "with --save-config, deliver operations through the state backend, for a protected branch")
 	s.state.addPlace(cmd)
 	addGitCredentials(s.flags, &gitsource.Config{})
 }
@@ -68,8 +72,10 @@ func (a *app) prepareSetup(ctx context.Context, f *initFlags, dir string, keys *
 		}
 	}
 	if !s.save {
-		if s.state.url != "" && !a.isDefault("state") {
-			return usageError(errors.New("--state has no effect without --save-config"), "pass --save-config")
+		for _, name := range []string{"state", "via-state"} {
+			if s.flags.Changed(name) && !a.isDefault(name) {
+				return usageError(fmt.Errorf("--%s has no effect without --save-config", name), "pass --save-config")
+			}
 		}
 		return nil
 	}
@@ -105,7 +111,8 @@ func (a *app) prepareSetup(ctx context.Context, f *initFlags, dir string, keys *
 			return err
 		}
 	}
-	return nil
+	s.teamFile, err = s.config.MarshalTeam()
+	return err
 }
 
 var (
@@ -213,27 +220,4 @@ func (s *initSetup) write() error {
 	}
 	_, err = file.WriteString("\n" + s.signerLine) // The last line may lack its newline.
 	return errors.Join(err, file.Close())
-}
-
-// printStart prints the last steps of init and import.
-func (a *app) printStart(f *initFlags, keys *initKeys, uncommitted bool) {
-	s := &f.setup
-	if s.isNew && !s.commit {
-		fmt.Fprintln(a.err, "  git init --initial-branch=main")
-	}
-	if uncommitted {
-		fmt.Fprintf(a.err, "  git add . && git commit -m 'Add cluster %s'\n", f.cluster)
-	}
-	var flags, agentFlags string
-	if !s.save || len(s.config.Get("age-identity")) == 0 {
-		flags = " --age-identity " + quoted(cmp.Or(keys.out, "FILE"))
-	}
-	if !s.save {
-		flags, agentFlags = flags+typedBackupRoot(f.backup.where.Folder), " --repo URL --state URL"
-	}
-	fmt.Fprintf(a.err, "  ichor apply%s\n\nTo keep it running, with scheduled backups:\n", a.clean(flags))
-	if s.remote != "" {
-		fmt.Fprintln(a.err, "  git push")
-	}
-	fmt.Fprintf(a.err, "  ichor check%s\n  ichor agent%[1]s\n", a.clean(agentFlags+flags))
 }

@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -211,6 +212,9 @@ func commonFiles(f *initFlags, keys *initKeys, fleet string) ([]initFile, error)
 		return nil, err
 	}
 	files := []initFile{{name: "README.md", data: readme}, {name: ".gitattributes", data: []byte(scaffold.GitAttributes)}}
+	if f.setup.teamFile != nil {
+		files = append(files, initFile{name: scaffold.AtRoot(fleet, userconfig.TeamFile), data: f.setup.teamFile})
+	}
 	for _, system := range systems {
 		origin, err := f.workflowOrigin()
 		if err != nil {

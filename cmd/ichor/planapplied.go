@@ -37,6 +37,11 @@ func (a *app) loadChange(ctx context.Context, f *planFlags, path string) (*chang
 	if err != nil {
 		return nil, err
 	}
+	comparesWithNothing := c.Base == nil && !f.live && f.state.url == ""
+	if comparesWithNothing && a.stateIsShared {
+		c.Close()
+		return nil, cannot(errNotJoined, "save its settings; "+planOfflineHint)
+	}
 	if c.Base != nil || f.state.url == "" || c.Repo.Checkout == nil {
 		return c, nil
 	}

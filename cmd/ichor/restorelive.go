@@ -108,8 +108,7 @@ func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRe
 	}
 	if f.follow.follow && !ends && f.state.url == "" && f.follow.agent == "" {
 		return usageError(errors.New("following the restore requires --state or --agent"),
-			"set --state URL, or --agent to a running agent such as http://127.0.0.1:4246; use --follow=false to "+
-				"submit without waiting")
+			f.followHint()+"; use --follow=false to submit without waiting")
 	}
 	return a.runOp(ctx, f)
 }

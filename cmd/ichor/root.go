@@ -26,6 +26,10 @@ type app struct {
 	rules func() (*validate.Engine, error)
 	// configured lists the flags that the config file set.
 	configured []string
+	// stateIsShared is set if the checkout has a shared state that the user has not saved.
+	stateIsShared bool
+	// branchIsProtected is set if the user has saved the route through the state.
+	branchIsProtected bool
 	// typed is the result of typedFlags, and asYAML is set if JSON output must become YAML.
 	typed  map[string][]string
 	asYAML bool
@@ -100,6 +104,8 @@ cannot run.`,
 			if err := a.flagsFromConfig(cmd); err != nil {
 				return err
 			}
+			a.offerSharedState(cmd)
+			a.branchIsProtected = cmd.Flags().Lookup("state") != nil && a.savedViaState()
 			return cmp.Or(useNodeProxy(cmd), a.checkOutput(cmd))
 		},
 	}

@@ -108,7 +108,7 @@ func (f *runOpFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.noPush, "no-push", false, "write the signed operation to the checkout without committing")
 	flags.BoolVar(&f.print, "print", false, "print the unsigned operation, for 'ichor operation sign'")
 	flags.StringVar(&f.branch, "branch", "", "push to this branch, to be merged into the watched one")
-	flags.BoolVar(&f.viaState, "via-state", false, "deliver through the state backend, if Git is unavailable")
+	flags.BoolVar(&f.viaState, "via-state", false, "deliver through the state backend, if Git is unavailable or the branch is protected")
 }
 
 var capital = regexp.MustCompile(`[A-Z]`)
@@ -174,8 +174,15 @@ func (f *runOpFlags) check() error {
 	case f.follow.follow && (f.noPush || f.print || f.dryRun):
 		return usageError(errors.New("cannot follow an operation that is not submitted"), "omit --follow")
 	case f.follow.follow && f.state.url == "" && f.follow.agent == "":
-		return usageError(errors.New("--follow requires --state or --agent"), "set --state URL, or --agent to a "+
-			"running agent such as http://127.0.0.1:4246")
+		return usageError(errors.New("--follow requires --state or --agent"), f.followHint())
 	}
 	return nil
 }
+
+// followHint names all that a command without a state lacks in order to follow its operation.
+func (f *runOpFlags) followHint() string {
+	return "set --state URL, or --agent to a running agent such as http://127.0.0.1:4246; " + unsetForRun(f.state, f.signers)
+}
+
+// choosesRoute reports whether a flag other than --via-state says where the operation goes.
+func (f *runOpFlags) choosesRoute() bool { return f.noPush || f.print || f.branch != "" }

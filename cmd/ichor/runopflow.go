@@ -34,6 +34,9 @@ type runOpRun struct {
 }
 
 func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
+	if f.choosesRoute() && a.isDefault("via-state") {
+		f.viaState = false
+	}
 	if err := f.check(); err != nil {
 		return err
 	}

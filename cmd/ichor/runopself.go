@@ -49,8 +49,8 @@ func (a *app) operationRunner(run ownRun) (*foreground.Runner, error) {
 		return nil, err
 	case run.dir == "":
 		return nil, cannot(errors.New("there is no agent, and running the operation needs a checkout"), "set --repo to one")
-	case run.signers.allowed == "":
-		return nil, cannot(errors.New("there is no agent, and running the operation needs the allowed signers"), "set --allowed-signers FILE")
+	case run.signers.allowed == "" || len(run.state.identities) == 0:
+		return nil, cannot(errors.New("there is no agent, and running the operation needs the allowed signers and an age identity"), unsetForRun(run.state, run.signers))
 	}
 	return a.runner(f), nil
 }

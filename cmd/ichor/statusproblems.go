@@ -36,6 +36,9 @@ func (a *app) printProblems(c reconcile.ClusterStatus) {
 // printer returns a printer of problems that wraps its text if out is a terminal.
 func (a *app) printer(out io.Writer, indent string) explain.Printer {
 	printer := explain.Printer{Out: out, Indent: indent, Amend: a.withTypedFlags}
+	if a.branchIsProtected {
+		printer.ReviewBranch = a.clock.Now().Format("fix-20060102-150405")
+	}
 	if file, is := out.(*os.File); is {
 		printer.Columns, _, _ = term.GetSize(int(file.Fd())) // Anything but a terminal has no width.
 	}

@@ -58,7 +58,7 @@ Logs, configs, downloads, restores and CA rotations need --age-identity.`,
 	flags.StringVar(&f.sign.certificate, "certificate", "", "SSH certificate for the signing key")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:0", "loopback address to listen on; port 0 picks a free one")
 	flags.StringVar(&f.branch, "branch", "", "push to this branch, to be merged into the watched one")
-	flags.BoolVar(&f.viaState, "via-state", false, "deliver operations through the state backend, if Git is unavailable")
+	flags.BoolVar(&f.viaState, "via-state", false, "deliver operations through the state backend, if Git is unavailable or the branch is protected")
 	flags.BoolVar(&f.readOnly, "read-only", false, "load no key, and offer no actions")
 	flags.StringVar(&f.backupKeys, "s3-credentials", "", "plain or encrypted file with accessKeyID and secretAccessKey, instead of the backup's")
 	addBackupRoot(flags, &f.backupRoot)
@@ -67,6 +67,9 @@ Logs, configs, downloads, restores and CA rotations need --age-identity.`,
 }
 
 func (a *app) runUI(ctx context.Context, f *uiFlags) error {
+	if f.branch != "" && a.isDefault("via-state") {
+		f.viaState = false
+	}
 	if f.viaState && f.branch != "" {
 		return usageError(errors.New("--via-state and --branch cannot be combined"), "use one of them")
 	}

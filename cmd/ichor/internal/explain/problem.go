@@ -25,6 +25,8 @@ type Printer struct {
 	Columns int
 	// Amend, if set, adds what a command needs in order to work where the current one did.
 	Amend func(remedy.Step) remedy.Step
+	// ReviewBranch, if set, is the branch that remedies push, because the watched one is protected.
+	ReviewBranch string
 }
 
 // mostTitles is how many related problems a line names.
@@ -74,6 +76,9 @@ func (p Printer) titles(label string, problems []reconcile.Problem) {
 func (p Printer) Remedies(remedies []remedy.Remedy) {
 	label := "remedy: "
 	for _, r := range remedies {
+		if p.ReviewBranch != "" {
+			r = r.ThroughReview(p.ReviewBranch)
+		}
 		if p.Amend != nil {
 			r.Steps = xslices.Map(r.Steps, p.Amend)
 		}

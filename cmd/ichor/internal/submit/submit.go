@@ -94,7 +94,8 @@ func (p *Proposal) push(ctx context.Context, signature Signature) (Receipt, erro
 	case errors.Is(err, gitsource.ErrTaken):
 		return Receipt{}, failure.Refuse(fmt.Errorf("nothing was pushed: %w", err), "rerun the command to generate a new name")
 	case err != nil:
-		return Receipt{}, failure.New(err, "retry, use --branch to push to another branch, or use --via-state to bypass Git")
+		return Receipt{}, failure.New(err, "retry, use --branch to push to another branch, or use --via-state to bypass Git; "+
+			"for a protected branch, 'ichor config set via-state true' saves that")
 	}
 	return Receipt{Path: p.Draft.Path, Commit: added.Commit}, nil
 }

@@ -25,6 +25,7 @@ var keys = map[string]kind{
 	"node-proxy":        {list: true},
 	"backup-root":       {path: true},
 	"watched":           {},
+	"via-state":         {},
 	"state":             {},
 	"state-endpoint":    {},
 	"state-region":      {},
@@ -68,6 +69,17 @@ var keys = map[string]kind{
 
 // Keys returns the valid keys in order.
 func Keys() []string { return slices.Sorted(maps.Keys(keys)) }
+
+// personalKeys mean nothing to an agent, or name a directory of this computer.
+var personalKeys = []string{"agent.cache", "backup-root", "certificate", "checkout", "key", "via-state", "watched"}
+
+// ServiceKeys returns the keys that an agent on another computer takes from its user, in order.
+func ServiceKeys() []string {
+	return slices.DeleteFunc(Keys(), func(key string) bool { return slices.Contains(personalKeys, key) })
+}
+
+// NamesFile reports whether the values of a key are paths.
+func NamesFile(key string) bool { return keys[key].path }
 
 // Flag returns the name of the flag that a key sets.
 func Flag(key string) string { return strings.TrimPrefix(key, AgentPrefix) }

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/internal/xslices"
+)
+
+// printStart prints the last steps of init and import.
+func (a *app) printStart(f *initFlags, keys *initKeys, uncommitted bool) {
+	s := &f.setup
+	if s.isNew && !s.commit {
+		fmt.Fprintln(a.err, "  git init --initial-branch=main")
+	}
+	if uncommitted {
+		fmt.Fprintf(a.err, "  git add . && git commit -m 'Add cluster %s'\n", f.cluster)
+	}
+	var flags, agentFlags string
+	if !s.save || len(s.config.Get("age-identity")) == 0 {
+		flags = " --age-identity " + quoted(cmp.Or(keys.out, "FILE"))
+	}
+	if s.teamFile != nil && s.remote != "" {
+		fmt.Fprintf(a.err, "  git push -u origin HEAD\n  ichor check%s\n  ichor agent%[1]s\n", a.clean(flags))
+		a.printService(s.config)
+		return
+	}
+	if !s.save {
+		flags, agentFlags = flags+typedBackupRoot(f.backup.where.Folder), " --repo URL --state URL"
+	}
+	fmt.Fprintf(a.err, "  ichor apply%s\n\nTo keep it running, with scheduled backups:\n", a.clean(flags))
+	if s.remote != "" {
+		fmt.Fprintln(a.err, "  git push")
+	}
+	fmt.Fprintf(a.err, "  ichor check%s\n  ichor agent%[1]s\n", a.clean(agentFlags+flags))
+}
+
+// serviceDir is where the systemd unit reads its settings.
+const serviceDir = "/etc/ichor"
+
+// printService prints the user's settings for an agent on a server, and the files that they name.
+func (a *app) printService(config *userconfig.File) {
+	// The agent needs these files even if the user has none. It must not get the user's own SSH key.
+	own := map[string]string{"age-identity": "age.key", "allowed-signers": "allowed_signers", "state-credentials": "s3.yaml"}
+	for key := range own {
+		if config.Get(key) != nil {
+			delete(own, key)
+		}
+	}
+	if key := cmp.Or(config.Get("agent.ssh-key")...); key != "" && key == a.defaultSSHKey() {
+		own["agent.ssh-key"] = "deploy.key"
+	}
+	var copies, missing []string
+	fmt.Fprintf(a.err, "\nTo run the agent as a service instead, write this to %s/agent.env on its server:\n", serviceDir)
+	for _, key := range userconfig.ServiceKeys() {
+		values := config.Get(key)
+		switch {
+		case own[key] != "":
+			values = []string{serviceDir + "/" + own[key]}
+			missing = append(missing, own[key])
+		case userconfig.NamesFile(key):
+			copies = append(copies, values...)
+			values = xslices.Map(values, func(file string) string { return serviceDir + "/" + filepath.Base(file) })
+		}
+		if len(values) > 0 {
+			fmt.Fprintf(a.err, "  %s=%s\n", environmentName(userconfig.Flag(key)), a.clean(quoted(strings.Join(values, ","))))
+		}
+	}
+	if len(copies) > 0 {
+		fmt.Fprintf(a.err, "Copy its files, and make them readable by the group ichor:\n  scp %s root@SERVER:%s/\n",
+			a.clean(strings.Join(xslices.Map(copies, quoted), " ")), serviceDir)
+	}
+	if len(missing) > 0 {
+		fmt.Fprintf(a.err, "Create these there: %s. See docs/guides/team.md.\n", strings.Join(missing, ", "))
+	}
+}
