@@ -122,13 +122,15 @@ func TestSource_NamesExistingPages(t *testing.T) {
 	require.NotZero(t, count)
 }
 
-// The tests compare a page's text blocks with real output, so no guide may be left out of them.
+// The tests compare a page's text blocks with real output, so no guide that has one may be left out of them.
 func TestGuides_ShowOutputThatATestChecks(t *testing.T) {
 	var checks string
 	for _, text := range pages(t, "../cmd/ichor/testdata/script/*.txtar", "../test/e2e/*_test.go") {
 		checks += strings.Join(regexp.MustCompile(`(?m)^shown .*|\.shown\(.*`).FindAllString(text, -1), "\n")
 	}
-	for page := range pages(t, "guides/*.md", "../README.md") {
-		assert.Contains(t, checks, path.Base(page))
+	for page, text := range pages(t, "guides/*.md", "../README.md") {
+		if strings.Contains(text, "```text") {
+			assert.Contains(t, checks, path.Base(page))
+		}
 	}
 }
