@@ -62,6 +62,8 @@ type builder struct {
 	machines []*machine
 	roles    map[schema.Role]int
 	files    map[string][]byte
+	// encrypted are the paths of the encrypted patches.
+	encrypted map[namedText]string
 	// header is a comment for the top of cluster.yaml.
 	header string
 }
@@ -74,7 +76,7 @@ type machine struct {
 	// target is the config to reproduce, and base is what Ichor renders without patches.
 	target configdiff.Tree
 	base   config.Provider
-	// changes lead from base to target. They are removed as patches take them over.
+	// changes lead from base to target, or from the result of the user's patches once those are kept.
 	changes []change
 	// redacted are the fields that Talos considers secret.
 	redacted []configdiff.Change
@@ -91,16 +93,16 @@ type change struct {
 	secret bool
 	// own keeps the change in a patch of its machine.
 	own bool
+	// secretPath is set if the field's name may come from an encrypted patch, so that even its removal is secret.
+	secretPath bool
+	// shared is set if other machines have the same change.
+	shared bool
 }
 
 // Build returns a fleet that is valid, renders the source's configs, and follows new versions unless a note says otherwise.
 func Build(ctx context.Context, source *Source, options Options) (*Fleet, error) {
 	source.Secrets.Add(source.Bundle.Scalars()...)
 	fleet, err := build(ctx, source, options, true)
-	if err != nil && slices.ContainsFunc(source.Nodes, func(n *Node) bool { return len(n.Files) > 0 }) {
-		// The user's files may depend on talhelper's patch order.
-		fleet, err = build(ctx, source, options, false)
-	}
 	if err != nil && source.hasLayers() {
 		source.Notef("generated patches replace your patch files, because the fleet did not work with them: %v", err)
 		fleet, err = build(ctx, source, options, false)
@@ -116,7 +118,7 @@ func Build(ctx context.Context, source *Source, options Options) (*Fleet, error)
 }
 
 func build(ctx context.Context, source *Source, options Options, keepFiles bool) (*Fleet, error) {
-	b := &builder{Source: *source, roles: map[schema.Role]int{}, files: map[string][]byte{}}
+	b := &builder{Source: *source, roles: map[schema.Role]int{}, files: map[string][]byte{}, encrypted: map[namedText]string{}}
 	b.Notes = slices.Clone(b.Notes)
 	if err := b.declare(options); err != nil {
 		return nil, err
@@ -137,10 +139,12 @@ func build(ctx context.Context, source *Source, options Options, keepFiles bool)
 		if err := b.keepLayers(ctx); err != nil {
 			return nil, err
 		}
-	} else if keepFiles {
-		b.keepFiles()
 	}
-	if err := errors.Join(b.factor(), b.encode()); err != nil {
+	if err := b.factor(); err != nil {
+		return nil, err
+	}
+	b.rescueComments()
+	if err := b.encode(); err != nil {
 		return nil, err
 	}
 	err := b.verify(ctx, fleet)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -24,6 +25,8 @@ type Defaults struct {
 // Known are the inputs of a config that are not secret.
 type Known struct {
 	ClusterName, Endpoint string
+	// Hostname is the name under which the user lists the node, or "".
+	Hostname string
 	// Factory is the host of an Image Factory.
 	Factory string
 	Patches [][]byte
@@ -87,8 +90,12 @@ func (d *Defaults) MarkUnexplained(n *Node, known Known) error {
 		}
 	}
 	changes, err := configdiff.Between(public, n.Config)
+	listed := known.Hostname != "" && known.Hostname == StaticHostname(n.Config)
 	for _, c := range changes {
-		n.Secret = append(n.Secret, c.Below())
+		isHostname := c.Document.Kind == "HostnameConfig" || slices.Contains(hostnameFields, c.Field())
+		if !listed || !isHostname {
+			n.Secret = append(n.Secret, c.Below())
+		}
 	}
 	return err
 }

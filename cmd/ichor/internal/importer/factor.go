@@ -62,13 +62,16 @@ func (b *builder) scope(c change, role schema.Role, users map[schema.Role]int) S
 
 // factor writes each remaining change once, in the widest scope that shares it.
 func (b *builder) factor() error {
-	users, secret := map[string]map[schema.Role]int{}, map[string]bool{}
+	users, total, secret := map[string]map[schema.Role]int{}, map[string]int{}, map[string]bool{}
 	for _, m := range b.machines {
 		for _, c := range m.changes {
 			if users[c.key] == nil {
 				users[c.key] = map[schema.Role]int{}
 			}
-			users[c.key][m.role()]++
+			if !c.own {
+				users[c.key][m.role()]++
+			}
+			total[c.key]++
 			secret[c.key] = secret[c.key] || c.secret
 		}
 	}
@@ -77,6 +80,7 @@ func (b *builder) factor() error {
 		var own []change
 		for _, c := range m.changes {
 			c.secret = secret[c.key]
+			c.shared = total[c.key] > 1
 			switch scope := b.scope(c, m.role(), users[c.key]); {
 			case scope == Machines:
 				if !m.declareLabel(c) {
@@ -91,8 +95,8 @@ func (b *builder) factor() error {
 			return err
 		}
 	}
-	for scope, changes := range shared {
-		if err := b.writePatches(scope, nil, changes); err != nil {
+	for _, scope := range slices.Sorted(maps.Keys(shared)) {
+		if err := b.writePatches(scope, nil, shared[scope]); err != nil {
 			return err
 		}
 	}
@@ -118,39 +122,63 @@ func (m *machine) declareLabel(c change) bool {
 
 // writePatches writes the patches of a scope. m is set for the scope Machines.
 func (b *builder) writePatches(scope Scope, m *machine, changes []change) error {
-	var all []configdiff.Change
-	files, prefix := map[string][]configdiff.Change{}, ""
+	removals, values := map[string][]configdiff.Change{}, map[string][]configdiff.Change{}
 	for _, c := range changes {
-		name, extension := topic(c), ".yaml"
+		removal, name := "remove-defaults", topic(c)
 		if m != nil {
-			name, prefix = m.object.Metadata.Name, m.object.Metadata.Name+"-"
+			removal = m.object.Metadata.Name + "-" + removal
+			// A secret of several machines is stored once, so that it can be changed in one place.
+			if !c.secret || !c.shared {
+				name = m.object.Metadata.Name
+			}
 		}
-		if c.secret {
-			extension = ".age"
-		}
-		all, files[name+extension] = append(all, c.Change), append(files[name+extension], c.Change)
+		removal += extension(c.secretPath)
+		name += extension(c.secret)
+		removals[removal] = append(removals[removal], c.Change)
+		values[name] = append(values[name], c.Change)
 	}
-	text, err := configdiff.Removals(all)
-	if err != nil {
+	write := func(files map[string][]configdiff.Change, header string, encode func([]configdiff.Change) ([]byte, error)) error {
+		for _, name := range slices.Sorted(maps.Keys(files)) {
+			text, err := encode(files[name])
+			if err != nil {
+				return err
+			}
+			if text != nil {
+				b.reference(scope, m, b.addPatch(scope, name, append([]byte(header), text...)))
+			}
+		}
+		return nil
+	}
+	if err := write(removals, "# Talos defaults that are not used, or that a later patch replaces.\n", configdiff.Removals); err != nil {
 		return err
 	}
-	if text != nil {
-		const header = "# Talos defaults that are not used, or that a later patch replaces.\n"
-		b.reference(scope, m, b.addPatch(scope, prefix+"remove-defaults.yaml", append([]byte(header), text...)))
-	}
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if text, err = configdiff.Values(files[name]); err != nil {
-			return err
-		}
-		if text != nil {
-			b.reference(scope, m, b.addPatch(scope, name, text))
-		}
-	}
-	return nil
+	return write(values, "", configdiff.Values)
 }
 
+const encryptedExtension = ".age"
+
+func extension(secret bool) string {
+	if secret {
+		return encryptedExtension
+	}
+	return ".yaml"
+}
+
+// namedText is a patch with the name that it has within its scope.
+type namedText struct{ name, text string }
+
+// addPatch adds a patch and returns its path. Encrypted patches with equal names and texts share one
+// file, because nobody could see that copies of it must be changed together.
 func (b *builder) addPatch(scope Scope, name string, text []byte) string {
-	return b.addFile(path.Join("patches", string(scope), strings.TrimSuffix(name, path.Ext(name))), path.Ext(name), text)
+	key, suffix := namedText{name, string(text)}, path.Ext(name)
+	if file, exists := b.encrypted[key]; exists {
+		return file
+	}
+	file := b.addFile(path.Join("patches", string(scope), strings.TrimSuffix(name, suffix)), suffix, text)
+	if suffix == encryptedExtension {
+		b.encrypted[key] = file
+	}
+	return file
 }
 
 // reference lists a patch in the cluster, or in m for the scope Machines.
@@ -176,6 +204,7 @@ func bindOrdered(changes []change) {
 			if other := original[j]; other.Document.Kind == c.Document.Kind {
 				changes[i].key += other.key
 				changes[i].secret = changes[i].secret || other.secret
+				changes[i].own = changes[i].own || other.own
 			}
 		}
 	}

@@ -75,12 +75,25 @@ func (t *patchText) touches(c configdiff.Change) bool {
 	})
 }
 
-// overridesField reports whether the patch may set what a field of a TalosCluster or TalosMachine renders.
-func (t *patchText) overridesField() bool {
-	return t.touches(configdiff.At("HostnameConfig.hostname")) || slices.ContainsFunc(declaredFields, func(name string) bool {
-		field := configdiff.At(name)
-		return len(field.Path) > 0 && t.touches(field) // A listed document also has settings without a field.
-	})
+// fields returns the fields that the patch sets or deletes. A list is one field.
+func (t *patchText) fields() (fields []configdiff.Change) {
+	var visit func(at configdiff.Change, node *yaml.Node)
+	visit = func(at configdiff.Change, node *yaml.Node) {
+		if node.Kind != yaml.MappingNode || entry(node, "$patch") >= 0 {
+			fields = append(fields, at)
+			return
+		}
+		for pair := range slices.Chunk(node.Content, 2) {
+			identifies := len(at.Path) == 0 && slices.Contains([]string{"apiVersion", "kind", "name", "version"}, pair[0].Value)
+			if !identifies {
+				visit(at.Below(pair[0].Value), pair[1])
+			}
+		}
+	}
+	for _, document := range t.documents {
+		visit(configdiff.Change{Document: documentID(document)}, document.Content[0])
+	}
+	return fields
 }
 
 // removeDeclared removes the declared settings that the patch does not need, and returns their names.

@@ -37,7 +37,8 @@ type Source struct {
 	// Notes are what the user must know about the import.
 	Notes []string
 
-	comments []renovateComment
+	comments     []renovateComment
+	userComments []userComment
 }
 
 // Node is one machine of a Source.
@@ -54,18 +55,11 @@ type Node struct {
 	InContainer bool
 	// Secret lists the fields of Config whose values came from a secret.
 	Secret []configdiff.Change
-	// Files are the patch files that contributed to Config. Nodes share the pointers.
-	Files []*PatchFile
-	// Layers are an alternative to Files, in the order in which they were applied. Values are for their expressions.
+	// Entry is the node's position in the list nodes of its tool's file, from 1, or else 0.
+	Entry int
+	// Layers are the user's patches, in the order in which they were applied. Values are for their expressions.
 	Layers []Applied
 	Values map[string]any
-}
-
-// PatchFile is a user's patch. It keeps its name and comments if it has the same effect in Ichor.
-type PatchFile struct {
-	Name  string
-	Text  []byte
-	Scope Scope
 }
 
 // Scope is the set of machines that a patch applies to, and the name of its directory.

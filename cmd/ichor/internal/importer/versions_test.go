@@ -28,16 +28,19 @@ func TestBuild_NotesPinnedImages(t *testing.T) {
 // A patch that repeats this image renders the same config today, but not after an upgrade.
 const defaultKubelet = "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.35.2', extraArgs: {v: '2'}}}"
 
-func TestBuild_DropsFileThatPinsDefaultImage(t *testing.T) {
+func TestBuild_RemovesDefaultImageFromLayer(t *testing.T) {
 	const clock = "machine: {time: {disabled: true}}"
 	c, source := newCluster(t, "v1.13", "v1.13.6")
 	c.patch(t, defaultKubelet, cp)
 	c.patch(t, clock, cp)
 	require.NoError(t, source.discover(t.Context(), c, cp, nil, false))
-	source.Nodes[0].Files = []*PatchFile{{Name: "verbose", Scope: Machines, Text: []byte(defaultKubelet)}, {Name: "clock", Scope: Machines, Text: []byte(clock)}}
+	source.Nodes[0].Layers = []Applied{
+		{Layer: &Layer{Name: "verbose", Scope: Machines}, Text: []byte(defaultKubelet)},
+		{Layer: &Layer{Name: "clock", Scope: Machines}, Text: []byte(clock)},
+	}
 	fleet := mustBuild(t, source)
-	require.Equal(t, []string{"patches/controlplane/kubelet.yaml", "patches/machines/clock.yaml"}, patchNames(fleet))
-	require.NotContains(t, string(fleet.files["patches/controlplane/kubelet.yaml"]), "image")
+	require.Equal(t, []string{"patches/machines/n0/clock.yaml", "patches/machines/n0/verbose.yaml"}, patchNames(fleet))
+	require.NotContains(t, string(fleet.files["patches/machines/n0/verbose.yaml"]), "image")
 }
 
 func TestBuild_SharedLayerPinsNoImage(t *testing.T) {

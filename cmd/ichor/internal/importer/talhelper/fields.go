@@ -10,6 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 	talosyaml "go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 // The keys of each section that affect machine configs.
@@ -51,8 +53,31 @@ func (f field) inner(name string, node *yaml.Node) field {
 	return field{f.file, name, node}
 }
 
+// ignoredSetting is a setting without an effect, with the places that have it.
+type ignoredSetting struct {
+	name   string
+	places []string
+}
+
 func (r *reader) ignored(at, name string) {
-	r.source.Notef("%s: %s is not imported: it has no effect on the configs that talhelper 3.1 generates", at, name)
+	i := slices.IndexFunc(r.ineffective, func(s ignoredSetting) bool { return s.name == name })
+	switch {
+	case i < 0:
+		r.ineffective = append(r.ineffective, ignoredSetting{name, []string{at}})
+	case !slices.Contains(r.ineffective[i].places, at):
+		r.ineffective[i].places = append(r.ineffective[i].places, at)
+	}
+}
+
+// reportIgnored adds one note for each setting, however many nodes have it.
+func (r *reader) reportIgnored() {
+	for _, s := range r.ineffective {
+		at := s.places[0]
+		if others := len(s.places) - 1; others > 0 {
+			at += " and " + plural.Count(others, "other place")
+		}
+		r.source.Notef("%s: %s is not imported: it has no effect on the configs that talhelper 3.1 generates", at, s.name)
+	}
 }
 
 // section reads a mapping and reports the keys that are not among the known ones.

@@ -101,7 +101,11 @@ func documents(text []byte) (roots []*yaml.Node, err error) {
 		} else if err != nil {
 			return nil, err
 		}
-		roots = append(roots, document.Content...)
+		for _, root := range document.Content {
+			root.HeadComment = joinComments(document.HeadComment, root.HeadComment)
+			root.FootComment = joinComments(root.FootComment, document.FootComment)
+			roots = append(roots, root)
+		}
 	}
 }
 

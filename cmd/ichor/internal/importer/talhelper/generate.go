@@ -47,6 +47,9 @@ func (r *reader) generator() *generator {
 	if g.contract, err = config.ParseContractFromVersion(r.source.Contract); !r.ok(r.File, err) {
 		return nil
 	}
+	if r.defaults, err = r.source.Defaults(); !r.ok(r.File, err) {
+		return nil
+	}
 	for _, kind := range []machine.Type{machine.TypeControlPlane, machine.TypeWorker} {
 		actual, err := g.config(g.settings, kind)
 		masked, maskedErr := g.config(r.settings(true), kind)

@@ -157,7 +157,7 @@ func (n *node) install(install *v1alpha1.InstallConfig) {
 		if r.isSecret(f) {
 			r.source.Notef("%s: the schematic contains a secret, so the fleet has only its ID", f.at())
 		} else {
-			r.source.Schematics[id] = text
+			r.source.Schematics[id] = r.commentedSchematic(f, id, text)
 		}
 		if !decode[bool](r, spec["useUKI"]) && !n.contract.GrubUseUKICmdlineDefault() {
 			n.markIf("machine.install.extraKernelArgs", f)

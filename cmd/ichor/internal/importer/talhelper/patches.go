@@ -2,7 +2,6 @@ package talhelper
 
 import (
 	"bytes"
-	"path/filepath"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -23,38 +22,77 @@ func (n *node) patches() {
 	n.patchAll(n.inherited("patches", "overridePatches"), role, data)
 	n.patchAll(n.list(n.own["patches"]), importer.Machines, data)
 	n.patchAll(n.list(n.top["patches"]), importer.All, n.Config)
-	for _, f := range append(n.list(n.own["extraManifests"]), n.inherited("extraManifests", "overrideExtraManifests")...) {
-		manifest := n.template(n.open(f.at(), n.resolve(decode[string](n.reader, f))), n.Config)
-		n.apply(manifest, n.parse(manifest))
+	n.manifests(n.list(n.own["extraManifests"]), importer.Machines)
+	n.manifests(n.inherited("extraManifests", "overrideExtraManifests"), role)
+}
+
+// manifests applies the files of extraManifests, which are templates without variables.
+func (n *node) manifests(entries []field, scope importer.Scope) {
+	for _, f := range entries {
+		original := n.open(f.at(), n.resolve(decode[string](n.reader, f)))
+		p := patch{entry: f, scope: scope, original: original, result: n.template(original, n.Config)}
+		p.roots = n.parse(p.result)
+		n.apply(p.result, p.roots)
+		n.keep(p)
 	}
 }
 
 // patchAll applies a list of patches. data is the config that their templates see.
 func (n *node) patchAll(entries []field, scope importer.Scope, data config.Provider) {
 	for _, f := range entries {
-		text := decode[string](n.reader, f)
-		switch {
+		var p patch
+		switch text := decode[string](n.reader, f); {
 		case strings.HasPrefix(text, "@"):
-			original := n.open(f.at(), n.resolve(text))
-			patch := n.template(original, data)
-			n.apply(patch, n.expand(patch, n.parse(patch)))
-			n.offer(f, original, scope)
+			p = n.filePatch(n.open(f.at(), n.resolve(text)), data)
 		case text != "" && !strings.ContainsAny(text, " \n[{"):
 			// Talos reads a bare path itself, without templates or variables.
-			patch := n.open(f.at(), n.resolve(text))
-			n.apply(patch, n.parse(patch))
-			n.offer(f, patch, scope)
+			original := n.open(f.at(), n.resolve(text))
+			p = patch{original: original, result: original, roots: n.parse(original)}
 		default:
-			patch, secret := f.inline(text), n.taintOf(f.node)
-			patch.secret = secret != nil && strings.Contains(text, "{{")
-			patch = n.template(patch, data)
-			roots := n.parse(patch)
-			if secret != nil && !patch.secret {
-				n.taintDocuments(roots, *secret)
-			}
-			n.apply(patch, roots)
+			p = n.inlinePatch(f, text, data)
 		}
+		p.entry, p.scope = f, scope
+		n.apply(p.result, p.roots)
+		n.keep(p)
 	}
+}
+
+// filePatch evaluates a file's template, and then its variables.
+func (n *node) filePatch(original file, data config.Provider) patch {
+	p := patch{original: original, result: n.template(original, data)}
+	roots := n.parse(p.result)
+	saved, substituted := commentsOf(roots), hasVariables(roots)
+	p.roots = n.expand(p.result, roots)
+	if !substituted {
+		// The file also keeps its layout.
+		p.result.text = bytes.ReplaceAll(p.result.text, []byte("$$"), []byte("$"))
+		return p
+	}
+	p.result.text = n.encode(original.name, n.annotated(p.roots, saved, false)...)
+	if n.tainted(&yaml.Node{Content: p.roots}) != nil {
+		p.masked = n.encode(original.name, n.annotated(p.roots, saved, true)...)
+	}
+	return p
+}
+
+func hasVariables(roots []*yaml.Node) (found bool) {
+	walk(&yaml.Node{Content: roots}, func(node *yaml.Node) {
+		found = found || strings.Contains(strings.ReplaceAll(node.Value, "$$", ""), "$")
+	})
+	return found
+}
+
+// inlinePatch evaluates a patch of the talconfig, whose variables are already substituted.
+func (n *node) inlinePatch(f field, text string, data config.Provider) patch {
+	original, secret := f.inline(text), n.taintOf(f.node)
+	original.secret = secret != nil && strings.Contains(text, "{{")
+	p := patch{inline: true, original: original, result: n.template(original, data)}
+	p.roots = n.parse(p.result)
+	if secret != nil && !p.result.secret {
+		n.taintDocuments(p.roots, *secret)
+		p.masked = append([]byte{}, secret.masked...)
+	}
+	return p
 }
 
 // inline returns a text that is part of the talconfig.
@@ -72,19 +110,6 @@ func (n *node) template(f file, data config.Provider) file {
 	}
 	n.source.Notef("%s: the template is replaced by its current result", f.at(1))
 	return n.execute(f, data.RawV1Alpha1(), n.withoutSecrets(data))
-}
-
-// offer lets the importer keep a patch file as it is written.
-func (n *node) offer(entry field, f file, scope importer.Scope) {
-	if f.secret || n.isSecret(entry) {
-		return
-	}
-	key := string(scope) + f.name
-	if n.kept[key] == nil {
-		name := strings.TrimSuffix(filepath.Base(f.name), filepath.Ext(f.name))
-		n.kept[key] = &importer.PatchFile{Name: name, Scope: scope, Text: bytes.ReplaceAll(f.text, []byte("$$"), []byte("$"))}
-	}
-	n.Files = append(n.Files, n.kept[key])
 }
 
 // apply applies the documents of a patch one by one, so that an error has a line.

@@ -45,11 +45,17 @@ type reader struct {
 	err       error
 	variables map[string]variable
 	files     map[string]file
-	kept      map[string]*importer.PatchFile
+	layers    map[string]*importer.Layer
+	defaults  *importer.Defaults
 	top       section
 	version   string
 
 	newestContract string
+
+	// comments are those of the talconfig.
+	comments comments
+	// ineffective are the settings that talhelper ignores.
+	ineffective []ignoredSetting
 
 	taints []taint
 	// hidden holds the names of the secret variables in use, and distinctive the long secrets.
@@ -80,13 +86,14 @@ func Read(ctx context.Context, options Options) (*importer.Source, error) {
 			f.at(), f.name, publicFlags(r.unencryptable))
 	}
 	r.addDistinctive()
+	r.reportIgnored()
 	return r.source, nil
 }
 
 func readWith(ctx context.Context, options Options, newestContract string) *reader {
 	r := &reader{
 		Options: options, source: &importer.Source{Schematics: map[string][]byte{}}, newestContract: newestContract,
-		variables: map[string]variable{}, files: map[string]file{}, kept: map[string]*importer.PatchFile{},
+		variables: map[string]variable{}, files: map[string]file{}, layers: map[string]*importer.Layer{},
 		hidden: map[string]bool{}, distinctive: map[string]bool{},
 	}
 	r.read(ctx)
@@ -113,13 +120,16 @@ func (r *reader) read(ctx context.Context) {
 	if talconfig.secret {
 		r.failf(r.File, "talhelper does not read an encrypted talconfig; move its secrets to talenv.sops.yaml")
 	}
-	documents := r.expand(talconfig, r.parse(talconfig))
+	documents := r.parse(talconfig)
+	r.comments = commentsOf(documents)
+	documents = r.expand(talconfig, documents)
 	if len(documents) == 0 {
 		r.failf(r.File, "the file is empty")
 	}
 	if r.err != nil {
 		return
 	}
+	r.source.KeepComments(r.File, 0, talconfig.text)
 	r.top = r.section(field{file: r.File, node: documents[0]}, clusterKeys)
 	for _, key := range []string{"clusterName", "endpoint", "nodes"} {
 		if f := r.top[key]; f.empty() || f.node.Value == "" && len(f.node.Content) == 0 {
@@ -132,8 +142,9 @@ func (r *reader) read(ctx context.Context) {
 	r.requirePlain(r.top["kubernetesVersion"])
 	generator := r.generator()
 	roles := map[bool]section{true: r.section(r.top["controlPlane"], roleKeys), false: r.section(r.top["worker"], roleKeys)}
-	for _, entry := range r.list(r.top["nodes"]) {
+	for i, entry := range r.list(r.top["nodes"]) {
 		n := &node{reader: r, at: entry.at(), own: r.section(entry, nodeKeys)}
+		n.Entry = i + 1
 		n.controlPlane = decode[bool](r, n.own["controlPlane"])
 		n.role = roles[n.controlPlane]
 		if r.ok(r.File, ctx.Err()) {

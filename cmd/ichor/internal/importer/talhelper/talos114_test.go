@@ -20,7 +20,7 @@ patches:
 	require.NoError(t, err)
 	for _, want := range []string{
 		"contract: v1.14", "cni: none", "schedulable: false", "disk: /dev/sda", "cluster: lab", "match: disk.size >= 100000000000u",
-		"kind: KubeProxyConfig\nenabled: false", "kind: KubeletConfig\nconfig:\n  maxPods: 200", "kind: KubeNodeConfig\nnodeIP:",
+		"kind: KubeProxyConfig, enabled: false", "kind: KubeletConfig\nconfig:\n  maxPods: 200", "kind: KubeNodeConfig\nnodeIP:",
 		"kind: SecurityProfileConfig\n$patch: delete", // talhelper does not isolate workloads.
 	} {
 		require.Contains(t, plain, want)

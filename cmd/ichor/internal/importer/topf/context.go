@@ -2,7 +2,6 @@ package topf
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -34,14 +33,6 @@ func runtimeDataOf(n *node) runtimeData {
 	}
 	data.TalosVersion = strings.TrimPrefix(data.TalosVersion, "v")
 	return data
-}
-
-var externalInput = regexp.MustCompile(`\b(env|expandenv)\b|\b(ref\+\w+|op)://`)
-
-// mayHideInput reports whether a template could read a secret in a branch that Ichor does not take,
-// because topf had other runtime data. An offline `topf render` has none.
-func (f *patchFile) mayHideInput() bool {
-	return f.Template && strings.Contains(string(f.Text), "RuntimeData") && externalInput.Match(f.Text)
 }
 
 func (n *node) installerSchematic() string {

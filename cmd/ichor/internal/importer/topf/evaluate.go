@@ -28,17 +28,20 @@ var (
 type result struct {
 	// text lacks the unknown settings. It is nil if none is known.
 	text []byte
-	// secret is set if the text would be different without the secret settings of topf.yaml.
-	secret bool
+	// secret is set if the text must be encrypted. split is set if it lacks the secret settings instead.
+	secret, split bool
 	// gaps are what Ichor cannot evaluate, and unknown are the config's fields that depend on them.
 	gaps    []gotemplate.Gap
 	unknown []string
 }
 
+func (r result) isWholeAndPublic() bool { return !r.secret && !r.split && len(r.gaps) == 0 }
+
 // evaluate returns a file's result for a node. It fails only if a limit is exceeded.
 func (r *reader) evaluate(f *patchFile, n *node) (result, error) {
 	found := result{text: append([]byte{}, f.Text...), secret: f.Private != ""}
-	other := found.text
+	// other is the result with all settings, and public the result without the secret and unknown ones.
+	other, public := found.text, found.text
 	if f.Template {
 		var err error
 		found.text, found.gaps, err = f.execute(r.context(n, r.unknown))
@@ -48,7 +51,7 @@ func (r *reader) evaluate(f *patchFile, n *node) (result, error) {
 		if err := checkLimits(f.Origin, found.text); err != nil {
 			return result{}, err
 		}
-		other = found.text
+		other, public = found.text, found.text
 		if len(r.unknown) > 0 {
 			// A template can also read a missing setting without failing, as with index or hasKey.
 			other = f.output(r.context(n, nil))
@@ -59,7 +62,7 @@ func (r *reader) evaluate(f *patchFile, n *node) (result, error) {
 		if len(r.secret) > 0 {
 			hidden := maps.Clone(r.secret)
 			maps.Copy(hidden, r.unknown)
-			found.secret = found.secret || !bytes.Equal(f.output(r.context(n, hidden)), found.text)
+			public = f.output(r.context(n, hidden))
 		}
 	}
 	if match := valsInText.FindSubmatch(found.text); match != nil {
@@ -70,8 +73,17 @@ func (r *reader) evaluate(f *patchFile, n *node) (result, error) {
 		}
 		found.gaps = append(found.gaps, gap)
 	}
+	knownPart := func(text []byte) ([]byte, []string) {
+		return r.defaults.KnownPart(n.Node, importer.Partial{Text: text, Other: other, Unknown: unknownValue})
+	}
+	if !found.secret && !bytes.Equal(public, found.text) {
+		if plain, removed := knownPart(public); plain != nil {
+			return result{text: plain, split: true, gaps: found.gaps, unknown: removed}, nil
+		}
+		found.secret = true
+	}
 	if len(found.gaps) > 0 {
-		found.text, found.unknown = r.defaults.KnownPart(n.Node, importer.Partial{Text: found.text, Other: other, Unknown: unknownValue})
+		found.text, found.unknown = knownPart(found.text)
 	}
 	return found, nil
 }

@@ -31,14 +31,12 @@ type patchFile struct {
 	// gaps and unknown are those of all results. unknown omits the fields of secret results.
 	gaps    []gotemplate.Gap
 	unknown []string
+	// split is set if the secret settings were removed from a result.
+	split bool
 }
 
-var (
-	// patchName is not anchored, because topf also applies a file such as patch.yaml.bak.
-	patchName   = regexp.MustCompile(`\.ya?ml`)
-	extensions  = regexp.MustCompile(`(\.sops)?\.ya?ml(\.tpl)?$`)
-	unsafeRunes = regexp.MustCompile(`[^\w./-]+|(^|/)\.+`)
-)
+// patchName is not anchored, because topf also applies a file such as patch.yaml.bak.
+var patchName = regexp.MustCompile(`\.ya?ml`)
 
 func (r *reader) readPatches(ctx context.Context) error {
 	dir, shared := r.resolve(r.PatchesDir), map[string][]*patchFile{}
@@ -117,13 +115,15 @@ func (r *reader) open(key, path, name string, scope importer.Scope) (*patchFile,
 	if err != nil {
 		return nil, err
 	}
-	name = unsafeRunes.ReplaceAllString(extensions.ReplaceAllString(filepath.ToSlash(name), ""), "-")
-	f := &patchFile{File: file, Layer: importer.Layer{Origin: path, Name: cmp.Or(name, "patch"), Scope: scope, Template: strings.HasSuffix(path, ".tpl")}}
+	f := &patchFile{File: file, Layer: importer.Layer{Origin: path, Name: importer.LayerName(name), Scope: scope, Template: strings.HasSuffix(path, ".tpl")}}
 	if f.Template {
 		f.template, f.parseError = gotemplate.Parse(string(f.Text), functions, "missingkey=error")
 		_, f.header = parseTemplate(string(f.Text))
 	} else if err := checkLimits(path, f.Text); err != nil {
 		return nil, err
+	}
+	if !f.Template && f.Private == "" {
+		r.source.KeepComments(path, 0, f.Text)
 	}
 	r.files[key] = f
 	r.source.TrackComments(path, f.Text)
@@ -147,10 +147,7 @@ func (r *reader) apply(f *patchFile, n *node) error {
 	if !found.secret {
 		f.unknown = appendNew(f.unknown, found.unknown...)
 	}
-	hasUnknownInput := len(found.gaps) > 0 || variable.Match(found.text) || f.mayHideInput()
-	if found.secret || hasUnknownInput {
-		n.tainted = true
-	}
+	f.split = f.split || found.split
 	if found.text != nil {
 		n.Layers = append(n.Layers, importer.Applied{Layer: &f.Layer, Text: found.text, Secret: found.secret})
 		f.users = append(f.users, n)
@@ -173,7 +170,9 @@ func (r *reader) finish(f *patchFile) {
 		return
 	}
 	f.PerNode = slices.ContainsFunc(f.users, func(n *node) bool { return r.readsNode(f, n) })
-	if f.Private == "" && len(f.gaps) == 0 {
+	if f.split {
+		r.source.Notef("%s: an encrypted patch takes the settings that depend on secret data from the configs", f.Origin)
+	} else if f.Private == "" && len(f.gaps) == 0 {
 		f.Parts = convert(string(f.Text), func(names []string) (operand, int) { return r.field(names, f.users) })
 	}
 }
@@ -189,7 +188,7 @@ func (r *reader) readSchematic(n *node) error {
 		return err
 	}
 	found, err := r.evaluate(f, n)
-	if id, invalid := schematic.ID(found.text); invalid == nil && !found.secret && len(found.gaps) == 0 {
+	if id, invalid := schematic.ID(found.text); invalid == nil && found.isWholeAndPublic() {
 		r.source.Schematics[id] = found.text
 	}
 	return err

@@ -59,8 +59,8 @@ type node struct {
 	*importer.Node
 	settings nodeSettings
 	runtime  runtimeData
-	// tainted is set if a part of the config comes from a secret, or from a source that Ichor cannot read.
-	tainted bool
+	// listed is set if topf.yaml has the entry.
+	listed bool
 }
 
 // Read returns the cluster with topf's patch files as layers.
@@ -188,10 +188,10 @@ func (r *reader) add(n *importer.Node, entry nodeSettings, known bool) {
 		entry.Role = "control-plane"
 	}
 	if !known {
-		r.source.Notef("%s does not list every node; Ichor runs no nodesProvider, so it encrypts what the patch files do not explain for the others", r.File)
+		r.source.Notef("%s does not list every node, and Ichor runs no nodesProvider, so templates get no data for the others", r.File)
 	}
 	n.Values = map[string]any{}
-	added := &node{Node: n, settings: entry, tainted: !known || len(r.secret)+len(r.unknown) > 0}
+	added := &node{Node: n, settings: entry, listed: known}
 	added.runtime = runtimeDataOf(added)
 	r.nodes = append(r.nodes, added)
 }
@@ -199,14 +199,14 @@ func (r *reader) add(n *importer.Node, entry nodeSettings, known bool) {
 // defaultDisk is what topf sets for Talos 1.14 before it applies the patch files.
 const defaultDisk = `{apiVersion: v1alpha1, kind: UnattendedInstallConfig, provisioning: {wipe: false, diskSelector: {match: 'disk.dev_path == "/dev/sda"'}}}`
 
-// markSecrets marks the fields that no plain file explains, on the nodes that have other inputs.
+// markSecrets marks the fields that no plain file explains. Any of them may come from a secret.
 func (r *reader) markSecrets(ctx context.Context) error {
 	for _, n := range r.nodes {
-		if !n.tainted {
-			continue
-		}
 		known := importer.Known{ClusterName: r.public("clusterName", r.ClusterName), Endpoint: r.public("clusterEndpoint", r.ClusterEndpoint),
 			Factory: cmp.Or(r.public("nodes.factory", n.settings.Factory), r.public("factory", r.Factory))}
+		if n.listed {
+			known.Hostname = n.settings.Host
+		}
 		if n.Config.UnattendedInstallConfig() != nil {
 			known.Patches = [][]byte{[]byte(defaultDisk)}
 		}

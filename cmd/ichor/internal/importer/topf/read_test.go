@@ -257,9 +257,10 @@ func TestRead_GeneratesWhatFilesDoNotExplain(t *testing.T) {
 	}
 	fleet := importWith(t, options)
 	require.Contains(t, fleet.notes, filepath.Join(dir, "worker", "identity.yaml")+": generated patches replace this file")
-	require.Contains(t, fleet.notes, "do not explain: machine.sysctls.vm.swappiness, machine.time.disabled")
+	require.Contains(t, fleet.notes, "of unknown origin: machine.sysctls, machine.time")
 	require.Contains(t, fleet.patches(), "patches/machines/w1/tuning/swap.yaml")
-	require.Contains(t, fleet.files["patches/machines/w1.yaml"], `vm.swappiness: "5"`)
+	require.Contains(t, fleet.notes, "swap.yaml: a generated patch overrides machine.sysctls ")
+	require.Contains(t, fleet.encrypted, `vm.swappiness: "5"`)
 }
 
 func TestRead_PlantedSecretsAreEncrypted(t *testing.T) {
@@ -325,7 +326,8 @@ func TestRead_SecretSettings(t *testing.T) {
 	options.Public = []string{"nodes.ip"}
 	fleet := importWith(t, options)
 	require.NotRegexp(t, `planted|10\.0\.0\.253`, fleet.readable())
-	require.Contains(t, fleet.patches(), "patches/machines/w1/20-link.age")
+	require.Contains(t, fleet.files["patches/machines/w1/20-link.yaml"], "mtu: 9000 # Jumbo")
+	require.Equal(t, 1, strings.Count(fleet.encrypted, "10.0.0.253"))
 
 	options.Public = []string{"nodes.ip", "data.network"}
 	require.Contains(t, importWith(t, options).files["cluster.yaml"], "gateway: 10.0.0.253")
@@ -334,7 +336,9 @@ func TestRead_SecretSettings(t *testing.T) {
 func TestRead_Refuses(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"topf.yaml", "clusterName: a\nendpoint: https://a:6443\n", "topf.yaml is a talhelper configuration"},
-		{"topf.yaml", "clusterEndpoint: a\nnodes: [\n", "topf.yaml:3: the file is not valid YAML"},
+		{"topf.yaml", "clusterEndpoint: a\nnodes: [\n", "topf.yaml:3: the file is not valid YAML: did not find expected node content"},
+		{"topf.yaml", "clusterEndpoint: a\nnodes:\n\t- host: a\n", "topf.yaml:3: the file is not valid YAML: the line is indented with a tab; use spaces"},
+		{"topf.yaml", "clusterEndpoint: a\ndata:\n  a: b\n\tc: d\n", "topf.yaml:4: the file is not valid YAML: the line is indented with a tab"},
 		{"topf.yaml", "clusterEndpoint: a\nnodes: planted\n", "topf.yaml:2: a value has the wrong type"},
 		{"topf.yaml", "clusterEndpoint: a\nnodes:\n- host: ../a\n", "topf.yaml:3: each node needs a host"},
 		{"topf.yaml", "clusterEndpoint: a\nnodes:\n- host: w3\n", "has no config for w3"},
