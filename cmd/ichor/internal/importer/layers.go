@@ -33,6 +33,8 @@ type Applied struct {
 	*Layer
 	Text   []byte
 	Secret bool
+	// Whole is set if Text lacks the secret settings. It is encrypted in place of Text if Ichor refuses that.
+	Whole []byte
 }
 
 // form is how a layer is written. A layer that Ichor refuses moves to the next form.
@@ -54,6 +56,21 @@ type layered struct {
 	cause string
 	// afterRoles is set for a layer of all machines that must follow the patches of their roles.
 	afterRoles bool
+}
+
+// refuse moves a layer to its next form. A plain part may be invalid alone, so the whole patch is tried first.
+func (l *layered) refuse(cause string) {
+	joined := false
+	for i, result := range l.results {
+		if result.Whole != nil {
+			l.results[i] = Applied{Layer: l.Layer, Text: result.Whole, Secret: true}
+			joined = true
+		}
+	}
+	if !joined {
+		l.form++
+		l.cause = cause
+	}
 }
 
 func (s *Source) hasLayers() bool {
@@ -81,7 +98,7 @@ func (b *builder) keepLayers(ctx context.Context) error {
 			return nil
 		}
 		for layer, cause := range refused {
-			layer.form, layer.cause = layer.form+1, cause
+			layer.refuse(cause)
 		}
 		p.undo()
 	}

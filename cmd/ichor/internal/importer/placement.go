@@ -33,7 +33,7 @@ type placement struct {
 func (p *placement) place(layer *layered) {
 	switch layer.form {
 	case omitted:
-		p.notes = append(p.notes, fmt.Sprintf("%s: generated patches replace this file, because Ichor cannot apply it: %s", layer.Origin, layer.cause))
+		p.notes = append(p.notes, fmt.Sprintf("%s: generated patches replace this patch, because Ichor cannot apply it: %s", layer.Origin, layer.cause))
 	case withExpressions:
 		for _, part := range layer.Parts {
 			p.write(layer, layer.Scope, layer.users, part, false)
@@ -41,8 +41,11 @@ func (p *placement) place(layer *layered) {
 	case asResult:
 		if p.placeResults(layer) && layer.Template {
 			note := layer.Origin + ": the template is replaced by its current result"
-			if slices.ContainsFunc(layer.results, func(result Applied) bool { return result.Secret }) {
+			switch {
+			case slices.ContainsFunc(layer.results, func(result Applied) bool { return result.Secret }):
 				note += ", which is encrypted because it contains a secret"
+			case slices.ContainsFunc(layer.results, func(result Applied) bool { return result.Whole != nil }):
+				note += ", and an encrypted patch takes its secret settings"
 			}
 			p.notes = append(p.notes, note)
 		}

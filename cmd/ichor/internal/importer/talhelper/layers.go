@@ -35,22 +35,30 @@ func (n *node) keep(p patch) {
 		n.source.Notef("%s: the JSON patch is replaced by its result", layer.Origin)
 		return
 	}
-	applied := importer.Applied{Layer: layer, Text: p.result.text, Secret: p.result.secret}
+	applied := importer.Applied{Layer: layer, Text: n.layerText(p, p.result.text), Secret: p.result.secret}
 	if p.masked != nil && !applied.Secret {
 		// Generated patches take over the secret settings. A patch that has no others is encrypted as it is.
-		if plain, _ := n.defaults.KnownPart(&n.Node, importer.Partial{Text: p.masked, Other: p.result.text, Unknown: maskedValue}); plain != nil {
-			applied.Text = plain
-		} else {
+		plain, _ := n.defaults.KnownPart(&n.Node, importer.Partial{Text: p.masked, Other: p.result.text, Unknown: maskedValue})
+		if plain == nil {
 			applied.Secret = true
+		} else {
+			applied.Whole = applied.Text
+			applied.Text = n.layerText(p, plain)
 		}
 	}
-	if beside := n.comments[p.entry.node]; beside.head != "" || beside.line != "" {
-		applied.Text = append([]byte(joinComments(beside.head, beside.line)+"\n"), applied.Text...)
-	}
-	if p.inline && !bytes.HasSuffix(applied.Text, []byte("\n")) {
-		applied.Text = endLine(applied.Text)
-	}
 	n.Layers = append(n.Layers, applied)
+}
+
+// layerText returns a patch's text as a file, below the comments of its entry in the talconfig.
+func (r *reader) layerText(p patch, text []byte) []byte {
+	if p.inline && !bytes.HasSuffix(text, []byte("\n")) {
+		text = endLine(text)
+	}
+	beside := r.comments[p.entry.node]
+	if header := joinComments(beside.head, beside.line); header != "" {
+		return append([]byte(header+"\n"), text...)
+	}
+	return text
 }
 
 // endLine adds the final line break that an inline patch lacks, unless that would add one to its last value.

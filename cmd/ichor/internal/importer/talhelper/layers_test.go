@@ -105,7 +105,7 @@ func TestImport_KeepsCommentsOfConvertedPatch(t *testing.T) {
 		"talconfig.yaml": strings.Replace(minimal, "v1.13.6", "v1.14.1", 1) + "patches: ['@pods.yaml']\n",
 		"pods.yaml":      "machine:\n  kubelet:\n    extraConfig:\n      maxPods: 200 # Many small pods.\n",
 	})
-	require.Contains(t, notes, "pods.yaml: generated patches replace this file")
+	require.Contains(t, notes, "pods.yaml: generated patches replace this patch")
 	require.NotContains(t, notes, "ichor migrate")
 	require.Contains(t, files["cluster.yaml"], "# From pods.yaml:4, at machine.kubelet.extraConfig.maxPods:\n# Many small pods.\n")
 }
@@ -129,6 +129,17 @@ func TestImport_KeepsPlainPartOfSecretPatch(t *testing.T) {
 	require.NotContains(t, strings.ToLower(files["cluster.yaml"]), "canary")
 	require.Contains(t, encrypted, "b: canary")
 	require.NotContains(t, encrypted, "plain")
+}
+
+func TestImport_EncryptsPatchWhosePlainPartIsInvalid(t *testing.T) {
+	notes, files, encrypted := imported(t, map[string]string{
+		"talconfig.yaml":   minimal + "patches: ['@luks.yaml']\n",
+		"talenv.sops.yaml": "S: canary",
+		"luks.yaml":        "# No TPM.\nmachine:\n  systemDiskEncryption:\n    state: {provider: luks2, keys: [{slot: 0, static: {passphrase: '${S}'}}]}\n",
+	})
+	require.NotContains(t, notes, "generated patches")
+	require.Contains(t, files, "patches/all/luks.age")
+	require.Regexp(t, "(?s)# No TPM.*passphrase: 'canary'", encrypted)
 }
 
 func TestImport_SharesEqualEncryptedPatches(t *testing.T) {

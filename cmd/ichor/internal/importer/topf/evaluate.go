@@ -28,14 +28,16 @@ var (
 type result struct {
 	// text lacks the unknown settings. It is nil if none is known.
 	text []byte
-	// secret is set if the text must be encrypted. split is set if it lacks the secret settings instead.
-	secret, split bool
+	// secret is set if the text must be encrypted.
+	secret bool
+	// whole is set if the text lacks the secret settings instead. It is the text with them.
+	whole []byte
 	// gaps are what Ichor cannot evaluate, and unknown are the config's fields that depend on them.
 	gaps    []gotemplate.Gap
 	unknown []string
 }
 
-func (r result) isWholeAndPublic() bool { return !r.secret && !r.split && len(r.gaps) == 0 }
+func (r result) isWholeAndPublic() bool { return !r.secret && r.whole == nil && len(r.gaps) == 0 }
 
 // evaluate returns a file's result for a node. It fails only if a limit is exceeded.
 func (r *reader) evaluate(f *patchFile, n *node) (result, error) {
@@ -76,14 +78,16 @@ func (r *reader) evaluate(f *patchFile, n *node) (result, error) {
 	knownPart := func(text []byte) ([]byte, []string) {
 		return r.defaults.KnownPart(n.Node, importer.Partial{Text: text, Other: other, Unknown: unknownValue})
 	}
-	if !found.secret && !bytes.Equal(public, found.text) {
-		if plain, removed := knownPart(public); plain != nil {
-			return result{text: plain, split: true, gaps: found.gaps, unknown: removed}, nil
-		}
-		found.secret = true
-	}
+	usesSecret := !bytes.Equal(public, found.text)
 	if len(found.gaps) > 0 {
 		found.text, found.unknown = knownPart(found.text)
+	}
+	if usesSecret && !found.secret {
+		plain, removed := knownPart(public)
+		if plain != nil && found.text != nil {
+			return result{text: plain, whole: found.text, gaps: found.gaps, unknown: removed}, nil
+		}
+		found.secret = true
 	}
 	return found, nil
 }

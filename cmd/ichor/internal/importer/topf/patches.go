@@ -147,9 +147,9 @@ func (r *reader) apply(f *patchFile, n *node) error {
 	if !found.secret {
 		f.unknown = appendNew(f.unknown, found.unknown...)
 	}
-	f.split = f.split || found.split
+	f.split = f.split || found.whole != nil
 	if found.text != nil {
-		n.Layers = append(n.Layers, importer.Applied{Layer: &f.Layer, Text: found.text, Secret: found.secret})
+		n.Layers = append(n.Layers, importer.Applied{Layer: &f.Layer, Text: found.text, Secret: found.secret, Whole: found.whole})
 		f.users = append(f.users, n)
 	}
 	return nil
@@ -170,9 +170,7 @@ func (r *reader) finish(f *patchFile) {
 		return
 	}
 	f.PerNode = slices.ContainsFunc(f.users, func(n *node) bool { return r.readsNode(f, n) })
-	if f.split {
-		r.source.Notef("%s: an encrypted patch takes the settings that depend on secret data from the configs", f.Origin)
-	} else if f.Private == "" && len(f.gaps) == 0 {
+	if f.Private == "" && len(f.gaps) == 0 && !f.split {
 		f.Parts = convert(string(f.Text), func(names []string) (operand, int) { return r.field(names, f.users) })
 	}
 }

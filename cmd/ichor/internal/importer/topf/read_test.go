@@ -256,7 +256,7 @@ func TestRead_GeneratesWhatFilesDoNotExplain(t *testing.T) {
 		return source, err
 	}
 	fleet := importWith(t, options)
-	require.Contains(t, fleet.notes, filepath.Join(dir, "worker", "identity.yaml")+": generated patches replace this file")
+	require.Contains(t, fleet.notes, filepath.Join(dir, "worker", "identity.yaml")+": generated patches replace this patch")
 	require.Contains(t, fleet.notes, "of unknown origin: machine.sysctls, machine.time")
 	require.Contains(t, fleet.patches(), "patches/machines/w1/tuning/swap.yaml")
 	require.Contains(t, fleet.notes, "swap.yaml: a generated patch overrides machine.sysctls ")

@@ -40,7 +40,7 @@ func TestRead_SplitsTemplateWithSecretData(t *testing.T) {
 	fleet := importWith(t, r.options(t, ""))
 	require.Equal(t, "machine:\n  env:\n    MTU: \"9000\" # Per node.\n", fleet.files["patches/machines/w1/env.yaml"])
 	require.Equal(t, "machine:\n  env:\n    JOIN: planted\n", fleet.encrypted)
-	require.Contains(t, fleet.notes, "env.yaml.tpl: an encrypted patch takes the settings that depend on secret data")
+	require.Contains(t, fleet.notes, "env.yaml.tpl: the template is replaced by its current result, and an encrypted patch takes its secret settings")
 	require.NotContains(t, fleet.readable(), "planted")
 }
 
