@@ -12,13 +12,13 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// unknownValues returns the values of a machine's active config that are not known to be public.
+// unknownValues returns what logs must hide of the values that only a machine's active config has.
 func (c *Comparer) unknownValues(m *schema.TalosMachine, o talos.Observation) []string {
 	wanted, err := c.Desired(m, o)
 	if err != nil {
 		return nil // The machine's status reports it.
 	}
-	values, _ := talos.UnknownValues(o.Active, wanted)
+	values, _ := talos.UnknownSecrets(o.Active, wanted)
 	return values
 }
 

@@ -22,7 +22,7 @@ func (r *renderer) repeatedFiles(provider config.Provider) (found []*RenderError
 		}
 		found = append(found, &RenderError{Position: r.entryPosition(path, ""), Message: fmt.Sprintf(
 			"machine.files repeats %.100q (in %s), and only one entry takes effect; %s",
-			r.hidden.words(path), plural.List(patches, 4), machinefiles.MergeAdvice)})
+			r.hidden.value(path), plural.List(patches, 4), machinefiles.MergeAdvice)})
 	}
 	return found
 }

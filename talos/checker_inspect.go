@@ -103,10 +103,10 @@ func (r *renderer) restrictedEntries(node coreconfig.K8sNodeConfig) []*RenderErr
 
 // blameEntry returns an error about an entry of machine.<field>, at the last patch that sets it.
 func (r *renderer) blameEntry(field, name, why string) *RenderError {
-	err := fmt.Errorf("machine.%s entry %q %s", field, r.hidden.words(name), why)
+	err := fmt.Errorf("machine.%s entry %q %s", field, name, why)
 	for _, patch := range slices.Backward(r.applied) {
 		if entry, key := patch.nodeEntry(field, name); entry != nil {
-			err = patch.problem(spotOf(entry), fmt.Errorf("KubeNodeConfig %s entry %q %s", key, r.hidden.words(name), why))
+			err = patch.problem(spotOf(entry), fmt.Errorf("KubeNodeConfig %s entry %q %s", key, name, why))
 			break
 		}
 		if entry := patch.machineEntry(field, name); entry != nil {

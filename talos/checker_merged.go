@@ -112,7 +112,7 @@ func (r *renderer) repeatedEntries(provider config.Provider) (found []*RenderErr
 			if count[entry] == 2 && len(found) < maxLint {
 				found = append(found, &RenderError{Position: r.lastEntry(list, entry), Message: fmt.Sprintf(
 					"%s does not start with %.80q twice in %s; remove this entry, because a patch adds to the defaults and to earlier patches",
-					list.component, r.hidden.words(entry), list.name)})
+					list.component, r.hidden.value(entry), list.name)})
 			}
 		}
 	}

@@ -60,7 +60,7 @@ func (r *renderer) kubeletProblems(provider config.Provider) (found []*RenderErr
 		if len(found) == maxLint {
 			break // Each suggestion for a name is expensive.
 		}
-		if why := kubeletProblem(r.hidden.words(name), name, settings[name]); why != "" {
+		if why := kubeletProblem(name, settings[name]); why != "" {
 			found = append(found, &RenderError{Position: r.mention(name), Message: "the kubelet does not start, because " + why})
 		}
 	}
@@ -75,7 +75,6 @@ func (r *renderer) dashedFlags(flags []talosrelease.Flag) (found []*RenderError)
 		}
 		// A value in the key could be a secret.
 		name, _, hasValue := strings.Cut(strings.ReplaceAll(flag.Name, " ", "="), "=")
-		name = r.hidden.words(name)
 		edit := fmt.Sprintf("write %.80q", strings.TrimLeft(name, "-"))
 		if hasValue {
 			edit += ", with the value after the colon"
@@ -86,8 +85,8 @@ func (r *renderer) dashedFlags(flags []talosrelease.Flag) (found []*RenderError)
 	return found
 }
 
-// kubeletProblem decodes one setting as Talos does. shown is its name for the message.
-func kubeletProblem(shown, name string, value any) string {
+// kubeletProblem decodes one setting as Talos does.
+func kubeletProblem(name string, value any) string {
 	err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(map[string]any{name: value}, new(kubeletconfig.KubeletConfiguration), true)
 	if err == nil {
 		return ""
@@ -98,12 +97,12 @@ func kubeletProblem(shown, name string, value any) string {
 		switch known = append(known, tag); {
 		case tag != name:
 		case runtime.IsStrictDecodingError(err):
-			return fmt.Sprintf("its setting %s has an unknown field; compare it with the KubeletConfiguration reference", shown)
+			return fmt.Sprintf("its setting %s has an unknown field; compare it with the KubeletConfiguration reference", name)
 		default:
-			return fmt.Sprintf("its setting %s must be %s", shown, describeType(field.Type))
+			return fmt.Sprintf("its setting %s must be %s", name, describeType(field.Type))
 		}
 	}
-	return fmt.Sprintf("it has no setting %.80q%s", shown, schema.DidYouMean(shown, known))
+	return fmt.Sprintf("it has no setting %.80q%s", name, schema.DidYouMean(name, known))
 }
 
 func describeType(t reflect.Type) string {

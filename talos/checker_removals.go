@@ -19,7 +19,7 @@ func (r *renderer) removals(rendered *Rendered) (removed, unchecked []*RenderErr
 		version := cmp.Or(ReleaseOf(rendered.Desired.Of(Component(c.Name))), r.cluster.Spec.KubernetesVersion)
 		if !kuberelease.Known(version) {
 			unchecked = append(unchecked, &RenderError{Position: positionOf(r.cluster.Source, "spec.kubernetesVersion"), Message: fmt.Sprintf(
-				"this ichor has no list of removals for %s %s; compare its flags and feature gates with the release notes", c.Name, r.hidden.words(version))})
+				"this ichor has no list of removals for %s %s; compare its flags and feature gates with the release notes", c.Name, r.hidden.value(version))})
 		}
 		for _, removal := range c.Removals(version) {
 			// The message omits the version, so that a finding in the base is recognized after a patch release.

@@ -56,16 +56,11 @@ type Settings struct {
 	FirewallAt schema.Position
 
 	flags  []talosrelease.Flag
-	hidden hiddenPaths
+	hidden encryptedValues
 }
 
 // Redact hides the parts of a setting that come from an encrypted patch.
-func (s *Settings) Redact(value string) string {
-	if slices.ContainsFunc(s.hidden.all, func(hidden string) bool { return strings.Contains(hidden, strings.ToLower(value)) }) {
-		return "(hidden)"
-	}
-	return s.hidden.words(value)
-}
+func (s *Settings) Redact(value string) string { return s.hidden.value(value) }
 
 var settingKeys = []string{"hostname", "endpoint", "podSubnets", "serviceSubnets", "image"}
 

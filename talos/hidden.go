@@ -1,124 +1,121 @@
 package talos
 
 import (
-	"maps"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 )
 
-// minHiddenValue is the length of the shortest value of a sealed patch that is hidden wherever else it appears too.
-const minHiddenValue = 6
+// setting is a value with the nearest key above it. Most settings keep that key when they move
+// between Talos's documents.
+type setting struct{ name, value string }
 
-// hiddenPaths are the values that came from sealed patches: the places where they went, and long ones themselves. What
-// stands in such a place is hidden whoever put it there, since an older value of the same patch is as secret.
-type hiddenPaths struct {
-	paths  map[string]bool
-	values map[string]bool
-	// all are all values in lower case, for words.
-	all []string
-}
+// encryptedValues are the values of a machine's encrypted patches, which messages must not quote.
+type encryptedValues []setting
 
-// step between list items in a path: lists are merged, so an item's number means nothing.
-const anyItem = "[]"
-
-// add notes every value in a patch document.
-func (h *hiddenPaths) add(document *yaml.Node) {
-	root := content(document)
-	if root == nil {
-		return
+// encryptedValuesOf leaves out the ordinary values that a plain patch has too.
+func encryptedValuesOf(patches []*loadedPatch) (values encryptedValues) {
+	if !slices.ContainsFunc(patches, (*loadedPatch).isEncrypted) {
+		return nil
 	}
-	if h.paths == nil {
-		h.paths, h.values = map[string]bool{}, map[string]bool{}
-	}
-	budget := maxVisits
-	h.walk(root, yamlID(root), &budget)
-}
-
-// walk notes the values under node; where it has to give up, the whole place is hidden.
-func (h *hiddenPaths) walk(node *yaml.Node, path string, budget *int) {
-	if *budget--; *budget < 0 {
-		h.paths[path] = true
-		return
-	}
-	switch node.Kind {
-	case yaml.AliasNode:
-		h.walk(node.Alias, path, budget)
-	case yaml.MappingNode:
-		for n := 0; n+1 < len(node.Content); n += 2 {
-			if node.Content[n].Value == "<<" {
-				h.walk(node.Content[n+1], path, budget)
-				continue
+	plain := map[string]bool{}
+	for _, patch := range patches {
+		for _, s := range patch.settings() {
+			if patch.sealed {
+				values = append(values, s)
+			} else {
+				plain[s.value] = true
 			}
-			h.walk(node.Content[n+1], join(path, node.Content[n].Value), budget)
-		}
-	case yaml.SequenceNode:
-		for _, child := range node.Content {
-			h.walk(child, join(path, anyItem), budget)
-		}
-	case yaml.ScalarNode:
-		h.paths[path] = true
-		// Diffs show a document's apiVersion and kind too, and their words occur in most of the validator's messages.
-		_, field, _ := strings.Cut(path, pathSeparator)
-		if sealed.IsPublic(node.Value) || field == "apiVersion" || field == "kind" {
-			return
-		}
-		h.all = append(h.all, strings.ToLower(node.Value))
-		if len(node.Value) >= minHiddenValue {
-			h.values[node.Value] = true
 		}
 	}
+	return slices.DeleteFunc(values, func(s setting) bool { return plain[s.value] && sealed.Secrets(s.name, s.value) == nil })
 }
 
-// covers says whether the value at path must be hidden. A place inside or around a hidden one is hidden too: the encoder
-// may write a value in another shape than the patch did.
-func (h *hiddenPaths) covers(path, value string) bool {
-	if len(h.paths) == 0 {
+func (p *loadedPatch) isEncrypted() bool { return p.sealed }
+
+// settings returns the values of a patch, and its networks and addresses also as Talos writes them.
+func (p *loadedPatch) settings() (found []setting) {
+	for _, document := range p.nodes {
+		eachScalar(document, nil, func(keys []string, node *yaml.Node) {
+			name := lastKey(keys)
+			// These words occur in most of the validator's messages.
+			if len(keys) == 1 && (name == "apiVersion" || name == "kind") {
+				return
+			}
+			found = append(found, setting{name, node.Value})
+			if written := canonicalAddress(node.Value); written != node.Value {
+				found = append(found, setting{name, written})
+			}
+		})
+	}
+	return found
+}
+
+// canonicalAddress returns any other value than an IPv6 address or network unchanged.
+func canonicalAddress(value string) string {
+	if !strings.Contains(value, ":") {
+		return value
+	}
+	if network, err := netip.ParsePrefix(value); err == nil {
+		return network.String()
+	}
+	if address, err := netip.ParseAddr(value); err == nil {
+		return address.String()
+	}
+	return value
+}
+
+// value hides a value that one of Ichor's messages quotes, if it comes from an encrypted patch.
+// Otherwise it hides only the secrets in it.
+func (e encryptedValues) value(value string) string {
+	if len(e) == 0 || value == "" {
+		return value
+	}
+	lower := strings.ToLower(value)
+	for _, s := range e {
+		if hasWords(strings.ToLower(s.value), lower) {
+			return scrub.Hidden
+		}
+	}
+	secrets := slices.DeleteFunc(secretsIn(e), func(secret string) bool { return !strings.Contains(value, secret) })
+	// A message may shorten an ID.
+	return word.ReplaceAllStringFunc(scrub.New(secrets...).String(value), func(found string) string {
+		if len(found) < scrub.MinLength || sealed.IsOrdinary(found) {
+			return found
+		}
+		return e.words(found)
+	})
+}
+
+// hasWords reports whether a text has a part that neither starts nor ends inside a word.
+func hasWords(text, part string) bool {
+	if !strings.Contains(text, part) {
 		return false
 	}
-	for at := path; ; {
-		if h.paths[at] {
-			return true
-		}
-		cut := strings.LastIndex(at, pathSeparator)
-		if cut < 0 {
-			break
-		}
-		at = at[:cut]
-	}
-	for hidden := range h.values {
-		if strings.Contains(value, hidden) {
-			return true
-		}
-	}
-	return false
+	spaced := func(s string) string { return " " + strings.Join(word.FindAllString(s, -1), " ") + " " }
+	return strings.Contains(spaced(text), spaced(part))
 }
 
-// with gives what both hide.
-func (h hiddenPaths) with(other hiddenPaths) hiddenPaths {
-	both := hiddenPaths{paths: maps.Clone(h.paths), values: maps.Clone(h.values), all: slices.Concat(h.all, other.all)}
-	if both.paths == nil {
-		both.paths, both.values = map[string]bool{}, map[string]bool{}
-	}
-	maps.Copy(both.paths, other.paths)
-	maps.Copy(both.values, other.values)
-	return both
-}
-
-// words hides, in a text that may quote values or parts of them, every word that occurs in a value of a sealed patch.
-func (h *hiddenPaths) words(text string) string {
-	if len(h.all) == 0 {
+// words is for a message of Talos that an encrypted patch causes. It can quote any fragment of a
+// value, so every word that occurs in one is hidden.
+func (e encryptedValues) words(text string) string {
+	if len(e) == 0 {
 		return text
 	}
 	const minWord = 3
+	var all strings.Builder
+	for _, s := range e {
+		all.WriteString(strings.ToLower(s.value) + "\n")
+	}
 	return word.ReplaceAllStringFunc(text, func(found string) string {
-		lower := strings.ToLower(found)
-		if len(found) >= minWord && slices.ContainsFunc(h.all, func(value string) bool { return strings.Contains(value, lower) }) {
-			return "(hidden)"
+		if len(found) >= minWord && strings.Contains(all.String(), strings.ToLower(found)) {
+			return scrub.Hidden
 		}
 		return found
 	})
@@ -126,11 +123,7 @@ func (h *hiddenPaths) words(text string) string {
 
 var word = regexp.MustCompile(`[\pL\pN]+`)
 
-const pathSeparator = "\x00"
-
-func join(path, key string) string { return path + pathSeparator + key }
-
-// yamlID names a document as documentID does. What names a document is not itself hidden.
+// yamlID names a document as documentID does.
 func yamlID(root *yaml.Node) string {
 	kind := kindOf(root)
 	if kind == "" {

@@ -83,10 +83,9 @@ func (r *Rendered) WithInstallOf(other config.Provider) (*Rendered, error) {
 	}
 	result := *r
 	// These values were read from a machine, so they are not known to be public.
-	result.hidden = r.hidden.with(hiddenPaths{paths: map[string]bool{
-		join(join("", "machine"), "install"):      true,
-		runtimeconfig.UnattendedInstallConfigKind: true,
-	}})
+	if r.plain == nil {
+		result.plain = func() (config.Provider, error) { return r.Config, nil }
+	}
 	result.Config = edited.Config
 	result.Bytes = edited.Bytes
 	result.Digest = edited.Digest

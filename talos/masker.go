@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/cleartext"
+	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
@@ -21,27 +22,64 @@ const redactedMark = "ichor-redacted-6f0a1c"
 
 var redactedMark64 = base64.StdEncoding.EncodeToString([]byte(redactedMark))
 
-// masker decides which values of a config may be shown. It numbers the others, equal values alike.
+// origin says where a config comes from, and so which of its values are public.
+type origin int
+
+const (
+	// plainFiles have only public values.
+	plainFiles origin = iota
+	// mixedFiles include encrypted ones. A setting is public if the plain files alone produce it.
+	mixedFiles
+	// runningMachine can have the values of any earlier commit, and manual changes.
+	runningMachine
+)
+
+// masker shows the values of a config that plain files in Git, or Talos's defaults, have. It
+// numbers the others, equal values alike.
 type masker struct {
-	hidden  hiddenPaths
 	numbers map[string]int
-	// public has the values that the configs from Git have shown so far.
-	public map[string]bool
-	// defaults generates the config without patches. It is nil once its values are in public.
-	defaults func() (config.Provider, error)
-	// secrets are the hidden values of the configs from Git.
-	secrets map[string]bool
-	// unknown collects the values of the active config that Git has neither in plain text nor encrypted.
-	unknown      []string
-	showsUnknown bool
+	// shown has the settings of the configs from Git so far, and whether each is public.
+	shown map[setting]bool
+	// public and secrets have the values that those configs show and hide.
+	public, secrets map[string]bool
+	// defaults generates the config without patches. It is nil once defaultSettings has its result.
+	defaults        func() (config.Provider, error)
+	defaultSettings map[setting]bool
+	// unknown collects the settings of the active config that Git has neither in plain text nor encrypted.
+	unknown []setting
+	// mayShow, if set, selects the unknown values that are shown.
+	mayShow func(value string) bool
 }
 
-func (m *masker) text(provider config.Provider, isActive bool) (string, error) {
-	if m.public == nil {
-		m.public = map[string]bool{}
-		m.secrets = map[string]bool{}
-		m.numbers = map[string]int{}
+func newMasker() *masker {
+	return &masker{numbers: map[string]int{}, shown: map[setting]bool{}, public: map[string]bool{}, secrets: map[string]bool{}}
+}
+
+// fromGit returns the text of a rendered config, and notes its public values.
+func (m *masker) fromGit(r *Rendered) (string, error) {
+	if r.plain == nil {
+		return m.text(r.Config, plainFiles)
 	}
+	maps.Copy(m.shown, m.learn(r.plain))
+	return m.text(r.Config, mixedFiles)
+}
+
+// learn makes the values of a config without encrypted patches public, and returns its settings. If
+// it cannot be generated, more values stay hidden.
+func (m *masker) learn(generate func() (config.Provider, error)) map[setting]bool {
+	generated, err := generate()
+	if err != nil {
+		return nil
+	}
+	plain := newMasker()
+	if _, err := plain.text(generated, plainFiles); err != nil {
+		return nil
+	}
+	maps.Copy(m.public, plain.public)
+	return plain.shown
+}
+
+func (m *masker) text(provider config.Provider, from origin) (string, error) {
 	plain, err := ordered(provider)
 	if err != nil {
 		return "", err
@@ -63,7 +101,7 @@ func (m *masker) text(provider config.Provider, isActive bool) (string, error) {
 		if root == nil {
 			continue
 		}
-		m.walk(root, shadow, yamlID(root), isActive)
+		m.walk(root, shadow, nil, from)
 		text, err := yaml.Marshal(document)
 		if err != nil {
 			return "", errors.New("cannot encode the config")
@@ -89,9 +127,9 @@ func documentsOf(provider config.Provider) ([]*yaml.Node, error) {
 }
 
 // walk hides values of node in place. shadow is the same node as the machinery redacted it.
-func (m *masker) walk(node, shadow *yaml.Node, path string, isActive bool) {
+func (m *masker) walk(node, shadow *yaml.Node, keys []string, from origin) {
 	if shadow == nil || shadow.Kind != node.Kind || len(shadow.Content) != len(node.Content) {
-		m.hideSecret(node, isActive) // the machinery changed its shape, so it held a secret
+		m.hideSecret(node, from) // the machinery changed its shape, so it held a secret
 		return
 	}
 	switch node.Kind {
@@ -99,17 +137,17 @@ func (m *masker) walk(node, shadow *yaml.Node, path string, isActive bool) {
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			key := node.Content[n].Value
 			node.Content[n].Value = m.withoutCredentials(key)
-			if isTop := !strings.Contains(path, pathSeparator); isTop && (key == "apiVersion" || key == "kind") {
+			if len(keys) == 0 && (key == "apiVersion" || key == "kind") {
 				continue
 			}
-			m.walk(node.Content[n+1], shadow.Content[n+1], join(path, key), isActive)
+			m.walk(node.Content[n+1], shadow.Content[n+1], append(keys, key), from)
 		}
 	case yaml.SequenceNode:
 		for n := range node.Content {
-			m.walk(node.Content[n], shadow.Content[n], join(path, anyItem), isActive)
+			m.walk(node.Content[n], shadow.Content[n], keys, from)
 		}
 	case yaml.ScalarNode:
-		m.scalar(node, shadow, path, isActive)
+		m.scalar(node, shadow, keys, from)
 	default:
 		m.hide(node)
 	}
@@ -118,67 +156,86 @@ func (m *masker) walk(node, shadow *yaml.Node, path string, isActive bool) {
 // isIdentity says whether a top-level field names the document.
 func isIdentity(key string) bool { return key == "apiVersion" || key == "kind" || key == "name" }
 
-func (m *masker) scalar(node, shadow *yaml.Node, path string, isActive bool) {
-	isSecret := shadow.Value != node.Value || isRedacted(shadow.Value) || m.hidden.covers(path, node.Value) || holdsKey(node.Value)
-	if isSecret {
-		m.hideSecret(node, isActive)
+func lastKey(keys []string) string {
+	if len(keys) == 0 {
+		return ""
+	}
+	return keys[len(keys)-1]
+}
+
+func (m *masker) scalar(node, shadow *yaml.Node, keys []string, from origin) {
+	if shadow.Value != node.Value || isRedacted(shadow.Value) || holdsKey(node.Value) {
+		m.hideSecret(node, from)
 		return
 	}
-	if !isActive {
-		m.public[node.Value] = true
-	} else if !m.isPublic(node) {
-		m.unknown = append(m.unknown, node.Value)
-		if !m.showsUnknown {
-			m.hide(node)
+	s := setting{lastKey(keys), node.Value}
+	switch from {
+	case plainFiles:
+		m.shown[s] = true
+		m.public[s.value] = true
+	case mixedFiles:
+		if !m.shown[s] {
+			m.shown[s] = false
+			m.hideSecret(node, from)
+			return
+		}
+	case runningMachine:
+		if !m.isPublic(s, node.ShortTag()) {
+			m.hideRunning(node, s, keys)
 			return
 		}
 	}
-	m.hideCredentials(node, path)
+	m.hideCredentials(node, keys)
+}
+
+// hideRunning hides a value of the active config that is not public, unless the user asked for it.
+func (m *masker) hideRunning(node *yaml.Node, s setting, keys []string) {
+	if m.secrets[s.value] {
+		m.hide(node)
+		return
+	}
+	m.unknown = append(m.unknown, s)
+	if m.mayShow == nil || !m.mayShow(s.value) {
+		m.hide(node)
+		return
+	}
+	m.hideCredentials(node, keys)
 }
 
 // hideSecret hides a value that is known to be a secret, and notes whether Git has it.
-func (m *masker) hideSecret(node *yaml.Node, isActive bool) {
+func (m *masker) hideSecret(node *yaml.Node, from origin) {
 	eachScalar(node, nil, func(_ []string, value *yaml.Node) {
-		if !isActive {
+		if from != runningMachine {
 			m.secrets[value.Value] = true
 		} else if !m.secrets[value.Value] && !m.public[value.Value] {
-			m.unknown = append(m.unknown, value.Value)
+			m.unknown = append(m.unknown, setting{"secret", value.Value})
 		}
 	})
 	m.hide(node)
 }
 
-// isPublic reports whether a plain file in Git, or a default of Talos, has a value.
-func (m *masker) isPublic(value *yaml.Node) bool {
-	if value.Value == "" || value.ShortTag() == "!!bool" || value.ShortTag() == "!!null" {
+// isPublic reports whether a plain file in Git, or a default of Talos, has a running value.
+func (m *masker) isPublic(s setting, tag string) bool {
+	if shown, inGit := m.shown[s]; inGit {
+		return shown
+	}
+	if s.value == "" || tag == "!!bool" || tag == "!!null" {
 		return true
 	}
-	if !m.public[value.Value] {
-		m.addDefaults()
+	// Most changes replace no value, so the defaults are generated only now.
+	if m.defaults != nil {
+		m.defaultSettings = m.learn(m.defaults)
+		m.defaults = nil
 	}
-	return m.public[value.Value]
-}
-
-// addDefaults runs only when it is needed, because most changes replace no value. If the defaults
-// cannot be generated, more values stay hidden.
-func (m *masker) addDefaults() {
-	if m.defaults == nil {
-		return
+	if m.defaultSettings[s] {
+		return true
 	}
-	generated, err := m.defaults()
-	m.defaults = nil
-	if err != nil {
-		return
-	}
-	var plain masker
-	if _, err := plain.text(generated, false); err == nil {
-		maps.Copy(m.public, plain.public)
-	}
+	// Another setting may have the value of a password by chance.
+	return m.public[s.value] && !m.secrets[s.value] && !sealed.SuggestsSecret(s.name)
 }
 
 // hideCredentials hides the secret part of a value, such as a URL's password or a variable's text.
-func (m *masker) hideCredentials(node *yaml.Node, path string) {
-	keys := strings.Split(strings.ReplaceAll(path, pathSeparator+anyItem, ""), pathSeparator)[1:]
+func (m *masker) hideCredentials(node *yaml.Node, keys []string) {
 	if _, secret := credentialIn(keys, node.Value); secret != "" && !cleartext.Userinfo.MatchString(secret) {
 		if start, isEnd := strings.CutSuffix(node.Value, secret); isEnd {
 			node.SetString(start + m.placeholder(secret))
@@ -192,6 +249,9 @@ func (m *masker) hideCredentials(node *yaml.Node, path string) {
 
 // withoutCredentials hides the parts of a value that redactLine hides in logs.
 func (m *masker) withoutCredentials(value string) string {
+	if !strings.ContainsAny(value, "@=") {
+		return value
+	}
 	value = cleartext.Userinfo.ReplaceAllString(value, "${1}(hidden)@")
 	return cleartext.CredentialParameter.ReplaceAllStringFunc(value, func(parameter string) string {
 		name, secret, _ := strings.Cut(parameter, "=")

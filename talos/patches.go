@@ -285,11 +285,6 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 		earlier := r.applied[:max(0, slices.Index(r.applied, patch))]
 		return nil, cmp.Or(r.oldDeletion(patch, err), r.oldStyle(earlier, r.conflicts(provider)), r.mergeProblem(patch, err))
 	}
-	if patch.sealed {
-		for _, document := range patch.nodes {
-			r.hidden.add(document)
-		}
-	}
 	return patched, nil
 }
 

@@ -76,7 +76,9 @@ type Rendered struct {
 	// Components that the machine does not run are empty.
 	Desired Images
 
-	hidden hiddenPaths
+	hidden encryptedValues
+	// plain generates the config from plain files alone. It is nil if all of Config comes from them.
+	plain func() (config.Provider, error)
 	// defaults generates the config as it is before the patches. It may be nil.
 	defaults func() (config.Provider, error)
 	// hostname is what the patches left of it.
@@ -124,8 +126,7 @@ func Render(cluster *schema.TalosCluster, target *schema.TalosMachine, bundle *B
 	if err != nil {
 		return nil, r.failure(err)
 	}
-	// A new renderer keeps no parsed patch in memory.
-	rendered.defaults = (&renderer{cluster: cluster, machine: target, bundle: bundle, options: options}).generate
+	rendered.defaults = r.bare().generate
 	return rendered, nil
 }
 
@@ -145,7 +146,7 @@ type renderer struct {
 	machine *schema.TalosMachine
 	bundle  *Bundle
 	options RenderOptions
-	hidden  hiddenPaths
+	hidden  encryptedValues
 	// applied are the patches of the rendering.
 	applied []*loadedPatch
 	// large is set if they have so many values that renderings take turns.
@@ -156,6 +157,11 @@ type renderer struct {
 	standsFor *schema.TalosMachine
 	// warn, if set, receives each comparison in an expression that cannot be true.
 	warn func(message string)
+}
+
+// bare returns a renderer for the same machine that keeps no parsed patch in memory.
+func (r *renderer) bare() *renderer {
+	return &renderer{cluster: r.cluster, machine: r.machine, bundle: r.bundle, options: r.options}
 }
 
 func (r *renderer) render() (*Rendered, error) {
@@ -191,6 +197,7 @@ func (r *renderer) settle() (*Rendered, error) {
 		defer yamllimit.Large.Unlock()
 	}
 	r.applied = patches
+	r.hidden = encryptedValuesOf(patches)
 	if r.shared != nil {
 		r.shared.count()
 	}
@@ -207,18 +214,11 @@ func (r *renderer) settle() (*Rendered, error) {
 	if err := r.checkKubeProxy(patched); err != nil {
 		return nil, err
 	}
-	var pending []string
-	desired := enabledImages(patched)
-	installer := r.installer(desired.Installer, patched)
-	finished, err := edit(patched, func(d *draft) error {
-		r.finish(d)
-		pending = r.pin(d, desired, installer.Version)
-		return nil
-	})
+	rendered, err := r.complete(patched)
 	if err != nil {
-		return nil, errors.New("the patches deleted the whole machine config")
+		return nil, err
 	}
-	text, err := finished.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+	text, err := rendered.Config.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
 		return nil, fmt.Errorf("encoding the config: %w", err)
 	}
@@ -234,9 +234,28 @@ func (r *renderer) settle() (*Rendered, error) {
 		}
 		return nil, r.blame(err, base, patches, mode)
 	}
-	warnings = r.redact(warnings, base, mode)
+	rendered.Config = loaded
+	rendered.Bytes = text
+	rendered.plain = r.bare().withoutEncrypted(patches)
+	rendered.Warnings = r.redact(warnings, base, mode)
+	return rendered, nil
+}
+
+// complete adds the settings that follow the patches, and pins the versions.
+func (r *renderer) complete(patched config.Provider) (*Rendered, error) {
+	var pending []string
+	desired := enabledImages(patched)
+	installer := r.installer(desired.Installer, patched)
+	finished, err := edit(patched, func(d *draft) error {
+		r.finish(d)
+		pending = r.pin(d, desired, installer.Version)
+		return nil
+	})
+	if err != nil {
+		return nil, errors.New("the patches deleted the whole machine config")
+	}
 	return &Rendered{
-		Config: loaded, Bytes: text, Warnings: warnings, Pending: pending, Desired: desired,
+		Config: finished, Pending: pending, Desired: desired,
 		Installer: installer, hidden: r.hidden, hostname: hostnameOf(patched), host: r.machine.Spec.Host(),
 	}, nil
 }

@@ -3,7 +3,6 @@ package talos
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -118,7 +117,6 @@ func (r *renderer) moveBack(document coreconfig.Document, section moves.Section,
 				value.Value = fmt.Sprint(value.Value != "true")
 			}
 			path := strings.Split(moves.Table[n].From, ".")
-			r.hidden.repeat(join(document.Kind(), name), join("", strings.Join(path, pathSeparator)))
 			for _, key := range slices.Backward(path) {
 				value = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{{Kind: yaml.ScalarNode, Value: key}, value}}
 			}
@@ -153,15 +151,6 @@ func likeOldSection(root *yaml.Node, field string, value *yaml.Node) bool {
 		return value.Decode(&fields) == nil && fmt.Sprint(fields) == "map[anonymous:map[enabled:false]]"
 	}
 	return false
-}
-
-// repeat hides at a second path what is hidden at or below the first.
-func (h *hiddenPaths) repeat(from, to string) {
-	for _, path := range slices.Collect(maps.Keys(h.paths)) {
-		if rest, ok := strings.CutPrefix(path+pathSeparator, from+pathSeparator); ok {
-			h.paths[strings.TrimSuffix(join(to, rest), pathSeparator)] = true
-		}
-	}
 }
 
 func nodeOf(document coreconfig.Document) (*yaml.Node, error) {

@@ -70,7 +70,9 @@ func (r renderedMachine) report(rule string, severity Severity, values []string,
 	for _, value := range values {
 		if at, patched := r.Patched[value]; patched {
 			for n := range args {
-				args[n] = r.Redact(fmt.Sprint(args[n]))
+				if _, isComponent := args[n].(talos.Component); !isComponent {
+					args[n] = r.Redact(fmt.Sprint(args[n]))
+				}
 			}
 			r.groups.add(r.machine, rule, severity, at, fmt.Sprintf(format, args...))
 			return

@@ -60,7 +60,7 @@ func (s *Server) reported() (*sources, *reconcile.Report) {
 	return from, &report
 }
 
-// answer writes JSON, without any secret.
+// answer writes JSON, without any secret in its values.
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, part any) {
 	var text bytes.Buffer
 	if err := reconcile.WriteJSON(&text, part); err != nil {
@@ -69,5 +69,5 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, part any) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = io.WriteString(w, s.config.Scrubber.String(text.String()))
+	_, _ = io.WriteString(w, s.config.Scrubber.JSON(text.String()))
 }

@@ -119,12 +119,12 @@ func (o Object) rememberSecrets(identities *sealed.Identities) {
 	content := maps.Clone(o.Object)
 	delete(content, "metadata")
 	delete(content, "type")
-	var decoded []string
+	decoded := map[string]string{}
 	data, _ := content["data"].(map[string]any)
-	for _, value := range data {
+	for key, value := range data {
 		text, _ := value.(string)
 		if plain, err := base64.StdEncoding.DecodeString(text); err == nil {
-			decoded = append(decoded, string(plain))
+			decoded[key] = string(plain)
 		}
 	}
 	if text, err := json.Marshal([]any{content, decoded}); err == nil {

@@ -2,6 +2,7 @@ package sealed
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -57,6 +58,8 @@ func IsSealed(data []byte) bool {
 // only. Safe for use by many goroutines.
 type Identities struct {
 	identities []age.Identity
+	// searched has the SHA-256 digests of the texts whose values are remembered.
+	searched sync.Map
 
 	mu     sync.Mutex
 	known  map[string]struct{}
@@ -217,9 +220,15 @@ func (i *Identities) decrypt(data []byte) ([]byte, error) {
 
 // Remember adds the values of a YAML or JSON text to Values.
 func (i *Identities) Remember(plain []byte) {
+	// A patch is opened again for each machine.
+	digest := sha256.Sum256(plain)
+	if _, isKnown := i.searched.Load(digest); isKnown {
+		return
+	}
 	found := Scalars(plain)
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	i.searched.Store(digest, true)
 	if i.known == nil {
 		i.known = map[string]struct{}{}
 	}
@@ -231,7 +240,7 @@ func (i *Identities) Remember(plain []byte) {
 	}
 }
 
-// Values gives every value that was seen inside a sealed file so far, sorted. They are secrets: for scrubbers only.
+// Values gives the [Scalars] of every sealed file that was opened so far, sorted. They are for scrubbers only.
 func (i *Identities) Values() []string {
 	if i == nil {
 		return nil

@@ -1,6 +1,7 @@
 package sealed
 
 import (
+	"cmp"
 	"encoding/base64"
 	"regexp"
 	"strings"
@@ -9,12 +10,12 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/cleartext"
+	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // A program logs only the part of a value that it uses, such as the key in TS_AUTHKEY=key. Those
-// parts are therefore secrets too. Names, addresses and words are left out where possible, because
-// hiding them in every message would make the messages useless.
+// parts are therefore secrets too.
 
 const (
 	// maxEmbedded is how many levels of YAML inside a string are searched.
@@ -24,17 +25,15 @@ const (
 )
 
 var (
-	assigned = regexp.MustCompile(`([\w.-]+)["']?[ \t]*=[ \t]*("[^"]*"|'[^']*'|[^\s&;]+)`)
-	bearer   = regexp.MustCompile(`(?i)\b(?:bearer|basic)[ \t]+([\w.~+/=-]+)`)
-	// ordinary matches a word, a number, a duration, a version, or an IPv4 address or network.
-	ordinary = regexp.MustCompile(`^(?:[A-Za-z]{1,12}|v?[\d.:/,]+[a-zA-Z]{0,3})$`)
+	// addresses matches IPv4 addresses, networks and ports.
+	addresses = regexp.MustCompile(`^\d{1,5}(?:[.:/,]\d{1,5})+$`)
 	// random matches a part of a token that no name has: a long run of letters and digits.
 	random = regexp.MustCompile(`[A-Za-z0-9]{13,}`)
 )
 
 // innerSearch finds the secrets inside one value.
 type innerSearch struct {
-	found *[]string
+	found map[string]bool
 	// inObject is set in a Kubernetes object, apart from a Secret's data. Most values there are names.
 	inObject bool
 	// inSecret is set in a Secret's data, which may be in base64.
@@ -42,45 +41,46 @@ type innerSearch struct {
 	embedded int
 }
 
-// Parts returns the parts of a value that may be secrets by themselves, up to maxInnerParts.
-func Parts(value string) (found []string) {
-	innerSearch{found: &found}.text(value)
-	return found
+// add notes a part of a value if it may be a secret. A phrase counts only if it is assigned to something.
+func (s innerSearch) add(name, part string, isAssigned bool) {
+	if len(part) < scrub.MinLength || s.found[part] || len(s.found) >= maxInnerParts {
+		return
+	}
+	if s.isSecret(name, part, isAssigned) {
+		s.found[part] = true
+	}
 }
 
-// add notes a value that is assigned to a name, if it may be a secret.
-func (s innerSearch) add(name, value string) {
-	mayBeSecret := !ordinary.MatchString(value)
+func (s innerSearch) isSecret(name, part string, isAssigned bool) bool {
 	if s.inObject {
-		mayBeSecret = strings.ContainsAny(random.FindString(value), "0123456789")
+		isCredential := cleartext.NamesSecret(name) && !cleartext.MayNameObject(name, part)
+		return isCredential || strings.ContainsAny(random.FindString(part), "0123456789")
 	}
-	isReference := s.inObject && cleartext.MayNameObject(name, value)
-	if (mayBeSecret || cleartext.NamesSecret(name) && !isReference) && len(*s.found) < maxInnerParts {
-		*s.found = append(*s.found, value)
+	if SuggestsSecret(name) {
+		return true
 	}
+	if IsOrdinary(part) || addresses.MatchString(part) {
+		return false
+	}
+	return isAssigned || !isPhrase(part)
 }
 
-func (s innerSearch) text(text string) {
+// text searches the value of a setting.
+func (s innerSearch) text(name, text string) {
 	if s.documents(text) {
 		return
 	}
 	for line := range strings.Lines(text) {
-		for _, match := range cleartext.Userinfo.FindAllStringSubmatch(line, -1) {
-			_, password, _ := strings.Cut(match[2], ":")
-			s.add("password", password)
-		}
-		if !strings.ContainsAny(strings.TrimRight(line, "=\n"), "= \t") {
-			continue // It is one word, or base64.
-		}
-		for _, match := range assigned.FindAllStringSubmatch(line, -1) {
-			s.add(match[1], strings.Trim(match[2], `"'`))
-		}
-		if name, rest, isAssignment := strings.Cut(line, "="); isAssignment {
-			s.add(strings.TrimSpace(name), strings.TrimSpace(rest)) // A variable's value can have spaces.
-		}
-		for _, match := range bearer.FindAllStringSubmatch(line, -1) {
-			s.add("", match[1])
-		}
+		line = strings.TrimSpace(line)
+		var last piece
+		piece{line, 0, len(line)}.split(separators, func(p piece) {
+			// A step that finds no separator repeats the piece.
+			if p != last && p.isCandidate() {
+				s.add(cmp.Or(p.name(), name), p.text(), p.isAssigned())
+			}
+			last = p
+		})
+		name = ""
 	}
 }
 
@@ -111,11 +111,11 @@ func (s innerSearch) node(name string, node *yaml.Node, depth int) {
 	}
 	switch node.Kind {
 	case yaml.ScalarNode:
-		s.add(name, node.Value)
-		s.text(node.Value)
+		s.add(name, node.Value, true)
+		s.text(name, node.Value)
 		if plain, err := base64.StdEncoding.DecodeString(node.Value); s.inSecret && err == nil && utf8.Valid(plain) {
-			s.add(name, string(plain))
-			s.text(string(plain))
+			s.add(name, string(plain), true)
+			s.text(name, string(plain))
 		}
 	case yaml.SequenceNode:
 		for _, item := range node.Content {
@@ -134,15 +134,12 @@ func (s innerSearch) mapping(node *yaml.Node, depth int) {
 	s.inObject = s.inObject || fields["apiVersion"] != "" && fields["kind"] != ""
 	for n := 0; n+1 < len(node.Content); n += 2 {
 		name, value := node.Content[n].Value, node.Content[n+1]
-		switch {
-		case fields["kind"] == "Secret" && (name == "data" || name == "stringData"):
+		if fields["kind"] == "Secret" && (name == "data" || name == "stringData") {
 			for i := 1; i < len(value.Content); i += 2 {
 				innerSearch{found: s.found, inSecret: true, embedded: s.embedded}.node(value.Content[i-1].Value, value.Content[i], depth+1)
 			}
-		case name == "value":
-			s.node(fields["name"], value, depth+1) // It is an environment variable.
-		default:
-			s.node(name, value, depth+1)
+			continue
 		}
+		s.node(nameOf(node, n), value, depth+1)
 	}
 }

@@ -20,6 +20,16 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 		{"URL", "http://alice:swordfish@proxy.example.com:3128", "swordfish"},
 		{"header", "Bearer " + secret, secret},
 		{"file", "[login]\nlevel = warning\npassword = \"" + secret + "\"\naddress = 10.0.0.11\n", secret},
+		{"URL's host", "https://sso.private.example/realm", "sso.private.example"},
+		{"host after a login", "http://alice:swordfish@proxy.private.example:3128", "proxy.private.example"},
+		{"URL's path", "https://example.com/hooks/" + secret + "/kube-system", secret},
+		{"key with options", "TS_AUTHKEY=madeup-0001-aaaa?ephemeral=false", "madeup-0001-aaaa"},
+		{"flag in a variable", "EXTRA_ARGS=--token=madeup-0002-bbbb", "madeup-0002-bbbb"},
+		{"flag with a space", "agent --level warning --password swordfish kube-system", "swordfish"},
+		{"password with separators", "agent --password=p@ss:w/rd --level=warning", "p@ss:w/rd"},
+		{"base64", "key = YWJj/2RlZg== # backup\n", "YWJj/2RlZg=="},
+		{"fields", "MONITOR ups@10.0.0.11 1 backup " + secret + " secondary\n", secret},
+		{"XML", "<login><user>backup</user><password>swordfish</password></login>", "swordfish"},
 		{"YAML", "level: warning\nlogin: {community: " + secret + "}\n", secret},
 		{"JSON", `{"auths":{"login":"` + secret + `"}}`, secret},
 		{"Secret", object + "kind: Secret\nstringData: {username: backup, password: swordfish}\n", "swordfish"},
@@ -40,14 +50,31 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 	}
 }
 
-func FuzzParts(f *testing.F) {
+func TestScalars_OrdinaryValues(t *testing.T) {
+	require.Empty(t, Scalars([]byte(`{oidc-client-id: kubernetes, oidc-groups-claim: groups, name: tailscale, effect: NoSchedule,
+		size: 100GiB, timeout: 1h30m0s, max: 1048576, version: v1.36.2, registry: docker.io}`)))
+	for _, patch := range []string{"password: swordfish", "env: {DB_PASS: swordfish}", "presharedKey: swordfish", "tokens: {token: [swordfish]}",
+		"env: [{name: TOKEN, value: swordfish}]", "{a: &a swordfish, password: *a}", "content: swordfish", "swordfish"} {
+		require.Equal(t, []string{"swordfish"}, Scalars([]byte(patch)), patch)
+	}
+	for _, value := range []string{"dXNlcjpwYXNz", "123456789012", "203.0.113.7", "private.example", "kanarienvogel"} {
+		require.Equal(t, []string{value}, Scalars([]byte("site: "+value)))
+	}
+}
+
+func TestScalars_HasNoNameFromInsideAValue(t *testing.T) {
+	values := Scalars([]byte(`a: ["TS_AUTHKEY=key-0001?ephemeral=false", "--log2-file=a --accept-routes", "PROXY_AUTH=socks5://a.example", "URL=https://a.example", "[plugins]\nipv6_only = true\n"]`))
+	for _, name := range []string{"TS_AUTHKEY", "ephemeral", "--log2-file", "--accept-routes", "plugins", "ipv6_only", "https:", "socks5"} {
+		require.NotContains(t, values, name)
+	}
+}
+
+func FuzzSecrets(f *testing.F) {
 	f.Add("a=b Bearer c\nkind: Secret\ndata: {a: Yg==}\n")
 	f.Add("&a [*a, {value: 'b: c'}]")
 	f.Fuzz(func(t *testing.T, value string) {
-		if strings.ContainsAny(value, "=: \t") {
-			Parts(value)
-			return
+		if strings.TrimSpace(value) != "" {
+			require.Contains(t, Secrets("password", value), value)
 		}
-		require.Empty(t, Parts(value), "a single word has no parts")
 	})
 }

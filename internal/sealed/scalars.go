@@ -15,18 +15,8 @@ import (
 // kinds of everything else.
 var structural = []string{"apiVersion", "kind", "op"}
 
-// public has the hosts of public registries, which encrypted credentials name, and the words of
-// Ichor's own commands. Hiding them would ruin every image's name and every remedy.
-var public = []string{
-	"docker.io", "registry-1.docker.io", "ghcr.io", "gcr.io", "quay.io", "registry.k8s.io", "factory.talos.dev",
-	"cluster", "machine", "kubelet", "worker", "backup", "restore", "reboot", "upgrade", "remove", "status",
-}
-
-// IsPublic reports whether a value is known to be no secret.
-func IsPublic(value string) bool { return slices.Contains(public, value) }
-
-// Scalars gives the values in a YAML or JSON text: every scalar that is not a mapping's key or the value of a structural one,
-// as written, the parts of it that may be secrets by themselves, and the text as a whole when it is no YAML. Sorted, nothing twice, blank ones left out.
+// Scalars returns the [Secrets] of every value in a YAML or JSON text, or the whole text if it is
+// neither. Keys and the values of structural keys are left out. The result is sorted and has no duplicates.
 func Scalars(data []byte) []string {
 	documents, err := yamllimit.Parse(data)
 	if _, exceeded := errors.AsType[*yamllimit.Error](err); exceeded {
@@ -37,11 +27,10 @@ func Scalars(data []byte) []string {
 		values = append(values, strings.TrimSpace(string(data)))
 	}
 	for _, document := range documents {
-		values = collect(document, values, 0)
+		values = collect("", document, values, 0)
 	}
 	slices.Sort(values)
-	values = slices.Compact(values)
-	return slices.DeleteFunc(values, func(value string) bool { return strings.TrimSpace(value) == "" || IsPublic(value) })
+	return slices.Compact(values)
 }
 
 var expression = regexp.MustCompile(`(?s)\$\{\{.*?\}\}`)
@@ -52,27 +41,49 @@ const maxParts = 1001
 // maxDepth bounds the walk; no config is as deep.
 const maxDepth = 200
 
-func collect(node *yaml.Node, values []string, depth int) []string {
+func collect(name string, node *yaml.Node, values []string, depth int) []string {
 	if depth > maxDepth {
 		return values
 	}
 	switch node.Kind {
 	case yaml.ScalarNode:
-		// An expanded patch keeps only the text around its expressions.
-		values = append(values, node.Value)
-		values = append(values, expression.Split(node.Value, maxParts)...)
-		return append(values, Parts(node.Value)...)
+		values = append(values, Secrets(name, node.Value)...)
+		if strings.Contains(node.Value, "${{") {
+			// An expanded patch keeps only the text around its expressions.
+			for _, text := range expression.Split(node.Value, maxParts) {
+				values = append(values, Secrets(name, text)...)
+			}
+		}
+	case yaml.AliasNode:
+		// The anchor may stand under a name that suggests no secret.
+		if node.Alias.Kind == yaml.ScalarNode && SuggestsSecret(name) {
+			values = append(values, node.Alias.Value)
+		}
 	case yaml.MappingNode:
 		for n := 0; n+1 < len(node.Content); n += 2 {
 			if node.Content[n+1].Kind == yaml.ScalarNode && slices.Contains(structural, node.Content[n].Value) {
 				continue
 			}
-			values = collect(node.Content[n+1], values, depth+1)
+			values = collect(nameOf(node, n), node.Content[n+1], values, depth+1)
 		}
 	case yaml.DocumentNode, yaml.SequenceNode:
 		for _, child := range node.Content {
-			values = collect(child, values, depth+1)
+			values = collect(name, child, values, depth+1)
 		}
 	}
 	return values
+}
+
+// nameOf returns the name of the value whose key is at index n of a mapping. An environment variable
+// has its name in another field.
+func nameOf(mapping *yaml.Node, n int) string {
+	if key := mapping.Content[n].Value; key != "value" {
+		return key
+	}
+	for i := 0; i+1 < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == "name" {
+			return mapping.Content[i+1].Value
+		}
+	}
+	return "value"
 }

@@ -168,9 +168,9 @@ func TestRecipientsThatCannotServeAreRefusedWithTheReason(t *testing.T) {
 	require.ErrorContains(t, err, "at least one recipient")
 }
 
-func TestEveryValueIsFoundAndNoKey(t *testing.T) {
-	require.Equal(t, []string{"1", "list value", "multi\nline\n", "nested", "true"},
-		Scalars([]byte("a: {b: nested}\nc: [list value, 1]\nd: |\n  multi\n  line\n---\nflag: true\nempty: ''\napiVersion: v1alpha1\nkind: EnvironmentConfig\n")))
+func TestScalars_FindsValuesAndNoKey(t *testing.T) {
+	require.Equal(t, []string{"list value", "multi\nline\n", "nested-value"},
+		Scalars([]byte("a: {b: nested-value}\nc: [list value, 1]\nd: |\n  multi\n  line\n---\nflag: true\nempty: ''\napiVersion: v1alpha1\nkind: EnvironmentConfig\n")))
 	require.Equal(t, []string{"not: [yaml"}, Scalars([]byte("not: [yaml\n")))
 }
 

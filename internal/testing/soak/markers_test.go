@@ -27,10 +27,8 @@ const marker = "m4rk3r7f3a9c1e5"
 // field after the other. Each step has a new agent and a new plan, which know only that commit.
 func TestLong_EncryptedValuesAreNeverShown(t *testing.T) {
 	t.Parallel()
-	fields := markers.Fields()
-	rand.New(rand.NewPCG(*first, 0)).Shuffle(len(fields), func(i, j int) { fields[i], fields[j] = fields[j], fields[i] })
 	tried, reached := 0, 0
-	for _, field := range fields {
+	for _, field := range shuffledFields() {
 		// docs/secrets.md states that the status has the names of volumes.
 		namesVolume := strings.HasSuffix(field.String(), "VolumeConfig.name")
 		if namesVolume || len(field.Patches(marker+"a")) == 0 {
@@ -50,6 +48,12 @@ func TestLong_EncryptedValuesAreNeverShown(t *testing.T) {
 	}
 	t.Logf("the marker reached the machine in %d of %d fields", reached, tried)
 	require.Greater(t, reached, tried/4)
+}
+
+func shuffledFields() []markers.Field {
+	fields := markers.Fields()
+	rand.New(rand.NewPCG(*first, 0)).Shuffle(len(fields), func(i, j int) { fields[i], fields[j] = fields[j], fields[i] })
+	return fields
 }
 
 // contractFor chooses the contract whose generated config does not conflict with the field.
@@ -134,15 +138,20 @@ func (s *scenario) forgetValues() {
 	})
 }
 
-// pushAndSearch plans the fleet's files, lets a new agent apply them, and searches every output.
-func (s *scenario) pushAndSearch(step string) {
+// planInEachFormat makes a live plan that knows only the fleet's present files.
+func (s *scenario) planInEachFormat() string {
 	s.forgetValues()
 	var text strings.Builder
 	report := s.livePlan(nil)
 	require.NoError(s.t, report.WriteText(&text))
 	require.NoError(s.t, report.WriteMarkdown(&text))
 	require.NoError(s.t, report.WriteJSON(&text))
-	s.requireUnmarked(step+": the plan", text.String())
+	return text.String()
+}
+
+// pushAndSearch plans the fleet's files, lets a new agent apply them, and searches every output.
+func (s *scenario) pushAndSearch(step string) {
+	s.requireUnmarked(step+": the plan", s.planInEachFormat())
 
 	s.push(step)
 	s.restartAgent()

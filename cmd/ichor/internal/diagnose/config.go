@@ -37,7 +37,7 @@ func (c *Cluster) hideUnknown(m *schema.TalosMachine, seen talos.Observation) er
 	if err != nil {
 		return c.Scrubber.Error(err)
 	}
-	unknown, err := talos.UnknownValues(seen.Active, rendered)
+	unknown, err := talos.UnknownSecrets(seen.Active, rendered)
 	c.Scrubber.Add(unknown...)
 	return err
 }
@@ -59,7 +59,7 @@ func (c *Cluster) config(m *schema.TalosMachine, seen talos.Observation) (Config
 	if err != nil {
 		return Config{}, c.Scrubber.Error(err)
 	}
-	clean := func(text string) string { return c.Scrubber.String(printable.Lines(c.Scrubber.String(text))) }
+	clean := func(text string) string { return c.Scrubber.YAML(printable.Lines(c.Scrubber.YAML(text))) }
 	desired, err := rendered.Redacted()
 	if err != nil || seen.Active == nil {
 		return Config{Desired: clean(desired)}, c.Scrubber.Error(err)

@@ -1,0 +1,16 @@
+package web
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAPI_HidesValuesAndKeepsKeys(t *testing.T) {
+	b := newBench(t, nil)
+	b.config.Scrubber.Add("cluster")
+	b.agent.report.Clusters[0].State.Ready.Message = "the password is cluster"
+	body := b.get("/api/v1/status").Body.String()
+	require.Contains(t, body, `"clusters":`)
+	require.Contains(t, body, "the password is (hidden)")
+}
