@@ -204,7 +204,8 @@ func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text st
 	if text, err = diff(seen.Active, wanted, before); err != nil {
 		return "", settingLines{}
 	}
-	text = c.cleanLines(text)
+	c.noteUnknown(text, seen.Active, wanted, before)
+	text = c.cleanDiff(text)
 	return text, c.settings(m.Spec.Host(), seen, wanted, before, text)
 }
 

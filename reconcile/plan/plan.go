@@ -258,6 +258,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 	if c.hasBase {
 		c.before = c.side(c.change.Base, c.change.BaseCommit, oldBundle, mark)
 	}
+	c.noteClosed()
 	in := reconcile.Input{Cluster: c.after.cluster, Now: c.options.Now, Timing: reconcile.DefaultTiming(), Mark: mark,
 		TrustedNetworks: c.options.TrustedNetworks, Backups: &reconcile.Listing{}}
 	var started map[string]string
@@ -446,7 +447,7 @@ func (c *clusterPlan) bundleChanged(before *schema.TalosCluster) bool {
 // clean makes a text from elsewhere fit to be shown.
 func (p *planner) clean(text string) string { return p.options.Scrubber.Text(text) }
 
-// cleanLines is clean for texts of several lines.
-func (p *planner) cleanLines(text string) string {
-	return p.options.Scrubber.String(printable.Lines(text))
+// cleanDiff is clean for the diff of a config. It changes no key.
+func (p *planner) cleanDiff(text string) string {
+	return p.options.Scrubber.YAML(printable.Lines(text))
 }

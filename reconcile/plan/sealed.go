@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -48,10 +51,25 @@ func (c *clusterPlan) leaveOutSealed(fleet *schema.Fleet, s *side) {
 		if closed := slices.Concat(all, role, own); len(closed) > 0 {
 			s.closed[m.Metadata.Name] = closed
 			assumeDisk(&object, &machine)
-			c.note("cannot decrypt %s, so its settings are omitted from both sides; pass --age-identity", fileNames(closed))
 		}
 		s.cluster.Machines[n] = &machine
 	}
+}
+
+// noteClosed names the patches of both sides that cannot be decrypted.
+func (c *clusterPlan) noteClosed() {
+	const maxFiles = 5
+	closed := slices.Concat(slices.Collect(maps.Values(c.before.closed))...)
+	closed = append(closed, slices.Concat(slices.Collect(maps.Values(c.after.closed))...)...)
+	names := fileNames(closed)
+	if len(names) == 0 {
+		return
+	}
+	whose := "their"
+	if len(names) == 1 {
+		whose = "its"
+	}
+	c.note("cannot decrypt %s, so %s settings are omitted from both sides; pass --age-identity", plural.List(names, maxFiles), whose)
 }
 
 // assumeDisk gives a machine a placeholder if no disk is declared, because an omitted patch may select it.
@@ -79,19 +97,12 @@ func (c *clusterPlan) closedDiffer(name, uuid string) string {
 		return ""
 	}
 	return fmt.Sprintf("encrypted patches of %s changed and cannot be decrypted (%s); pass --age-identity", name,
-		fileNames(slices.Concat(before, after)))
+		strings.Join(fileNames(slices.Concat(before, after)), ", "))
 }
 
-// fileNames are the files of closed patches, each once.
-func fileNames(closed []string) string {
-	var names []string
-	for _, one := range closed {
-		name, _, _ := strings.Cut(one, " ")
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return strings.Join(names, ", ")
+// fileNames returns the files of closed patches, sorted and each once.
+func fileNames(closed []string) []string {
+	return sortedUnique(xslices.Map(closed, func(one string) string { return one[:strings.LastIndex(one, " ")] }))
 }
 
 // rotatedFiles reports a backup whose spec is unchanged but whose credentials or CA file changed.

@@ -6,6 +6,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/meaning"
@@ -19,16 +22,11 @@ import (
 	"ichor.maesh.dev/reconcile"
 )
 
-const (
-	// maxSettings bounds the settings that are listed for a group of machines. The diff has all.
-	maxSettings = 25
-	maxValue    = 80
-)
+// maxSettings bounds the settings that are listed for a group of machines. The diff has all.
+const maxSettings = 25
 
 // settingLines describes changes with both values, and with only those that Git has.
 type settingLines struct{ full, wanted []string }
-
-var removedLine = regexp.MustCompile(`(?m)^-.*$`)
 
 // settings describes the changes of a machine's settings, and notes their dangers if
 // validation has no base to find them with. diff is the redacted diff of the same configs.
@@ -40,54 +38,40 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 		}
 	}
 	c.unchecked.addConfig(from, to, diff)
-	whole, _ := talos.DiffSince(nil, wanted, before) // Without it, more names are hidden.
+	// Only a name outside the diff's context needs the whole config. Without it, more names are hidden.
+	whole := sync.OnceValue(func() string {
+		text, _ := talos.DiffSince(nil, wanted, before)
+		return text
+	})
 	lines := append(xslices.Map(bootChanges(seen), c.clean), c.schematicChanges(seen)...)
 	explained := len(lines) > 0
 	wantedLines := slices.Clone(lines)
-	added, names := removedLine.ReplaceAllString(diff, ""), diff+whole
+	shown := readDiff(diff, whole)
+	onlyWanted := shown
+	onlyWanted.removed = diffSide{}
 	for _, change := range meaning.AsWritten(seen.Active, wanted.Config) {
 		if !explained || change.Setting != "machine.install.image" && change.Setting != "UnattendedInstallConfig.installer.image" {
-			lines = append(lines, c.clean(describeSetting(change, diff, whole)))
-			wantedLines = append(wantedLines, c.clean(describeSetting(change, added, names)))
+			lines = append(lines, printable.Text(shown.describe(change)))
+			wantedLines = append(wantedLines, printable.Text(onlyWanted.describe(change)))
 		}
 	}
 	return settingLines{lines, wantedLines}
 }
 
-// describeSetting shows only what the redacted texts show: values from the changed lines of diff,
-// and names from either.
-func describeSetting(change meaning.Change, diff, whole string) string {
-	name := change.Setting
-	for _, key := range change.Keys {
-		if !change.Inherent() && !strings.Contains(diff, key) && !strings.Contains(whole, key) {
-			name = strings.ReplaceAll(name, key, "(hidden)")
-		}
+var removesHidden = regexp.MustCompile(`(?m)^-.*\(hidden \d+\)`)
+
+// noteUnknown names the flag that shows a running value, if it would show one that the diff replaces.
+func (c *clusterPlan) noteUnknown(diff string, active config.Provider, wanted, before *talos.Rendered) {
+	const note = "running values that no plain file in Git has are hidden; 'ichor plan --live --show-unknown' shows them"
+	if c.options.Look == nil || c.options.ShowUnknown || slices.Contains(c.out.Notes, note) {
+		return
 	}
-	visible := func(items []string, sign string) bool {
-		return !slices.ContainsFunc(items, func(item string) bool {
-			line := regexp.MustCompile(`(?m)^\` + sign + `(.*: | *- )["']?` + regexp.QuoteMeta(strings.ToValidUTF8(printable.Truncate(item, maxValue), "")) + `["']?$`)
-			return item != "true" && item != "false" && !line.MatchString(diff)
-		})
+	if !removesHidden.MatchString(diff) {
+		return
 	}
-	show := func(value, sign string) (string, bool) {
-		return cmp.Or(value, "unset"), len(value) <= maxValue && visible(meaning.Items(value), sign)
+	if shown, err := talos.DiffShowingUnknown(active, wanted, before); err == nil && shown != diff {
+		c.note(note)
 	}
-	if was, is := meaning.Items(change.Before), meaning.Items(change.After); len(was) > 0 && len(is) > 0 && max(len(was), len(is)) > 1 {
-		if added, removed := without(is, was), without(was, is); len(added)+len(removed) > 0 && visible(added, "+") && visible(removed, "-") {
-			return itemChanges(name, added, removed)
-		}
-	}
-	was, showsWas := show(change.Before, "-")
-	is, showsIs := show(change.After, "+")
-	switch {
-	case was == is && showsWas && showsIs, !showsIs && change.Before != "":
-		return name + " changes"
-	case !showsIs:
-		return name + " is set"
-	case !showsWas || change.Before == "":
-		return fmt.Sprintf("%s: %s", name, is)
-	}
-	return fmt.Sprintf("%s: %s (was %s)", name, is, was)
 }
 
 func without(items, others []string) []string {
