@@ -28,6 +28,10 @@ type Settings struct {
 	Images                     Images
 	Installer                  Installer
 	Tokens                     TokenIssuer
+	// WrongSizes has a control plane's pod and service networks that are too small or too large, and why.
+	WrongSizes map[string]string
+	// SelectsNodeIP is set if the service networks do not decide the family of the kubelet's address.
+	SelectsNodeIP bool
 	// Meaning has all effective settings, including secrets, if RenderOptions.KeepMeaning is set.
 	Meaning meaning.Settings
 	// Patched holds the position of each hostname, endpoint, subnet and image that a patch sets.
@@ -96,7 +100,9 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	}
 	if server := provider.K8sAPIServerConfig(); server != nil && r.machine.Spec.Role == schema.RoleControlPlane {
 		s.APIPort, s.VirtualIPs = server.APIPort(), VirtualIPs(provider)
+		s.WrongSizes = wrongSizes(provider)
 	}
+	s.SelectsNodeIP = selectsNodeIP(provider)
 	if network := provider.K8sNetworkConfig(); network != nil {
 		for _, subnet := range network.PodCIDRs() {
 			s.PodSubnets = append(s.PodSubnets, subnet.String())

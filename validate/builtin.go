@@ -73,6 +73,13 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleTalosWarning, "# Talos's validator has no warning.\n# This is not a CEL rule: it checks the rendered configs.\n"},
 	{ruleEndpointPort, "# An endpoint at a control plane's address or virtual IP has the API server's port.\n# This " +
 		"is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleSingleEndpoint, "# With several control planes, the cluster's endpoint is not the address of one of them.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleAddressFamily, "# A service network has the address family of each machine's endpoint, unless a patch selects the kubelet's address.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleNetworkSize, "# The pod and service networks have sizes that Talos accepts from contract v1.14 on.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# Each Node gets a /24 or a /64 of the pod network, unless a patch sets another size.\n"},
 	{ruleFirewall, "# A machine's ingress firewall admits the other machines to etcd, trustd, the API server, the kubelet, Flannel and the Talos API.\n" +
 		"# This is not a CEL rule: it checks the rendered configs.\n# It takes each machine's endpoint for its address.\n"},
 	{ruleComponentImage, "# The installer and each enabled Kubernetes component have an image.\n# This is not a CEL rule: it checks the rendered configs.\n" +
@@ -92,6 +99,7 @@ var rulesInWords = []struct{ name, text string }{
 		"# It reads the file in install.schematic, so it cannot check a schematic that is only an ID in install.image.\n"},
 	{ruleInstaller, "# The installer names a known platform, and each schematic reaches a machine.\n" +
 		"# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# It reports a machine's image that gets the cluster's schematic, but is not from the cluster's factory.\n" +
 		"# With a base, it also reports a lost platform, board overlay, schematic or Secure Boot, kernel arguments that GRUB would ignore,\n" +
 		"# and machines whose image overrides a changed schematic. The agent decides by what each machine runs.\n"},
 	{ruleIdleDeletion, "# No patch deletes a field that the contract generates in a document instead.\n# This is not a CEL rule: it checks the patches.\n"},

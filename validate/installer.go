@@ -2,6 +2,7 @@ package validate
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -32,6 +33,26 @@ func (r renderedMachine) checkInstallerName() {
 		r.groups.add(r.machine, ruleInstaller, Warning, installField(r.cluster, r.machine), fmt.Sprintf(
 			"Talos has no platform %q; use one of %s (Proxmox is nocloud)", r.Redact(name.Platform), strings.Join(imagename.Platforms(), ", ")))
 	}
+}
+
+// checkInheritedSchematic finds a machine's own image that gets the ID of the cluster's schematic,
+// although it is not from the cluster's factory. Only a factory serves such an image.
+func (r renderedMachine) checkInheritedSchematic() {
+	own, shared := r.machine.Spec.Install, r.cluster.Spec.Install
+	if own == nil || own.Schematic != nil || shared.Schematic == nil {
+		return
+	}
+	if !strings.HasPrefix(r.Installer.Image, own.Image+"/"+shared.Schematic.ID) {
+		return // The machine has no image of its own, or that or a patch names the schematic.
+	}
+	factories := []string{path.Dir(schema.FactoryInstaller), path.Dir(shared.Image)}
+	if slices.Contains(factories, path.Dir(own.Image)) {
+		return
+	}
+	r.groups.add(r.machine, ruleInstaller, Warning, place(&r.machine.Source, "spec.install.image"), fmt.Sprintf(
+		"the ID of the cluster's schematic is appended to %s, which works only if that is an Image Factory; "+
+			"for a self-built installer, move spec.install.schematic from the cluster to the machines that use it; "+
+			"for a factory, repeat it on this machine", own.Image))
 }
 
 // checkOwnSchematic reports a machine's own schematic that a patch overrides.

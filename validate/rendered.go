@@ -51,7 +51,11 @@ func (r renderedMachine) check() {
 		r.add(ruleComponentSettings, Error, r.Unparsable)
 	}
 	r.checkEndpointPort()
+	r.checkSingleEndpoint()
+	r.checkAddressFamily()
+	r.checkNetworkSizes()
 	r.checkInstallerName()
+	r.checkInheritedSchematic()
 	if len(r.Patched) > 0 {
 		r.checkNetworks()
 		r.checkVersions()

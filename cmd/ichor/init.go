@@ -163,6 +163,9 @@ func (f *initFlags) check() error {
 		return usageError(fmt.Errorf("a cluster must have 1, 3 or 5 control planes, not %d", f.count), "set --control-plane-count to 1, 3 or 5; "+
 			"you can add the machines later")
 	}
+	if err := f.checkTalosVersion(); err != nil {
+		return err
+	}
 	if _, err := f.workflows(); err != nil {
 		return err
 	}

@@ -69,6 +69,16 @@ func (f *initFlags) applyPreset() error {
 	return nil
 }
 
+// checkTalosVersion refuses a Talos release that is too old to have a default Kubernetes version.
+func (f *initFlags) checkTalosVersion() error {
+	version := "v" + strings.TrimPrefix(f.talosVersion, "v")
+	if f.kubernetesVersion != "" || !semver.IsValid(version) || talosrelease.AtLeast(version, talosrelease.Oldest) {
+		return nil
+	}
+	return usageError(fmt.Errorf("--talos-version %s is too old: Ichor supports Talos %s and later", version, talosrelease.Oldest),
+		"use a version such as "+defaultTalosVersion)
+}
+
 // chooseVersions follows the boot images, and gives Kubernetes the default of the Talos release.
 func (a *app) chooseVersions(f *initFlags, machines []initMachine) {
 	if f.talosVersion == "" {

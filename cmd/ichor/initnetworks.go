@@ -23,10 +23,10 @@ func (a *app) chooseNetworks(endpoint, vip string, machines []initMachine) (scaf
 		return networks, cannot(err, "run init with fewer machines, set spec.network, and add the others with 'ichor discover'")
 	}
 	if networks.PodSubnet != "" {
-		fmt.Fprintf(a.err, "Using the pod network %s, because Talos's default contains an address of the cluster.\n", networks.PodSubnet)
+		fmt.Fprintf(a.err, "Using the pod network %s, because %s.\n", networks.PodSubnet, networks.Reason())
 	}
 	if networks.ServiceSubnet != "" {
-		fmt.Fprintf(a.err, "Using the service network %s, because Talos's default contains an address of the cluster.\n", networks.ServiceSubnet)
+		fmt.Fprintf(a.err, "Using the service network %s, because %s.\n", networks.ServiceSubnet, networks.Reason())
 	}
 	return networks, nil
 }

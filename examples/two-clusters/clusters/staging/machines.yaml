@@ -22,3 +22,10 @@ spec:
   endpoint: "[fd00:2::21]:50000"
   uuid: 3e7b8eed-17d5-4f84-be6c-13801f12f3bd
   approved: false
+  patches:
+  # Ichor reaches it over IPv6, and its kubelet uses its IPv4 address.
+  - inline:
+      machine:
+        kubelet:
+          nodeIP:
+            validSubnets: [0.0.0.0/0]
