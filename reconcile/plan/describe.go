@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -124,7 +125,7 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 	if slices.ContainsFunc(did, core.Installs) {
 		deferred = slices.DeleteFunc(deferred, func(field string) bool { return field == effect.InstallImage })
 	}
-	m.AtUpgrade = effect.Explain(effect.AtUpgrade, deferred).String()
+	m.AtUpgrade = upgrade.ForVersion(seen, effect.Explain(effect.AtUpgrade, deferred)).String()
 	m.Never = effect.Explain(effect.Never, deferred).String()
 	switch m.Outcome = outcome(did, m.Reason, view); {
 	case m.Outcome == OutcomeLive && m.AtUpgrade != "":

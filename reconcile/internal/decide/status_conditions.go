@@ -71,7 +71,8 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	}
 	set(conditionAhead, newer)
 	set(upgrade.ConditionBootEntryUnknown, upgrade.BootEntryCondition(d.In, m.Metadata.Name, memory, seen))
-	set(core.ConditionUpgradePending, diag.Join(pending, pendingArgs, install.Pending(), acknowledgeable(effect.Explain(effect.AtUpgrade, applied))))
+	pending = diag.Join(pending, pendingArgs, install.Pending(), acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
+	set(core.ConditionUpgradePending, upgrade.ForVersion(seen, pending))
 	awaitsSync := upgrade.AwaitsSync(d, m.Metadata.Name)
 	for _, r := range memory.Deferred {
 		if n := slices.Index(applied, r.Field); n >= 0 && r.Sync && effect.Synced(d.In.Cluster.Object.Spec.Rollout.ManifestPolicy(), seen.Active, r.Field) {

@@ -178,3 +178,18 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 	}
 	return diag.Newf("an upgrade is needed (%s); %s", cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image), next), newer
 }
+
+// ForVersion adds --allow-downgrade to the upgrades that a message advises for a machine that is
+// ahead of Git. They would be refused without it.
+func ForVersion(seen core.Seen, message diag.Message) diag.Message {
+	if !core.TalosAhead(seen) {
+		return message
+	}
+	plain := remedy.Run("ichor node upgrade MACHINE")
+	return message.Map(func(r remedy.Remedy) remedy.Remedy {
+		if remedy.Same(r, plain) {
+			return r.Flag("--allow-downgrade")
+		}
+		return r
+	})
+}
