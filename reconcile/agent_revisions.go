@@ -45,6 +45,7 @@ func (a *Agent) pollOnce(ctx context.Context) {
 			revision = nil
 		}
 	}
+	a.history.Follow(revision, a.clock.Now())
 	a.describeBranch(revision)
 	a.mu.Lock()
 	previous := a.newest

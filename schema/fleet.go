@@ -24,6 +24,8 @@ type Fleet struct {
 	// Broken lists the objects that could not be decoded. Code that compares fleets must not treat
 	// them as deleted.
 	Broken []Broken
+	// Incomplete is set if a limit or an unreadable directory kept Load from reading every file.
+	Incomplete bool
 	// seats are the folders in which TalosClusters stand, readable or not, with their names.
 	seats map[string][]string
 	// references holds the targets of the references in each file.

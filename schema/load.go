@@ -26,6 +26,7 @@ func Load(tree fs.FS, roots []string, options ...LoadOption) (*Fleet, []Problem)
 		l.add(trouble{located: p})
 	}
 	l.readFiles(files)
+	l.fleet.Incomplete = l.stopped || len(walkProblems) > 0
 	l.cache.Sweep()
 	return l.finish()
 }

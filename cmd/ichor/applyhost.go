@@ -54,7 +54,7 @@ func (h applyHost) OpenState(ctx context.Context, scrubber *scrub.Scrubber) (sta
 }
 
 func (h applyHost) Status(ctx context.Context, cluster string) (reconcile.ClusterStatus, error) {
-	status, err := (&statusFlags{state: h.flags.agent.state, fleet: h.flags.fleet}).read(ctx, []string{cluster}, h.app.clock.Now)
+	status, err := (&statusFlags{state: h.flags.agent.state, fleet: h.flags.fleet, paths: h.app.paths}).read(ctx, []string{cluster}, h.app.clock.Now)
 	if err != nil {
 		return reconcile.ClusterStatus{}, err
 	}
@@ -63,7 +63,7 @@ func (h applyHost) Status(ctx context.Context, cluster string) (reconcile.Cluste
 
 func (h applyHost) AwaitCommit(ctx context.Context, commit string, clusters []string) error {
 	f := h.flags
-	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, commit: commit, wait: cmp.Or(f.timeout, 365*24*time.Hour)}
+	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, paths: h.app.paths, commit: commit, wait: cmp.Or(f.timeout, 365*24*time.Hour)}
 	err := h.app.waitForStatus(ctx, follow, clusters)
 	if errors.Is(err, foreground.ErrAgentGone) {
 		return &foreground.WaitError{Err: err, Hint: asExit(err).hint}
@@ -103,7 +103,7 @@ func (h applyHost) Plan(ctx context.Context, request foreground.PlanRequest) (*p
 			dir = filepath.Join(request.Checkout.Dir, root)
 		}
 	}
-	c, err := change.LoadSince(dir, request.Base)
+	c, err := change.LoadSince(dir, nil, request.Base)
 	if err != nil {
 		return nil, err
 	}

@@ -67,6 +67,7 @@ secrets. Exits 1 if it finds any.`,
 }
 
 func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string) error {
+	f.paths = a.paths
 	scrubber := scrub.New()
 	store, err := f.state.open(ctx, scrubber, false)
 	if err != nil {

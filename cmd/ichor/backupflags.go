@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 )
 
@@ -63,6 +64,7 @@ func (f *backupFlags) load(a *app, cmd *cobra.Command) (err error) {
 		return err
 	}
 	f.Notice, f.Progress = func(line string) { fmt.Fprintln(a.err, line) }, a.progress
+	f.Roots = change.Roots(f.Dir, a.paths)
 	f.source, err = snapshots.Load(f.Options)
 	return err
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
@@ -21,11 +23,14 @@ func (a *app) printBase(base *change.Base) {
 		rest = fmt.Sprintf("; the branch forked at %.12s, and later changes to the base are included", base.Fork.Commit)
 	}
 	fmt.Fprintf(a.err, "compared with %s (%.12s)%s%s\n", a.clean(base.Name), base.Tip.Commit, base.Origin, rest)
+	for _, name := range slices.Sorted(maps.Keys(base.Moved)) {
+		fmt.Fprintf(a.err, "%s has moved; the base declares it in %s\n", a.clean(name), a.clean(base.Moved[name]))
+	}
 }
 
 // printAround lists the directories that were read in addition to the requested one.
 func (a *app) printAround(repo *change.Repository) {
 	if len(repo.Around) > 0 {
-		fmt.Fprintf(a.err, "also read these directories, which refer to %s: %s\n", a.clean(repo.Roots[0]), a.clean(strings.Join(repo.Around, ", ")))
+		fmt.Fprintf(a.err, "also read these directories, which refer to %s: %s\n", a.clean(strings.Join(repo.Roots, ", ")), a.clean(strings.Join(repo.Around, ", ")))
 	}
 }

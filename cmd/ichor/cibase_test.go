@@ -150,7 +150,7 @@ func TestEachCISystemNamesTheBase(t *testing.T) {
 		"variables of a system not used": {"CI_COMMIT_BEFORE_SHA": h.first, "DRONE_COMMIT_BEFORE": h.first, "CI_COMMIT_TARGET_BRANCH": "main"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, err := change.Load(onMain, "", func(name string) string { return environment[name] })
+			c, err := change.Load(onMain, nil, "", func(name string) string { return environment[name] })
 			require.NoError(t, err)
 			defer c.Close()
 			require.Nil(t, c.Base)

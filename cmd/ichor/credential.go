@@ -29,7 +29,7 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 	if err != nil {
 		return nil, nil, nil, cannot(err, "")
 	}
-	fleet, _ := loadTree(folder)
+	fleet, _ := loadTree(folder, a.paths...)
 	cluster := fleet.Cluster(name)
 	if cluster == nil {
 		return nil, nil, nil, cannot(fmt.Errorf("%s contains no valid TalosCluster %s", folder, a.clean(name)), "set --fleet to a checkout, or run "+
@@ -38,7 +38,7 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 	if err := access.CheckProxy(cmd.Context(), fleet); err != nil {
 		return nil, nil, nil, err
 	}
-	bundle, err := bundleFromCheckout(folder, name, identities)
+	bundle, err := bundleFromCheckout(folder, name, identities, a.paths...)
 	if err != nil {
 		return nil, nil, nil, cannot(err, "")
 	}
@@ -135,9 +135,4 @@ func (a *app) writeCredential(c credential) error {
 	}
 	fmt.Fprintf(a.err, "%s expires at %s\n", a.clean(c.out), a.clock.Now().Add(c.life).UTC().Format(time.RFC3339))
 	return nil
-}
-
-// loadTree reads a checkout.
-func loadTree(folder string) (*schema.Fleet, []schema.Problem) {
-	return schema.Load(os.DirFS(folder), []string{"."})
 }

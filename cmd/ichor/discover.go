@@ -260,7 +260,7 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		}
 		return reconcile.WriteJSON(a.out, found)
 	}
-	fleet := fleetAround()
+	fleet := fleetAround(a.paths)
 	if !f.clusterGiven && len(fleet.Clusters) == 1 {
 		f.cluster = fleet.Clusters[0].Metadata.Name
 	}

@@ -3,19 +3,20 @@ package main
 import (
 	"cmp"
 	"os"
+	"path"
 
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
 // fleetAround returns the fleet of a checkout that init has laid out in the current directory, or an empty one.
-func fleetAround() *schema.Fleet {
-	if _, err := os.Stat("clusters"); err != nil {
-		return &schema.Fleet{}
-	}
-	fleet, _ := schema.Load(os.DirFS("."), []string{"clusters"}) // 'ichor validate' reports the problems.
+func fleetAround(saved []string) *schema.Fleet {
+	roots := xslices.Map(change.Roots(".", saved), func(root string) string { return path.Join(root, "clusters") })
+	fleet, _ := schema.Load(os.DirFS("."), roots) // 'ichor validate' reports the problems.
 	return fleet
 }
 

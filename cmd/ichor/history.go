@@ -42,6 +42,7 @@ func (a *app) historyCommand() *cobra.Command {
 were undone, newest first. The agent keeps the last 100 commits and upgrades of a cluster.`,
 		Example: "  ichor history --state s3://ichor/prod\n  ichor history prod -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.paths = a.paths
 			status, err := f.read(cmd.Context(), args, a.clock.Now)
 			if err != nil {
 				return err

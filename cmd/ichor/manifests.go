@@ -233,7 +233,7 @@ func secretsNoun(objects []initialmanifest.Object) string {
 // clusterOfCheckout returns the named cluster, or the only one. Other problems do not matter, since
 // the command may be what fixes them.
 func (a *app) clusterOfCheckout(folder, name string) (*schema.Fleet, *schema.TalosCluster, error) {
-	fleet, _ := loadTree(folder)
+	fleet, _ := loadTree(folder, a.paths...)
 	if name == "" && len(fleet.Clusters) > 1 {
 		return nil, nil, usageError(fmt.Errorf("%s has %d clusters", folder, len(fleet.Clusters)), "name one, such as --cluster "+fleet.Clusters[0].Metadata.Name)
 	}

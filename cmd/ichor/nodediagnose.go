@@ -18,9 +18,12 @@ import (
 type nodeFlags struct {
 	fleet, cluster string
 	identities     []string
+	// paths returns the saved directories of the fleet, which are known once the command runs.
+	paths func() []string
 }
 
 func (a *app) addNodeFlags(cmd *cobra.Command, f *nodeFlags) {
+	f.paths = func() []string { return a.paths }
 	flags := cmd.Flags()
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	flags.StringVar(&f.cluster, "cluster", "", "the cluster, if several have a machine with this name")
@@ -34,7 +37,7 @@ func (a *app) addNodeFlags(cmd *cobra.Command, f *nodeFlags) {
 
 // withNode connects to a machine for the duration of use.
 func (f *nodeFlags) withNode(ctx context.Context, name string, role talos.Role, use func(*diagnose.Node) error) error {
-	fleet, machine, err := loadMachine(f.fleet, f.cluster, name)
+	fleet, machine, err := loadMachine(f.fleet, f.cluster, name, f.paths())
 	if err != nil {
 		return err
 	}

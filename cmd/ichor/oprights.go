@@ -59,7 +59,7 @@ func (a *app) opRights(f *opRightsFlags) error {
 	}
 	clusters := f.clusters
 	if len(clusters) == 0 {
-		fleet, _ := loadTree(f.fleet)
+		fleet, _ := loadTree(f.fleet, a.paths...)
 		for _, cluster := range fleet.Clusters {
 			clusters = append(clusters, cluster.Metadata.Name)
 		}

@@ -136,6 +136,11 @@ func (a *app) plan(ctx context.Context, f *planFlags, path string) error {
 
 // planChange validates a change and plans it.
 func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, scrubber *scrub.Scrubber) (*plan.Report, error) {
+	for _, finding := range c.Uncompared {
+		if f.only == "" || f.only == finding.Cluster { // The plan would create the cluster again.
+			return nil, cannot(errors.New(finding.Message), "")
+		}
+	}
 	identities, err := f.state.load()
 	if err != nil {
 		return nil, cannot(err, "")

@@ -33,7 +33,7 @@ func (f *planFlags) mayBeLive() bool { return f.live || f.base == "" && f.state.
 // loadChange loads the change to plan. Without another base, each cluster is compared with the commit
 // that its state names. A live plan needs that too, because only a commit starts an upgrade.
 func (a *app) loadChange(ctx context.Context, f *planFlags, path string) (*change.Change, error) {
-	c, err := change.Load(path, f.base, a.getenv)
+	c, err := change.Load(path, a.paths, f.base, a.getenv)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (a *app) loadChange(ctx context.Context, f *planFlags, path string) (*chang
 		return c, nil
 	}
 	c.Close()
-	if c, err = change.LoadSince(path, commits[0].commit); err != nil {
+	if c, err = change.LoadSince(path, a.paths, commits[0].commit); err != nil {
 		return nil, err
 	}
 	f.bases = map[string]plan.RefusedBase{}

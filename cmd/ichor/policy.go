@@ -199,7 +199,7 @@ func (a *app) explainRule(engine *validate.Engine, rule, at string) error {
 		return nil
 	}
 	known := engine.Rules()
-	repo, err := change.OpenRepository(at)
+	repo, err := change.OpenRepository(at, a.paths...)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ config for 'talosctl apply-config'. It does not include the agent's state annota
   (umask 077; ichor render cp-1 --age-identity key.txt --show-secrets > ~/cp-1.yaml)`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			fleet, machine, err := loadMachine(dir, cluster, args[0])
+			fleet, machine, err := loadMachine(dir, cluster, args[0], a.paths)
 			if err != nil {
 				return err
 			}
@@ -58,8 +58,8 @@ config for 'talosctl apply-config'. It does not include the agent's state annota
 }
 
 // loadMachine finds a machine in a checkout. If it is missing, a file that cannot be read is the likely cause.
-func loadMachine(dir, cluster, name string) (*schema.Fleet, *schema.TalosMachine, error) {
-	fleet, problems := loadTree(dir)
+func loadMachine(dir, cluster, name string, saved []string) (*schema.Fleet, *schema.TalosMachine, error) {
+	fleet, problems := loadTree(dir, saved...)
 	machine, err := access.FindMachine(fleet, cluster, name)
 	if err != nil && len(problems) > 0 {
 		n := slices.IndexFunc(problems, func(p schema.Problem) bool { return p.Name == name || p.Kind == schema.KindCluster })

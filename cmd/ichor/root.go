@@ -30,6 +30,8 @@ type app struct {
 	stateIsShared bool
 	// branchIsProtected is set if the user has saved the route through the state.
 	branchIsProtected bool
+	// paths are the saved directories of the fleet, from the top of its checkout.
+	paths []string
 	// typed is the result of typedFlags, and asYAML is set if JSON output must become YAML.
 	typed  map[string][]string
 	asYAML bool
@@ -106,7 +108,7 @@ cannot run.`,
 			}
 			a.offerSharedState(cmd)
 			a.branchIsProtected = cmd.Flags().Lookup("state") != nil && a.savedViaState()
-			return cmp.Or(useNodeProxy(cmd), a.checkOutput(cmd))
+			return cmp.Or(a.findFleet(cmd), useNodeProxy(cmd), a.checkOutput(cmd))
 		},
 	}
 	addNodeProxy(root)

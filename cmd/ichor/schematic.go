@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/factory"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
@@ -36,7 +37,9 @@ Given a FILE, it registers that schematic with --factory and prints its ID.`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := &http.Client{Timeout: time.Minute}
-			args = append(args, ".")
+			if len(args) == 0 {
+				args = []string{change.Enclosing(".")}
+			}
 			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
 				check := &factory.Check{Client: client, SkipExtensions: skipCheck}
 				if factoryURL != factory.DefaultURL {
@@ -50,7 +53,7 @@ Given a FILE, it registers that schematic with --factory and prints its ID.`,
 			}
 			if extensions := schematic.Read(data).Extensions; len(extensions) > 0 && !skipCheck {
 				if len(versions) == 0 {
-					versions = versionsUsing(args[0], data)
+					versions = a.versionsUsing(args[0], data)
 				}
 				for _, version := range versions {
 					err := factory.CheckExtensions(cmd.Context(), client, factoryURL, "v"+strings.TrimPrefix(version, "v"), extensions)
@@ -84,10 +87,10 @@ Given a FILE, it registers that schematic with --factory and prints its ID.`,
 
 // versionsUsing returns the Talos versions of the clusters and machines that install a schematic,
 // in the repository around its file.
-func versionsUsing(file string, data []byte) (versions []string) {
+func (a *app) versionsUsing(file string, data []byte) (versions []string) {
 	id, _ := schematic.ID(data) // Push reports the error.
 	dir, _ := filepath.Abs(filepath.Dir(file))
-	fleet, _ := loadTree(repositoryAround(dir)) // Other files' problems do not matter here.
+	fleet, _ := loadTree(repositoryAround(dir), a.paths...) // Other files' problems do not matter here.
 	for _, cluster := range fleet.Clusters {
 		for _, m := range append(fleet.MachinesOf(cluster.Metadata.Name), &schema.TalosMachine{}) {
 			if target := cluster.Spec.Target(m.Spec); target.Schematic == id && !slices.Contains(versions, target.Version) {

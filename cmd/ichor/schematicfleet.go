@@ -11,7 +11,7 @@ import (
 
 // pushFleet registers the schematics of the fleet in dir, and checks the versions that differ from its base.
 func (a *app) pushFleet(ctx context.Context, check *factory.Check, dir, base string) error {
-	c, err := change.Load(dir, base, a.getenv)
+	c, err := change.Load(dir, a.paths, base, a.getenv)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/statefile"
@@ -44,7 +45,7 @@ checks that the rotation has completed. The agent refuses the commit until then.
 			if err != nil {
 				return cannot(err, "")
 			}
-			files, err := bundles.OpenFiles(f.fleet, f.cluster, identities)
+			files, err := bundles.OpenFiles(f.fleet, change.Roots(f.fleet, a.paths), f.cluster, identities)
 			if err != nil {
 				return err
 			}

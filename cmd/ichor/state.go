@@ -58,6 +58,7 @@ fails its integrity check cannot be accepted.`,
 }
 
 func (a *app) acceptState(ctx context.Context, f *stateAcceptFlags, name string) error {
+	f.paths = a.paths
 	scrubber := scrub.New()
 	cache, err := cacheFolder(f.cache)
 	if err != nil {

@@ -27,6 +27,8 @@ type statusFlags struct {
 	output string
 	follow bool
 	fleet  string
+	// paths are the saved directories of the fleet.
+	paths  []string
 	maxAge time.Duration
 	wait   time.Duration
 	commit string
@@ -60,6 +62,7 @@ With --commit, it exits 0 only once the nodes show that commit, and 1 as soon as
 a later commit supersedes it, the outcome of that one counts.`,
 		Example: "  ichor status --state s3://ichor/prod\n  ichor status --wait 30m --commit HEAD\n  ichor status --state s3://ichor/prod prod --follow",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.paths = a.paths
 			if f.maxAge < 0 {
 				return usageError(fmt.Errorf("--max-age %s is negative", f.maxAge), "use a duration such as 5m")
 			}
@@ -231,7 +234,7 @@ func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
 	if err != nil {
 		return nil, err
 	}
-	bundle, err := bundleFromCheckout(f.fleet, name, identities)
+	bundle, err := bundleFromCheckout(f.fleet, name, identities, f.paths...)
 	if err != nil {
 		return nil, err
 	}
@@ -239,8 +242,8 @@ func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
 }
 
 // bundleFromCheckout opens the secrets bundle of a cluster from a checkout of the fleet repository.
-func bundleFromCheckout(folder, name string, identities *sealed.Identities) (*talos.Bundle, error) {
-	fleet, _ := loadTree(folder)
+func bundleFromCheckout(folder, name string, identities *sealed.Identities, saved ...string) (*talos.Bundle, error) {
+	fleet, _ := loadTree(folder, saved...)
 	cluster := fleet.Cluster(name)
 	if cluster == nil {
 		return nil, fmt.Errorf("%s contains no TalosCluster %s; set --fleet to a checkout", folder, name)

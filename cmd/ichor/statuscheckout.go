@@ -14,7 +14,7 @@ import (
 // was saved for the state.
 func (a *app) defaultCheckout(state string) string {
 	if checkout, err := gitsource.OpenCheckout("."); err == nil && declaresClusters(checkout) {
-		if fleet, _ := loadTree("."); len(fleet.Clusters) > 0 {
+		if fleet, _ := loadTree(".", a.paths...); len(fleet.Clusters) > 0 {
 			return "." // The repository may hold several fleets.
 		}
 		return checkout.Dir

@@ -36,7 +36,7 @@ func (a *app) observeWithoutState(ctx context.Context, f *statusFlags, clusters 
 		return nil, err
 	}
 	if len(clusters) == 0 {
-		clusters = declaredClusters(f.fleet)
+		clusters = a.declaredClusters(f.fleet)
 	}
 	if len(clusters) == 0 {
 		return nil, fmt.Errorf("%s contains no TalosCluster; set --fleet to a checkout", f.fleet)
@@ -52,8 +52,8 @@ func (a *app) observeWithoutState(ctx context.Context, f *statusFlags, clusters 
 	return status, nil
 }
 
-func declaredClusters(dir string) (names []string) {
-	fleet, _ := loadTree(dir) // A file that does not decode hides no other cluster.
+func (a *app) declaredClusters(dir string) (names []string) {
+	fleet, _ := loadTree(dir, a.paths...) // A file that does not decode hides no other cluster.
 	for _, c := range fleet.Clusters {
 		names = append(names, c.Metadata.Name)
 	}

@@ -68,6 +68,7 @@ age, by default to the cluster's recipients.txt.`,
 
 func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	ctx = nodeproxy.Select(ctx, name)
+	f.paths = a.paths
 	if f.plain && len(f.recipients) > 0 {
 		return usageError(errors.New("--plain cannot be used with --recipient"), "omit one of them")
 	}
@@ -79,7 +80,7 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	if err := cmp.Or(checkTail(f.tail), mustNotExist(f.out)); err != nil {
 		return err
 	}
-	fleet, _ := loadTree(f.fleet)
+	fleet, _ := loadTree(f.fleet, a.paths...)
 	if err := access.CheckProxy(ctx, fleet); err != nil {
 		return err
 	}

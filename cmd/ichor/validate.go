@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -73,7 +74,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 	// The command lives for a moment and keeps most of what it reads: collecting half as often saves more than it costs.
 	defer debug.SetGCPercent(debug.SetGCPercent(200))
 	search := validate.NewSecretSearch()
-	c, err := change.Load(path, f.base, a.getenv, schema.Watched(search.File))
+	c, err := change.Load(path, a.paths, f.base, a.getenv, schema.Watched(search.File))
 	if err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 	if base != nil {
 		report.Checked.Base = base.Tip.Commit
 	}
-	report.Findings = append(validate.FromProblems(proposal.Problems), proposal.Findings...)
+	report.Findings = slices.Concat(validate.FromProblems(proposal.Problems), proposal.Findings, c.Uncompared)
 	searched := make(chan validate.Secrets, 1)
 	go func() { // while the rules are asked, since both only read
 		searched <- search.Finish(c.Repo.Tree, c.Repo.Roots, proposal.Fleet)
@@ -120,7 +121,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 	validate.Sort(report.Findings)
 	report.Checked.Rendered, report.Checked.Renderings = configs.Rendered, configs.Distinct
 	report.Checked.Files, report.Checked.Objects = proposal.Fleet.Files, validate.Objects(proposal.Fleet)
-	report.Checked.Rules = engine.RulesEvaluated(proposal.Fleet, old != nil)
+	report.Checked.Rules = engine.RulesEvaluated(proposal.Fleet, old != nil && len(c.Uncompared) == 0)
 	return a.printReport(engine, proposal.Fleet, f, report, c)
 }
 

@@ -27,8 +27,8 @@ type Files struct {
 }
 
 // OpenFiles decrypts a cluster's bundles. The name is optional if the fleet has one cluster.
-func OpenFiles(checkout, name string, identities *sealed.Identities) (*Files, error) {
-	fleet, _ := schema.Load(os.DirFS(checkout), []string{"."})
+func OpenFiles(checkout string, roots []string, name string, identities *sealed.Identities) (*Files, error) {
+	fleet, _ := schema.Load(os.DirFS(checkout), roots)
 	cluster := fleet.Cluster(name)
 	if name == "" && len(fleet.Clusters) == 1 {
 		cluster = fleet.Clusters[0]

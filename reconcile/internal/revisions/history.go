@@ -72,6 +72,8 @@ type History struct {
 	cached int
 	// rewound holds the clusters that have used their one rewind.
 	rewound map[string]bool
+	// followed is the revision whose clusters are found in earlier ones. It is zero without roots.
+	followed followed
 }
 
 // step is a change from one commit to another. The base is empty for a first revision.
@@ -102,7 +104,7 @@ func (h *History) Load(revision *gitsource.Revision) *Contents {
 	if len(h.loaded) >= maxLoaded {
 		clear(h.loaded)
 	}
-	fleet, problems := schema.Load(revision.Tree, h.config.Roots, schema.Cached(&h.decoded))
+	fleet, problems := h.read(revision)
 	contents := NewContents(revision, fleet, problems)
 	h.loaded[revision.Commit] = contents
 	return contents

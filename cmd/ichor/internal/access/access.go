@@ -12,7 +12,9 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/relocation"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -136,6 +138,11 @@ func LoadFleet(tree fs.FS, paths []string) (*schema.Fleet, []schema.Problem) {
 		paths = []string{"."}
 	}
 	return schema.Load(tree, paths)
+}
+
+// LoadEarlier reads the clusters of a fleet from an earlier commit, even if their files have moved since.
+func LoadEarlier(revision *gitsource.Revision, fleet *schema.Fleet, paths []string) *schema.Fleet {
+	return relocation.Track(fleet, paths).Load(revision).Fleet
 }
 
 // LoadState reads a cluster's state once. Without a sealer, its integrity is not checked.

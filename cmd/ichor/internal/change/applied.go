@@ -45,8 +45,8 @@ func (c *Change) RefusedBase(engine *validate.Engine) map[string]plan.RefusedBas
 
 // AppliedBase returns what a cluster that is on another commit than the base is compared with.
 func (c *Change) AppliedBase(revision *gitsource.Revision) plan.RefusedBase {
-	fleet, problems := c.Repo.load(revision.Tree)
-	return plan.RefusedBase{Applied: c.History.Repair(fleet, problems), Commit: revision.Commit}
+	applied := c.Repo.loadCommit(revision)
+	return plan.RefusedBase{Applied: c.History.Repair(applied.Fleet, applied.Problems), Commit: revision.Commit}
 }
 
 // commits loads a base and its ancestors on demand. Index 0 is the base.
@@ -65,8 +65,8 @@ type loadedCommit struct {
 }
 
 func (h *commits) add(revision *gitsource.Revision) {
-	fleet, problems := h.repo.load(revision.Tree)
-	h.loaded = append(h.loaded, loadedCommit{revision.Commit, fleet, problems})
+	earlier := h.repo.loadCommit(revision)
+	h.loaded = append(h.loaded, loadedCommit{revision.Commit, earlier.Fleet, earlier.Problems})
 }
 
 func (h *commits) has(n int) bool {

@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/relocation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -15,6 +16,8 @@ import (
 type Base struct {
 	Name, Origin    string
 	Tip, Fork, Head *gitsource.Revision
+	// Moved has the file at Tip of each cluster that was outside the roots, by name.
+	Moved map[string]string
 }
 
 // findBase returns nil if no base is named or detected.
@@ -60,14 +63,13 @@ func resolveBase(candidates []candidate, named bool, repo *Repository) (*Base, e
 	return nil, failure.New(fmt.Errorf("cannot read the base%s: %w", last.origin(), err), last.fetchHint(repo.Checkout))
 }
 
-// load returns the fleets at the tip and the merge base, and the problems at the tip.
-func (b *Base) load(repo *Repository) (tip, fork *schema.Fleet, problems []schema.Problem) {
-	tip, problems = repo.load(b.Tip.Tree)
+// load returns the fleets at the tip and the merge base.
+func (b *Base) load(repo *Repository) (tip relocation.Earlier, fork *schema.Fleet) {
+	tip = repo.loadCommit(b.Tip)
 	if b.Fork.Commit == b.Tip.Commit {
-		return tip, tip, problems
+		return tip, tip.Fleet
 	}
-	fork, _ = repo.load(b.Fork.Tree)
-	return tip, fork, problems
+	return tip, repo.loadCommit(b.Fork).Fleet
 }
 
 // maxHistory is how many commits before the base are searched for an earlier value.
@@ -76,19 +78,27 @@ const maxHistory = 1000
 // history returns the fleets of the commits before the base.
 func (b *Base) history(repo *Repository) validate.History {
 	return func(files ...string) iter.Seq[*schema.Fleet] {
-		if len(files) == 0 {
-			files = repo.Roots
-		}
 		return func(yield func(*schema.Fleet) bool) {
 			left := maxHistory
 			for revision := range repo.Checkout.Ancestors(b.Tip) {
-				fleet, _ := schema.Load(revision.Tree, files)
-				if left--; !yield(fleet) || left == 0 {
+				left--
+				if !yield(repo.loadFiles(revision, files)) || left == 0 {
 					return
 				}
 			}
 		}
 	}
+}
+
+// loadFiles reads some files of a commit. It reads the whole fleet if none are named, or if the
+// commit precedes a move of the roots.
+func (r *Repository) loadFiles(revision *gitsource.Revision, files []string) *schema.Fleet {
+	moved := len(relocation.Existing(revision.Tree, r.Roots)) == 0 && len(relocation.Existing(revision.Tree, files)) == 0
+	if len(files) == 0 || moved {
+		return r.tracker.Load(revision).Fleet
+	}
+	fleet, _ := schema.Load(revision.Tree, files) // The fleet lists what is broken.
+	return fleet
 }
 
 // CheckBase fails if any part of the base could not be read. Patches are read on demand, so call it

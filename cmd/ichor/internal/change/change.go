@@ -16,6 +16,8 @@ type Change struct {
 	Old      *schema.Fleet
 	History  validate.History
 	Proposal validate.Proposal
+	// Uncompared has a warning for each cluster that Old lacks although it may not be new.
+	Uncompared []validate.Finding
 	// applied is the commit of Old if a cluster is on it, and empty if the change is to be merged.
 	applied string
 }
@@ -24,15 +26,16 @@ type Change struct {
 func (c *Change) Close() { _ = c.Repo.Close() }
 
 // Load reads the documents under path and applies the branch's changes to the tip of its base.
+// The saved paths narrow path as [Roots] describes.
 // If baseName is empty, the base is detected from CI environment variables.
-func Load(path, baseName string, getenv func(string) string, options ...schema.LoadOption) (*Change, error) {
-	return load(path, func(repo *Repository) (*Base, error) { return findBase(baseName, repo, getenv) }, options)
+func Load(path string, saved []string, baseName string, getenv func(string) string, options ...schema.LoadOption) (*Change, error) {
+	return load(path, saved, func(repo *Repository) (*Base, error) { return findBase(baseName, repo, getenv) }, options)
 }
 
 // LoadSince is [Load] for a working tree that replaces a commit instead of being merged into it.
 // That commit need not be an ancestor. If it is empty, there is no base.
-func LoadSince(path, commit string) (*Change, error) {
-	c, err := load(path, func(repo *Repository) (*Base, error) {
+func LoadSince(path string, saved []string, commit string) (*Change, error) {
+	c, err := load(path, saved, func(repo *Repository) (*Base, error) {
 		if commit == "" {
 			return nil, nil
 		}
@@ -49,8 +52,8 @@ func LoadSince(path, commit string) (*Change, error) {
 	return c, nil
 }
 
-func load(path string, base func(*Repository) (*Base, error), options []schema.LoadOption) (*Change, error) {
-	repo, err := OpenRepository(path)
+func load(path string, saved []string, base func(*Repository) (*Base, error), options []schema.LoadOption) (*Change, error) {
+	repo, err := OpenRepository(path, saved...)
 	if err != nil {
 		return nil, err
 	}
@@ -59,13 +62,15 @@ func load(path string, base func(*Repository) (*Base, error), options []schema.L
 		c.Close()
 		return nil, err
 	}
-	fleet, problems := repo.load(repo.Tree, options...)
+	fleet, problems := repo.Load(options...)
 	c.Proposal = validate.Proposal{Fleet: fleet, Problems: problems}
 	if c.Base != nil {
-		tip, fork, broken := c.Base.load(repo)
+		tip, fork := c.Base.load(repo)
+		c.Base.Moved = tip.Moved
 		c.History = c.Base.history(repo)
-		c.Old = c.History.Repair(tip, broken)
-		c.Proposal = validate.Propose(fork, tip, fleet, problems)
+		c.Old = c.History.Repair(tip.Fleet, tip.Problems)
+		c.Proposal = validate.Propose(fork, tip.Fleet, fleet, problems)
+		c.Uncompared = c.uncompared(tip)
 	}
 	if fleet.Files == 0 && (c.Old == nil || c.Old.Files == 0) && len(problems) == 0 {
 		c.Close()

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/foldertree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/relocation"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -23,10 +24,13 @@ type Repository struct {
 	Around   []string
 	Checkout *gitsource.Checkout // nil outside Git
 	Close    func() error
+	// tracker finds the working tree's clusters in commits.
+	tracker *relocation.Tracker
 }
 
 // OpenRepository opens the checkout that contains path or, outside Git, only its directory.
-func OpenRepository(path string) (*Repository, error) {
+// The saved paths narrow it as [Roots] describes.
+func OpenRepository(path string, saved ...string) (*Repository, error) {
 	full, err := filepath.Abs(path)
 	if err == nil {
 		full, err = filepath.EvalSymlinks(full)
@@ -62,8 +66,18 @@ func OpenRepository(path string) (*Repository, error) {
 	if err != nil {
 		return nil, failure.New(fmt.Errorf("cannot read %s: %w", top, err), "")
 	}
-	part := filepath.ToSlash(below)
-	return &Repository{Dir: top, Tree: tree, Roots: []string{part}, Around: validate.Around(tree, part), Checkout: checkout, Close: tree.Close}, nil
+	repo := &Repository{Dir: top, Tree: tree, Checkout: checkout, Close: tree.Close}
+	for _, root := range Roots(full, saved) {
+		repo.Roots = append(repo.Roots, filepath.ToSlash(filepath.Join(below, root)))
+	}
+	for _, root := range repo.Roots {
+		for _, dir := range validate.Around(tree, root) {
+			if !slices.Contains(repo.Around, dir) {
+				repo.Around = append(repo.Around, dir)
+			}
+		}
+	}
+	return repo, nil
 }
 
 // maxEntriesOutsideGit is far above the few thousand files of a fleet with 1,000 machines.
@@ -87,8 +101,21 @@ func checkEntryCount(path, top string, limit int) error {
 	return nil
 }
 
-// load reads the documents under Roots and those in Around that apply to them.
-func (r *Repository) load(tree fs.FS, options ...schema.LoadOption) (*schema.Fleet, []schema.Problem) {
-	fleet, problems := schema.Load(tree, slices.Concat(r.Roots, r.Around), options...)
+// Load reads the working tree's documents under Roots, and those in Around that apply to them.
+func (r *Repository) Load(options ...schema.LoadOption) (*schema.Fleet, []schema.Problem) {
+	fleet, problems := r.read(r.Tree, r.Roots, options...)
+	r.tracker = relocation.Track(fleet, r.Roots)
+	return fleet, problems
+}
+
+// loadCommit reads the same fleet from a commit, wherever its files were. It must follow Load.
+func (r *Repository) loadCommit(revision *gitsource.Revision) relocation.Earlier {
+	return r.tracker.LoadWith(revision, func(roots []string) (*schema.Fleet, []schema.Problem) {
+		return r.read(revision.Tree, roots)
+	})
+}
+
+func (r *Repository) read(tree fs.FS, roots []string, options ...schema.LoadOption) (*schema.Fleet, []schema.Problem) {
+	fleet, problems := schema.Load(tree, slices.Concat(roots, relocation.Existing(tree, r.Around)), options...)
 	return validate.TrimAround(fleet, problems, r.Around)
 }

@@ -40,7 +40,8 @@ func (c *Change) CheckRules(engine *validate.Engine, options []validate.Option) 
 		return findings
 	}
 	for _, revision := range c.unapplied() {
-		fleet, problems := c.Repo.load(revision.Tree)
+		earlier := c.Repo.loadCommit(revision)
+		fleet, problems := earlier.Fleet, earlier.Problems
 		for cluster, from := range accepted {
 			step := slices.Concat(validate.FromProblems(problems), check(from, fleet, problems))
 			if len(reconcile.StoppedBy(step).Of(cluster)) == 0 {

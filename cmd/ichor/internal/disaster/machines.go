@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/restorecheck"
@@ -21,7 +22,7 @@ import (
 
 // loadFleet reads the cluster's machines from the checkout.
 func (r *Recovery) loadFleet() error {
-	tree, problems := schema.Load(os.DirFS(r.source.Dir), []string{"."})
+	tree, problems := access.LoadFleet(os.DirFS(r.source.Dir), r.source.Roots)
 	r.source.Fleet = tree
 	cluster, err := r.source.FindCluster()
 	if err != nil {

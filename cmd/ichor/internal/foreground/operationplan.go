@@ -194,6 +194,6 @@ func sameFiles(target applyTarget, p clusterPlan) bool {
 	if err != nil {
 		return false
 	}
-	before, _ := access.LoadFleet(applied.Tree, target.paths)
+	before := access.LoadEarlier(applied, target.fleet, target.paths)
 	return reconcile.SameDeclaration(before, target.fleet, p.Name)
 }

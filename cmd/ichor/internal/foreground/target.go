@@ -96,7 +96,8 @@ func (r *Runner) appliedTarget(ctx context.Context, cluster string) (applyTarget
 	if err != nil {
 		return applyTarget{}, failure.New(err, "run 'ichor apply' first")
 	}
-	fleet, _ := access.LoadFleet(applied.Tree, r.Paths) // Its problems did not stop this cluster.
+	newest, _ := access.LoadFleet(head.Tree, r.Paths) // HEAD may be invalid.
+	fleet := access.LoadEarlier(applied, newest, r.Paths)
 	declared := fleet.Cluster(cluster)
 	if declared == nil {
 		return applyTarget{}, failure.New(fmt.Errorf("the applied commit %.12s has no TalosCluster %s", applied.Commit, cluster), "check the name and --path")

@@ -28,6 +28,8 @@ import (
 type Options struct {
 	// Dir is a checkout of the fleet. Cluster and Backup are optional if it has only one.
 	Dir, Cluster, Backup string
+	// Roots are the directories of Dir that hold the fleet. Empty means all.
+	Roots []string
 	// BundleFile and KeyFile override the checkout's secrets bundle and S3 keys.
 	BundleFile, KeyFile string
 	IdentityFiles       []string
@@ -72,7 +74,7 @@ func (s *Source) load() (err error) {
 		return failure.New(fmt.Errorf("--age-identity: %w", err), "")
 	}
 	if s.BundleFile == "" || s.From == "" && s.File == "" {
-		s.Fleet, _ = schema.Load(os.DirFS(s.Dir), []string{"."})
+		s.Fleet, _ = access.LoadFleet(os.DirFS(s.Dir), s.Roots)
 	}
 	if err := s.loadOwner(); err != nil {
 		return err

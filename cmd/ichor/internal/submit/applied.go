@@ -77,7 +77,7 @@ func (w *Workspace) appliedFleet(ctx context.Context, store statefile.Store, clu
 	if err != nil {
 		return nil, nil
 	}
-	fleet, _ := schema.Load(revision.Tree, w.roots) // Its problems did not stop this cluster.
+	fleet := access.LoadEarlier(revision, w.Fleet, w.roots)
 	fleet.Operations = w.Fleet.Operations
 	return fleet, state
 }

@@ -1,0 +1,49 @@
+//go:build !unit
+
+package reconcile
+
+import (
+	"strings"
+	"testing"
+	"testing/fstest"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+)
+
+// pushMoved commits the working tree with clusters/ renamed to infra/talos/.
+func (l *lab) pushMoved() string {
+	files := fstest.MapFS{}
+	for name, file := range l.fleet.files {
+		files[strings.Replace(name, "clusters/", "infra/talos/", 1)] = file
+	}
+	return l.source.Push(files)
+}
+
+func TestAgent_FollowsAMovedFleet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const file = "clusters/prod/cluster.yaml"
+		l := newModelLab(t, 1, 0)
+		config := l.config("agent")
+		config.Paths = []string{"clusters"}
+		first := l.run(config, allReady).Clusters[0].State.Revision.Applied
+		config.Paths = []string{"infra/talos"}
+
+		// The change rules apply to the move itself, and the cluster stays managed where it was.
+		l.replace("clusters/prod/machines/cp-1.yaml", "role: controlplane", "role: worker")
+		l.pushMoved()
+		refused := l.run(config, func(r Report) bool {
+			return len(r.Clusters) == 1 && r.Clusters[0].State != nil && r.Clusters[0].State.Revision.Refused != nil
+		}).Clusters[0].State
+		require.Contains(t, strings.Join(refused.Revision.Refused.Findings, "\n"), "role-immutable")
+		require.Equal(t, first, refused.Revision.Applied)
+		require.NotEqual(t, "NoCluster", refused.Ready.Reason)
+
+		l.replace("clusters/prod/machines/cp-1.yaml", "role: worker", "role: controlplane")
+		l.pushMoved()
+		l.replace(file, "v1.13.6", "v1.13.7")
+		upgrade := l.pushMoved()
+		l.run(config, func(r Report) bool { return allReady(r) && r.Clusters[0].State.Revision.Applied == upgrade })
+		require.Equal(t, "v1.13.7", l.runs("cp-1").TalosVersion)
+	})
+}
