@@ -15,6 +15,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/boundedfile"
@@ -23,6 +24,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
+	"ichor.maesh.dev/validate"
 )
 
 type approveFlags struct {
@@ -66,7 +68,13 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 			return fmt.Errorf("--push: %w", err)
 		}
 	}
-	fleet, problems := loadTree(f.fleet)
+	repo, err := change.OpenRepository(f.fleet, a.paths...)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = repo.Close() }()
+	tree.Dir = repo.Dir
+	fleet, problems := repo.Load()
 	if len(problems) > 0 {
 		return cannot(fmt.Errorf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].Message), "run 'ichor validate' and correct the errors")
 	}
@@ -93,6 +101,11 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 	if err != nil {
 		return err
 	}
+	if f.push {
+		if err := checkApprovalCommit(repo, rules, edits); err != nil {
+			return err
+		}
+	}
 	var approved []string
 	for _, c := range candidates {
 		a.printCandidate(c)
@@ -101,7 +114,7 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 	if err := a.confirmApproval(ctx, f, candidates); err != nil {
 		return err
 	}
-	files, err := applyEdits(f.fleet, edits)
+	files, err := applyEdits(repo.Dir, edits)
 	if err != nil {
 		return err
 	}
@@ -124,6 +137,19 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 			"run 'git push origin HEAD:refs/heads/approve-"+approved[0]+"' and merge that branch")
 	}
 	fmt.Fprintf(a.out, "Pushed branch %s.\n", a.clean(branch))
+	return nil
+}
+
+// checkApprovalCommit validates the commit of --push, which leaves out all other edits in the working tree.
+func checkApprovalCommit(repo *change.Repository, rules *validate.Engine, edits []approval.Edit) error {
+	files := map[string][]byte{}
+	for _, edit := range edits {
+		files[edit.File] = edit.After
+	}
+	if err := repo.CheckCommit(rules, files); err != nil {
+		return answerNo(fmt.Errorf("nothing was approved, because --push commits only the machines' files, and %w", err),
+			"commit your other changes and run this command again, or omit --push")
+	}
 	return nil
 }
 

@@ -41,6 +41,8 @@ type initSetup struct {
 	signerLine string
 	// teamFile is nil unless the saved state is in a bucket.
 	teamFile []byte
+	// addedTo is the fleet that gets a new cluster. It is empty if files are recovered from a backup.
+	addedTo string
 }
 
 func (s *initSetup) add(cmd *cobra.Command) {
@@ -194,6 +196,9 @@ func (a *app) finishSetup(ctx context.Context, f *initFlags, written []string) e
 			}
 		}
 		files := slices.DeleteFunc(slices.Clone(written), func(file string) bool { return !within(s.tree.Dir, file) })
+		if err := a.checkNewCluster(s.addedTo, files); err != nil {
+			return err
+		}
 		if err := s.tree.Commit(ctx, "Add cluster "+f.cluster, files); err != nil {
 			return cannot(err, "the files are written; commit them")
 		}

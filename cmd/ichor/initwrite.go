@@ -22,6 +22,7 @@ import (
 // addCluster is what init and import share: it writes the files that build returns, with the
 // identity, the backup and the repository's own files. It writes nothing if it fails.
 func (a *app) addCluster(ctx context.Context, f *initFlags, dir string, build func(*initKeys) (map[string][]byte, error)) (*initKeys, []string, error) {
+	f.setup.addedTo = dir
 	keys, err := a.initKeys(f, dir)
 	if err != nil {
 		return nil, nil, err

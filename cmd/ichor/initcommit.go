@@ -1,0 +1,39 @@
+package main
+
+import (
+	"path/filepath"
+
+	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/internal/file/boundedfile"
+)
+
+// checkNewCluster validates the commit that adds files to the fleet in dir. A cluster that is valid
+// alone may conflict with those that are committed. It checks nothing if dir is empty.
+func (a *app) checkNewCluster(dir string, written []string) error {
+	if dir == "" {
+		return nil
+	}
+	repo, err := change.OpenRepository(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = repo.Close() }()
+	files := map[string][]byte{}
+	for _, file := range written {
+		name, err := filepath.Rel(repo.Dir, resolved(file))
+		if err == nil {
+			files[filepath.ToSlash(name)], err = boundedfile.Read(file)
+		}
+		if err != nil {
+			return cannot(err, "the files are written; commit them")
+		}
+	}
+	engine, err := a.engine()
+	if err != nil {
+		return err
+	}
+	if err := repo.CheckCommit(engine, files); err != nil {
+		return answerNo(err, "the files are written; correct them until 'ichor validate' passes, and commit them")
+	}
+	return nil
+}
