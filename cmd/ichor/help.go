@@ -14,9 +14,9 @@ import (
 type helpGroup struct{ title, patterns string }
 
 var commandGroups = []helpGroup{
-	{"Setup Commands:", "init import discover approve apply check config agent"},
+	{"Setup Commands:", "init import discover approve check config agent"},
 	{"Repository Commands:", "validate plan render migrate secrets manifests policy schema schematic"},
-	{"Cluster Commands:", "status history ui cluster node etcd operation support kubeconfig talosconfig"},
+	{"Cluster Commands:", "apply status history ui cluster node etcd operation support kubeconfig talosconfig"},
 	{"Backup Commands:", "backup restore"},
 	{"Advanced Commands:", "run-op state audit"},
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/schema"
 )
 
 // unknownCommandError is a name that is none of the commands under another.
@@ -24,12 +25,23 @@ func (e *unknownCommandError) Error() string {
 	return fmt.Sprintf("%s has no command %q", e.holder.CommandPath(), e.name)
 }
 
+// foreignCommands says what to do instead of the commands that users know from Flux, Helm or Terraform.
+var foreignCommands = map[string]string{
+	"diff":      "run 'ichor plan'",
+	"reconcile": "run 'ichor apply', or push the commit if an agent is running",
+	"rollback":  "revert the commit with 'git revert'; 'ichor history' lists the commits",
+	"suspend":   "annotate the cluster or machine with " + schema.AnnotationPaused + ", or set spec.suspend in a backup",
+}
+
 // mistyped says what is wrong with a command's arguments in the words of its usage line, and which command may have been meant.
 func mistyped(cmd *cobra.Command, given []string, err error) error {
 	hint := "see '" + cmd.CommandPath() + " --help'"
 	if unknown, ok := errors.AsType[*unknownCommandError](err); ok {
 		if meant := likelyMeant(unknown.holder, unknown.name); len(meant) > 0 {
 			hint = "did you mean '" + strings.Join(meant, "', or '") + "'? " + hint
+		}
+		if advice := foreignCommands[unknown.name]; advice != "" && !unknown.holder.HasParent() {
+			hint = advice
 		}
 		return usageError(err, hint)
 	}

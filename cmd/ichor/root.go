@@ -95,6 +95,11 @@ Start with 'ichor init', or with 'ichor import' for an existing cluster.
 Every flag has an environment variable: --age-identity is ICHOR_AGE_IDENTITY. 'ichor config' saves
 defaults. Commands exit 0 on success, 1 if a check fails or a request is refused, and 2 if they
 cannot run.`,
+		Example: `  ichor init fleet --cluster lab --control-plane cp-1=10.0.0.11 --save-config --commit
+  cd fleet
+  ichor approve --all --push
+  ichor apply
+  ichor status`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
