@@ -30,6 +30,9 @@ func TestAgent_FollowsAMovedFleet(t *testing.T) {
 		config.Paths = []string{"infra/talos"}
 
 		// The change rules apply to the move itself, and the cluster stays managed where it was.
+		// A valid commit outside the path is not applied either.
+		l.replace("clusters/prod/machines/cp-1.yaml", "role: controlplane", "role: controlplane # outside the path")
+		l.source.Push(l.fleet.files)
 		l.replace("clusters/prod/machines/cp-1.yaml", "role: controlplane", "role: worker")
 		l.pushMoved()
 		refused := l.run(config, func(r Report) bool {

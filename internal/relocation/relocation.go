@@ -92,13 +92,13 @@ func (t *Tracker) LoadWith(revision *gitsource.Revision, load func(roots []strin
 	return earlier
 }
 
-// filesOf returns the earlier files of a cluster. If a whole root has moved, it adds its policies,
-// and the clusters that have been deleted since, because their removal must be validated.
+// filesOf returns the earlier files of a cluster. If its root had no cluster yet, the whole root has moved, and it adds
+// its policies and the clusters that have been deleted since, because their removal must be validated.
 func (t *Tracker) filesOf(whole *repository, was declaration, cluster *schema.TalosCluster) []string {
 	root := t.rootOf(cluster.Source.File)
 	directory := earlierRoot(root, cluster.Source.File, was.file)
 	files := whole.filesOf(was, directory, t.fleet)
-	if len(Existing(whole.fleet.Tree, []string{root})) > 0 {
+	if slices.ContainsFunc(whole.fleet.Clusters, func(c *schema.TalosCluster) bool { return within(root, c.Source.File) }) {
 		return files
 	}
 	for _, policy := range whole.fleet.Policies {

@@ -48,19 +48,20 @@ func TestTracker_Load(t *testing.T) {
 		before, beside files
 		want           string
 	}{
-		"not moved":         {before: files{"new/prod/c.yaml": prod, "old/m.yaml": one}, want: "new/prod/c.yaml"},
-		"new":               {before: files{"old/lab/c.yaml": lab}},
-		"only the name":     {before: files{"old/prod/c.yaml": cluster("prod", labID)}},
-		"ignored":           {before: files{"old/prod/c.yaml": prod, schema.IgnoreFile: "/old/"}},
-		"from the top":      {before: files{"prod/c.yaml": prod, "prod/m.yaml": one}, want: "prod/c.yaml prod/m.yaml"},
-		"renamed":           {before: files{"old/a/c.yaml": cluster("a", prodID)}, want: "old/a/c.yaml"},
-		"deleted machine":   {before: files{"old/prod/c.yaml": prod, "old/m.yaml": two}, want: "old/prod/c.yaml old/m.yaml"},
-		"distant machines":  {before: files{"old/prod/c.yaml": prod, "a/1.yaml": one, "a/2.yaml": two}, want: "old/prod/c.yaml a/1.yaml"},
-		"deleted cluster":   {before: files{"old/prod/c.yaml": prod, "old/lab/c.yaml": lab}, want: "old/lab/c.yaml old/prod/c.yaml"},
-		"cluster left over": {before: files{"old/prod/c.yaml": prod, "old/lab/c.yaml": lab}, beside: files{"old/lab/c.yaml": lab}, want: "old/prod/c.yaml"},
-		"root existed":      {before: files{"old/prod/c.yaml": prod, "old/lab/c.yaml": lab, "new/README.md": ""}, want: "old/prod/c.yaml"},
-		"policy":            {before: files{"old/prod/c.yaml": prod, "old/p.yaml": policy, "other/p.yaml": policy}, want: "old/prod/c.yaml old/p.yaml"},
-		"unreadable":        {before: files{"old/prod/c.yaml": strings.TrimSuffix(prod, "}")}, want: "problem:old/prod/c.yaml"},
+		"not moved":          {before: files{"new/prod/c.yaml": prod, "old/m.yaml": one}, want: "new/prod/c.yaml"},
+		"new":                {before: files{"old/lab/c.yaml": lab}},
+		"only the name":      {before: files{"old/prod/c.yaml": cluster("prod", labID)}},
+		"ignored":            {before: files{"old/prod/c.yaml": prod, schema.IgnoreFile: "/old/"}},
+		"from the top":       {before: files{"prod/c.yaml": prod, "prod/m.yaml": one}, want: "prod/c.yaml prod/m.yaml"},
+		"renamed":            {before: files{"old/a/c.yaml": cluster("a", prodID)}, want: "old/a/c.yaml"},
+		"deleted machine":    {before: files{"old/prod/c.yaml": prod, "old/m.yaml": two}, want: "old/prod/c.yaml old/m.yaml"},
+		"distant machines":   {before: files{"old/prod/c.yaml": prod, "a/1.yaml": one, "a/2.yaml": two}, want: "old/prod/c.yaml a/1.yaml"},
+		"deleted cluster":    {before: files{"old/prod/c.yaml": prod, "old/lab/c.yaml": lab}, want: "old/lab/c.yaml old/prod/c.yaml"},
+		"cluster left over":  {before: files{"old/prod/c.yaml": prod, "old/lab/c.yaml": lab}, beside: files{"old/lab/c.yaml": lab}, want: "old/prod/c.yaml"},
+		"root existed":       {before: files{"old/prod/c.yaml": prod, "old/lab/c.yaml": lab, "new/README.md": ""}, want: "old/lab/c.yaml old/prod/c.yaml"},
+		"root had a cluster": {before: files{"old/prod/c.yaml": prod, "old/p.yaml": policy, "new/lab/c.yaml": lab}, want: "new/lab/c.yaml old/prod/c.yaml"},
+		"policy":             {before: files{"old/prod/c.yaml": prod, "old/p.yaml": policy, "other/p.yaml": policy}, want: "old/prod/c.yaml old/p.yaml"},
+		"unreadable":         {before: files{"old/prod/c.yaml": strings.TrimSuffix(prod, "}")}, want: "problem:old/prod/c.yaml"},
 	} {
 		now := files{"new/prod/c.yaml": prod, "new/prod/m.yaml": one}
 		maps.Copy(now, c.beside)

@@ -42,10 +42,13 @@ func (h *History) Follow(head *gitsource.Revision, now time.Time) {
 }
 
 // read loads the documents of a revision. The caller holds h.mu.
-func (h *History) read(revision *gitsource.Revision) (*schema.Fleet, []schema.Problem) {
+func (h *History) read(revision *gitsource.Revision) *Contents {
 	if h.followed.tracker == nil || revision.Commit == h.followed.commit {
-		return schema.Load(revision.Tree, h.config.Roots, schema.Cached(&h.decoded))
+		fleet, problems := schema.Load(revision.Tree, h.config.Roots, schema.Cached(&h.decoded))
+		return NewContents(revision, fleet, problems)
 	}
 	earlier := h.followed.tracker.Load(revision, schema.Cached(&h.decoded))
-	return earlier.Fleet, earlier.Problems
+	contents := NewContents(revision, earlier.Fleet, earlier.Problems)
+	contents.outsideRoots = earlier.Moved
+	return contents
 }

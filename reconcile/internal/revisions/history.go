@@ -104,8 +104,7 @@ func (h *History) Load(revision *gitsource.Revision) *Contents {
 	if len(h.loaded) >= maxLoaded {
 		clear(h.loaded)
 	}
-	fleet, problems := h.read(revision)
-	contents := NewContents(revision, fleet, problems)
+	contents := h.read(revision)
 	h.loaded[revision.Commit] = contents
 	return contents
 }
