@@ -21,19 +21,35 @@ const (
 	// maxEmbedded is how many levels of YAML inside a string are searched.
 	maxEmbedded = 3
 	// maxInnerParts bounds the parts of one value, because each makes every message slower to search.
+	// Each kind of part has its own bound, so that a long file does not crowd out the password at its end.
 	maxInnerParts = 2000
 )
 
 var (
+	// assignment matches a name and its whole value, which may contain the separators of other values.
+	assignment = regexp.MustCompile(`([\w.-]+)["']?[ \t]*=[ \t]*("[^"]*"|'[^']*'|[^\s&;]+)`)
 	// addresses matches IPv4 addresses, networks and ports.
 	addresses = regexp.MustCompile(`^\d{1,5}(?:[.:/,]\d{1,5})+$`)
 	// random matches a part of a token that no name has: a long run of letters and digits.
 	random = regexp.MustCompile(`[A-Za-z0-9]{13,}`)
 )
 
+// parts are the secrets that have been found in one value.
+type parts struct {
+	found  map[string]bool
+	counts map[partKind]int
+}
+
+// partKind is the evidence that a part is a secret.
+type partKind struct{ hasSecretName, isAssigned bool }
+
+func newSearch() innerSearch {
+	return innerSearch{parts: &parts{found: map[string]bool{}, counts: map[partKind]int{}}}
+}
+
 // innerSearch finds the secrets inside one value.
 type innerSearch struct {
-	found map[string]bool
+	*parts
 	// inObject is set in a Kubernetes object, apart from a Secret's data. Most values there are names.
 	inObject bool
 	// inSecret is set in a Secret's data, which may be in base64.
@@ -43,10 +59,11 @@ type innerSearch struct {
 
 // add notes a part of a value if it may be a secret. A phrase counts only if it is assigned to something.
 func (s innerSearch) add(name, part string, isAssigned bool) {
-	if len(part) < scrub.MinLength || s.found[part] || len(s.found) >= maxInnerParts {
+	if len(part) < scrub.MinLength || s.found[part] || !s.isSecret(name, part, isAssigned) {
 		return
 	}
-	if s.isSecret(name, part, isAssigned) {
+	if kind := (partKind{SuggestsSecret(name), isAssigned}); s.counts[kind] < maxInnerParts {
+		s.counts[kind]++
 		s.found[part] = true
 	}
 }
@@ -72,6 +89,7 @@ func (s innerSearch) text(name, text string) {
 	}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
+		s.wholeValues(line)
 		var last piece
 		piece{line, 0, len(line)}.split(separators, func(p piece) {
 			// A step that finds no separator repeats the piece.
@@ -81,6 +99,21 @@ func (s innerSearch) text(name, text string) {
 			last = p
 		})
 		name = ""
+	}
+}
+
+// wholeValues adds the passwords of URLs and the values of assignments, which splitting may cut apart.
+func (s innerSearch) wholeValues(line string) {
+	if strings.Contains(line, "@") {
+		for _, match := range cleartext.Userinfo.FindAllStringSubmatch(line, -1) {
+			_, password, _ := strings.Cut(match[2], ":")
+			s.add("password", password, true)
+		}
+	}
+	if strings.Contains(strings.TrimRight(line, "="), "=") {
+		for _, match := range assignment.FindAllStringSubmatch(line, -1) {
+			s.add(match[1], strings.Trim(match[2], `"'`), true)
+		}
 	}
 }
 
@@ -136,7 +169,7 @@ func (s innerSearch) mapping(node *yaml.Node, depth int) {
 		name, value := node.Content[n].Value, node.Content[n+1]
 		if fields["kind"] == "Secret" && (name == "data" || name == "stringData") {
 			for i := 1; i < len(value.Content); i += 2 {
-				innerSearch{found: s.found, inSecret: true, embedded: s.embedded}.node(value.Content[i-1].Value, value.Content[i], depth+1)
+				innerSearch{parts: s.parts, inSecret: true, embedded: s.embedded}.node(value.Content[i-1].Value, value.Content[i], depth+1)
 			}
 			continue
 		}

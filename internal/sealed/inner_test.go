@@ -3,11 +3,21 @@ package sealed
 import (
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
+
+// manyLines returns more distinct lines than a value has parts.
+func manyLines(format string) string {
+	var text strings.Builder
+	for n := range maxInnerParts + 1 {
+		fmt.Fprintf(&text, format, n)
+	}
+	return text.String()
+}
 
 func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 	const secret = "Zq7made9up4value"
@@ -27,6 +37,13 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 		{"flag in a variable", "EXTRA_ARGS=--token=madeup-0002-bbbb", "madeup-0002-bbbb"},
 		{"flag with a space", "agent --level warning --password swordfish kube-system", "swordfish"},
 		{"password with separators", "agent --password=p@ss:w/rd --level=warning", "p@ss:w/rd"},
+		{"URL's password with brackets", "postgres://app:Xy7(a,9Q)z@db.example/app", "Xy7(a,9Q)z"},
+		{"URL's password with separators", "https://app:k9;Tr4&z:Q1@db.example/app", "k9;Tr4&z:Q1"},
+		{"quoted password", `a=1 password="it's-9x" b=2`, "it's-9x"},
+		{"password with a quote", "user=bob;password=Ab1'x9Q;x=1", "Ab1'x9Q"},
+		{"URL in a ConfigMap", object + "kind: ConfigMap\ndata: {u: 'postgres://app:Xy7,a9Qz@db/app'}\n", "Xy7,a9Qz"},
+		{"variable after many certificates", manyLines("MIIFazCCA1OgAwIBAgIRAIIQz7DSQONZ%05d\n") + "SITE=" + secret, secret},
+		{"key after many URLs", manyLines("server https://n%d.corp.example:8443/v1\n") + "TS_AUTHKEY=" + secret, secret},
 		{"base64", "key = YWJj/2RlZg== # backup\n", "YWJj/2RlZg=="},
 		{"fields", "MONITOR ups@10.0.0.11 1 backup " + secret + " secondary\n", secret},
 		{"XML", "<login><user>backup</user><password>swordfish</password></login>", "swordfish"},
@@ -54,7 +71,8 @@ func TestScalars_OrdinaryValues(t *testing.T) {
 	require.Empty(t, Scalars([]byte(`{oidc-client-id: kubernetes, oidc-groups-claim: groups, name: tailscale, effect: NoSchedule,
 		size: 100GiB, timeout: 1h30m0s, max: 1048576, version: v1.36.2, registry: docker.io}`)))
 	for _, patch := range []string{"password: swordfish", "env: {DB_PASS: swordfish}", "presharedKey: swordfish", "tokens: {token: [swordfish]}",
-		"env: [{name: TOKEN, value: swordfish}]", "{a: &a swordfish, password: *a}", "content: swordfish", "swordfish"} {
+		"env: [{name: TOKEN, value: swordfish}]", "{a: &a swordfish, password: *a}", "content: swordfish", "swordfish",
+		"PASSWORD_DB: swordfish", "passwords: [swordfish]", "SECRET_KEY_BASE: swordfish", "PASSCODE: swordfish", "token2: swordfish"} {
 		require.Equal(t, []string{"swordfish"}, Scalars([]byte(patch)), patch)
 	}
 	for _, value := range []string{"dXNlcjpwYXNz", "123456789012", "203.0.113.7", "private.example", "kanarienvogel"} {

@@ -23,6 +23,8 @@ var (
 	// shortName matches the names that are too vague to report a plain file for, but suggest a
 	// secret in an encrypted one.
 	shortName = regexp.MustCompile(`(?:^|[^A-Za-z])(?i:pass|pwd?|pin|psk|key|auth|bearer|credentials?)$|[a-z](?:Key|Pass)$`)
+	// longName matches the names that go on after the word that suggests a secret.
+	longName = regexp.MustCompile(`(?i)pass(?:w|code|phrase)|secret.?key|(?:secret|token)s?.?\d*$`)
 )
 
 // publicHosts are the registries and forges that encrypted credentials and URLs name. Hiding them
@@ -41,7 +43,7 @@ func isWord(value string) bool { return len(value) <= maxWord && word.MatchStrin
 
 // SuggestsSecret reports whether the name of a setting makes even an ordinary value a secret.
 func SuggestsSecret(name string) bool {
-	return cleartext.NamesSecret(name) || shortName.MatchString(name)
+	return cleartext.NamesSecret(name) || shortName.MatchString(name) || longName.MatchString(name)
 }
 
 // Secrets returns what logs and messages must hide of a setting's value: the value, unless it is
@@ -58,7 +60,7 @@ func Secrets(name, value string) []string {
 		}
 		return nil
 	}
-	search := innerSearch{found: map[string]bool{}}
+	search := newSearch()
 	search.text(name, value)
 	search.found[value] = true
 	return slices.Sorted(maps.Keys(search.found))
