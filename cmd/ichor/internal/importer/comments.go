@@ -71,7 +71,7 @@ func (b *builder) rescueComments() {
 			continue
 		}
 		block := c.block()
-		if LooksSecret([]byte(block)) || b.Secrets.In(block) {
+		if LooksSecret([]byte(block)) || b.Secrets.In(block) || hasToken(c.lines) {
 			b.Notef("%s:%d: the comment is not imported, because it may contain a secret", c.file, c.line)
 			continue
 		}
@@ -85,6 +85,14 @@ func (b *builder) rescueComments() {
 		}
 		b.Notef("%s: comments that have no place in a patch or schematic are now at the top of cluster.yaml or the machine's file", c.file)
 	}
+}
+
+var longRun = regexp.MustCompile(`[A-Za-z0-9]{13,}`)
+
+// hasToken reports whether a comment has a run of letters and digits that is too long for a word.
+func hasToken(lines []string) bool {
+	runs := longRun.FindAllString(strings.Join(lines, " "), -1)
+	return slices.ContainsFunc(runs, func(run string) bool { return strings.ContainsAny(run, "0123456789") })
 }
 
 func (c userComment) block() string {

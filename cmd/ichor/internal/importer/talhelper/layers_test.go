@@ -79,7 +79,7 @@ func TestImport_KeepsEveryComment(t *testing.T) {
 	notes, files, _ := imported(t, map[string]string{
 		"talconfig.yaml": "# yaml-language-server: $schema=talconfig.json\n# The lab.\n" + minimal + `    nameservers: [10.0.0.2] # The router.
     # password: canary-of-old
-    nodeLabels: {rack: a}
+    nodeLabels: {rack: a} # For the VPN: canary4kQ8xZt2Lm9
 patches:
   # Above the entry.
   - |-
@@ -97,6 +97,7 @@ patches:
 	require.Regexp(t, "^# From talconfig.yaml:3, at clusterName:\n# The lab.\n\n# From json.yaml:2:\n# Breaks our resolver.\n\napiVersion", files["cluster.yaml"])
 	require.Regexp(t, "^# From talconfig.yaml:12, at nodes.nameservers:\n# The router.\n\napiVersion", files["machines/cp.yaml"])
 	require.Contains(t, notes, "talconfig.yaml:14: the comment is not imported, because it may contain a secret")
+	require.NotContains(t, files["machines/cp.yaml"], "canary")
 	require.Contains(t, notes, "json.yaml: the JSON patch is replaced by its result")
 }
 

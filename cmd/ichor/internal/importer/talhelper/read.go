@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/mod/semver"
@@ -129,7 +130,12 @@ func (r *reader) read(ctx context.Context) {
 	if r.err != nil {
 		return
 	}
-	r.source.KeepComments(r.File, 0, talconfig.text)
+	// The user has checked the settings of a private file, but perhaps not its comments.
+	if slices.ContainsFunc(r.Public, func(name string) bool { return importer.SameFile(name, r.File) }) {
+		r.source.Notef("%s: its comments are not imported, because the file is private", r.File)
+	} else {
+		r.source.KeepComments(r.File, 0, talconfig.text)
+	}
 	r.top = r.section(field{file: r.File, node: documents[0]}, clusterKeys)
 	for _, key := range []string{"clusterName", "endpoint", "nodes"} {
 		if f := r.top[key]; f.empty() || f.node.Value == "" && len(f.node.Content) == 0 {
