@@ -2,6 +2,8 @@ package main
 
 import (
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,16 +15,47 @@ import (
 )
 
 // Every command finds the fleet in the same way. It starts at the directory that it is given, or
-// else at the nearest one with a cluster. Within that, it reads only the saved paths.
+// else at the nearest one with a cluster. Within that, it reads only the saved paths, unless
+// it names something that they lack.
 
 // findFleet sets the default of --fleet and the saved paths. It must run after the flags are filled.
-func (a *app) findFleet(cmd *cobra.Command) error {
-	a.paths = a.savedPaths(cmd.Flags())
+func (a *app) findFleet(cmd *cobra.Command, args []string) error {
+	flags := cmd.Flags()
+	a.paths = a.savedPaths(flags)
 	// In a command that calls it --repo, the name is an alias, and the whole checkout is meant.
-	if flag := cmd.Flags().Lookup("fleet"); flag != nil && flag.Name == "fleet" && !flag.Changed {
-		return flag.Value.Set(change.Enclosing("."))
+	if flag := flags.Lookup("fleet"); flag != nil && flag.Name == "fleet" && !flag.Changed {
+		if err := flag.Value.Set(change.Enclosing(".")); err != nil {
+			return err
+		}
+	}
+	name := namedTarget(cmd, args)
+	if name == "" || len(a.paths) == 0 || flags.Lookup("path") != nil {
+		return nil
+	}
+	// A saved path must not hide a second fleet of the repository from its backups and restores.
+	if fleet, _ := loadTree(change.Enclosing(checkoutFlag(cmd)), a.paths...); !declares(fleet, name) {
+		a.paths = nil
 	}
 	return nil
+}
+
+var takesTarget = regexp.MustCompile(`CLUSTER|MACHINE|PATH`)
+
+// namedTarget returns the cluster, machine or directory that a command line names, or "".
+func namedTarget(cmd *cobra.Command, args []string) string {
+	if cluster := cmd.Flags().Lookup("cluster"); cluster != nil && cluster.Changed {
+		return cluster.Value.String()
+	}
+	if len(args) > 0 && takesTarget.MatchString(cmd.Use) {
+		return args[0]
+	}
+	return ""
+}
+
+// declares reports whether a fleet has a cluster or machine, even one that does not decode.
+func declares(fleet *schema.Fleet, name string) bool {
+	hasName := func(m *schema.TalosMachine) bool { return m.Metadata.Name == name }
+	return fleet.ClusterFor("", name) == name || slices.ContainsFunc(fleet.Machines, hasName)
 }
 
 // savedPaths returns what --path is, or would be if the command had that flag.

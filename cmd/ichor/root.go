@@ -102,7 +102,7 @@ cannot run.`,
   ichor status`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			sealed.UseTerminal(a.keyTerminal(cmd))
 			a.typed = typedFlags(cmd)
 			if err := flagsFromEnvironment(cmd, a.getenv); err != nil {
@@ -113,7 +113,7 @@ cannot run.`,
 			}
 			a.offerSharedState(cmd)
 			a.branchIsProtected = cmd.Flags().Lookup("state") != nil && a.savedViaState()
-			return cmp.Or(a.findFleet(cmd), useNodeProxy(cmd), a.checkOutput(cmd))
+			return cmp.Or(a.findFleet(cmd, args), useNodeProxy(cmd), a.checkOutput(cmd))
 		},
 	}
 	addNodeProxy(root)

@@ -3,13 +3,14 @@ package change
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
 )
 
 // Roots returns the directories of dir that hold the fleet, relative to dir. They are the saved
-// paths, which start at the top of the checkout, that exist below dir. If there are none, as in
+// paths, which start at the top of the checkout, that exist below dir. If they hold no cluster, as in
 // another repository or in a part of the fleet, it is dir itself.
 func Roots(dir string, saved []string) []string {
 	whole := []string{"."}
@@ -35,7 +36,7 @@ func Roots(dir string, saved []string) []string {
 			roots = append(roots, filepath.ToSlash(root))
 		}
 	}
-	if len(roots) == 0 {
+	if !slices.ContainsFunc(roots, func(root string) bool { return containsCluster(os.DirFS(here), root) }) {
 		return whole
 	}
 	return roots

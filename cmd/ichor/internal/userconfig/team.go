@@ -27,7 +27,7 @@ type Team struct {
 
 // ReadTeam reads the [TeamFile] of a checkout. It returns nil if there is none.
 func ReadTeam(checkout string) (*Team, error) {
-	f := &File{Path: filepath.Join(checkout, TeamFile)}
+	f := &File{Path: filepath.Join(checkout, TeamFile), skipsUnknown: true}
 	info, err := os.Lstat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

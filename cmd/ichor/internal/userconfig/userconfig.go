@@ -57,6 +57,8 @@ type File struct {
 	Path     string
 	home     string
 	document yaml.Node
+	// skipsUnknown is set for a file that a later release may have written for everyone.
+	skipsUnknown bool
 }
 
 // Load reads the file that ICHOR_CONFIG names, or the default one. A missing file is empty.
@@ -115,6 +117,9 @@ func (f *File) parse(data []byte) error {
 	}
 	for pair := range slices.Chunk(f.root().Content, 2) {
 		key, values := pair[0], items(pair[1])
+		if _, known := keys[key.Value]; !known && f.skipsUnknown {
+			continue
+		}
 		err := checkKey(key.Value, len(values))
 		switch {
 		case err != nil:
