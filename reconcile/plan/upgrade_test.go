@@ -114,3 +114,13 @@ func TestPlan_PatchedImages(t *testing.T) {
 	require.Equal(t, 3, dns.Counts.Live)
 	require.Equal(t, "sync-manifests", dns.Steps[len(dns.Steps)-1].Action)
 }
+
+func TestPlan_UpgradeOfAClusterWithABackup(t *testing.T) {
+	base := newRepository(t)
+	base.write("clusters/prod/backup.yaml", `{apiVersion: ichor.maesh.dev/v1alpha1, kind: TalosEtcdBackup, metadata: {name: hourly},
+  spec: {clusterRef: {name: prod}, schedule: "15 * * * *", destination: {s3: {endpoint: "https://s3.example.com", bucket: etcd-backups, prefix: prod}}}}`)
+	change := base.copy()
+	change.edit("clusters/prod/cluster.yaml", "talosVersion: v1.13.6", "talosVersion: v1.13.7")
+	report := change.planned(base, base.identities)
+	require.Len(t, report.Clusters[0].Reboots, 5, report.Clusters[0].Notes)
+}

@@ -57,6 +57,9 @@ func Settled(in core.Input, configs map[string]core.ConfigView) core.Input {
 	Approve(up.State, up.Cluster, begin)
 	f := Foretell(up)
 	in.State, in.Seen = f.End.Next, f.Seen
+	if record := in.State.Bootstrap; record != nil {
+		record.AwaitsKubernetes = false // The forecast of a creation starts no API server.
+	}
 	return in
 }
 
