@@ -70,7 +70,7 @@ func TestOnlyTheRootsAreRead(t *testing.T) {
 func TestARootThatCannotBeReadStopsAll(t *testing.T) {
 	files := map[string]string{"clusters/prod/cluster.yaml": clusterYAML, "README.md": "hello"}
 	for root, want := range map[string]string{
-		"cluster":         "cluster: [] cluster does not exist in the repository; check the roots",
+		"cluster":         "cluster: [] cluster does not exist in the repository; correct --path, or the saved one with 'ichor config set path DIR'",
 		"..":              `..: [] the root ".." is not inside the repository; use a path relative to the top of the repository`,
 		"clusters/../../": `clusters/../../: [] the root "clusters/../../" is not inside the repository`,
 		"/etc":            `/etc: [] the root "/etc" is not inside the repository`,

@@ -92,7 +92,7 @@ func (w *walker) plainPath(name string) (fs.FileInfo, error) {
 	info, err := lstat(w.tree, name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s does not exist in the repository; check the roots", printable.Text(name))
+		return nil, fmt.Errorf("%s does not exist in the repository; correct --path, or the saved one with 'ichor config set path DIR'", printable.Text(name))
 	case err != nil:
 		return nil, fmt.Errorf("cannot read %s: %w", printable.Text(name), err)
 	case !info.IsDir() && !info.Mode().IsRegular():

@@ -46,7 +46,8 @@ func (r renderedMachine) checkAddressFamily() {
 	}
 	r.groups.add(r.machine, ruleAddressFamily, Warning, cmp.Or(r.Patched[r.ServiceSubnets[0]], place(&r.cluster.Source, "spec.network.serviceSubnets")),
 		fmt.Sprintf("the machine's endpoint is %[1]s and the service network is %[2]s, so the kubelet starts only if the machine has an %[2]s address too; "+
-			"until etcd has started, set %[1]s networks in spec.network; if it has both, set the kubelet's nodeIP.validSubnets to [%[3]q] in a patch", own, other, all))
+			"until etcd has started, set %[1]s networks in spec.network, beside %[2]s ones if other machines need those; "+
+			"if it has both, set the kubelet's nodeIP.validSubnets to [%[3]q] in a patch", own, other, all))
 }
 
 // checkNetworkSizes reports what Talos refuses from contract v1.14, and accepts before.

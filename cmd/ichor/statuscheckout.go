@@ -52,11 +52,15 @@ func (a *app) headOptions(dir string) localhead.Options {
 	if err != nil {
 		return localhead.Options{}
 	}
-	options := localhead.Options{Dir: dir, Watched: a.agentWatches(dir), Apply: a.nextCommand("apply"), Push: "git push"}
+	push := "push"
+	if a.branchIsProtected {
+		push += " origin HEAD:refs/heads/" + a.reviewBranch()
+	}
+	options := localhead.Options{Dir: dir, Watched: a.agentWatches(dir), Apply: a.nextCommand("apply"), Push: "git " + push}
 	if here, err := os.Getwd(); err == nil && resolved(here) == resolved(checkout.Dir) {
 		return options
 	}
-	options.Push = "git -C " + quoted(checkout.Dir) + " push"
+	options.Push = "git -C " + quoted(checkout.Dir) + " " + push
 	if a.typed["fleet"] == nil && dir != "." {
 		options.Apply += " --fleet " + quoted(dir)
 	}

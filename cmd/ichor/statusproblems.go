@@ -37,10 +37,13 @@ func (a *app) printProblems(c reconcile.ClusterStatus) {
 func (a *app) printer(out io.Writer, indent string) explain.Printer {
 	printer := explain.Printer{Out: out, Indent: indent, Amend: a.withTypedFlags}
 	if a.branchIsProtected {
-		printer.ReviewBranch = a.clock.Now().Format("fix-20060102-150405")
+		printer.ReviewBranch = a.reviewBranch()
 	}
 	if file, is := out.(*os.File); is {
 		printer.Columns, _, _ = term.GetSize(int(file.Fd())) // Anything but a terminal has no width.
 	}
 	return printer
 }
+
+// reviewBranch returns a new name for a branch that advice pushes instead of a protected one.
+func (a *app) reviewBranch() string { return a.clock.Now().Format("fix-20060102-150405") }

@@ -14,7 +14,7 @@ var statuses = []Info{
 	{"Locked", Notice, 0, "Another process, such as a recovery, holds the cluster lock", either{do("let that process finish, or run it again if it was interrupted")}, "guides/disaster.md#if-it-stops"},
 	{"GitUnavailable", Fault, StopsAgent, "The agent cannot read the repository", either{run("ichor check")}, "git.md#errors"},
 	{"RevisionRefused", Fault, NeedsOperator | StopsAgent, "The newest commit is refused, and no earlier one is usable", either{edit("correct the findings"), remedy.Revert, run("ichor validate").When("to test a correction")}, "git.md#a-commit-was-refused"},
-	{"RevisionRewound", Fault, NeedsOperator | StopsAgent, "The branch was force-pushed, so new commits are not applied", either{do("restore the history, or start the agent once with --allow-rewind")}, "git.md#force-pushes"},
+	{"RevisionRewound", Fault, NeedsOperator | StopsAgent, "The branch was force-pushed, so new commits are not applied", either{do("restore the history, or start the agent once with --allow-rewind"), do("merge the applied commit").When("if 'ichor apply' ran on another branch")}, "git.md#force-pushes"},
 	{"IdentityUnusable", Fault, NeedsOperator | StopsAgent, "Ichor cannot load its age identity", either{do("correct the file given as --age-identity; no restart is needed")}, ""},
 	{"WrongIdentity", Fault, NeedsOperator | StopsAgent, "The secrets bundle is not encrypted to this age identity", either{do("correct the file given as --age-identity, or add it as a recipient")}, "secrets.md#change-recipients"},
 	{"SecretsUnreadable", Fault, NeedsOperator | StopsAgent, "The secrets bundle is missing or damaged", either{edit("restore it from the Git history"), remedy.UseNewerState}, ""},
