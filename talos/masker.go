@@ -61,6 +61,7 @@ func (m *masker) fromGit(r *Rendered) (string, error) {
 		return m.text(r.Config, plainFiles)
 	}
 	maps.Copy(m.shown, m.learn(r.plain))
+	m.shown[setting{"image", r.declaredInstaller}] = true
 	return m.text(r.Config, mixedFiles)
 }
 

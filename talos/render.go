@@ -79,6 +79,8 @@ type Rendered struct {
 	hidden encryptedValues
 	// plain generates the config from plain files alone. It is nil if all of Config comes from them.
 	plain func() (config.Provider, error)
+	// declaredInstaller is public even if plain lacks it, as it does if only an encrypted patch selects the disk.
+	declaredInstaller string
 	// defaults generates the config as it is before the patches. It may be nil.
 	defaults func() (config.Provider, error)
 	// hostname is what the patches left of it.
@@ -237,6 +239,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	rendered.Config = loaded
 	rendered.Bytes = text
 	rendered.plain = r.bare().withoutEncrypted(patches)
+	rendered.declaredInstaller = r.target().Image
 	rendered.Warnings = r.redact(warnings, base, mode)
 	return rendered, nil
 }
