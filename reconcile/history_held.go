@@ -67,7 +67,7 @@ func (w *worker) changeOf(hash string) revisions.Change {
 	if err != nil {
 		return revisions.Change{}
 	}
-	return w.agent.history.Load(commit).ChangeSince(w.agent.history.Load(parent), w.name)
+	return w.agent.history.Load(commit).ChangeSince(w.agent.history.LoadToCompare(parent), w.name)
 }
 
 // filesBefore returns the files that were applied just before the held ones, and those that had last succeeded

@@ -29,8 +29,7 @@ func TestAgent_FollowsAMovedFleet(t *testing.T) {
 		first := l.run(config, allReady).Clusters[0].State.Revision.Applied
 		config.Paths = []string{"infra/talos"}
 
-		// The change rules apply to the move itself, and the cluster stays managed where it was.
-		// A valid commit outside the path is not applied either.
+		// The change rules apply to the move itself. A valid commit outside the path is not applied.
 		l.replace("clusters/prod/machines/cp-1.yaml", "role: controlplane", "role: controlplane # outside the path")
 		l.source.Push(l.fleet.files)
 		l.replace("clusters/prod/machines/cp-1.yaml", "role: controlplane", "role: worker")
@@ -40,7 +39,6 @@ func TestAgent_FollowsAMovedFleet(t *testing.T) {
 		}).Clusters[0].State
 		require.Contains(t, strings.Join(refused.Revision.Refused.Findings, "\n"), "role-immutable")
 		require.Equal(t, first, refused.Revision.Applied)
-		require.NotEqual(t, "NoCluster", refused.Ready.Reason)
 
 		l.replace("clusters/prod/machines/cp-1.yaml", "role: worker", "role: controlplane")
 		l.pushMoved()

@@ -74,7 +74,7 @@ func (w *worker) previous(state *statefile.State) *core.Previous {
 	if err != nil {
 		return nil
 	}
-	cluster := w.agent.history.Load(revision).Cluster(w.name)
+	cluster := w.agent.history.LoadToCompare(revision).Cluster(w.name)
 	if cluster.Object == nil {
 		return nil
 	}

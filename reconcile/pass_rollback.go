@@ -20,7 +20,7 @@ func (w *worker) earlierFleets(yield func(*schema.Fleet) bool) {
 		if history.Unsigned(r, w.agent.clock.Now()) != "" {
 			return false
 		}
-		return !yield(history.Load(r).Fleet)
+		return !yield(history.LoadToCompare(r).Fleet) // A rollback sends only a config that the machine has run.
 	})
 }
 

@@ -52,6 +52,13 @@ func (t *Tracker) Load(revision *gitsource.Revision, options ...schema.LoadOptio
 	})
 }
 
+// Lacks reports whether the documents under the roots of an earlier commit lack a tracked cluster.
+func (t *Tracker) Lacks(earlier *schema.Fleet) bool {
+	return slices.ContainsFunc(t.fleet.Clusters, func(c *schema.TalosCluster) bool {
+		return earlier.ClusterFor("", c.Metadata.Name) != c.Metadata.Name
+	})
+}
+
 // LoadWith is Load with another way to read the commit's documents.
 func (t *Tracker) LoadWith(revision *gitsource.Revision, load func(roots []string) (*schema.Fleet, []schema.Problem)) Earlier {
 	roots := Existing(revision.Tree, t.roots)

@@ -18,7 +18,7 @@ func (h *History) refusals(cluster string, base, revision *gitsource.Revision, k
 		!slices.ContainsFunc(findings, func(f validate.Finding) bool { return f.Rule == validate.RuleSchema })
 	if provisional && slices.ContainsFunc(findings, known.couldClear) {
 		contents := h.Load(revision)
-		findings = h.checkAll(h.Load(base), contents, validate.WithRunning(cluster, known.running), validate.WithRemovalOutcomes(known.removals))
+		findings = h.checkAll(h.LoadToCompare(base), contents, validate.WithRunning(cluster, known.running), validate.WithRemovalOutcomes(known.removals))
 		findings = h.stops(contents, findings).Of(cluster)
 	}
 	if len(findings) == 0 {
@@ -38,7 +38,7 @@ func (h *History) stateFindings(cluster string, base, revision *gitsource.Revisi
 	}
 	findings := h.bundleFindings(cluster, base, revision, known)
 	if base == nil || h.change(base, revision).touched[cluster] {
-		findings = append(findings, known.members.Check(cluster, h.Load(base).fleet(), h.Load(revision).Fleet)...)
+		findings = append(findings, known.members.Check(cluster, h.LoadToCompare(base).fleet(), h.Load(revision).Fleet)...)
 	}
 	return findings
 }
@@ -83,7 +83,7 @@ func (h *History) contentFindings(cluster string, base, revision *gitsource.Revi
 		return secrets
 	}
 	identities, _ := h.config.Identities() // The caller of Select has checked them.
-	findings, err := validate.NewConfigFindings(h.Load(base).fleet(), h.Load(revision).Fleet, cluster, identities)
+	findings, err := validate.NewConfigFindings(h.LoadToCompare(base).fleet(), h.Load(revision).Fleet, cluster, identities)
 	if err != nil {
 		findings = []validate.Finding{{Rule: validate.RuleConfig, Severity: validate.Error, Cluster: cluster, Message: err.Error()}}
 	}
@@ -103,7 +103,7 @@ type contentChange struct {
 // change compares two revisions once, so that a cluster that the step leaves alone reads neither.
 func (h *History) change(base, revision *gitsource.Revision) contentChange {
 	return oncePerStep(h, h.changes, base, revision, func() contentChange {
-		old, proposed := h.Load(base), h.Load(revision)
+		old, proposed := h.LoadToCompare(base), h.Load(revision)
 		secretsOf := func(c *Contents) []validate.Finding {
 			return h.searched.Find(c.Revision.Tree, h.config.Roots, c.Fleet).Findings
 		}

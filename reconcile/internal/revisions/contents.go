@@ -24,8 +24,6 @@ type Contents struct {
 
 	clusters map[string]core.Cluster
 	parts    map[string]*part
-	// outsideRoots has the file of each cluster that was found elsewhere in the repository.
-	outsideRoots map[string]string
 }
 
 // Digest identifies the names and content of a cluster's files: its documents, the files that they

@@ -18,9 +18,8 @@ type followed struct {
 	tracker  *relocation.Tracker
 }
 
-// Follow makes Load find the clusters of head in earlier revisions, even if their directory has
-// moved since. Call it before head is used: otherwise a cluster that head moves out of the roots is
-// found there too.
+// Follow makes LoadToCompare find the clusters of head in earlier revisions, even if their directory
+// has moved since. Call it before head is validated.
 func (h *History) Follow(head *gitsource.Revision, now time.Time) {
 	if head == nil || slices.Contains(h.config.Roots, ".") {
 		return
@@ -34,21 +33,29 @@ func (h *History) Follow(head *gitsource.Revision, now time.Time) {
 	fleet, _ := schema.Load(trusted.Tree, h.config.Roots, schema.Cached(&h.decoded)) // Validate reports the problems.
 	clusters := xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Spec.ID + c.Source.File })
 	if !slices.Equal(clusters, h.followed.clusters) {
-		clear(h.loaded)
+		h.relocated = map[string]*Contents{}
 		clear(h.verdicts)
 		clear(h.changes)
 	}
 	h.followed = followed{trusted.Commit, clusters, relocation.Track(fleet, h.config.Roots)}
 }
 
-// read loads the documents of a revision. The caller holds h.mu.
-func (h *History) read(revision *gitsource.Revision) *Contents {
-	if h.followed.tracker == nil || revision.Commit == h.followed.commit {
-		fleet, problems := schema.Load(revision.Tree, h.config.Roots, schema.Cached(&h.decoded))
-		return NewContents(revision, fleet, problems)
+// LoadToCompare is like Load, but also finds the followed clusters where a revision has them outside
+// the roots. Other people may own those files, so they are only compared with, and never applied.
+func (h *History) LoadToCompare(revision *gitsource.Revision) *Contents {
+	contents := h.Load(revision)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	tracker := h.followed.tracker
+	if revision == nil || tracker == nil || !tracker.Lacks(contents.Fleet) {
+		return contents
 	}
-	earlier := h.followed.tracker.Load(revision, schema.Cached(&h.decoded))
-	contents := NewContents(revision, earlier.Fleet, earlier.Problems)
-	contents.outsideRoots = earlier.Moved
-	return contents
+	if h.relocated[revision.Commit] == nil {
+		if len(h.relocated) >= maxLoaded {
+			clear(h.relocated)
+		}
+		earlier := tracker.Load(revision, schema.Cached(&h.decoded))
+		h.relocated[revision.Commit] = NewContents(revision, earlier.Fleet, earlier.Problems)
+	}
+	return h.relocated[revision.Commit]
 }

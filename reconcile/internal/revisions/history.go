@@ -74,6 +74,8 @@ type History struct {
 	rewound map[string]bool
 	// followed is the revision whose clusters are found in earlier ones. It is zero without roots.
 	followed followed
+	// relocated caches LoadToCompare by commit.
+	relocated map[string]*Contents
 }
 
 // step is a change from one commit to another. The base is empty for a first revision.
@@ -104,7 +106,8 @@ func (h *History) Load(revision *gitsource.Revision) *Contents {
 	if len(h.loaded) >= maxLoaded {
 		clear(h.loaded)
 	}
-	contents := h.read(revision)
+	fleet, problems := schema.Load(revision.Tree, h.config.Roots, schema.Cached(&h.decoded))
+	contents := NewContents(revision, fleet, problems)
 	h.loaded[revision.Commit] = contents
 	return contents
 }

@@ -20,7 +20,7 @@ type separator interface {
 func (h *History) Validate(base, revision *gitsource.Revision) validate.Stopped {
 	return oncePerStep(h, h.verdicts, base, revision, func() validate.Stopped {
 		contents := h.Load(revision)
-		findings := h.checkChanged(h.Load(base), contents)
+		findings := h.checkChanged(h.LoadToCompare(base), contents)
 		if base == nil { // The cluster may have run with them, and needs its backups and restores.
 			findings = slices.DeleteFunc(findings, validate.Finding.Tolerated)
 		}

@@ -104,10 +104,6 @@ func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gits
 	}
 	good := base
 	for _, revision := range commits {
-		// Other people may own the files outside the roots, so those can only be a base.
-		if h.Load(revision).outsideRoots[cluster] != "" {
-			continue
-		}
 		findings, provisional := h.refusals(cluster, good, revision, known)
 		if provisional {
 			result.evidence = known

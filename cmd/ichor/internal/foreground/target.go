@@ -96,11 +96,11 @@ func (r *Runner) appliedTarget(ctx context.Context, cluster string) (applyTarget
 	if err != nil {
 		return applyTarget{}, failure.New(err, "run 'ichor apply' first")
 	}
-	newest, _ := access.LoadFleet(head.Tree, r.Paths) // HEAD may be invalid.
-	fleet := access.LoadEarlier(applied, newest, r.Paths)
+	fleet, _ := access.LoadFleet(applied.Tree, r.Paths) // Its problems did not stop this cluster.
 	declared := fleet.Cluster(cluster)
 	if declared == nil {
-		return applyTarget{}, failure.New(fmt.Errorf("the applied commit %.12s has no TalosCluster %s", applied.Commit, cluster), "check the name and --path")
+		return applyTarget{}, failure.New(fmt.Errorf("the applied commit %.12s has no TalosCluster %s", applied.Commit, cluster),
+			"check the name and --path; if the fleet has moved, run 'ichor apply' first")
 	}
 	return applyTarget{checkout: checkout, head: applied, fleet: fleet, paths: r.Paths, clusters: []*schema.TalosCluster{declared}, operations: head}, nil
 }
