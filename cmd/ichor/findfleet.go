@@ -28,28 +28,34 @@ func (a *app) findFleet(cmd *cobra.Command, args []string) error {
 			return err
 		}
 	}
-	name := namedTarget(cmd, args)
-	if name == "" || len(a.paths) == 0 || flags.Lookup("path") != nil {
+	names := namedTargets(cmd, args)
+	if len(names) == 0 || len(a.paths) == 0 || flags.Lookup("path") != nil {
 		return nil
 	}
 	// A saved path must not hide a second fleet of the repository from its backups and restores.
-	if fleet, _ := loadTree(change.Enclosing(checkoutFlag(cmd)), a.paths...); !declares(fleet, name) {
+	fleet, _ := loadTree(change.Enclosing(checkoutFlag(cmd)), a.paths...)
+	if slices.ContainsFunc(names, func(name string) bool { return !declares(fleet, name) }) {
 		a.paths = nil
 	}
 	return nil
 }
 
-var takesTarget = regexp.MustCompile(`CLUSTER|MACHINE|PATH`)
+// takesTargets matches the usage of a command that names clusters, machines or a directory.
+var takesTargets = regexp.MustCompile(`(?:CLUSTER|MACHINE|PATH)(\.\.\.)?`)
 
-// namedTarget returns the cluster, machine or directory that a command line names, or "".
-func namedTarget(cmd *cobra.Command, args []string) string {
+// namedTargets returns the clusters, machines or directory that a command line names.
+func namedTargets(cmd *cobra.Command, args []string) []string {
 	if cluster := cmd.Flags().Lookup("cluster"); cluster != nil && cluster.Changed {
-		return cluster.Value.String()
+		return []string{cluster.Value.String()}
 	}
-	if len(args) > 0 && takesTarget.MatchString(cmd.Use) {
-		return args[0]
+	match := takesTargets.FindStringSubmatch(cmd.Use)
+	if match == nil || len(args) == 0 {
+		return nil
 	}
-	return ""
+	if isList := match[1] != ""; isList {
+		return args
+	}
+	return args[:1]
 }
 
 // declares reports whether a fleet has a cluster or machine, even one that does not decode.

@@ -66,7 +66,7 @@ func (a *app) secretsRekey(ctx context.Context, f *rekeyFlags, path string) erro
 	if err != nil {
 		return cannot(fmt.Errorf("--age-identity: %w", err), "")
 	}
-	repo, err := change.OpenRepository(path, a.paths...)
+	repo, err := change.OpenRepository(path)
 	if err != nil {
 		return err
 	}

@@ -244,6 +244,9 @@ func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
 // bundleFromCheckout opens the secrets bundle of a cluster from a checkout of the fleet repository.
 func bundleFromCheckout(folder, name string, identities *sealed.Identities, saved ...string) (*talos.Bundle, error) {
 	fleet, _ := loadTree(folder, saved...)
+	if fleet.Cluster(name) == nil && len(saved) > 0 {
+		fleet, _ = loadTree(folder) // Another fleet of the repository may share the state.
+	}
 	cluster := fleet.Cluster(name)
 	if cluster == nil {
 		return nil, fmt.Errorf("%s contains no TalosCluster %s; set --fleet to a checkout", folder, name)

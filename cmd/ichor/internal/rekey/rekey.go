@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
@@ -76,21 +75,8 @@ func Prepare(ctx context.Context, repo *change.Repository, label string, identit
 // find lists the encrypted files. Like the document loader, it skips symlinks and dot files.
 func (p *Plan) find() ([]string, error) {
 	var names []string
-	for _, root := range p.repo.Roots {
-		found, err := p.findIn(root)
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, found...)
-	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
-}
-
-func (p *Plan) findIn(root string) ([]string, error) {
-	var names []string
-	err := fs.WalkDir(p.repo.Tree, root, func(name string, entry fs.DirEntry, err error) error {
-		switch hidden := strings.HasPrefix(entryName(entry, name), ".") && name != root; {
+	err := fs.WalkDir(p.repo.Tree, p.repo.Roots[0], func(name string, entry fs.DirEntry, err error) error {
+		switch hidden := strings.HasPrefix(entryName(entry, name), ".") && name != p.repo.Roots[0]; {
 		case err != nil:
 			return err
 		case entry.IsDir() && hidden:
