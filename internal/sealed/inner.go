@@ -114,6 +114,9 @@ func (s innerSearch) wholeValues(line string) {
 		for _, match := range assignment.FindAllStringSubmatch(line, -1) {
 			s.add(match[1], strings.Trim(match[2], `"'`), true)
 		}
+		if name, rest, _ := strings.Cut(line, "="); SuggestsSecret(strings.TrimSpace(name)) {
+			s.add("password", strings.TrimSpace(rest), true) // A passphrase has spaces.
+		}
 	}
 }
 

@@ -44,6 +44,7 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 		{"URL in a ConfigMap", object + "kind: ConfigMap\ndata: {u: 'postgres://app:Xy7,a9Qz@db/app'}\n", "Xy7,a9Qz"},
 		{"variable after many certificates", manyLines("MIIFazCCA1OgAwIBAgIRAIIQz7DSQONZ%05d\n") + "SITE=" + secret, secret},
 		{"key after many URLs", manyLines("server https://n%d.corp.example:8443/v1\n") + "TS_AUTHKEY=" + secret, secret},
+		{"passphrase", "wifi psk = correct horse battery", "correct horse battery"},
 		{"base64", "key = YWJj/2RlZg== # backup\n", "YWJj/2RlZg=="},
 		{"fields", "MONITOR ups@10.0.0.11 1 backup " + secret + " secondary\n", secret},
 		{"XML", "<login><user>backup</user><password>swordfish</password></login>", "swordfish"},
@@ -72,7 +73,8 @@ func TestScalars_OrdinaryValues(t *testing.T) {
 		size: 100GiB, timeout: 1h30m0s, max: 1048576, version: v1.36.2, registry: docker.io}`)))
 	for _, patch := range []string{"password: swordfish", "env: {DB_PASS: swordfish}", "presharedKey: swordfish", "tokens: {token: [swordfish]}",
 		"env: [{name: TOKEN, value: swordfish}]", "{a: &a swordfish, password: *a}", "content: swordfish", "swordfish",
-		"PASSWORD_DB: swordfish", "passwords: [swordfish]", "SECRET_KEY_BASE: swordfish", "PASSCODE: swordfish", "token2: swordfish"} {
+		"PASSWORD_DB: swordfish", "passwords: [swordfish]", "SECRET_KEY_BASE: swordfish", "PASSCODE: swordfish", "token2: swordfish",
+		"PGPASS: swordfish", "TOKEN_PROD: swordfish", "passwords: {alice: swordfish}"} {
 		require.Equal(t, []string{"swordfish"}, Scalars([]byte(patch)), patch)
 	}
 	for _, value := range []string{"dXNlcjpwYXNz", "123456789012", "203.0.113.7", "private.example", "kanarienvogel"} {
@@ -84,6 +86,19 @@ func TestScalars_HasNoNameFromInsideAValue(t *testing.T) {
 	values := Scalars([]byte(`a: ["TS_AUTHKEY=key-0001?ephemeral=false", "--log2-file=a --accept-routes", "PROXY_AUTH=socks5://a.example", "URL=https://a.example", "[plugins]\nipv6_only = true\n"]`))
 	for _, name := range []string{"TS_AUTHKEY", "ephemeral", "--log2-file", "--accept-routes", "plugins", "ipv6_only", "https:", "socks5"} {
 		require.NotContains(t, values, name)
+	}
+}
+
+func TestScalars_HidesTheArgumentOfAFlag(t *testing.T) {
+	values := Scalars([]byte("args: [--password, swordfish, --level, warning]"))
+	require.Contains(t, values, "swordfish")
+	require.NotContains(t, values, "warning")
+}
+
+func TestScalars_KeepsTheWordsOfAScript(t *testing.T) {
+	values := Secrets("content", "# Get the token before the secret cluster starts.\ncat /var/secrets/kubernetes/config | base64 -d\nip link set enp1s0 up\nping worker-1\n")
+	for _, word := range []string{"before", "cluster", "kubernetes", "base64", "enp1s0", "worker-1"} {
+		require.NotContains(t, values, word)
 	}
 }
 

@@ -24,7 +24,7 @@ var (
 	// secret in an encrypted one.
 	shortName = regexp.MustCompile(`(?:^|[^A-Za-z])(?i:pass|pwd?|pin|psk|key|auth|bearer|credentials?)$|[a-z](?:Key|Pass)$`)
 	// longName matches the names that go on after the word that suggests a secret.
-	longName = regexp.MustCompile(`(?i)pass(?:w|code|phrase)|secret.?key|(?:secret|token)s?.?\d*$`)
+	longName = regexp.MustCompile(`PASS|TOKEN|SECRET|(?i:pass(?:w|code|phrase)|secret[_-]?key|(?:secret|token)s?[_-]?\d*$)`)
 )
 
 // publicHosts are the registries and forges that encrypted credentials and URLs name. Hiding them

@@ -64,11 +64,15 @@ func collect(name string, node *yaml.Node, values []string, depth int) []string 
 			if node.Content[n+1].Kind == yaml.ScalarNode && slices.Contains(structural, node.Content[n].Value) {
 				continue
 			}
-			values = collect(nameOf(node, n), node.Content[n+1], values, depth+1)
+			inner := nameOf(node, n)
+			if longName.MatchString(name) {
+				inner = name // Everything under a name such as passwords is one.
+			}
+			values = collect(inner, node.Content[n+1], values, depth+1)
 		}
 	case yaml.DocumentNode, yaml.SequenceNode:
-		for _, child := range node.Content {
-			values = collect(name, child, values, depth+1)
+		for n, child := range node.Content {
+			values = collect(itemName(name, node.Content[:n]), child, values, depth+1)
 		}
 	}
 	return values
@@ -86,4 +90,15 @@ func nameOf(mapping *yaml.Node, n int) string {
 		}
 	}
 	return "value"
+}
+
+// itemName returns the name of a list's item: a flag such as --password just before it, or else the list's.
+func itemName(list string, before []*yaml.Node) string {
+	if len(before) == 0 {
+		return list
+	}
+	if flag := before[len(before)-1].Value; strings.HasPrefix(flag, "-") && !strings.Contains(flag, "=") && SuggestsSecret(flag) {
+		return flag
+	}
+	return list
 }

@@ -63,8 +63,16 @@ func (p piece) name() string {
 		return "password" // It is in a URL.
 	}
 	before := strings.TrimRight(p.before(), "=:> \t\"'")
-	return before[strings.LastIndexAny(before, " \t\"'=:&;?,<([{")+1:]
+	name := before[strings.LastIndexAny(before, " \t\"'=:&;?,<([{")+1:]
+	// In prose, the word before a piece is not its name.
+	if onlySpace := before == p.before(); onlySpace && !takesArgument.MatchString(name) {
+		return ""
+	}
+	return name
 }
+
+// takesArgument matches the names that only a space separates from their value.
+var takesArgument = regexp.MustCompile(`^-|^(?i:bearer|basic|password)$`)
 
 // isAssigned reports whether the piece starts a setting's value or a URL's host.
 func (p piece) isAssigned() bool {
@@ -88,10 +96,13 @@ func (p piece) isCandidate() bool {
 	return !strings.ContainsAny(strings.TrimRight(p.text(), "="), " \t=") || p.isAssigned() || SuggestsSecret(p.name())
 }
 
+// shortTerm matches terms such as sha256 and enp1s0.
+var shortTerm = regexp.MustCompile(`^[a-z0-9]{1,6}$`)
+
 // isPhrase reports whether a text has only words and punctuation, as most names and paths do.
 func isPhrase(text string) bool {
 	for run := range strings.FieldsFuncSeq(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
-		if !isWord(run) {
+		if !isWord(run) && !shortTerm.MatchString(run) {
 			return false
 		}
 	}
