@@ -106,7 +106,7 @@ func (w *worker) desired(ctx context.Context, state *statefile.State, head *gits
 	result := w.selection
 	desired := w.good.Cluster(w.name)
 	if desired.Object == nil {
-		return Cluster{}, nil, w.gone(ctx, state)
+		return Cluster{}, nil, w.gone(ctx, state, head)
 	}
 	next := core.CloneState(state)
 	steps.SetAside(next, desired) // before the approval times are read
@@ -129,12 +129,17 @@ func (w *worker) desired(ctx context.Context, state *statefile.State, head *gits
 }
 
 // gone records that a cluster was removed from Git, and returns that as a problem.
-func (w *worker) gone(ctx context.Context, state *statefile.State) error {
+func (w *worker) gone(ctx context.Context, state *statefile.State, head *gitsource.Revision) error {
 	commit := w.good.Revision.Commit
 	why := trouble("NoCluster", "TalosCluster %s is no longer in Git (commit %.12s); its machines keep running unmanaged",
 		w.name, commit)
 	next := core.CloneState(state)
 	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: w.selection.Verified}
+	// A cluster that has only moved waits for a commit that is accepted at its new place.
+	if refused := w.selection.Refused; len(refused) > 0 && w.agent.history.LoadToCompare(w.good.Revision).Cluster(w.name).Object != nil {
+		next.Revision.Observed = head.Commit
+		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: refused, Diagnosis: w.selection.Diagnosis}
+	}
 	if next.Ready.Reason != "NoCluster" {
 		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(w.agent.clock.Now())}
 	}

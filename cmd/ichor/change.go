@@ -26,6 +26,9 @@ func (a *app) printBase(base *change.Base) {
 	for _, name := range slices.Sorted(maps.Keys(base.Moved)) {
 		fmt.Fprintf(a.err, "%s has moved; the base declares it in %s\n", a.clean(name), a.clean(base.Moved[name]))
 	}
+	if len(base.Moved) > 0 {
+		fmt.Fprintln(a.err, "after the merge, update the agent's --path, the saved path, .ichorteam and the CI workflow")
+	}
 }
 
 // printAround lists the directories that were read in addition to the requested one.
