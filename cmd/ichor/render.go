@@ -21,7 +21,7 @@ func (a *app) renderCommand() *cobra.Command {
 		Use:   "render MACHINE",
 		Short: "Print the Talos config of a machine",
 		Long: `Prints the config that the fleet declares for a machine, approved or not, without contacting it.
-Keys and values from encrypted patches are hidden. With --show-secrets, the output is a complete
+Secrets and values of encrypted patches are hidden. With --show-secrets, the output is a complete
 config for 'talosctl apply-config'. It does not include the agent's state annotation.`,
 		Example: `  ichor render cp-1 --age-identity key.txt
   (umask 077; ichor render cp-1 --age-identity key.txt --show-secrets > ~/cp-1.yaml)`,
