@@ -27,7 +27,11 @@ func (l *lab) id() string { return schema.ClusterID(l.fleet.bundle.ClusterID()) 
 
 // push puts a signed operation into the repository.
 func (l *lab) push(name, namespace, body string) {
-	text := decidetest.OperationText(name, l.id(), l.clock.Now().Add(-time.Minute), time.Hour, body)
+	l.pushCreated(l.clock.Now().Add(-time.Minute), name, namespace, body)
+}
+
+func (l *lab) pushCreated(created time.Time, name, namespace, body string) {
+	text := decidetest.OperationText(name, l.id(), created, time.Hour, body)
 	l.fleet.write("operations/"+name+".yaml", text)
 	l.fleet.write("operations/"+name+".yaml.sig", string(l.alice.Sign(text, namespace)))
 	l.source.Push(l.fleet.files)

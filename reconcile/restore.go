@@ -242,6 +242,10 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 	case r.order.Refuse != "":
 		return errors.New(r.order.Refuse)
 	}
+	view.RestoredSince = ops.RestoredSince(r.order, found, r.state.LastRestore)
+	if view.RestoredSince != nil {
+		return errRestoredSince
+	}
 	return w.newRestore(ctx, desired, r, file, found, view)
 }
 
@@ -291,6 +295,8 @@ func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restorati
 const followed = 24 * time.Hour
 
 var errRestoreOld = errors.New("the marker of this restore is older than 24 hours, so the agent does not resume it")
+
+var errRestoredSince = errors.New("etcd was restored after this restore was signed")
 
 var errRestoreLost = errors.New("the marker of this restore is gone or was replaced by another restore")
 

@@ -215,7 +215,7 @@ func (l *restoreLab) restores(name string, m kept, more string, without ...strin
 	if gone != "" {
 		body += "    without:\n" + gone
 	}
-	l.push(name, "ichor-override@prod", body+more)
+	l.pushCreated(l.clock.Now(), name, "ichor-override@prod", body+more)
 }
 
 // operation is one as a report shows it.

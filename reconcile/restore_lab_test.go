@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/decidetest"
 	"ichor.maesh.dev/reconcile/internal/forecast"
 	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -56,6 +57,7 @@ func TestRestores(t *testing.T) {
 		{"the agent's node reboots in the middle", 3, 1, nodeRebooted},
 		{"an agent that is frozen in the wipe", 3, 1, frozen},
 		{"two restores at once", 3, 1, twoAsked},
+		{"a queued restore after a recovery that only the marker records", 1, 0, queuedAfterRecovery},
 		{"a learner that nobody promotes", 3, 1, stuckLearner},
 		{"a control plane that never comes back", 3, 1, neverBack},
 		{"two of three have lost their data", 3, 0, fullAfterLoss},
@@ -276,6 +278,28 @@ func finishedByHand(l *restoreLab) {
 		require.Equal(l.t, want, l.operation(report, name).Phase)
 		require.Nil(l.t, report.Clusters[0].State.Lock)
 	}
+	l.tookNothing(since)
+}
+
+// queuedAfterRecovery signs a restore while no agent runs. The cluster is then recovered without its state.
+func queuedAfterRecovery(l *restoreLab) {
+	m := l.moment()
+	l.restores("queued", m, accepting)
+	l.later()
+	ended := l.clock.Now()
+	content, err := json.Marshal(recovery.Marker{SchemaVersion: 1, Kind: "recover-cluster", Phase: recovery.PhaseDone, Began: ended, Ended: ended,
+		Snapshot: recovery.Snapshot{Name: m.snapshot.Name}, Recovered: &recovery.Recovered{At: ended}})
+	require.NoError(l.t, err)
+	file := l.bucket.Marker()
+	_, err = file.Read(l.t.Context())
+	require.NoError(l.t, err)
+	require.NoError(l.t, file.Swap(l.t.Context(), content))
+
+	since := l.tally(mutations()...)
+	op := l.paused("queued")
+	require.Contains(l.t, op.FailureReason, "etcd was restored from "+m.snapshot.Name)
+	require.Contains(l.t, op.FailureReason, "ichor operation cancel queued")
+	l.cancelled(op)
 	l.tookNothing(since)
 }
 

@@ -279,6 +279,10 @@ func twoAsked(l *restoreLab) {
 		return whole("second-of-two")(r)
 	})
 	require.Equal(l.t, statefile.OperationCompleted, l.operation(report, "first-of-two").Phase)
+	second := l.operation(report, "second-of-two")
+	require.Contains(l.t, second.FailureReason, "after this restore was signed")
+	l.resume(second)
+	report = l.agent(func(r Report) bool { return inPhase("second-of-two", statefile.OperationCompleted)(r) && allReady(r) })
 	l.cameBack(report, "second-of-two", m)
 }
 

@@ -146,7 +146,6 @@ func (r *recoveryReport) result(p *disaster.Proposal, ended *recovery.Marker) er
 	if ended.Unhealthy != "" {
 		return answerNo(fmt.Errorf("etcd is recovered, but %s", ended.Unhealthy), "do not recover again: fix the machine or its config in Git, start the agent, and check 'ichor status'")
 	}
-	fmt.Fprintln(r.out, "If 'ichor status' lists a pending restore, cancel it with 'ichor operation cancel NAME': it would restore again")
 	fmt.Fprintln(r.out, "Start the agent now; an agent that is already running resumes automatically")
 	fmt.Fprintln(r.out, "Without an agent, run 'ichor apply', or 'ichor cluster adopt CLUSTER --follow' if the state was lost")
 	return nil

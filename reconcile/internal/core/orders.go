@@ -43,6 +43,10 @@ type RestoreOrder struct {
 	Digest string
 	Pause  int
 	Spec   schema.RestoreOperation
+	// SignedAt is when the operation was created. RepeatAccepted is set once the operator has
+	// resumed it in spite of a restore that ended since then.
+	SignedAt       time.Time
+	RepeatAccepted bool
 	// Marked is set once the marker is written. The restore then resumes and never restarts.
 	Marked bool
 	// Refuse is why no restore may start, or "". One that already has a marker still continues.
@@ -74,6 +78,8 @@ type RestoreView struct {
 	// Restored is set once a restore that replaced etcd has ended. Cancelled is set if a
 	// cancellation ended it. Cordons holds the machines that it could not uncordon.
 	Restored *statefile.RestoreRecord
+	// RestoredSince is another restore that ended after this one was signed, and keeps it from starting.
+	RestoredSince *statefile.RestoreRecord
 	// RestoredOn is set once the restored etcd runs. Excluded are the machines that the operation leaves out.
 	RestoredOn, Excluded []recovery.Machine
 	Cancelled            bool

@@ -350,7 +350,8 @@ func NextRestore(s Situation) move {
 	if view != nil && (view.Digest != s.Op.Digest || view.Pause != s.Op.Pause) {
 		view = nil
 	}
-	order := &core.RestoreOrder{Digest: s.Op.Digest, Pause: s.Op.Pause, Spec: *s.Spec.EtcdRestore, Marked: s.Op.Marked, Cancel: s.Op.Cancelling}
+	order := &core.RestoreOrder{Digest: s.Op.Digest, Pause: s.Op.Pause, Spec: *s.Spec.EtcdRestore, Marked: s.Op.Marked, Cancel: s.Op.Cancelling,
+		SignedAt: s.Spec.CreatedAt, RepeatAccepted: hasEntered(s.Op, stepRestoredSince)}
 	if m := s.pauseIfOvertaken(); m.Pause != diag.None && (view == nil || !view.Done) {
 		return m
 	}
@@ -404,6 +405,8 @@ func NextRestore(s Situation) move {
 		}
 		m = s.finishRestore(view)
 		m.Done = diag.Newf("%s%s%s", m.Done, note, podsNote)
+	case view.RestoredSince != nil:
+		m = pauseForRestoreSince(view.RestoredSince)
 	case view.Problem != "" && !s.Op.Marked:
 		m.Pause = unchanged(diag.Load(view.Problem, view.Diagnosis))
 	case view.Problem != "":

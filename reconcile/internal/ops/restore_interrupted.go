@@ -12,12 +12,15 @@ import (
 // stepOtherState records that the operator has been asked whose data an interrupted restore would erase.
 const stepOtherState = "checking for another state"
 
+func hasEntered(op *statefile.OperationState, step string) bool {
+	return slices.ContainsFunc(op.Steps, func(s statefile.OperationStep) bool { return s.Name == step })
+}
+
 // pauseIfOvertaken pauses an interrupted restore once if a control plane with data carries another
 // state's ID. That state may have repaired or rebuilt the cluster, and no observation rules it out.
 func (s Situation) pauseIfOvertaken() move {
 	interrupted := s.Op.StartedAt.Before(s.Next.Writer.Since)
-	asked := slices.ContainsFunc(s.Op.Steps, func(step statefile.OperationStep) bool { return step.Name == stepOtherState })
-	if !interrupted || asked || s.Op.Cancelling {
+	if !interrupted || hasEntered(s.Op, stepOtherState) || s.Op.Cancelling {
 		return move{}
 	}
 	for _, name := range s.Wanted {
