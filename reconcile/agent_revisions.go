@@ -147,6 +147,11 @@ func (a *Agent) discoverClusters(revision *gitsource.Revision) {
 		for _, finding := range a.history.Validate(nil, revision).All {
 			a.log.Error("revision refused for all clusters", "commit", revision.Commit, "finding", finding.String())
 		}
+		if len(names) == 0 && len(f.Problems) > 0 { // No worker exists that could report them.
+			first := f.Problems[0]
+			a.log.Error("no cluster is managed, because no TalosCluster can be read", "commit", revision.Commit,
+				"file", first.File, "line", first.Line, "problem", first.Message)
+		}
 		a.warnInside(f.Fleet)
 	case !logged:
 		a.log.Error("the newest revision is not applied", "commit", revision.Commit, "problem", why)

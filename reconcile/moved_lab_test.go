@@ -48,3 +48,36 @@ func TestAgent_FollowsAMovedFleet(t *testing.T) {
 		require.Equal(t, "v1.13.7", l.runs("cp-1").TalosVersion)
 	})
 }
+
+// The typo keeps Ichor from recognizing the cluster at its new place.
+func TestAgent_ReportsAnUnreadableMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cluster, machine = "clusters/prod/cluster.yaml", "clusters/prod/machines/cp-1.yaml"
+		l := newModelLab(t, 1, 0)
+		config := l.config("agent")
+		config.Paths = []string{"clusters"}
+		l.run(config, allReady)
+		config.Paths = []string{"infra/talos"}
+
+		// The agent learns of the cluster from a move that it refuses. The correction has the typo.
+		l.replace(machine, "role: controlplane", "role: worker")
+		l.pushMoved()
+		var typo string
+		refused := l.run(config, func(r Report) bool {
+			if len(r.Clusters) == 0 || r.Clusters[0].State == nil || r.Clusters[0].State.Revision.Refused == nil {
+				return false
+			}
+			if typo == "" {
+				l.replace(machine, "role: worker", "role: controlplane")
+				l.replace(cluster, "talosVersion:", "talosVerison:")
+				typo = l.pushMoved()
+			}
+			return r.Clusters[0].State.Revision.Refused.Commit == typo
+		}).Clusters[0].State.Revision.Refused
+		require.Contains(t, strings.Join(refused.Findings, "\n"), "talosVerison")
+
+		l.replace(cluster, "talosVerison:", "talosVersion:")
+		fixed := l.pushMoved()
+		l.run(config, func(r Report) bool { return allReady(r) && r.Clusters[0].State.Revision.Applied == fixed })
+	})
+}

@@ -135,10 +135,10 @@ func (w *worker) gone(ctx context.Context, state *statefile.State, head *gitsour
 		w.name, commit)
 	next := core.CloneState(state)
 	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: w.selection.Verified}
-	// A cluster that has only moved waits for a commit that is accepted at its new place.
-	if refused := w.selection.Refused; len(refused) > 0 && w.agent.history.LoadToCompare(w.good.Revision).Cluster(w.name).Object != nil {
+	// The refused commit may be the one that declares the cluster again, or that moves it into the path.
+	if len(w.selection.Refused) > 0 {
 		next.Revision.Observed = head.Commit
-		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: refused, Diagnosis: w.selection.Diagnosis}
+		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: w.selection.Refused, Diagnosis: w.selection.Diagnosis}
 	}
 	if next.Ready.Reason != "NoCluster" {
 		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(w.agent.clock.Now())}
