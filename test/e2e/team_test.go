@@ -66,7 +66,7 @@ func (m team) member(name string) laptop {
 	return l
 }
 
-// remoteShell stands in for the server's SSH login and its systemd.
+// remoteShell replaces the server's SSH login and its systemd.
 const remoteShell = `scp() { cp "$@"; }; ssh() { eval "$2"; }; chgrp() { :; }; systemctl() { :; }
 `
 

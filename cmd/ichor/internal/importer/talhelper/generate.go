@@ -44,10 +44,12 @@ func (r *reader) generator() *generator {
 	if g.settings.kubernetes == "" {
 		r.failf(r.File+":1", "kubernetesVersion is required")
 	}
-	if g.contract, err = config.ParseContractFromVersion(r.source.Contract); !r.ok(r.File, err) {
+	g.contract, err = config.ParseContractFromVersion(r.source.Contract)
+	if !r.ok(r.File, err) {
 		return nil
 	}
-	if r.defaults, err = r.source.Defaults(); !r.ok(r.File, err) {
+	r.defaults, err = r.source.Defaults()
+	if !r.ok(r.File, err) {
 		return nil
 	}
 	for _, kind := range []machine.Type{machine.TypeControlPlane, machine.TypeWorker} {
