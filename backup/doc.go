@@ -6,6 +6,6 @@
 // age file whose passphrase derives from the cluster's secrets bundle, so the bundle, one object
 // and the standard age command are enough to recover the data.
 //
-// The storage format is stable and specified in docs/backups.md. Member selection, scheduling and
+// The storage format is stable and specified in docs/dev/formats.md. Member selection, scheduling and
 // retention are pure functions; buckets and nodes are accessed through small interfaces.
 package backup

@@ -40,7 +40,7 @@ func openAll(sealed io.Reader, p Passphrase) ([]byte, error) {
 }
 
 func TestThePassphraseIsComputedFromTheBundleAlone(t *testing.T) {
-	// python3: hmac over the two steps of RFC 5869, see docs/backups.md
+	// python3: hmac over the two steps of RFC 5869, see docs/dev/formats.md
 	require.Equal(t, "21d6f3a18a5e1dc9f44a60e2b79f96549c6ec51c4034c593d9c7bef407fd21b0", testPassphrase(t).Secret())
 	_, err := NewPassphrase("", "x")
 	require.ErrorContains(t, err, "lacks cluster.id or cluster.secret")

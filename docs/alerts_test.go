@@ -12,11 +12,14 @@ import (
 	"ichor.maesh.dev/internal/testing/tier"
 )
 
-// metrics are those of backups that docs/backups.md names; package web serves them.
+// metrics are those of backups that docs/output.md names; package web serves them.
 var metrics = []string{
 	"ichor_etcd_backup_duration_seconds", "ichor_etcd_backup_failures_total", "ichor_etcd_backup_last_drill_timestamp_seconds",
 	"ichor_etcd_backup_last_success_timestamp_seconds", "ichor_etcd_backup_size_bytes",
 }
+
+// plannedDowntimeRules is the rule that docs/monitoring.md shows, as a file that promtool can read.
+const plannedDowntimeRules = "testdata/planned-downtime-rules.yaml"
 
 func TestTheAlertRulesAskForMetricsThatThereAre(t *testing.T) {
 	text, err := os.ReadFile("../examples/backup-rules.yaml")
@@ -24,7 +27,7 @@ func TestTheAlertRulesAskForMetricsThatThereAre(t *testing.T) {
 	asked := regexp.MustCompile(`\bichor_\w+`).FindAllString(string(text), -1)
 	slices.Sort(asked)
 	require.Equal(t, append([]string{"ichor_cluster_shutdown"}, metrics...), slices.Compact(asked))
-	page, err := os.ReadFile("backups.md")
+	page, err := os.ReadFile("output.md")
 	require.NoError(t, err)
 	for _, metric := range metrics {
 		require.Contains(t, string(page), "`"+metric+"`")
@@ -33,9 +36,9 @@ func TestTheAlertRulesAskForMetricsThatThereAre(t *testing.T) {
 
 func TestPrometheusReadsTheAlertRules(t *testing.T) {
 	tier.Program(t, "promtool")
-	page, err := os.ReadFile("web.md")
+	page, err := os.ReadFile("output.md")
 	require.NoError(t, err)
-	for _, file := range []string{"../examples/backup-rules.yaml", "../examples/agent-rules.yaml"} {
+	for _, file := range []string{"../examples/backup-rules.yaml", "../examples/agent-rules.yaml", plannedDowntimeRules} {
 		out, err := exec.Command("promtool", "check", "rules", file).CombinedOutput()
 		require.NoError(t, err, string(out))
 		rules, err := os.ReadFile(file)
@@ -50,6 +53,15 @@ func TestPrometheusReadsTheAlertRules(t *testing.T) {
 
 func TestAlertRules(t *testing.T) {
 	tier.Program(t, "promtool")
-	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml", "testdata/lifecycle-alerts.yaml", "testdata/etcd-alerts.yaml").CombinedOutput()
+	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml", "testdata/lifecycle-alerts.yaml",
+		"testdata/etcd-alerts.yaml", "testdata/planned-downtime-alerts.yaml").CombinedOutput()
 	require.NoError(t, err, string(out))
+}
+
+func TestPlannedDowntime_PageShowsTheTestedRule(t *testing.T) {
+	rules, err := os.ReadFile(plannedDowntimeRules)
+	require.NoError(t, err)
+	page, err := os.ReadFile("monitoring.md")
+	require.NoError(t, err)
+	require.Contains(t, string(page), "```yaml\n"+string(rules)+"```\n")
 }

@@ -32,24 +32,40 @@ func pages(t *testing.T, patterns ...string) map[string]string {
 	return found
 }
 
+// movedPages are named by the messages of released programs, so they remain as links.
+var movedPages = []string{
+	"deploy.md", "gates.md", "git.md", "migrate.md", "notifications.md", "recovery.md", "web.md", "guides/disaster.md",
+	"kinds/policy.md", "kinds/policytest.md", "kinds/talosetcdbackup.md",
+	"operations/bootstrap.md", "operations/ca-rotation.md", "operations/signing.md",
+}
+
+func TestMovedPages_LeadSomewhere(t *testing.T) {
+	for page, text := range pages(t, movedPages...) {
+		assert.Regexp(t, `^This page has moved to \[.+\]\(.+\)`, text, page)
+	}
+}
+
 func TestIndex_NamesEveryPage(t *testing.T) {
-	for index, patterns := range map[string][]string{"README.md": {"*.md", "guides/*.md", "kinds/*.md"}, "dev/README.md": {"dev/*.md"}} {
-		all := pages(t, patterns...)
+	for index, pattern := range map[string]string{"README.md": "*.md", "dev/README.md": "dev/*.md"} {
+		all := pages(t, pattern)
 		for page := range all {
-			if page != index {
-				assert.Contains(t, all[index], "]("+strings.TrimPrefix(page, path.Dir(index)+"/")+")", index)
+			if page != index && !slices.Contains(movedPages, page) {
+				assert.Contains(t, all[index], "]("+path.Base(page)+")", index)
 			}
 		}
 	}
 }
 
 // The count includes commands, YAML and output, as wc -w does.
-func TestGuides_StayUnder20000Words(t *testing.T) {
+func TestManual_StaysUnder34000Words(t *testing.T) {
+	generated := []string{"cli.md", "reasons.md", "rules.md"}
 	words := 0
-	for _, text := range pages(t, "guides/*.md") {
-		words += len(strings.Fields(text))
+	for page, text := range pages(t, "*.md") {
+		if !slices.Contains(generated, page) {
+			words += len(strings.Fields(text))
+		}
 	}
-	require.Less(t, words, 20000, "move rules and limits to the reference pages")
+	require.Less(t, words, 34000, "leave out what no user needs, or move it to a contributor page")
 }
 
 // The architecture page names every top-level package and command. Internal packages have package comments.
@@ -100,7 +116,7 @@ func TestLinks_Resolve(t *testing.T) {
 
 // Messages, comments, alerts and the Makefile name pages by their path.
 func TestSource_NamesExistingPages(t *testing.T) {
-	named := regexp.MustCompile(`\bdocs/([a-z/-]+\.md)`)
+	named := regexp.MustCompile(`\bdocs/([a-z/-]+\.md)(?:#([a-z][a-z0-9-]*))?`)
 	count := 0
 	require.NoError(t, filepath.WalkDir("..", func(file string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -115,22 +131,31 @@ func TestSource_NamesExistingPages(t *testing.T) {
 		text, err := os.ReadFile(file)
 		for _, match := range named.FindAllStringSubmatch(string(text), -1) {
 			count++
-			assert.FileExists(t, match[1], file)
+			if assert.FileExists(t, match[1], file) && match[2] != "" {
+				assert.Contains(t, anchors(pages(t, match[1])[match[1]]), match[2], file)
+			}
+			assert.NotContains(t, movedPages, match[1], file)
 		}
 		return err
 	}))
 	require.NotZero(t, count)
 }
 
-// The tests compare a page's text blocks with real output, so no guide that has one may be left out of them.
-func TestGuides_ShowOutputThatATestChecks(t *testing.T) {
+// The tests compare text blocks with real output, so no section that has one may be left out of them.
+func TestManual_ShowsOutputThatATestChecks(t *testing.T) {
 	var checks string
 	for _, text := range pages(t, "../cmd/ichor/testdata/script/*.txtar", "../test/e2e/*_test.go") {
-		checks += strings.Join(regexp.MustCompile(`(?m)^shown .*|\.shown\(.*`).FindAllString(text, -1), "\n")
+		checks += strings.Join(regexp.MustCompile(`(?m)^shown .*|\.shown\(.*`).FindAllString(text, -1), "\n") + "\n"
 	}
-	for page, text := range pages(t, "guides/*.md", "../README.md") {
-		if strings.Contains(text, "```text") {
-			assert.Contains(t, checks, path.Base(page))
+	all := pages(t, "*.md", "../README.md")
+	delete(all, "cli.md")
+	for page, text := range all {
+		name := regexp.QuoteMeta(path.Base(page))
+		for section := range strings.SplitSeq(text, "\n## ") {
+			title, _, _ := strings.Cut(section, "\n")
+			if strings.Contains(section, "```text") {
+				assert.Regexp(t, name+`(\s|#`+regexp.QuoteMeta(title)+`['"])`, checks, "%s#%s", page, title)
+			}
 		}
 	}
 }

@@ -7,43 +7,41 @@ import (
 	"go/types"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/schema"
 )
 
-// limitConstants has the constants, as FILE:NAME, that enforce each row of limits.md.
+// limitConstants has the constants, as FILE:NAME, that enforce each row of "Other input" in limits.md.
 var limitConstants = map[string][]string{
-	"The agent's files with a forge token, a notification or heartbeat URL, or web secrets": {"web/secretfile.go:largestSecrets"},
-
-	"An answer to a prompt": {"cmd/ichor/state.go:maxPromptAnswer"},
-	"An `.ichorignore`":     {"schema/limits.go:maxIgnoreSize"},
-	"A schematic":           {"internal/machineconfig/schematic/schematic.go:MaxSize"},
-	"An age identity, a Git credential, an SSH key, or the file of an operation or its signature": {
-		"internal/sealed/identities.go:maxIdentity", "gitsource/credentials.go:maxCredential", "cmd/ichor/op.go:maxOperation"},
-	"Ichor's own config file":                                      {"cmd/ichor/internal/userconfig/userconfig.go:maxSize"},
-	"The input of `ichor secrets seal` and `ichor secrets import`": {"cmd/ichor/internal/rekey/rekey.go:MaxFileSize"},
-	"A keyring, or a list of signers":                              {"internal/signedcommit/keyring.go:maxKeyring", "operation/signers.go:maxSignersSize"},
-	"An input of `ichor import`, once it is decrypted":             {"internal/yaml/yamllimit/yamllimit.go:MaxSize"},
-	"A CA, TLS key, list of recipients, encrypted input of `ichor import` or CI event": {
-		"internal/file/boundedfile/boundedfile.go:MaxSize", "cmd/ichor/import.go:maxImportFile", "cmd/ichor/internal/change/ci.go:limit"},
-	"The output of `git` or `sops`": {"internal/boundedexec/boundedexec.go:MaxOutput"},
-
-	"A form sent to `ichor ui`":                 {"cmd/ichor/internal/operator/access.go:maxBody"},
-	"A reply of an OIDC provider":               {"web/internal/login/provider.go:maxReply"},
-	"A schematic from the Image Factory":        {"cmd/ichor/internal/factory/factory.go:maxReply"},
-	"The Image Factory's list of extensions":    {"cmd/ichor/internal/factory/extensions.go:maxList"},
-	"A listing or error from S3":                {"statefile/answers.go:maxAnswer"},
-	"A message of the Talos API":                {"talos/dial.go:maxReply"},
-	"An object of the state":                    {"statefile/store.go:MaxObject"},
-	"A webhook's request":                       {"web/hook.go:largestHook"},
-	"A reply of a forge, or the agent's status": {"cmd/ichor/internal/forge/client.go:maxResponse", "cmd/ichor/internal/foreground/look.go:maxAnswer"},
-	"A reply of the Kubernetes API":             {"kube/transport.go:maxReply"},
+	"The agent's token, URL and web secret files; an `.ichorignore`; a prompt's answer; a UI form": {
+		"web/secretfile.go:largestSecrets", "schema/limits.go:maxIgnoreSize", "cmd/ichor/state.go:maxPromptAnswer",
+		"cmd/ichor/internal/operator/access.go:maxBody"},
+	"A schematic": {"internal/machineconfig/schematic/schematic.go:MaxSize"},
+	"An age identity, Git credential, SSH key or signature; Ichor's config; an OIDC reply": {
+		"internal/sealed/identities.go:maxIdentity", "gitsource/credentials.go:maxCredential", "cmd/ichor/op.go:maxOperation",
+		"cmd/ichor/internal/userconfig/userconfig.go:maxSize", "web/internal/login/provider.go:maxReply"},
+	"A schematic from the Image Factory": {"cmd/ichor/internal/factory/factory.go:maxReply"},
+	"A file to seal; a keyring or list of signers; the factory's extension list; an S3 listing": {
+		"cmd/ichor/internal/rekey/rekey.go:MaxFileSize", "internal/signedcommit/keyring.go:maxKeyring", "operation/signers.go:maxSignersSize",
+		"cmd/ichor/internal/factory/extensions.go:maxList", "statefile/answers.go:maxAnswer"},
+	"A decrypted input of `ichor import`; a Talos API message": {"internal/yaml/yamllimit/yamllimit.go:MaxSize", "talos/dial.go:maxReply"},
+	"A CA, TLS key, list of recipients, encrypted import, CI event or state object": {
+		"internal/file/boundedfile/boundedfile.go:MaxSize", "cmd/ichor/import.go:maxImportFile", "cmd/ichor/internal/change/ci.go:limit",
+		"statefile/store.go:MaxObject"},
+	"A webhook's request":                                   {"web/hook.go:largestHook"},
+	"A forge's reply; the agent's status":                   {"cmd/ichor/internal/forge/client.go:maxResponse", "cmd/ichor/internal/foreground/look.go:maxAnswer"},
+	"A Kubernetes API reply; the output of `git` or `sops`": {"kube/transport.go:maxReply", "internal/boundedexec/boundedexec.go:MaxOutput"},
 }
 
 func TestLimits_MatchTheCode(t *testing.T) {
-	rows := regexp.MustCompile(`(?m)^\| (.+) \| (\d.*) \|$`).FindAllStringSubmatch(pages(t, "limits.md")["limits.md"], -1)
+	_, table, found := strings.Cut(pages(t, "limits.md")["limits.md"], "\n### Other input\n")
+	require.True(t, found)
+	rows := regexp.MustCompile(`(?m)^\| (.+) \| (\d.*) \|$`).FindAllStringSubmatch(table, -1)
 	require.Len(t, rows, len(limitConstants))
 	for _, row := range rows {
 		input, stated := row[1], row[2]
@@ -52,6 +50,30 @@ func TestLimits_MatchTheCode(t *testing.T) {
 			require.Equal(t, stated, sizeAt(t, place), "%s: %s", input, place)
 		}
 	}
+}
+
+func TestLimits_DocumentsMatchTheSchema(t *testing.T) {
+	page := pages(t, "limits.md")["limits.md"]
+	for what, limits := range map[string][]string{
+		"A YAML file": {mebibytes(schema.MaxFileSize), withCommas(schema.MaxDocuments) + " documents",
+			withCommas(schema.MaxMarks) + " marks", withCommas(schema.MaxFileValues) + " values"},
+		"All YAML files":            {mebibytes(schema.MaxTotalSize), withCommas(schema.MaxTotalMarks) + " marks", withCommas(schema.MaxTotalValues) + " values"},
+		"A document":                {mebibytes(schema.MaxExpandedSize), withCommas(schema.MaxDepth) + " levels", withCommas(schema.MaxValues) + " values"},
+		"A TalosOperation":          {fmt.Sprintf("%d KiB", schema.MaxOperationSize>>10)},
+		"A file that `file:` names": {mebibytes(schema.MaxRefSize)},
+	} {
+		require.Contains(t, page, "| "+what+" | "+strings.Join(limits, ", "))
+	}
+}
+
+func mebibytes(n int) string { return fmt.Sprintf("%d MiB", n>>20) }
+
+// withCommas formats a number as the manual does: 300,000.
+func withCommas(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", withCommas(n/1000), n%1000)
 }
 
 // sizeAt evaluates a constant in the source, because most are not exported.

@@ -13,5 +13,5 @@
 // is excluded because a file can be signed again and some signature types are malleable.
 //
 // The file and signature formats are stable: later releases accept whatever earlier ones did. See
-// docs/operations/signing.md for how to sign manually.
+// docs/security.md#who-may-sign for how to sign manually.
 package operation

@@ -243,7 +243,7 @@ spec:
 	})
 }
 
-// TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood plays docs/operations/bootstrap.md to its end: cp-1 dies between its answer and its etcd.
+// TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood plays docs/repair.md#the-bootstrap-machine-is-lost to its end: cp-1 dies between its answer and its etcd.
 func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 	t.Parallel()
 	onModel(t, 3, 0, func(t *testing.T, l *lab) {
@@ -255,7 +255,7 @@ func TestTheWayOutOfABootstrapWhoseMachineIsGoneForGood(t *testing.T) {
 				off = true
 				require.NoError(t, l.farm.Node("cp-1").PowerOff())
 			}
-			return off && strings.Contains(strings.Join(r.Problems(), "\n"), "docs/operations/bootstrap.md")
+			return off && strings.Contains(strings.Join(r.Problems(), "\n"), "docs/repair.md#the-bootstrap-machine-is-lost")
 		})
 		require.Contains(t, strings.Join(report.Problems(), "\n"), "no other machine is bootstrapped")
 

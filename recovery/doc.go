@@ -9,5 +9,5 @@
 // agents to observing.
 //
 // Only one machine recovers from the snapshot; no other may until that machine has been wiped. See
-// docs/guides/disaster.md for the operator's guide.
+// docs/restore.md for the operator's guide.
 package recovery

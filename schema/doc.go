@@ -18,5 +18,5 @@
 // without omitempty is required, "is" sets the format of a value, and "keys" that of a mapping's
 // keys (see formats.go).
 //
-// See docs/kinds for the reference of each kind.
+// See docs/fields.md for the reference of each kind.
 package schema

@@ -53,7 +53,7 @@ func withoutAnnotation(provider config.Provider) config.Provider {
 	return stripped
 }
 
-// liveMachine and liveFeatures are the fields that Talos applies without a reboot (docs/rollouts.md). All of cluster,
+// liveMachine and liveFeatures are the fields that Talos applies without a reboot. All of cluster,
 // debug, and every other kind of document are live too. What is not named here needs a reboot, as it does for Talos.
 var (
 	liveMachine = []string{

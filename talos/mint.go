@@ -98,7 +98,7 @@ func issue(pair *siderox509.PEMEncodedCertificateAndKey, which string, subject p
 		return failed(fmt.Errorf("the %s CA: %w", which, err))
 	}
 	if now.After(authority.NotAfter) {
-		return failed(fmt.Errorf("the %s CA expired at %s, and an expired CA cannot be rotated; check the clock, or see docs/operations/ca-rotation.md#expiry", which, authority.NotAfter.UTC().Format(time.RFC3339)))
+		return failed(fmt.Errorf("the %s CA expired at %s, and an expired CA cannot be rotated; check the clock, or see docs/security.md#expiry", which, authority.NotAfter.UTC().Format(time.RFC3339)))
 	}
 	signer, err := tls.X509KeyPair(pair.Crt, pair.Key)
 	if err != nil {

@@ -42,7 +42,7 @@ var rulesInWords = []struct{ name, text string }{
 		"# It reads the first 8 MiB, regardless of .ichorignore, but not archives, symlinks or untracked files that Git ignores. Rendering also\n" +
 		"# finds the secrets of patches that plans hide: the fields that Talos redacts, and credentials in variables, headers, files and URLs.\n"},
 	{RulePolicy, "# Policy rules must compile and have unique names.\n# This is not a CEL rule: it is checked when " +
-		"policies are loaded. See docs/kinds/policy.md.\n"},
+		"policies are loaded. See docs/fields.md#policy.\n"},
 	{RuleOperationTimes, "# A new operation must not be expired, be created in the future, or exceed the maximum " +
 		"lifetime.\n# This is not a CEL rule: it uses the current time.\n"},
 	{RuleSignature, "# A new or changed operation must be signed by an allowed signer.\n# This is not a CEL rule: it " +

@@ -76,7 +76,7 @@ const rulesPreface = `# Rules
 
 <!-- Generated from validate/rules.yaml and validate/builtin.go by: go test ./validate -run TestRulesPage -update-rules -->
 
-[~ichor validate~](validate.md) and the agent apply these rules, and you can add your own with a [Policy](kinds/policy.md).
+[~ichor validate~](changes.md#preview-it) and the agent apply these rules, and you can add your own with a [Policy](fields.md#policy).
 Each description states what must hold, and ~ichor validate --explain RULE~ prints its source.
 A finding about a patch is usually only a warning if the base already has it.
 `

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTheDocumentationNamesWhatThereIs keeps the CEL environment in docs/kinds/policy.md whole.
-func TestTheDocumentationNamesWhatThereIs(t *testing.T) {
-	text, err := os.ReadFile("../docs/kinds/policy.md")
+// The Policy section of docs/fields.md must name every scope, variable and function.
+func TestFields_DocumentsCELEnvironment(t *testing.T) {
+	text, err := os.ReadFile("../docs/fields.md")
 	require.NoError(t, err)
-	docs := string(text)
+	_, docs, found := strings.Cut(string(text), "\n## Policy\n")
+	require.True(t, found)
+	docs, _, _ = strings.Cut(docs, "\n## ")
 	engine, err := New()
 	require.NoError(t, err)
 	for scope := range scopes() {
@@ -33,7 +35,7 @@ func TestTheDocumentationNamesWhatThereIs(t *testing.T) {
 	}
 }
 
-// ours says whether an overload is one that package validate declares.
+// ours reports whether an overload is one that package validate declares.
 func ours(overload string) bool {
 	for _, prefix := range []string{"approved_", "staying_", "removing_", "fleet_", "names_", "file_", "counted_", "semver_", "is_semver", "is_cron", "next_cron", "release_", "talos_releases", "kubernetes_releases", "upgrade_problem",
 		"overlapping_", "network_of", "host_", "always_open", "digest_", "installer_"} {

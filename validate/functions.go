@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// library declares the functions of rules, beside CEL's own and the extensions. docs/kinds/policy.md describes each.
+// library declares the functions of rules, beside CEL's own and the extensions. docs/fields.md#policy describes each.
 type library struct {
 	set      *typeSet
 	releases releases

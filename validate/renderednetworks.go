@@ -25,7 +25,7 @@ func (r renderedMachine) checkSingleEndpoint() {
 	if host := hostOf(r.Endpoint); host == hostOf(r.machine.Spec.Endpoint) && !slices.Contains(r.VirtualIPs, host) {
 		r.groups.add(r.machine, ruleSingleEndpoint, Warning, cmp.Or(r.Patched[r.Endpoint], r.cluster.Source.At("spec.endpoint")),
 			"the cluster's endpoint is this control plane's address, so clients lose the Kubernetes API while it is down; "+
-				"use a virtual IP, load balancer or DNS name (docs/machines.md#changing-the-clusters-endpoint)")
+				"use a virtual IP, load balancer or DNS name (docs/machines.md#change-the-clusters-endpoint)")
 	}
 }
 

@@ -1,4 +1,4 @@
-# The built-in rules, in the form of the kind Policy. docs/kinds/policy.md describes the variables and functions that they use.
+# The built-in rules, in the form of the kind Policy. docs/fields.md#policy describes the variables and functions that they use.
 #
 # expr must be true, when selects the objects, field is where a finding points, and severity defaults to error. A rule that
 # uses oldSelf, oldMachines or the like is skipped without a base, and one that uses cluster is skipped if the cluster is

@@ -7,5 +7,5 @@
 //
 // Authorization is in access.go, token reloading in secretfile.go, the webhook in hook.go, status
 // sources in status.go and stored.go, and metrics in metrics.go. The pages are in internal/ui.
-// See docs/web.md for the operator's guide.
+// See docs/monitoring.md for the operator's guide.
 package web

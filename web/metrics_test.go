@@ -99,7 +99,7 @@ func TestANameThatIsNoLabelTakesNoOtherMetricWithIt(t *testing.T) {
 }
 
 func TestEveryMetricIsDocumentedAndEachThatARuleAsksForIsThere(t *testing.T) {
-	page, err := os.ReadFile("../docs/web.md")
+	page, err := os.ReadFile("../docs/output.md")
 	require.NoError(t, err)
 	descs := make(chan *prometheus.Desc, 100)
 	(&collector{newBench(t, nil).Server}).Describe(descs)

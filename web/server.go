@@ -275,7 +275,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc(pathReady, s.ready)
 	mux.Handle(pathHook, s.hook)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, r, http.StatusNotFound, "not found; the status page is at /, and docs/web.md lists all paths")
+		refuse(w, r, http.StatusNotFound, "not found; the status page is at /, and docs/output.md lists all paths")
 	})
 	return mux
 }

@@ -423,7 +423,7 @@ func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {
 		return cannot(err, "")
 	}
 	if len(report.Clusters) == 0 && report.Git != "" {
-		return answerNo(errors.New(report.Git), "see docs/git.md for how to sign commits")
+		return answerNo(errors.New(report.Git), "see docs/security.md#signed-commits for how to sign commits")
 	}
 	if len(report.Clusters) == 0 {
 		return answerNo(errors.New("the repository contains no TalosCluster"), "create one with 'ichor init'")

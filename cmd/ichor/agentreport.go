@@ -24,7 +24,7 @@ import (
 
 const (
 	maxTokenFile = 1 << 16
-	notifyHint   = "write one URL per line, as in docs/notifications.md"
+	notifyHint   = "write one URL per line, as in docs/monitoring.md#notifications"
 )
 
 // forgeFlags locate the repository on a forge.

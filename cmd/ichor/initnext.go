@@ -74,6 +74,6 @@ func (a *app) printService(config *userconfig.File) {
 			a.clean(strings.Join(xslices.Map(copies, quoted), " ")), serviceDir)
 	}
 	if len(missing) > 0 {
-		fmt.Fprintf(a.err, "Create these there: %s. See docs/guides/team.md.\n", strings.Join(missing, ", "))
+		fmt.Fprintf(a.err, "Create these there: %s. See docs/team.md.\n", strings.Join(missing, ", "))
 	}
 }

@@ -35,7 +35,7 @@ func (a *app) convertPatches(files map[string][]byte, bundle *talos.Bundle) erro
 	plan, err := migrate.PrepareNew(fleet, fleet.Clusters[0], bundle)
 	if err != nil {
 		return usageError(fmt.Errorf("cannot convert the old-form patches: %s", err.Error()),
-			"nothing was written; correct the patch, or write that setting in the new form (docs/migrate.md)")
+			"nothing was written; correct the patch, or write that setting in the new form (docs/upgrades.md#old-style-patches)")
 	}
 	for _, file := range plan.Files {
 		files[file.Name] = file.Data

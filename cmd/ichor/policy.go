@@ -104,9 +104,9 @@ func (a *app) runPolicyTests(r *policyReport, engine *validate.Engine, at string
 	switch isFolder := folder == wanted; {
 	case ran > 0 || len(r.Findings) > 0:
 	case isFolder:
-		fmt.Fprintf(a.err, "%s contains no PolicyTest; no cases were run (see docs/kinds/policytest.md)\n", a.clean(at))
+		fmt.Fprintf(a.err, "%s contains no PolicyTest; no cases were run (see docs/fields.md#policytest)\n", a.clean(at))
 	default:
-		return cannot(fmt.Errorf("%s contains no PolicyTest", at), "see docs/kinds/policytest.md for an example")
+		return cannot(fmt.Errorf("%s contains no PolicyTest", at), "see docs/fields.md#policytest for an example")
 	}
 	for _, p := range fleet.Policies {
 		if within(p.Source.File) && !tested[p.Metadata.Name] {

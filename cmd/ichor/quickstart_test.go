@@ -13,16 +13,6 @@ import (
 	"ichor.maesh.dev/internal/testing/shown"
 )
 
-// codeBlock returns the first indented block below a heading of a page.
-func codeBlock(page, heading string) (string, error) {
-	text, err := os.ReadFile(filepath.Join("..", "..", page))
-	_, section, found := strings.Cut(string(text), "# "+heading+"\n")
-	if err == nil && !found {
-		err = fmt.Errorf("%s has no section %q", page, heading)
-	}
-	return regexp.MustCompile(`(?m)(^    .*\n)+`).FindString(section), err
-}
-
 // blocks matches a fenced block, with its language and content, or an indented one.
 var blocks = regexp.MustCompile("(?m)^```(\\w*)\n((?s).*?)^```\n|(?:^    .*\n)+")
 
@@ -43,21 +33,25 @@ func guideScript(page string) string {
 	return script.String()
 }
 
-// excerpt is a script command. "excerpt PAGES [OLD NEW]..." writes the commands of the guides in the
-// comma-separated PAGES to $WORK/excerpt.sh, with their example addresses and keys replaced.
-// PAGE:HEADING selects the first code block below a heading.
+// manualPage returns the path of a page or section of the manual.
+func manualPage(page string) string { return filepath.Join("..", "..", "docs", page) }
+
+// excerpt is a script command. "excerpt SECTIONS [OLD NEW]..." writes the commands of the manual's
+// comma-separated SECTIONS to $WORK/excerpt.sh, with their example addresses and keys replaced.
+// PAGE#HEADING selects a whole section, and PAGE:HEADING only its first block.
 func excerpt(ts *testscript.TestScript, _ bool, args []string) {
 	var commands string
-	for page := range strings.SplitSeq(args[0], ",") {
-		if page, heading, found := strings.Cut("docs/guides/"+page, ":"); found {
-			block, err := codeBlock(page, heading)
-			ts.Check(err)
-			commands += block
-		} else {
-			text, err := os.ReadFile(filepath.Join("..", "..", page))
-			ts.Check(err)
-			commands += guideScript(string(text))
+	for section := range strings.SplitSeq(args[0], ",") {
+		text, err := shown.Read(manualPage(strings.Replace(section, ":", "#", 1)))
+		ts.Check(err)
+		if strings.Contains(section, ":") {
+			text = blocks.FindString(text)
 		}
+		script := guideScript(text)
+		if script == "" {
+			ts.Fatalf("%s has no commands", section)
+		}
+		commands += script
 	}
 	for pair := range slices.Chunk(args[1:], 2) {
 		if !strings.Contains(commands, pair[0]) { // The commands would contact some other host.
@@ -68,9 +62,9 @@ func excerpt(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(filepath.Join(ts.Getenv("WORK"), "excerpt.sh"), []byte(script), 0o644))
 }
 
-// shownIn is a script command. "shown PAGE..." checks the output on guides against that of the last command.
+// shownIn is a script command. "shown PAGE..." checks the output in the manual against that of the last command.
 func shownIn(ts *testscript.TestScript, _ bool, pages []string) {
 	for _, page := range pages {
-		ts.Check(shown.Check(filepath.Join("..", "..", "docs", "guides", page), ts.ReadFile("stdout")+ts.ReadFile("stderr")))
+		ts.Check(shown.Check(manualPage(page), ts.ReadFile("stdout")+ts.ReadFile("stderr")))
 	}
 }

@@ -53,7 +53,7 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 			switch {
 			case f.recover == f.live:
 				return usageError(errors.New("specify --live or --recover-cluster"),
-					"use --live if etcd or an agent is working, or --recover-cluster if etcd is lost; see docs/guides/disaster.md")
+					"use --live if etcd or an agent is working, or --recover-cluster if etcd is lost; see docs/restore.md")
 			case f.live:
 				return a.restoreLive(cmd.Context(), cmd, live)
 			}
@@ -92,7 +92,7 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 	flags.BoolVar(&f.options.AcceptNoCopy, "accept-no-copy", false, acceptNoCopyHelp)
 	flags.BoolVar(&f.options.DryRun, "dry-run", false, "print the plan and change nothing; exit 1 if it is blocked")
 	flags.BoolVar(&f.options.StartOver, "start-over", false, "abandon the recovery in progress and start a new one")
-	flags.StringVar(&f.options.SpoolDir, "spool", "", "private directory with space for three times the snapshot (default: in the cache directory)")
+	flags.StringVar(&f.options.SpoolDir, "spool", "", "private directory with space for four times the snapshot (default: in the cache directory)")
 	flags.StringVar(&f.options.WorkDir, "work", "", "directory for recovery progress, with --file or a read-only bucket (default: in the cache directory)")
 	flags.StringVar(&f.confirm, "confirm", "", "name of the cluster, to confirm without a prompt")
 	flags.Float64Var(&f.timeScale, "time-scale", 1, "speed-up factor, for simulated machines only")

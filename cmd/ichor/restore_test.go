@@ -160,13 +160,14 @@ func (b *restoreBench) lock() *statefile.Lock {
 	return state.Lock
 }
 
-// pageCommands gives the commands of docs/guides/disaster.md that need no agent, in their order; test/e2e runs the others.
+// pageCommands gives the commands of docs/restore.md that need no agent, in their order; test/e2e runs the others.
 func pageCommands(t *testing.T) []string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/guides/disaster.md")
+	page, err := os.ReadFile("../../docs/restore.md")
 	require.NoError(t, err)
+	_, text, _ := strings.Cut(string(page), "## Choose a snapshot\n")
 	var commands []string
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		line, code := strings.CutPrefix(line, "    ")
 		line = strings.TrimSpace(line)
 		switch {

@@ -69,7 +69,7 @@ func (l *liveRestore) refuse(restore *cobra.Command, belongs func(name string) b
 	if wrong == "" {
 		return nil
 	}
-	return usageError(fmt.Errorf("--%s requires %s", wrong, to), "omit it; docs/guides/disaster.md explains the two kinds "+
+	return usageError(fmt.Errorf("--%s requires %s", wrong, to), "omit it; docs/restore.md explains the two kinds "+
 		"of restore")
 }
 

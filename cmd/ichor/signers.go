@@ -38,7 +38,7 @@ func (f *signerFlags) load() (*operation.AllowedSigners, error) {
 	}
 	data, err := boundedfile.Read(f.allowed)
 	if err != nil {
-		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "see docs/operations/signing.md for the file format")
+		return nil, cannot(fmt.Errorf("--allowed-signers: %w", err), "see docs/security.md#who-may-sign for the file format")
 	}
 	if f.draft != "" {
 		data = append(data, "\n"+f.draft...)

@@ -42,7 +42,7 @@ func WithNext(current *talos.Bundle, fleet *schema.Fleet, cluster *schema.TalosC
 	both, err := current.WithNext(next)
 	if err != nil {
 		return current, diag.Wrap(fmt.Errorf("%s cannot be the next secrets bundle: %w", name, err),
-			remedy.Do("delete it, and start the rotation again as in docs/operations/ca-rotation.md"))
+			remedy.Do("delete it, and start the rotation again as in docs/security.md#rotate-a-ca"))
 	}
 	return both, nil
 }
@@ -82,7 +82,7 @@ func Select(declared *talos.Bundle, state *statefile.State) (*talos.Bundle, erro
 		}
 	}
 	return nil, diag.Wrap(errors.New("the secrets bundle has different CAs than the machines, which would become unreachable"),
-		remedy.Edit("restore the previous bundle"), remedy.Do("follow docs/operations/ca-rotation.md").When("to change a CA"), remedy.UseNewerState)
+		remedy.Edit("restore the previous bundle"), remedy.Do("follow docs/security.md#rotate-a-ca").When("to change a CA"), remedy.UseNewerState)
 }
 
 // RotationOf returns the CAs of a rotation in the state.

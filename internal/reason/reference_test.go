@@ -20,7 +20,7 @@ const preface = `# Status reasons
 <!-- Generated from internal/reason by: go test ./internal/reason -run TestReference -update -->
 
 A status has a reason and a message. The message has the details of the case.
-Without an agent, [apply](apply.md) each commit that a remedy asks for, and [follow](operations/README.md) each operation.
+Without an agent, [apply](changes.md#apply-it-without-an-agent) each commit that a remedy asks for, and [follow](machines.md#operations) each operation.
 
 | Severity | Meaning | Log level of a cluster, machine or backup |
 |---|---|---|
@@ -32,9 +32,9 @@ Without an agent, [apply](apply.md) each commit that a remedy asks for, and [fol
 | critical | Data is at risk, or changes have stopped | error |
 
 A reason that needs a person normally lasts until someone acts. The metric
-[~ichor_needs_operator~](web.md#metrics) reports it, and the alert ~IchorNeedsOperator~ fires after 10
+[~ichor_needs_operator~](monitoring.md#prometheus) reports it, and the alert ~IchorNeedsOperator~ fires after 10
 minutes unless it is a notice. Run the commands in a checkout of the fleet, with the state and your
-identity [saved](config.md) or given as flags. Replace the words in capitals.
+identity [saved](join.md#saved-settings) or given as flags. Replace the words in capitals.
 `
 
 // literal matches a quoted command or a flag.

@@ -206,7 +206,7 @@ func findBackup(cluster reconcile.Cluster, name string) (*schema.TalosEtcdBackup
 	}
 	switch {
 	case len(names) == 0:
-		return nil, usage("add one; see docs/kinds/talosetcdbackup.md", "%s has no TalosEtcdBackup", cluster.Name())
+		return nil, usage("add one; see docs/fields.md#talosetcdbackup", "%s has no TalosEtcdBackup", cluster.Name())
 	case name == "":
 		return nil, usage("choose one of them", "%s has %d backups: %s", cluster.Name(), len(names), strings.Join(names, ", "))
 	}

@@ -68,50 +68,56 @@ func (w *world) mutatingCalls() (count int) {
 	return count
 }
 
-// readmeCommands returns the first code block below a heading of the README.
-func readmeCommands(t *testing.T, heading string) string {
-	text, err := os.ReadFile("../../README.md")
+// pageText returns a page of the manual, or its section PAGE#HEADING.
+func pageText(t *testing.T, page string) string {
+	t.Helper()
+	text, err := shown.Read("../../" + page)
 	require.NoError(t, err)
-	_, section, found := strings.Cut(string(text), "# "+heading+"\n")
-	require.True(t, found, heading)
-	commands := regexp.MustCompile(`(?m)(^    .*\n)+`).FindString(section)
-	if heading != "Daily use" {
-		require.LessOrEqual(t, strings.Count(commands, "\n")-strings.Count(commands, "\\\n"), 5)
+	return text
+}
+
+var commandBlock = regexp.MustCompile(`(?m)(^    .*\n)+`)
+
+// quickStart joins the first command block of each section. They must be few and simple.
+func quickStart(t *testing.T, sections ...string) string {
+	var commands string
+	for _, section := range sections {
+		commands += commandBlock.FindString(pageText(t, section))
 	}
+	require.LessOrEqual(t, countCommands(commands), 5)
 	require.NotRegexp(t, `&&|[;|]|s3:`, commands)
 	return commands
 }
 
 // readmeTrial returns the README's excerpt of the trial guide, which a script test runs.
 func readmeTrial(t *testing.T, readme string) string {
-	guide, err := os.ReadFile("../../docs/guides/trial.md")
-	require.NoError(t, err)
+	guide := pageText(t, "docs/install.md")
 	simulator := regexp.MustCompile(`(?m)^    talossim .*\n`).FindString(readme)
 	commands := regexp.MustCompile(`(?m)^    export ICHOR_.*\n(    .*\n)+`).FindString(readme)
 	for _, excerpt := range []string{simulator, commands} {
 		require.NotEmpty(t, excerpt)
-		require.Contains(t, string(guide), excerpt)
+		require.Contains(t, guide, excerpt)
 	}
 	return commands
 }
 
-// TestReadme_CreateCluster runs the README's commands in order, at a terminal, with only what init saved.
-// TestReadme_ObserveThenTakeControl runs those of the other quick start.
+// TestReadme_CreateCluster creates a cluster and runs the README's daily commands, at a terminal, with only
+// what init saved. TestReadme_ObserveThenTakeControl imports one, and runs the README's commands for an agent.
 func TestReadme_CreateCluster(t *testing.T) {
 	tier.Program(t, "ssh-keygen")
 	tier.Program(t, "script")
 	t.Parallel()
 	l := newLaptop(newWorld(t, "127.0.164.111", 3, 0)).brief()
 	l.run(0, "mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519")
-	create, daily := readmeCommands(t, "Create a cluster"), readmeCommands(t, "Daily use")
-	readme, err := os.ReadFile("../../README.md")
-	require.NoError(t, err)
-	tested := create + daily + readmeCommands(t, "Keep it running") + readmeCommands(t, "Observe an existing cluster") + readmeTrial(t, string(readme))
-	require.Equal(t, strings.Count(string(readme), "\n    ichor "), strings.Count(tested, "    ichor "), "the README has commands that no test runs")
+	create := quickStart(t, "docs/create.md#1. Declare the cluster", "docs/create.md#2. Approve the machines", "docs/create.md#3. Apply")
+	daily := commandBlock.FindString(pageText(t, "README.md#Daily use"))
+	require.NotRegexp(t, `&&|[;|]|s3:`, daily)
+	readme := pageText(t, "README.md")
+	tested := daily + quickStart(t, "README.md#Keep it running") + readmeTrial(t, readme)
+	require.Equal(t, strings.Count(readme, "\n    ichor "), strings.Count(tested, "    ichor "), "the README has commands that no test runs")
 
 	out := l.typed(0, strings.ReplaceAll(create, "10.0.0.", "127.0.164.1"), "y", "y", "y", "y")
 	require.Regexp(t, `(?s)3 machines get their first config.*cp-1 is Ready.*health: Healthy: 3 of 3.*sync: success`, out)
-	l.shown("README.md#Create a cluster", regexp.MustCompile("\x1b\\[[0-9?]*[A-Za-z]").ReplaceAllString(out, ""))
 	require.Contains(t, l.run(0, "cd fleet; ichor status; ichor backup verify"), "snapshot.age")
 
 	boots := l.farm.Node("cp-2").Boots()
@@ -148,9 +154,8 @@ func TestReadme_ObserveThenTakeControl(t *testing.T) {
 	l.createWithTalosctl()
 	l.run(0, "cp talosconfig ~/.talos/config; mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519")
 	before, attempted := l.changes(), l.mutatingCalls()
-	out := l.brief().run(0, readmeCommands(t, "Observe an existing cluster"))
-	l.shown("README.md#Observe an existing cluster", out)
-	l.shown("docs/guides/import.md", out)
+	out := l.brief().run(0, quickStart(t, "docs/import.md#Import a running cluster"))
+	l.shown("docs/import.md#Import a running cluster", out)
 	require.Regexp(t, `(?s)health: Healthy: 2 of 2.*sync: observed.*observe mode: 2 machines are in sync with Git.*Succeeded .* passed`, l.run(0, "cd fleet; ichor status"))
 	require.Contains(t, l.run(1, "cd fleet; ichor node reboot w-1 --yes"), "the cluster is in observe mode")
 	out = l.run(0, `cd fleet; grep -rl 'vm.swappiness: "10"' clusters | xargs sed -i 's/swappiness: "10"/swappiness: "20"/'; git commit -qam swap; ichor apply`)
@@ -178,7 +183,7 @@ func TestReadme_ObserveThenTakeControl(t *testing.T) {
 	// The README's commands for an agent use that one. The only worker cannot be drained.
 	l.run(0, "git init -q --bare origin.git; cd fleet; git remote add origin ../origin.git; git push -qu origin main")
 	boots := l.farm.Node("w-1").Boots()
-	l.typed(0, "cd fleet\n"+strings.NewReplacer("ichor agent", "", "w-1", "w-1 --skip-drain").Replace(readmeCommands(t, "Keep it running")), "y")
+	l.typed(0, "cd fleet\n"+strings.NewReplacer("ichor agent", "", "w-1", "w-1 --skip-drain").Replace(quickStart(t, "README.md#Keep it running")), "y")
 	require.Regexp(t, `operations/\S+reboot-w-1.yaml.sig`, l.run(0, "cd fleet; git show --stat HEAD"))
 	await(t, "the reboot", func(context.Context) error {
 		if l.farm.Node("w-1").Boots() == boots {

@@ -64,7 +64,7 @@ spec:
 	r.awaitState("the cluster Ready", ready)
 	r.agent.stop(syscall.SIGTERM)
 
-	// The state and the backups move to S3, as docs/stores.md describes.
+	// The state and the backups move to S3, as docs/team.md#move-to-an-agent describes.
 	for from, prefix := range map[string]string{r.folder: "state", filepath.Join(root, "prod"): "prod"} {
 		r.upload(from, prefix)
 	}

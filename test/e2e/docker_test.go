@@ -92,7 +92,7 @@ func TestDocker_IsOnlyObservedAndBackedUp(t *testing.T) {
 			l.createInDocker(version, l.first, network+"9")
 			before := l.mutatingCalls()
 
-			require.NotContains(t, l.run(0, readmeCommands(t, "Observe an existing cluster")), "match no machine")
+			require.NotContains(t, l.run(0, quickStart(t, "docs/import.md#Import a running cluster")), "match no machine")
 			require.Regexp(t, `(?s)Healthy: 2 of 2.*2 machines are in sync with Git.*Succeeded .* passed`, l.run(0, "cd fleet; ichor status"))
 			require.Contains(t, l.run(0, "cd fleet; ichor validate --strict; ichor check; ichor backup verify; ichor plan --live"), "nothing would change")
 

@@ -83,7 +83,7 @@ func (r *restorable) handIn(args ...string) result {
 	return r.ichor(append(args, r.stateArguments()...)...)
 }
 
-// The commands of docs/guides/disaster.md that an agent carries out, or is asked by, in the order of the page. Those that need none are run beside the
+// The commands of docs/restore.md that an agent carries out, or is asked by, in the order of the page. Those that need none are run beside the
 // command itself.
 const (
 	pageDryRun = iota
@@ -102,10 +102,10 @@ const (
 // typed runs a command of the page in the checkout, with the names of this world in the place of the page's, and more behind it.
 func (r *restorable) typed(which int, operation string, more ...string) result {
 	r.t.Helper()
-	text, err := os.ReadFile("../../docs/guides/disaster.md")
-	require.NoError(r.t, err)
+	// The survivor's tests cover the section before this one.
+	_, text, _ := strings.Cut(pageText(r.t, "docs/restore.md"), "## Choose a snapshot\n")
 	var commands []string
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		line, code := strings.CutPrefix(line, "    ")
 		line = strings.TrimSpace(line)
 		last := len(commands) - 1

@@ -104,6 +104,9 @@ func TestLong_Survivor_WithoutAnAgent(t *testing.T) {
 	l.destroyTwo()
 	commands := l.restoreRemedy()
 	require.Equal(t, []string{"ichor backup now --cluster prod --follow", "ichor restore --live --cluster prod --without cp-2 --without cp-3"}, commands)
+	for _, section := range []string{"restore.md#Lost quorum", "repair.md#etcd has no quorum"} {
+		require.Contains(t, pageText(t, "docs/"+section), strings.Join(commands, "\n    "), section)
+	}
 	l.confirm(commands[0])
 	t.Log(l.run(0, "cd fleet; "+commands[1]+" --confirm prod --local-data-loss accepted"))
 	require.True(t, etcd.has("/registry/second"))

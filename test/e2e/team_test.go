@@ -40,14 +40,9 @@ func newTeam(t *testing.T) team {
 	)}
 }
 
-// commands returns the code blocks below a heading of the guide.
-func (m team) commands(heading string) []string {
-	page, err := os.ReadFile("../../docs/guides/team.md")
-	require.NoError(m.t, err)
-	_, section, found := strings.Cut(string(page), "## "+heading+"\n")
-	require.True(m.t, found, heading)
-	section, _, _ = strings.Cut(section, "\n## ")
-	return regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(m.examples.Replace(section), -1)
+// commands returns the command blocks in a section of the manual.
+func (m team) commands(section string) []string {
+	return commandBlock.FindAllString(m.examples.Replace(pageText(m.t, "docs/"+section)), -1)
 }
 
 func countCommands(script string) int {
@@ -100,16 +95,16 @@ func TestLong_Team_SetUpAndJoin(t *testing.T) {
 
 	first := m.member("first")
 	first.run(0, "mkdir ../server; cp "+m.ssh.KeyFile+" ~/deploy.key")
-	declare, start := m.commands("1. Declare the cluster")[0], m.commands("2. Start the agent")[0]
+	declare, start := m.commands("team.md#1. Declare the cluster")[0], m.commands("team.md#2. Start the agent")[0]
 	require.LessOrEqual(t, countCommands(declare+start), 12)
 	out := strings.ReplaceAll(first.typed(0, declare, "y", "y", "y"), "\r", "")
-	first.shown("docs/guides/team.md#1. Declare the cluster", out)
+	first.shown("docs/team.md#1. Declare the cluster", out)
 	require.NotRegexp(t, `(?m)^(WARN|FAIL|SKIP) |ichor apply`, out)
 	first.writeFile("pasted", m.examples.Replace(strings.Join(regexp.MustCompile(`(?m)ICHOR_\w+=.*\n`).FindAllString(out, -1), "")))
 	install, wait, _ := strings.Cut(start, "    ichor status")
 	first.run(0, "exec < pasted\n"+remoteShell+install)
 	agent := m.startService()
-	first.shown("docs/guides/team.md#2. Start the agent", first.run(0, "cd fleet; ichor status"+wait))
+	first.shown("docs/team.md#2. Start the agent", first.run(0, "cd fleet; ichor status"+wait))
 	m.protectMain()
 
 	second := m.member("second")
@@ -117,7 +112,7 @@ func TestLong_Team_SetUpAndJoin(t *testing.T) {
 	for _, command := range []string{"plan", "apply --dry-run"} {
 		require.NotRegexp(t, "new cluster|adopt|Using the state", second.run(2, "cd fleet; ichor "+command))
 	}
-	join := m.commands("Join a fleet")
+	join := m.commands("join.md#Connect")
 	require.Equal(t, 3, countCommands(join[0]+join[1]))
 	offer := second.run(2, "cd fleet\n"+join[0])
 	require.Contains(t, join[1], regexp.MustCompile(`ichor config set .*`).FindString(offer))
@@ -125,7 +120,7 @@ func TestLong_Team_SetUpAndJoin(t *testing.T) {
 
 	second.run(0, `cd fleet; git switch -qc inotify; echo 'machine: {sysctls: {fs.inotify.max_user_instances: "8192"}}' > clusters/prod/inotify.yaml
 sed -i 's/^  patches:$/&\n    all: [{file: inotify.yaml}]/' clusters/prod/cluster.yaml`)
-	change := m.commands("Propose a change")
+	change := m.commands("join.md#Propose a change")
 	require.Contains(t, second.run(0, "cd fleet\n"+change[0]), "3 machines change without a reboot")
 	require.Contains(t, second.run(1, "cd fleet; git push origin HEAD:main"), "main is protected")
 	m.merge(second)
@@ -133,7 +128,7 @@ sed -i 's/^  patches:$/&\n    all: [{file: inotify.yaml}]/' clusters/prod/cluste
 
 	first.run(0, `echo "second namespaces=\"ichor-*@prod\" $(cat ../second/home/.ssh/id_ed25519.pub)" >> ../server/config.allowed_signers`)
 	boots := m.farm.Node("cp-2").Boots()
-	require.Contains(t, second.typed(0, "cd fleet\n"+m.commands("Run an operation")[0], "y", "y", "", "accepted", "prod"), "restored etcd from")
+	require.Contains(t, second.typed(0, "cd fleet\n"+m.commands("join.md#Run an operation")[0], "y", "y", "", "accepted", "prod"), "restored etcd from")
 	require.Greater(t, m.farm.Node("cp-2").Boots(), boots)
 
 	// The branch refuses a plain push, so the remedy for a bad commit needs a branch of its own.

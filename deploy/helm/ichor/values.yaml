@@ -23,7 +23,7 @@ secret:
     age-identity: age.key
     # Protects the status page and metrics. To go without, set null here and flags.listen-public.
     token-file: web-token
-    # See docs/notifications.md.
+    # See docs/monitoring.md#notifications.
     # forge-token-file: forge-token
     # oidc-client-secret-file: oidc-client-secret
     # notify-url-file: notify-urls
@@ -35,7 +35,7 @@ envFrom: []
 
 # Agents per shard. One is active and the others stand by.
 replicas: 2
-# Each shard gets its own workload. See docs/deploy.md before changing this for an existing state.
+# Each shard gets its own workload. See docs/team.md#run-the-agent before changing this for an existing state.
 shards: 1
 
 # Run inside a managed cluster: a DaemonSet with the host's network and DNS. It ignores replicas,

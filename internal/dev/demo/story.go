@@ -23,7 +23,7 @@ func (d *demo) story() []scene {
 const whatNext = `
 What to try next:
   DEMO_KEEP=1 make demo    keep this cluster running, and open the web UI
-  docs/guides/trial.md     create a simulated cluster yourself
+  docs/install.md          create a simulated cluster yourself
   make tour                see more: S3, drift, refused commits and signatures, a Talos upgrade
 `
 

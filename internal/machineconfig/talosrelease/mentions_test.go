@@ -19,7 +19,7 @@ func TestMentions_FollowTheTable(t *testing.T) {
 	}{
 		{".github/workflows/talos.yaml", ` talos: (v\d+\.\d+)`, []string{talosrelease.Newest, talosrelease.Offset(talosrelease.Newest, -1)}},
 		{"docs/upgrades.md", `allow-untested: (v\d+\.\d+)`, untested},
-		{"docs/kinds/README.md", `allow-untested: (v\d+\.\d+)`, untested},
+		{"docs/fields.md", `allow-untested: (v\d+\.\d+)`, untested},
 	} {
 		text, err := os.ReadFile("../../../" + mention.file)
 		require.NoError(t, err)

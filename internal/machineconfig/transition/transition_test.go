@@ -112,7 +112,7 @@ func TestFind(t *testing.T) {
 			t.Errorf("from %s to %s: got %q, want %q", tt.from, tt.to, names, tt.want)
 		}
 	}
-	manual, err := os.ReadFile("../../../docs/rollouts.md")
+	manual, err := os.ReadFile("../../../docs/changes.md")
 	require.NoError(t, err)
 	for _, row := range table {
 		require.True(t, found[row.name], "no case finds %s", row.name)

@@ -23,18 +23,27 @@ func normal(line string) string {
 	return strings.Join(strings.Fields(varying.ReplaceAllString(line, "_")), " ")
 }
 
-// Check returns an error for each line in the text blocks of a page that is not a line of the output. A line
-// that ends with "..." need only start one. PAGE#HEADING selects one section.
-func Check(page, output string) error {
+// Read returns the text of a page. PAGE#HEADING selects one section.
+func Read(page string) (string, error) {
 	file, heading, isSection := strings.Cut(page, "#")
 	data, err := os.ReadFile(file)
+	if err != nil || !isSection {
+		return string(data), err
+	}
+	_, section, found := strings.Cut(string(data), "## "+heading+"\n")
+	if !found {
+		return "", fmt.Errorf("%s has no section %q", file, heading)
+	}
+	section, _, _ = strings.Cut(section, "\n## ")
+	return section + "\n", nil
+}
+
+// Check returns an error for each line in the text blocks of a page or section that is not a line of
+// the output. A line that ends with "..." need only start one.
+func Check(page, output string) error {
+	text, err := Read(page)
 	if err != nil {
 		return err
-	}
-	text := string(data)
-	if isSection {
-		_, text, _ = strings.Cut(text, "## "+heading+"\n")
-		text, _, _ = strings.Cut(text, "\n## ")
 	}
 	blocks := textBlock.FindAllStringSubmatch(text, -1)
 	if len(blocks) == 0 {

@@ -29,7 +29,7 @@ func TestLong_EncryptedValuesAreNeverShown(t *testing.T) {
 	t.Parallel()
 	tried, reached := 0, 0
 	for _, field := range shuffledFields() {
-		// docs/secrets.md states that the status has the names of volumes.
+		// docs/security.md#secrets states that the status has the names of volumes.
 		namesVolume := strings.HasSuffix(field.String(), "VolumeConfig.name")
 		if namesVolume || len(field.Patches(marker+"a")) == 0 {
 			continue

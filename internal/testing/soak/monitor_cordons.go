@@ -146,7 +146,7 @@ func (v *clusterReports) checkRoom() {
 	}
 }
 
-// checkDrained enforces that a machine goes down with its pods only as docs/operations/drain.md lists.
+// checkDrained enforces that a machine goes down with its pods only as docs/machines.md#drains lists.
 func (v *clusterReports) checkDrained(call taken, i *meant) {
 	m, t := call.Machine, v.track(call.Machine)
 	if v.checked["drain"]++; m.Node == nil || m.Node.Unschedulable && !m.HasPods() {

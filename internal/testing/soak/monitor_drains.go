@@ -5,7 +5,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// mostFailedDrains is the number that docs/operations/drain.md promises.
+// mostFailedDrains is the number that docs/repair.md#a-drain-is-blocked promises.
 const mostFailedDrains = 3
 
 // drains is what the rules remember of the drains that Ichor starts on a machine without a signature.

@@ -140,7 +140,7 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.M
 		if seen.Mode != talos.ModeMaintenance && seen.Etcd.Data != talos.No {
 			return diag.Newf("%s was last seen as an etcd member and is not a desired control plane", name).With(
 				remedy.Do("wipe it, and boot it into maintenance mode"),
-				remedy.Do("see docs/operations/bootstrap.md").When("if it is permanently down"),
+				remedy.Do("see docs/repair.md#the-bootstrap-machine-is-lost").When("if it is permanently down"),
 			)
 		}
 	}

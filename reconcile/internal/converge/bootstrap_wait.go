@@ -23,7 +23,7 @@ import (
 const reasonBootstrapFailed = "BootstrapFailed"
 
 var bootstrapUnreachable = diag.New("the machine is unreachable; it may return with a running etcd, so no other machine is bootstrapped").
-	With(remedy.Do("start it"), remedy.Do("see docs/operations/bootstrap.md").When("if it is permanently down"))
+	With(remedy.Do("start it"), remedy.Do("see docs/repair.md#the-bootstrap-machine-is-lost").When("if it is permanently down"))
 
 // mayStillStart reports whether a machine may yet start etcd for the bootstrap that it has accepted.
 func mayStillStart(wait statefile.BootstrapWait, seen core.Seen) bool {

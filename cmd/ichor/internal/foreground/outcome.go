@@ -36,7 +36,7 @@ func (r *Runner) outcome(ctx context.Context, run result) error {
 		return failure.New(err, "run 'ichor apply' again")
 	}
 	if len(report.Clusters) == 0 && err == nil {
-		return failure.Refuse(errors.New(report.Git), "see docs/git.md for how to sign commits")
+		return failure.Refuse(errors.New(report.Git), "see docs/security.md#signed-commits for how to sign commits")
 	}
 	if stopped := r.unlisted(report, agreed); stopped != nil && err == nil {
 		return stopped

@@ -3,6 +3,9 @@
 // A reader, [ReadCluster] or package talhelper, produces a [Source] with each node's full config.
 // [Build] declares what Ichor has fields for, and factors the remaining differences into patches.
 // It then renders the fleet and compares every config with its source, so nothing is lost silently.
+//
+// A list, or a document that is invalid without its secret, is encrypted as a whole. Machines with the
+// same secret share one encrypted patch.
 package importer
 
 import (

@@ -28,12 +28,12 @@ func (s *Source) findStorage(ctx context.Context) {
 
 func (s *Source) useSystems(systems *live.Systems, err error) {
 	if err != nil {
-		s.Notef("the Kubernetes API cannot be read, so no storage gate is declared; if the cluster runs Longhorn or Ceph, see docs/gates.md")
+		s.Notef("the Kubernetes API cannot be read, so no storage gate is declared; if the cluster runs Longhorn or Ceph, see docs/rollouts.md#storage")
 		return
 	}
 	s.Storage = systems.Gates()
 	if s.Storage != nil {
-		s.Notef("spec.rollout.storage makes each reboot wait until Longhorn or Ceph is healthy; if yours is always degraded, see docs/gates.md")
+		s.Notef("spec.rollout.storage makes each reboot wait until Longhorn or Ceph is healthy; if yours is always degraded, see docs/rollouts.md#storage")
 	}
 }
 

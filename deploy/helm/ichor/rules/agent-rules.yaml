@@ -1,4 +1,4 @@
-# Prometheus rules for ichor agents, clusters and machines. See backup-rules.yaml for more backup alerts, and docs/web.md
+# Prometheus rules for ichor agents, clusters and machines. See backup-rules.yaml for more backup alerts, and docs/output.md
 # for the metrics. The rules aggregate over the agents of a failover pair, so one of them may be down.
 groups:
 - name: ichor-agents
