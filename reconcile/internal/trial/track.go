@@ -165,13 +165,11 @@ func waitedForFlaps(d *steps.Decision, t *statefile.Trial) bool {
 	return Age(d, t.Since) >= settlingTime(d)+settings(d).Limit()
 }
 
-// unfinished reports whether a machine is being changed, has yet to get a change, or is down. The commit is then pending.
+// unfinished reports whether a machine is being changed, has yet to get a change, or is down. That holds in
+// observe mode too: a later baseline would take the harm that the change has done meanwhile for granted.
 func unfinished(d *steps.Decision) bool {
 	if len(inPhase(d.Next.Trial, statefile.MachineChanging)) > 0 {
 		return true
-	}
-	if d.In.Observes() {
-		return false
 	}
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
