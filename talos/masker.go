@@ -9,12 +9,11 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/cleartext"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 
 // redactedMark is what the machinery puts in the place of a secret; no config holds it by chance.
@@ -85,25 +84,21 @@ func (m *masker) text(provider config.Provider, from origin) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	real, err := documentsOf(plain)
-	if err != nil {
-		return "", err
-	}
-	redacted, err := documentsOf(plain.RedactSecrets(redactedMark))
-	if err != nil {
-		return "", err
-	}
-	if len(real) != len(redacted) {
-		return "", errors.New("the config is not shown because it cannot be redacted")
-	}
 	var out bytes.Buffer
-	for n, document := range real {
-		root, shadow := content(document), content(redacted[n])
+	for _, document := range plain.Documents() {
+		root, err := nodeOf(document)
+		if err != nil {
+			return "", err
+		}
 		if root == nil {
 			continue
 		}
+		shadow, err := shadowOf(document, root)
+		if err != nil {
+			return "", err
+		}
 		m.walk(root, shadow, nil, from)
-		text, err := yaml.Marshal(document)
+		text, err := yaml.Marshal(root)
 		if err != nil {
 			return "", errors.New("cannot encode the config")
 		}
@@ -115,16 +110,15 @@ func (m *masker) text(provider config.Provider, from origin) (string, error) {
 	return out.String(), nil
 }
 
-func documentsOf(provider config.Provider) ([]*yaml.Node, error) {
-	text, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
-	if err != nil {
-		return nil, errors.New("cannot encode the config")
+// shadowOf returns a document as the machinery redacts it. That is root itself, the encoded document,
+// if its kind has no secrets.
+func shadowOf(document coreconfig.Document, root *yaml.Node) (*yaml.Node, error) {
+	if _, hasSecrets := document.(coreconfig.SecretDocument); !hasSecrets {
+		return root, nil
 	}
-	documents, err := yamllimit.Parse(text)
-	if err != nil {
-		return nil, errors.New("cannot decode the encoded config")
-	}
-	return documents, nil
+	redacted := document.Clone()
+	redacted.(coreconfig.SecretDocument).Redact(redactedMark)
+	return nodeOf(redacted)
 }
 
 // walk hides values of node in place. shadow is the same node as the machinery redacted it.
