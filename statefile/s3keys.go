@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"ichor.maesh.dev/internal/yaml/yamllimit"
+	"ichor.maesh.dev/statefile/internal/awschain"
 )
 
 // S3Credentials holds the credentials for a bucket. Formatting it never prints their values.
@@ -88,8 +89,8 @@ func newS3Keys(given *S3Credentials, endpoint *url.URL, region string) (*s3Keys,
 	case access != "" || secret != "":
 		return nil, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set; set both")
 	default:
-		chain := &awsChain{region: region, onAWS: isAWS(endpoint)}
-		if err := chain.load(); err != nil {
+		chain := &awschain.Chain{Region: region, OnAWS: isAWS(endpoint)}
+		if err := chain.Load(); err != nil {
 			return nil, err
 		}
 		keys.minio = credentials.New(chain)
@@ -125,7 +126,7 @@ func (k *s3Keys) get(ctx context.Context) (credentials.Value, error) {
 		return credentials.Value{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	if value.AccessKeyID == "" || value.SecretAccessKey == "" {
-		return credentials.Value{}, errNoKeys
+		return credentials.Value{}, awschain.ErrNoKeys
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

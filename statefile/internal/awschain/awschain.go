@@ -1,4 +1,5 @@
-package statefile
+// Package awschain finds S3 credentials with the AWS SDK's default credential chain.
+package awschain
 
 import (
 	"cmp"
@@ -23,13 +24,14 @@ const credentialTimeout = 5 * time.Second
 
 const credentialHint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or specify a credentials file"
 
-var errNoKeys = errors.New("no S3 credentials found; " + credentialHint)
+// ErrNoKeys means that no source has credentials.
+var ErrNoKeys = errors.New("no S3 credentials found; " + credentialHint)
 
-// awsChain adapts the AWS SDK's default credential chain to minio-go, which serializes its calls.
-type awsChain struct {
-	region string
-	// onAWS allows the EC2 instance role, which no other provider would accept.
-	onAWS bool
+// Chain adapts the AWS SDK's default credential chain to minio-go, which serializes its calls.
+type Chain struct {
+	Region string
+	// OnAWS allows the EC2 instance role, which no other provider would accept.
+	OnAWS bool
 
 	provider aws.CredentialsProvider
 	source   string
@@ -37,15 +39,15 @@ type awsChain struct {
 	version string
 }
 
-// load selects the source of credentials without contacting it.
-func (c *awsChain) load() error {
+// Load selects the source of credentials without contacting it.
+func (c *Chain) Load() error {
 	c.version = sharedFilesVersion()
 	source := fmt.Sprintf("the AWS profile %q", cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default"))
 	keysFile, configFile := sharedFiles()
 	config, err := awsconfig.LoadDefaultConfig(context.Background(),
 		awsconfig.WithSharedCredentialsFiles([]string{keysFile}),
 		awsconfig.WithSharedConfigFiles([]string{configFile}),
-		awsconfig.WithDefaultRegion(cmp.Or(c.region, "us-east-1")),
+		awsconfig.WithDefaultRegion(cmp.Or(c.Region, "us-east-1")),
 		awsconfig.WithLogger(logging.Nop{}),
 		awsconfig.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(credentialTimeout)),
 		awsconfig.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 2 * time.Minute }))
@@ -54,8 +56,8 @@ func (c *awsChain) load() error {
 	}
 	instanceRole := aws.IsCredentialsProvider(config.Credentials, (*ec2rolecreds.Provider)(nil))
 	switch {
-	case instanceRole && (!c.onAWS || c.provider != nil): // A reload must not change identity because a file is empty.
-		return errNoKeys
+	case instanceRole && (!c.OnAWS || c.provider != nil): // A reload must not change identity because a file is empty.
+		return ErrNoKeys
 	case instanceRole:
 		source = "the instance"
 	case aws.IsCredentialsProvider(config.Credentials, (*endpointcreds.Provider)(nil)):
@@ -85,13 +87,15 @@ func sharedFilesVersion() (version string) {
 }
 
 // IsExpired is always true because the SDK has its own cache.
-func (c *awsChain) IsExpired() bool { return true }
+func (c *Chain) IsExpired() bool { return true }
 
-func (c *awsChain) Retrieve() (credentials.Value, error) { return c.RetrieveWithCredContext(nil) }
+// Retrieve implements credentials.Provider.
+func (c *Chain) Retrieve() (credentials.Value, error) { return c.RetrieveWithCredContext(nil) }
 
-func (c *awsChain) RetrieveWithCredContext(caller *credentials.CredContext) (credentials.Value, error) {
+// RetrieveWithCredContext implements credentials.Provider.
+func (c *Chain) RetrieveWithCredContext(caller *credentials.CredContext) (credentials.Value, error) {
 	if sharedFilesVersion() != c.version {
-		_ = c.load() // Keep the last source while a file is half written.
+		_ = c.Load() // Keep the last source while a file is half written.
 	}
 	ctx := context.Background()
 	if caller != nil && caller.Context != nil {

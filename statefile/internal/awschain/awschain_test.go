@@ -1,4 +1,4 @@
-package statefile
+package awschain
 
 import (
 	"fmt"
@@ -72,8 +72,8 @@ func TestAWSChain(t *testing.T) {
 				t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", filepath.Join(dir, "token"))
 				t.Setenv("AWS_ROLE_ARN", "arn:aws:iam::123456789012:role/ichor")
 			}
-			chain := &awsChain{onAWS: test.onAWS}
-			err := chain.load()
+			chain := &Chain{OnAWS: test.onAWS}
+			err := chain.Load()
 			if err == nil {
 				value, retrieveErr := chain.Retrieve()
 				err = retrieveErr
@@ -88,7 +88,7 @@ func TestAWSChain(t *testing.T) {
 		})
 	}
 	t.Run("a renewed file is read again", func(t *testing.T) {
-		file, chain := filepath.Join(mockAWS(t), "credentials"), &awsChain{onAWS: true}
+		file, chain := filepath.Join(mockAWS(t), "credentials"), &Chain{OnAWS: true}
 		for _, step := range [][2]string{{keys, "static"}, {"", "static"}, {strings.Replace(keys, "static", "renewed", 1), "renewed"}} {
 			require.NoError(t, os.WriteFile(file, []byte("[default]\n"+step[0]), 0o600))
 			value, err := chain.Retrieve()
