@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"ichor.maesh.dev/statefile/internal/s3http"
 )
 
 // Bucket purposes by which [Requests] groups its counts.
@@ -73,41 +75,6 @@ type countedTransport struct {
 
 // RoundTrip implements http.RoundTripper. What gets no answer is counted too: the server may have done it.
 func (t *countedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
-	t.requests.add(t.bucket, s3Operation(request))
+	t.requests.add(t.bucket, s3http.Operation(request))
 	return t.RoundTripper.RoundTrip(request)
-}
-
-// s3Operation gives S3's name for what a request of this program asks.
-func s3Operation(request *http.Request) string {
-	query := request.URL.Query()
-	switch request.Method {
-	case http.MethodGet:
-		switch {
-		case query.Has("location"):
-			return "GetBucketLocation"
-		case query.Has("list-type"):
-			return "ListObjectsV2"
-		}
-		return "GetObject"
-	case http.MethodHead:
-		return "HeadObject"
-	case http.MethodPut:
-		if query.Has("partNumber") {
-			return "UploadPart"
-		}
-		return "PutObject"
-	case http.MethodPost:
-		switch {
-		case query.Has("uploads"):
-			return "CreateMultipartUpload"
-		case query.Has("uploadId"):
-			return "CompleteMultipartUpload"
-		}
-	case http.MethodDelete:
-		if query.Has("uploadId") {
-			return "AbortMultipartUpload"
-		}
-		return "DeleteObject"
-	}
-	return "Other"
 }

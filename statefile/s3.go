@@ -21,6 +21,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/statefile/internal/s3http"
 )
 
 // Defaults of a bucket's store.
@@ -64,7 +65,7 @@ type s3Store struct {
 	prefix   string // "" or "a/b/"
 	location string
 	timeout  time.Duration
-	dates    *dates
+	dates    *s3http.Dates
 	close    func()
 	etagForm atomic.Int32
 	// conditional caches the result of [Bucket.ProbeConditions].
@@ -109,7 +110,7 @@ func openS3(config S3Config, transport http.RoundTripper) (*s3Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	clock := &dates{through: config.Requests.through(answers{transport}, config.Use)}
+	clock := &s3http.Dates{Through: config.Requests.through(s3http.Answers{Through: transport}, config.Use)}
 	client, err := minio.New(endpoint.Host, &minio.Options{
 		Creds: keys.minio, Secure: endpoint.Scheme == "https", Transport: quirkTransport{clock, keys},
 		Region: s3Region(config.Region, endpoint), BucketLookup: lookup,
@@ -133,7 +134,7 @@ func openS3(config S3Config, transport http.RoundTripper) (*s3Store, error) {
 func (s *s3Store) Location() string { return s.location }
 
 // Skew is how far this machine's clock was ahead of the bucket's server when that last answered; zero before.
-func (s *s3Store) Skew() time.Duration { return time.Duration(s.dates.skew.Load()) }
+func (s *s3Store) Skew() time.Duration { return s.dates.Skew() }
 
 func (s *s3Store) Close() error {
 	s.close()

@@ -1,4 +1,4 @@
-package statefile
+package s3http
 
 import (
 	"net/http"
@@ -6,15 +6,19 @@ import (
 	"time"
 )
 
-// dates passes requests through, and compares this machine's clock with the Date of each answer.
-type dates struct {
-	through http.RoundTripper
+// Dates passes requests through, and compares this machine's clock with the Date of each answer.
+type Dates struct {
+	Through http.RoundTripper
 	skew    atomic.Int64 // nanoseconds that this machine's clock is ahead
 }
 
-func (d *dates) RoundTrip(request *http.Request) (*http.Response, error) {
+// Skew returns how far this machine's clock was ahead at the last response, or zero before the first.
+func (d *Dates) Skew() time.Duration { return time.Duration(d.skew.Load()) }
+
+// RoundTrip implements http.RoundTripper.
+func (d *Dates) RoundTrip(request *http.Request) (*http.Response, error) {
 	began := time.Now()
-	response, err := d.through.RoundTrip(request)
+	response, err := d.Through.RoundTrip(request)
 	if err != nil {
 		return response, err
 	}

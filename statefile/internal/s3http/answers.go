@@ -1,4 +1,4 @@
-package statefile
+package s3http
 
 import (
 	"bytes"
@@ -16,12 +16,12 @@ const (
 	maxElements = 60_000
 )
 
-// answers bounds what the client reads whole. A server that is not what it seems must not fill this machine's memory.
-type answers struct{ through http.RoundTripper }
+// Answers bounds what the client reads whole. A server that is not what it seems must not fill this machine's memory.
+type Answers struct{ Through http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (a answers) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := a.through.RoundTrip(request)
+func (a Answers) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := a.Through.RoundTrip(request)
 	if err == nil && !isContent(request, response) {
 		response.Body = &boundedAnswer{body: response.Body}
 	}
@@ -30,7 +30,7 @@ func (a answers) RoundTrip(request *http.Request) (*http.Response, error) {
 
 // isContent says whether an answer is the content of an object, which whoever asks for it bounds.
 func isContent(request *http.Request, response *http.Response) bool {
-	return s3Operation(request) == "GetObject" && response.StatusCode < http.StatusMultipleChoices
+	return Operation(request) == "GetObject" && response.StatusCode < http.StatusMultipleChoices
 }
 
 type boundedAnswer struct {

@@ -1,4 +1,4 @@
-package statefile
+package s3http
 
 import (
 	"net/http"
@@ -15,12 +15,12 @@ func TestHowFarTheClockIsFromTheStoresIsReadOffEachAnswer(t *testing.T) {
 		w.Header().Set("Date", time.Now().Add(offset).UTC().Format(http.TimeFormat))
 	}))
 	defer server.Close()
-	d := &dates{through: http.DefaultTransport}
+	d := &Dates{Through: http.DefaultTransport}
 	ask := func() time.Duration {
 		response, err := (&http.Client{Transport: d}).Get(server.URL)
 		require.NoError(t, err)
 		require.NoError(t, response.Body.Close())
-		return time.Duration(d.skew.Load()).Round(time.Minute)
+		return d.Skew().Round(time.Minute)
 	}
 	require.Zero(t, ask())
 	offset = time.Hour
@@ -32,7 +32,7 @@ func TestHowFarTheClockIsFromTheStoresIsReadOffEachAnswer(t *testing.T) {
 	server.Close()
 	_, err := (&http.Client{Transport: d}).Get(server.URL)
 	require.Error(t, err)
-	require.Zero(t, d.skew.Load(), "no answer says nothing")
+	require.Zero(t, d.Skew(), "no answer says nothing")
 }
 
 func TestADateToTheSecondIsNoSkew(t *testing.T) {
