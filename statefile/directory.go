@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"ichor.maesh.dev/statefile/internal/netfs"
 )
 
 // staleTemp is the age at which a temporary file is taken to be left by a killed process.
@@ -38,7 +40,7 @@ func OpenDirectory(root, name string, create bool) (*Directory, error) {
 	full := filepath.Join(root, filepath.FromSlash(name))
 	if create {
 		parent := newFolderStore(root, outer)
-		parent.network = networkFileSystem(root) != ""
+		parent.network = netfs.Name(root) != ""
 		if err := parent.makeDirs(name); err != nil {
 			return nil, fmt.Errorf("create %s: %w", full, plain(err))
 		}
@@ -51,7 +53,7 @@ func OpenDirectory(root, name string, create bool) (*Directory, error) {
 		full = resolved
 	}
 	store := newFolderStore(full, inner)
-	store.network = networkFileSystem(full) != ""
+	store.network = netfs.Name(full) != ""
 	return &Directory{store}, nil
 }
 

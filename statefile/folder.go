@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
+
+	"ichor.maesh.dev/statefile/internal/netfs"
 )
 
 // Names in a state folder that are no objects. Keys have no segment that starts with a dot.
@@ -62,7 +64,7 @@ type tempFile interface {
 // OpenFolder opens a store in a local directory, creating it if needed. It rejects network file
 // systems, where locks and renames are unreliable. Only one agent may use a directory at a time.
 func OpenFolder(folder string, opts FolderOptions) (Store, error) {
-	store, err := openFolder(folder, opts, networkFileSystem)
+	store, err := openFolder(folder, opts, netfs.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile/internal/netfs"
 )
 
 // fullDisk takes so many bytes and no more.
@@ -48,7 +50,7 @@ func TestAFullDiskIsOneSentenceAndNothingIsHalfWritten(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			store, err := openFolder(dir, FolderOptions{Agent: true}, networkFileSystem)
+			store, err := openFolder(dir, FolderOptions{Agent: true}, netfs.Name)
 			require.NoError(t, err)
 			etag, err := store.Put(t.Context(), "prod/state.json", []byte("before"), IfAbsent())
 			require.NoError(t, err)
@@ -76,7 +78,7 @@ func TestAFullDiskIsOneSentenceAndNothingIsHalfWritten(t *testing.T) {
 
 func TestAFolderOnANetworkFileSystemIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	require.Empty(t, networkFileSystem(dir))
+	require.Empty(t, netfs.Name(dir))
 	_, err := openFolder(dir, FolderOptions{Agent: true}, func(path string) string {
 		require.Equal(t, dir, path)
 		return "NFS"

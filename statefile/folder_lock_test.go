@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile/internal/netfs"
 )
 
 // Earlier releases call flock(2) directly.
@@ -38,7 +40,7 @@ func TestFolderLock_RejectsEscapingLink(t *testing.T) {
 
 func TestFolderLock_RejectsReplacedFolder(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
-	store, err := openFolder(dir, FolderOptions{}, networkFileSystem)
+	store, err := openFolder(dir, FolderOptions{}, netfs.Name)
 	require.NoError(t, err)
 	defer store.Close()
 	require.NoError(t, os.Rename(dir, dir+".old"))

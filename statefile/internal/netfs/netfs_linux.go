@@ -1,4 +1,4 @@
-package statefile
+package netfs
 
 import "golang.org/x/sys/unix"
 
@@ -11,8 +11,8 @@ var networkKinds = map[int64]string{
 	0x01161970: "GFS2", 0x0bd00bd0: "Lustre", 0x47504653: "GPFS", 0x19830326: "BeeGFS",
 }
 
-// networkFileSystem names the network file system that a folder is on, or is empty.
-func networkFileSystem(path string) string {
+// Name names the network file system that a folder is on, or is empty.
+func Name(path string) string {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(path, &stat); err != nil {
 		return ""
