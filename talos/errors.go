@@ -15,7 +15,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/talos/internal/connection"
 )
+
+// ErrNotSent matches the error of a call that was rejected locally and never sent.
+var ErrNotSent = connection.ErrNotSent
+
+// ErrNoConnection marks a check that has failed because no new connection to the machine could be opened.
+var ErrNoConnection = errors.New("no new connection")
 
 // CallError is the failure of one call to a machine. It keeps the gRPC code; its text is safe to
 // show.
@@ -71,7 +78,7 @@ func callError(scrubber *scrub.Scrubber, target Target, doing string, err error)
 		failure.Code = codes.Canceled
 		failure.Message = "cancelled before a response arrived"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
-		noConnection(err, errReconnect.Error(), "error reading server preface", io.ErrClosedPipe.Error()):
+		noConnection(err, connection.ErrReconnect.Error(), "error reading server preface", io.ErrClosedPipe.Error()):
 		failure.Code = codes.Unavailable
 		failure.Message = "connection lost"
 	default:

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/talos/internal/connection"
 )
 
 func TestAConnectionThatBrokeIsSaidWithoutTheWordsOfItsLibrary(t *testing.T) {
@@ -21,7 +22,7 @@ func TestAConnectionThatBrokeIsSaidWithoutTheWordsOfItsLibrary(t *testing.T) {
 		err  error
 		want string
 	}{
-		"it is not made again":                  {unavailable("transport: Error while dialing: " + errReconnect.Error()), "connection lost"},
+		"it is not made again":                  {unavailable("transport: Error while dialing: " + connection.ErrReconnect.Error()), "connection lost"},
 		"it ended in its first words":           {unavailable("error reading server preface: io: read/write on closed pipe"), "connection lost"},
 		"it ended in an answer":                 {io.ErrUnexpectedEOF, "connection lost"},
 		"it was never there":                    {unavailable("transport: Error while dialing: context deadline exceeded"), "connection timed out"},

@@ -20,6 +20,7 @@ import (
 
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/talos/internal/connection"
 )
 
 // allocated is how many bytes run asks for; the node that a test talks to is in this process too, and counts.
@@ -153,7 +154,7 @@ func FuzzWhatANodeSays(f *testing.F) {
 // FuzzReply decodes anything as the replies and resources that are read of a node: a resource is what was asked for, or an error, and what is
 // decoded holds no more than was counted. Nothing panics.
 func FuzzReply(f *testing.F) {
-	codec := newBoundedCodec()
+	codec := connection.NewBoundedCodec()
 	for _, seed := range []any{
 		&machineapi.ServiceListResponse{Messages: []*machineapi.ServiceList{{Services: []*machineapi.ServiceInfo{{Id: "etcd", Events: &machineapi.ServiceEvents{Events: []*machineapi.ServiceEvent{{State: "Running"}}}}}}}},
 		&machineapi.EtcdMemberListResponse{Messages: []*machineapi.EtcdMembers{{Metadata: &common.Metadata{Error: "x"}, Members: []*machineapi.EtcdMember{{Id: 1}}}}},
@@ -192,7 +193,7 @@ type fixedReply struct {
 }
 
 func (r *fixedReply) Invoke(_ context.Context, _ string, _, into any, _ ...grpc.CallOption) error {
-	return newBoundedCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(r.data)}, into)
+	return connection.NewBoundedCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(r.data)}, into)
 }
 
 func (r *fixedReply) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {

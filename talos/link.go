@@ -17,6 +17,8 @@ import (
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc"
+
+	"ichor.maesh.dev/talos/internal/connection"
 )
 
 // certificateLife is how long a minted client certificate serves, and so how long a connection is kept.
@@ -48,14 +50,18 @@ func (c *Client) dialMaintenance(ctx context.Context, target Target, fingerprint
 	})
 }
 
+// Routed returns the outgoing metadata key in ctx that would make a node proxy the call to another
+// node, or "" if there is none.
+func Routed(ctx context.Context) string { return connection.Routed(ctx) }
+
 func (c *Client) connect(ctx context.Context, target Target, maintenance bool, config *tls.Config) (*Session, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.limits.dial)
 	defer cancel()
 	var options []grpc.DialOption
 	if c.readOnly {
-		options = readOnlyOptions()
+		options = connection.ReadOnlyOptions()
 	}
-	channel, state, err := dialOnce(ctx, target.Address(), config, options...)
+	channel, state, err := connection.DialOnce(ctx, target.Address(), config, options...)
 	if err != nil {
 		var authority x509.UnknownAuthorityError
 		// Go checks the name before the issuer, but a maintenance certificate lacks a DNS name or a

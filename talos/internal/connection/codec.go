@@ -1,4 +1,4 @@
-package talos
+package connection
 
 import (
 	"fmt"
@@ -19,7 +19,8 @@ const maxReplyValues = 50_000
 // boundedCodec is gRPC's own, and refuses a message that would become far larger than it is, which is 8 MiB at most, before it is decoded.
 type boundedCodec struct{ encoding.CodecV2 }
 
-func newBoundedCodec() boundedCodec { return boundedCodec{encoding.GetCodecV2(proto.Name)} }
+// NewBoundedCodec returns the codec that every channel uses.
+func NewBoundedCodec() encoding.CodecV2 { return boundedCodec{encoding.GetCodecV2(proto.Name)} }
 
 func (c boundedCodec) Unmarshal(data mem.BufferSlice, into any) error {
 	if _, plain := into.(*common.Data); !plain { // bytes of a file or a snapshot, which are not looked into

@@ -1,4 +1,4 @@
-package talos
+package connection
 
 import (
 	"context"
@@ -44,8 +44,8 @@ func checkRead(method string, request any) error {
 	return fmt.Errorf("%s could change the machine, and this client is read-only: %w", method, ErrNotSent)
 }
 
-// readOnlyOptions make a connection enforce [ClientOptions.ReadOnly].
-func readOnlyOptions() []grpc.DialOption {
+// ReadOnlyOptions make a connection enforce talos.ClientOptions.ReadOnly.
+func ReadOnlyOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			if err := checkRead(method, req); err != nil {

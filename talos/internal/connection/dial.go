@@ -1,4 +1,4 @@
-package talos
+package connection
 
 import (
 	"context"
@@ -25,17 +25,15 @@ const maxReply = 8 << 20
 // ErrNotSent matches the error of a call that was rejected locally and never sent.
 var ErrNotSent = errors.New("not sent")
 
-// ErrNoConnection marks a check that has failed because no new connection to the machine could be opened.
-var ErrNoConnection = errors.New("no new connection")
+// ErrReconnect is the dialer's error when gRPC tries to replace a lost connection.
+var ErrReconnect = errors.New("the connection was lost and will not be reopened")
 
-var errReconnect = errors.New("the connection was lost and will not be reopened")
-
-// dialOnce makes one TCP connection to address, does the TLS handshake and gives a gRPC channel over it which never
+// DialOnce makes one TCP connection to address, does the TLS handshake and gives a gRPC channel over it which never
 // reconnects: once the connection is gone every call fails. Proxy settings of the environment are not used, calls are
 // not retried, calls without a deadline or with routing metadata are refused.
 //
 // It returns once the server has spoken, so that a server that refuses the client's certificate is noticed here.
-func dialOnce(ctx context.Context, address string, config *tls.Config, options ...grpc.DialOption) (*grpc.ClientConn, tls.ConnectionState, error) {
+func DialOnce(ctx context.Context, address string, config *tls.Config, options ...grpc.DialOption) (*grpc.ClientConn, tls.ConnectionState, error) {
 	tcp, err := nodeproxy.Dial(ctx, address, 0)
 	if err != nil {
 		return nil, tls.ConnectionState{}, err
@@ -99,17 +97,17 @@ func overConnection(conn net.Conn, options ...grpc.DialOption) (*grpc.ClientConn
 	return grpc.NewClient("passthrough:///"+conn.RemoteAddr().String(), append(options,
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
 			if taken.Swap(true) {
-				return nil, errReconnect
+				return nil, ErrReconnect
 			}
 			return conn, nil
 		}),
-		// TLS is done already, by dialOnce, so that it is seen and judged here.
+		// TLS is done already, by DialOnce, so that it is seen and judged here.
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithNoProxy(),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithIdleTimeout(0),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxReply), grpc.ForceCodecV2(newBoundedCodec())),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxReply), grpc.ForceCodecV2(NewBoundedCodec())),
 		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			if err := mayCall(ctx, method); err != nil {
 				return err
