@@ -10,6 +10,9 @@
 //     cannot fork their chain or leave a gap.
 //   - A [Lease] distributes clusters among agents. It provides no fencing; the state does.
 //
+// The stores use three internal packages: awschain finds credentials, s3http limits responses and
+// measures clock skew, and netfs detects network file systems.
+//
 // See docs/dev/formats.md for the object formats and compatibility guarantees. An object with an
 // unknown, newer version is rejected and never rewritten.
 package statefile

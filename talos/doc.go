@@ -5,7 +5,7 @@
 // it cannot read is reported as unknown, with an explanation. [Client.Dial] and
 // [Client.DialMaintenance] return a [Session]: a single, direct TCP connection that never
 // reconnects, so a call either reaches the boot that was observed or fails. Only Session has
-// mutating methods.
+// mutating methods. The internal package connection enforces the rules for each call.
 //
 // Free text from a node is redacted before it is returned. Values that decisions depend on are only
 // stripped of control characters, so callers must redact what they print. Messages that may contain
