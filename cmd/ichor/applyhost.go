@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/scrub"
@@ -99,7 +100,7 @@ func (h applyHost) Plan(ctx context.Context, request foreground.PlanRequest) (*p
 	}
 	dir := request.Checkout.Dir
 	for _, root := range f.git.Paths {
-		if within(root, request.Cluster.Source.File) {
+		if localpath.Within(root, request.Cluster.Source.File) {
 			dir = filepath.Join(request.Checkout.Dir, root)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/internal/file/diskspace"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/text/bytesize"
@@ -101,7 +102,7 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 }
 
 func refuseExisting(file string) error {
-	if exists(file) {
+	if localpath.Exists(file) {
 		return answerNo(fmt.Errorf("%s already exists", file), "move it away, or use --out to write another file")
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/preflight"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/fileurl"
@@ -172,7 +173,7 @@ func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err er
 // refuseInFleet rejects files in a checkout of the repository: push access must not grant trust.
 func refuseInFleet(repo string, files ...string) error {
 	for _, file := range files {
-		checkout, err := gitsource.OpenCheckout(filepath.Dir(resolved(file)))
+		checkout, err := gitsource.OpenCheckout(filepath.Dir(localpath.Resolved(file)))
 		if err != nil || file == "" || repo == "" {
 			continue
 		}

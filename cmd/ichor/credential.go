@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/file/wholefile"
@@ -129,7 +130,7 @@ func (a *app) writeCredential(c credential) error {
 		return nil
 	}
 	if full, err := filepath.Abs(c.out); err == nil {
-		if checkout, err := gitsource.OpenCheckout(filepath.Dir(full)); err == nil && within(checkout.Dir, full) {
+		if checkout, err := gitsource.OpenCheckout(filepath.Dir(full)); err == nil && localpath.Within(checkout.Dir, full) {
 			fmt.Fprintf(a.err, "%s is inside the repository %s and contains a private key; do not commit it\n", a.clean(c.out), a.clean(checkout.Dir))
 		}
 	}

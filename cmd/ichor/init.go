@@ -16,8 +16,8 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
-	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
@@ -308,7 +308,7 @@ func (a *app) initKeys(f *initFlags, dir string) (*initKeys, error) {
 		return nil, cannot(fmt.Errorf("%s already exists", out),
 			"set --age-identity-out to a new file, or set --recipient to use an existing identity")
 	}
-	if top := repositoryAround(dir); within(top, out) {
+	if top := localpath.RepositoryAround(dir); localpath.Within(top, out) {
 		return nil, usageError(fmt.Errorf("%s is inside the repository %s, so anyone with read access could decrypt "+
 			"the secrets", out, top), "set --age-identity-out to a file "+
 			"outside the repository")
@@ -322,39 +322,6 @@ func (a *app) initKeys(f *initFlags, dir string) (*initKeys, error) {
 	keys.identity = fmt.Appendf(nil, "# created: %s\n# public key: %s\n%s\n", a.clock.Now().UTC().Format(time.RFC3339), recipient, identity)
 	keys.recipients = append(keys.recipients, sealed.Recipient{Recipient: identity.Recipient(), Text: recipient})
 	return keys, nil
-}
-
-// repositoryAround gives the top of the Git checkout that a folder is, or will be, in; the folder itself where there is none.
-func repositoryAround(dir string) string {
-	for folder := dir; ; folder = filepath.Dir(folder) {
-		if _, err := os.Stat(folder); err == nil {
-			if checkout, err := gitsource.OpenCheckout(folder); err == nil {
-				return checkout.Dir
-			}
-			return dir
-		}
-		if folder == filepath.Dir(folder) {
-			return dir
-		}
-	}
-}
-
-// within tells whether a file is, or would be, below a folder, whatever links lead there.
-func within(folder, file string) bool {
-	relative, err := filepath.Rel(resolved(folder), resolved(file))
-	return err == nil && relative != ".." && !strings.HasPrefix(relative, ".."+string(filepath.Separator))
-}
-
-// resolved follows the links of as much of a path as is there.
-func resolved(path string) string {
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		return real
-	}
-	parent := filepath.Dir(path)
-	if parent == path {
-		return path
-	}
-	return filepath.Join(resolved(parent), filepath.Base(path))
 }
 
 // initFiles makes every file of the cluster's folder, by its name there.

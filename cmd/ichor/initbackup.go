@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/file/boundedfile"
@@ -41,7 +42,7 @@ func (f *initBackupFlags) parse(repository string) (err error) {
 	switch root := f.where.Folder; {
 	case f.where.Bucket == "" && f.endpoint+f.region+f.credentials != "":
 		return usageError(errors.New("--backup-endpoint, --backup-region and --backup-credentials need a bucket"), "pass --backup-to s3://BUCKET/PREFIX")
-	case root != "" && (within(repository, root) || within(root, repository)):
+	case root != "" && (localpath.Within(repository, root) || localpath.Within(root, repository)):
 		return usageError(fmt.Errorf("--backup-to %s overlaps the repository %s", root, repository), "use a separate directory, such as ~/ichor-backups")
 	}
 	return nil
@@ -56,7 +57,7 @@ func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (
 	document := scaffold.Backup{Cluster: f.cluster, Schedule: b.schedule, Endpoint: cmp.Or(b.endpoint, state.endpoint),
 		Region: cmp.Or(b.region, state.region), Bucket: b.where.Bucket, Prefix: cmp.Or(b.where.Prefix, f.cluster)}
 	if root := b.where.Folder; root != "" {
-		if where, _ := statefile.ParseStoreURL(state.url); where.Folder != "" && (within(root, where.Folder) || within(where.Folder, root)) {
+		if where, _ := statefile.ParseStoreURL(state.url); where.Folder != "" && (localpath.Within(root, where.Folder) || localpath.Within(where.Folder, root)) {
 			return usageError(fmt.Errorf("--backup-to %s overlaps the state %s", root, where.Folder), "use a separate directory, such as ~/ichor-backups")
 		}
 		document.Directory = f.cluster

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/internal/file/boundedfile"
 )
 
@@ -20,7 +21,7 @@ func (a *app) checkNewCluster(dir string, written []string) error {
 	defer func() { _ = repo.Close() }()
 	files := map[string][]byte{}
 	for _, file := range written {
-		name, err := filepath.Rel(repo.Dir, resolved(file))
+		name, err := filepath.Rel(repo.Dir, localpath.Resolved(file))
 		if err == nil {
 			files[filepath.ToSlash(name)], err = boundedfile.Read(file)
 		}

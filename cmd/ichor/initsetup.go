@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/crypto/ssh"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
@@ -58,7 +59,7 @@ func (s *initSetup) add(cmd *cobra.Command) {
 // prepareSetup finds errors before init writes anything.
 func (a *app) prepareSetup(ctx context.Context, f *initFlags, dir string, keys *initKeys) (err error) {
 	s := &f.setup
-	s.tree = worktree.Tree{Dir: repositoryAround(dir)}
+	s.tree = worktree.Tree{Dir: localpath.RepositoryAround(dir)}
 	if err := f.backup.parse(s.tree.Dir); err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func (a *app) prepareSetup(ctx context.Context, f *initFlags, dir string, keys *
 		return usageError(fmt.Errorf("%s is not an SSH key", s.key), "select another key with --key")
 	}
 	for _, file := range []string{s.config.Path, signers} {
-		if within(s.tree.Dir, file) {
+		if localpath.Within(s.tree.Dir, file) {
 			return usageError(fmt.Errorf("%s is inside the fleet repository", file), "keep it elsewhere: push access must not grant trust")
 		}
 	}
@@ -125,8 +126,8 @@ var (
 // initDefaults returns the config values for the repository, the state, the backups and the identity.
 func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *initKeys) (map[string][]string, error) {
 	s := &f.setup
-	local := fileurl.Native.URL(resolved(s.tree.Dir))
-	if saved := cmp.Or(s.config.Get("agent.repo")...); fileurl.Native.Parse(saved) == resolved(s.tree.Dir) {
+	local := fileurl.Native.URL(localpath.Resolved(s.tree.Dir))
+	if saved := cmp.Or(s.config.Get("agent.repo")...); fileurl.Native.Parse(saved) == localpath.Resolved(s.tree.Dir) {
 		local = saved // Earlier releases did not escape the path.
 	}
 	remote := cmp.Or(s.remote, local)
@@ -139,7 +140,7 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 	}
 	values := map[string][]string{"agent.repo": {remote}, "state": {s.state.url}}
 	if remote != local {
-		values["checkout"] = []string{resolved(s.tree.Dir)}
+		values["checkout"] = []string{localpath.Resolved(s.tree.Dir)}
 	}
 	if remote == local && s.config.Get("agent.repo") == nil {
 		if branch := s.tree.Branch(ctx); s.isNew || branch != "" {
@@ -169,7 +170,7 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 	}
 	// A fleet that already covers the whole repository must not be narrowed to the new directory.
 	paths := s.config.Get("path")
-	if sub, err := filepath.Rel(resolved(s.tree.Dir), resolved(dir)); err == nil && (paths != nil || sub != "." && s.config.Get("agent.repo") == nil) {
+	if sub, err := filepath.Rel(localpath.Resolved(s.tree.Dir), localpath.Resolved(dir)); err == nil && (paths != nil || sub != "." && s.config.Get("agent.repo") == nil) {
 		values["path"] = slices.Compact(slices.Sorted(slices.Values(append(paths, filepath.ToSlash(sub)))))
 	}
 	return values, nil
@@ -195,7 +196,7 @@ func (a *app) finishSetup(ctx context.Context, f *initFlags, written []string) e
 				return cannot(err, "the files are written; create a repository and commit them")
 			}
 		}
-		files := slices.DeleteFunc(slices.Clone(written), func(file string) bool { return !within(s.tree.Dir, file) })
+		files := slices.DeleteFunc(slices.Clone(written), func(file string) bool { return !localpath.Within(s.tree.Dir, file) })
 		if err := a.checkNewCluster(s.addedTo, files); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/internal/file/boundedfile"
@@ -111,7 +112,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 			return nil, err
 		}
 	}
-	fleet, err := filepath.Rel(resolved(repositoryAround(dir)), resolved(dir))
+	fleet, err := filepath.Rel(localpath.Resolved(localpath.RepositoryAround(dir)), localpath.Resolved(dir))
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +120,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 	if err != nil {
 		return nil, err
 	}
-	switch existing, tracks := scaffold.FindRenovate(os.DirFS(repositoryAround(dir))); {
+	switch existing, tracks := scaffold.FindRenovate(os.DirFS(localpath.RepositoryAround(dir))); {
 	case existing == "":
 		common = append(common, initFile{name: scaffold.AtRoot(filepath.ToSlash(fleet), "renovate.json"), data: scaffold.Renovate})
 	case !tracks:
@@ -132,7 +133,7 @@ func (a *app) writeBeside(undo *undoing, f *initFlags, dir string, keys *initKey
 	for _, file := range slices.Concat(common, schemas) {
 		name := filepath.Join(dir, filepath.FromSlash(file.name))
 		if !filepath.IsLocal(file.name) {
-			name = filepath.Join(resolved(dir), filepath.FromSlash(file.name))
+			name = filepath.Join(localpath.Resolved(dir), filepath.FromSlash(file.name))
 		}
 		if err := undo.makeFolder(filepath.Dir(name)); err != nil {
 			return nil, err

@@ -16,6 +16,7 @@ import (
 	clientauth "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/file/wholefile"
 )
@@ -56,7 +57,7 @@ func (f *kubeconfigFlags) renewingUser(cluster string, issued *kubernetesAccess)
 		return nil, err
 	}
 	// A link on PATH outlives an upgrade by a package manager, and its target does not.
-	if link, err := exec.LookPath("ichor"); err == nil && filepath.IsAbs(link) && sameFile(link, program) {
+	if link, err := exec.LookPath("ichor"); err == nil && filepath.IsAbs(link) && localpath.SameFile(link, program) {
 		program = link
 	}
 	return &clientcmdapi.AuthInfo{Exec: &clientcmdapi.ExecConfig{

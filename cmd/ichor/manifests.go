@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
@@ -109,7 +110,7 @@ func (a *app) addManifests(f *manifestsFlags, name, source string) error {
 	var files []*manifestFile
 	for _, file := range []*manifestFile{plain, secrets} {
 		file.path = filepath.Join(filepath.Dir(clusterFile), filepath.FromSlash(file.ref))
-		if exists(file.path) && !f.force {
+		if localpath.Exists(file.path) && !f.force {
 			return answerNo(fmt.Errorf("%s already exists", file.path), "use --force to replace it, or choose another name")
 		}
 		if len(file.objects) > 0 {
@@ -122,10 +123,10 @@ func (a *app) addManifests(f *manifestsFlags, name, source string) error {
 			files = append(files, file)
 		}
 	}
-	switch inPlace := sameFile(source, plain.path); {
-	case inPlace && len(secrets.objects) > 0 && exists(secrets.path):
+	switch inPlace := localpath.SameFile(source, plain.path); {
+	case inPlace && len(secrets.objects) > 0 && localpath.Exists(secrets.path):
 		return answerNo(fmt.Errorf("the Secrets in %s would be lost", secrets.path), "move the new Secrets to a file of their own, and add that under another name")
-	case len(plain.objects) == 0 && exists(plain.path):
+	case len(plain.objects) == 0 && localpath.Exists(plain.path):
 		return answerNo(fmt.Errorf("the input has only Secrets, so %s would not be replaced", plain.path), "move that file away, and remove it from spec.initialManifests")
 	}
 	listed, err := listManifests(clusterFile, cluster, files)
@@ -146,7 +147,7 @@ func (a *app) addManifests(f *manifestsFlags, name, source string) error {
 	if f.release != "" && f.successor == "" {
 		fmt.Fprintln(a.err, "Prepared the release for the helm command; for Flux or Argo CD, repeat this command with --force --successor flux or argocd")
 	}
-	if len(secrets.objects) > 0 && !sameFile(source, plain.path) {
+	if len(secrets.objects) > 0 && !localpath.SameFile(source, plain.path) {
 		a.warnPlain(source, false)
 	}
 	return nil
@@ -192,7 +193,7 @@ func (f *manifestsFlags) write(plain, secrets *manifestFile) error {
 	}
 	if len(secrets.objects) > 0 {
 		encrypt := &secretsFlags{out: secrets.path, recipients: f.recipients, force: f.force}
-		if beside := nearestRecipients(filepath.Dir(plain.path)); f.recipients == "" && !exists(beside) {
+		if beside := nearestRecipients(filepath.Dir(plain.path)); f.recipients == "" && !localpath.Exists(beside) {
 			encrypt.recipients = nearestRecipients(filepath.Dir(filepath.Dir(plain.path)))
 		}
 		if _, err := encrypt.write(secrets.text); err != nil {
@@ -216,7 +217,7 @@ func (a *app) reportManifests(plain, secrets *manifestFile, dropped []initialman
 	}
 	if n := len(secrets.objects); n > 0 {
 		fmt.Fprintf(a.err, "Encrypted %s into %s\n", plural.Count(n, secretsNoun(secrets.objects)), a.clean(secrets.path))
-	} else if exists(secrets.path) {
+	} else if localpath.Exists(secrets.path) {
 		fmt.Fprintf(a.err, "Kept %s, although the input has no Secrets; if it is obsolete, delete it and its entry\n", a.clean(secrets.path))
 	}
 	fmt.Fprintf(a.err, "Listed in spec.initialManifests of %s; commit and push the files\n", a.clean(clusterFile))

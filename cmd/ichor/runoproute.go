@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
@@ -67,5 +68,5 @@ func (a *app) agentWatches(dir string) bool {
 	}
 	checkout := watchedCheckout(cmp.Or(config.Get("agent.repo")...))
 	abs, err := filepath.Abs(dir)
-	return checkout != nil && err == nil && within(checkout.Dir, abs)
+	return checkout != nil && err == nil && localpath.Within(checkout.Dir, abs)
 }

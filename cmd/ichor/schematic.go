@@ -14,6 +14,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/factory"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
 )
@@ -90,7 +91,7 @@ Given a FILE, it registers that schematic with --factory and prints its ID.`,
 func (a *app) versionsUsing(file string, data []byte) (versions []string) {
 	id, _ := schematic.ID(data) // Push reports the error.
 	dir, _ := filepath.Abs(filepath.Dir(file))
-	fleet, _ := loadTree(repositoryAround(dir), a.paths...) // Other files' problems do not matter here.
+	fleet, _ := loadTree(localpath.RepositoryAround(dir), a.paths...) // Other files' problems do not matter here.
 	for _, cluster := range fleet.Clusters {
 		for _, m := range append(fleet.MachinesOf(cluster.Metadata.Name), &schema.TalosMachine{}) {
 			if target := cluster.Spec.Target(m.Spec); target.Schematic == id && !slices.Contains(versions, target.Version) {

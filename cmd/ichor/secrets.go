@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
@@ -132,7 +133,7 @@ standard input. Delete the original afterwards; do not commit it.`,
 				return usageError(errors.New("cannot derive an output file name from standard input"), "set --out FILE")
 			}
 			f.out = cmp.Or(f.out, strings.TrimSuffix(args[0], filepath.Ext(args[0]))+".age")
-			if sameFile(args[0], f.out) {
+			if localpath.SameFile(args[0], f.out) {
 				return usageError(fmt.Errorf("the output would overwrite the input file %s", args[0]), "set --out, or rename the input; the "+
 					".age extension is for encrypted files")
 			}
@@ -209,7 +210,7 @@ func (a *app) warnPlain(file string, wasSealed bool) {
 
 // write seals data and writes it as a whole or not at all; it gives the number of recipients.
 func (f *secretsFlags) write(data []byte) (int, error) {
-	if !f.force && exists(f.out) {
+	if !f.force && localpath.Exists(f.out) {
 		return 0, answerNo(fmt.Errorf("%s already exists and may be the only copy of its secret", f.out), "move it away, or use --out to write another file")
 	}
 	list := f.recipients
@@ -239,32 +240,17 @@ func (f *secretsFlags) write(data []byte) (int, error) {
 func nearestRecipients(dir string) string {
 	beside, found := filepath.Join(dir, "recipients.txt"), ""
 	for at, _ := filepath.Abs(dir); at != filepath.Dir(at); at = filepath.Dir(at) {
-		if list := filepath.Join(at, "recipients.txt"); found == "" && exists(list) {
+		if list := filepath.Join(at, "recipients.txt"); found == "" && localpath.Exists(list) {
 			found = list
 		}
-		if exists(filepath.Join(at, ".git")) {
-			if found != "" && !exists(beside) {
+		if localpath.Exists(filepath.Join(at, ".git")) {
+			if found != "" && !localpath.Exists(beside) {
 				return found
 			}
 			break
 		}
 	}
 	return beside
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
-}
-
-// sameFile says whether two names are of one file that is there.
-func sameFile(a, b string) bool {
-	one, err := os.Stat(a)
-	if err != nil {
-		return false
-	}
-	other, err := os.Stat(b)
-	return err == nil && os.SameFile(one, other)
 }
 
 func (a *app) readSecret(name string) ([]byte, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
@@ -79,7 +80,7 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 	source := filepath.Join(f.fleet, filepath.FromSlash(cluster.Source.File))
 	// A file that the cluster does not list may be another cluster's, so it is not replaced.
 	out := &secretsFlags{out: filepath.Join(filepath.Dir(source), filepath.FromSlash(file)), recipients: f.recipients, force: listed}
-	if !listed && exists(out.out) {
+	if !listed && localpath.Exists(out.out) {
 		return answerNo(fmt.Errorf("%s exists, and %s does not list it", out.out, source), "delete it, or add '- file: "+file+"' to spec.patches.all")
 	}
 	if f.recipients == "" {

@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"ichor.maesh.dev/cmd/ichor/internal/localhead"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/schema"
@@ -57,7 +58,7 @@ func (a *app) headOptions(dir string) localhead.Options {
 		push += " origin HEAD:refs/heads/" + a.reviewBranch()
 	}
 	options := localhead.Options{Dir: dir, Watched: a.agentWatches(dir), Apply: a.nextCommand("apply"), Push: "git " + push}
-	if here, err := os.Getwd(); err == nil && resolved(here) == resolved(checkout.Dir) {
+	if here, err := os.Getwd(); err == nil && localpath.Resolved(here) == localpath.Resolved(checkout.Dir) {
 		return options
 	}
 	options.Push = "git -C " + quoted(checkout.Dir) + " " + push
