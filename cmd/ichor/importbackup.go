@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/fleetdir"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/internal/clustercopy"
@@ -88,7 +89,7 @@ func (a *app) importBackup(ctx context.Context, f *initFlags, options snapshots.
 	if _, err := a.prepareRecovery(ctx, *f, dir, copies[0], identities); err != nil {
 		return err
 	}
-	written, err := writeCopies(dir, copies)
+	written, err := fleetdir.WriteCopies(dir, copies)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package main
+package fleetdir
 
 import (
 	"cmp"
@@ -11,13 +11,14 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/internal/clustercopy"
+	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 )
 
-// writeCopies adds the copies to a directory, and returns the new files by cluster. It replaces no
+// WriteCopies adds the copies to a directory, and returns the new files by cluster. It replaces no
 // file, and leaves nothing behind if any cluster would end up with other files than its own.
-func writeCopies(dir string, copies []*snapshots.Files) (written map[string][]string, err error) {
+func WriteCopies(dir string, copies []*snapshots.Files) (written map[string][]string, err error) {
 	undo := &undoing{}
 	defer func() {
 		if err != nil {
@@ -60,7 +61,7 @@ func writeCopies(dir string, copies []*snapshots.Files) (written map[string][]st
 	merged, _ := schema.Load(os.DirFS(dir), []string{"."})
 	for _, want := range expected {
 		if err := checkSameFiles(merged, want); err != nil {
-			return nil, answerNo(fmt.Errorf("cannot merge the files of cluster %s with the others: %w; nothing was written", want.Cluster, err),
+			return nil, failure.Refuse(fmt.Errorf("cannot merge the files of cluster %s with the others: %w; nothing was written", want.Cluster, err),
 				"recover each cluster with --cluster and a new --out, and merge the directories by hand")
 		}
 	}
@@ -79,8 +80,8 @@ func writeNamedSchemas(undo *undoing, dir string, files map[string][]byte) (writ
 			return nil, err
 		}
 		for _, s := range schemas {
-			file := filepath.Join(dir, fleet, s.name)
-			if err := cmp.Or(undo.makeFolder(filepath.Dir(file)), undo.write(file, s.data, 0o644)); err != nil {
+			file := filepath.Join(dir, fleet, s.Name)
+			if err := cmp.Or(undo.makeFolder(filepath.Dir(file)), undo.write(file, s.Data, 0o644)); err != nil {
 				return nil, err
 			}
 			written = append(written, file)

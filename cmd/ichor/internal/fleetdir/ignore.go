@@ -1,9 +1,10 @@
-package main
+package fleetdir
 
 import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -15,31 +16,32 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/importer"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
 
-// coexist makes a fleet valid in a directory that also has other tools' files, or prints how to.
+// Coexist makes a fleet valid in a directory that also has other tools' files, or prints how to.
 // It returns the files that it wrote.
-func (a *app) coexist(ctx context.Context, dir string) (written []string) {
+func Coexist(ctx context.Context, dir string, notes io.Writer) (written []string) {
 	tree, roots := os.DirFS(dir), []string{"."}
 	fleet, problems := schema.Load(tree, roots)
 	if patterns := foreignPatterns(tree, problems); len(patterns) > 0 {
 		name, lines := filepath.Join(dir, schema.IgnoreFile), strings.Join(patterns, "\n")+"\n"
 		if writeNew(name, []byte("# YAML of other tools, which Ichor does not read.\n"+lines), 0o644) == nil {
 			written = append(written, name)
-			fmt.Fprintf(a.err, "%s excludes the YAML of other tools; commit it too\n", a.clean(name))
+			fmt.Fprintf(notes, "%s excludes the YAML of other tools; commit it too\n", printable.Text(name))
 		} else {
-			fmt.Fprintf(a.err, "add these lines to %s, so that Ichor does not read the YAML of other tools:\n", a.clean(name))
+			fmt.Fprintf(notes, "add these lines to %s, so that Ichor does not read the YAML of other tools:\n", printable.Text(name))
 			for _, pattern := range patterns {
-				fmt.Fprintln(a.err, a.clean(pattern))
+				fmt.Fprintln(notes, printable.Text(pattern))
 			}
 		}
 	}
 	private := importer.GitPrivate(ctx)
 	for _, finding := range validate.FindSecrets(tree, roots, fleet).Findings {
 		if reason, _ := private(filepath.Join(dir, finding.File)); reason == "" && finding.Severity == validate.Error {
-			fmt.Fprintf(a.err, "'ichor validate' will report a plaintext secret in %s; remove it, or keep the fleet in a directory of its own\n", a.clean(finding.File))
+			fmt.Fprintf(notes, "'ichor validate' will report a plaintext secret in %s; remove it, or keep the fleet in a directory of its own\n", printable.Text(finding.File))
 			break
 		}
 	}
