@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/migrate"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/machineconfig/moves"
@@ -383,7 +384,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		}
 	}
 	if len(f.shape.patches) > 0 && contract == moves.Contract {
-		return files, a.convertPatches(files, bundle)
+		return files, migrate.ConvertPatches(files, bundle, a.err)
 	}
 	return files, nil
 }

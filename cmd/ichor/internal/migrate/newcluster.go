@@ -1,19 +1,21 @@
-package main
+package migrate
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"testing/fstest"
 
-	"ichor.maesh.dev/cmd/ichor/internal/migrate"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
-// convertPatches converts the old-form patches among a new cluster's files, as 'ichor migrate' would.
-// It leaves other mistakes to checkFleet.
-func (a *app) convertPatches(files map[string][]byte, bundle *talos.Bundle) error {
+// ConvertPatches converts the old-form patches among a new cluster's files, as 'ichor migrate' would.
+// It leaves other mistakes to the caller's validation.
+func ConvertPatches(files map[string][]byte, bundle *talos.Bundle, notes io.Writer) error {
 	tree := fstest.MapFS{}
 	for name, data := range files {
 		tree[name] = &fstest.MapFile{Data: data}
@@ -27,20 +29,20 @@ func (a *app) convertPatches(files map[string][]byte, bundle *talos.Bundle) erro
 		data, err := scaffold.Machine{Name: name, Hostname: name, Cluster: fleet.Clusters[0].Metadata.Name, Role: role,
 			Endpoint: fmt.Sprintf("192.0.2.%d", n+1), UUID: fmt.Sprintf("00000000-0000-4000-8000-%012d", n+1)}.YAML()
 		if err != nil {
-			return cannot(err, "")
+			return failure.New(err, "")
 		}
 		tree[name+".yaml"] = &fstest.MapFile{Data: data}
 	}
 	fleet, _ = schema.Load(tree, []string{"."})
-	plan, err := migrate.PrepareNew(fleet, fleet.Clusters[0], bundle)
+	plan, err := PrepareNew(fleet, fleet.Clusters[0], bundle)
 	if err != nil {
-		return usageError(fmt.Errorf("cannot convert the old-form patches: %s", err.Error()),
+		return failure.New(fmt.Errorf("cannot convert the old-form patches: %s", err.Error()),
 			"nothing was written; correct the patch, or write that setting in the new form (docs/upgrades.md#old-style-patches)")
 	}
 	for _, file := range plan.Files {
 		files[file.Name] = file.Data
 		if file.Old != nil && file.Name != fleet.Clusters[0].Source.File {
-			fmt.Fprintf(a.err, "converting the copy %s to the form of contract %s\n", a.clean(file.Name), plan.From)
+			fmt.Fprintf(notes, "converting the copy %s to the form of contract %s\n", printable.Text(file.Name), plan.From)
 		}
 	}
 	return nil
