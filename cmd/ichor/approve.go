@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/discovery"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/boundedfile"
@@ -174,7 +175,7 @@ func (a *app) inspectMachines(ctx context.Context, fleet *schema.Fleet, cluster 
 }
 
 func (a *app) observeCandidate(ctx context.Context, address string) talos.Observation {
-	return retryOnce(func() probe { return a.observeMaintenance(ctx, address) }).Observation
+	return discovery.RetryOnce(func() discovery.Probe { return discovery.ObserveMaintenance(ctx, a.clock, address) }).Observation
 }
 
 func (a *app) printCandidate(c approval.Candidate) {

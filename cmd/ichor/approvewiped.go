@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/discovery"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -29,7 +30,7 @@ func (a *app) nameWipedMachines(ctx context.Context, fleet *schema.Fleet, f *app
 	for n, m := range machines {
 		probes.Go(func() error {
 			outdated[n] = approval.Outdated(m, approval.Locate(m, func(address string) talos.Observation {
-				return a.observeMaintenance(nodeproxy.Select(ctx, m.Spec.ClusterRef.Name), address).Observation
+				return discovery.ObserveMaintenance(nodeproxy.Select(ctx, m.Spec.ClusterRef.Name), a.clock, address).Observation
 			}))
 			return nil
 		})

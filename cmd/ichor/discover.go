@@ -5,15 +5,14 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"ichor.maesh.dev/cmd/ichor/internal/addresses"
+	"ichor.maesh.dev/cmd/ichor/internal/discovery"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
@@ -132,9 +131,15 @@ func (f *discoverFlags) takeNames(args []string) error {
 	return nil
 }
 
+func (f *discoverFlags) scan() discovery.Scan {
+	return discovery.Scan{Parallel: f.parallel, Timeout: f.timeout}
+}
+
 // askAll asks every address and gives the machines in maintenance mode, in the order of their addresses.
 func (a *app) askAll(ctx context.Context, f *discoverFlags, list []addresses.Address) ([]discoveredMachine, error) {
-	answers, once, err := a.askTwice(ctx, f, list, func(address string) probe { return a.ask(ctx, f.timeout, address) })
+	scan := f.scan()
+	scan.Progress = a.reportProgress
+	answers, once, err := scan.AskTwice(ctx, list, func(address string) discovery.Probe { return discovery.Ask(ctx, a.clock, f.timeout, address) })
 	if err != nil {
 		return nil, err
 	}
@@ -144,10 +149,10 @@ func (a *app) askAll(ctx context.Context, f *discoverFlags, list []addresses.Add
 	for i, answer := range answers {
 		where := list[i].Text
 		if answer.Mode != talos.ModeMaintenance || !isUUID(answer.UUID) {
-			if answer.port == portTimedOut && !list[i].Named {
+			if answer.Port == discovery.PortTimedOut && !list[i].Named {
 				silent++
-			} else if list[i].Named || answer.port != portClosed {
-				fmt.Fprintf(a.err, "%s: %s\n", a.clean(where), a.clean(probeFailure(answer)))
+			} else if list[i].Named || answer.Port != discovery.PortClosed {
+				fmt.Fprintf(a.err, "%s: %s\n", a.clean(where), a.clean(discovery.ProbeFailure(answer)))
 			}
 			continue
 		}
@@ -169,69 +174,9 @@ func (f *discoverFlags) silentText(silent int, once bool) string {
 	text := fmt.Sprintf("%s did not respond within %s", plural.Of(silent, "address", "addresses"), f.timeout)
 	if once {
 		return text + fmt.Sprintf("; skipped the retry, which would take %s; for slow hosts, increase --timeout and "+
-			"--parallel", f.duration(silent))
+			"--parallel", f.scan().Duration(silent))
 	}
 	return text + " (tried twice); for slow hosts, increase --timeout"
-}
-
-// againAtMost is how long it may take to ask those once more that took no connection. In a large network most are nobody's, and each takes the whole
-// timeout; by default there is time for a /20.
-const againAtMost = 3 * time.Minute
-
-// duration is how long it takes to ask addresses that all are silent.
-func (f *discoverFlags) duration(silent int) time.Duration {
-	return time.Duration((silent+f.parallel-1)/f.parallel) * f.timeout
-}
-
-// askTwice asks every address, and those once more that a busy machine or network may have kept from answering. It says whether those of a network that
-// took no connection were asked only once, since there are so many of them.
-func (a *app) askTwice(ctx context.Context, f *discoverFlags, list []addresses.Address, ask func(address string) probe) (answers []probe, once bool, err error) {
-	answers = make([]probe, len(list))
-	all := make([]int, len(list))
-	for i := range all {
-		all[i] = i
-	}
-	if err := a.askEach(ctx, f.parallel, list, all, "", answers, ask); err != nil {
-		return nil, false, err
-	}
-	silent := func(i int) bool { return answers[i].port == portTimedOut && !list[i].Named }
-	due := slices.DeleteFunc(slices.Clone(all), func(i int) bool { return !shouldRetry(answers[i]) })
-	count := 0
-	for _, i := range due {
-		if silent(i) {
-			count++
-		}
-	}
-	if once = f.duration(count) > againAtMost; once {
-		due = slices.DeleteFunc(due, silent)
-	}
-	return answers, once, a.askEach(ctx, f.parallel, list, due, " (retry)", answers, ask)
-}
-
-// askEach asks those of a list that are due, and says how far it is.
-func (a *app) askEach(ctx context.Context, parallel int, list []addresses.Address, due []int, again string, answers []probe, ask func(address string) probe) error {
-	var asked atomic.Int64
-	done := make(chan struct{})
-	reported := a.reportProgress(done, &asked, len(due), again)
-	var group errgroup.Group
-	group.SetLimit(parallel)
-	for _, i := range due {
-		if ctx.Err() != nil {
-			break
-		}
-		group.Go(func() error {
-			answers[i] = ask(list[i].Text)
-			asked.Add(1)
-			return nil
-		})
-	}
-	_ = group.Wait()
-	close(done)
-	<-reported
-	if ctx.Err() != nil {
-		return cannot(fmt.Errorf("interrupted after probing %d of %s%s", asked.Load(), plural.Of(len(due), "address", "addresses"), again), "")
-	}
-	return nil
 }
 
 func isUUID(text string) bool {
@@ -239,7 +184,7 @@ func isUUID(text string) bool {
 }
 
 // describe takes what is printed of a machine, without what could act on a terminal.
-func (a *app) describe(endpoint string, o probe) discoveredMachine {
+func (a *app) describe(endpoint string, o discovery.Probe) discoveredMachine {
 	m := discoveredMachine{Endpoint: endpoint, UUID: strings.ToLower(o.UUID), Fingerprint: a.clean(o.Fingerprint),
 		Hostname: a.clean(o.Hostname), TalosVersion: a.clean(o.TalosVersion), InstallImage: o.Installation.FactoryImage(),
 		Extensions: a.clean(o.Installation.Extensions), SecureBoot: o.Installation.SecureBoot == talos.Yes}

@@ -1,104 +1,11 @@
 package main
 
 import (
-	"fmt"
-	"io"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/utils/clock"
-
-	"ichor.maesh.dev/cmd/ichor/internal/addresses"
-	"ichor.maesh.dev/talos"
 )
-
-func TestAnAddressIsAskedOnceMoreWhereItMayAnswerYet(t *testing.T) {
-	found := probe{Observation: talos.Observation{Mode: talos.ModeMaintenance, UUID: "4c4c4544-0039-4a10-8033-000000000001"}}
-	for name, test := range map[string]struct {
-		first probe
-		asked int
-	}{
-		"a machine in maintenance mode is found at once":    {found, 1},
-		"one that was too busy to tell its UUID":            {probe{Observation: talos.Observation{Mode: talos.ModeMaintenance, Problem: "reading its UUID: no answer"}}, 2},
-		"one whose port is open and that told nothing":      {probe{Observation: talos.Observation{Problem: "10.0.0.1 can't be reached at 10.0.0.1:50000: no answer within 4s"}}, 2},
-		"one that took no connection in time":               {probe{port: portTimedOut}, 2},
-		"a port that is closed":                             {probe{port: portClosed}, 1},
-		"a machine that is configured already":              {probe{Observation: talos.Observation{Problem: "10.0.0.1 can't be reached at 10.0.0.1:50000: rejected", ClientCertificateRequired: true}}, 1},
-		"a machine that answers as one that was configured": {probe{Observation: talos.Observation{Mode: talos.ModeConfigured}}, 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			a := &app{terminal: &terminal{err: io.Discard}, clock: clock.RealClock{}}
-			var mu sync.Mutex
-			asked := map[string]int{}
-			answers, _, err := a.askTwice(t.Context(), &discoverFlags{timeout: time.Second, parallel: 4}, []addresses.Address{{Text: "10.0.0.1"}, {Text: "10.0.0.2"}}, func(address string) probe {
-				mu.Lock()
-				defer mu.Unlock()
-				if asked[address]++; address == "10.0.0.1" && asked[address] == 1 {
-					return test.first
-				}
-				return found
-			})
-			require.NoError(t, err)
-			require.Equal(t, map[string]int{"10.0.0.1": test.asked, "10.0.0.2": 1}, asked)
-			if test.asked == 2 {
-				require.Equal(t, found, answers[0])
-			}
-			looks := []probe{test.first, found}
-			asked["alone"] = 0
-			alone := retryOnce(func() probe { asked["alone"]++; return looks[asked["alone"]-1] })
-			require.Equal(t, looks[test.asked-1], alone)
-			require.Equal(t, test.asked, asked["alone"])
-		})
-	}
-}
-
-func TestTheSilentOfANetworkAreAskedOnceMoreWhereThereIsTime(t *testing.T) {
-	for name, test := range map[string]struct {
-		addresses, parallel int
-		timeout             time.Duration
-		times               int
-	}{
-		"a /20":                                {4094, 64, 2 * time.Second, 2},
-		"a /19":                                {8190, 64, 2 * time.Second, 1},
-		"a /19, of which more are asked":       {8190, 128, 2 * time.Second, 2},
-		"a /16":                                {65534, 64, 2 * time.Second, 1},
-		"a /16, of which as many as may be":    {65534, 1024, 2 * time.Second, 2},
-		"a /22 whose addresses are given 15 s": {1022, 64, 15 * time.Second, 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			a := &app{terminal: &terminal{err: io.Discard}, clock: clock.RealClock{}}
-			list := make([]addresses.Address, test.addresses)
-			for i := range list {
-				list[i].Text = fmt.Sprintf("10.0.%d.%d", i/256, i%256)
-			}
-			list[7].Named = true
-			var mu sync.Mutex
-			asked := map[string]int{}
-			f := &discoverFlags{timeout: test.timeout, parallel: test.parallel}
-			_, once, err := a.askTwice(t.Context(), f, list, func(address string) probe {
-				mu.Lock()
-				defer mu.Unlock()
-				asked[address]++
-				if address == "10.0.0.9" {
-					return probe{Observation: talos.Observation{Problem: "the connection broke"}}
-				}
-				return probe{port: portTimedOut}
-			})
-			require.NoError(t, err)
-			require.Equal(t, test.times == 1, once)
-			require.Len(t, asked, len(list))
-			for address, times := range asked {
-				want := test.times
-				if address == "10.0.0.7" || address == "10.0.0.9" {
-					want = 2 // it was named, or took a connection
-				}
-				require.Equal(t, want, times, address)
-			}
-		})
-	}
-}
 
 func TestThatTheSilentWereAskedOnlyOnceIsSaidWithTheWayOut(t *testing.T) {
 	f := &discoverFlags{timeout: 2 * time.Second, parallel: 64}

@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/discovery"
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/migrate"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
@@ -240,13 +241,13 @@ func (a *app) initMachines(ctx context.Context, f *initFlags) ([]initMachine, er
 		if machines[i].uuid != "" {
 			continue
 		}
-		found := retryOnce(func() probe { return a.observeMaintenance(ctx, machines[i].endpoint) })
+		found := discovery.RetryOnce(func() discovery.Probe { return discovery.ObserveMaintenance(ctx, a.clock, machines[i].endpoint) })
 		if found.UUID == "" && found.Installation.Platform == imagename.Container {
 			return nil, cannot(fmt.Errorf("%s at %s runs in a container, where Talos cannot be installed", machines[i].name, machines[i].endpoint),
 				"use a VM, or create the cluster with talosctl and import it with --observe")
 		}
 		if found.UUID == "" {
-			return nil, cannot(fmt.Errorf("cannot read the UUID of %s from %s: %s", machines[i].name, machines[i].endpoint, probeFailure(found)),
+			return nil, cannot(fmt.Errorf("cannot read the UUID of %s from %s: %s", machines[i].name, machines[i].endpoint, discovery.ProbeFailure(found)),
 				fmt.Sprintf("boot it into maintenance mode, or specify its UUID: %s=%s,UUID", machines[i].name, machines[i].endpoint))
 		}
 		machines[i].fingerprint, machines[i].booted = found.Fingerprint, found.TalosVersion

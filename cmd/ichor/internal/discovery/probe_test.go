@@ -1,4 +1,4 @@
-package main
+package discovery
 
 import (
 	"crypto/tls"
@@ -15,14 +15,14 @@ func TestProbe_Causes(t *testing.T) {
 	server.EnableHTTP2, server.TLS = true, &tls.Config{ClientAuth: tls.RequireAnyClientCert}
 	server.StartTLS()
 	defer server.Close()
-	a, address := &app{clock: clock.RealClock{}}, server.Listener.Addr().String()
+	address := server.Listener.Addr().String()
 
-	configured := a.ask(t.Context(), time.Minute, address)
-	require.Equal(t, "the machine is already configured", probeFailure(configured))
+	configured := Ask(t.Context(), clock.RealClock{}, time.Minute, address)
+	require.Equal(t, "the machine is already configured", ProbeFailure(configured))
 	require.False(t, shouldRetry(configured))
 
 	server.Close()
-	require.Equal(t, portClosed, a.ask(t.Context(), time.Minute, address).port)
+	require.Equal(t, PortClosed, Ask(t.Context(), clock.RealClock{}, time.Minute, address).Port)
 	require.Regexp(t, "^no machine in maintenance mode found: connection refused",
-		probeFailure(a.observeMaintenance(t.Context(), address)))
+		ProbeFailure(ObserveMaintenance(t.Context(), clock.RealClock{}, address)))
 }

@@ -1,4 +1,6 @@
-package main
+// Package discovery probes addresses for Talos machines in maintenance mode. It uses no credentials,
+// and changes nothing.
+package discovery
 
 import (
 	"cmp"
@@ -7,30 +9,32 @@ import (
 	"net"
 	"time"
 
+	"k8s.io/utils/clock"
+
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/talos"
 )
 
-// portState is the result of a TCP connection to the Talos API port.
-type portState int
+// PortState is the result of a TCP connection to the Talos API port.
+type PortState int
 
 const (
-	portOpen portState = iota // or not checked
-	portClosed
-	portTimedOut
+	PortOpen PortState = iota // or not checked
+	PortClosed
+	PortTimedOut
 )
 
-// probe is the result of contacting an address without credentials.
-type probe struct {
+// Probe is the result of contacting an address without credentials.
+type Probe struct {
 	talos.Observation
-	port portState
+	Port PortState
 }
 
 // shouldRetry reports whether a busy machine or network could explain the result.
-func shouldRetry(answer probe) bool {
+func shouldRetry(answer Probe) bool {
 	switch {
-	case answer.port != portOpen:
-		return answer.port == portTimedOut
+	case answer.Port != PortOpen:
+		return answer.Port == PortTimedOut
 	case answer.Mode == talos.ModeMaintenance:
 		return answer.UUID == ""
 	case answer.Mode == talos.ModeConfigured, answer.Problem == "":
@@ -39,7 +43,7 @@ func shouldRetry(answer probe) bool {
 	return !answer.ClientCertificateRequired
 }
 
-func retryOnce(try func() probe) probe {
+func RetryOnce(try func() Probe) Probe {
 	found := try()
 	if shouldRetry(found) {
 		found = try()
@@ -47,39 +51,39 @@ func retryOnce(try func() probe) probe {
 	return found
 }
 
-// ask probes an address. It checks the port first to skip unused addresses quickly.
-func (a *app) ask(ctx context.Context, timeout time.Duration, address string) probe {
+// Ask probes an address. It checks the port first to skip unused addresses quickly.
+func Ask(ctx context.Context, clock clock.PassiveClock, timeout time.Duration, address string) Probe {
 	conn, err := nodeproxy.Dial(ctx, talos.Target{Endpoint: address}.Address(), timeout)
 	var late net.Error
 	switch {
 	case errors.Is(err, nodeproxy.ErrProxy): // The observation says so.
-		return a.observeMaintenance(ctx, address)
+		return ObserveMaintenance(ctx, clock, address)
 	case errors.As(err, &late) && late.Timeout():
-		return probe{port: portTimedOut}
+		return Probe{Port: PortTimedOut}
 	case err != nil:
-		return probe{port: portClosed}
+		return Probe{Port: PortClosed}
 	}
 	_ = conn.Close()
-	return a.observeMaintenance(ctx, address)
+	return ObserveMaintenance(ctx, clock, address)
 }
 
-// observeMaintenance observes a machine without credentials.
-func (a *app) observeMaintenance(ctx context.Context, address string) probe {
-	client := talos.NewClient(nil, talos.ClientOptions{Clock: a.clock, ReadOnly: true})
+// ObserveMaintenance observes a machine without credentials.
+func ObserveMaintenance(ctx context.Context, clock clock.PassiveClock, address string) Probe {
+	client := talos.NewClient(nil, talos.ClientOptions{Clock: clock, ReadOnly: true})
 	defer client.Close()
-	return probe{Observation: client.Observe(ctx, talos.Target{Name: address, Endpoint: address})}
+	return Probe{Observation: client.Observe(ctx, talos.Target{Name: address, Endpoint: address})}
 }
 
-// probeFailure explains why a probe found no usable machine.
-func probeFailure(answer probe) string {
+// ProbeFailure explains why a probe found no usable machine.
+func ProbeFailure(answer Probe) string {
 	switch {
 	case answer.Mode == talos.ModeMaintenance && answer.UUID == "":
 		return "the machine is in maintenance mode but reports no UUID: " + answer.Problem
 	case answer.Mode == talos.ModeMaintenance:
 		return "the machine is in maintenance mode but reports an invalid UUID"
-	case answer.port == portClosed:
+	case answer.Port == PortClosed:
 		return "cannot connect to the Talos API port"
-	case answer.port == portTimedOut:
+	case answer.Port == PortTimedOut:
 		return "the connection to the Talos API port timed out twice; try a longer --timeout"
 	case answer.Problem == "":
 		return "the host is not a Talos machine in maintenance mode"
