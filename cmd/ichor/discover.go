@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -12,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/addresses"
+	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/discovery"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/text/bytesize"
@@ -218,7 +222,7 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		if f.role == "" {
 			document.Role, document.RoleIsGuessed = schema.RoleWorker, true
 		}
-		document.InstallImage = ownImage(fleet, document, m)
+		document.InstallImage = approval.OwnImage(fleet, document, m.seen)
 		text, err := document.YAML()
 		if err != nil {
 			return cannot(err, "")
@@ -302,4 +306,11 @@ func (a *app) reportProgress(done <-chan struct{}, asked *atomic.Int64, all int,
 		}
 	}()
 	return finished
+}
+
+// fleetAround returns the fleet of a checkout that init has laid out in the current directory, or an empty one.
+func fleetAround(saved []string) *schema.Fleet {
+	roots := xslices.Map(change.Roots(".", saved), func(root string) string { return path.Join(root, "clusters") })
+	fleet, _ := schema.Load(os.DirFS("."), roots) // 'ichor validate' reports the problems.
+	return fleet
 }

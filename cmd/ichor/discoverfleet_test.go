@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/approval"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -30,9 +31,9 @@ func TestDiscover_OverridesTheClustersInstallerOnlyIfNeeded(t *testing.T) {
 			fleet, problems := loadTree(dir)
 			require.Empty(t, problems)
 			on := talos.Installation{Known: true, Platform: test.platform, Schematic: test.schematic}
-			found := discoveredMachine{InstallImage: on.FactoryImage(), seen: talos.Observation{Mode: talos.ModeMaintenance, Installation: on}}
+			found := talos.Observation{Mode: talos.ModeMaintenance, Installation: on}
 			document := scaffold.Machine{Name: "w-1", Cluster: "lab", Role: schema.RoleWorker, Endpoint: "192.0.2.21"}
-			require.Equal(t, test.want, ownImage(fleet, document, found))
+			require.Equal(t, test.want, approval.OwnImage(fleet, document, found))
 		})
 	}
 }
