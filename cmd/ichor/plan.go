@@ -172,7 +172,7 @@ func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, sc
 	if f.bases == nil {
 		asked.RefusedBase = c.RefusedBase(engine)
 	}
-	asked.Findings, err = planFindings(ctx, engine, c, asked.RefusedBase, options)
+	asked.Findings, err = change.PlanFindings(ctx, engine, c, asked.RefusedBase, options)
 	if err != nil {
 		return nil, cannot(err, "this is a bug in ichor; please report it")
 	}

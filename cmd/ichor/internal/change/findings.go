@@ -1,11 +1,10 @@
-package main
+package change
 
 import (
 	"context"
 	"maps"
 	"slices"
 
-	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/xslices"
@@ -16,8 +15,8 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
-// planFindings validates a change as the agent would, with what the states show.
-func planFindings(ctx context.Context, engine *validate.Engine, c *change.Change, bases map[string]plan.RefusedBase, options plan.Options) ([]validate.Finding, error) {
+// PlanFindings validates a change as the agent would, with what the states show.
+func PlanFindings(ctx context.Context, engine *validate.Engine, c *Change, bases map[string]plan.RefusedBase, options plan.Options) ([]validate.Finding, error) {
 	states := readStates(ctx, options, c.Proposal.Fleet)
 	var running []validate.Option
 	removals := map[string]bool{}
@@ -40,7 +39,7 @@ func planFindings(ctx context.Context, engine *validate.Engine, c *change.Change
 }
 
 // judgeAsAgent validates each cluster with a refused base against the commit that it stays on.
-func judgeAsAgent(engine *validate.Engine, c *change.Change, refused map[string]plan.RefusedBase, identities *sealed.Identities,
+func judgeAsAgent(engine *validate.Engine, c *Change, refused map[string]plan.RefusedBase, identities *sealed.Identities,
 	options []validate.Option) ([]validate.Finding, error) {
 	findings, err := judge(engine, c, identities, options)
 	if err != nil {
@@ -62,7 +61,7 @@ func judgeAsAgent(engine *validate.Engine, c *change.Change, refused map[string]
 }
 
 // judge gives every finding about a change, as validate does.
-func judge(engine *validate.Engine, c *change.Change, identities *sealed.Identities, options []validate.Option) ([]validate.Finding, error) {
+func judge(engine *validate.Engine, c *Change, identities *sealed.Identities, options []validate.Option) ([]validate.Finding, error) {
 	old, proposal := c.Old, c.Proposal
 	findings := append(validate.FromProblems(proposal.Problems), proposal.Findings...)
 	findings = append(findings, c.CheckRules(engine, options)...)
