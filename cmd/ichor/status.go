@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/localhead"
+	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/text/plural"
@@ -199,7 +200,7 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 	if err != nil {
 		return nil, cannot(scrubber.Error(err), "")
 	}
-	addQueued(ctx, status, store, f.fleet, now())
+	submit.AddQueued(ctx, status, store, f.fleet, now())
 	return status, nil
 }
 

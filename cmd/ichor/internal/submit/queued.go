@@ -1,4 +1,4 @@
-package main
+package submit
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// addQueued lists the signed operations in the checkout and the inbox that the state does not have yet.
-func addQueued(ctx context.Context, status *reconcile.Status, store statefile.Store, dir string, now time.Time) {
+// AddQueued lists the signed operations in the checkout and the inbox that the state does not have yet.
+func AddQueued(ctx context.Context, status *reconcile.Status, store statefile.Store, dir string, now time.Time) {
 	inCheckout := signedInCheckout(dir)
 	for n := range status.Clusters {
 		c := &status.Clusters[n]
