@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/watched"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/scrub"
@@ -172,7 +173,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags, once func(context.Con
 	f.git.AllowRewind = f.allowRewind
 	f.hideGitSecrets(scrubber)
 	if f.checkout == nil {
-		if err := a.pinBranch(ctx, f, store, log); err != nil {
+		if err := watched.PinBranch(ctx, &f.git, slices.Contains(a.configured, "repo"), store, log); err != nil {
 			return err
 		}
 	}
@@ -251,7 +252,7 @@ func (f *agentFlags) config(ctx context.Context, a *app, store statefile.Store, 
 		Identities: f.identities(), StateEndpoint: access.StoreHost(store), Mark: statefile.LocationHash(store), SingleAgent: f.single,
 		Timing: reconcile.DefaultTiming().Scaled(f.timeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.timeScale), RecoverFlags: f.recoverFlags(),
 		Clock: a.clock, Clocks: statefile.SystemClocks(), Log: log, Scrubber: scrubber,
-		WatchesCheckout: watchedCheckout(f.git.URL) != nil,
+		WatchesCheckout: watched.Checkout(f.git.URL) != nil,
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
 			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber}))
 		},

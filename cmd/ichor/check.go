@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/preflight"
+	"ichor.maesh.dev/cmd/ichor/internal/watched"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/scrub"
@@ -104,9 +105,9 @@ func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
 			fmt.Fprintf(a.out, "%-4s  %-8s  %s\n", strings.ToUpper(string(r.Status)), r.Check, a.clean(r.Message))
 		}
 	}
-	watched := watchedCheckout(git.URL)
-	problem, fix := unfollowedRemote(watched)
-	env.OnlyCopy = watched != nil && problem == ""
+	checkout := watched.Checkout(git.URL)
+	problem, fix := watched.UnfollowedRemote(checkout)
+	env.OnlyCopy = checkout != nil && problem == ""
 	preflight.Run(ctx, env, emit)
 	if problem != "" {
 		emit(preflight.Result{Check: "git", Status: preflight.Warn, Message: problem, Fix: fix})

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/watched"
 )
 
 func (a *app) configCommand() *cobra.Command {
@@ -72,7 +73,7 @@ func (a *app) setConfig(settings map[string][]string) error {
 	if err != nil {
 		return err
 	}
-	checkout := savedCheckout(config)
+	checkout := watched.SavedCheckout(config)
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if err := config.Set(key, settings[key]...); err != nil {
 			return err
@@ -82,7 +83,7 @@ func (a *app) setConfig(settings map[string][]string) error {
 		}
 	}
 	// Pointing the agent at a server must not lose the only record of the checkout.
-	if _, moved := settings["agent.repo"]; moved && checkout != "" && savedCheckout(config) == "" {
+	if _, moved := settings["agent.repo"]; moved && checkout != "" && watched.SavedCheckout(config) == "" {
 		if err := config.Set("checkout", checkout); err != nil {
 			return err
 		}

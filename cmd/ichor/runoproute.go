@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/watched"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -44,7 +42,7 @@ func (a *app) route(ctx context.Context, store statefile.Store, r routeRequest) 
 	onThisHost := store != nil && access.StoreHost(store) == ""
 	applies := beat.Runner == statefile.RunnerApply
 	route.Alone = onThisHost && applies
-	route.Local = tree.IsLocal(ctx) || onThisHost && (applies || a.agentWatches(tree.Dir)) ||
+	route.Local = tree.IsLocal(ctx) || onThisHost && (applies || watched.AgentWatches(a.getenv, tree.Dir)) ||
 		applies && len(followed.Commits) > 0 && tree.Unpushed(ctx, followed.Commits[0].Hash)
 	switch {
 	case r.destination != submit.Git:
@@ -58,15 +56,4 @@ func (a *app) route(ctx context.Context, store statefile.Store, r routeRequest) 
 		}
 	}
 	return route, nil
-}
-
-// agentWatches reports whether the user's saved settings point the agent at the checkout around dir.
-func (a *app) agentWatches(dir string) bool {
-	config, err := userconfig.Load(a.getenv)
-	if err != nil {
-		return false
-	}
-	checkout := watchedCheckout(cmp.Or(config.Get("agent.repo")...))
-	abs, err := filepath.Abs(dir)
-	return checkout != nil && err == nil && localpath.Within(checkout.Dir, abs)
 }

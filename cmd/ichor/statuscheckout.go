@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/watched"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/schema"
 )
@@ -24,7 +25,7 @@ func (a *app) defaultCheckout(state string) string {
 	if err != nil || config.Differs("state", state) {
 		return "."
 	}
-	return cmp.Or(savedCheckout(config), ".")
+	return cmp.Or(watched.SavedCheckout(config), ".")
 }
 
 func declaresClusters(checkout *gitsource.Checkout) bool {
@@ -34,17 +35,6 @@ func declaresClusters(checkout *gitsource.Checkout) bool {
 	}
 	fleet, _ := schema.Load(head.Tree, []string{"."})
 	return len(fleet.Clusters) > 0
-}
-
-// savedCheckout returns the directory of the checkout that the config file names, or "".
-func savedCheckout(config *userconfig.File) string {
-	if dir := cmp.Or(config.Get("checkout")...); dir != "" {
-		return dir
-	}
-	if checkout := watchedCheckout(cmp.Or(config.Get("agent.repo")...)); checkout != nil {
-		return checkout.Dir
-	}
-	return ""
 }
 
 // headOptions describes the checkout at dir, with commands that work in the working directory.
@@ -57,7 +47,7 @@ func (a *app) headOptions(dir string) localhead.Options {
 	if a.branchIsProtected {
 		push += " origin HEAD:refs/heads/" + a.reviewBranch()
 	}
-	options := localhead.Options{Dir: dir, Watched: a.agentWatches(dir), Apply: a.nextCommand("apply"), Push: "git " + push}
+	options := localhead.Options{Dir: dir, Watched: watched.AgentWatches(a.getenv, dir), Apply: a.nextCommand("apply"), Push: "git " + push}
 	if here, err := os.Getwd(); err == nil && localpath.Resolved(here) == localpath.Resolved(checkout.Dir) {
 		return options
 	}
