@@ -15,12 +15,6 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// hasNoAgent reports whether 'ichor apply' manages a state. A directory that was never used counts,
-// because an agent for it would have to run on this host.
-func hasNoAgent(store statefile.Store, beat statefile.Heartbeat) bool {
-	return beat.Runner == statefile.RunnerApply || beat.RenewedAt.IsZero() && access.StoreHost(store) == ""
-}
-
 // stateObserver updates a stored state from the machines.
 type stateObserver = func(context.Context, *statefile.State) (*statefile.State, *statefile.Details, error)
 

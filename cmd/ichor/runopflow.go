@@ -114,7 +114,8 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	if f.state.url != "" {
 		r.store, stateErr = f.state.open(ctx, r.scrubber, false)
 	}
-	r.route, err = r.app.route(ctx, r.store, routeRequest{f.request, f.workspace.WorkspaceOptions, f.destination(), f.branch})
+	r.route, err = submit.ChooseRoute(ctx, r.clock, r.getenv, r.store,
+		submit.RouteRequest{Request: f.request, Workspace: f.workspace.WorkspaceOptions, Destination: f.destination(), Branch: f.branch})
 	if err != nil && !f.dryRun && !f.print {
 		return err
 	}

@@ -22,7 +22,8 @@ type uiForeground struct {
 }
 
 func (u uiForeground) Route(ctx context.Context, request runop.Request, destination submit.Destination) (submit.Route, error) {
-	return u.app.route(ctx, u.store, routeRequest{request, u.flags.workspace.WorkspaceOptions, destination, u.flags.branch})
+	return submit.ChooseRoute(ctx, u.app.clock, u.app.getenv, u.store,
+		submit.RouteRequest{Request: request, Workspace: u.flags.workspace.WorkspaceOptions, Destination: destination, Branch: u.flags.branch})
 }
 
 func (u uiForeground) Observe(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error) {
