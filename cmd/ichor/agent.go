@@ -184,7 +184,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags, once func(context.Con
 		return cannot(scrubber.Error(err), "")
 	}
 	defer source.Close()
-	if err := f.checkProxyClusters(ctx, store, source); err != nil {
+	if err := access.CheckProxyClusters(ctx, store, source, f.git.Paths); err != nil {
 		return err
 	}
 	config, err := f.config(ctx, a, store, log, scrubber)

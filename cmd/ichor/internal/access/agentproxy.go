@@ -1,18 +1,17 @@
-package main
+package access
 
 import (
 	"context"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/statefile"
 )
 
-// checkProxyClusters stops an agent at its start if --node-proxy names a cluster that is neither in
+// CheckProxyClusters stops an agent at its start if --node-proxy names a cluster that is neither in
 // Git nor in the state. A cluster that a commit removes keeps its state, so that commit cannot keep
 // the agent from restarting. Nor can an outage: the running agent then logs the mistake.
-func (f *agentFlags) checkProxyClusters(ctx context.Context, store statefile.Store, source *gitsource.Source) error {
+func CheckProxyClusters(ctx context.Context, store statefile.Store, source *gitsource.Source, paths []string) error {
 	if nodeproxy.Check(ctx, nil) == nil {
 		return nil // No entry names a cluster.
 	}
@@ -24,6 +23,6 @@ func (f *agentFlags) checkProxyClusters(ctx context.Context, store statefile.Sto
 	if err != nil {
 		return nil //nolint:nilerr // An outage must not keep the agent from starting.
 	}
-	fleet, _ := access.LoadFleet(head.Tree, f.git.Paths)
-	return access.CheckProxy(ctx, fleet, stored...)
+	fleet, _ := LoadFleet(head.Tree, paths)
+	return CheckProxy(ctx, fleet, stored...)
 }
