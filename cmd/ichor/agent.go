@@ -20,6 +20,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/fileloader"
 	"ichor.maesh.dev/cmd/ichor/internal/watched"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/userfile"
@@ -324,10 +325,10 @@ func (f *agentFlags) work(ctx context.Context, a *app, config *reconcile.Config,
 func (f *agentFlags) operate(config *reconcile.Config, store statefile.Store) {
 	config.RunExisting, config.NodeName = f.existing, f.node
 	if f.signers.allowed != "" {
-		config.Signers = f.signers.loader().load
+		config.Signers = f.signers.loader().Load
 	}
 	if f.commits.verify {
-		config.CommitSigners = f.commits.loader(f.signers).load
+		config.CommitSigners = f.commits.loader(f.signers).Load
 	}
 	config.Inbox = func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
 		return statefile.ReadInbox(ctx, store, cluster)
@@ -414,8 +415,8 @@ func (f *agentFlags) prove(ctx context.Context, store statefile.Store, log *slog
 
 // identities reads the identity files anew each time they changed, so that a corrected one is used without a restart.
 func (f *agentFlags) identities() func() (*sealed.Identities, error) {
-	loader := &fileLoader[*sealed.Identities]{what: "--age-identity", files: f.state.identities, read: f.state.load}
-	return loader.load
+	loader := &fileloader.Loader[*sealed.Identities]{What: "--age-identity", Files: f.state.identities, Read: f.state.load}
+	return loader.Load
 }
 
 func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/fileloader"
 	"ichor.maesh.dev/cmd/ichor/internal/forge"
 	"ichor.maesh.dev/cmd/ichor/internal/notify"
 	"ichor.maesh.dev/cmd/ichor/internal/reporter"
@@ -172,7 +173,7 @@ func (f *agentFlags) newReporter(clock clock.Clock, log *slog.Logger, scrubber *
 		if _, err := read(); err != nil {
 			return nil, err
 		}
-		config.Receivers = (&fileLoader[[]*notify.Receiver]{what: "--notify-url-file", files: []string{f.report.urlFile}, read: read}).load
+		config.Receivers = (&fileloader.Loader[[]*notify.Receiver]{What: "--notify-url-file", Files: []string{f.report.urlFile}, Read: read}).Load
 	}
 	if f.report.heartbeatFile != "" {
 		config.Heartbeat, config.Once = func() (string, error) { return f.report.readHeartbeatURL(scrubber) }, f.once

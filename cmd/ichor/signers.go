@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"ichor.maesh.dev/cmd/ichor/internal/fileloader"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/signedcommit"
 	"ichor.maesh.dev/internal/text/plural"
@@ -102,13 +103,13 @@ func (f *commitFlags) load() (*signedcommit.Keyring, error) {
 }
 
 // loader keeps the allowed signers that were loaded until one of their files changes.
-func (f signerFlags) loader() *fileLoader[*operation.AllowedSigners] {
-	return &fileLoader[*operation.AllowedSigners]{what: "loading the allowed signers", files: []string{f.allowed, f.revoked}, read: f.load}
+func (f signerFlags) loader() *fileloader.Loader[*operation.AllowedSigners] {
+	return &fileloader.Loader[*operation.AllowedSigners]{What: "loading the allowed signers", Files: []string{f.allowed, f.revoked}, Read: f.load}
 }
 
 // loader is the same for who may sign commits.
-func (f commitFlags) loader(signers signerFlags) *fileLoader[reconcile.CommitSigners] {
-	return &fileLoader[reconcile.CommitSigners]{what: "loading the allowed signers", files: []string{signers.allowed, signers.revoked, f.keyring}, read: func() (reconcile.CommitSigners, error) {
+func (f commitFlags) loader(signers signerFlags) *fileloader.Loader[reconcile.CommitSigners] {
+	return &fileloader.Loader[reconcile.CommitSigners]{What: "loading the allowed signers", Files: []string{signers.allowed, signers.revoked, f.keyring}, Read: func() (reconcile.CommitSigners, error) {
 		var all reconcile.CommitSigners
 		var err error
 		if all.SSH, err = signers.load(); err != nil {

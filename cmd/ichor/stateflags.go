@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/cmd/ichor/internal/fileloader"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
@@ -111,8 +112,8 @@ func (f *stateFlags) open(ctx context.Context, scrubber *scrub.Scrubber, agent b
 
 // keys reads --state-credentials. The result follows later changes of the file.
 func (f *stateFlags) keys(scrubber *scrub.Scrubber) (*statefile.S3Credentials, error) {
-	loader := &fileLoader[*statefile.S3Credentials]{what: "reading the file", files: []string{f.credentials}}
-	loader.read = func() (*statefile.S3Credentials, error) {
+	loader := &fileloader.Loader[*statefile.S3Credentials]{What: "reading the file", Files: []string{f.credentials}}
+	loader.Read = func() (*statefile.S3Credentials, error) {
 		identities, err := f.load()
 		if err != nil {
 			return nil, err
@@ -123,9 +124,9 @@ func (f *stateFlags) keys(scrubber *scrub.Scrubber) (*statefile.S3Credentials, e
 		}
 		scrubber.Add(keys.SecretAccessKey, keys.SessionToken)
 		if info, err := os.Stat(f.credentials); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
-			keys.Reload = loader.load
+			keys.Reload = loader.Load
 		}
 		return keys, nil
 	}
-	return loader.load()
+	return loader.Load()
 }
