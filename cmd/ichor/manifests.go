@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/sealfile"
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
@@ -193,8 +194,8 @@ func (f *manifestsFlags) write(plain, secrets *manifestFile) error {
 	}
 	if len(secrets.objects) > 0 {
 		encrypt := &secretsFlags{out: secrets.path, recipients: f.recipients, force: f.force}
-		if beside := nearestRecipients(filepath.Dir(plain.path)); f.recipients == "" && !localpath.Exists(beside) {
-			encrypt.recipients = nearestRecipients(filepath.Dir(filepath.Dir(plain.path)))
+		if beside := sealfile.NearestRecipients(filepath.Dir(plain.path)); f.recipients == "" && !localpath.Exists(beside) {
+			encrypt.recipients = sealfile.NearestRecipients(filepath.Dir(filepath.Dir(plain.path)))
 		}
 		if _, err := encrypt.write(secrets.text); err != nil {
 			return err

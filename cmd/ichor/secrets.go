@@ -14,8 +14,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/rekey"
-	"ichor.maesh.dev/internal/file/boundedfile"
-	"ichor.maesh.dev/internal/file/wholefile"
+	"ichor.maesh.dev/cmd/ichor/internal/sealfile"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
@@ -208,49 +207,8 @@ func (a *app) warnPlain(file string, wasSealed bool) {
 	}
 }
 
-// write seals data and writes it as a whole or not at all; it gives the number of recipients.
 func (f *secretsFlags) write(data []byte) (int, error) {
-	if !f.force && localpath.Exists(f.out) {
-		return 0, answerNo(fmt.Errorf("%s already exists and may be the only copy of its secret", f.out), "move it away, or use --out to write another file")
-	}
-	list := f.recipients
-	if list == "" {
-		list = nearestRecipients(filepath.Dir(f.out))
-	}
-	text, err := boundedfile.Read(list)
-	if err != nil {
-		return 0, cannot(fmt.Errorf("cannot read the recipients for %s: %w", f.out, err), "add one age public key per line to "+list+", or set --recipients")
-	}
-	recipients, err := sealed.ParseRecipients(list, text)
-	if err != nil {
-		return 0, cannot(err, "")
-	}
-	sealedText, err := sealed.Seal(recipients, data)
-	if err != nil {
-		return 0, cannot(err, "")
-	}
-	if err := wholefile.Save(f.out, sealedText, 0o644, f.force); err != nil {
-		return 0, cannot(fmt.Errorf("writing %s: %w", f.out, err), "")
-	}
-	return len(recipients), nil
-}
-
-// nearestRecipients returns the recipients.txt in a directory or, within a Git checkout, above it.
-// If there is none, it returns the one that the directory should have.
-func nearestRecipients(dir string) string {
-	beside, found := filepath.Join(dir, "recipients.txt"), ""
-	for at, _ := filepath.Abs(dir); at != filepath.Dir(at); at = filepath.Dir(at) {
-		if list := filepath.Join(at, "recipients.txt"); found == "" && localpath.Exists(list) {
-			found = list
-		}
-		if localpath.Exists(filepath.Join(at, ".git")) {
-			if found != "" && !localpath.Exists(beside) {
-				return found
-			}
-			break
-		}
-	}
-	return beside
+	return sealfile.Write(f.out, data, f.recipients, f.force)
 }
 
 func (a *app) readSecret(name string) ([]byte, error) {

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/sealfile"
 	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
@@ -84,7 +85,7 @@ func (a *app) runSecretsRegistry(f *registryFlags, host string) error {
 		return answerNo(fmt.Errorf("%s exists, and %s does not list it", out.out, source), "delete it, or add '- file: "+file+"' to spec.patches.all")
 	}
 	if f.recipients == "" {
-		out.recipients = nearestRecipients(filepath.Dir(source))
+		out.recipients = sealfile.NearestRecipients(filepath.Dir(source))
 	}
 	if err := os.MkdirAll(filepath.Dir(out.out), 0o755); err != nil {
 		return cannot(err, "")
