@@ -317,3 +317,21 @@ func TestAControlPlaneThatIsNotApprovedIsLeftOutByItsName(t *testing.T) {
 		})
 	}
 }
+
+// Git has no file of a removal that was delivered through the state.
+func TestRestore_OmitsMachinesThatOnlyTheStateKnowsAsRemoved(t *testing.T) {
+	engine, err := validate.New()
+	require.NoError(t, err)
+	fleet := load(t, files())
+	state := &statefile.State{Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true}, "cp-2": {Removed: true}, "cp-3": {Removed: true}}}
+	restore := request("etcd-restore", "", "", of("prod"), func(r *runop.Request) {
+		r.Confirm = "prod"
+		r.Restore.Snapshot = schema.SnapshotRef{Name: "etcd-20261130T090000Z.snapshot.age", SHA256: strings.Repeat("0123456789abcdef", 4)}
+	})
+	draft, err := write(fleet, restore, func(o *runop.Options) { o.State = state })
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"cp-1": uuid(1)}, draft.Operation.Spec.EtcdRestore.ControlPlanes)
+
+	require.Empty(t, runop.Plan(engine, fleet, state, draft, nil, now).Blockers)
+	require.Contains(t, strings.Join(runop.Plan(engine, fleet, nil, draft, nil, now).Blockers, "\n"), "restore-control-planes")
+}

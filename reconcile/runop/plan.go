@@ -19,10 +19,17 @@ const ruleLocalData = "restore-local-data"
 // Plan describes what a draft would do and any objections from the state or the fleet's rules. The
 // state is nil if it was not read, and known is nil except for a restore.
 func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, draft *Draft, known *reconcile.RestoreKnown, now time.Time) reconcile.OperationPlan {
-	proposed := *fleet
+	current := *fleet
+	if draft.Operation.Spec.EtcdRestore != nil {
+		// The rules know only of removals in Git, but the draft also omits machines that were removed through the state.
+		current.Machines = slices.DeleteFunc(slices.Clone(fleet.Machines), func(m *schema.TalosMachine) bool {
+			return m.Spec.ClusterRef.Name == draft.Target.Cluster.Name() && isRemoved(state, m.Metadata.Name)
+		})
+	}
+	proposed := current
 	proposed.Operations = append(slices.Clone(fleet.Operations), draft.Operation)
 	var objections, warnings []string
-	for _, f := range engine.Check(fleet, &proposed, validate.WithRemovalOutcomes(reconcile.RemovalOutcomes(state))) {
+	for _, f := range engine.Check(&current, &proposed, validate.WithRemovalOutcomes(reconcile.RemovalOutcomes(state))) {
 		if f.Kind != schema.KindOperation || f.Name != draft.Operation.Metadata.Name {
 			continue
 		}
@@ -47,6 +54,11 @@ func Plan(engine *validate.Engine, fleet *schema.Fleet, state *statefile.State, 
 	plan.Warnings = append(plan.Warnings, warnings...)
 	plan.Namespace = operation.Namespaces(draft.Operation.Spec, draft.Override)[0]
 	return plan
+}
+
+// isRemoved reports whether a state, which may be nil, records a machine as removed.
+func isRemoved(state *statefile.State, machine string) bool {
+	return state != nil && state.Machines[machine] != nil && state.Machines[machine].Removed
 }
 
 // beingRemoved names the removal in Git that takes the draft's machine away, where the state doesn't know of it yet.
