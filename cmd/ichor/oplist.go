@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/text/stepname"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -70,6 +72,7 @@ type opLook struct {
 	store     statefile.Store
 	scrubber  *scrub.Scrubber
 	clusters  []reconcile.ClusterStatus
+	inbox     []*schema.TalosOperation
 }
 
 func (l *opLook) close() {
@@ -137,13 +140,29 @@ func (l *opLook) readState(ctx context.Context, f *opLookFlags) (err error) {
 		}
 		l.clusters = append(l.clusters, status.Clusters...)
 	}
+	if fleet := l.fleet(); fleet != nil { // A cluster can have an inbox before it has a state.
+		names = append(names, xslices.Map(fleet.Clusters, func(c *schema.TalosCluster) string { return c.Metadata.Name })...)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if f.cluster == "" || name == f.cluster {
+			l.inbox = append(l.inbox, submit.SignedInInbox(ctx, l.store, name)...)
+		}
+	}
 	return nil
 }
 
 // entries are the operations of the cluster that is asked for, or of all.
 func (l *opLook) entries(a *app, f *opLookFlags, all bool) []runop.Entry {
+	entries := runop.List(l.fleet(), l.clusters, a.clock.Now(), all)
+	for _, queued := range runop.List(&schema.Fleet{Operations: l.inbox}, nil, a.clock.Now(), all) {
+		if !slices.ContainsFunc(entries, func(e runop.Entry) bool { return e.Digest == queued.Digest }) {
+			queued.Source = "inbox"
+			entries = append(entries, queued)
+		}
+	}
 	found := []runop.Entry{}
-	for _, entry := range runop.List(l.fleet(), l.clusters, a.clock.Now(), all) {
+	for _, entry := range entries {
 		if f.cluster == "" || entry.Cluster == f.cluster {
 			found = append(found, entry)
 		}

@@ -19,7 +19,7 @@ type Entry struct {
 	reconcile.OperationStatus
 	// Does summarizes the operation if its file is available.
 	Does string `json:"does,omitempty"`
-	// Seen is false, and the phase is empty, for a file in Git that no agent has processed.
+	// Seen is false, and the phase is empty, for a file that no agent has processed.
 	Seen bool `json:"seen"`
 }
 

@@ -25,18 +25,26 @@ func AddQueued(ctx context.Context, status *reconcile.Status, store statefile.St
 				listQueued(c, op, "git", now)
 			}
 		}
-		// A reader may lack the right to list the inbox, and still gets the rest of the status.
-		files, _, _ := statefile.ReadInbox(ctx, store, c.Name)
-		for _, file := range files {
-			op, refusal := operation.Read(file.Key, file.Data)
-			if refusal != nil || len(file.Signature) == 0 {
-				continue
-			}
-			op.Raw = file.Data
-			op.Source.File = file.Key
+		for _, op := range SignedInInbox(ctx, store, c.Name) {
 			listQueued(c, op, "inbox", now)
 		}
 	}
+}
+
+// SignedInInbox returns the operations in a cluster's inbox that have a signature file. A reader may
+// lack the right to list the inbox, and then gets none.
+func SignedInInbox(ctx context.Context, store statefile.Store, cluster string) (signed []*schema.TalosOperation) {
+	files, _, _ := statefile.ReadInbox(ctx, store, cluster)
+	for _, file := range files {
+		op, refusal := operation.Read(file.Key, file.Data)
+		if refusal != nil || len(file.Signature) == 0 {
+			continue
+		}
+		op.Raw = file.Data
+		op.Source.File = file.Key
+		signed = append(signed, op)
+	}
+	return signed
 }
 
 // signedInCheckout returns the operations at HEAD that have a signature file. A run reads no uncommitted ones.
