@@ -6,6 +6,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // AsWritten returns the changes between two configs under the names of their own fields. If settings
@@ -25,17 +27,31 @@ func AsWritten(before, after config.Provider) []Change {
 			return strings.HasPrefix(c.Setting, oldForm) == old && (added && c.Before == "" || !added && c.After == "")
 		})
 	}
-	if has(true, false) && has(false, true) || has(true, true) && has(false, false) {
-		changes = Compare(before, after)
-		for n, c := range changes {
-			changes[n].Setting = fieldNames.Replace(c.Setting)
-		}
-		return changes
-	}
+	mayHaveMoved := has(true, false) && has(false, true) || has(true, true) && has(false, false)
 	for n, c := range changes {
 		changes[n].Setting = strings.TrimPrefix(c.Setting, oldForm)
 	}
-	return changes
+	if !mayHaveMoved {
+		return changes
+	}
+	effective := Compare(before, after)
+	for n, c := range effective {
+		effective[n] = inWrittenForm(c, changes)
+	}
+	return effective
+}
+
+// inWrittenForm returns a change of Compare under its written name. An entry of a map that has not
+// moved is the only written change with its key and values.
+func inWrittenForm(c Change, written []Change) Change {
+	same := xslices.Filter(written, func(w Change) bool {
+		return w.Before == c.Before && w.After == c.After && len(c.Keys) > 0 && strings.HasSuffix(w.Setting, "."+c.Keys[len(c.Keys)-1])
+	})
+	if len(same) == 1 {
+		return same[0]
+	}
+	c.Setting = fieldNames.Replace(c.Setting)
+	return c
 }
 
 // fieldNames spells the accessors of the v1alpha1 document like its fields.
