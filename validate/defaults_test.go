@@ -29,7 +29,7 @@ func TestRenderConfigs_WarnsOfClustersThatMayNotWork(t *testing.T) {
 		want                      string
 	}{
 		"sole control plane":   {1, "10.0.0.10", plain, "", ""},
-		"grown to three":       {3, "10.0.0.10", plain, "", `^c.yaml:6:13: warning: single-endpoint: cp-1: .*#changing-the-clusters-endpoint`},
+		"grown to three":       {3, "10.0.0.10", plain, "", `^c.yaml:6:13: warning: single-endpoint: cp-1: .*#change-the-clusters-endpoint`},
 		"shared endpoint":      {3, "10.0.0.11", plain, "", ""},
 		"IPv6 machine":         {1, "fd00:10::11", plain, "", `warning: address-family: cp-1: .*set IPv6 networks.*\["0.0.0.0/0"\]`},
 		"IPv6 networks":        {1, "fd00:10::11", plain + ipv6, "", ""},
