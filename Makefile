@@ -40,6 +40,8 @@ WEEKS := ^TestLong_.*Week
 LONG_PACKAGES = $(call packages-matching,'^func Test([A-Za-z0-9_]*(AgentKilled|Histories)|Long_)')
 # These packages have tests that need Kubernetes's own servers, which take minutes to build.
 KUBE := ./test/kube/... ./reconcile/internal/healthgate ./reconcile/internal/kubecheck
+# So does this test in ./test/e2e.
+KUBE_E2E := ^TestLong_KubeconfigWithKubectl$$
 # These packages play whole scenarios in real time. The slowest start first.
 SCENARIOS := ./test/e2e ./cmd/ichor ./reconcile ./talos
 # These packages only compute, so their tests pass however little CPU they get.
@@ -52,7 +54,9 @@ LIFECYCLE := ^TestBackupDirectory_RestoreRecoverAndMoveToS3$$
 without = $$(go list $(1) | grep -vxF "$$(go list $(2))")
 # These packages are the simulator and the other development tools. Most link all of the product for a few tests.
 TOOLS := ./internal/testing/... ./cmd/talossim ./internal/dev/bench ./internal/dev/demo ./test/acceptance
-SLOWEST_LONG := ./test/e2e ./test/kube ./cmd/ichor ./internal/testing/talossim ./internal/testing/talossim/conformance ./reconcile
+SLOWEST_LONG := ./test/e2e ./cmd/ichor
+# These packages test the simulator, or run the reconciler on it without the command.
+SIMULATOR := ./reconcile ./internal/testing/talossim/conformance ./internal/testing/talossim ./cmd/talossim
 WITH_KUBE = ICHOR_KUBE_SERVERS=$(CURDIR)/bin/kube-servers
 WITH_PROGRAMS = ICHOR_TEST_PROGRAMS=$(CURDIR)/bin/test-programs
 # Integration tests wait a lot, so more of them run than there are cores. Many more would starve etcd.
@@ -74,7 +78,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager
-.PHONY: build test test-unit test-long test-model test-weeks test-slow test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross scope soak soak-farm
+.PHONY: build test test-unit test-long test-model test-weeks test-slow test-simulator test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross scope soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -129,19 +133,23 @@ test-model: test-programs ## the other scenarios on the model, its seeded histor
 test-weeks: ## the week after each kind of recovery, on the model
 	$(GOTEST) $(REPORT) -- $(TESTFLAGS) -timeout 30m -run '$(WEEKS)' ./internal/testing/soak
 
-test-long: cross test-packager test-scenarios test-model test-weeks test-kube test-slow ## every test that make test omits
+test-long: cross test-packager test-scenarios test-model test-weeks test-kube test-simulator test-slow ## every test that make test omits
 
 # These tests run the largest clusters, which use CPU for as long as they slow each other down.
-test-slow: test-programs kube-servers ## the LONG tests outside MODEL
-	$(WITH_KUBE) $(INTEGRATION) -parallel 2 -timeout 50m -run '$(LONG)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL))
+test-slow: test-programs ## the LONG tests outside MODEL, KUBE and SIMULATOR
+	$(INTEGRATION) -parallel 2 -timeout 50m -run '$(LONG)' -skip '$(KUBE_E2E)' $(call without,$(SLOWEST_LONG) $(LONG_PACKAGES),$(MODEL) $(KUBE) $(SIMULATOR))
+
+test-simulator: test-programs ## the LONG tests of SIMULATOR
+	$(INTEGRATION) -parallel 2 -run '$(LONG)' $(SIMULATOR)
 
 # The soak's scenarios take an hour under the race detector, so its histories, foreground runs and waves stand in for them.
 test-race: ## the tests without servers, with small samples of the long ones, under the race detector (needs a C compiler)
 	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) -run 'Test(Random|Observe)Histories$$|TestApply_EndsWithTheOutcome|TestWaves_OthersFinish' ./internal/testing/soak
 	CGO_ENABLED=1 GOGC=200 go test -short -race -timeout 60m $(TESTFLAGS) ./reconcile $(UNIT)
 
-test-kube: test-programs kube-servers ## the tests against Kubernetes's own servers, apart from the long ones
-	$(WITH_KUBE) $(INTEGRATION) -skip '$(LONG)' $(KUBE)
+test-kube: test-programs kube-servers ## the tests against Kubernetes's own servers
+	$(WITH_KUBE) $(INTEGRATION) -parallel 2 $(KUBE)
+	$(WITH_KUBE) $(WITH_PROGRAMS) go test $(TESTFLAGS) -run '$(KUBE_E2E)' ./test/e2e
 
 WEED ?= weed
 RENOVATE ?= renovate

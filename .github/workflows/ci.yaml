@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [test, long]
+        part: [test, long, servers]
     runs-on: ubuntu-latest
     # .ci/run installs Debian 12 packages, as root.
     container: golang:1.26-bookworm
