@@ -176,6 +176,9 @@ func unfinished(d *steps.Decision) bool {
 		if isDown(d, name) || lacksAny(d, name, machineParts) {
 			return true
 		}
+		if d.Next.Upgrade != nil && paused(d, name) {
+			return true // The upgrade waits for the machine, so no commit succeeds before its pods count again.
+		}
 	}
 	return false
 }

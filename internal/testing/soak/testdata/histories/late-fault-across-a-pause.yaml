@@ -1,4 +1,4 @@
-# A change makes pods fail late. Its only machine is paused and then rebooted, and a commit succeeds.
+# A change makes pods fail late. Its only machine is paused while an upgrade waits for it, and the pause outlasts the settling time.
 seed: 1400075
 setup: {busy: set, calm: set, encrypted: set, further agents: "2", images: set, spare control planes in prod: set, windows: set}
 events:
@@ -15,6 +15,6 @@ events:
     with: {by: file, dwell: set, earlier faults stop: set, hurt: soak.fails-late, interruptions end after: 1m34s, machines: workers, on a worker: set, stage: held rollout, start: hurt workloads}
     interruptions:
       - do: pause
-        with: {then wait: 31s}
+        with: {then wait: 3m}
       - do: operation
         with: {same machine: set, then wait: 29s}
