@@ -104,6 +104,21 @@ func TestProblems_PausedShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 	})
 }
 
+func TestProblems_ClusterShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.awaitOperation(s.typed("ichor cluster shutdown prod"), statefile.OperationShutDown)
+		s.power(true, "cp-1", "w-1")
+		s.awaitStatus("w-1", "^Ready")
+
+		s.power(false, "w-1")
+		require.Contains(t, s.problems(), "machine/w-1")
+		require.NotContains(t, s.problems(), "machine/w-2")
+		require.Equal(t, "Unreachable", s.state().Machines["w-1"].Ready.Reason)
+		require.Equal(t, "ShutDown", s.state().Machines["w-2"].Ready.Reason)
+	})
+}
+
 func TestProblems_NodeShutdownExcusesOnlyANormalReturn(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(*scenario){

@@ -56,17 +56,19 @@ const reportDelay = 30 * time.Second
 // has stopped, is paused or was abandoned explains nothing.
 func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	d := Downtime{state: s, now: now}
-	if op := ShuttingDown(s); op != nil {
-		d.addShutdown(op)
+	shutdown := ShuttingDown(s)
+	if shutdown != nil {
+		d.addShutdown(shutdown)
 	}
 	for _, op := range s.Operations {
 		if op.Phase == statefile.OperationShutDown && op.Kind == string(schema.OperationNode) {
 			d.addNodeShutdown(op)
 		}
 	}
-	// Work has a timeout, but only a process that continues it stores that.
+	// Work has a timeout, but only a process that continues it stores that. None does during a shutdown.
 	abandoned := !s.Latest.IsZero() && now.Sub(s.Latest) > DefaultTiming().Return
-	if !paused && !abandoned {
+	suspended := shutdown != nil && now.Sub(shutdown.StartedAt) > DefaultTiming().Return
+	if !paused && !abandoned && !suspended {
 		d.addRunningWork()
 	}
 	members, interrupted := 0, false
@@ -111,7 +113,7 @@ func (d *Downtime) addShutdown(op *statefile.OperationState) {
 		if op.Phase == statefile.OperationPaused && ranSince {
 			continue
 		}
-		d.changing = append(d.changing, stopped.Name)
+		d.addReboot(stopped.Name, stopped.BootID, op.StepSince)
 		d.api = d.api || d.isControlPlane(stopped.Name)
 	}
 }

@@ -107,6 +107,7 @@ func shutdownStatus(in *core.Input, op *statefile.OperationState) (core.Verdict,
 	for _, m := range cmp.Or(op.Shutdown, &statefile.ClusterShutdown{}).Machines {
 		switch seen, ok := in.Observed(m.Name); {
 		case ok && seen.BootID != m.BootID:
+		case !ok && in.Record(m.Name).BootID != m.BootID: // It has run since, so the shutdown does not explain its silence.
 		case !ok && m.Off:
 			verdicts[m.Name] = core.Verdictf("ShutDown", "%s is off (%s)", m.Name, op.Name)
 		case m.Sent:
