@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -320,11 +321,29 @@ func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
 		case said.Ready.Reason == "Unreachable" && !said.Managed && state.Lock == nil:
 			r.checkPower(want.m)
 		case r.removes(state, name): // A new approval would ask for the machine's reuse.
+		case said.Ready.Reason == "WrongVersion":
+			r.bootAsPrinted(want.m, said.Ready.Message)
 		case said.Ready.Reason == "NeedsApproval" && time.Since(want.at) > 2*time.Minute:
 			want.at = time.Now()
 			r.push("renewed the approval of " + name + ": " + said.Ready.Message)
 		}
 	}
+}
+
+var askedImage = regexp.MustCompile(`boot it from a Talos (v\S+) image`)
+
+// bootAsPrinted boots a machine in maintenance mode from the image that its status asks for.
+func (r *run) bootAsPrinted(m *model.Machine, message string) {
+	asked := askedImage.FindStringSubmatch(message)
+	r.locked(func() {
+		if asked == nil || m.Configured() || m.Version == asked[1] {
+			return
+		}
+		r.w.sayLocked("somebody boots %s/%s from a Talos %s image", m.Cluster.Name, m.Name, asked[1])
+		m.Version = asked[1]
+		m.PowerCycle()
+		m.TouchedAt = time.Now()
+	})
 }
 
 // unsettled says what has not converged yet.
