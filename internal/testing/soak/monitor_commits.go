@@ -32,6 +32,7 @@ type declaration struct {
 	checked []statefile.Result
 	// spoiled is set if a machine refuses it or fails with it.
 	spoiled bool
+	harmful harmful
 	policy
 }
 
@@ -44,6 +45,7 @@ func (o *reports) pushed(commit string, f *fleet) {
 	for n, c := range f.clusters {
 		d := &declaration{commit: commit, versions: c.declared(), overCap: len(c.approved(schema.RoleControlPlane)) > c.count}
 		d.policy, d.spoiled = policyOf(c.c.Name, files), c.spoiled != ""
+		d.harmful = c.harmful
 		for name := range f.bad {
 			d.invalid = d.invalid || strings.HasPrefix(name, "clusters/"+c.c.Name+"/")
 		}

@@ -97,11 +97,24 @@ func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
 	if !able || !reverted && !rollback || waits || !m.Up() || m.LockedOut() || m.Partitioned || v.c.ReadOnly() || v.controlPlaneFails(m) {
 		return
 	}
+	if v.replacementHasFailed(m) {
+		return
+	}
 	if t.unrepaired += sampleInterval; t.unrepaired == sampleInterval {
 		v.checked["repair"]++
 	} else if t.unrepaired == v.w.scaled(repairLimit) {
 		v.violate(ruleRepair, "repair: %s/%s responds and still has %s, %s after it was reverted or failed", v.c.Name, m.Name, harm, t.unrepaired)
 	}
+}
+
+// replacementHasFailed reports whether Git gives m a config that has failed on another machine. The rollout
+// has then stopped, and Git has nothing that would repair m.
+func (v *clusterReports) replacementHasFailed(m *model.Machine) bool {
+	wanted := v.applied.harmful
+	if !slices.Contains(wanted.pool, m.Name) {
+		return false
+	}
+	return slices.ContainsFunc(v.failures, func(f failure) bool { return f.m != m && strings.Contains(wanted.patch, f.harm) })
 }
 
 // controlPlaneFails reports whether a control plane other than m is down. That rightly holds up the

@@ -22,8 +22,8 @@ type announcements struct {
 // word keeps hyphens, so that an operation named after a machine does not name the machine.
 var word = regexp.MustCompile(`[a-z0-9]+(-[a-z0-9]+)*`)
 
-// cordonWarning names a machine, but its end does not end that machine's alarm.
-var cordonWarning = regexp.MustCompile(`[\w-]+: the machine is still cordoned`)
+// lesserProblem names a machine, but its end does not end the alarm about that machine's health.
+var lesserProblem = regexp.MustCompile(`[\w-]+: (the machine is still cordoned|the etcd database has reached its quota)`)
 
 // notified takes a notification from an agent. The caller must not hold the world's lock.
 func (o *monitor) notified(p *process, title, body string, alarm bool) {
@@ -54,7 +54,7 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 	if recovery { // Its other lines describe what ended the incident, and may name anything.
 		_, was, _ := strings.Cut(text, "\nWas: ")
 		text, _, _ = strings.Cut(was, "\n")
-		text = cordonWarning.ReplaceAllString(text, "")
+		text = lesserProblem.ReplaceAllString(text, "")
 	}
 	words := word.FindAllString(strings.ToLower(text), -1)
 	for _, v := range o.clusters {
