@@ -124,7 +124,8 @@ func (h *host) leaving(now time.Time) string {
 		return ""
 	case m == nil:
 		hung := slices.ContainsFunc(h.w.clusters[0].Machines, func(m *model.Machine) bool { return m.Hung == "kubelet" })
-		if h.w.clusters[0].Served() && !hung && now.Sub(h.since) > movesIn && h.process.started.Before(now.Add(-movesIn)) {
+		hasPlace := slices.ContainsFunc(h.w.clusters[0].Machines, func(m *model.Machine) bool { return takes(m, now) })
+		if h.w.clusters[0].Served() && hasPlace && !hung && now.Sub(h.since) > movesIn && h.process.started.Before(now.Add(-movesIn)) {
 			return "as it moves into the cluster"
 		}
 	case m.Boot != h.boot || !m.Powered || m.Stage == model.StageAway:
