@@ -47,7 +47,7 @@ type OperationOption struct {
 
 var (
 	optionSkipDrain = OperationOption{Field: "skipDrain", Help: "do not drain the machine first (ignores PodDisruptionBudgets)"}
-	optionSkipGates = OperationOption{Field: "skipGates", Override: true, Help: "skip health gates, storage checks and soaks (needs the override namespace)"}
+	optionSkipGates = OperationOption{Field: "skipGates", Override: true, Help: "skip health gates, soaks, and storage, workload and network checks (needs the override namespace)"}
 	optionDigest    = OperationOption{Field: "digest", Help: "SHA-256 of the operation's file (default: from the state or Git)"}
 )
 
