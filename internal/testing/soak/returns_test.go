@@ -156,6 +156,16 @@ func TestReturn_OvertakesAWaitForAMachine(t *testing.T) {
 	}
 }
 
+// The agent dies after it has stored the intent, so the next one must repeat the call.
+func TestReturn_RetryOvertakesAnUpgrade(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		first := s.hosts[0].process
+		revertBehind(s, workerReboots["upgrade"], 4*time.Minute, func() { s.locked(func() { killAtEffect(first, 2) }) })
+		require.Contains(s.t, s.hosts[0].process.log.String(), "the call had no effect")
+	})
+}
+
 func TestReturn_OvertakesASignedUpgrade(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {

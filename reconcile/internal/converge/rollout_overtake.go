@@ -20,7 +20,7 @@ import (
 // NextReturn returns the value of Decision.NextReturn. It prefers a machine that needs no reboot.
 func NextReturn(d *steps.Decision) string {
 	returns := func(m *schema.TalosMachine) bool {
-		return admit.Returns(d, m.Metadata.Name) && core.FlightOf(d.Next, m.Metadata.Name).Machine() == ""
+		return admit.Returns(d, m.Metadata.Name) && awaitsTurn(core.FlightOf(d.Next, m.Metadata.Name))
 	}
 	if !slices.ContainsFunc(d.In.Cluster.Machines, returns) || d.In.OnlyOperations || activity.Held(d.Next, activity.Rollout) {
 		return ""
@@ -40,6 +40,15 @@ func NextReturn(d *steps.Decision) string {
 		}
 	}
 	return ""
+}
+
+// awaitsTurn reports whether a machine has no flight, or only one that will repeat a call which had no effect.
+func awaitsTurn(flight statefile.Flight) bool {
+	if flight.Machine() == "" {
+		return true
+	}
+	hasOtherWork := flight.Intent != nil || flight.Node != nil || flight.Component != nil
+	return !hasOtherWork && retries(flight) && phaseOf(flight.Rollout) == awaitingRetry
 }
 
 func (f *roller) mayReturnLive(m *schema.TalosMachine) bool {
@@ -87,7 +96,8 @@ func (f *roller) overtake(changed, staged []*schema.TalosMachine) []core.Action 
 	if len(flights) == 0 || core.WaveWaits(f.Next) {
 		return nil
 	}
-	if m := f.In.Cluster.Machine(f.NextReturn); m != nil && f.mayReturnLive(m) {
+	started := core.FlightOf(f.Next, f.NextReturn).Rollout != nil // Its retry keeps its delay and its count of failures.
+	if m := f.In.Cluster.Machine(f.NextReturn); m != nil && !started && f.mayReturnLive(m) {
 		return f.start([]*schema.TalosMachine{m}, nil)
 	}
 	if len(flights) == 1 && retries(flights[0]) {
