@@ -87,7 +87,7 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 	}
 	countAccepted(t, scene, machines)
 	dropReplaced(t, scene)
-	extendBaseline(t, scene, machines)
+	extendBaseline(d, t, scene, machines)
 	setPhase(d, t, statefile.TrialWorking)
 	return scene, true
 }

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"maps"
 	"slices"
 
 	"ichor.maesh.dev/internal/xslices"
@@ -45,6 +46,23 @@ func dropExcused(d *steps.Decision, t *statefile.Trial) {
 func paused(d *steps.Decision, name string) bool {
 	m := d.In.Cluster.Machine(name)
 	return m != nil && d.Excluded(m).Reason == "Paused"
+}
+
+// pausedAfterChange reports whether a machine is excused only until its pause ends.
+func pausedAfterChange(d *steps.Decision, t *statefile.Trial, name string) bool {
+	return t.Machines[name] != nil && paused(d, name)
+}
+
+// afterPauses returns the scene in which the pods of such machines count again.
+func afterPauses(d *steps.Decision, t *statefile.Trial, scene regression.Scene) regression.Scene {
+	scene.Places = maps.Clone(scene.Places)
+	for node, place := range scene.Places {
+		if pausedAfterChange(d, t, place.Machine) {
+			place.Standing = regression.Changed
+			scene.Places[node] = place
+		}
+	}
+	return scene
 }
 
 func setAside(d *steps.Decision, name string) bool {

@@ -165,19 +165,16 @@ func waitedForFlaps(d *steps.Decision, t *statefile.Trial) bool {
 	return Age(d, t.Since) >= settlingTime(d)+settings(d).Limit()
 }
 
-// unfinished reports whether a machine is being changed, has yet to get a change, or is down. That holds in
-// observe mode too: a later baseline would take the harm that the change has done meanwhile for granted.
+// unfinished reports whether a machine is being changed, has yet to get a change, is down, or was paused after its
+// change. That holds in observe mode too: a later baseline would take the harm done meanwhile for granted.
 func unfinished(d *steps.Decision) bool {
 	if len(inPhase(d.Next.Trial, statefile.MachineChanging)) > 0 {
 		return true
 	}
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
-		if isDown(d, name) || lacksAny(d, name, machineParts) {
+		if isDown(d, name) || lacksAny(d, name, machineParts) || pausedAfterChange(d, d.Next.Trial, name) {
 			return true
-		}
-		if d.Next.Upgrade != nil && paused(d, name) {
-			return true // The upgrade waits for the machine, so no commit succeeds before its pods count again.
 		}
 	}
 	return false
