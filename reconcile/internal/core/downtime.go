@@ -56,19 +56,17 @@ const reportDelay = 30 * time.Second
 // has stopped, is paused or was abandoned explains nothing.
 func PlannedDowntime(s *statefile.State, now time.Time, paused bool) Downtime {
 	d := Downtime{state: s, now: now}
-	shutdown := ShuttingDown(s)
-	if shutdown != nil {
-		d.addShutdown(shutdown)
+	if op := ShuttingDown(s); op != nil {
+		d.addShutdown(op)
 	}
 	for _, op := range s.Operations {
 		if op.Phase == statefile.OperationShutDown && op.Kind == string(schema.OperationNode) {
 			d.addNodeShutdown(op)
 		}
 	}
-	// Work has a timeout, but only a process that continues it stores that. None does during a shutdown.
+	// Work has a timeout, but only a process that continues it stores that.
 	abandoned := !s.Latest.IsZero() && now.Sub(s.Latest) > DefaultTiming().Return
-	suspended := shutdown != nil && now.Sub(shutdown.StartedAt) > DefaultTiming().Return
-	if !paused && !abandoned && !suspended {
+	if !paused && !abandoned {
 		d.addRunningWork()
 	}
 	members, interrupted := 0, false
@@ -141,7 +139,7 @@ func (d *Downtime) addRunningWork() {
 			switch r.Phase {
 			case PhaseDrain, PhaseStage, PhaseAgain, PhaseLater:
 			case PhaseReboot, PhaseUncordon:
-				d.addReboot(r.Machine, r.BootID, r.Since)
+				d.addRecentReboot(r.Machine, r.BootID, r.Since)
 			case PhaseTry, PhaseTried: // A tried config can lock the agent out until Talos rolls it back.
 				add(r.Machine, answers(r.Machine) || d.now.Sub(r.Since) < TryTimeout(DefaultTiming(), d.isControlPlane(r.Machine))+reportDelay)
 			default:
@@ -149,7 +147,7 @@ func (d *Downtime) addRunningWork() {
 			}
 		}
 		if n := f.Node; n != nil && n.Stopped == "" && (n.Phase == UpgradeReboot || n.Phase == UpgradeUncordon) {
-			d.addReboot(n.Machine, n.BootID, n.Since)
+			d.addRecentReboot(n.Machine, n.BootID, n.Since)
 		}
 		if c := f.Component; c != nil {
 			add(c.Machine, c.Stopped == "" && answers(c.Machine))
@@ -169,9 +167,9 @@ func (d *Downtime) addRunningWork() {
 				add(r.Machine, (responds(s.Machines[r.Machine]) || Trying(s, r.Machine)) && d.now.Sub(r.Since) < DefaultTiming().ComeBack)
 			}
 		case slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }):
-			d.addReboot(op.Target, op.BootID, op.StepSince)
+			d.addRecentReboot(op.Target, op.BootID, op.StepSince)
 		case op.Sent[string(ActRestartService)] > 0 && answers(op.Target):
-			d.addReboot(op.Target, op.BootID, op.StepSince)
+			d.addRecentReboot(op.Target, op.BootID, op.StepSince)
 		}
 	}
 	for _, i := range s.Intents() {
@@ -192,6 +190,14 @@ func (d *Downtime) interrupts(i *statefile.Intent) bool {
 		return m != nil && responds(m) || i.Outcome == "" || d.now.Sub(i.OutcomeAt) < reportDelay
 	default:
 		return slices.Contains(disruptive, kind)
+	}
+}
+
+// addRecentReboot adds a reboot until it is overdue. Work that rests, as during a cluster shutdown or on a
+// paused machine, never reaches its own timeout.
+func (d *Downtime) addRecentReboot(name, boot string, since time.Time) {
+	if d.now.Sub(since) <= DefaultTiming().Return+reportDelay {
+		d.addReboot(name, boot, since)
 	}
 }
 
