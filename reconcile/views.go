@@ -41,8 +41,8 @@ type Comparer struct {
 	mark       string
 	// largePatches is [talos.RenderOptions.LargePatches].
 	largePatches bool
-	// keepsInstaller renders the installer tag of the active config, whichever version the machine runs.
-	keepsInstaller bool
+	// assumedTalos, if not nil, replaces the version that a machine reports. "" keeps the installer tag of its active config.
+	assumedTalos *string
 	// files identifies the cluster's files in fleet. Only the worker uses it.
 	files revisions.Digest
 
@@ -166,9 +166,12 @@ func (c *Comparer) Desired(m *schema.TalosMachine, o talos.Observation) (*talos.
 
 func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*talos.Rendered, error) {
 	key := c.keyFor(m, o.Active, true)
-	if o.Active == nil {
+	switch {
+	case o.Active == nil:
 		key.pin = c.join.Pin(c.cluster, m)
-	} else if !c.keepsInstaller {
+	case c.assumedTalos != nil:
+		key.talosVersion = *c.assumedTalos
+	default:
 		key.talosVersion = o.TalosVersion
 	}
 	pinned, err := c.render(m, key)

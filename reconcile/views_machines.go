@@ -78,9 +78,10 @@ func (c *Comparer) findPrevious(fleets iter.Seq[*schema.Fleet], machine, digest 
 		}
 		compare := NewComparer(fleet, cluster.Object, c.bundle, c.identities, c.mark)
 		compare.FollowState(c.state)
-		// A machine that got this commit's config before this commit's Talos had the old installer tag in it.
-		for _, keepsInstaller := range []bool{false, true} {
-			compare.keepsInstaller = keepsInstaller
+		// The installer tag changes after an upgrade, so the config may have the active config's tag or this commit's.
+		declared := cluster.Object.Spec.Target(m.Spec).Version
+		for _, version := range []*string{nil, new(""), &declared} {
+			compare.assumedTalos = version
 			if rendered, err := compare.Desired(m, o); err == nil && rendered.Digest == digest {
 				return &previousConfig{digest: digest, compare: compare, machine: m}
 			}
