@@ -84,8 +84,11 @@ func (c *clusterPlan) describeOperations(in reconcile.Input, f reconcile.Forecas
 		// One that pauses in the forecast may pass its checks in the run.
 		runs := slices.Contains(f.Started, op.Digest) || op.Phase == statefile.OperationPending ||
 			op.Phase == statefile.OperationPaused && (before == nil || before.Pause != op.Pause) || op.Phase == statefile.OperationShutDown && op.Shutdown != nil
+		runs = runs && refusal == nil && !op.AcceptedAt.IsZero()
 		switch {
-		case runs && refusal == nil && !op.AcceptedAt.IsZero():
+		case runs && before != nil && before.Phase == statefile.OperationShutDown && before.Shutdown != nil:
+			c.addOperation(op, read.Spec, "has shut the cluster down, and only waits until its machines are Ready again")
+		case runs:
 			c.listOperation(in, op, read.Spec)
 		case before != nil && before.Phase != op.Phase && op.Phase == statefile.OperationCompleted:
 			c.note("operation %s has made its calls, and is only recorded as completed", op.Name)
@@ -103,10 +106,14 @@ func (c *clusterPlan) listOperation(in reconcile.Input, op *statefile.OperationS
 	case statefile.OperationPending:
 		sentence += ", and waits: " + op.Message
 	}
-	c.out.Operations = append(c.out.Operations, Operation{Name: op.Name, Kind: op.Kind, Digest: op.Digest,
-		Namespace: operation.Namespaces(spec, op.Override)[0], Sentence: c.clean(sentence)})
+	c.addOperation(op, spec, sentence)
 	c.out.Terms.Disruptions = append(c.out.Terms.Disruptions, ops.Disruptions(in.Cluster, in.State, op, spec)...)
 	if m := in.Cluster.Machine(op.Target); op.Action == schema.ActionReclaim && m != nil && m.Spec.Approved && spec.Node.Reclaim.Mode == schema.ReclaimMaintenance {
 		c.mayAlso("once its disks are erased", contract.Install, op.Target)
 	}
+}
+
+func (c *clusterPlan) addOperation(op *statefile.OperationState, spec schema.OperationSpec, sentence string) {
+	c.out.Operations = append(c.out.Operations, Operation{Name: op.Name, Kind: op.Kind, Digest: op.Digest,
+		Namespace: operation.Namespaces(spec, op.Override)[0], Sentence: c.clean(sentence)})
 }

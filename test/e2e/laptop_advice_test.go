@@ -18,9 +18,14 @@ func TestLaptop_StatusAfterClusterShutdown(t *testing.T) {
 	l := newLab(t, "127.0.183")
 	l.run(0, "cd fleet; ichor cluster shutdown prod --confirm prod --follow")
 	require.Contains(t, l.run(1, "cd fleet; ichor status"), "power the machines on")
-	for _, node := range l.farm.Nodes() {
-		node.PowerOn()
-	}
+	l.farm.Nodes()[0].PowerOn()
+	l.run(0, `cd fleet; until ichor status | grep -q '1 of 2 machines restarted'; do sleep 1; done`)
+	require.Contains(t, l.run(1, "cd fleet; ichor status"), "ichor operation cancel ")
+	plan := l.run(0, "cd fleet; ichor plan --live")
+	require.Contains(t, plan, "only waits until its machines are Ready again")
+	require.NotContains(t, plan, "may shut down")
+
+	l.farm.Nodes()[1].PowerOn()
 	l.run(0, `cd fleet; until [ "$(ichor status | grep -cE '^ *(cp|w)-1 .* Ready')" = 2 ]; do sleep 1; done`)
 	out := l.run(1, "cd fleet; ichor status")
 	require.Contains(t, out, "2 of 2 machines restarted; complete the operation with 'ichor apply prod'")

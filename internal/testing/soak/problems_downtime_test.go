@@ -116,6 +116,7 @@ func TestProblems_ClusterShutdownExcusesNoFailureAfterTheReturn(t *testing.T) {
 		require.NotContains(t, s.problems(), "machine/w-2")
 		require.Equal(t, "Unreachable", s.state().Machines["w-1"].Ready.Reason)
 		require.Equal(t, "ShutDown", s.state().Machines["w-2"].Ready.Reason)
+		require.NotContains(t, s.state().Machines["w-1"].Ready.Message, "ichor node remove", "it would wait for the shutdown")
 	})
 }
 

@@ -103,6 +103,9 @@ func repairRemedy(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) rem
 	if memory := d.Next.Machines[name]; !memory.Managed && memory.ConfigSentTo == "" {
 		return remedy.Remedy{}
 	}
+	if core.ShuttingDown(d.Next) != nil { // A repair would wait for the shutdown, whose status says how to end it.
+		return remedy.Remedy{}
+	}
 	seen, looked := d.In.Seen[name]
 	silent := looked && seen.Mode == talos.ModeUnknown
 	switch {

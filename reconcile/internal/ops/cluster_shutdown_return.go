@@ -103,11 +103,12 @@ func ReportReturn(in *core.Input, s *statefile.State) {
 		return
 	}
 	complete := remedy.Apply.As("complete the operation")
+	remedies := []remedy.Remedy{complete}
 	if back < stopped {
-		complete = complete.When("once all are on")
+		remedies = []remedy.Remedy{complete.When("once all are on"), core.Cancel(op).When("to stop waiting")}
 	}
 	op.Step = statefile.ShutdownReturning
-	op.SetMessage(diag.Newf("%d of %s restarted", back, plural.Count(stopped, "machine")).With(complete))
+	op.SetMessage(diag.Newf("%d of %s restarted", back, plural.Count(stopped, "machine")).With(remedies...))
 	s.Ready.SetMessage(diag.Newf("%s: %s", op.Name, op.Diagnose()))
 }
 
