@@ -98,11 +98,13 @@ func (o *reports) draining(p *process, call model.Call) {
 	m, v := call.Machine, o.of(call.Machine.Cluster)
 	v.trackMachines()
 	t := v.track(m)
-	if call.Method == "Evict" && cordonedUnsigned(m) && v.applied != nil && !v.late(p) {
+	if !cordonedUnsigned(m) || v.applied == nil || v.late(p) {
+		return
+	}
+	if call.Method == "Evict" && !v.drainIsSigned(m) {
 		v.checkAttempts(m, t)
 	}
-	// The repair of a failing machine has its own rules.
-	if !cordonedUnsigned(m) || v.applied == nil || v.late(p) || time.Since(t.sick) < 2*steady {
+	if time.Since(t.sick) < 2*steady { // The repair of a failing machine has its own rules.
 		return
 	}
 	if now := time.Now().Add(p.host.ahead); v.applied.frozen(now) && v.applied.frozen(now.Add(-steady)) && v.c.Harm(m.Active) == "" {

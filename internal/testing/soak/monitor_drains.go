@@ -1,6 +1,8 @@
 package soak
 
 import (
+	"slices"
+
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 )
@@ -32,6 +34,13 @@ func (v *clusterReports) checkAttempts(m *model.Machine, t *track) {
 		v.violate(ruleDrain, "drain: the pods of %s/%s are evicted after %d failed drains, and nobody has asked for that", v.c.Name, m.Name, t.drains.failed)
 	}
 	t.drains.evicting = true
+}
+
+// drainIsSigned reports whether an operation is running on a machine. Its drain can inherit the cordon of a rollout.
+func (v *clusterReports) drainIsSigned(m *model.Machine) bool {
+	return slices.ContainsFunc(v.w.stateOf(v.c.Name).Operations, func(op *statefile.OperationState) bool {
+		return op.Target == m.Name && op.Phase == statefile.OperationRunning && op.Evacuation != nil
+	})
 }
 
 // followDrains counts the drains that a state reports as failed. The count ends once a machine is

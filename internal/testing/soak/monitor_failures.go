@@ -97,7 +97,7 @@ func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
 	if !able || !reverted && !rollback || waits || !m.Up() || m.LockedOut() || m.Partitioned || v.c.ReadOnly() || v.controlPlaneFails(m) {
 		return
 	}
-	if v.replacementHasFailed(m) {
+	if !rollback && v.replacementHasFailed(m) {
 		return
 	}
 	if t.unrepaired += sampleInterval; t.unrepaired == sampleInterval {

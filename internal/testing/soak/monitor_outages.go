@@ -96,6 +96,12 @@ func (t *takedown) restartsServices() bool {
 // faulty reports whether the part is visibly down, and not because of Ichor.
 func (p *part) faulty() bool { return p.outage != nil && !p.outage.planned && !p.outage.masked }
 
+// offOnRequest reports whether the part is a machine that has stayed off since its own signed shutdown.
+func (p *part) offOnRequest() bool {
+	t := p.takedown
+	return t != nil && t.action == "shutdown" && !p.m.Powered && p.m.Boot == t.boot
+}
+
 func (v *clusterReports) partOf(m *model.Machine) *part {
 	n := slices.IndexFunc(v.parts, func(p *part) bool { return p.m == m })
 	if n < 0 {
@@ -108,7 +114,9 @@ func (v *clusterReports) partOf(m *model.Machine) *part {
 func (v *clusterReports) recordTakedown(t taken) {
 	all := func(action string) {
 		for _, p := range v.parts {
-			p.takedown = &takedown{action: action}
+			if !p.offOnRequest() {
+				p.takedown = &takedown{action: action}
+			}
 		}
 	}
 	m, state := t.Machine, v.w.stateOf(v.c.Name)
@@ -249,7 +257,7 @@ func (v *clusterReports) ageTakedown(p *part, elapsed time.Duration) {
 		return
 	}
 	off := func(m *model.Machine) bool { return !m.Powered && m.DownBy == "shutdown" }
-	if t.action == "shutdown" && !p.m.Powered && p.m.Boot == t.boot || t.action == actionClusterShutdown && slices.ContainsFunc(v.c.Machines, off) {
+	if p.offOnRequest() || t.action == actionClusterShutdown && slices.ContainsFunc(v.c.Machines, off) {
 		return // It was asked to stay off until someone powers it on.
 	}
 	t.age += elapsed
