@@ -320,6 +320,7 @@ func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
 			r.seeToRemoved(c, state, name)
 		case said.Ready.Reason == "Unreachable" && !said.Managed && state.Lock == nil:
 			r.checkPower(want.m)
+			r.removeIfDead(c, state, want.m)
 		case r.removes(state, name): // A new approval would ask for the machine's reuse.
 		case said.Ready.Reason == "WrongVersion":
 			r.bootAsPrinted(want.m, said.Ready.Message)
@@ -328,6 +329,21 @@ func (r *run) seeToMachines(c *wantedCluster, state *statefile.State) {
 			r.push("renewed the approval of " + name + ": " + said.Ready.Message)
 		}
 	}
+}
+
+// removeIfDead removes a machine that died before this state could adopt it. The status cannot tell it from
+// a wrong endpoint, so only the person who has checked its power knows.
+func (r *run) removeIfDead(c *wantedCluster, state *statefile.State, m *model.Machine) {
+	var dead bool
+	r.locked(func() { dead = m.Dead && m.Configured() })
+	changedHands := state.StateID != ""
+	etcdWorks := state.Ready.Reason == "MachinesNotReady"
+	if !dead || !changedHands || !etcdWorks || r.removes(state, m.Name) {
+		return
+	}
+	r.lastRemoval = time.Now()
+	r.remove(c, m)
+	r.push(m.Name + " of " + c.c.Name + " is dead")
 }
 
 var askedImage = regexp.MustCompile(`boot it from a Talos (v\S+) image`)

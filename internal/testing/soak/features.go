@@ -79,6 +79,10 @@ func (c *wantedCluster) addRollout(field string) {
 	c.rollout = strings.TrimPrefix(c.rollout+", "+field, ", ")
 }
 
+func (c *wantedCluster) removeRollout(field string) {
+	c.rollout = strings.TrimSuffix(strings.Replace(c.rollout+", ", field+", ", "", 1), ", ")
+}
+
 // configure gives a cluster, whose machines exist, the features of the history.
 func (r *run) configure(c *wantedCluster) {
 	f, workers := r.features, c.approved(schema.RoleWorker)
@@ -188,7 +192,7 @@ func (r *run) staging() *wantedCluster {
 func (r *run) seeToPromotion() {
 	prod, staging := r.fleet.clusters[0], r.staging()
 	if r.features.apply && strings.Contains(prod.rollout, afterStaging()) { // Only an agent counts the time of a soak.
-		prod.rollout = strings.TrimSuffix(strings.Replace(prod.rollout, afterStaging(), "", 1), ", ")
+		prod.removeRollout(afterStaging())
 		r.push(prod.c.Name + " no longer follows its staging cluster")
 	}
 	if staging == nil {

@@ -280,6 +280,15 @@ func (r *run) signed(c *cluster, body string, override bool, life time.Duration)
 	return name, r.addSigned(c, name, fleettest.Operation(name, c.Name, c.keys.ID, now.Add(-time.Second), now.Add(life), body), override)
 }
 
+// stateIDField returns the line that the command adds to an operation once a cluster has changed hands, or "".
+func (r *run) stateIDField(c *cluster) string {
+	state := r.stateOf(c)
+	if state == nil || state.StateID == "" {
+		return ""
+	}
+	return fmt.Sprintf("  stateID: %q\n", state.StateID)
+}
+
 // addSigned signs an operation file, adds it to the fleet and returns its digest.
 func (r *run) addSigned(c *cluster, name, text string, override bool) (digest string) {
 	signature, err := operation.Sign([]byte(text), namespace(c, override), r.keys.alice)

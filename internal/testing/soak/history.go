@@ -300,7 +300,7 @@ func (r *run) remove(c *wantedCluster, m *model.Machine) {
 	case r.oneIn(2, "then reboot"):
 		more += "    then: reboot\n"
 	}
-	name := r.sign(c.c, nodeBody(m, "remove", more), true, time.Hour)
+	name := r.sign(c.c, r.stateIDField(c.c)+nodeBody(m, "remove", more), true, time.Hour)
 	r.w.say("%s: remove %s of %s", name, m.Name, c.c.Name)
 }
 

@@ -104,9 +104,7 @@ func (r *run) restoreWaiving(c *wantedCluster, nth int, why string, waive bool) 
 	}
 	body := fmt.Sprintf("  kind: etcd-restore\n  etcdRestore:\n    backupRef:\n      name: %s\n    snapshot:\n      name: %s\n      sha256: %s\n    confirm: %s\n    localDataLoss: accepted\n    controlPlanes:\n",
 		backupName, s.Name, s.SHA256, c.c.Name)
-	if state := r.stateOf(c.c); state != nil && state.StateID != "" { // The command does the same.
-		body = fmt.Sprintf("  stateID: %q\n", state.StateID) + body
-	}
+	body = r.stateIDField(c.c) + body
 	without := ""
 	for _, name := range c.approved(schema.RoleControlPlane) {
 		line := fmt.Sprintf("      %s: %s\n", name, c.machines[name].m.UUID)
