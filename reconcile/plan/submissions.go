@@ -85,8 +85,9 @@ func (c *clusterPlan) describeOperations(in reconcile.Input, f reconcile.Forecas
 		runs := slices.Contains(f.Started, op.Digest) || op.Phase == statefile.OperationPending ||
 			op.Phase == statefile.OperationPaused && (before == nil || before.Pause != op.Pause) || op.Phase == statefile.OperationShutDown && op.Shutdown != nil
 		runs = runs && refusal == nil && !op.AcceptedAt.IsZero()
+		wasShutDown := before != nil && before.Phase == statefile.OperationShutDown
 		switch {
-		case runs && before != nil && before.Phase == statefile.OperationShutDown && before.Shutdown != nil:
+		case runs && wasShutDown && op.Phase == statefile.OperationShutDown && op.Shutdown != nil:
 			c.addOperation(op, read.Spec, "has shut the cluster down, and only waits until its machines are Ready again")
 		case runs:
 			c.listOperation(in, op, read.Spec)
