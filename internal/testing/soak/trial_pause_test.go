@@ -4,16 +4,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 )
 
-// pauseKeeping commits the pause of a machine, or its end, and keeps the sysctl that w-1 has.
-func (s *scenario) pauseKeeping(paused, setting string) {
+// changeDuringPause commits a patch of some machines, with the pause of one or of none.
+func (s *scenario) changeDuringPause(paused, patch string, machines ...string) {
 	clear(s.fleet.bad)
 	s.cluster.paused = paused
-	s.patchOnly(sysctl(setting), "w-1")
+	s.patchOnly(patch, machines...)
 	s.push("paused: " + paused)
+}
+
+// pauseKeeping commits the pause of a machine, or its end, and keeps the sysctl that w-1 has.
+func (s *scenario) pauseKeeping(paused, setting string) {
+	s.changeDuringPause(paused, sysctl(setting), "w-1")
 }
 
 func TestTrial_ChangedMachineIsComparedAfterItsPause(t *testing.T) {
@@ -39,6 +46,52 @@ func TestTrial_ChangedMachineIsComparedAfterItsPause(t *testing.T) {
 			}, withHiddenFault, unreported)
 		})
 	}
+}
+
+func TestTrial_LostDeviceIsHeldAgainAfterAPause(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.pauseKeeping("", model.SettingLosesDevice)
+		s.requireRegressed()
+		s.pauseKeeping("w-1", model.SettingLosesDevice)
+		s.sleep(25 * time.Minute)
+
+		s.pauseKeeping("", model.SettingLosesDevice)
+		require.Contains(s.t, s.requireRegressed(), "example.com/gpu")
+	}, unreported)
+}
+
+// pauseAfterHarmlessChange pauses w-1 before the check of its change has ended.
+func (s *scenario) pauseAfterHarmlessChange(machines ...string) {
+	s.patchOnly(sysctl(swappiness), machines...)
+	s.push("a sysctl")
+	s.awaitPassed(machines...)
+	s.changeDuringPause("w-1", sysctl(swappiness), machines...)
+}
+
+func TestTrial_PauseEndsTheCheckOfTheOtherMachines(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		web := s.startWorkload(model.Workload{Name: "web", Pinned: "w-2"}, 1)
+		s.pauseAfterHarmlessChange("w-1", "w-2")
+		s.sleep(3 * time.Hour)
+		s.locked(func() { web.FailWhere(func(int, *model.Machine, time.Duration) bool { return true }) })
+		s.sleep(25 * time.Minute)
+
+		s.changeDuringPause("", sysctl(swappiness), "w-1", "w-2")
+		s.requireSuccess()
+	}, unreported)
+}
+
+func TestTrial_CordonDuringAPauseExcusesNoLaterChange(t *testing.T) {
+	tryChange(t, 4, func(s *scenario) {
+		s.startWeb(4)
+		s.pauseAfterHarmlessChange("w-1")
+		s.sleep(10 * time.Minute)
+		s.setCordon("w-1", true, "")
+		s.sleep(time.Hour)
+
+		s.changeDuringPause("w-1", fileWith(model.SettingNoRoom), "w-2", "w-3", "w-4")
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+	}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2") })
 }
 
 // The check of w-1 ends although w-2 is paused, so an application that breaks hours later is not blamed on it.

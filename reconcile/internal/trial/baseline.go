@@ -60,6 +60,11 @@ func startBaseline(t *statefile.Trial, scene regression.Scene) {
 	if len(t.Findings) == 0 { // Otherwise their pods would become older than the change.
 		t.Taken = scene.Now
 	}
+	recordNodes(t, scene)
+}
+
+// recordNodes notes which Nodes take pods, so that a later loss of room is known.
+func recordNodes(t *statefile.Trial, scene regression.Scene) {
 	t.Nodes = len(scene.Places)
 	t.Absent = nil
 	t.Present = nil

@@ -85,6 +85,9 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 			dropDoubts(memory)
 		}
 	}
+	if t.Phase == statefile.TrialWaiting && len(t.Findings) == 0 { // Room that was lost during the wait excuses no further change.
+		recordNodes(t, scene)
+	}
 	countAccepted(t, scene, machines)
 	dropReplaced(t, scene)
 	extendBaseline(d, t, scene, machines)

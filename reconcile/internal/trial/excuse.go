@@ -1,7 +1,6 @@
 package trial
 
 import (
-	"maps"
 	"slices"
 
 	"ichor.maesh.dev/internal/xslices"
@@ -31,12 +30,12 @@ func dropExcused(d *steps.Decision, t *statefile.Trial) {
 	for name, m := range t.Machines {
 		changed := len(m.Parts) > 0
 		switch {
+		case changed && paused(d, name): // It still has the change when the pause ends.
+			writeOff(t, name)
+			m.Phase = statefile.MachineAccepted
 		case setAside(d, name):
 			writeOff(t, name)
 			delete(t.Machines, name)
-			if changed && paused(d, name) { // It still has the change when the pause ends.
-				t.Machines[name] = &statefile.TrialMachine{Phase: statefile.MachineAccepted, Parts: m.Parts, Commit: m.Commit}
-			}
 		case changed && m.Phase == statefile.MachineAccepted:
 			m.Phase = statefile.MachineChecking
 		}
@@ -46,23 +45,6 @@ func dropExcused(d *steps.Decision, t *statefile.Trial) {
 func paused(d *steps.Decision, name string) bool {
 	m := d.In.Cluster.Machine(name)
 	return m != nil && d.Excluded(m).Reason == "Paused"
-}
-
-// pausedAfterChange reports whether a machine is excused only until its pause ends.
-func pausedAfterChange(d *steps.Decision, t *statefile.Trial, name string) bool {
-	return t.Machines[name] != nil && paused(d, name)
-}
-
-// afterPauses returns the scene in which the pods of such machines count again.
-func afterPauses(d *steps.Decision, t *statefile.Trial, scene regression.Scene) regression.Scene {
-	scene.Places = maps.Clone(scene.Places)
-	for node, place := range scene.Places {
-		if pausedAfterChange(d, t, place.Machine) {
-			place.Standing = regression.Changed
-			scene.Places[node] = place
-		}
-	}
-	return scene
 }
 
 func setAside(d *steps.Decision, name string) bool {

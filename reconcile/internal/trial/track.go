@@ -89,7 +89,7 @@ func needsComparison(d *steps.Decision) bool {
 	}
 	switch t.Phase {
 	case statefile.TrialWaiting:
-		return !unfinished(d)
+		return !unfinished(d) && !onlyPaused(d, t)
 	case statefile.TrialWorking:
 		// A pod that failed in the baseline may recover and fail again before its machine is compared.
 		partlyReady := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return b.Ready > 0 && b.Failing > 0 })
@@ -103,10 +103,13 @@ func advance(d *steps.Decision, t *statefile.Trial) {
 		disrupting: disrupting(d, t),
 		settled:    !settlingOf(d, t).Running(),
 		noWorse:    noWorse(d, t),
-		unfinished: unfinished(d),
+		unfinished: unfinished(d) || awaitsPause(d, t),
 	}
 	wasOpen := t.Phase != statefile.TrialClosed
 	setPhase(d, t, nextTrialPhase(t.Phase, facts))
+	if t.Phase == statefile.TrialWaiting && facts.noWorse && !unfinished(d) {
+		keepOnlyPaused(d, t)
+	}
 	if t.Phase != statefile.TrialClosed {
 		return
 	}
@@ -165,15 +168,15 @@ func waitedForFlaps(d *steps.Decision, t *statefile.Trial) bool {
 	return Age(d, t.Since) >= settlingTime(d)+settings(d).Limit()
 }
 
-// unfinished reports whether a machine is being changed, has yet to get a change, is down, or was paused after its
-// change. That holds in observe mode too: a later baseline would take the harm done meanwhile for granted.
+// unfinished reports whether a machine is being changed, has yet to get a change, or is down. That holds in
+// observe mode too: a later baseline would take the harm that the change has done meanwhile for granted.
 func unfinished(d *steps.Decision) bool {
 	if len(inPhase(d.Next.Trial, statefile.MachineChanging)) > 0 {
 		return true
 	}
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
-		if isDown(d, name) || lacksAny(d, name, machineParts) || pausedAfterChange(d, d.Next.Trial, name) {
+		if isDown(d, name) || lacksAny(d, name, machineParts) {
 			return true
 		}
 	}
