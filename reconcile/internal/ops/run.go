@@ -345,16 +345,20 @@ func takeLock(d *steps.Decision, op *statefile.OperationState) bool {
 	return true
 }
 
-func isFirstUnrepeatableCall(a *core.Action) bool {
-	return a != nil && !core.Idempotent(a.Kind) && a.Attempt <= 1
+// isOverdue reports whether a call has gone unsent for too long. The time of its step includes the earlier attempts.
+func isOverdue(d *steps.Decision, a *core.Action, since time.Duration) bool {
+	if a == nil || core.Idempotent(a.Kind) {
+		return false
+	}
+	limit := d.In.Timing.Return * time.Duration(max(a.Attempt, 1))
+	return since >= limit && !d.In.Stabilizing(a.Machine)
 }
 
 // ApplyMove applies a procedure's move to the operation and the plan.
 func ApplyMove(d *steps.Decision, op *statefile.OperationState, proc Procedure, m move) {
 	d.Plan.NeedKubernetes = d.Plan.NeedKubernetes || m.needKubernetes && d.In.Kubernetes == nil
 	since := d.In.Elapsed(op.StepSince)
-	overdue := op.Step == m.Step && since >= d.In.Timing.Return
-	if overdue && isFirstUnrepeatableCall(m.act) && !d.In.Stabilizing(m.act.Machine) {
+	if op.Step == m.Step && isOverdue(d, m.act, since) {
 		spec, _ := SpecOf(op)
 		m = newSituation(d, op, spec).fail(op.Target, diag.Newf("the %s call for %s could not be sent for %s", m.act.Kind, m.act.Machine, since.Round(time.Second)).
 			With(remedy.Do("check the agent's log, fix the cause").Then(remedy.Resume)))
