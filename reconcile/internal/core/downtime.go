@@ -166,6 +166,7 @@ func (d *Downtime) addRunningWork() {
 			if r := s.Rotation; r != nil && s.Machines[r.Machine] != nil {
 				add(r.Machine, (responds(s.Machines[r.Machine]) || Trying(s, r.Machine)) && d.now.Sub(r.Since) < DefaultTiming().ComeBack)
 			}
+		case op.FailureReason != "": // It has stopped, and only uncordons its machine before it pauses.
 		case slices.ContainsFunc(disruptive, func(k ActionKind) bool { return op.Sent[string(k)] > 0 }):
 			d.addRecentReboot(op.Target, op.BootID, op.StepSince)
 		case op.Sent[string(ActRestartService)] > 0 && answers(op.Target):
