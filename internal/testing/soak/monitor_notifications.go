@@ -78,7 +78,7 @@ func (o *reports) notified(sender *process, title, body string, alarm bool) {
 func (v *clusterReports) downNow(p *part) bool {
 	switch {
 	case p.m != nil:
-		return machineSymptom(p.m).cause != ""
+		return machineSymptom(p.m).cause != "" || !p.m.KubeletWorks() // The Node of a failing kubelet can stay Ready.
 	case p.name == partQuorum:
 		return v.c.Quorums() == 0
 	}
