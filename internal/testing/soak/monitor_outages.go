@@ -184,7 +184,15 @@ func (v *clusterReports) trackParts() {
 		etcd = symptom{cause: "refuses writes", masked: quorum.cause != "" || v.membersOutOfSight()}
 	}
 	v.advance(v.parts[0], quorum, elapsed)
+	if !v.reachesMember() {
+		elapsed = 0 // Only a member can show etcd's alarms.
+	}
 	v.advance(v.parts[1], etcd, elapsed)
+}
+
+// reachesMember reports whether the observer has a route to an etcd member.
+func (v *clusterReports) reachesMember() bool {
+	return v.observer != nil && slices.ContainsFunc(v.c.Machines, func(m *model.Machine) bool { return m.Etcd != nil && v.observer.host.routesTo(m) })
 }
 
 // membersOutOfSight reports whether the observer reaches no etcd member, and a call explains the
