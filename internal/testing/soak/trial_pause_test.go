@@ -108,3 +108,16 @@ func TestTrial_PauseOfAnUnchangedMachineDoesNotProlongTheCheck(t *testing.T) {
 		s.requireSuccess()
 	}, unreported)
 }
+
+func TestTrial_PauseOfADeadMachineLetsTheChangeContinue(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		s.startWeb(3)
+		s.changeDuringPause("", sysctl(swappiness), "w-1", "w-2", "w-3")
+		s.awaitStatus("w-1", "is trying a new config")
+		s.power(false, "w-1")
+		s.changeDuringPause("w-1", sysctl(swappiness), "w-1", "w-2", "w-3")
+
+		s.sleep(15 * time.Minute)
+		require.Subset(s.t, s.having(swappiness), []string{"w-2", "w-3"})
+	}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2") })
+}

@@ -177,7 +177,7 @@ func followSync(t *statefile.Trial, scene regression.Scene) {
 func worseNow(d *steps.Decision, t *statefile.Trial, scene regression.Scene) (found []statefile.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(t.Machines)) {
 		m := t.Machines[name]
-		if m.Phase != statefile.MachineChanging {
+		if m.Phase != statefile.MachineChanging && m.Phase != statefile.MachineAccepted {
 			found = append(found, checkHealth(d, t, name)...)
 		}
 		node, _ := core.NodeOf(d.In, name)
