@@ -82,6 +82,9 @@ func TrackProofs(d *steps.Decision) {
 		view, flight := seen.Config, core.FlightOf(d.Next, name)
 		// New keys are tested by a second boot, which happens only while Git declares their config.
 		bootsAgain := view.Active == u.Digest && view.Wanted == u.Digest && core.AwaitsKeyBoot(memory)
+		// A paused machine says nothing about its pool, because it may only be trying the config.
+		m := d.In.Cluster.Machine(name)
+		counts := m != nil && d.Excluded(m).None()
 		switch {
 		case view.Active == "", flight.Rollout != nil, flight.Rollback != nil, bootsAgain:
 		case d.Next.Rotation != nil && memory.StagedDigest == "" && core.Unhealthy(d.In, d.Next, name) != "":
@@ -93,12 +96,12 @@ func TrackProofs(d *steps.Decision) {
 		case view.Persistent != "" && view.Persistent != u.Digest:
 			memory.Unproved = nil
 		case core.Unhealthy(d.In, d.Next, name) == "":
-			if u.Change != "" {
+			if u.Change != "" && counts {
 				canary.Prove(d.Next, canary.Change(u.Change))
 			}
 			memory.Unproved = nil
 		default:
-			failed = failed || core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && d.Excluded(d.In.Cluster.Machine(name)).None()
+			failed = failed || core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && counts
 		}
 	}
 	if failed {
