@@ -128,7 +128,8 @@ func (v *clusterReports) finishesUpgrade(p *process, m *model.Machine) bool {
 	upgrading := slices.ContainsFunc(flightsOf(v.w.stateOf(v.c.Name)), func(f statefile.Flight) bool {
 		return f.Node != nil && f.Node.Machine == m.Name
 	})
-	return upgrading && !v.applied.closed(v.track(m).began.Add(p.host.ahead))
+	t := v.track(m)
+	return upgrading && !cmp.Or(t.beganUnder, v.applied).closed(t.began.Add(p.host.ahead))
 }
 
 // checkStaging enforces that no new config is staged while its reboot may not start. A signed

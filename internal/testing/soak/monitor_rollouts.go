@@ -43,6 +43,8 @@ type track struct {
 	// began is when the current work on it began, and stop why that has stopped.
 	began time.Time
 	stop  string
+	// beganUnder is the commit that was applied when the work began.
+	beganUnder *declaration
 	// sick, alone and spare are the last times at which it failed, had no node for its pods, and could take pods.
 	sick, alone, spare time.Time
 	// unhealthySince is zero unless it responds and is not healthy. failing is the last time at which that had lasted.
@@ -164,6 +166,9 @@ func (o *reports) wrote(cluster string, s *statefile.State) {
 	v.checkHolds(s)
 	for _, m := range v.c.Machines {
 		t := v.track(m)
+		if t.began.IsZero() {
+			t.beganUnder = v.applied
+		}
 		if t.began = while(busy[m.Name], t.began); t.stop == "" && stops[m.Name] != "" {
 			v.stopped(m, t, stops[m.Name])
 		}
