@@ -82,12 +82,13 @@ func (c *clusterPlan) describeOperations(in reconcile.Input, f reconcile.Forecas
 		}
 		read, refusal := operation.Read(op.Name+".yaml", data)
 		// One that pauses in the forecast may pass its checks in the run.
-		runs := slices.Contains(f.Started, op.Digest) || op.Phase == statefile.OperationPending ||
-			op.Phase == statefile.OperationPaused && (before == nil || before.Pause != op.Pause) || op.Phase == statefile.OperationShutDown && op.Shutdown != nil
+		pauses := op.Phase == statefile.OperationPaused && (before == nil || before.Pause != op.Pause)
+		clusterIsOff := op.Phase == statefile.OperationShutDown && op.Shutdown != nil
+		runs := slices.Contains(f.Started, op.Digest) || op.Phase == statefile.OperationPending || pauses || clusterIsOff
 		runs = runs && refusal == nil && !op.AcceptedAt.IsZero()
 		wasShutDown := before != nil && before.Phase == statefile.OperationShutDown
 		switch {
-		case runs && wasShutDown && op.Phase == statefile.OperationShutDown && op.Shutdown != nil:
+		case runs && wasShutDown && clusterIsOff:
 			c.addOperation(op, read.Spec, "has shut the cluster down, and only waits until its machines are Ready again")
 		case runs:
 			c.listOperation(in, op, read.Spec)
