@@ -137,12 +137,12 @@ func TestLong_AFullDiskUnderAStateInAFolderStopsTheWorkUntilThereIsRoom(t *testi
 	before, from := w.changes(), len(a.lines())
 	w.setting("100000")
 	commit := w.push()
-	a.awaitSaying(from, "the disk is full")
+	a.awaitSaying(from, "state.json: nothing was written: the disk is full")
 	w.passes(a, 5)
 	for text, count := range repeated(a.lines()[from:]) {
 		assert.Equal(t, 1, count, "said more than once: %s", text)
 	}
-	assert.Len(t, a.saying(from, "the disk is full"), 1)
+	assert.Len(t, a.reportsOf(from, "the disk is full"), 1)
 	assert.Equal(t, before, w.changes(), "nothing may be sent without its intent")
 	w.awaitState("the state whole", func(s *statefile.State) error {
 		if s.Intent != nil {

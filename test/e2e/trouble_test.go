@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -215,7 +216,8 @@ func TestLong_EachTroubleIsSaidOnceAndGoesByItself(t *testing.T) {
 			for text, count := range repeated(a.lines()[from:]) {
 				assert.Equal(t, 1, count, "said more than once: %s", text)
 			}
-			assert.LessOrEqual(t, len(a.saying(from, trouble.says)), max(1, trouble.sentences), "sentences about it: %s", strings.Join(a.saying(from, trouble.says), "\n"))
+			reports := a.reportsOf(from, trouble.says)
+			assert.LessOrEqual(t, len(reports), max(1, trouble.sentences), "sentences about it: %s", strings.Join(reports, "\n"))
 			if trouble.status != "" {
 				status := w.statusText()
 				assert.Contains(t, status.out+status.err, trouble.status)
@@ -279,6 +281,14 @@ func (w *world) changes() int {
 		count += len(acceptedCalls(node))
 	}
 	return count
+}
+
+// reportsOf returns the lines about a trouble, without the warning about the history. The history is
+// written after the state, so a trouble that begins once the state is Ready may or may not affect it.
+func (a *agent) reportsOf(from int, text string) []string {
+	return slices.DeleteFunc(a.saying(from, text), func(said string) bool {
+		return strings.Contains(said, "cannot update the history")
+	})
 }
 
 // repeated counts what lines of a log say, but for that a trouble is over: the one before may still be.
