@@ -285,3 +285,23 @@ func TestHold_SignedRebootsAndMounts(t *testing.T) {
 }
 
 func withWeb(s *scenario) { s.cluster.c.Deploy(model.Workload{Name: "web"}, 3) }
+
+func TestHold_ClusterShutdownOnlyPostponesTheReport(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.startWeb(2)
+		s.locked(func() { s.cluster.c.LateAfter = 0 })
+		s.commitToWorkers(sysctl(model.SettingFailsLate))
+		s.awaitStatus("w-1", "^CheckingWorkloads.*shop/web")
+		op := s.signClusterShutdown(s.cluster)
+		s.awaitStep(op, statefile.ShutdownOff)
+		s.sleep(time.Hour)
+		s.powerUp("cp-1", "w-1")
+		s.sleep(2 * time.Minute)
+		require.False(s.t, regressed(s.state(), "w-1"), "the pods may need a machine that is still off")
+		s.powerUp("w-2")
+		s.awaitOperation(op, statefile.OperationCompleted)
+		require.False(s.t, regressed(s.state(), "w-1"), "the pods have had no time to start")
+		s.requireRegressed()
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+	})
+}

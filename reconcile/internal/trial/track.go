@@ -57,6 +57,7 @@ func assumeRecovery(d *steps.Decision, t *statefile.Trial) {
 
 // Track records the decision's calls, advances the phases and reports the findings.
 func Track(d *steps.Decision) {
+	restartAfterShutdown(d)
 	if Checks(d) {
 		if needsComparison(d) {
 			Compare(d)

@@ -43,6 +43,9 @@ func NoteWaits(d *steps.Decision) {
 
 // timeoutOf returns the wait after which a finding enters its next phase. It has no limit while no timeout runs.
 func timeoutOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) core.Wait {
+	if core.ShuttingDown(d.Next) != nil {
+		return core.Wait{}
+	}
 	open := f.Phase == statefile.FindingOpen
 	if open && hasNewerCommit(d, f) {
 		return waitSince(d, f.Machine, f.Since, settings(d).Limit()) // Further commits do not postpone the report.
@@ -53,6 +56,20 @@ func timeoutOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) core.
 		return core.Wait{}
 	}
 	return waitSince(d, f.Machine, later(d, f.Since, t.Since), settings(d).Limit())
+}
+
+// restartAfterShutdown gives the open findings a whole timeout when a cluster shutdown ends, because
+// no pod could recover during it.
+func restartAfterShutdown(d *steps.Decision) {
+	ended := core.ShuttingDown(d.In.State) != nil && core.ShuttingDown(d.Next) == nil
+	if !ended || d.Next.Trial == nil {
+		return
+	}
+	for n, f := range d.Next.Trial.Findings {
+		if !f.Phase.Reported() {
+			d.Next.Trial.Findings[n].Since = d.In.Timestamp()
+		}
+	}
 }
 
 // settlingOf returns the wait for late failures.
