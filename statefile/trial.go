@@ -99,7 +99,8 @@ type TrialMachine struct {
 	Parts []Part `json:"parts,omitempty"`
 	// Commit was applied when the machine got its latest part.
 	Commit string `json:"commit,omitempty"`
-	// Before is what worked on the machine. Only devices and drivers remain once it has passed.
+	// Before is what worked on the machine, or was starting when it was drained. Only devices and
+	// drivers remain once it has passed.
 	Before []Workload `json:"before,omitempty"`
 	// Taken is when Before was read, by the cluster's clock. BootID is the machine's boot at that time,
 	// and Placement a digest of the labels and taints that Git had given it.

@@ -41,6 +41,18 @@ func (s Scene) NodeBaseline(name string) (working []statefile.Workload) {
 	return xslices.Filter(working, func(w statefile.Workload) bool { return !s.Ignores(w.Name) })
 }
 
+// Arriving returns the owner of each pod that is starting on a Node for the first time, and that a drain would move.
+func (s Scene) Arriving(name string) (owners []statefile.Workload) {
+	node := s.Nodes[name]
+	for _, pod := range node.Pods {
+		starting := !pod.Ready && !pod.Leaving && pod.Restarts == 0
+		if starting && pod.Owner.Kind != workload.DaemonSet && s.Owners[pod.Owner].Desired > 0 {
+			owners = append(owners, statefile.Workload{Kind: pod.Owner.Kind, Name: pod.Owner.Name, Count: int64(len(ended(node, pod.Owner)))})
+		}
+	}
+	return owners
+}
+
 // CompareNode returns what no owner's status shows: lost devices and drivers, and pods that are missing,
 // stale or killed.
 func (s Scene) CompareNode(place Place, m *statefile.TrialMachine) (found []statefile.Finding) {

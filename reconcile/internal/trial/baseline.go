@@ -159,12 +159,17 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 		}
 	}
 	working := scene.NodeBaseline(node.Name)
+	drains := awaitsDrain(d, d.In.Cluster.Machine(name))
+	if drains { // A drain also displaces the pods that have only just arrived.
+		working = append(working, scene.Arriving(node.Name)...)
+	}
 	if core.RunsReady(d.In.Seen[name]) {
 		working = append(working, healthOf(name))
 	}
 	for _, w := range working {
 		if !kept[refOf(w)] {
 			before = append(before, w)
+			kept[refOf(w)] = true
 		}
 	}
 	m.Before = before
@@ -172,7 +177,7 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 	m.BootID = node.BootID
 	m.Placement = placementOf(d, name, d.In.Record(name))
 	planPulls(d, t, name, scene.Nodes[node.Name])
-	if awaitsDrain(d, d.In.Cluster.Machine(name)) {
+	if drains {
 		countDrained(t, scene, node)
 	}
 }

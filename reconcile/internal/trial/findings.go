@@ -3,6 +3,7 @@ package trial
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/internal/xslices"
@@ -65,6 +66,7 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 		}
 		f = open(d, t, f)
 		if moved, found := ended[subjectOf(f)]; found {
+			moved.Since = sinceWhenSeen(d, t, moved)
 			f = inherit(f, moved)
 		}
 		if t.Phase == statefile.TrialClosed && !f.Phase.Reported() {
@@ -78,11 +80,8 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 
 // update returns a finding with what the latest comparison says about it.
 func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) statefile.Finding {
-	seenAgain := f.Unobserved && !now.Unobserved
-	// Unrelated commits must not keep restarting the timeout, but a change that may be the repair gets a whole one.
-	mayRestart := t.Phase != statefile.TrialWorking || superseded(d, t, f)
-	if seenAgain && !f.Phase.Reported() && mayRestart {
-		f.Since = d.In.Timestamp() // Its machine was away, and its pods need time to start.
+	if !now.Unobserved {
+		f.Since = sinceWhenSeen(d, t, f)
 	}
 	if f.Symptom == statefile.SymptomElsewhere && now.Symptom != statefile.SymptomElsewhere {
 		f.Machine = now.Machine // The machine on which the pods fail has been changed.
@@ -95,6 +94,19 @@ func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) sta
 	f.Starting = now.Starting
 	f.Refused = now.Refused
 	return f
+}
+
+// sinceWhenSeen returns the start of the timeout of a finding that this comparison sees. If its machine
+// was away, its pods need time to start.
+func sinceWhenSeen(d *steps.Decision, t *statefile.Trial, f statefile.Finding) time.Time {
+	if !f.Unobserved || f.Phase.Reported() {
+		return f.Since
+	}
+	// Unrelated commits must not keep restarting the timeout, but a change that may be the repair gets a whole one.
+	if t.Phase == statefile.TrialWorking && !superseded(d, t, f) {
+		return f.Since
+	}
+	return d.In.Timestamp()
 }
 
 // inherit keeps a pod that moves from one failure to the next from gaining time. A report does not follow it to
