@@ -136,6 +136,7 @@ func TestALineThatDoesNotParseIsNamed(t *testing.T) {
 		"alice namespaces=\"a b\" " + key:          "signers:1: the namespaces \"a b\" contain whitespace",
 		"alice namespaces=a " + key:                "signers:1: the value of namespaces must be quoted",
 		"alice valid-before=\"tomorrow\" " + key:   `signers:1: valid-before is "tomorrow"; it must be a UTC time such as 20261129`,
+		key + " bob@laptop":                        "signers:1: the line starts with the key; put a name",
 		"alice,,bob " + key:                        "signers:1: a principal is empty",
 		"al\x01ice " + key:                         "signers:1: the line contains a control character",
 		"alice ssh-ed25519 %%%":                    "signers:1: the ssh-ed25519 key is not valid base64",

@@ -109,6 +109,10 @@ func parseSigner(text string) (signerLine, error) {
 	line.principals = principals
 	rest = strings.TrimLeft(rest, " \t")
 	if first := firstField(rest); !looksLikeKeyType(first) && rest != "" {
+		if looksLikeKeyType(principals) && strings.HasPrefix(first, "AAAA") { // A .pub file was pasted as it is.
+			return line, errors.New(`the line starts with the key; put a name and its rights first, as in ` +
+				`alice@example.com namespaces="ichor-operation@prod" ssh-ed25519 AAAA`)
+		}
 		var text string
 		if text, rest, err = cutOptions(rest); err != nil {
 			return line, err
