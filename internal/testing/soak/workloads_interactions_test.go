@@ -305,3 +305,21 @@ func TestHold_ClusterShutdownOnlyPostponesTheReport(t *testing.T) {
 		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
 	})
 }
+
+func TestHold_ClusterShutdownIsNoSettlingTime(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.startWeb(2)
+		s.locked(func() { s.cluster.c.LateAfter = 24 * time.Hour })
+		s.commitToWorkers(sysctl(model.SettingFailsLate))
+		s.awaitCluster("^CheckingWorkloads.*watching")
+		op := s.signClusterShutdown(s.cluster)
+		s.awaitStep(op, statefile.ShutdownOff)
+		s.powerUp("cp-1")
+		s.sleep(4 * time.Minute)
+		s.powerUp("w-1", "w-2")
+		s.awaitOperation(op, statefile.OperationCompleted)
+		s.sleep(time.Minute)
+		s.locked(func() { s.cluster.c.LateAfter = 0 })
+		s.requireRegressed()
+	})
+}

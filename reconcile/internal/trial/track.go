@@ -144,6 +144,9 @@ func disrupting(d *steps.Decision, t *statefile.Trial) bool {
 	if d.Next.Lock != nil || t.Sync == statefile.SyncRunning {
 		return true
 	}
+	if core.ShuttingDown(d.Next) != nil { // It releases the lock while the machines are off.
+		return true
+	}
 	return slices.ContainsFunc(d.Plan.Actions, func(a core.Action) bool { return enters(d, a) })
 }
 
