@@ -82,6 +82,7 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) statefile.Finding {
 	if !now.Unobserved {
 		f.Since = sinceWhenSeen(d, t, f)
+		f.Parts = suspectedParts(t, f)
 	}
 	if f.Symptom == statefile.SymptomElsewhere && now.Symptom != statefile.SymptomElsewhere {
 		f.Machine = now.Machine // The machine on which the pods fail has been changed.
@@ -107,6 +108,18 @@ func sinceWhenSeen(d *steps.Decision, t *statefile.Trial, f statefile.Finding) t
 		return f.Since
 	}
 	return d.In.Timestamp()
+}
+
+// suspectedParts adds the parts that a machine has got before its finding was reported. The pods may
+// only have been starting then, so a revert of the earlier parts does not clear the later ones.
+func suspectedParts(t *statefile.Trial, f statefile.Finding) []statefile.Part {
+	if f.Phase.Reported() || f.Symptom == statefile.SymptomElsewhere {
+		return f.Parts
+	}
+	later := xslices.Filter(t.Machines[f.Machine].Parts, func(sent statefile.Part) bool {
+		return !slices.ContainsFunc(f.Parts, func(p statefile.Part) bool { return nameOf(p) == nameOf(sent) })
+	})
+	return append(f.Parts, later...)
 }
 
 // inherit keeps a pod that moves from one failure to the next from gaining time. A report does not follow it to
