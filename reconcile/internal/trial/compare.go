@@ -46,8 +46,8 @@ func Compare(d *steps.Decision) {
 	case unreadable:
 		t.Unread = cmp.Or(t.Unread, &statefile.Unread{Since: d.In.Timestamp(), Problem: readProblem(d), Commit: t.Commit})
 	case read:
-		if t.Unread != nil && Age(d, t.Unread.Since) >= d.In.Timing.Quiet {
-			t.Since = d.In.Timestamp() // Pods cannot recover while the API is down.
+		if t.Unread != nil {
+			restartAfterOutage(d, t, Age(d, t.Unread.Since))
 		}
 		t.Unread = nil
 		scene := sceneOf(d, t)

@@ -58,16 +58,31 @@ func timeoutOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) core.
 	return waitSince(d, f.Machine, later(d, f.Since, t.Since), settings(d).Limit())
 }
 
-// restartAfterShutdown gives the open findings a whole timeout when a cluster shutdown ends, because
-// no pod could recover during it.
+// restartAfterShutdown gives the pods a whole timeout when a cluster shutdown ends.
 func restartAfterShutdown(d *steps.Decision) {
 	ended := core.ShuttingDown(d.In.State) != nil && core.ShuttingDown(d.Next) == nil
-	if !ended || d.Next.Trial == nil {
-		return
+	if ended && d.Next.Trial != nil {
+		restartTimeouts(d, d.Next.Trial)
 	}
-	for n, f := range d.Next.Trial.Findings {
+}
+
+// restartAfterOutage allows for the time without an API, in which pods cannot recover. A restart of the API
+// server is too short to restart the findings' timeouts, or a series of commits could postpone every report.
+func restartAfterOutage(d *steps.Decision, t *statefile.Trial, lasted time.Duration) {
+	switch {
+	case lasted >= d.In.Timing.ComeBack:
+		restartTimeouts(d, t)
+	case lasted >= d.In.Timing.Quiet:
+		t.Since = d.In.Timestamp()
+	}
+}
+
+// restartTimeouts follows a time in which no pod could recover.
+func restartTimeouts(d *steps.Decision, t *statefile.Trial) {
+	t.Since = d.In.Timestamp()
+	for n, f := range t.Findings {
 		if !f.Phase.Reported() {
-			d.Next.Trial.Findings[n].Since = d.In.Timestamp()
+			t.Findings[n].Since = t.Since
 		}
 	}
 }
