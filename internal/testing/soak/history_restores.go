@@ -217,7 +217,8 @@ func (r *run) seeToLostEtcd(c *wantedCluster, state *statefile.State) {
 			for _, member := range e.Members {
 				if !member.Learner {
 					all++
-					if e.Machine(c.c.Cluster, member.ID) != nil {
+					m := e.Machine(c.c.Cluster, member.ID)
+					if m != nil && !m.DataDamaged {
 						holding++
 					}
 				}

@@ -53,7 +53,10 @@ func (v *clusterReports) checkRemembered(m *model.Machine, config *model.Config)
 	if harm == "" || v.c.Harm(m.Active) == harm {
 		return
 	}
-	v.track(m).sent = failure{m, harm, v.applied.configs, versionsOf(m)}
+	rollsBack := v.reverted(harm) && v.track(m).sent.configs == v.applied.configs
+	if !rollsBack { // The previous config can be broken too, but it is not the one that has failed.
+		v.track(m).sent = failure{m, harm, v.applied.configs, versionsOf(m)}
+	}
 	repeated := func(f failure) bool {
 		return f.harm == harm && f.m.Role == m.Role && f.m.Active != nil && f.versions == versionsOf(f.m)
 	}
@@ -85,14 +88,12 @@ func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
 		t.unrepaired, t.rollbackDue = 0, nil
 		return
 	}
-	reverted := !strings.Contains(v.applied.text, harm)
-	if strings.Contains(harm, "/") { // An image stays wanted with any version that is not lower.
-		reverted = lower(v.applied.versions.kubernetes, talos.ReleaseOf(harm))
-	}
+	reverted := v.reverted(harm)
 	if slices.Contains(v.applied.paused, m.Name) {
 		t.rollbackDue = nil // Pausing a machine ends the rollout there.
 	}
-	rollback := t.rollbackDue != nil && t.rollbackDue.configs == v.applied.configs
+	// A harm that Git does not have is in the previous config, which is all that a rollback can restore.
+	rollback := t.rollbackDue != nil && t.rollbackDue.configs == v.applied.configs && !reverted
 	waits := v.applied.manual || v.applied.closed(time.Now()) && !rollback
 	if !able || !reverted && !rollback || waits || !m.Up() || m.LockedOut() || m.Partitioned || v.c.ReadOnly() || v.controlPlaneFails(m) {
 		return
@@ -107,14 +108,22 @@ func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
 	}
 }
 
-// replacementHasFailed reports whether Git gives m a config that has failed on another machine. The rollout
+// reverted reports whether Git no longer has a harm.
+func (v *clusterReports) reverted(harm string) bool {
+	if strings.Contains(harm, "/") { // An image stays wanted with any version that is not lower.
+		return lower(v.applied.versions.kubernetes, talos.ReleaseOf(harm))
+	}
+	return !strings.Contains(v.applied.text, harm)
+}
+
+// replacementHasFailed reports whether Git gives m a config that has already failed. The rollout
 // has then stopped, and Git has nothing that would repair m.
 func (v *clusterReports) replacementHasFailed(m *model.Machine) bool {
 	wanted := v.applied.harmful
 	if !slices.Contains(wanted.pool, m.Name) {
 		return false
 	}
-	return slices.ContainsFunc(v.failures, func(f failure) bool { return f.m != m && strings.Contains(wanted.patch, f.harm) })
+	return slices.ContainsFunc(v.failures, func(f failure) bool { return strings.Contains(wanted.patch, f.harm) })
 }
 
 // controlPlaneFails reports whether a control plane other than m is down. That rightly holds up the

@@ -170,7 +170,11 @@ func (v *clusterReports) trackParts() {
 			p.inService, p.outage = false, nil
 			continue
 		}
-		v.advance(p, machineSymptom(m), elapsed)
+		s := machineSymptom(m)
+		if s.cause == noReadyNode && v.observer != nil && !v.reachesMember() {
+			s.masked = true // Only a control plane serves the Nodes.
+		}
+		v.advance(p, s, elapsed)
 		serving = serving || p.inService
 	}
 	if !serving && !v.parts[0].inService {
@@ -305,6 +309,8 @@ func (v *clusterReports) quorumTakenDown() bool {
 	return votes > voters/2
 }
 
+const noReadyNode = "has no Ready Node"
+
 // machineSymptom returns how a machine is down in the model.
 func machineSymptom(m *model.Machine) symptom {
 	c := m.Cluster
@@ -328,7 +334,7 @@ func machineSymptom(m *model.Machine) symptom {
 	case m.Node == nil || m.Node.Ready != kube.Yes:
 		// Only a working Kubernetes API has current Nodes, and the agent must be able to reach it.
 		readable := slices.ContainsFunc(c.Machines, func(cp *model.Machine) bool { return cp.Serves() && !cp.LockedOut() })
-		return symptom{cause: "has no Ready Node", service: true, masked: !c.Served() || c.ReadOnly() || !readable}
+		return symptom{cause: noReadyNode, service: true, masked: !c.Served() || c.ReadOnly() || !readable}
 	}
 	return symptom{}
 }
