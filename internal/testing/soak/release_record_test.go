@@ -51,6 +51,10 @@ func TestRecordReleaseFixture(t *testing.T) {
 		time.Sleep(time.Until(epoch))
 		f.recordDrains(t, &keys)
 	})
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(epoch))
+		f.recordRollbacks(t, &keys)
+	})
 	data, err := json.Marshal(f)
 	require.NoError(t, err)
 	// Checkpoints repeat each other at distances beyond gzip's window.

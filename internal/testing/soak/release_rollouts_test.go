@@ -50,15 +50,7 @@ func (f *releaseFixture) recordRollouts(t *testing.T, keys *Keys) {
 	}
 	run.fleet.clusters, run.fleet.bad = []*wantedCluster{want}, map[string]string{}
 	r := &rolloutRecorder{scenario: &scenario{run: run, t: t, cluster: want}, fixture: f}
-	run.w.hand = func(ctx context.Context, _ *session, call taken, send func(context.Context) error) error {
-		err := send(ctx)
-		r.locked(func() {
-			if r.due != nil {
-				r.save(r.due(call.Action))
-			}
-		})
-		return err
-	}
+	run.w.hand = r.sendAndSave
 	r.push("create the cluster")
 	defer startFixtureRun(t, run)()
 	r.awaitReady()
@@ -82,6 +74,17 @@ func (f *releaseFixture) recordRollouts(t *testing.T, keys *Keys) {
 	r.awaitReady()
 	r.record("failed-freeze", true, nil, func() { r.commitInFreeze(model.SettingStopsBoot) })
 	r.locked(func() { require.Empty(t, r.w.monitor.broken) })
+}
+
+// sendAndSave passes a call to its machine, and saves the checkpoint that is due after it.
+func (r *rolloutRecorder) sendAndSave(ctx context.Context, _ *session, call taken, send func(context.Context) error) error {
+	err := send(ctx)
+	r.locked(func() {
+		if r.due != nil {
+			r.save(r.due(call.Action))
+		}
+	})
+	return err
 }
 
 // record runs a procedure until the agent rests, and gives its checkpoints their outcome.

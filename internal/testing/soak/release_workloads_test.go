@@ -25,6 +25,8 @@ const (
 	notHeld       holdEnd = "none"
 	untilRevert   holdEnd = "until a revert"
 	untilRecovery holdEnd = "until a recovery"
+	// untilUnpausedRevert follows two commits: the harm, and the pause of the harmed machine.
+	untilUnpausedRevert holdEnd = "until the end of a pause and a revert"
 )
 
 func deployFixtureWorkloads(c *cluster) {
@@ -63,6 +65,8 @@ func (f *releaseFixture) recordWorkloads(t *testing.T, keys *Keys) {
 		r.saveWorkloads("checking", notHeld)
 		r.locked(func() { r.machine("w-1").HurtsWith = "" })
 	})
+	r.recordPausedHold("paused-hold", "w-1", "w-2")
+	r.recordPausedHold("paused-only-machine", "w-1")
 	r.locked(func() { require.Empty(t, r.w.monitor.broken) })
 }
 
@@ -71,6 +75,21 @@ func (r *rolloutRecorder) recordConfigHold(procedure, patch string) {
 		r.patchOnly(patch, "w-1", "w-2")
 		r.push("hurt the pods of the workers")
 		r.saveHold(untilRevert)
+		r.commit("")
+	})
+}
+
+// recordPausedHold hurts the pods of some workers, and pauses w-1 once the change is held there.
+func (r *rolloutRecorder) recordPausedHold(procedure string, workers ...string) {
+	r.commit("")
+	r.awaitReady()
+	r.record(procedure, false, nil, func() {
+		r.changeDuringPause("", sysctl(model.SettingCrashesPods), workers...)
+		r.awaitCluster("^WorkloadsRegressed")
+		r.changeDuringPause("w-1", sysctl(model.SettingCrashesPods), workers...)
+		r.sleep(15 * time.Minute)
+		r.saveWorkloads("paused", untilUnpausedRevert)
+		r.cluster.paused = ""
 		r.commit("")
 	})
 }
@@ -102,21 +121,32 @@ func (p *checkpoint) loadWorkloads(c *cluster) {
 // finishWorkloads checks that the agent keeps a hold for longer than its timeout, ends it, and waits for success.
 func (p *checkpoint) finishWorkloads(s *scenario) {
 	c := s.cluster.c
-	if p.Workloads.Hold != notHeld {
-		s.sleep(15 * time.Minute)
-		sync := s.read().Sync
-		require.Equal(s.t, statefile.ResultFailure, sync.Result, sync.Message)
-		require.Equal(s.t, "WorkloadsRegressed", sync.Reason)
-		require.Len(s.t, s.hurtMachines(), 1)
-		s.locked(func() { require.Empty(s.t, disruptions(c.Journal)) })
-	}
 	switch p.Workloads.Hold {
 	case untilRevert:
+		s.requireKeptHold()
 		s.w.commit("revert", p.Commits[len(p.Commits)-2].Files)
 	case untilRecovery:
+		s.requireKeptHold()
 		s.locked(func() { clear(c.HurtingImages) })
+	case untilUnpausedRevert:
+		s.sleep(15 * time.Minute)
+		s.w.commit("end the pause", p.Commits[len(p.Commits)-2].Files)
+		s.requireKeptHold()
+		s.w.commit("revert", p.Commits[len(p.Commits)-3].Files)
 	}
 	succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == statefile.ResultSuccess }
 	require.True(s.t, s.until(time.Hour, succeeded), "the commit does not succeed")
 	require.Equal(s.t, "Healthy", s.problems())
+}
+
+// requireKeptHold checks that the commit fails for its workloads, and that the harm reaches no further machine.
+func (s *scenario) requireKeptHold() {
+	hurt := s.hurtMachines()
+	require.NotEmpty(s.t, hurt)
+	s.sleep(15 * time.Minute)
+	sync := s.read().Sync
+	require.Equal(s.t, statefile.ResultFailure, sync.Result, sync.Message)
+	require.Equal(s.t, "WorkloadsRegressed", sync.Reason)
+	require.Equal(s.t, hurt, s.hurtMachines())
+	s.locked(func() { require.Empty(s.t, disruptions(s.cluster.c.Journal)) })
 }
