@@ -362,11 +362,8 @@ func TestUpgradeConfig_RevertWithANewSchematicRepairsAStoppedBoot(t *testing.T) 
 
 		s.cluster.schematics++
 		s.commit("")
-		s.sleep(30 * time.Minute)
-		require.Contains(t, s.read().Problems[0].Remedy, "ichor node upgrade w-1")
-
-		s.awaitOperation(s.typed("ichor node upgrade w-1"), statefile.OperationCompleted)
 		s.awaitUpgraded()
+		require.Empty(t, s.having(fragile))
 	})
 }
 

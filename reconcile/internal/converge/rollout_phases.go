@@ -90,8 +90,8 @@ func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 	if action, done := step(f.In.Cluster.Machine(r.Machine), r); !done {
 		return action
 	}
-	f.rollBackBesideMates(r)
 	f.keepAsCanary(r)
+	f.rollBackFirst(r)
 	endRollout(f.Next, r)
 	return nil
 }

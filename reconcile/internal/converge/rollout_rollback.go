@@ -31,10 +31,10 @@ func startRollback(next *statefile.State, r *statefile.RolloutState, cause strin
 	return true
 }
 
-// rollBackBesideMates rolls back a broken machine whose rollout ends because Git has changed. The
-// new config would wait for the rest of the wave, which may never finish.
-func (f *roller) rollBackBesideMates(r *statefile.RolloutState) {
-	if f.brokenByOutdated(r) && len(core.Rollouts(f.Next)) > 1 {
+// rollBackFirst rolls back a broken machine whose rollout ends because Git has changed. The new
+// config may fail too, and nothing would then lead back to the one that works.
+func (f *roller) rollBackFirst(r *statefile.RolloutState) {
+	if f.brokenByOutdated(r) {
 		startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, r.Machine))
 	}
 }
@@ -70,15 +70,12 @@ func FollowRollbacks(d *steps.Decision) {
 func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
 	m := d.In.Cluster.Machine(b.Machine)
 	seen, _ := d.In.Observed(b.Machine)
-	unfinished := seen.Config.Active == b.Digest || r != nil && r.Digest == b.To
-	// Beside other flights, a broken machine first returns to the config that is known to work.
-	continues := len(core.Rollouts(d.Next)) > 1 && seen.Previous != nil && unfinished
 	switch {
 	case m == nil || !d.Excluded(m).None(), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
 		setRollback(d.Next, b.Machine, nil)
 	case seen.Config.Wanted == "" || seen.Config.Active == "":
 		// Wait until the machine responds.
-	case seen.Config.Wanted != b.Digest && !continues:
+	case seen.Config.Wanted != b.Digest && !precedesNewerConfig(b, r, seen):
 		setRollback(d.Next, b.Machine, nil) // Git changed.
 	case seen.Previous == nil:
 		endRollback(d, b, r, diag.Newf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back",
@@ -92,6 +89,18 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 		seen.Config.Targets = targets
 		d.In.Seen[b.Machine] = seen
 	}
+}
+
+// precedesNewerConfig reports whether a rollback continues although Git no longer has the failed config.
+func precedesNewerConfig(b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
+	if seen.Previous == nil {
+		return false // The previous config cannot be rendered.
+	}
+	if r != nil && r.Stopped != "" {
+		return false // Only a newer config can still repair the machine.
+	}
+	returning := r != nil && r.Digest == b.To
+	return returning || seen.Config.Active == b.Digest
 }
 
 // endRollback leaves a stopped rollout, which holds the failed config back until Git changes or a retry is signed.
