@@ -91,9 +91,6 @@ func userAccepts(d model.Casualty, before, now fs.FS) bool {
 	if checkOff.MatchString(spec) || ignores(spec, d.Name) {
 		return true
 	}
-	if pausedName.MatchString(textOf(now, folder+"/machines/"+d.Machine.Name+".yaml")) {
-		return true
-	}
 	operations, _ := fs.Glob(now, "operations/*.yaml") // The pattern is valid.
 	return slices.ContainsFunc(operations, func(name string) bool {
 		text := textOf(now, name)

@@ -129,7 +129,7 @@ func (p *checkpoint) finishWorkloads(s *scenario) {
 		s.requireKeptHold()
 		s.locked(func() { clear(c.HurtingImages) })
 	case untilUnpausedRevert:
-		s.sleep(15 * time.Minute)
+		s.requireKeptHold()
 		s.w.commit("end the pause", p.Commits[len(p.Commits)-2].Files)
 		s.requireKeptHold()
 		s.w.commit("revert", p.Commits[len(p.Commits)-3].Files)

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -109,15 +110,42 @@ func TestTrial_PauseOfAnUnchangedMachineDoesNotProlongTheCheck(t *testing.T) {
 	}, unreported)
 }
 
-func TestTrial_PauseOfADeadMachineLetsTheChangeContinue(t *testing.T) {
+// The change may be why the machine is down, so only a user can let it continue.
+func TestTrial_DeadMachineNeedsAPauseAndOneAccept(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		s.startWeb(3)
-		s.changeDuringPause("", sysctl(swappiness), "w-1", "w-2", "w-3")
+		s.changeDuringPause("", sysctl(swappiness), s.workerNames()...)
 		s.awaitStatus("w-1", "is trying a new config")
 		s.power(false, "w-1")
-		s.changeDuringPause("w-1", sysctl(swappiness), "w-1", "w-2", "w-3")
-
+		s.changeDuringPause("w-1", sysctl(swappiness), s.workerNames()...)
 		s.sleep(15 * time.Minute)
+		require.Empty(s.t, slices.DeleteFunc(s.having(swappiness), func(name string) bool { return name == "w-1" }))
+
+		held := valueToAccept(s.shownRemedies())
+		require.NotEmpty(s.t, held, s.problems())
+		s.acceptHold(s.cluster, held)
+		s.sleep(10 * time.Minute)
 		require.Subset(s.t, s.having(swappiness), []string{"w-2", "w-3"})
 	}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2") })
+}
+
+func TestTrial_PauseOfTheHarmedMachineEndsNoHold(t *testing.T) {
+	tryChange(t, 3, func(s *scenario) {
+		s.changeDuringPause("", sysctl(model.SettingLosesDriver), s.workerNames()...)
+		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
+
+		s.changeDuringPause("w-1", sysctl(model.SettingLosesDriver), s.workerNames()...)
+		s.sleep(trialRest)
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines())
+		s.requireRegressed()
+
+		s.commit("")
+		s.sleep(20 * time.Minute)
+		require.Equal(s.t, []string{"w-1"}, s.hurtMachines(), "a paused machine gets no revert")
+
+		s.changeDuringPause("", "")
+		s.awaitReady()
+		s.requireSuccess()
+		require.Empty(s.t, s.hurtMachines())
+	})
 }

@@ -270,7 +270,7 @@ func TestTrial_PauseTheAffectedMachine(t *testing.T) {
 		s.cluster.paused = "w-1"
 		s.push("pause w-1")
 		s.requireRegressed()
-		require.Equal(s.t, []string{"cp-1", "w-1", "w-2"}, s.hurtMachines())
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.hurtMachines())
 	})
 }
 

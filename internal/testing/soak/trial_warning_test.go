@@ -151,6 +151,6 @@ func TestTrial_RevertLeavesPausesAndBackupsAlone(t *testing.T) {
 		s.fleet.bad["clusters/prod/machines/w-1.yaml"] = strings.Replace(s.fleet.files()["clusters/prod/machines/w-1.yaml"],
 			"name: w-1", "name: w-1, annotations: {ichor.maesh.dev/paused: 'a new disk'}", 1)
 		s.push("pause w-1")
-		require.Regexp(s.t, `on w-2.*'git revert --no-edit -m 1 `+harmful[:12]+`'`, s.requireRegressed())
+		require.Regexp(s.t, `on w-1.*'git revert --no-edit -m 1 `+harmful[:12]+`'`, s.requireRegressed())
 	}, withBackups, unreported)
 }

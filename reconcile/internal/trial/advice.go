@@ -21,7 +21,7 @@ func advice(d *steps.Decision, name string, findings []statefile.Finding) diag.M
 	held := fmt.Sprintf("commit %.12s", commitHeldBy(t, holding[0]))
 	if _, responds := d.In.Observed(name); !responds {
 		return diag.Newf("%s is unreachable, so %s goes no further", name, held).
-			With(remedy.Do("start it"), remedy.Edit("pause it"), remedy.Revert, acceptRemedy(d, holding))
+			With(remedy.Do("start it"), remedy.Revert, acceptRemedy(d, holding))
 	}
 	until := "that recovers"
 	if f := holding[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
@@ -48,8 +48,7 @@ func hiddenBy(d *steps.Decision, findings []statefile.Finding) diag.Message {
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		if isDown(d, name) && !steps.BeingChanged(d.Next, name) {
-			return diag.Newf("the missing pods may only be those of %s, which is down", name).
-				With(remedy.Do("start %s", name), remedy.Edit("pause %s", name))
+			return diag.Newf("the missing pods may only be those of %s, which is down", name).With(remedy.Do("start %s", name))
 		}
 	}
 	return diag.None

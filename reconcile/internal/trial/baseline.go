@@ -102,7 +102,7 @@ func countAccepted(t *statefile.Trial, scene regression.Scene, machines []string
 
 // extendBaseline adds new owners, and writes off what already fails on the machines that get their first
 // part. An owner that is worse keeps its entry, so the change's own damage never becomes the baseline.
-func extendBaseline(d *steps.Decision, t *statefile.Trial, scene regression.Scene, machines []string) {
+func extendBaseline(t *statefile.Trial, scene regression.Scene, machines []string) {
 	var unchanged []string
 	for node, place := range scene.Places {
 		m := t.Machines[place.Machine]
@@ -111,11 +111,10 @@ func extendBaseline(d *steps.Decision, t *statefile.Trial, scene regression.Scen
 		}
 	}
 	known := map[workload.Ref]bool{}
-	unpaused := afterPauses(d, t, scene)
 	for n, b := range t.Baseline {
 		ref := regression.RefOf(b)
 		known[ref] = true
-		result, _ := unpaused.CompareOwner(b)
+		result, _ := scene.CompareOwner(b)
 		switch _, exists := scene.Owners[ref]; {
 		case !exists, scene.Worse[ref], result == regression.Worse:
 		case scene.Recent:

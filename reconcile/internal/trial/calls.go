@@ -90,7 +90,7 @@ func takeBaseline(d *steps.Decision, t *statefile.Trial, machines []string) (sce
 	}
 	countAccepted(t, scene, machines)
 	dropReplaced(t, scene)
-	extendBaseline(d, t, scene, machines)
+	extendBaseline(t, scene, machines)
 	setPhase(d, t, statefile.TrialWorking)
 	return scene, true
 }

@@ -46,9 +46,6 @@ func Compare(d *steps.Decision) {
 	case unreadable:
 		t.Unread = cmp.Or(t.Unread, &statefile.Unread{Since: d.In.Timestamp(), Problem: readProblem(d), Commit: t.Commit})
 	case read:
-		if t.Unread != nil {
-			restartAfterOutage(d, t, Age(d, t.Unread.Since))
-		}
 		t.Unread = nil
 		scene := sceneOf(d, t)
 		compare(d, t, scene)
@@ -211,7 +208,17 @@ func checkHealth(d *steps.Decision, t *statefile.Trial, name string) []statefile
 	if _, responds := d.In.Observed(name); !responds {
 		message = name + " went down before it had passed the check"
 	}
-	return []statefile.Finding{{Machine: name, Kind: workload.Machine, Name: name, Symptom: statefile.SymptomFails, Message: message}}
+	return []statefile.Finding{{
+		Machine: name, Kind: workload.Machine, Name: name, Symptom: statefile.SymptomFails, Message: message,
+		Unobserved: offOnRequest(d, name), // It then holds the change, but fails no commit.
+	}}
+}
+
+// offOnRequest reports whether a signed operation has shut a machine down.
+func offOnRequest(d *steps.Decision, name string) bool {
+	return slices.ContainsFunc(d.Next.Operations, func(op *statefile.OperationState) bool {
+		return op.Target == name && op.Phase == statefile.OperationShutDown
+	})
 }
 
 // healthOf is the entry of a baseline which says that the machine itself worked.

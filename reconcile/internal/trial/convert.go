@@ -35,6 +35,16 @@ func convertChecks(d *steps.Decision) {
 	}
 }
 
+// convertPauses checks the changed machines that release 1ff6fc3c stored as accepted while they were paused.
+// A machine that an operator has accepted has no parts.
+func convertPauses(t *statefile.Trial) {
+	for _, m := range t.Machines {
+		if m.Phase == statefile.MachineAccepted && len(m.Parts) > 0 {
+			m.Phase = statefile.MachineChecking
+		}
+	}
+}
+
 func convertCheck(d *steps.Decision, t *statefile.Trial, c *statefile.WorkloadCheck) {
 	m := addMachine(t, c.Machine)
 	*m = statefile.TrialMachine{Phase: statefile.MachineChanging, Parts: []statefile.Part{partOfCheck(d, c)}, Commit: t.Commit, Taken: c.Taken, BootID: c.BootID, Placement: c.Placement}

@@ -24,20 +24,16 @@ func Acceptable(t *statefile.Trial, name string) bool {
 	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Machine == name && f.Phase.Reported() })
 }
 
-// dropExcused forgets what Git ignores, and the machines that it has paused or no longer has.
+// dropExcused forgets what Git ignores, and the machines that are no longer managed.
 func dropExcused(d *steps.Decision, t *statefile.Trial) {
 	keepFindings(t, func(f statefile.Finding) bool { return !settings(d).Ignores(f.Name) })
-	for name, m := range t.Machines {
-		changed := len(m.Parts) > 0
-		switch {
-		case changed && paused(d, name): // It still has the change when the pause ends.
-			writeOff(t, name)
-			m.Phase = statefile.MachineAccepted
-		case setAside(d, name):
+	for name := range t.Machines {
+		if paused(d, name) {
+			continue // A pause stops changes to a machine, but not its check.
+		}
+		if setAside(d, name) {
 			writeOff(t, name)
 			delete(t.Machines, name)
-		case changed && m.Phase == statefile.MachineAccepted:
-			m.Phase = statefile.MachineChecking
 		}
 	}
 }

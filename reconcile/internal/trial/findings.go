@@ -3,7 +3,6 @@ package trial
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/internal/xslices"
@@ -66,7 +65,6 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 		}
 		f = open(d, t, f)
 		if moved, found := ended[subjectOf(f)]; found {
-			moved.Since = sinceWhenSeen(d, t, moved)
 			f = inherit(f, moved)
 		}
 		if t.Phase == statefile.TrialClosed && !f.Phase.Reported() {
@@ -81,7 +79,9 @@ func carryOver(d *steps.Decision, t *statefile.Trial, scene regression.Scene, cu
 // update returns a finding with what the latest comparison says about it.
 func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) statefile.Finding {
 	if !now.Unobserved {
-		f.Since = sinceWhenSeen(d, t, f)
+		if returnsFromOutage(t, f) {
+			f.Since = d.In.Timestamp() // Its pods need time to start.
+		}
 		f.Parts = suspectedParts(t, f)
 	}
 	if f.Symptom == statefile.SymptomElsewhere && now.Symptom != statefile.SymptomElsewhere {
@@ -97,17 +97,10 @@ func update(d *steps.Decision, t *statefile.Trial, f, now statefile.Finding) sta
 	return f
 }
 
-// sinceWhenSeen returns the start of the timeout of a finding that this comparison sees. If its machine
-// was away, its pods need time to start.
-func sinceWhenSeen(d *steps.Decision, t *statefile.Trial, f statefile.Finding) time.Time {
-	if !f.Unobserved || f.Phase.Reported() {
-		return f.Since
-	}
-	// Unrelated commits must not keep restarting the timeout, but a change that may be the repair gets a whole one.
-	if t.Phase == statefile.TrialWorking && !superseded(d, t, f) {
-		return f.Since
-	}
-	return d.In.Timestamp()
+// returnsFromOutage reports whether an unreported finding that is visible again was hidden by anything
+// but Ichor's own work. That work restarts the timeouts only if it is an interruption.
+func returnsFromOutage(t *statefile.Trial, f statefile.Finding) bool {
+	return f.Unobserved && !f.Phase.Reported() && t.Phase != statefile.TrialWorking
 }
 
 // suspectedParts adds the parts that a machine has got before its finding was reported. The pods may

@@ -151,7 +151,7 @@ func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place
 func standingOf(d *steps.Decision, t *statefile.Trial, name string) regression.Standing {
 	m := t.Machines[name]
 	switch {
-	case setAside(d, name):
+	case m == nil && setAside(d, name): // The change has not reached it, and will not.
 		return regression.Accepted
 	case steps.BeingChanged(d.Next, name):
 		return regression.Changing

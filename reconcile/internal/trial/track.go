@@ -29,6 +29,7 @@ func Follow(d *steps.Decision) {
 	if t.Stranding != nil && t.Stranding.Commit != d.In.Cluster.Commit {
 		t.Stranding = nil
 	}
+	convertPauses(t)
 	dropExcused(d, t)
 	crossOff(d, t)
 	for n := range t.Findings {
@@ -57,12 +58,12 @@ func assumeRecovery(d *steps.Decision, t *statefile.Trial) {
 
 // Track records the decision's calls, advances the phases and reports the findings.
 func Track(d *steps.Decision) {
-	restartAfterShutdown(d)
 	if Checks(d) {
 		if needsComparison(d) {
 			Compare(d)
 		}
 		recordCalls(d)
+		restartTimeouts(d)
 		t := d.Next.Trial
 		if AcceptsHold(d.In, t) && allLossesKnown(d, t) {
 			acceptLosses(d, t)
@@ -90,7 +91,7 @@ func needsComparison(d *steps.Decision) bool {
 	}
 	switch t.Phase {
 	case statefile.TrialWaiting:
-		return !unfinished(d) && !onlyPaused(d, t)
+		return !unfinished(d)
 	case statefile.TrialWorking:
 		// A pod that failed in the baseline may recover and fail again before its machine is compared.
 		partlyReady := slices.ContainsFunc(t.Baseline, func(b statefile.OwnerBaseline) bool { return b.Ready > 0 && b.Failing > 0 })
@@ -104,13 +105,10 @@ func advance(d *steps.Decision, t *statefile.Trial) {
 		disrupting: disrupting(d, t),
 		settled:    !settlingOf(d, t).Running(),
 		noWorse:    noWorse(d, t),
-		unfinished: unfinished(d) || awaitsPause(d, t),
+		unfinished: unfinished(d),
 	}
 	wasOpen := t.Phase != statefile.TrialClosed
 	setPhase(d, t, nextTrialPhase(t.Phase, facts))
-	if t.Phase == statefile.TrialWaiting && facts.noWorse && !unfinished(d) {
-		keepOnlyPaused(d, t)
-	}
 	if t.Phase != statefile.TrialClosed {
 		return
 	}

@@ -43,42 +43,51 @@ func NoteWaits(d *steps.Decision) {
 
 // timeoutOf returns the wait after which a finding enters its next phase. It has no limit while no timeout runs.
 func timeoutOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) core.Wait {
-	if core.ShuttingDown(d.Next) != nil {
+	// The decision in which an interruption ends compares the workloads before it restarts the timeouts.
+	if interrupted(d, d.In.State) || interrupted(d, d.Next) {
 		return core.Wait{}
 	}
-	open := f.Phase == statefile.FindingOpen
-	if open && hasNewerCommit(d, f) {
-		return waitSince(d, f.Machine, f.Since, settings(d).Limit()) // Further commits do not postpone the report.
+	if f.Phase == statefile.FindingOpen && !f.Unobserved {
+		return waitSince(d, f.Machine, f.Since, settings(d).Limit())
 	}
-	awaited := open && !f.Unobserved || f.Phase == statefile.FindingRetrying
-	disrupted := t.Phase == statefile.TrialWorking || d.Next.Lock != nil
-	if !awaited || disrupted {
-		return core.Wait{}
+	if f.Phase == statefile.FindingRetrying && t.Phase != statefile.TrialWorking {
+		return waitSince(d, f.Machine, later(d, f.Since, t.Since), settings(d).Limit())
 	}
-	return waitSince(d, f.Machine, later(d, f.Since, t.Since), settings(d).Limit())
+	return core.Wait{}
 }
 
-// restartAfterShutdown gives the pods a whole timeout when a cluster shutdown ends.
-func restartAfterShutdown(d *steps.Decision) {
-	ended := core.ShuttingDown(d.In.State) != nil && core.ShuttingDown(d.Next) == nil
-	if ended && d.Next.Trial != nil {
-		restartTimeouts(d, d.Next.Trial)
+// interrupted reports whether pods cannot recover for a reason other than the change. No timeout runs
+// during an interruption, and each starts again afterwards. Commits play no part in this.
+func interrupted(d *steps.Decision, s *statefile.State) bool {
+	if s.Trial == nil {
+		return false
 	}
+	if stopsPods(s) {
+		return true
+	}
+	// A shorter outage may be the restart of an API server, which a series of commits could repeat.
+	unread := s.Trial.Unread
+	return unread != nil && Age(d, unread.Since) >= d.In.Timing.Patience
 }
 
-// restartAfterOutage allows for the time without an API, in which pods cannot recover. A restart of the API
-// server is too short to restart the findings' timeouts, or a series of commits could postpone every report.
-func restartAfterOutage(d *steps.Decision, t *statefile.Trial, lasted time.Duration) {
-	switch {
-	case lasted >= d.In.Timing.ComeBack:
-		restartTimeouts(d, t)
-	case lasted >= d.In.Timing.Quiet:
-		t.Since = d.In.Timestamp()
+// stopsPods reports whether Ichor's own work can keep pods from running. That is any work but a live config change.
+func stopsPods(s *statefile.State) bool {
+	if s.Lock == nil {
+		return core.ShuttingDown(s) != nil // It releases the lock while the machines are off.
 	}
+	if s.Lock.Holder == core.LockRollout {
+		return core.FindRollout(s, func(r *statefile.RolloutState) bool { return r.Evacuation != nil }) != nil
+	}
+	return true
 }
 
-// restartTimeouts follows a time in which no pod could recover.
-func restartTimeouts(d *steps.Decision, t *statefile.Trial) {
+// restartTimeouts starts the timeouts and the settling time again when an interruption ends.
+func restartTimeouts(d *steps.Decision) {
+	t := d.Next.Trial
+	ended := interrupted(d, d.In.State) && !interrupted(d, d.Next)
+	if t == nil || !ended {
+		return
+	}
 	t.Since = d.In.Timestamp()
 	for n, f := range t.Findings {
 		if !f.Phase.Reported() {
