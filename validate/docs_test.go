@@ -38,7 +38,7 @@ func TestFields_DocumentsCELEnvironment(t *testing.T) {
 // ours reports whether an overload is one that package validate declares.
 func ours(overload string) bool {
 	for _, prefix := range []string{"approved_", "staying_", "removing_", "fleet_", "names_", "file_", "counted_", "semver_", "is_semver", "is_cron", "next_cron", "release_", "talos_releases", "kubernetes_releases", "upgrade_problem",
-		"overlapping_", "network_of", "host_", "always_open", "digest_", "installer_"} {
+		"overlapping_", "network_of", "host_", "always_open", "digest_", "installer_", "needed_without_"} {
 		if strings.HasPrefix(overload, prefix) {
 			return true
 		}

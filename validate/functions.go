@@ -11,6 +11,7 @@ import (
 	"github.com/google/cel-go/common/types/traits"
 	"github.com/robfig/cron/v3"
 
+	"ichor.maesh.dev/internal/controlplanes"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
@@ -40,11 +41,19 @@ func (l *library) CompileOptions() []cel.EnvOption {
 // machines declares what is asked of lists of machines.
 func (l *library) machines() []cel.EnvOption {
 	machine := l.set.celType(reflect.TypeFor[schema.TalosMachine]())
+	cluster := l.set.celType(reflect.TypeFor[schema.TalosCluster]())
 	machines := types.NewListType(machine)
 	operations := types.NewListType(l.set.celType(reflect.TypeFor[schema.TalosOperation]()))
 	return []cel.EnvOption{
 		cel.Function("installer", cel.Overload("installer_cluster_machine",
-			[]*cel.Type{l.set.celType(reflect.TypeFor[schema.TalosCluster]()), machine}, types.StringType, cel.BinaryBinding(installer))),
+			[]*cel.Type{cluster, machine}, types.StringType,
+			ofMachine(func(c *schema.TalosCluster, m *schema.TalosMachine) ref.Val {
+				return types.String(c.Spec.Target(m.Spec).Image)
+			}))),
+		cel.Function("neededWithout", cel.Overload("needed_without_cluster_machine", []*cel.Type{cluster, machine}, types.IntType,
+			ofMachine(func(c *schema.TalosCluster, m *schema.TalosMachine) ref.Val {
+				return types.Int(controlplanes.NeededWithout(c, m))
+			}))),
 		cel.Function("approved", cel.Overload("approved_machines_role", []*cel.Type{machines, types.StringType}, machines,
 			binary(func(of *list, name types.String) ref.Val {
 				return of.approvedAs(schema.Role(name)).val()
@@ -60,15 +69,18 @@ func (l *library) machines() []cel.EnvOption {
 	}
 }
 
-func installer(cluster, machine ref.Val) ref.Val {
-	if isObject(cluster) && isObject(machine) {
-		c, isCluster := cluster.(*object).native().(*schema.TalosCluster)
-		m, isMachine := machine.(*object).native().(*schema.TalosMachine)
-		if isCluster && isMachine {
-			return types.String(c.Spec.Target(m.Spec).Image)
+// ofMachine binds a function of a cluster and a machine.
+func ofMachine(answer func(*schema.TalosCluster, *schema.TalosMachine) ref.Val) cel.OverloadOpt {
+	return cel.BinaryBinding(func(cluster, machine ref.Val) ref.Val {
+		if isObject(cluster) && isObject(machine) {
+			c, isCluster := cluster.(*object).native().(*schema.TalosCluster)
+			m, isMachine := machine.(*object).native().(*schema.TalosMachine)
+			if isCluster && isMachine {
+				return answer(c, m)
+			}
 		}
-	}
-	return types.MaybeNoSuchOverloadErr(cluster)
+		return types.MaybeNoSuchOverloadErr(cluster)
+	})
 }
 
 // fleet declares what is asked of the whole repository.

@@ -110,7 +110,7 @@ func TestWhatTheRepositoryKnowsOfANewOperation(t *testing.T) {
 		{"a restart of the kubelet of the only worker", fleetOfThree, nodeOf("restart-service", "w-1"), func(f *schema.Fleet) { f.Machines[4].Spec.Approved = false }, ""},
 		{"a removal that leaves too few", fleetOfThree, nodeOf("remove", "cp-1"), nil, "control-plane-count"},
 		{"the last control plane's removal in a cluster that should have three", one, nodeOf("remove", "cp-1"), nil, "last-control-plane"},
-		{"the removal of the one control plane that there should be", strings.Replace(one, "id=", "count=1 id=", 1), nodeOf("remove", "cp-1"), nil, "control-plane-count"},
+		{"the removal of the one control plane that there should be", strings.Replace(one, "id=", "count=1 id=", 1), nodeOf("remove", "cp-1"), nil, "last-control-plane"},
 		{"its removal when it may be deleted", strings.Replace(one, "cp-1 controlplane approved", "cp-1 controlplane approved allow-delete", 1), nodeOf("remove", "cp-1"), nil, "last-control-plane"},
 		{"the last control plane's removal when it is gone", one, nodeOf("remove", "cp-1"), func(f *schema.Fleet) { f.Operations[0].Spec.Node.Gone = true }, "last-control-plane"},
 		{"the removal of a machine that only history knows", fleetOfThree, nodeOf("remove", "w-9"), nil, ""},

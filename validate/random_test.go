@@ -225,11 +225,11 @@ func judged(old, proposed plainFleet) []string {
 			if !hasCluster || unchanged || !known || !m.approved || old.removedBy(target, m) || !alone.removedBy(target, m) {
 				continue
 			}
-			switch {
-			case m.controlPlane && !o.gone && !m.allowDelete && tooFew(old, proposed, k.cluster):
-				say("control-plane-count")
-			case m.controlPlane && proposed.left(k.cluster, true) == 0:
+			switch left := proposed.left(k.cluster, true); {
+			case m.controlPlane && left == 0:
 				say("last-control-plane")
+			case m.controlPlane && !o.gone && (left < c.count-1 || left < c.count && !m.allowDelete):
+				say("control-plane-count")
 			}
 			if !m.controlPlane && !o.gone && !c.schedulable && proposed.left(k.cluster, false) == 0 {
 				say("last-worker")

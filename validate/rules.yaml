@@ -136,36 +136,32 @@ spec:
       .format([self.metadata.name, counted(staying(approved(machines, 'controlplane'), operations).size(), 'approved control plane'),
         cluster.spec.controlPlane.count, file(cluster), self.metadata.name])
 
-  # This entry checks remove operations. It exempts gone: true, because a replacement cannot join until that removal.
+  # This entry checks remove operations, which must leave count control planes, or one fewer if the machine has the annotation.
+  # It exempts gone: true, because a replacement cannot join until that removal.
   - name: control-plane-count
     scope: operation
     field: spec.node.machineRef.name
     when: >-
       self.spec.kind == 'node' && self.spec.node.action == 'remove' && !self.spec.node.gone
-      && oldSelf.?spec != optional.of(self.spec)
-      && staying(approved(oldMachines, 'controlplane'), oldOperations).exists(m, removing([self], m)
-        && m.metadata.annotations[?'ichor.maesh.dev/allow-delete'].orValue('') != m.metadata.name)
+      && oldSelf.?spec != optional.of(self.spec) && staying(approved(machines, 'controlplane'), operations).size() > 0
     expr: >-
-      cel.bind(needed, math.least(cluster.spec.controlPlane.count, oldCluster.?spec.controlPlane.count.orValue(5)),
-        staying(approved(machines, 'controlplane'), operations).size() >= needed
-        || staying(approved(oldMachines, 'controlplane'), oldOperations).size() < needed)
+      staying(approved(oldMachines, 'controlplane'), oldOperations).all(m, !removing([self], m)
+        || staying(approved(machines, 'controlplane'), operations).size() >= neededWithout(cluster, m))
     message: >-
-      "%s cannot remove %s: that leaves %s and count is %d; approve a replacement first, or lower spec.controlPlane.count in %s, or set gone: true if the machine is permanently off"
-      .format([self.metadata.name, self.spec.node.machineRef.name,
-        counted(staying(approved(machines, 'controlplane'), operations).size(), 'approved control plane'),
-        cluster.spec.controlPlane.count, file(cluster)])
+      cel.bind(left, staying(approved(machines, 'controlplane'), operations).size(), cel.bind(name, self.spec.node.machineRef.name,
+        "%s cannot remove %s: that leaves %s and count is %d; %sapprove another control plane first, or lower spec.controlPlane.count in %s to shrink the cluster, or set gone: true if the machine is permanently off"
+        .format([self.metadata.name, name, counted(left, 'approved control plane'), cluster.spec.controlPlane.count,
+          left + 1 < cluster.spec.controlPlane.count ? ''
+          : "to reinstall it, first commit the annotation ichor.maesh.dev/allow-delete: %s on it; otherwise ".format([name]),
+          file(cluster)])))
 
-  # The last control plane cannot be removed, because no other member could remove it from etcd. This applies to
-  # the removals that control-plane-count allows.
+  # The last control plane cannot be removed, because no other member could remove it from etcd.
   - name: last-control-plane
     scope: operation
     field: spec.node.machineRef.name
     when: >-
       self.spec.kind == 'node' && self.spec.node.action == 'remove' && oldSelf.?spec != optional.of(self.spec)
-      && staying(approved(oldMachines, 'controlplane'), oldOperations).exists(m, removing([self], m)
-        && (self.spec.node.gone || m.metadata.annotations[?'ichor.maesh.dev/allow-delete'].orValue('') == m.metadata.name
-          || staying(approved(oldMachines, 'controlplane'), oldOperations).size()
-            < math.least(cluster.spec.controlPlane.count, oldCluster.?spec.controlPlane.count.orValue(5))))
+      && staying(approved(oldMachines, 'controlplane'), oldOperations).exists(m, removing([self], m))
     expr: staying(approved(machines, 'controlplane'), operations).size() > 0
     message: >-
       "%s cannot remove %s: %s would have no approved control plane; approve another one first"

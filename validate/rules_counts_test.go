@@ -274,7 +274,10 @@ func TestControlPlaneCount(t *testing.T) {
 		{"where one was being removed already another may be unapproved", three + `remove prod/cp-2`,
 			two + `machine prod/cp-3 controlplane`, nil},
 		{"where one was being removed already another may be deleted", three + `remove prod/cp-2`, two, nil},
-		{"where one was being removed already another may be removed", three + `remove prod/cp-2`, three + `remove prod/cp-3`, nil},
+		{"a second removal is refused, also with the annotation",
+			two + "machine prod/cp-3 controlplane approved allow-delete\nremove prod/cp-2",
+			two + "machine prod/cp-3 controlplane approved allow-delete\nremove prod/cp-2\nremove prod/cp-3",
+			[]string{"control-plane-count prod/remove-cp-3"}},
 		{"lowering count in the same change permits unapproving", three,
 			`cluster prod count=1
 			machine prod/cp-1 controlplane approved

@@ -83,6 +83,8 @@ type wantedMachine struct {
 	at       time.Time
 	// reused is set once it has been approved again after a removal.
 	reused bool
+	// allowsDelete is set if it has the annotation allow-delete.
+	allowsDelete bool
 }
 
 func (c *wantedCluster) names() []string { return slices.Sorted(maps.Keys(c.machines)) }
@@ -235,6 +237,9 @@ func (c *wantedCluster) addFeatures(files map[string]string, folder string) {
 	fileOf := map[string]string{c.c.Name: folder + "cluster.yaml"}
 	for name := range c.machines {
 		fileOf[name] = folder + "machines/" + name + ".yaml"
+		if c.machines[name].allowsDelete {
+			files[fileOf[name]] = strings.Replace(files[fileOf[name]], "metadata: {name: "+name, "metadata: {name: "+name+", annotations: {ichor.maesh.dev/allow-delete: "+name+"}", 1)
+		}
 		if name == c.tainted {
 			files[fileOf[name]] += "  taints: ['" + gpuTaint + "']\n"
 		}

@@ -81,7 +81,7 @@ func checkReplacement(d *steps.Decision, r Request) Verdict {
 	if core.NeedsRepair(d.In, d.Next, r.Machine) || d.Etcd.ReadOnly() {
 		return Verdict{} // The removal waits for this repair.
 	}
-	return stopf("etcd has %d members and count is %d", len(d.Etcd.Members), count).With(core.FinishReplacement...)
+	return stopf("etcd has %d members and count is %d", len(d.Etcd.Members), count).With(d.FinishReplacement()...)
 }
 
 func checkReboot(d *steps.Decision, r Request) Verdict {

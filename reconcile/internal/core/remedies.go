@@ -21,8 +21,6 @@ var (
 	WrongMachineRemedy = remedy.Edit(reason.WrongMachineRemedy)
 	// RaiseCount keeps a surplus control plane.
 	RaiseCount = remedy.Edit("raise spec.controlPlane.count")
-	// FinishReplacement is for work that waits while etcd has a surplus member.
-	FinishReplacement = []remedy.Remedy{remedy.Do("sign the removal of the old control plane"), RaiseCount}
 )
 
 // NodeAction signs one of the node actions of package schema.

@@ -44,6 +44,9 @@ func describeTransition(d *steps.Decision) diag.Message {
 	if signed != nil {
 		return diag.Newf("%s; operation %s removes %s", message, signed.Name, signed.Target)
 	}
+	if name := d.TakenOut(); name != "" {
+		return diag.Newf("%s, and %s was removed", message, name).With(d.FinishReplacement()...)
+	}
 	oldest := oldestControlPlane(d)
 	remove := remedy.Run("ichor node remove %s", oldest).As("sign the removal of the oldest control plane")
 	if core.IsEndpoint(d.In, oldest) {
@@ -60,16 +63,20 @@ func oldestControlPlane(d *steps.Decision) string {
 }
 
 // missingMembers returns a message suffix if etcd is healthy, but smaller than Git declares.
-func missingMembers(d *steps.Decision) string {
+func missingMembers(d *steps.Decision) diag.Message {
 	count := d.In.Cluster.Object.Spec.ControlPlane.Count
 	missing := count - len(d.Etcd.Members)
-	switch {
-	case missing <= 0:
-		return ""
-	case d.In.Observes(): // An approval would install nothing.
-		return fmt.Sprintf("; spec.controlPlane.count is %d", count)
+	if missing <= 0 {
+		return diag.None
 	}
-	return fmt.Sprintf("; spec.controlPlane.count is %d, so approve %s", count, plural.Count(missing, "more control plane"))
+	suffix := diag.Newf("; spec.controlPlane.count is %d", count)
+	if d.In.Observes() {
+		return suffix // An approval would install nothing.
+	}
+	if approve := d.ApproveAgain(d.TakenOut()); len(approve.Steps) > 0 {
+		return suffix.With(approve)
+	}
+	return diag.Newf("%s, so approve %s", suffix, plural.Count(missing, "more control plane"))
 }
 
 // notJoined is the status of a control plane that is not a healthy etcd voter.

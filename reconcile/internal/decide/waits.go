@@ -22,7 +22,7 @@ func noteWaits(d *steps.Decision) {
 	waits.Preparing = d.Results[activity.Upgrade].Active
 	waits.EtcdNeedsPerson = etcdNeedsPerson(d)
 	if len(d.Wanted) > d.In.Cluster.Object.Spec.ControlPlane.Count {
-		surplus := diag.New("a control plane is being replaced").With(core.FinishReplacement...)
+		surplus := diag.New("a control plane is being replaced").With(d.FinishReplacement()...)
 		waits.Add(core.Wait{Message: surplus, EndedBy: core.Person})
 	}
 	trial.NoteWaits(d)

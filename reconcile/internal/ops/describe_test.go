@@ -191,6 +191,8 @@ func plans() []planned {
 		{story: "a worker is removed", controlPlanes: 3, workers: 2, spec: nodeSpec("remove", "w-1"), state: remembered(three...)},
 		{story: "a control plane is removed after its replacement has joined, and rebooted", controlPlanes: 4, count: 3,
 			spec: nodeSpec("remove", "cp-1", func(n *schema.NodeOperation) { n.Then = "reboot" }), state: remembered("cp-1", "cp-2", "cp-3", "cp-4")},
+		{story: "one of three control planes is removed to be reinstalled", controlPlanes: 3,
+			spec: nodeSpec("remove", "cp-2", func(n *schema.NodeOperation) { n.Then = "reboot" }), state: remembered(three...)},
 		{story: "a dead control plane is removed", controlPlanes: 3, spec: nodeSpec("remove", "cp-1", func(n *schema.NodeOperation) { n.Gone = true }), state: remembered(three...)},
 		{story: "the last control plane is removed, and the name that was typed is another", controlPlanes: 1,
 			spec: nodeSpec("remove", "cp-1", func(n *schema.NodeOperation) { n.Confirm = "cp-2" }), state: remembered("cp-1")},

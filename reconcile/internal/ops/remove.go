@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/controlplanes"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/installation/imagename"
@@ -124,39 +125,49 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait diag.Message) {
 			left++
 		}
 	}
-	count := s.In.Cluster.Object.Spec.ControlPlane.Count
 	switch {
 	case left == 0:
 		return diag.Newf("%s is the last control plane and cannot be removed", r.name), diag.None
-	case !s.Spec.Node.Gone && left < count:
-		return diag.Newf("count is %d, and removing %s would leave %d approved", count, r.name, left).
-			With(remedy.Edit("approve another control plane first, or lower spec.controlPlane.count")), diag.None
+	case !s.Spec.Node.Gone && left < controlplanes.NeededWithout(s.In.Cluster.Object, s.In.Cluster.Machine(r.name)):
+		return s.tooFewLeft(r.name, left), diag.None
 	case !s.Etcd.Known && s.beforeEtcd() && s.Spec.Node.Gone:
 		return diag.None, diag.None // It would block the bootstrap. Nothing is lost or sent.
 	case !s.Etcd.Known:
 		return diag.None, diag.Newf("waiting for etcd to be bootstrapped before removing %s", r.name)
 	}
 	if s.Etcd.Voters() == 1 && s.Etcd.Joined[r.name] {
-		return diag.None, s.awaitReplacement(r.name, count)
+		return diag.None, s.awaitReplacement(r.name, left)
 	}
 	if refuse = s.mayLoseMember(r); refuse != diag.None {
 		return refuse, diag.None
 	}
-	wait = s.awaitReplacement(r.name, count)
+	wait = s.awaitReplacement(r.name, left)
 	if wait != diag.None {
 		return diag.None, wait
 	}
 	return s.checkEndpointMoved(r)
 }
 
-// awaitReplacement returns why a healthy member must stay for now: without it, fewer than count
-// would vote, or one of those does not serve the Kubernetes API yet.
-func (s Situation) awaitReplacement(name string, count int) diag.Message {
+// tooFewLeft refuses a removal that the rule control-plane-count refuses too. The agent does not
+// validate an operation that arrives through the state.
+func (s Situation) tooFewLeft(name string, left int) diag.Message {
+	count := s.In.Cluster.Object.Spec.ControlPlane.Count
+	why := diag.Newf("count is %d, and removing %s would leave %d approved", count, name, left)
+	if left == count-1 && s.In.Cluster.Machine(name) != nil {
+		why = why.With(remedy.Edit("set the annotation %s: %s on it", schema.AnnotationAllowDelete, name).When("to reinstall it"))
+	}
+	return why.With(remedy.Edit("approve another control plane first"), remedy.Edit("lower spec.controlPlane.count").When("to shrink the cluster"))
+}
+
+// awaitReplacement returns why a healthy member must stay for now. Of the control planes that are
+// left, count must vote and serve the Kubernetes API, or all if there are fewer.
+func (s Situation) awaitReplacement(name string, left int) diag.Message {
 	_, healthy, _ := s.Etcd.Quorum()
 	if !s.Etcd.Joined[name] {
 		return diag.None
 	}
-	if healthy > count {
+	count := s.In.Cluster.Object.Spec.ControlPlane.Count
+	if healthy > min(count, left) {
 		voters := slices.DeleteFunc(slices.Clone(s.Wanted), func(other string) bool { return !s.Etcd.Joined[other] })
 		return core.OtherAPIServerDown(s.In, s.Next, voters, name)
 	}

@@ -73,9 +73,9 @@ func (d *description) removalQuorum(name string, gone bool) {
 	}
 	left, count := len(members)-1, d.cluster.Object.Spec.ControlPlane.Count
 	joining := slices.DeleteFunc(d.approvedControlPlanes(), func(other string) bool { return slices.Contains(members, other) })
-	if !gone && left < count && left+len(joining) >= count {
+	if voters := min(count, left+len(joining)); !gone && left < voters {
 		d.step("it waits until the replacement (%s) votes in etcd", strings.Join(joining, ", "))
-		left = count
+		left = voters
 	} else if !gone && left >= count && d.state == nil {
 		d.step("it waits until etcd has %s besides %s", plural.Count(count, "voting member"), name)
 	}
@@ -90,6 +90,9 @@ func (d *description) removalQuorum(name string, gone bool) {
 			plural.Count(left, "member"), len(members)/2+1)
 	default:
 		d.step("all etcd members must be healthy; afterwards etcd has %s, and quorum is %d", plural.Count(left, "member"), left/2+1)
+	}
+	if left == 2 && !gone {
+		d.warn("with two members, etcd tolerates no failure: losing either one stops the Kubernetes API, and may require a restore")
 	}
 }
 

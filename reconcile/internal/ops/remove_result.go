@@ -56,7 +56,7 @@ func (s Situation) goodbye(r removed) diag.Message {
 	case r.answers && s.Spec.Node.EraseSystemDisk:
 		return diag.Newf("removed %s: its system disk is erased, and %s; approve it to install it again, or delete its YAML", r.name, out)
 	case inMaintenance:
-		return diag.Newf("removed %s: it is wiped and in maintenance mode, and %s; delete its YAML", r.name, out)
+		return diag.Newf("removed %s: it is wiped and in maintenance mode, and %s; approve it to install it again, or delete its YAML", r.name, out)
 	}
 	return diag.Newf("removed %s: it is off, and %s; the wipe could not be verified because the machine powered off; delete its YAML", r.name, out)
 }

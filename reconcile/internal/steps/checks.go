@@ -30,6 +30,9 @@ func (d *Decision) Excluded(m *schema.TalosMachine) core.Verdict {
 		return core.Verdictf("Paused", "%s is paused: %s; no changes are made", name, cmp.Or(reason, "no reason given"))
 	}
 	if why, is := d.Held[name]; is {
+		if d.TakenOut() == name {
+			why = diag.New(why.Cause()).With(d.FinishReplacement()...)
+		}
 		return core.Verdict{Reason: "ControlPlaneOverCap", Message: why}
 	}
 	if role := RunningRole(d.In, name); role != "" && role != m.Spec.Role {
@@ -193,7 +196,7 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait diag.Message) {
 	}
 	if count := d.In.Cluster.Object.Spec.ControlPlane.Count; len(d.Etcd.Members) > count && !d.Etcd.ReadOnly() {
 		return diag.None, diag.Newf("etcd has %d members and count is %d, so control planes cannot be interrupted", len(d.Etcd.Members), count).
-			With(core.FinishReplacement...)
+			With(d.FinishReplacement()...)
 	}
 	if why := diag.New(core.QuorumWithout(d.Etcd, name)); why != diag.None {
 		if d.Etcd.Voters() == 2 {

@@ -16,11 +16,18 @@ func (d *Decision) removedVerdict(name string) core.Verdict {
 	case seen.Mode == talos.ModeConfigured:
 		return core.Verdictf("RemovedAndBack", "%s was removed but is running again with its old config and keys; it is kept out of etcd, but its kubelet recreates its Node",
 			name).With(reclaim.Remedy(name).As("wipe it").Then(remedy.Edit("delete its YAML from Git")))
+	case seen.Mode == talos.ModeMaintenance && d.leftAGap(name):
+		return core.Verdictf("Removed", "%s was removed", name).With(d.ApproveAgain(name), remedy.Edit("delete its YAML from Git"))
 	case seen.Mode == talos.ModeMaintenance || wasReset(d.Next, name):
 		return core.Verdictf("Removed", "%s was removed", name).With(remedy.Edit("delete its YAML from Git%s", d.reuseHint(name)))
 	}
 	return core.Verdictf("Removed", "%s was removed", name).
 		With(remedy.Do("keep its YAML until its disk is wiped or destroyed, so that Ichor notices if it runs again"))
+}
+
+// leftAGap reports whether the cluster has fewer control planes than count since a machine's removal.
+func (d *Decision) leftAGap(name string) bool {
+	return d.TakenOut() == name && len(d.Wanted) < d.In.Cluster.Object.Spec.ControlPlane.Count
 }
 
 // reuseHint returns a message suffix if an approval can start a new machine.

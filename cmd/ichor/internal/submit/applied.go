@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
+	"ichor.maesh.dev/internal/controlplanes"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -102,11 +103,16 @@ func needsNewest(request runop.Request, progress rollout, applied, newest declar
 	if Protects(newest.Cluster.Object, newest.Machine) {
 		return true
 	}
+	if request.Action == schema.ActionRemove && allowsDelete(applied.Machine) != allowsDelete(newest.Machine) {
+		return true
+	}
 	if request.Kind == schema.OperationCARotation {
 		return !bytes.Equal(applied.nextSecrets(), newest.nextSecrets())
 	}
 	return deliversChange(request, progress, newest) && !reconcile.SameDeclaration(applied.fleet, newest.fleet, newest.Cluster.Name())
 }
+
+func allowsDelete(m *schema.TalosMachine) bool { return m != nil && controlplanes.AllowsDelete(m) }
 
 // deliversChange reports whether an operation may give its machine the config in Git.
 func deliversChange(request runop.Request, progress rollout, newest declaration) bool {

@@ -74,3 +74,16 @@ spec: {id: 1f3a9c0d2b4e6f78, endpoint: "https://10.0.0.10:6443", talosVersion: v
 	require.True(t, needs("in-sync", declare("annotations: {ichor.maesh.dev/paused: x}", "")))
 	require.True(t, needs("in-sync", declare("", "mode: observe")))
 }
+
+func TestNeedsNewest_RemovalAfterAllowDelete(t *testing.T) {
+	declare := func(annotations map[string]string) declaration {
+		m := &schema.TalosMachine{Metadata: schema.ObjectMeta{Name: "cp-2", Annotations: annotations}}
+		return declaration{&schema.Fleet{}, &runop.Target{Cluster: reconcile.Cluster{Object: &schema.TalosCluster{}}, Machine: m}}
+	}
+	plain, annotated := declare(nil), declare(map[string]string{schema.AnnotationAllowDelete: "cp-2"})
+	remove := runop.Request{Kind: schema.OperationNode, Action: schema.ActionRemove, Target: "cp-2"}
+	progress := rollout{state: &statefile.State{}}
+	require.True(t, needsNewest(remove, progress, plain, annotated))
+	require.True(t, needsNewest(remove, progress, annotated, plain))
+	require.False(t, needsNewest(remove, progress, annotated, annotated))
+}

@@ -1,0 +1,67 @@
+package steps
+
+import (
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// TakenOut returns a control plane that was removed and has neither returned nor been replaced, or "".
+// Git still approves it, so the user may be reinstalling it.
+func (d *Decision) TakenOut() string {
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		if !core.IsControlPlane(m) || !m.Spec.Approved || slices.Contains(d.Wanted, name) || d.Etcd.Holds(name) {
+			continue
+		}
+		removed := removedAt(d.Next, name)
+		replaced := slices.ContainsFunc(d.Wanted, func(other string) bool {
+			return ApprovedAt(d.In, d.In.Cluster.Machine(other)).After(removed)
+		})
+		if !removed.IsZero() && !replaced {
+			return name
+		}
+	}
+	return ""
+}
+
+// removedAt returns when a machine's last removal began, or the zero time. Its record has that only
+// until it is approved again.
+func removedAt(s *statefile.State, name string) time.Time {
+	at := s.Machines[name].RemovalCreated
+	for _, op := range s.Operations {
+		completed := op.Action == schema.ActionRemove && op.Target == name && op.Phase == statefile.OperationCompleted
+		if completed && op.StartedAt.After(at) {
+			at = op.StartedAt
+		}
+	}
+	return at
+}
+
+// ApproveAgain returns the approval that installs a removed machine again, or no remedy if that would not work now.
+func (d *Decision) ApproveAgain(name string) remedy.Remedy {
+	record := d.In.Record(name)
+	seen, _ := d.In.Observed(name)
+	if !record.Removed || record.RemovalCreated.IsZero() || seen.Mode != talos.ModeMaintenance || core.Reclaiming(d.Next, name) {
+		return remedy.Remedy{}
+	}
+	return Approve(name).As("approve %s again", name)
+}
+
+// FinishReplacement returns the remedies for more control planes than count. They include no second
+// removal while a control plane is taken out.
+func (d *Decision) FinishReplacement() []remedy.Remedy {
+	name := d.TakenOut()
+	if name == "" {
+		return []remedy.Remedy{remedy.Do("sign the removal of the old control plane"), core.RaiseCount}
+	}
+	return []remedy.Remedy{
+		core.RaiseCount.Then(d.ApproveAgain(name)),
+		remedy.Edit("delete the YAML of %s", name).When("to shrink the cluster"),
+	}
+}
