@@ -74,6 +74,13 @@ func (w *worker) openBundle(f *revisions.Contents) error {
 	return nil
 }
 
+// closeBundle drops a bundle that is not the state's, so that a later commit can bring the right one back.
+func (w *worker) closeBundle() {
+	w.declared = nil
+	w.state = nil
+	w.good = nil
+}
+
 // bundleSearchDepth bounds the search for a readable bundle, which loads a fleet for each commit.
 const bundleSearchDepth = 200
 

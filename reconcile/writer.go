@@ -36,6 +36,9 @@ func (w *worker) ownOr(ctx context.Context, remembered bool) (*statefile.State, 
 			if why := new(problem); errors.As(err, &why) {
 				return nil, err
 			}
+			if errors.Is(err, statefile.ErrOtherBundle) {
+				w.closeBundle()
+			}
 			return nil, stateTrouble(w.name, err)
 		}
 		w.dropRestore()
@@ -156,6 +159,8 @@ func stateTrouble(cluster string, err error) error {
 	var forged *statefile.StateForgedError
 	var rolledBack *statefile.StateRolledBackError
 	switch {
+	case errors.Is(err, statefile.ErrOtherBundle):
+		reason = "WrongBundle"
 	case errors.As(err, &forged):
 		reason = "StateForged"
 	case errors.As(err, &rolledBack):

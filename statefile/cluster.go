@@ -68,6 +68,8 @@ type Cluster struct {
 	stop error
 	// shown is what Known, Checked and IsWriter say while a call is under way.
 	shown atomic.Pointer[shown]
+	// everKnown is set once this handle has read or written a valid state, so its bundle is the right one.
+	everKnown bool
 }
 
 type shown struct {
@@ -199,7 +201,7 @@ func (c *Cluster) read(ctx context.Context) error {
 	}
 	if err != nil {
 		c.forget()
-		return err
+		return c.blameBundle(err, object.Data)
 	}
 	c.stop = nil
 	if err := c.adopt(record, state, object.ETag); err != nil {
@@ -217,6 +219,7 @@ func (c *Cluster) forget() {
 // know takes a record as what is known.
 func (c *Cluster) know(record *Record, state *State, content []byte, etag string) {
 	c.etag, c.record, c.state, c.content = etag, record, state, content
+	c.everKnown = true
 	c.shown.Store(&shown{copyState: stateCopier(content), generation: record.Generation, checked: record.Checked})
 }
 

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+
+	"ichor.maesh.dev/schema"
 )
 
 // sealInfo is the info string of the key's derivation. Changing it would make every sealed record a forged one.
@@ -22,6 +24,8 @@ const sealPrefix = "hmac-sha256:"
 // nil *Sealer skip verification and cannot write records.
 type Sealer struct {
 	key []byte
+	// clusterID is the spec.id of the bundle.
+	clusterID string
 }
 
 // NewSealer derives the key with HKDF-SHA256. The secret is the bundle's secretbox encryption
@@ -37,7 +41,7 @@ func NewSealer(clusterID, secretboxSecret, aescbcSecret string) (*Sealer, error)
 	if err != nil {
 		return nil, fmt.Errorf("deriving the state's authentication key: %w", err)
 	}
-	return &Sealer{key: key}, nil
+	return &Sealer{key: key, clusterID: schema.ClusterID(clusterID)}, nil
 }
 
 // Seal returns the MAC of a record: HMAC-SHA256 over the newline-terminated lines

@@ -44,8 +44,8 @@ func (a *app) openCluster(cmd *cobra.Command, folder, name string, files []strin
 		return nil, nil, nil, cannot(err, "")
 	}
 	if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
-		return nil, nil, nil, answerNo(fmt.Errorf("the secrets bundle belongs to cluster %s, but %s has spec.id: %s", id, cluster.Source.File, a.clean(cluster.Spec.ID)), "restore this cluster's bundle, or "+
-			"correct spec.id")
+		return nil, nil, nil, answerNo(fmt.Errorf("the secrets bundle belongs to cluster %s, but %s has spec.id: %s", id, cluster.Source.File, a.clean(cluster.Spec.ID)),
+			"restore this cluster's bundle from the Git history, or correct spec.id if the cluster never ran")
 	}
 	bundle, nextErr := bundles.WithNext(bundle, fleet, cluster, identities)
 	switch rotating := bundle.Rotation().Authority == authority; {

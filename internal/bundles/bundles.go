@@ -24,7 +24,8 @@ func Open(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.
 		return nil, err
 	}
 	if id := schema.ClusterID(bundle.ClusterID()); id != cluster.Spec.ID {
-		return nil, fmt.Errorf("%s has cluster ID %s, but spec.id is %s; restore the correct bundle, or correct spec.id", name, id, cluster.Spec.ID)
+		return nil, fmt.Errorf("%s has cluster ID %s, but spec.id is %s; restore the correct bundle from the Git history, "+
+			"or correct spec.id if the cluster never ran", name, id, cluster.Spec.ID)
 	}
 	return bundle, nil
 }

@@ -73,8 +73,10 @@ func (r *Runner) appliedBase(ctx context.Context, target applyTarget, cluster st
 	switch {
 	case errors.Is(err, statefile.ErrNotFound):
 		return appliedBase{}, nil
+	case errors.Is(err, statefile.ErrOtherBundle):
+		return appliedBase{}, failure.New(err, "to create a new cluster of this name instead, set --state to a new directory")
 	case err != nil:
-		return appliedBase{}, failure.New(err, "if the state belongs to another cluster of this name, set --state to a new directory")
+		return appliedBase{}, failure.New(err, "")
 	}
 	commit := status.Revision.Applied
 	applied, err := target.checkout.Revision(commit)

@@ -125,7 +125,7 @@ func (s *Source) loadOwner() error {
 	s.Scrubber.Add(s.Owner.Passphrase.Secret())
 	if want != "" && want != s.Owner.ClusterID {
 		return failure.Refuse(fmt.Errorf("the secrets bundle %s belongs to cluster %s, but the TalosCluster has spec.id: %s", name, s.Owner.ClusterID, want),
-			"restore this cluster's bundle, or correct spec.id")
+			"restore this cluster's bundle from the Git history, or correct spec.id if the cluster never ran")
 	}
 	return nil
 }
