@@ -103,7 +103,7 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 		return err
 	}
 	if f.push {
-		if err := checkApprovalCommit(repo, rules, edits); err != nil {
+		if err := checkApprovalCommit(repo, rules, edits, tree.CountUnpushed(ctx)); err != nil {
 			return err
 		}
 	}
@@ -142,7 +142,8 @@ func (a *app) runApprove(ctx context.Context, f *approveFlags, names []string) e
 }
 
 // checkApprovalCommit validates the commit of --push, which leaves out all other edits in the working tree.
-func checkApprovalCommit(repo *change.Repository, rules *validate.Engine, edits []approval.Edit) error {
+// The push also delivers the unpushed commits before it.
+func checkApprovalCommit(repo *change.Repository, rules *validate.Engine, edits []approval.Edit, unpushed int) error {
 	files := map[string][]byte{}
 	for _, edit := range edits {
 		files[edit.File] = edit.After
@@ -150,6 +151,9 @@ func checkApprovalCommit(repo *change.Repository, rules *validate.Engine, edits 
 	if err := repo.CheckCommit(rules, files); err != nil {
 		return answerNo(fmt.Errorf("nothing was approved, because --push commits only the machines' files, and %w", err),
 			"commit your other changes and run this command again, or omit --push")
+	}
+	if err := repo.CheckPush(rules, unpushed, files); err != nil {
+		return answerNo(fmt.Errorf("nothing was approved, because %w", err), "correct or revert that commit, and run this command again")
 	}
 	return nil
 }

@@ -18,6 +18,16 @@ import (
 // working tree may be valid although that commit is not. The files are named from the top of the
 // checkout. Errors that HEAD has already are not the commit's.
 func (r *Repository) CheckCommit(engine *validate.Engine, files map[string][]byte) error {
+	before, after := r.readCommit(files)
+	findings, err := addedErrors(engine, before, after)
+	if err != nil || len(findings) == 0 {
+		return err
+	}
+	return fmt.Errorf("the commit would be invalid: %s: %s", findings[0].File, findings[0].Message)
+}
+
+// readCommit returns the fleet at HEAD, and after a commit of the files.
+func (r *Repository) readCommit(files map[string][]byte) (before, after loadedCommit) {
 	commit := commitTree{head: fstest.MapFS{}, added: fstest.MapFS{}}
 	for name, data := range files {
 		commit.added[name] = &fstest.MapFile{Data: data}
@@ -27,16 +37,15 @@ func (r *Repository) CheckCommit(engine *validate.Engine, files map[string][]byt
 			commit.head = head.Tree
 		}
 	}
-	before, broken := r.read(commit.head, relocation.Existing(commit.head, r.Roots))
-	after, problems := r.read(commit, relocation.Existing(commit, r.Roots))
-	findings, err := addedErrors(engine, before, broken, after, problems)
-	if err != nil || len(findings) == 0 {
-		return err
-	}
-	return fmt.Errorf("the commit would be invalid: %s: %s", findings[0].File, findings[0].Message)
+	before.fleet, before.problems = r.read(commit.head, relocation.Existing(commit.head, r.Roots))
+	after.fleet, after.problems = r.read(commit, relocation.Existing(commit, r.Roots))
+	return before, after
 }
 
-func addedErrors(engine *validate.Engine, before *schema.Fleet, broken []schema.Problem, after *schema.Fleet, problems []schema.Problem) ([]validate.Finding, error) {
+// addedErrors returns the errors of a step that its base does not have.
+func addedErrors(engine *validate.Engine, from, to loadedCommit, options ...validate.Option) ([]validate.Finding, error) {
+	before, broken := from.fleet, from.problems
+	after, problems := to.fleet, to.problems
 	known := map[[2]string]bool{}
 	for _, f := range engine.Check(before, before, validate.WithProblems(broken)) {
 		known[[2]string{f.File, f.Message}] = true
@@ -44,7 +53,7 @@ func addedErrors(engine *validate.Engine, before *schema.Fleet, broken []schema.
 	added := xslices.Filter(problems, func(p schema.Problem) bool {
 		return !slices.ContainsFunc(broken, func(old schema.Problem) bool { return old.File == p.File })
 	})
-	findings := slices.Concat(validate.FromProblems(added), engine.Check(before, after, validate.WithProblems(problems)))
+	findings := slices.Concat(validate.FromProblems(added), engine.Check(before, after, append(options, validate.WithProblems(problems))...))
 	for _, name := range slices.Sorted(maps.Keys(validate.ChangedClusters(before, after))) {
 		configs, err := validate.NewConfigFindings(before, after, name, nil)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"ichor.maesh.dev/internal/boundedexec"
@@ -109,6 +110,14 @@ func (t Tree) Branch(ctx context.Context) string {
 func (t Tree) Unpushed(ctx context.Context, commit string) bool {
 	branches, err := t.git(ctx, "for-each-ref", "--count=1", "--contains="+commit, "refs/remotes")
 	return err == nil && branches == ""
+}
+
+// CountUnpushed returns how many first parents of HEAD no remote branch contains. It returns zero
+// if there is no commit.
+func (t Tree) CountUnpushed(ctx context.Context) int {
+	count, _ := t.git(ctx, "rev-list", "--count", "--first-parent", "HEAD", "--not", "--remotes")
+	n, _ := strconv.Atoi(count)
+	return n
 }
 
 // Push pushes the current branch to the branch of the same name, which it returns.
