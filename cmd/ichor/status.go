@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/text/plural"
@@ -183,8 +184,7 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 		}
 	}
 	if len(clusters) == 0 {
-		return nil, answerNo(errors.New("the state contains no cluster"), "run 'ichor apply' or start 'ichor agent' with this --state; "+
-			"for a running cluster, pass the --state that manages it, or if that is lost, run 'ichor cluster adopt CLUSTER --follow'")
+		return nil, answerNo(errors.New("the state contains no cluster"), f.emptyStateHint())
 	}
 	reader := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
 	reader.Checkout = localhead.Read(f.head).Compare
@@ -202,6 +202,15 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 	}
 	submit.AddQueued(ctx, status, store, f.fleet, now())
 	return status, nil
+}
+
+// emptyStateHint advises a run only if the checkout has a cluster to apply.
+func (f *statusFlags) emptyStateHint() string {
+	if checkout, err := gitsource.OpenCheckout(f.fleet); err == nil && !declaresClusters(checkout) {
+		return "the checkout has none either; create one with 'ichor init' or 'ichor import', and commit it"
+	}
+	return "run 'ichor apply' or start 'ichor agent' with this --state; " +
+		"for a running cluster, pass the --state that manages it, or if that is lost, run 'ichor cluster adopt CLUSTER --follow'"
 }
 
 // checkClusterNames returns an error for the first name that the state is known to lack.

@@ -29,6 +29,7 @@ type Head struct {
 	// The clusters of a fleet mostly ask the same questions, so the answers are kept.
 	mu        sync.Mutex
 	fleet     *schema.Fleet
+	problems  []schema.Problem
 	relations map[string]relation
 	sameFiles map[string]bool
 }
@@ -63,6 +64,9 @@ func (h *Head) Compare(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
 	if c.Freshness.ByApply {
 		if attempted == unknown || h.hasFilesOf(c.Sync.Attempted.Hash) {
 			return nil
+		}
+		if h.deletes(c) { // A run applies only the clusters that HEAD declares.
+			return h.report(fmt.Sprintf("no longer declares %s, so its machines run unmanaged; to finish retiring it, delete %[1]s/ in the state", c.Name), "")
 		}
 		return h.report("is not applied to "+c.Name, h.options.Apply)
 	}
@@ -113,11 +117,16 @@ func (h *Head) report(predicate, command string) *reconcile.CheckoutStatus {
 // declares is false in the checkout of another fleet, even if that has a cluster of the same name.
 func (h *Head) declares(c *reconcile.ClusterStatus) bool {
 	if h.fleet == nil {
-		h.fleet, _ = schema.Load(h.revision.Tree, []string{"."}) // Validation reports the problems.
+		h.fleet, h.problems = schema.Load(h.revision.Tree, []string{"."})
 	}
 	if cluster := h.fleet.Cluster(c.Name); cluster != nil {
 		return cluster.Spec.ID == c.ID
 	}
 	// HEAD may have broken or deleted the cluster's file.
 	return c.Reason != "NoCluster" && h.relationOf(c.Sync.Attempted.Hash) == lacksHead
+}
+
+// deletes reports whether HEAD lacks a cluster, and has no broken file that may declare it. It must follow declares.
+func (h *Head) deletes(c *reconcile.ClusterStatus) bool {
+	return h.fleet.Cluster(c.Name) == nil && len(h.problems) == 0
 }

@@ -70,6 +70,14 @@ func TestCompare(t *testing.T) {
 	require.Equal(t, "is not merged into main, which the agent watches", compare(first))
 	git("switch", "main")
 	require.Empty(t, compare(later), "the checkout is only behind")
+
+	c.Freshness.ByApply = true
+	git("switch", "topic")
+	require.Equal(t, "is not applied to prod; run: ichor apply", compare(first), "the run reports the broken file")
+	git("rm", "prod.yaml", "patch.yaml", "operations/backup.yaml")
+	commit("README.md", "")
+	require.Equal(t, "no longer declares prod, so its machines run unmanaged; to finish retiring it, delete prod/ in the state", compare(first))
+	git("switch", "main")
 	c.ID = "another fleet"
 	require.Empty(t, compare(first))
 }
