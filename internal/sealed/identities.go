@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -32,7 +33,10 @@ var ErrNoIdentity = errors.New("no age identity was given (--age-identity FILE)"
 
 // ErrOtherRecipients is returned when none of the identities opens sealed data.
 var ErrOtherRecipients = errors.New("it is encrypted to other recipients; use one of their identities, or have one " +
-	"of them add your key to recipients.txt and re-encrypt it")
+	"of them add your key to recipients.txt and re-encrypt it" + ifLost)
+
+// ifLost ends the messages that a user sees after losing an identity.
+const ifLost = "; if every identity is lost, see docs/security.md#a-lost-identity"
 
 // LacksIdentity reports whether a file could not be decrypted only because its identity was not given.
 func LacksIdentity(err error) bool {
@@ -71,6 +75,9 @@ func LoadIdentities(files ...string) (*Identities, error) {
 	all := &Identities{}
 	for _, file := range files {
 		data, err := readBounded(file, maxIdentity)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("cannot read the age identity: %w%s", err, ifLost)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the age identity: %w", err)
 		}

@@ -115,7 +115,7 @@ func TestFailuresNameTheFileAndNoSecret(t *testing.T) {
 	require.NoError(t, err)
 
 	_, _, err = two.Open("clusters/prod/secrets.age", data)
-	require.EqualError(t, err, "cannot decrypt clusters/prod/secrets.age with the 2 identities given: it is encrypted to other recipients; use one of their identities, or have one of them add your key to recipients.txt and re-encrypt it")
+	require.EqualError(t, err, "cannot decrypt clusters/prod/secrets.age with the 2 identities given: it is encrypted to other recipients; use one of their identities, or have one of them add your key to recipients.txt and re-encrypt it"+ifLost)
 	require.ErrorIs(t, err, ErrOtherRecipients)
 	_, _, err = (*Identities)(nil).Open("secrets.age", data)
 	require.ErrorIs(t, err, ErrNoIdentity)
