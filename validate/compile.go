@@ -137,7 +137,7 @@ func (r *rule) notice(checked *cel.Ast) {
 		r.needsBase = r.needsBase || isOld(reference.Name)
 		r.needsCluster = r.needsCluster || reference.Name == "cluster"
 		for _, overload := range reference.OverloadIDs {
-			r.needsBase = r.needsBase || overload == "fleet_"+oldMachinesWithUUID || overload == "fleet_"+oldOperationsIn
+			r.needsBase = r.needsBase || slices.Contains([]string{"fleet_" + oldMachinesWithUUID, "fleet_" + oldOperationsIn, "fleet_" + oldOperationsOf}, overload)
 		}
 	}
 }

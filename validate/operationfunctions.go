@@ -11,7 +11,10 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-const oldOperationsIn = "oldOperationsIn"
+const (
+	oldOperationsIn = "oldOperationsIn"
+	oldOperationsOf = "oldOperationsOf"
+)
 
 // operations declares what is asked of operations.
 func (l *library) operations() []cel.EnvOption {
@@ -25,6 +28,10 @@ func (l *library) operations() []cel.EnvOption {
 		cel.Function(oldOperationsIn, cel.MemberOverload("fleet_"+oldOperationsIn, []*cel.Type{fleetType(), types.StringType}, types.NewListType(signed),
 			binary(func(f *fleet, name types.String) ref.Val {
 				return f.old.operationsIn(string(name)).val()
+			}))),
+		cel.Function(oldOperationsOf, cel.MemberOverload("fleet_"+oldOperationsOf, []*cel.Type{fleetType(), types.StringType}, types.NewListType(signed),
+			binary(func(f *fleet, cluster types.String) ref.Val {
+				return f.old.of(string(cluster)).operations.val()
 			}))),
 		cel.Function("digest", cel.Overload("digest_operation", []*cel.Type{signed}, types.StringType,
 			unary(func(o *object) ref.Val {

@@ -427,29 +427,32 @@ spec:
       .format([self.metadata.name, oldSelf.value().spec.uuid, self.spec.uuid == '' ? 'none' : self.spec.uuid, self.metadata.name])
 
   # A machine cannot move to another cluster. Its disk contains the cluster's secrets, and possibly etcd data.
+  # It may join another one as a new machine if the base has its remove operation.
   - name: cluster-ref-immutable
     scope: machine
     field: spec.clusterRef.name
     when: "!oldSelf.hasValue()"
-    expr: fleet.oldMachinesWithUUID(self.spec.uuid).all(m, m.spec.clusterRef.name == self.spec.clusterRef.name)
+    expr: >-
+      fleet.oldMachinesWithUUID(self.spec.uuid).all(m,
+        m.spec.clusterRef.name == self.spec.clusterRef.name || removing(fleet.oldOperationsOf(m.spec.clusterRef.name), m))
     message: >-
       cel.bind(was, fleet.oldMachinesWithUUID(self.spec.uuid)[0].spec.clusterRef.name, cel.bind(now, self.spec.clusterRef.name,
         fleet.renamedTo(was) == now
         ? "cluster %s cannot be renamed to %s in one change, and its machines need not be removed; in separate changes, add the annotation ichor.maesh.dev/allow-delete: %s, delete the cluster, and add it under the new name with the same secrets bundle; then run 'ichor cluster adopt %s'"
         .format([was, now, was, now])
-        : "%s cannot move to cluster %s: the machine with uuid %s belongs to %s; remove it there first, and add it to %s in a later change"
+        : "%s cannot move to cluster %s: the machine with uuid %s belongs to %s; remove it there first; if Git does not have that operation, delete its file in one change, and add it to %s in the next"
         .format([self.metadata.name, now, self.spec.uuid, was, now])))
 
   # The move is also reported for the cluster that would lose the machine.
   - name: cluster-ref-immutable
     scope: removedMachine
-    expr: fleet.machinesWithUUID(self.spec.uuid).all(m, m.spec.clusterRef.name == self.spec.clusterRef.name)
+    expr: fleet.machinesWithUUID(self.spec.uuid).all(m, m.spec.clusterRef.name == self.spec.clusterRef.name) || removing(oldOperations, self)
     message: >-
       cel.bind(was, self.spec.clusterRef.name, cel.bind(now, fleet.machinesWithUUID(self.spec.uuid)[0].spec.clusterRef.name,
         fleet.renamedTo(was) == now
         ? "cluster %s cannot be renamed to %s in one change, and its machines need not be removed; in separate changes, add the annotation ichor.maesh.dev/allow-delete: %s, delete the cluster, and add it under the new name with the same secrets bundle; then run 'ichor cluster adopt %s'"
         .format([was, now, was, now])
-        : "%s cannot move from cluster %s to %s; remove it from %s first, and add it elsewhere in a later change"
+        : "%s cannot move from cluster %s to %s; remove it from %s first; if Git does not have that operation, delete its file in one change, and add it elsewhere in the next"
         .format([self.metadata.name, was, now, was])))
 
   # A cluster can be deleted only if an earlier change annotated it with allow-delete.

@@ -15,6 +15,6 @@ func TestSeparable_KnowsEveryFleetFunction(t *testing.T) {
 		used = append(used, call[1])
 	}
 	slices.Sort(used)
-	require.Equal(t, []string{"followsItself", "hasCluster", "inside", "machinesWithUUID", "oldMachinesWithUUID", "oldOperationsIn", "renamedTo", "rivals", "targets"},
+	require.Equal(t, []string{"followsItself", "hasCluster", "inside", "machinesWithUUID", "oldMachinesWithUUID", "oldOperationsIn", "oldOperationsOf", "renamedTo", "rivals", "targets"},
 		slices.Compact(used), "cover the new function in Engine.Keys or Engine.Separable")
 }
