@@ -54,15 +54,25 @@ func (m *Machine) Register() *Node {
 	return m.Node
 }
 
-// forgetObjects drops the Nodes and add-ons of an earlier etcd. A kubelet registers only once, so one that has
-// registered stays without a Node until it restarts.
+// DeleteNode deletes the machine's Node. A kubelet registers only once, so one that has registered
+// stays without a Node until it restarts.
+func (m *Machine) DeleteNode() {
+	if m.Node != nil && m.Node.boot == m.Boot {
+		m.spentKubelet = m.KubeletStarted
+	}
+	m.Node = nil
+}
+
+// AwaitsKubeletRestart reports whether the machine has lost its Node since its kubelet started.
+func (m *Machine) AwaitsKubeletRestart() bool {
+	return m.Node == nil && !m.spentKubelet.IsZero() && m.KubeletStarted.Equal(m.spentKubelet)
+}
+
+// forgetObjects drops the Nodes and add-ons of an earlier etcd.
 func (c *Cluster) forgetObjects() {
 	c.OtherNodes, c.Addons.Created = nil, nil
 	for _, m := range c.Machines {
-		if m.Node != nil && m.Node.boot == m.Boot {
-			m.spentKubelet = m.KubeletStarted
-		}
-		m.Node = nil
+		m.DeleteNode()
 	}
 }
 
@@ -252,7 +262,7 @@ func (k Kubernetes) Evict(ctx context.Context, node kube.Node, options kube.Evic
 
 func (k Kubernetes) DeleteNode(ctx context.Context, name, uid string) error {
 	return k.change(ctx, "DeleteNode", "delete-node", kube.Node{Name: name, UID: uid}, func(m *Machine) error {
-		m.Node = nil
+		m.DeleteNode()
 		return nil
 	})
 }

@@ -139,6 +139,8 @@ func (x remedy) applies(c *wantedCluster, state *statefile.State) bool {
 		return x.Gone && m.Scrapped()
 	case m.Scrapped():
 		return false
+	case x.Action == schema.ActionRestartService:
+		return m.AwaitsKubeletRestart()
 	case x.Action == schema.ActionRetry:
 		return retryHelps(c, m, state.Machines[x.Target].Ready)
 	case x.Kind == schema.OperationAdopt: // A paused operation keeps the message of its pause.

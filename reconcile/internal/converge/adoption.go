@@ -114,5 +114,21 @@ func Unmanaged(in *core.Input, name string, memory *statefile.MachineState) core
 			)
 	}
 	return core.Verdictf("Unmanaged", "%s (%s) is no longer in Git but was not removed from the cluster", name, memory.Address).
-		With(remedy.Run("ichor node remove %s", name).When("to remove it"), core.RemoveIfDown(in, name))
+		With(removalsOf(in, name)...)
+}
+
+// removalsOf returns the removals that can succeed. One without --gone needs the machine to respond.
+func removalsOf(in *core.Input, name string) []remedy.Remedy {
+	remove := remedy.Run("ichor node remove %s", name)
+	_, responds := in.Observed(name)
+	_, probed := in.Seen[name]
+	switch {
+	case responds:
+		return []remedy.Remedy{remove.When("to remove it")}
+	case in.Displaced(name):
+		return []remedy.Remedy{core.RemoveDisplaced(name).When("to remove it")}
+	case probed:
+		remove = remedy.Do("start it at that address").Then(remove)
+	}
+	return []remedy.Remedy{remove.When("to remove it"), core.RemoveIfDown(in, name)}
 }

@@ -35,6 +35,13 @@ func (in *Input) CurrentEndpoint(name string) string {
 	return cmp.Or(in.Seen[name].FoundAt, in.Endpoint(name))
 }
 
+// Displaced reports whether another machine responds at a machine's address, and no Node shows
+// that the machine itself still runs. It can then be removed only as gone.
+func (in *Input) Displaced(name string) bool {
+	_, responds := in.Observed(name)
+	return !responds && in.Seen[name].UUID != "" && !NodeIsReady(in, name)
+}
+
 // TrackAddress records a machine's endpoint. It keeps the previous one for as long as the machine
 // is there, or a rollback could return it there.
 func TrackAddress(in *Input, next *statefile.State, m *schema.TalosMachine) {

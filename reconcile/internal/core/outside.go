@@ -45,6 +45,8 @@ type outsideView struct {
 	causes, problems health.Problems
 	// read is set if its Node was read, and reporting if the kubelet still updates it.
 	read, reporting bool
+	// missing is set if Kubernetes has no Node for it.
+	missing bool
 	// unread is why its Node was not read, if it should have one.
 	unread string
 	// renewed is at least the age of its lease, if leased is set.
@@ -96,6 +98,7 @@ func (s *Seen) addNode(o *Outside, name string, readOnly bool) {
 		s.outside.unread = "no Kubernetes Node matches the machine's UUID and name"
 	case !found:
 		problem = "it has no Node in Kubernetes"
+		s.outside.missing = true
 	case node.Ready != kube.Yes:
 		problem = fmt.Sprintf("its Kubernetes Node is not Ready (%s)", cmp.Or(node.ReadyReason, "no reason given"))
 	}

@@ -53,6 +53,11 @@ func RemoveIfDown(in *Input, machine string) remedy.Remedy {
 	return RemoveGone(machine)
 }
 
+// RemoveDisplaced removes a machine for which [Input.Displaced] holds.
+func RemoveDisplaced(machine string) remedy.Remedy {
+	return remedy.Run("ichor node remove %s --gone", machine)
+}
+
 // Resume continues an operation from its current pause.
 func Resume(op *statefile.OperationState) remedy.Remedy {
 	return remedy.Run("ichor operation resume %s --pause %s", op.Name, strconv.Itoa(op.Pause))
@@ -79,6 +84,20 @@ func Inspect(in *Input, name string) remedy.Remedy {
 		}
 	}
 	return inspect.When("if this persists")
+}
+
+// RegisterAgain returns the repair of a machine whose Node was deleted, or no remedy. A kubelet
+// registers its Node only when it starts.
+func RegisterAgain(in *Input, name string) remedy.Remedy {
+	seen, _ := in.Observed(name)
+	hadNode := !in.Record(name).LastReconciled.IsZero()
+	if !seen.outside.missing || !hadNode || in.Observes() {
+		return remedy.Remedy{}
+	}
+	if problems := Problems(seen); len(problems) == 0 || problems[0].Component != health.Node {
+		return remedy.Remedy{} // Another failure comes first.
+	}
+	return remedy.Run("ichor node restart-service %s kubelet", name).As("register its Node again")
 }
 
 // EraseEtcdData is for data that Ichor cannot prove to be dispensable.

@@ -292,9 +292,9 @@ func machineStatus(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	case seen.Ready && seen.Stage != "running":
 		return core.Verdictf("Booting", "%s is booting", name)
 	case seen.Ready && seen.NodeReady == talos.No:
-		return core.Verdictf("NodeNotReady", "%s is not ready: %s", name, why).With(core.Inspect(d.In, name))
+		return core.Verdictf("NodeNotReady", "%s is not ready: %s", name, why).With(core.RegisterAgain(d.In, name), core.Inspect(d.In, name))
 	case !core.RunsReady(seen):
-		return core.Verdictf("NotReady", "%s is not ready: %s", name, why).With(core.Inspect(d.In, name))
+		return core.Verdictf("NotReady", "%s is not ready: %s", name, why).With(core.RegisterAgain(d.In, name), core.Inspect(d.In, name))
 	case seen.Config.Problem != "":
 		return core.Verdictf("RenderFailed", "cannot render the config of %s: %s", name, seen.Config.Problem)
 	}

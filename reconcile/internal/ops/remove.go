@@ -75,6 +75,9 @@ func RefuseRemove(s Situation) (refuse, wait diag.Message) {
 	case !node.Gone && !r.answers && exclusion.Recorded(memory):
 		return diag.Newf("%s is unreachable and cannot be wiped, and a restore excluded it", r.name).
 			With(remedy.Cancel.Then(core.RemoveGone(r.name))), diag.None
+	case !node.Gone && s.In.Displaced(r.name):
+		return diag.Newf("%s cannot be wiped, because another machine responds at its address", r.name).
+			With(remedy.Cancel.Then(core.RemoveDisplaced(r.name))), diag.None
 	case !node.Gone && !r.answers:
 		return diag.Newf("%s is unreachable and cannot be wiped", r.name).With(remedy.Do("start it"), core.RemoveIfDown(s.In, r.name)), diag.None
 	case r.seen.Mode == talos.ModeMaintenance && memory.ConfigSentTo != "" && memory.ConfigSentTo == r.seen.Fingerprint && memory.Ready.Reason == "Configuring":
