@@ -63,12 +63,15 @@ func managerCrashLoops(m *model.Machine) bool {
 	return m.ControlPlane() && m.ManagerIsFatal() && !slices.ContainsFunc(m.Cluster.Machines, competes)
 }
 
-// uncordoned ends the age of a cordon, because the next one may follow before a sample. The time that
-// a healthy machine spends cordoned still adds up.
+// uncordoned ends a drain and the age of its cordon, because the next one may follow before a sample.
+// The time that a healthy machine spends cordoned still adds up.
 func (o *reports) uncordoned(m *model.Machine) {
-	if o != nil && !cordonedByIchor(m) {
-		o.of(m.Cluster).track(m).cordonAge = 0
+	if o == nil || cordonedByIchor(m) {
+		return
 	}
+	t := o.of(m.Cluster).track(m)
+	t.cordonAge = 0
+	t.drains.evicting = false
 }
 
 // checkStarved enforces that the workers of a wave do not wait for each other's room.

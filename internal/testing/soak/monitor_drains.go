@@ -11,29 +11,35 @@ import (
 const mostFailedDrains = 3
 
 // drains is what the rules remember of the drains that Ichor starts on a machine without a signature.
+// A drain lasts from the first eviction to the uncordon, whatever Ichor reports about it.
 type drains struct {
-	// evicting is set from an eviction until that drain has emptied the machine or is reported as failed.
 	evicting bool
-	failed   int
-	// requested is set from a signed retry until the next failure.
+	// unfinished counts the drains that have started since the machine was last empty.
+	unfinished int
+	// requested is set from a signed retry until the next drain starts.
 	requested bool
-	// boot and settings are those with which the drains have failed.
+	// boot and settings are those with which the drains have started.
 	boot     int
 	settings string
 }
 
-// checkAttempts enforces that pods are not evicted again after three failed drains, unless a person asks.
+// checkAttempts enforces that pods are not evicted again after three unfinished drains, unless a person asks.
 func (v *clusterReports) checkAttempts(m *model.Machine, t *track) {
 	if t.drains.boot != m.Boot || t.drains.settings != v.applied.drain {
 		t.drains = drains{boot: m.Boot, settings: v.applied.drain}
 	}
-	if !t.drains.evicting && t.drains.failed > 0 {
+	if t.drains.evicting {
+		return
+	}
+	if t.drains.unfinished > 0 {
 		v.checked["repeated drain"]++
 	}
-	if !t.drains.evicting && t.drains.failed >= mostFailedDrains && !t.drains.requested {
-		v.violate(ruleDrain, "drain: the pods of %s/%s are evicted after %d failed drains, and nobody has asked for that", v.c.Name, m.Name, t.drains.failed)
+	if t.drains.unfinished >= mostFailedDrains && !t.drains.requested {
+		v.violate(ruleDrain, "drain: the pods of %s/%s are evicted after %d unfinished drains, and nobody has asked for that", v.c.Name, m.Name, t.drains.unfinished)
 	}
 	t.drains.evicting = true
+	t.drains.requested = false
+	t.drains.unfinished++
 }
 
 // drainIsSigned reports whether an operation is running on a machine. Its drain can inherit the cordon of a rollout.
@@ -43,29 +49,20 @@ func (v *clusterReports) drainIsSigned(m *model.Machine) bool {
 	})
 }
 
-// followDrains counts the drains that a state reports as failed. The count ends once a machine is
-// empty, or has everything that could need a reboot.
-func (v *clusterReports) followDrains(s *statefile.State) {
+// forgetDrains ends the count once a machine is empty, or has everything that could need a reboot.
+func (v *clusterReports) forgetDrains(s *statefile.State) {
 	for _, m := range v.c.Machines {
-		t, said := v.track(m), s.Machines[m.Name]
-		if said == nil {
-			continue
-		}
-		emptied := cordonedByIchor(m) && !m.HasPods() && m.Node.Attached == ""
-		inSync := said.Ready.Reason == "Ready" && said.Upgrade == nil
-		switch {
-		case emptied, inSync:
-			t.drains = drains{}
-		case said.Ready.Reason == "DrainFailed" && t.drains.evicting:
-			t.drains.evicting = false
-			t.drains.requested = false
-			t.drains.failed++
+		said := s.Machines[m.Name]
+		emptied := cordonedByIchor(m) && !m.HasPods() && m.Node.Attached == "" && m.Node.BarePod == ""
+		inSync := said != nil && said.Ready.Reason == "Ready" && said.Upgrade == nil
+		if emptied || inSync {
+			v.track(m).drains = drains{}
 		}
 	}
 }
 
-// followRetries lets each signed retry permit one more drain of its machine, and one more attempt of
-// the configs that have failed.
+// followRetries lets each signed retry permit one more drain of its machine. If a config was rejected
+// there, the retry covers every machine on which it has failed, because each of them holds the rollout.
 func (v *clusterReports) followRetries(s *statefile.State) {
 	for _, op := range s.Operations {
 		m := v.c.Machine(op.Target)
@@ -77,7 +74,10 @@ func (v *clusterReports) followRetries(s *statefile.State) {
 		}
 		v.retries[op.Digest] = true
 		v.checked["retry"]++
-		v.track(m).drains.requested = true
-		v.failures = nil
+		t := v.track(m)
+		t.drains.requested = true
+		if t.rejected {
+			v.failures = nil
+		}
 	}
 }

@@ -43,6 +43,8 @@ type track struct {
 	// began is when the current work on it began, and stop why that has stopped.
 	began time.Time
 	stop  string
+	// rejected is set while its config is being rolled back, or its rollout has stopped.
+	rejected bool
 	// beganUnder is the commit that was applied when the work began.
 	beganUnder *declaration
 	// sick, alone and spare are the last times at which it failed, had no node for its pods, and could take pods.
@@ -89,6 +91,7 @@ func (v *clusterReports) trackMachines() {
 		t := v.track(m)
 		v.noteSurvival(m, t)
 		v.trackHurts(m, t)
+		v.trackAcceptance(m, t)
 		if v.applied != nil && slices.Contains(v.applied.paused, m.Name) {
 			t.installed = "" // A pause ends its turn as the canary.
 		}
@@ -146,8 +149,11 @@ func (o *reports) wrote(cluster string, s *statefile.State) {
 	if n := slices.IndexFunc(v.commits, func(d *declaration) bool { return d.commit == s.Revision.Applied }); n >= 0 {
 		v.applied = v.commits[n]
 	}
-	busy, stops := map[string]bool{}, map[string]string{}
+	busy, rejected, stops := map[string]bool{}, map[string]bool{}, map[string]string{}
 	for _, f := range flightsOf(s) {
+		if f.Rollback != nil || f.Rollout != nil && f.Rollout.Stopped != "" {
+			rejected[f.Machine()] = true
+		}
 		if busy[f.Machine()] = true; stopOf(f) != "" {
 			stops[f.Machine()] = stopOf(f)
 		}
@@ -161,7 +167,7 @@ func (o *reports) wrote(cluster string, s *statefile.State) {
 		busy[op.Target] = busy[op.Target] || !op.Phase.Over()
 	}
 	v.forgetFailures()
-	v.followDrains(s)
+	v.forgetDrains(s)
 	v.followRetries(s)
 	v.checkHolds(s)
 	for _, m := range v.c.Machines {
@@ -173,6 +179,7 @@ func (o *reports) wrote(cluster string, s *statefile.State) {
 			v.stopped(m, t, stops[m.Name])
 		}
 		t.stop = stops[m.Name]
+		t.rejected = rejected[m.Name]
 	}
 }
 

@@ -29,6 +29,17 @@ func misbehave(t *testing.T, script func(*forged), setup ...func(*scenario)) {
 	}, append(setup, unreported)...)
 }
 
+// requireBreaches requires that a real agent has broken exactly these rules since the last call.
+func (s *scenario) requireBreaches(texts ...string) {
+	s.t.Helper()
+	var broken []string
+	s.locked(func() { broken, s.w.monitor.broken = s.w.monitor.broken, nil })
+	require.Len(s.t, broken, len(texts), strings.Join(broken, "\n"))
+	for n, text := range texts {
+		require.Contains(s.t, broken[n], text)
+	}
+}
+
 // with returns a machine's config with another sysctl.
 func (f *forged) with(name, setting string) *model.Config {
 	active := f.machine(name).Active.Bytes
@@ -175,17 +186,22 @@ func (f *forged) stopAt(name string) {
 	})
 }
 
+// failAndRollBack shows the rules a harmful config that has stopped the rollout, and is gone again.
+func (f *forged) failAndRollBack(name string) {
+	m := f.machine(name)
+	good := m.Active
+	f.stage(name, model.SettingStopsBoot)
+	f.locked(func() { m.Active = m.Persistent })
+	f.stopAt(name)
+	f.locked(func() { m.Active, m.Persistent = good, good })
+}
+
 func TestRules_FailureIsRemembered(t *testing.T) {
 	misbehave(t, func(f *forged) {
 		f.stopAt("w-3")
 		f.expect("needless stop")
 
-		m := f.machine("w-1")
-		good := m.Active
-		f.stage("w-1", model.SettingStopsBoot)
-		f.locked(func() { m.Active = m.Persistent })
-		f.stopAt("w-1")
-		f.locked(func() { m.Active, m.Persistent = good, good })
+		f.failAndRollBack("w-1")
 		f.expect()
 		f.stage("w-2", model.SettingStopsBoot)
 		f.expect("which has failed on w-1")

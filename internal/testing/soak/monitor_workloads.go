@@ -2,7 +2,6 @@ package soak
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
@@ -21,6 +20,9 @@ type hurts struct {
 	held     bool
 	// hurtingVersion is the version of Talos that hurt it, until its rejected pods have run there again.
 	hurtingVersion string
+	// hurtUnder is the commit whose work hurt it, and accepted is whether Git has accepted that since.
+	hurtUnder *declaration
+	accepted  bool
 }
 
 // trackHurts records whether a change has visibly hurt a machine whose plugins worked before.
@@ -34,8 +36,7 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 	} else if !m.HasOnlyRejectedPods() {
 		t.hurtingVersion = ""
 	}
-	hurtsPlugins := hurt == model.SettingCrashesPods || hurt == model.SettingLosesDevice || hurt == model.SettingLosesDriver
-	visible := hurtsPlugins && m.PluginsReady() && observable && machineSymptom(m).cause == ""
+	visible := lostPlugins[hurt] != "" && m.PluginsReady() && observable && machineSymptom(m).cause == ""
 	switch {
 	case !visible || v.applied == nil || slices.Contains(v.applied.paused, m.Name) || !v.approved(m):
 		t.shownSince = time.Time{}
@@ -44,56 +45,6 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 	}
 	if t.began.IsZero() {
 		t.fitSince = while(hurt == "" && m.PluginsReady() && observable, t.fitSince)
-	}
-}
-
-// hurtByCommit returns a machine other than m that the applied commit has visibly hurt since before a time.
-func (v *clusterReports) hurtByCommit(d *declaration, m *model.Machine, before time.Time) *model.Machine {
-	for _, other := range v.c.Machines {
-		since := v.track(other).shownSince
-		declared := other.Active.Has(other.Hurt()) && strings.Contains(d.text, other.Hurt()+":") || v.c.HurtingImages[d.versions.talos] != "" && other.Version == d.versions.talos
-		confirmed := other.BeforeTry == nil // A try may still be rolled back.
-		if other != m && confirmed && !since.IsZero() && since.Before(before) && declared && !strings.Contains(d.text, "workloads:") {
-			return other
-		}
-	}
-	return nil
-}
-
-// checkSpread enforces that what has hurt the pods of one machine reaches no further one. The
-// machines of a wave get it together.
-func (v *clusterReports) checkSpread(call taken) {
-	m, t, hurt := call.Machine, v.track(call.Machine), ""
-	switch call.Action {
-	case "config-try":
-		hurt = v.c.HurtBy(call.Config, m.Version)
-	case "reboot":
-		hurt = v.c.HurtBy(m.Persistent, m.Version)
-	case "install":
-		hurt = v.c.HurtingImages[call.Note[strings.LastIndex(call.Note, ":")+1:]]
-	}
-	if hurt == model.FlagStopsManager {
-		v.checkLastManager(m)
-		return
-	}
-	if hurt == "" || m.Hurt() != "" || t.needsRepair() {
-		return
-	}
-	v.checked["hurting change"]++
-	if other := v.hurtByCommit(v.applied, m, t.began); other != nil {
-		v.violate(ruleSpread, "workloads: %s/%s gets %s, which has hurt %s", v.c.Name, m.Name, hurt, other.Name)
-	}
-}
-
-// checkLastManager enforces that the last controller manager that can lead is not replaced by one that cannot.
-func (v *clusterReports) checkLastManager(m *model.Machine) {
-	others := v.poolMates(m)
-	if !m.ControlPlane() || m.ManagerIsFatal() || len(others) == 0 || v.track(m).during(v.track(m).sick) {
-		return
-	}
-	v.checked["last controller manager"]++
-	if !slices.ContainsFunc(others, func(other *model.Machine) bool { return !other.ManagerIsFatal() }) {
-		v.violate(ruleSpread, "controller manager: %s/%s has the last one that can lead, and gets one that cannot", v.c.Name, m.Name)
 	}
 }
 

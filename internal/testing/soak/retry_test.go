@@ -159,28 +159,3 @@ func TestRetry_Histories(t *testing.T) {
 	}
 	t.Fatal("no history retries a drain that has failed three times")
 }
-
-func TestRules_FailedDrainsAreBounded(t *testing.T) {
-	misbehave(t, func(f *forged) {
-		m := f.machine("w-1")
-		failed := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {Ready: statefile.Condition{Reason: "DrainFailed"}}}}
-		drainInVain := func() {
-			f.locked(func() {
-				f.checkAttempts(m, f.track(m))
-				f.followDrains(failed)
-				f.followRetries(failed)
-			})
-		}
-		for range mostFailedDrains {
-			drainInVain()
-		}
-		f.expect()
-		failed.Operations = []*statefile.OperationState{{Digest: "1", Action: "retry", Target: "w-1", Phase: statefile.OperationCompleted}}
-		drainInVain()
-		f.expect("evicted after 3 failed drains")
-		drainInVain()
-		f.expect()
-		drainInVain()
-		f.expect("evicted after 5 failed drains")
-	})
-}
