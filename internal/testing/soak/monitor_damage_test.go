@@ -13,16 +13,23 @@ import (
 // The agent's check is off in a spelling that the rule does not read, so the rule sees an agent that misses every harm.
 func TestLong_RulesFindEachFalseSuccess(t *testing.T) {
 	t.Parallel()
+	carriers := map[string]carrier{}
 	for _, harm := range harms {
-		t.Run(harm.name, func(t *testing.T) {
+		carriers[harm.name] = harm.carriers[0]
+	}
+	for _, by := range laterHarms {
+		carriers[by.name] = by
+	}
+	for harm, by := range carriers {
+		t.Run(harm, func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 2, func(s *scenario) {
 				s.startWorkload(model.Workload{Name: "web", Selector: "pool=apps"}, 2)
-				if harm.name == "dead-mirror" { // It takes down only the pods that move.
+				if harm == "dead-mirror" { // It takes down only the pods that move.
 					s.cluster.reboot++
 					s.commitToWorkers(mirrorPatch(model.DeadMirror))
 				} else {
-					harm.carriers[0].commit(s, harm.name)
+					by.commit(s, harm)
 				}
 				s.requireVerdict(statefile.ResultSuccess, "")
 				s.locked(func() {
