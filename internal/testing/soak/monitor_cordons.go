@@ -69,9 +69,9 @@ func (o *reports) uncordoned(m *model.Machine) {
 	if o == nil || cordonedByIchor(m) {
 		return
 	}
-	t := o.of(m.Cluster).track(m)
-	t.cordonAge = 0
-	t.drains.evicting = false
+	v := o.of(m.Cluster)
+	v.track(m).cordonAge = 0
+	v.endDrain(m, v.track(m))
 }
 
 // checkStarved enforces that the workers of a wave do not wait for each other's room.

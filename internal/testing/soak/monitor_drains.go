@@ -2,6 +2,7 @@ package soak
 
 import (
 	"slices"
+	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
@@ -14,10 +15,12 @@ const mostFailedDrains = 3
 // A drain lasts from the first eviction to the uncordon, whatever Ichor reports about it.
 type drains struct {
 	evicting bool
-	// unfinished counts the drains that have started since the machine was last empty.
+	// inWave is whether another machine was cordoned at the last eviction.
+	inWave bool
+	// unfinished counts the drains that have ended since the machine was last empty.
 	unfinished int
-	// requested is set from a signed retry until the next drain starts.
-	requested bool
+	// permitted is the number of drains that signed retries allow, or zero.
+	permitted int
 	// boot and settings are those with which the drains have started.
 	boot     int
 	settings string
@@ -28,18 +31,29 @@ func (v *clusterReports) checkAttempts(m *model.Machine, t *track) {
 	if t.drains.boot != m.Boot || t.drains.settings != v.applied.drain {
 		t.drains = drains{boot: m.Boot, settings: v.applied.drain}
 	}
+	t.drains.inWave = slices.ContainsFunc(v.c.Machines, func(other *model.Machine) bool { return other != m && cordonedUnsigned(other) })
 	if t.drains.evicting {
 		return
 	}
+	t.drains.evicting = true
 	if t.drains.unfinished > 0 {
 		v.checked["repeated drain"]++
 	}
-	if t.drains.unfinished >= mostFailedDrains && !t.drains.requested {
+	if t.drains.unfinished >= max(mostFailedDrains, t.drains.permitted) {
 		v.violate(ruleDrain, "drain: the pods of %s/%s are evicted after %d unfinished drains, and nobody has asked for that", v.c.Name, m.Name, t.drains.unfinished)
 	}
-	t.drains.evicting = true
-	t.drains.requested = false
-	t.drains.unfinished++
+}
+
+// endDrain counts a drain at its uncordon. One that gives way to the user's policy or to its wave uses no attempt.
+func (v *clusterReports) endDrain(m *model.Machine, t *track) {
+	if !t.drains.evicting {
+		return
+	}
+	t.drains.evicting = false
+	forbidden := v.applied.holds(v.c.Name, m.Name) || v.applied.manual || v.applied.frozen(time.Now())
+	if !forbidden && !t.drains.inWave {
+		t.drains.unfinished++
+	}
 }
 
 // drainIsSigned reports whether an operation is running on a machine. Its drain can inherit the cordon of a rollout.
@@ -75,7 +89,10 @@ func (v *clusterReports) followRetries(s *statefile.State) {
 		v.retries[op.Digest] = true
 		v.checked["retry"]++
 		t := v.track(m)
-		t.drains.requested = true
+		t.drains.permitted = t.drains.unfinished + 1
+		if t.drains.evicting { // The failed drain still awaits its uncordon.
+			t.drains.permitted++
+		}
 		if t.rejected {
 			v.failures = nil
 		}

@@ -35,6 +35,9 @@ func (f *forged) evictAndUncordon(name string) {
 func TestRules_UnfinishedDrainsAreBounded(t *testing.T) {
 	misbehave(t, func(f *forged) {
 		f.holdDrain("w-1")
+		f.applied.manual = true
+		f.evictAndUncordon("w-1") // It gives way to the policy, so it does not count.
+		f.applied.manual = false
 		for range mostFailedDrains {
 			f.evictAndUncordon("w-1")
 		}
@@ -71,11 +74,11 @@ func TestRules_FindAnAgentThatRepeatsADrain(t *testing.T) {
 		for drains := 1; drains <= mostFailedDrains; drains++ {
 			require.True(t, s.until(time.Hour, func() bool { return s.cordonsOf("w-1") == drains }))
 			s.sleep(time.Minute)
-			s.requireBreaches()
+			s.requireBreaches(ruleDrain)
 			s.pushLive()
 		}
 		s.sleep(5 * time.Minute)
-		s.requireBreaches("w-1 are evicted after 3 unfinished drains")
+		s.requireBreaches(ruleDrain, "w-1 are evicted after 3 unfinished drains")
 	}, func(s *scenario) { s.w.sabotage = forgetsDrains })
 }
 

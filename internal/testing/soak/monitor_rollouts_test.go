@@ -29,11 +29,19 @@ func misbehave(t *testing.T, script func(*forged), setup ...func(*scenario)) {
 	}, append(setup, unreported)...)
 }
 
-// requireBreaches requires that a real agent has broken exactly these rules since the last call.
-func (s *scenario) requireBreaches(texts ...string) {
+// requireBreaches requires exactly these breaches of a rule since the last call. A broken agent may break other rules too.
+func (s *scenario) requireBreaches(of rule, texts ...string) {
 	s.t.Helper()
 	var broken []string
-	s.locked(func() { broken, s.w.monitor.broken = s.w.monitor.broken, nil })
+	s.locked(func() {
+		for _, b := range s.w.monitor.breaches {
+			if b.rule == of {
+				broken = append(broken, b.text)
+			}
+		}
+		s.w.monitor.breaches = nil
+		s.w.monitor.broken = nil
+	})
 	require.Len(s.t, broken, len(texts), strings.Join(broken, "\n"))
 	for n, text := range texts {
 		require.Contains(s.t, broken[n], text)
