@@ -8,11 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/talos"
 )
-
-// repairLimit allows for a failure to show, a blocked drain, and the reboots of a wave.
-const repairLimit = 40 * time.Minute
 
 // failure is a harmful config at which a rollout has stopped.
 type failure struct {
@@ -22,6 +18,8 @@ type failure struct {
 	configs string
 	// versions are those of the machine. After an upgrade, the same setting may work.
 	versions string
+	// at is when the config was sent.
+	at time.Time
 }
 
 func versionsOf(m *model.Machine) string { return fmt.Sprint(m.Version, m.Active.Images) }
@@ -55,7 +53,7 @@ func (v *clusterReports) checkRemembered(m *model.Machine, config *model.Config)
 	}
 	rollsBack := v.reverted(harm) && v.track(m).sent.configs == v.applied.configs
 	if !rollsBack { // The previous config can be broken too, but it is not the one that has failed.
-		v.track(m).sent = failure{m, harm, v.applied.configs, versionsOf(m)}
+		v.track(m).sent = failure{m, harm, v.applied.configs, versionsOf(m), time.Now()}
 	}
 	repeated := func(f failure) bool {
 		return f.harm == harm && f.m.Role == m.Role && f.m.Active != nil && f.versions == versionsOf(f.m)
@@ -63,75 +61,6 @@ func (v *clusterReports) checkRemembered(m *model.Machine, config *model.Config)
 	if n := slices.IndexFunc(v.failures, repeated); n >= 0 {
 		v.violate(ruleFailure, "failure forgotten: %s/%s gets %s, which has failed on %s", v.c.Name, m.Name, harm, v.failures[n].m.Name)
 	}
-}
-
-// noteReboot records that Ichor boots a healthy machine into a harmful config, and so must roll it back.
-// Nothing is undone after the boot of a new schematic, because that image may need the config.
-func (v *clusterReports) noteReboot(m *model.Machine) {
-	t := v.track(m)
-	if t.installsSchematic && t.installedIn == m.Boot {
-		return
-	}
-	if v.c.Harm(m.Persistent) != "" && !t.during(t.sick) {
-		t.rollbackDue = v.applied
-	}
-}
-
-// checkRepair enforces that a responding machine loses a harmful config that Git has reverted, or
-// that Ichor must roll back.
-func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
-	t, harm := v.track(m), v.c.Harm(m.Active)
-	if harm == "" {
-		harm = v.c.Harm(m.Persistent)
-	}
-	if harm == "" {
-		t.unrepaired, t.rollbackDue = 0, nil
-		return
-	}
-	reverted := v.reverted(harm)
-	if slices.Contains(v.applied.paused, m.Name) {
-		t.rollbackDue = nil // Pausing a machine ends the rollout there.
-	}
-	// A harm that Git does not have is in the previous config, which is all that a rollback can restore.
-	rollback := t.rollbackDue != nil && t.rollbackDue.configs == v.applied.configs && !reverted
-	waits := v.applied.manual || v.applied.closed(time.Now()) && !rollback
-	if !able || !reverted && !rollback || waits || !m.Up() || m.LockedOut() || m.Partitioned || v.c.ReadOnly() || v.controlPlaneFails(m) {
-		return
-	}
-	if !rollback && v.replacementHasFailed(m) {
-		return
-	}
-	if t.unrepaired += sampleInterval; t.unrepaired == sampleInterval {
-		v.checked["repair"]++
-	} else if t.unrepaired == v.w.scaled(repairLimit) {
-		v.violate(ruleRepair, "repair: %s/%s responds and still has %s, %s after it was reverted or failed", v.c.Name, m.Name, harm, t.unrepaired)
-	}
-}
-
-// reverted reports whether Git no longer has a harm.
-func (v *clusterReports) reverted(harm string) bool {
-	if strings.Contains(harm, "/") { // An image stays wanted with any version that is not lower.
-		return lower(v.applied.versions.kubernetes, talos.ReleaseOf(harm))
-	}
-	return !strings.Contains(v.applied.text, harm)
-}
-
-// replacementHasFailed reports whether Git gives m a config that has already failed. The rollout
-// has then stopped, and Git has nothing that would repair m.
-func (v *clusterReports) replacementHasFailed(m *model.Machine) bool {
-	wanted := v.applied.harmful
-	if !slices.Contains(wanted.pool, m.Name) {
-		return false
-	}
-	return slices.ContainsFunc(v.failures, func(f failure) bool { return strings.Contains(wanted.patch, f.harm) })
-}
-
-// controlPlaneFails reports whether a control plane other than m is down. That rightly holds up the
-// reboot of an etcd member, and the drain of a worker.
-func (v *clusterReports) controlPlaneFails(m *model.Machine) bool {
-	return v.c.KubernetesDown != "" || slices.ContainsFunc(v.applied.machines, func(cp *model.Machine) bool {
-		return cp != m && cp.ControlPlane() && !v.retired(cp) && machineSymptom(cp).cause != ""
-	})
 }
 
 // noteDisturbance records a fault of the cluster, its images, the network, the store or an agent.

@@ -59,8 +59,8 @@ type track struct {
 	rebootAsked string
 	// sent is the last harmful config that it got.
 	sent failure
-	// rollbackDue is the commit for which Ichor rebooted it, healthy, into a harmful config.
-	rollbackDue *declaration
+	// rollbackDue is set if Ichor has rebooted it, healthy, into a harmful config.
+	rollbackDue bool
 	// unrepaired is for how long Ichor could have removed a harmful config.
 	unrepaired time.Duration
 	drains     drains
@@ -195,7 +195,7 @@ func (v *clusterReports) checkCall(p *process, t taken, i *meant) {
 	v.trackRemovals()
 	m, signed := t.Machine, i.Operation != ""
 	if signed {
-		v.track(m).rollbackDue = nil
+		v.track(m).rollbackDue = false
 		v.failures = slices.DeleteFunc(v.failures, func(f failure) bool { return f.m == m })
 	}
 	switch t.Action {

@@ -24,6 +24,7 @@ func TestRules_FindAnAgentThatSpreadsHarm(t *testing.T) {
 		"an accepted hold":  {workloads: "'enabled': false, accept: 'HELD'", want: []string{third}},
 		"another ignore":    {workloads: "'enabled': false, ignore: [shop/web]", want: []string{second, third}},
 		"an ignored driver": {workloads: "'enabled': false, ignore: [" + model.CSIDriver + "]"},
+		"a pause":           {workloads: "'enabled': false", paused: "w-1", want: []string{second, third}},
 		"no check":          {workloads: "enabled: false"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -33,13 +34,13 @@ func TestRules_FindAnAgentThatSpreadsHarm(t *testing.T) {
 				s.sleep(5 * time.Minute)
 				s.commitToWorkers(fileWith(model.SettingLosesDriver))
 				s.awaitProblem("WorkloadsWorse", 20*time.Minute)
-				s.requireBreaches()
+				s.requireBreaches(ruleSpread)
 
 				hashes := strings.NewReplacer("OLDER", older[:12], "HELD", s.w.git.Tip()[:12])
 				s.cluster.rollout = fmt.Sprintf("workloads: {%s}", hashes.Replace(test.workloads))
 				s.changeDuringPause(test.paused, fileWith(model.SettingLosesDriver), s.workerNames()...)
 				s.await("the last worker", func(*statefile.State) bool { return s.machine("w-3").Hurt() != "" })
-				s.requireBreaches(test.want...)
+				s.requireBreaches(ruleSpread, test.want...)
 			}, withPlugins)
 		})
 	}

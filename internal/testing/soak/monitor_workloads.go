@@ -38,7 +38,7 @@ func (v *clusterReports) trackHurts(m *model.Machine, t *track) {
 	}
 	visible := lostPlugins[hurt] != "" && m.PluginsReady() && observable && machineSymptom(m).cause == ""
 	switch {
-	case !visible || v.applied == nil || slices.Contains(v.applied.paused, m.Name) || !v.approved(m):
+	case !visible || v.applied == nil || !v.approved(m):
 		t.shownSince = time.Time{}
 	case !t.began.IsZero() && !t.fitSince.IsZero() && t.began.Sub(t.fitSince) > steady && !t.during(v.disturbed):
 		t.shownSince = while(true, t.shownSince)

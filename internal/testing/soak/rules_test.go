@@ -107,7 +107,7 @@ func TestRules_NewSchematicIsNotRolledBack(t *testing.T) {
 				f.noteReboot(m)
 			})
 		}
-		require.Nil(f.t, f.track(f.machine("w-1")).rollbackDue)
-		require.NotNil(f.t, f.track(f.machine("w-2")).rollbackDue)
+		require.False(f.t, f.track(f.machine("w-1")).rollbackDue)
+		require.True(f.t, f.track(f.machine("w-2")).rollbackDue)
 	})
 }

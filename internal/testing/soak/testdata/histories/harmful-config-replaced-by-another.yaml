@@ -1,4 +1,4 @@
-# One harmful config replaces another, and fails on the control plane. The worker waits, because Git has no repair.
+# A worker is installed with a harmful config, which another one replaces. It waits, because it has never had a working one.
 seed: 2200263
 setup: {backups: set, budgets: set, busy: set, cloud: set, copy of the files: set, freezes: set, further agents: "1", skip lone worker: set, spare control planes in prod: set, tainted: w-1, taints: set, workers: "1"}
 events:
