@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -78,6 +79,24 @@ func TestFullEtcd_RepairOvertakesOtherWork(t *testing.T) {
 				s.await("the remedy", func(state *statefile.State) bool { return state.Ready.Reason == "EtcdNoSpace" && state.Lock == nil })
 				s.raiseQuota()
 				s.await("the rest", func(*statefile.State) bool { return len(s.unsettledCluster(s.cluster)) == 0 })
+			})
+		})
+	}
+}
+
+func TestFullEtcd_RepairWaitsUntilATryReverts(t *testing.T) {
+	t.Parallel()
+	for name, patch := range map[string]string{"harmful": kubeletFlag(model.FlagStopsKubelet), "harmless": kubeletFlag("valid")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 3, 0, func(s *scenario) {
+				s.commit(patch)
+				s.awaitCallTo("config-try", "cp-1")
+				s.fill(99)
+				s.seeToQuota(s.cluster, s.state())
+				s.awaitCallTo("config-stage", "cp-2")
+				s.locked(func() { require.Nil(t, s.machine("cp-1").BeforeTry) })
+				require.Empty(t, s.calls("config-confirm"), "a try cannot be verified during an alarm")
 			})
 		})
 	}

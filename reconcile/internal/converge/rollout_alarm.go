@@ -6,8 +6,9 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// yieldsToAlarm reports whether the rollout of a held change ends, to start again after the alarm. A tried
-// config reverts by itself. A reboot is awaited, and a stop is kept unless it would hold the repair.
+// yieldsToAlarm reports whether the rollout of a held change ends, to start again after the alarm. A reboot is
+// awaited, and a stop is kept unless it would hold the repair. A try is awaited until it reverts, because the
+// repair would otherwise take the same untested config to a second machine.
 func yieldsToAlarm(d *steps.Decision, r *statefile.RolloutState) bool {
 	if !admit.HeldByAlarm(d, r.Machine) {
 		return false
@@ -15,5 +16,5 @@ func yieldsToAlarm(d *steps.Decision, r *statefile.RolloutState) bool {
 	if phaseOf(r).stopped() {
 		return admit.EtcdChangePending(d)
 	}
-	return phaseOf(r) != returning
+	return phaseOf(r) != returning && !tries(r, d.In.Seen[r.Machine].Config)
 }
