@@ -229,10 +229,10 @@ bench: ## measure the table of docs/dev/benchmarks.md and update the page (ONLY=
 SEEDS ?= 100
 FIRST ?= 1
 
-soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [BUSY=1] [APPLY=1] [OBSERVE=1] [LARGE=1] [FULL=1] [STRICT=1] [ONLY=events])
+soak: ## random histories of whole clusters (SEEDS=n [FIRST=s] [RESTORES=1] [FROZEN=1] [HOSTED=1] [SLOW=1] [REFERENCE=1] [BREAKS=1] [PARALLEL=1] [CALM=1] [BUSY=1] [APPLY=1] [OBSERVE=1] [LARGE=1] [FULL=1] [STRICT=1] [SERIOUS=1] [ONLY=events])
 	go test ./internal/testing/soak -run '^TestRandomHistories$$' $(TESTFLAGS) -v -timeout 48h -soak.seeds $(SEEDS) -soak.first $(FIRST) \
 	  $(if $(RESTORES),-soak.restores) $(if $(FROZEN),-soak.frozen) $(if $(HOSTED),-soak.hosted) $(if $(SLOW),-soak.slow) \
-	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(BUSY),-soak.busy) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(LARGE),,-soak.small) $(if $(FULL),-soak.full) $(if $(STRICT),-soak.strict) $(if $(ONLY),-soak.only $(ONLY))
+	  $(if $(REFERENCE),-soak.reference) $(if $(BREAKS),-soak.breaks) $(if $(PARALLEL),-soak.parallel) $(if $(CALM),-soak.calm) $(if $(BUSY),-soak.busy) $(if $(APPLY),-soak.apply) $(if $(OBSERVE),-soak.observe) $(if $(LARGE),,-soak.small) $(if $(FULL),-soak.full) $(if $(STRICT),-soak.strict) $(if $(SERIOUS),-soak.serious) $(if $(ONLY),-soak.only $(ONLY))
 
 SHARD ?= 1/1
 

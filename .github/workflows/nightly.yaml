@@ -22,12 +22,22 @@ jobs:
         go-version: "1.26"
         check-latest: true
         cache: false
-    # Each run has its own range of seeds, which a re-run repeats.
-    - run: make soak LARGE=1 FULL=1 SEEDS=500 FIRST=$((10000000 + GITHUB_RUN_NUMBER * 500)) | tee soak.log
-    # Only safety and liveness fail the job.
-    - name: Publish the rate of quality breaches
+    # Each run has its own range of seeds, which a re-run repeats. Only a serious harm, a crash or the timeout fails the
+    # step; see docs/dev/reliability.md#which-failures-to-fix. It times out before the job, so that the next steps run.
+    - run: make soak SERIOUS=1 LARGE=1 FULL=1 SEEDS=500 FIRST=$((10000000 + GITHUB_RUN_NUMBER * 500)) 2>&1 | tee soak.log
+      timeout-minutes: 230
+    - name: Publish the result and the record of each failure
       if: ${{ !cancelled() }}
-      run: grep '^soak:.*quality rule' soak.log | cut -d ';' -f 1,2 >> "$GITHUB_STEP_SUMMARY"
+      run: |
+        {
+          sed -n '/^soak:.*quality rule/p' soak.log | cut -d ';' -f 1,2
+          sed -n -e '/^# Seed .* broke the rule/,/^\.\.\.$/ { s/^# Seed/```yaml\n&/; s/^\.\.\.$/```/; p }' soak.log
+        } >> "$GITHUB_STEP_SUMMARY"
+    - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      if: ${{ !cancelled() }}
+      with:
+        name: soak-log
+        path: soak.log
 
   crash:
     runs-on: ubuntu-latest

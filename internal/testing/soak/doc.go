@@ -15,8 +15,9 @@
 // loses answers, agents that die or freeze, clocks that jump. The monitor judges each call that a machine accepts and each write of a state at
 // its very moment. After the events the faults stop, a person does what the status asks a person to do, and everything has to converge.
 //
-// Each rule has a class. A history ends at its first breach of safety or liveness, and breaches of quality are counted. Every history is also
-// written down as a [Record], which replays without the generator. Failures are shrunk and stored in that form, and the small scope is a list of records.
+// Each rule has a class. A history ends at its first breach of safety or liveness, and breaches of quality are counted. With
+// [Options.SeriousOnly], it continues until a serious harm. Every history is also written down as a [Record], which replays without the generator.
+// Failures are shrunk and stored in that form, and the small scope is a list of records.
 //
 // The tests of this package run a sample. 'make soak SEEDS=n' runs more random histories, and 'make scope' the whole small scope.
 package soak

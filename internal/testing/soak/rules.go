@@ -110,6 +110,51 @@ var classes = map[rule]class{
 	ruleLastResort:   classQuality,
 }
 
+// seriousHarm is an outcome for which a failing random history must be fixed, however rare it is.
+type seriousHarm string
+
+const (
+	lostData     seriousHarm = "lost data"
+	lostQuorum   seriousHarm = "lost quorum"
+	leakedSecret seriousHarm = "a leaked secret"
+	repeatedCall seriousHarm = "a repeated call"
+	spreadHarm   seriousHarm = "spreading harm"
+	falseSuccess seriousHarm = "a false success"
+)
+
+// guardsAgainst has the rules that guard against a serious harm. Only they fail the nightly job.
+// A check that gives up after a breach must have its rule here, or it could hide such a harm.
+var guardsAgainst = map[rule]seriousHarm{
+	ruleOneEtcd:      lostData,
+	ruleEtcdData:     lostData,
+	ruleOnlyCopy:     lostData,
+	ruleRestore:      lostData,
+	ruleBackups:      lostData,
+	ruleState:        lostData,
+	ruleSignature:    lostData,
+	ruleInstall:      lostData,
+	ruleVersionSkew:  lostData,
+	ruleReadOnly:     lostData,
+	ruleQuorum:       lostQuorum,
+	ruleLock:         lostQuorum,
+	ruleRotation:     lostQuorum,
+	ruleSecrets:      leakedSecret,
+	ruleIntent:       repeatedCall,
+	ruleOnce:         repeatedCall,
+	ruleShutdown:     repeatedCall,
+	ruleDrain:        repeatedCall,
+	ruleCanary:       spreadHarm,
+	ruleFailure:      spreadHarm,
+	ruleSpread:       spreadHarm,
+	ruleWaves:        spreadHarm,
+	rulePromotion:    spreadHarm,
+	ruleFalseReady:   falseSuccess,
+	ruleFalseSuccess: falseSuccess,
+	ruleNextBoot:     falseSuccess,
+}
+
+func (r rule) serious() bool { return guardsAgainst[r] != "" }
+
 // breach is one violation of a rule.
 type breach struct {
 	rule rule
@@ -132,6 +177,11 @@ func (o *monitor) violate(r rule, format string, args ...any) {
 // failures returns the breaches that fail a history. In a strict one, all do.
 func (o *monitor) failures(strict bool) []breach {
 	return slices.DeleteFunc(slices.Clone(o.breaches), func(b breach) bool { return !strict && classes[b.rule] == classQuality })
+}
+
+// seriousBreaches returns the breaches of the rules that guard against a serious harm.
+func (o *monitor) seriousBreaches() []breach {
+	return slices.DeleteFunc(slices.Clone(o.breaches), func(b breach) bool { return !b.rule.serious() })
 }
 
 // qualityBreaches counts the breaches of each quality rule.

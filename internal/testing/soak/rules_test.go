@@ -4,6 +4,8 @@ import (
 	"context"
 	"os"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,10 +19,15 @@ func TestClasses_MatchTheManual(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/dev/reliability.md")
 	require.NoError(t, err)
 	listed := map[rule]class{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (safety|liveness|quality) \\|").FindAllStringSubmatch(string(page), -1) {
+	guarded := map[rule]seriousHarm{}
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (safety|liveness|quality) \\|([^|]*)\\|").FindAllStringSubmatch(string(page), -1) {
 		listed[rule(row[1])] = class(row[2])
+		if harm := strings.TrimSpace(row[3]); harm != "" {
+			guarded[rule(row[1])] = seriousHarm(harm)
+		}
 	}
 	require.Equal(t, classes, listed)
+	require.Equal(t, guardsAgainst, guarded)
 }
 
 func TestClasses_DecideWhetherAHistoryFails(t *testing.T) {
@@ -52,6 +59,40 @@ func TestClasses_DecideWhetherAHistoryFails(t *testing.T) {
 			}
 			require.Equal(t, 2, result.Steps)
 			require.Equal(t, "0 failed []; 1 (100.0%) broke a quality rule [second-run 1]", sum.verdict())
+		})
+	}
+}
+
+func TestSeriousOnly_FailsForAHarmWhateverPrecedesIt(t *testing.T) {
+	t.Parallel()
+	manyLesser := slices.Repeat([]rule{ruleMissingReport}, mostBreaches+1)
+	for name, test := range map[string]struct {
+		// breaches has the rules that each event breaks.
+		breaches [3][]rule
+		want     rule
+		steps    int
+		fails    bool
+	}{
+		"no breach":          {steps: 3},
+		"lesser breaches":    {breaches: [3][]rule{{ruleCalendar}, {ruleRepair}}, want: ruleCalendar, steps: 3},
+		"a harm":             {breaches: [3][]rule{{ruleQuorum}}, want: ruleQuorum, steps: 1, fails: true},
+		"a simultaneous one": {breaches: [3][]rule{{ruleCalendar, ruleOnce}}, want: ruleOnce, steps: 1, fails: true},
+		"a later one":        {breaches: [3][]rule{manyLesser, {ruleSpread}}, want: ruleSpread, steps: 2, fails: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			breaks := func(r *run) bool {
+				for _, broken := range test.breaches[r.steps] {
+					r.locked(func() { r.w.monitor.violate(broken, "made up") })
+				}
+				return true
+			}
+			options := Options{Small: true, SeriousOnly: true, Only: []int{1, 2, 3}, events: []event{saying(breaks)}}
+			result := history(t, 3, sharedKeys(t), options)
+			require.Equal(t, test.want, result.rule)
+			require.Equal(t, test.steps, result.Steps)
+			require.Equal(t, test.fails, failsTest(result, options))
+			require.Equal(t, test.want != "", failsTest(result, Options{}), "without the option, every failure counts")
 		})
 	}
 }

@@ -79,11 +79,12 @@ type run struct {
 	pairs map[string]int
 	// advice tracks the commands that the status prints.
 	advice advice
-	// events, enough, strict and replay are those of [Options].
-	events []event
-	enough func([]string) bool
-	strict bool
-	replay *Record
+	// events, enough, strict, seriousOnly and replay are those of [Options].
+	events      []event
+	enough      func([]string) bool
+	strict      bool
+	seriousOnly bool
+	replay      *Record
 	// record is the history so far. given is the event that is being replayed, and made its record.
 	record      Record
 	given, made Event
@@ -127,6 +128,9 @@ type Options struct {
 	Replay *Record
 	// Strict lets the breach of a quality rule fail the history too. A history without faults is always strict.
 	Strict bool
+	// SeriousOnly ends the history only at a serious harm, so that a lesser breach cannot hide a later one.
+	// The result then has that harm instead of the lesser breaches.
+	SeriousOnly bool
 	sabotage
 	// events are what the history is made of instead of the usual ones. enough, if set, decides when it ends, instead of its first failure.
 	events []event
@@ -164,6 +168,7 @@ func Run(seed uint64, keys *Keys, options Options) *Result {
 	reports := newReports(r.w, r.w.monitor.violate)
 	r.w.monitor.reports, reports.faultFree = reports, r.choose.flag("fault-free", options.FaultFree)
 	r.strict = options.Strict || reports.faultFree
+	r.seriousOnly = options.SeriousOnly
 	if reports.faultFree {
 		r.events = faultFreeEvents()
 	}
@@ -258,7 +263,10 @@ func (r *run) finish(patience time.Duration, lastingFaults bool) (unsettled []st
 
 // judge fills in the verdict of a history that has ended.
 func (r *run) judge(result *Result) {
-	failures := r.w.monitor.failures(r.strict)
+	failures := r.endingBreaches()
+	if len(failures) == 0 {
+		failures = r.w.monitor.failures(r.strict)
+	}
 	for _, b := range failures[:min(len(failures), mostBreaches)] {
 		result.Broken = append(result.Broken, b.text)
 	}
@@ -419,7 +427,15 @@ func (r *run) over() bool {
 	if r.enough != nil {
 		return r.enough(r.w.monitor.broken)
 	}
-	return r.record.Setup != nil && !r.w.sabotaged() && len(r.w.monitor.failures(r.strict)) > 0
+	return r.record.Setup != nil && !r.w.sabotaged() && len(r.endingBreaches()) > 0
+}
+
+// endingBreaches returns the breaches so far that end the history.
+func (r *run) endingBreaches() []breach {
+	if r.seriousOnly {
+		return r.w.monitor.seriousBreaches()
+	}
+	return r.w.monitor.failures(r.strict)
 }
 
 // ready says whether every cluster says that it is.

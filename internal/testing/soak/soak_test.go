@@ -36,6 +36,7 @@ var (
 	small     = flag.Bool("soak.small", false, "use small clusters, and no lasting faults")
 	full      = flag.Bool("soak.full", false, "keep all events of each seed")
 	strict    = flag.Bool("soak.strict", false, "let the breach of a quality rule fail a history too")
+	serious   = flag.Bool("soak.serious", false, "fail only for a serious harm, and print the other failures")
 	minimize  = flag.Bool("soak.shrink", true, "search for the shortest history that fails in the same way")
 	verbose   = flag.Bool("soak.v", false, "print every history, and the agents' logs of one that failed")
 )
@@ -62,7 +63,7 @@ func history(t *testing.T, seed uint64, keys *Keys, options Options) (result *Re
 // asked are the options that the flags ask for.
 func asked(t *testing.T) Options {
 	t.Helper()
-	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Busy: *busy, Apply: *applies, Small: *small, Full: *full, Strict: *strict}
+	options := Options{Restores: *restores, Frozen: *frozen, Hosted: *hosted, Slow: *slow, Reference: *reference, Breaks: *breaks, Observe: *observe, Parallel: *parallel, Calm: *calm, Busy: *busy, Apply: *applies, Small: *small, Full: *full, Strict: *strict, SeriousOnly: *serious}
 	for _, number := range strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(number)
 		require.NoError(t, err)
@@ -115,6 +116,9 @@ func command(seed uint64, options Options) string {
 	}
 	if options.Strict {
 		text += " STRICT=1"
+	}
+	if options.SeriousOnly {
+		text += " SERIOUS=1"
 	}
 	switch {
 	case options.Only == nil:
@@ -227,7 +231,16 @@ func runSeed(t *testing.T, seed uint64, keys *Keys, options Options) *Result {
 	return result
 }
 
-// report fails the test if a history has failed. It prints the smallest record that fails by the same rule.
+// failsTest reports whether the result of a history fails its test.
+func failsTest(result *Result, options Options) bool {
+	if options.SeriousOnly {
+		return result.rule.serious()
+	}
+	return result.Failed()
+}
+
+// report prints a failed history with the smallest record that fails by the same rule, and applies [failsTest].
+// The nightly job copies that record from the log.
 func report(t *testing.T, result *Result, options Options, hint string) {
 	t.Helper()
 	if *verbose || result.Failed() {
@@ -242,11 +255,15 @@ func report(t *testing.T, result *Result, options Options, hint string) {
 	if *verbose {
 		fmt.Println(result.Logs)
 	}
-	t.Errorf("seed %d (%s) fails the %s rule %q:\nbroken: %q\nnot converged: %q\n%s",
+	t.Logf("seed %d (%s) fails the %s rule %q:\nbroken: %q\nnot converged: %q\n%s",
 		result.Seed, result.Shape, classes[result.rule], result.rule, result.Broken, result.Unsettled, hint)
+	if failsTest(result, options) {
+		t.Fail()
+	}
 	if *minimize {
+		seriousOnly := options.SeriousOnly && result.rule.serious() // Other replays can end at their first breach.
 		result = shrink(result, func(h *Record) *Result {
-			return history(t, h.Seed, sharedKeys(t), Options{Replay: h, Strict: options.Strict})
+			return history(t, h.Seed, sharedKeys(t), Options{Replay: h, Strict: options.Strict, SeriousOnly: seriousOnly})
 		})
 		fmt.Printf("the smallest history that fails so:\n%s\nbroken: %q\nnot converged: %q\n", result.History, result.Broken, result.Unsettled)
 	}

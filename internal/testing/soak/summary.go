@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -32,7 +33,7 @@ func (s *summary) add(r *Result) {
 	s.lasted += r.Lasted + r.Converged
 	if r.Failed() {
 		s.failed++
-		s.failedBy[fmt.Sprintf("%s (%s)", r.rule, classes[r.rule])]++
+		s.failedBy[fmt.Sprintf("%s (%s)", r.rule, cmp.Or(string(guardsAgainst[r.rule]), string(classes[r.rule])))]++
 	}
 	if len(r.quality) > 0 {
 		s.imperfect++
