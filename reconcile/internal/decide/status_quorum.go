@@ -32,12 +32,16 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	if len(members) == 0 || len(members)-len(silent)-len(failing) >= need && !had {
 		return core.Verdict{}
 	}
+	ofChange := changeRemedies(d, members, slices.Concat(silent, failing))
 	if len(silent) == len(members) {
-		return core.Verdictf("Unreachable", "no control plane responds (%s), so etcd has lost quorum unless Ichor is cut off", plural.List(silent, 7)).
-			With(
-				remedy.Do("check their power and Ichor's network"),
-				remedy.Do("replace them").Then(remedy.Run("ichor restore --recover-cluster")).When("if they are lost"),
-			)
+		v := core.Verdictf("Unreachable", "no control plane responds (%s), so etcd has lost quorum unless Ichor is cut off", plural.List(silent, 7))
+		if len(ofChange) > 0 {
+			return v.With(ofChange...)
+		}
+		return v.With(
+			remedy.Do("check their power and Ichor's network"),
+			remedy.Do("replace them").Then(remedy.Run("ichor restore --recover-cluster")).When("if they are lost"),
+		)
 	}
 	v := core.Verdictf("EtcdUnhealthy", "etcd has lost quorum, which needs %d of its %s", need, plural.Count(len(members), "member"))
 	if len(silent) > 0 {
@@ -52,6 +56,9 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	}
 	if d.Cluster.Reason == "Locked" {
 		return v.With(remedy.Do("let the recovery that holds the cluster lock finish or, if it was interrupted, run its command again"))
+	}
+	if len(ofChange) > 0 {
+		return v.With(ofChange...)
 	}
 	wiped := xslices.Filter(members, func(name string) bool { return d.In.Seen[name].Mode == talos.ModeMaintenance })
 	empty := xslices.Filter(members, func(name string) bool { return slices.Contains(wiped, name) || d.In.Seen[name].Etcd.Data == talos.No })
@@ -81,6 +88,48 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		harmless = append(harmless, readdress.When("if their addresses have changed"))
 	}
 	return v.With(append(harmless, restore.When("otherwise"))...)
+}
+
+// changeRemedies returns how to undo the config changes that have cost etcd its quorum, so that nobody restores
+// intact data. It returns nil if that cannot bring a quorum back.
+func changeRemedies(d *steps.Decision, members, down []string) (remedies []remedy.Remedy) {
+	expected := 0
+	for _, name := range members {
+		own := changeRemediesOf(d, name)
+		if len(own) > 0 || !slices.Contains(down, name) {
+			expected++
+		}
+		remedies = remedy.Merge(remedies, own)
+	}
+	if expected <= len(members)/2 {
+		return nil
+	}
+	return remedies
+}
+
+// changeRemediesOf returns nil unless a rollback or a revert may still bring a member back.
+func changeRemediesOf(d *steps.Decision, name string) []remedy.Remedy {
+	flight := core.FlightOf(d.Next, name)
+	seen, responds := d.In.Observed(name)
+	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No {
+		return nil
+	}
+	if flight.Rollback == nil {
+		if !responds {
+			return nil
+		}
+		return core.Stopped(flight).Message.Remedies()
+	}
+	if flight.Rollout != nil && flight.Rollout.Stopped != "" {
+		return nil // The previous config fails too, so the cause is another one.
+	}
+	if own := d.Verdicts[name].Message.Remedies(); responds && len(own) > 0 {
+		return own // The rollback waits for something, such as a signed reboot.
+	}
+	if d.In.Foreground {
+		return []remedy.Remedy{remedy.Apply.When("to finish the rollback of " + name)}
+	}
+	return []remedy.Remedy{remedy.Do("wait for the rollback of %s", name)}
 }
 
 // repairNeeds returns a remedy for the first need that a member's etcd is known to lack.
