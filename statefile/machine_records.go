@@ -21,6 +21,8 @@ type Rollback struct {
 	To     string `json:"to"`
 	// Cause names the failing component.
 	Cause string `json:"cause"`
+	// Superseded is set while Git has replaced the failed config. The rollback then fails no commit.
+	Superseded bool `json:"superseded,omitempty"`
 }
 
 // UnprovedChange is a config that a machine has not yet been seen to be healthy with.

@@ -131,6 +131,7 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 
 // describeUncertain lists the disruptions that a run may need although the forecast does not show them.
 func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State) {
+	c.describeRollbacksFirst(in)
 	for _, f := range core.Rollouts(in.State) {
 		name := f.Machine()
 		if f.Rollback == nil && f.Rollout.Stopped != "" || c.listed(contract.Reboot, name) > 0 {
@@ -149,6 +150,38 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State
 			c.permit("to upgrade it after it has joined", name, contract.Install, contract.Reboot)
 		}
 	}
+}
+
+// describeRollbacksFirst lists the machines that may be rolled back before they take the config in Git. A plan
+// cannot render the previous config, so the forecast compares Git with the failed one, and may miss a reboot.
+func (c *clusterPlan) describeRollbacksFirst(in reconcile.Input) {
+	for _, f := range in.State.AllFlights() {
+		name := f.Machine()
+		seen := in.Seen[name]
+		booted := bootedConfigOf(f)
+		if booted == "" || seen.Config.Wanted == booted || seen.Config.OnlyInstaller {
+			continue
+		}
+		if f.Rollback == nil && core.RunsReady(seen) {
+			continue
+		}
+		c.out.Terms.Changing = append(c.out.Terms.Changing, name)
+		c.note("if an earlier config has broken %s, it is first rolled back, which may reboot it", name)
+		c.mayAlso("to give it the config in Git after that rollback", contract.Reboot, name)
+	}
+}
+
+// bootedConfigOf returns the digest of the config that a flight boots or is rolling back, or "".
+func bootedConfigOf(f statefile.Flight) string {
+	switch {
+	case f.Rollback != nil:
+		return f.Rollback.Digest
+	case f.Rollout != nil && f.Rollout.Phase == core.PhaseReboot:
+		return f.Rollout.Digest
+	case f.Node != nil && f.Node.Phase == core.UpgradeReboot:
+		return f.Node.Config
+	}
+	return ""
 }
 
 // noteRollbacks says that the contract covers the rollback of a config.

@@ -48,6 +48,9 @@ func checkRollbacks(d *steps.Decision, r Request) Verdict {
 		return stopf("the change failed on %s, which is unreachable", failed).
 			With(remedy.Revert, remedy.Do("start that machine"), remedy.Edit("pause it"))
 	}
+	if flight.Rollback.Superseded {
+		return waitf("%s first returns to its previous config", failed)
+	}
 	return stopf("the change failed on %s; the rollout is stopped", failed).With(remedy.Revert, remedy.Correct)
 }
 

@@ -34,8 +34,11 @@ func startRollback(next *statefile.State, r *statefile.RolloutState, cause strin
 // rollBackFirst rolls back a broken machine whose rollout ends because Git has changed. The new
 // config may fail too, and nothing would then lead back to the one that works.
 func (f *roller) rollBackFirst(r *statefile.RolloutState) {
-	if f.brokenByOutdated(r) {
-		startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, r.Machine))
+	if !f.brokenByOutdated(r) {
+		return
+	}
+	if startRollback(f.Next, r, core.Unhealthy(f.In, f.Next, r.Machine)) {
+		core.FlightOf(f.Next, r.Machine).Rollback.Superseded = true
 	}
 }
 
@@ -70,13 +73,17 @@ func FollowRollbacks(d *steps.Decision) {
 func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
 	m := d.In.Cluster.Machine(b.Machine)
 	seen, _ := d.In.Observed(b.Machine)
+	compared := seen.Config.Wanted != "" && seen.Config.Active != ""
+	if compared {
+		b.Superseded = seen.Config.Wanted != b.Digest
+	}
 	switch {
 	case m == nil || !d.Excluded(m).None(), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
 		setRollback(d.Next, b.Machine, nil)
-	case seen.Config.Wanted == "" || seen.Config.Active == "":
+	case !compared:
 		// Wait until the machine responds.
-	case seen.Config.Wanted != b.Digest && !precedesNewerConfig(b, r, seen):
-		setRollback(d.Next, b.Machine, nil) // Git changed.
+	case b.Superseded && !precedesNewerConfig(b, r, seen):
+		setRollback(d.Next, b.Machine, nil)
 	case seen.Previous == nil:
 		endRollback(d, b, r, diag.Newf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back",
 			b.Machine, b.Cause).With(remedy.Revert, remedy.Correct))
@@ -93,14 +100,14 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 
 // precedesNewerConfig reports whether a rollback continues although Git no longer has the failed config.
 func precedesNewerConfig(b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
-	if seen.Previous == nil {
-		return false // The previous config cannot be rendered.
+	if seen.Previous == nil || seen.Previous.Unsafe != "" {
+		return false // The previous config cannot be sent.
 	}
 	if r != nil && r.Stopped != "" {
 		return false // Only a newer config can still repair the machine.
 	}
 	returning := r != nil && r.Digest == b.To
-	return returning || seen.Config.Active == b.Digest
+	return returning || seen.Config.Active != b.To
 }
 
 // endRollback leaves a stopped rollout, which holds the failed config back until Git changes or a retry is signed.
@@ -126,10 +133,22 @@ func rolledBack(machine, cause string) diag.Message {
 
 // RollingBack is the status of a machine during its rollback; step is what it would be otherwise.
 func RollingBack(b *statefile.Rollback, step core.Verdict) core.Verdict {
+	if b.Superseded {
+		return returningFirst(b, step)
+	}
 	message := diag.Newf("the new config failed on %s and is being rolled back: %s", b.Machine, b.Cause).
 		With(remedy.Revert, remedy.Correct)
 	if step.Reason != "RollingOut" && step.Reason != "Ready" {
 		message = diag.Newf("%s; %s", message, step.Message)
 	}
 	return core.Verdict{Reason: "RolloutStopped", Message: message}
+}
+
+// returningFirst is the status of a machine whose rollback precedes a newer config. That config has not failed.
+func returningFirst(b *statefile.Rollback, step core.Verdict) core.Verdict {
+	message := diag.Newf("%s first returns to the config that worked, because an earlier commit has broken it: %s", b.Machine, b.Cause)
+	if step.Reason == "RollingOut" || step.Reason == "Ready" {
+		return core.Verdict{Reason: "RollingOut", Message: message}
+	}
+	return core.Verdictf(step.Reason, "%s; %s", message, step.Message)
 }

@@ -192,12 +192,12 @@ func stepNeedsConfig(d *steps.Decision, c *statefile.ComponentUpgrade, seen core
 	})
 }
 
-// bootNeedsConfig reports whether a machine fails with its new image, and Git has replaced its config.
-func (n node) bootNeedsConfig() bool {
+// awaitsNewerConfig reports whether a machine keeps failing after its boot, and Git has replaced its config.
+func (n node) awaitsNewerConfig() bool {
 	view := n.seen().Config
 	if view.Wanted == "" || view.WantedSettings == view.ActiveSettings {
 		return false
 	}
 	fails := core.NeedsRepair(n.In, n.Next, n.Machine) && !core.Booting(n.In, n.Next, n.Machine)
-	return n.booted() && n.arrived() && fails
+	return n.booted() && fails
 }

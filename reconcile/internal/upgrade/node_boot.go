@@ -193,6 +193,9 @@ func (n node) awaitHealth(step steps.Step) steps.Result {
 	switch {
 	case n.configFailed():
 		n.rollBackConfig()
+		if r := n.yieldToRollback(); !r.None() {
+			return r
+		}
 		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready with its new image and config (%s), so %s", n.Machine, step.Wait, n.rollbackNote()).
 			With(goBack(n.Machine).When("if it stays unhealthy")))
 	case late && n.arrived():
@@ -203,7 +206,7 @@ func (n node) awaitHealth(step steps.Step) steps.Result {
 			n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).With(remedy.Do("check its console")))
 	case steps.YieldsToReturn(n.Decision, n.Machine, n.In.Elapsed(n.Since)):
 		return waiting(diag.Newf("%s; %s returns to its previous config meanwhile", step.Wait, n.NextReturn))
-	case n.signed == nil && n.bootNeedsConfig():
+	case n.signed == nil && n.arrived() && n.awaitsNewerConfig():
 		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", n.Machine, step.Wait))
 	}
 	return stepResult(steps.Step{Progress: steps.Progress{Wait: diag.Newf("%s%s", step.Wait, steps.WaitNote(n.In, n.Machine, n.Since))}}, "waiting for "+n.Machine)

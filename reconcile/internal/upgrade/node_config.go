@@ -130,18 +130,34 @@ func (n node) configFailed() bool {
 	if f := core.FlightOf(n.Next, n.Machine); f.Rollout != nil || f.Rollback != nil {
 		return false
 	}
-	view := n.seen().Config
-	stillDeclared := view.Wanted == view.Active || view.OnlyInstaller
-	return view.Active == n.Config && stillDeclared && core.FailingFor(n.In, n.Next, n.Machine, n.In.Timing.ComeBack)
+	if n.seen().Config.Active != n.Config {
+		return false
+	}
+	// A failing machine takes a newer config long before the timeout, and must go back first.
+	return core.FailingFor(n.In, n.Next, n.Machine, n.In.Timing.ComeBack) || n.awaitsNewerConfig()
 }
 
 // rollBackConfig has the config rollout restore the previous config.
 func (n node) rollBackConfig() {
 	seen := n.seen()
 	cause := fmt.Sprintf("%s, after it booted with Talos %s", core.Unhealthy(n.In, n.Next, n.Machine), seen.TalosVersion)
-	core.EditFlight(n.Next, n.Machine, func(f *statefile.Flight) {
-		f.Rollback = &statefile.Rollback{Machine: n.Machine, Digest: seen.Config.Wanted, To: n.ConfigFrom, Cause: cause}
-	})
+	rollback := &statefile.Rollback{Machine: n.Machine, Digest: seen.Config.Wanted, To: n.ConfigFrom, Cause: cause}
+	// After the install, Git renders the same config with the new installer.
+	if seen.Config.Wanted != seen.Config.Active && !seen.Config.OnlyInstaller {
+		rollback.Digest = seen.Config.Active
+		rollback.Superseded = true
+	}
+	core.EditFlight(n.Next, n.Machine, func(f *statefile.Flight) { f.Rollback = rollback })
+}
+
+// yieldToRollback returns the zero Result unless the machine is rolled back on its way to a newer config.
+// The upgrade then continues afterwards. A signed one pauses instead, because its operation holds the lock.
+func (n node) yieldToRollback() steps.Result {
+	rollback := core.FlightOf(n.Next, n.Machine).Rollback
+	if rollback == nil || !rollback.Superseded || n.signed != nil {
+		return steps.Result{}
+	}
+	return waiting(diag.New(n.Machine + " first returns to its previous config"))
 }
 
 func (n node) rollbackNote() diag.Message {

@@ -81,6 +81,9 @@ func (n node) advance() steps.Result {
 	if m := n.In.Cluster.Machine(n.Machine); m == nil || !n.Excluded(m).None() {
 		return n.setAside()
 	}
+	if r := n.yieldToRollback(); !r.None() {
+		return r
+	}
 	switch n.phase() {
 	case preparing:
 		return n.prepare()
