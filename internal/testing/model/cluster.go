@@ -72,6 +72,8 @@ type Cluster struct {
 
 	// Images lists the faulty images.
 	Images map[string]ImageFault
+	// RegistryDown makes every registry refuse connections. The machines keep the images that they have.
+	RegistryDown bool
 	// Offline drops the connections to registries. The machines get their images from a cache.
 	Offline bool
 	// TimeRateLimit makes the time servers ignore a query that follows another one sooner.

@@ -77,6 +77,9 @@ type imageStore struct {
 }
 
 func (c *Cluster) imageFault(image string) ImageFault {
+	if c.RegistryDown {
+		return ImageMissing
+	}
 	for suffix, fault := range c.Images {
 		if strings.HasSuffix(image, suffix) {
 			return fault

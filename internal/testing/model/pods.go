@@ -28,6 +28,8 @@ func (r replica) stuck() bool { return startFailures[r.hurt] != "" }
 // runPod does what the kubelet of a running machine does with a pod.
 func (w *Workload) runPod(r *replica, now time.Time) {
 	m := r.on
+	rebooted := r.boot != 0 && r.boot != m.Boot
+	r.boot = m.Boot
 	r.lastRan = now
 	r.flapping = w.Flaps && Draw(m.Cluster.seed, "flap", r.name, now.Unix()/flapSeconds)%5 == 0
 	if w.Crashes {
@@ -38,6 +40,8 @@ func (w *Workload) runPod(r *replica, now time.Time) {
 	case m.hurt == SettingRejectsPods:
 		w.endPod(r, now)
 	case r.stuck() && r.hurt == m.hurt:
+	case rebooted && m.hurt == SettingStopsMounts: // A pod that was not drained mounts its volumes again.
+		r.hurt = SettingStopsMounts
 	case m.hurt == SettingFailsLate && min(now.Sub(m.hurtSince), now.Sub(r.scheduled)) >= m.Cluster.LateAfter:
 		r.hurt = SettingFailsLate
 	case strings.Contains(m.Cluster.Synced[w.Manifest], SettingStopsWorkload):

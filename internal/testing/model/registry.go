@@ -16,6 +16,8 @@ const registryLatency = 500 * time.Millisecond
 func (m *Machine) ReachRegistry(image string) error {
 	host, _, _ := strings.Cut(image, "/")
 	switch {
+	case m.Cluster.RegistryDown:
+		return errors.New("dial tcp " + host + ":443: connect: connection refused")
 	case m.Active == nil:
 		return nil
 	case m.Active.cannotPull(host):

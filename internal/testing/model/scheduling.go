@@ -61,6 +61,8 @@ type Workload struct {
 
 // replica is a pod. on is nil while it is pending.
 type replica struct {
+	// boot is that of its machine when it last ran.
+	boot int
 	// name is empty until the controller has created the pod.
 	name                        string
 	on                          *Machine

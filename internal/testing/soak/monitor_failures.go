@@ -67,7 +67,7 @@ func (v *clusterReports) checkRemembered(m *model.Machine, config *model.Config)
 // Pauses, freezes, observe mode, commits, signed reboots, manual cordons and graceful stops are none.
 func (v *clusterReports) noteDisturbance() {
 	c := v.c
-	faulty := c.KubernetesDown != "" || c.ReadOnly() || len(c.Images) > 0 || v.w.slowdown > 1 || v.w.look != nil || v.w.agentsDisturbed() ||
+	faulty := c.KubernetesDown != "" || c.ReadOnly() || len(c.Images) > 0 || c.RegistryDown || v.w.bucketDown || v.w.slowdown > 1 || v.w.look != nil || v.w.agentsDisturbed() ||
 		v.applied != nil && v.applied.spoiled ||
 		slices.ContainsFunc(v.parts, (*part).faulty) ||
 		slices.ContainsFunc(c.Machines, func(m *model.Machine) bool {

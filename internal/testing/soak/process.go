@@ -381,9 +381,12 @@ func (w *World) clusterOf(bundle *talos.Bundle) *cluster {
 	panic("a bundle of no cluster")
 }
 
+// stateBucket names the state's store among the buckets that a process uses.
+const stateBucket = "store"
+
 // store is the bucket as this process reaches it.
 func (p *process) store() statefile.Store {
-	return p.through(&watchedStore{Memory: p.state.store, p: p}, "store")
+	return p.through(&watchedStore{Memory: p.state.store, p: p}, stateBucket)
 }
 
 // through is the way from this process to a bucket, with all that may befall it.
@@ -393,6 +396,9 @@ func (p *process) through(bucket statefile.Store, at string) *agentStore {
 		lot := p.w.draw(at, p.id, calls.Add(1)) % 100
 		p.w.mu.Lock()
 		mode := p.host.store
+		if p.w.bucketDown && at != stateBucket {
+			mode = "unavailable"
+		}
 		p.w.mu.Unlock()
 		switch mode {
 		case "unavailable":

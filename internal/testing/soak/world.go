@@ -50,6 +50,8 @@ type World struct {
 	monitor *monitor
 	hosts   []*host
 	lines   []string
+	// bucketDown makes the backups' bucket unavailable, while the state's store works.
+	bucketDown bool
 	// faults counts what befell, by kind.
 	faults map[string]int
 	calls  map[string]int
