@@ -78,7 +78,7 @@ STAMP = -ldflags "-s -w -X main.version=$(VERSION) -X main.releaseURL=$(RELEASE_
 CRANE := github.com/google/go-containerregistry/cmd/crane@v0.22.1
 
 .PHONY: lint-new vulncheck typecheck install dist push test-dist test-packager
-.PHONY: build test test-unit test-long test-model test-weeks test-slow test-simulator test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross scope soak soak-farm
+.PHONY: build test test-unit test-long test-model test-weeks test-slow test-simulator test-scenarios test-programs test-race test-kube test-talos crash kube-servers restore-matrix demo tour bench lint fuzz cross everyday scope soak soak-farm
 
 build: ## bin/ichor and bin/talossim
 	go build $(STAMP) -o bin/ ./cmd/ichor ./cmd/talossim
@@ -238,6 +238,9 @@ SHARD ?= 1/1
 
 scope: ## every stage with every interruption and pair of them ([SHARD=i/n] [CASE=pattern] [STRICT=1])
 	go test ./internal/testing/soak -run '^TestScopeHistories$$/$(CASE)' $(TESTFLAGS) -count=1 -v -timeout 48h -soak.shard $(SHARD) $(if $(STRICT),-soak.strict)
+
+everyday: ## ordinary tasks with one trouble each, repaired by the first printed remedy ([SHARD=i/n] [CASE=pattern] [V=1])
+	go test ./internal/testing/soak -run '^TestEverydayHistories$$/$(CASE)' $(TESTFLAGS) -timeout 48h -soak.shard $(SHARD) $(if $(V),-soak.v) -v
 
 soak-farm: ## the same with simulated machines and a real etcd in each, minutes a seed (SEEDS=n [FIRST=s])
 	go test ./internal/testing/soak -run '^TestRandomHistoriesOfSimulatedMachines$$' -count=1 -v -timeout 48h -soak.farms $(SEEDS) -soak.first-farm $(FIRST)

@@ -16,6 +16,12 @@ import (
 // apply replaces the agent with one foreground run. It returns nil if the run was killed.
 func (s *scenario) apply(starting func(*process)) (result *reconcile.ClusterStatus) {
 	s.t.Helper()
+	s.awaitEnd(s.startApply(starting, &result))
+	return result
+}
+
+// startApply starts a run, which sets result if it ends without an error.
+func (s *scenario) startApply(starting func(*process), result **reconcile.ClusterStatus) *process {
 	s.w.foreground = func(ctx context.Context, p *process) {
 		if starting != nil {
 			starting(p)
@@ -24,16 +30,20 @@ func (s *scenario) apply(starting func(*process)) (result *reconcile.ClusterStat
 		report, stopped, err := s.w.planAndApply(ctx, p, func(reconcile.ClusterReport) { idle.check() })
 		s.stopped = stopped
 		if err == nil && !p.isDead() {
-			result = new(report.Clusters[0].Status(time.Now()))
+			*result = new(report.Clusters[0].Status(time.Now()))
 		}
 	}
+	return s.hosts[0].start()
+}
+
+func (s *scenario) awaitEnd(run *process) {
+	s.t.Helper()
 	select {
-	case <-s.hosts[0].start().done:
+	case <-run.done:
 	case <-time.After(4 * time.Hour):
 		require.Fail(s.t, "the run does not end")
 	}
 	s.locked(func() {})
-	return result
 }
 
 func withoutAgent(s *scenario) { s.unready, s.noAgent = true, true }

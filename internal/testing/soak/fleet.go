@@ -49,6 +49,8 @@ type wantedCluster struct {
 	contract string
 	// schematics counts the schematics that it has had. Each needs its own setting, which then stays.
 	schematics int
+	// schematic, if set, is the ID of a schematic that needs no setting.
+	schematic string
 	// installerFor is the platform of the declared installer, or "" for metal.
 	installerFor string
 	keepLast     int // zero for keptSnapshots

@@ -15,6 +15,9 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
+// errMoreThanOperation stands for the question that --follow asks before it does other work too.
+var errMoreThanOperation = errors.New("the run would do more than the operation")
+
 // foregroundCommands returns the commands of a user without an agent. It follows a new operation
 // once, and always runs 'ichor apply' next.
 func (w *World) foregroundCommands() func(context.Context, *process) {
@@ -84,7 +87,7 @@ func (w *World) followOperation(ctx context.Context, p *process, c *cluster, op 
 	planned := report.Clusters[0]
 	others := slices.ContainsFunc(planned.Operations, func(o plan.Operation) bool { return o.Name != op.Metadata.Name })
 	if others || len(planned.Terms.InProgress) > 0 {
-		return nil, errors.New("the run would do more than the operation")
+		return nil, errMoreThanOperation
 	}
 	terms := contract.New(planned.Terms.OnlyFor(run.Operations...))
 	run.Contracts = map[string]*contract.Contract{c.Name: terms}

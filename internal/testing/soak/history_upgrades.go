@@ -34,6 +34,8 @@ func (c *wantedCluster) installer() string {
 	switch {
 	case c.schematics > 0:
 		return repository + model.DemandingSchematic(c.schematics)
+	case c.schematic != "":
+		return repository + c.schematic
 	case c.installerFor != "":
 		return repository + schema.EmptySchematic
 	}

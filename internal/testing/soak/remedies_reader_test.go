@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/statefile"
 )
 
 // These types are the status as a stranger's program would declare it.
@@ -37,6 +36,10 @@ type (
 	}
 )
 
+func (s jsonStatus) allIsWell() bool {
+	return s.Health.Status == "Healthy" && s.Sync.Result == "success" && len(s.Problems) == 0
+}
+
 // reader is a person who does only what the remedies in the JSON say.
 type reader struct {
 	*scenario
@@ -44,9 +47,8 @@ type reader struct {
 	agrees string
 	// able are the edits and physical actions that are possible, by the start of their text.
 	able map[string]func()
-	// undo takes back the files of badCommit.
-	badCommit string
-	undo      func()
+	// revert changes the files as 'git revert' does with these commits.
+	revert func(commits []string) error
 	// keepsCommit is set if the commit is right, so that the reader reverts nothing.
 	keepsCommit bool
 	// unsent is set from a change of the files until a step delivers it.
@@ -58,9 +60,15 @@ type reader struct {
 // mistake makes a commit that the reader can revert.
 func (r *reader) mistake(commit func()) {
 	cluster, files := *r.cluster, maps.Clone(r.fleet.bad)
-	r.undo = func() { *r.cluster, r.fleet.bad = cluster, files }
 	commit()
-	r.badCommit = r.w.git.Tip()
+	bad := fmt.Sprintf("%.12s", r.w.git.Tip())
+	r.revert = func(commits []string) error {
+		if commits[len(commits)-1] != bad {
+			return fmt.Errorf("the mistake is commit %s", bad)
+		}
+		r.locked(func() { *r.cluster, r.fleet.bad = cluster, files })
+		return nil
+	}
 }
 
 // look returns the status once the agent, or a run, has done all that it can.
@@ -72,6 +80,10 @@ func (r *reader) look() (status jsonStatus, text string) {
 		r.sleep(6 * time.Minute)
 		c = r.read()
 	}
+	return r.decode(c)
+}
+
+func (r *reader) decode(c *reconcile.ClusterStatus) (status jsonStatus, text string) {
 	data, err := json.Marshal(c)
 	require.NoError(r.t, err)
 	require.NoError(r.t, json.Unmarshal(data, &status))
@@ -83,7 +95,7 @@ func (r *reader) repair() {
 	for range 14 {
 		status, text := r.look()
 		r.t.Log("status:", text)
-		if status.Health.Status == "Healthy" && status.Sync.Result == "success" && len(status.Problems) == 0 {
+		if status.allIsWell() {
 			return
 		}
 		if status.WaitsOn != nil {
@@ -104,10 +116,7 @@ func (r *reader) followFirst(problems []jsonProblem) bool {
 	for _, p := range problems {
 		if n := slices.IndexFunc(p.Remedies, r.canFollow); n >= 0 && p.FollowsFrom == "" {
 			r.reasons = append(r.reasons, p.Reason)
-			for _, step := range p.Remedies[n].Steps {
-				r.take(step)
-			}
-			require.False(r.t, r.unsent, "the remedy does not deliver its change")
+			require.NoError(r.t, r.follow(p.Remedies[n]))
 			return true
 		}
 	}
@@ -131,59 +140,4 @@ func (r *reader) byHand(step jsonStep) func() {
 		}
 	}
 	return nil
-}
-
-func (r *reader) take(step jsonStep) {
-	r.t.Log("step:", step)
-	if step.Kind != "command" {
-		r.byHand(step)()
-		r.unsent = r.unsent || step.Kind == "edit"
-		r.sleep(3 * time.Minute)
-		return
-	}
-	switch words := step.Command; words[0] + " " + words[1] {
-	case "git revert":
-		require.Equal(r.t, fmt.Sprintf("%.12s", r.badCommit), words[len(words)-1])
-		r.locked(r.undo)
-		r.unsent = true
-	case "git push":
-		require.False(r.t, r.noAgent)
-		r.deliver()
-		r.sleep(time.Minute)
-	case "ichor apply":
-		require.True(r.t, r.noAgent)
-		r.deliver()
-		started := time.Now()
-		r.apply(nil)
-		require.Less(r.t, time.Since(started), 15*time.Minute, "the run waits for the next step of its own remedy")
-	case "ichor approve":
-		r.approveNow(r.machine(words[2]))
-	case "kubectl uncordon":
-		r.setCordon(words[2], false, "")
-	case "ichor status":
-	default:
-		r.signAsPrinted(strings.Join(words, " "))
-	}
-}
-
-func (r *reader) deliver() {
-	if r.unsent {
-		r.push("a remedy")
-	}
-	r.unsent = false
-}
-
-func (r *reader) signAsPrinted(command string) {
-	command, follows := strings.CutSuffix(command, " --follow")
-	require.Equal(r.t, r.noAgent, follows, command)
-	name := r.typed(command)
-	switch {
-	case !follows:
-		r.awaitOperation(name, statefile.OperationCompleted)
-	case strings.HasPrefix(command, "ichor node retry "):
-		r.apply(nil) // Its question covers the whole change.
-		require.Equal(r.t, statefile.OperationCompleted, r.operationNamed(name).Phase)
-	default:
-		r.runOwn(name)
-	}
 }

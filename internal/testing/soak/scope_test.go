@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"sync"
@@ -9,29 +10,29 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var shard = flag.String("soak.shard", "", "run part I of N of the small scope, as I/N, instead of its sample")
+var shard = flag.String("soak.shard", "", "run part I of N of the small scope or the everyday table, as I/N, instead of its sample")
 
 // sampleShard has 22 cases. Its step is a prime, so they differ in their stages and in both interruptions.
 const sampleShard = "1/131"
 
+// shardOf returns part I of N of a table, for a shard of the form I/N.
+func shardOf[Case any](t *testing.T, table []Case, shard string) (cases []Case) {
+	var part, parts int
+	_, err := fmt.Sscanf(shard, "%d/%d", &part, &parts)
+	require.True(t, err == nil && 1 <= part && part <= parts, "the shard %q is not I/N with 1 <= I <= N", shard)
+	for n := part - 1; n < len(table); n += parts {
+		cases = append(cases, table[n])
+	}
+	return cases
+}
+
 // TestScopeHistories runs a shard of the small scope.
 func TestScopeHistories(t *testing.T) {
 	t.Parallel()
-	chosen := *shard
-	if chosen == "" {
-		chosen = sampleShard
-	}
-	var part, parts int
-	_, err := fmt.Sscanf(chosen, "%d/%d", &part, &parts)
-	require.True(t, err == nil && 1 <= part && part <= parts, "the shard %q is not I/N with 1 <= I <= N", chosen)
-
 	var mu sync.Mutex
 	sum := newSummary()
 	t.Cleanup(func() { fmt.Printf("scope: %d cases: %s\n", sum.seeds, sum.verdict()) })
-	for n, c := range smallScope() {
-		if n%parts != part-1 {
-			continue
-		}
+	for _, c := range shardOf(t, smallScope(), cmp.Or(*shard, sampleShard)) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			options := Options{Replay: c.record, Strict: *strict}

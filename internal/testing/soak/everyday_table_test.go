@@ -1,0 +1,230 @@
+package soak
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+)
+
+// The table of ordinary days crosses clusters, drivers, tasks, troubles and the user's first move.
+
+// dayCase is one row of the table.
+type dayCase struct {
+	shape   dayShape
+	driver  string
+	task    dayTask
+	trouble dayTrouble
+	move    string
+}
+
+// choices returns the case's value in each column.
+func (c dayCase) choices() []string {
+	return []string{c.shape.name, c.driver, c.task.name, c.trouble.name, c.move}
+}
+
+func (c dayCase) name() string { return strings.Join(c.choices(), "/") }
+
+// dayShape is a cluster.
+type dayShape struct {
+	name                   string
+	controlPlanes, workers int
+	// spare is the machine that is down or paused. No task starts with it.
+	spare string
+}
+
+var dayShapes = []dayShape{
+	{"single", 1, 0, "cp-1"},
+	{"three", 3, 0, "cp-3"},
+	{"gated", 3, 2, "w-2"}, // It also has a database with a health gate, and a disruption budget.
+}
+
+var dayDrivers = []string{"agent", "apply"}
+
+// The user's first moves, a few minutes after the trouble has begun.
+const (
+	moveNothing   = "nothing"
+	moveUnrelated = "unrelated-commit"
+	// moveWrongFix commits the change again with another value, which is just as bad if the change is.
+	// After an operation, it commits a change that needs a reboot.
+	moveWrongFix = "wrong-fix"
+	// movePause pauses the machine that the change has harmed.
+	movePause = "pause"
+)
+
+var dayMoves = []string{moveNothing, moveUnrelated, moveWrongFix, movePause}
+
+// dayTrouble is what goes wrong. It lasts until a remedy ends it, or the status asks for nothing more.
+type dayTrouble struct {
+	name string
+	// harm is what the change does to the machines that get it.
+	harm changeHarm
+	// set starts or ends a trouble outside of the change.
+	set func(d *day, on bool)
+	// midway starts it while the task is under way, instead of before.
+	midway bool
+}
+
+type changeHarm int
+
+const (
+	harmless changeHarm = iota
+	breaksMachines
+	hurtsWorkloads
+)
+
+const (
+	troubleNone     = "no-trouble"
+	troubleRegistry = "registry-down"
+	troubleStore    = "store-down"
+	troubleGit      = "git-down"
+	troubleMachine  = "machine-down"
+	troublePaused   = "machine-paused"
+	troublePowerCut = "power-cut"
+)
+
+// powerCutLength is how long all machines are without power. The agent has a battery.
+const powerCutLength = 2 * time.Minute
+
+func dayTroubles() []dayTrouble {
+	return []dayTrouble{
+		{name: troubleNone},
+		{name: "breaks-machines", harm: breaksMachines},
+		{name: "hurts-workloads", harm: hurtsWorkloads},
+		{name: troubleRegistry, set: func(d *day, on bool) { d.locked(func() { d.cluster.c.RegistryDown = on }) }},
+		{name: troubleStore, set: func(d *day, on bool) { d.locked(func() { d.w.bucketDown = on }) }},
+		{name: troubleGit, set: (*day).setGitDown, midway: true},
+		{name: troubleMachine, set: func(d *day, on bool) { d.power(!on, d.shape.spare) }},
+		{name: troublePaused, set: (*day).setSparePaused},
+		{name: troublePowerCut, set: (*day).setPowerCut, midway: true},
+	}
+}
+
+func (d *day) setGitDown(on bool) {
+	d.locked(func() {
+		d.hosts[0].away = ""
+		if on {
+			d.hosts[0].away = "503"
+		}
+	})
+}
+
+func (d *day) setSparePaused(on bool) {
+	if on {
+		d.commitEdit("pause a machine", func(e *edits) { e.paused = d.shape.spare })
+	}
+}
+
+func (d *day) setPowerCut(on bool) {
+	if !on {
+		return
+	}
+	var running []string
+	d.locked(func() {
+		for _, m := range d.cluster.c.Machines {
+			if m.Powered {
+				running = append(running, m.Name)
+			}
+		}
+	})
+	d.power(false, running...)
+	d.sleep(powerCutLength)
+	d.power(true, running...)
+}
+
+// senseless returns why a combination is left out, or "".
+func (c dayCase) senseless() string {
+	bad := c.trouble.harm != harmless
+	switch {
+	case bad && c.task.declare == nil:
+		return "an operation has no change that could be bad"
+	case c.trouble.harm == hurtsWorkloads && c.task.name == taskReplace:
+		return "a new machine has no workloads to hurt"
+	case c.trouble.name == troubleGit && c.driver == "apply":
+		return "apply reads the user's checkout"
+	case c.trouble.name == troubleMachine && c.shape.controlPlanes == 1:
+		return "nobody starts a task on a cluster that is off"
+	case c.move == moveWrongFix && c.trouble.name == troubleNone:
+		return "there is nothing to fix"
+	case c.move == movePause && !bad:
+		return "no machine is harmed"
+	}
+	return ""
+}
+
+// everydayTable returns every combination that makes sense.
+func everydayTable() (all []dayCase) {
+	for _, shape := range dayShapes {
+		for _, driver := range dayDrivers {
+			for _, task := range dayTasks() {
+				for _, trouble := range dayTroubles() {
+					for _, move := range dayMoves {
+						all = append(all, dayCase{shape, driver, task, trouble, move})
+					}
+				}
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(c dayCase) bool { return c.senseless() != "" })
+}
+
+// pairs returns each pair of choices in a case.
+func (c dayCase) pairs() (pairs []string) {
+	choices := c.choices()
+	for n, first := range choices {
+		for _, second := range choices[n+1:] {
+			pairs = append(pairs, fmt.Sprint(first, " + ", second))
+		}
+	}
+	return pairs
+}
+
+// everyPair returns few cases that have every pair of choices of the table. Of equally useful cases, it takes the
+// first, which has the smallest cluster.
+func everyPair(table []dayCase) (sample []dayCase) {
+	covered := map[string]bool{}
+	for {
+		var best dayCase
+		most := 0
+		for _, c := range table {
+			added := len(slices.DeleteFunc(c.pairs(), func(pair string) bool { return covered[pair] }))
+			if added > most {
+				best = c
+				most = added
+			}
+		}
+		if most == 0 {
+			return sample
+		}
+		for _, pair := range best.pairs() {
+			covered[pair] = true
+		}
+		sample = append(sample, best)
+	}
+}
+
+// setUp prepares a shape before its first commit.
+func (shape dayShape) setUp(s *scenario) {
+	withBackups(s)
+	s.cluster.c.Plugins = true
+	if shape.workers > 0 {
+		s.cluster.dedicated = true
+		s.cluster.rollout = databaseGate
+	}
+}
+
+// startWorkloads deploys the applications of a cluster that is up.
+func (d *day) startWorkloads() {
+	if d.shape.workers == 0 {
+		d.workloads = append(d.workloads, d.startWeb(3))
+		return
+	}
+	db := d.startWorkload(model.Workload{Name: "db", Pinned: "w-1"}, 1)
+	d.workloads = append(d.workloads, db, d.startWorkload(model.Workload{Name: "web", MinAvailable: 2}, 3))
+	d.eachSecond(func() {
+		ready, all := db.Ready()
+		d.cluster.c.Storage.Objects = map[string]string{"StatefulSet": fmt.Sprintf("{metadata: {name: pg}, status: {ready: %t}}", ready == all)}
+	})
+}

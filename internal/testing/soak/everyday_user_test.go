@@ -1,0 +1,171 @@
+package soak
+
+import (
+	"cmp"
+	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
+)
+
+// day plays one case. Its user makes the first move, and then follows only the first remedy that applies.
+type day struct {
+	*reader
+	dayCase
+	dayWatch
+	workloads []*model.Workload
+	edits     edits
+	commits   []editCommit
+	// troubled is set while a trouble outside of the change lasts.
+	troubled bool
+	// approvedAt is when the replacement was approved, and signedAt when the shutdown was signed.
+	approvedAt, signedAt time.Time
+	// started is set once the cluster is switched on after its shutdown.
+	started bool
+	// failure is the first thing that went wrong, or nil. The world's lock guards it.
+	failure *dayFailure
+}
+
+const (
+	// reactionTime is how long the user watches a trouble before the first move.
+	reactionTime = 5 * time.Minute
+	// longestWait is how long the status may say the same, or nothing, while the cluster is not done.
+	longestWait = 90 * time.Minute
+	// longestDay ends a day whose status alternates.
+	longestDay = 12 * time.Hour
+	// mostRemedies is how many the user follows, apart from waiting.
+	mostRemedies = 6
+)
+
+// live plays the day, from a new cluster to its verdict.
+func (d *day) live() {
+	d.revert = d.revertCommits
+	d.startWorkloads()
+	d.prepare()
+	d.eachSecond(d.watchModel)
+	d.beginTask()
+	d.followRemedies()
+	d.judgeEnd()
+}
+
+// prepare waits for a healthy cluster with a snapshot, and starts a trouble that precedes the task.
+func (d *day) prepare() {
+	if d.noAgent {
+		d.signBackup()
+		d.apply(nil)
+	} else {
+		d.awaitFirstSnapshot()
+	}
+	if d.trouble.set == nil || d.trouble.midway {
+		return
+	}
+	d.setTrouble(true)
+	d.sleep(3 * time.Minute)
+}
+
+func (d *day) setTrouble(on bool) {
+	if d.trouble.set != nil && d.troubled != on {
+		d.w.say("%s: %t", d.trouble.name, on)
+		d.troubled = on
+		d.trouble.set(d, on)
+	}
+}
+
+// beginTask starts the task, lets the trouble happen, and makes the first move.
+func (d *day) beginTask() {
+	if d.task.declare != nil {
+		d.commitEdit(d.task.name, func(e *edits) { e.attempt = 1 })
+	} else {
+		d.task.sign(d)
+	}
+	var run *process
+	if d.noAgent {
+		run = d.startApply(nil, new(*reconcile.ClusterStatus))
+	}
+	if d.trouble.midway {
+		d.aimAt(func() bool { return d.task.underWay(d) })
+		d.setTrouble(true)
+	}
+	harmed := ""
+	if d.trouble.harm != harmless {
+		d.aimAt(func() bool { return len(d.machinesThat(isHarmed)) > 0 })
+		harmed = d.machinesThat(isHarmed)[0]
+	}
+	if d.move != moveNothing {
+		d.sleep(reactionTime)
+	}
+	if run != nil {
+		if d.move != moveNothing {
+			run.terminate("because the user presses Ctrl-C")
+		}
+		d.awaitEnd(run)
+	}
+	switch d.move {
+	case moveUnrelated:
+		d.commitEdit("something unrelated", func(e *edits) { e.unrelated = true })
+	case moveWrongFix:
+		d.commitEdit("a wrong fix", func(e *edits) { e.attempt++ })
+	case movePause:
+		d.commitEdit("pause the harmed machine", func(e *edits) { e.paused = harmed })
+	}
+}
+
+func isHarmed(m *model.Machine) bool { return m.Harmed() || m.RunsBrokenImage() || m.Hurt() != "" }
+
+// aimAt waits for a short stage. A case that misses it would test something other than its name says.
+func (d *day) aimAt(reached func() bool) {
+	for ends := time.Now().Add(2 * aimLimit); !reached(); d.sleep(time.Second + 13*time.Microsecond) {
+		if time.Now().After(ends) {
+			d.t.Fatal("the case did not reach its stage")
+		}
+	}
+}
+
+// followRemedies ends when the status asks for nothing more and no trouble is left, or at the first failure.
+func (d *day) followRemedies() {
+	said, since, followed := "", time.Now(), 0
+	for began := time.Now(); !d.failed(); {
+		taskDone := d.task.carryOn == nil || d.task.carryOn(d)
+		status, text := d.look()
+		d.w.say("status: %s", text)
+		d.judgeAdvice(status)
+		if status.allIsWell() && taskDone {
+			if !d.tidyUp() {
+				return
+			}
+			continue
+		}
+		problem := firstProblem(status)
+		if problem.Reason != said {
+			said = problem.Reason
+			since = time.Now()
+		}
+		first := d.firstRemedy(problem, time.Since(since))
+		if time.Since(since) > longestWait || time.Since(began) > longestDay {
+			d.failf(waitsInVain, "%s", cmp.Or(problem.String(), text))
+		}
+		if isWaiting(first) {
+			if d.noAgent {
+				d.sleep(6 * time.Minute)
+			}
+			continue
+		}
+		followed++
+		if followed > mostRemedies {
+			d.failf(endlessRemedies, "%s", problem)
+		}
+		d.try(problem, first)
+		since = time.Now()
+	}
+}
+
+// tidyUp ends a trouble that the status does not mind, and reports whether there was one.
+func (d *day) tidyUp() bool {
+	if d.edits.paused != "" {
+		d.commitEdit("resume the machine", func(e *edits) { e.paused = "" })
+		return true
+	}
+	troubled := d.troubled
+	d.setTrouble(false)
+	return troubled
+}
