@@ -15,6 +15,8 @@ type origin struct {
 	// changes are the commits that have changed machines between the last success and that one, the newest first.
 	// Any of them may be the cause, because a fault can show late, and an accept changes no machine itself.
 	changes []string
+	// revert is what undoes those changes at the applied commit.
+	revert revert
 }
 
 // traceHolds finds the origin of each commit that has a finding. It does so before the status shows
@@ -27,7 +29,7 @@ func (w *worker) traceHolds(state *statefile.State, history []statefile.HistoryE
 		if !traced {
 			found = w.originOf(commit, history)
 		}
-		w.origins[commit] = found
+		w.origins[commit] = w.withRevert(found)
 	}
 }
 
@@ -50,7 +52,7 @@ func (w *worker) originOf(hash string, history []statefile.HistoryEntry) origin 
 	for _, candidate := range candidates {
 		// A revert must not undo a pause, a retention or a CA rotation that was committed in the meantime.
 		change := w.changeOf(candidate)
-		if change.Machines && (!change.Management || slices.Contains(pushed, candidate)) {
+		if len(change.Machines) > 0 && (!change.Management || slices.Contains(pushed, candidate)) {
 			found.changes = append(found.changes, candidate)
 		}
 	}
@@ -104,8 +106,8 @@ func (w *worker) filesOfHeld(state *statefile.State) (files []string) {
 func (w *worker) changesOfHeld() *statefile.HeldChanges {
 	changes := statefile.HeldChanges{}
 	for commit, found := range w.origins {
-		if len(found.changes) > 0 {
-			changes[commit] = found.changes
+		if len(found.revert.commits) > 0 {
+			changes[commit] = found.revert.commits
 		}
 	}
 	if len(changes) == 0 {

@@ -30,6 +30,7 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 	in.NextBundle, in.OnlyOperations = w.nextBundle(), w.onlyOperations
 	in.Foreground = w.agent.runner == statefile.RunnerApply
 	in.Workloads.Readable = w.agent.config.OpenKubernetes != nil
+	in.Workloads.Reverted = w.revertedSuspects()
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
 	w.observePromotion(ctx, &in, identities)
 	in.SetPrevious(w.previous(state))

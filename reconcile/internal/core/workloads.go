@@ -17,6 +17,8 @@ type Workloads struct {
 	Query   workload.Query
 	View    workload.View
 	Problem string
+	// Reverted has the commits with a finding whose changes Git has undone. It only selects the advice.
+	Reverted []string
 }
 
 // The reasons and conditions of the workload check.

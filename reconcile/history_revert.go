@@ -1,0 +1,85 @@
+package reconcile
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/reconcile/internal/core"
+)
+
+// revert is what undoes the changes of a held commit, although others have followed.
+type revert struct {
+	// at is the applied commit that it is for.
+	at string
+	// commits are the arguments of 'git revert', the newest first.
+	commits []string
+	// done is set if the changed files are as they were before.
+	done bool
+}
+
+// withRevert returns an origin whose revert is for the applied commit.
+func (w *worker) withRevert(o origin) origin {
+	head := w.good.Revision
+	if len(o.changes) == 0 || o.revert.at == head.Commit {
+		return o
+	}
+	o.revert = revert{at: head.Commit, commits: o.changes}
+	var files []string
+	for _, commit := range o.changes {
+		files = append(files, w.changeOf(commit).Machines...)
+	}
+	// A later commit that edits the same files, such as a failed correction, would make the revert conflict.
+	for _, commit := range slices.Backward(w.commitsAfter(o.changes[0])) {
+		change := w.changeOf(commit)
+		if core.ContainsAny(change.Machines, files) && !change.Management {
+			o.revert.commits = append([]string{commit}, o.revert.commits...)
+			files = append(files, change.Machines...)
+		}
+	}
+	o.revert.done = w.hasRestored(files, o.changes[len(o.changes)-1])
+	return o
+}
+
+// commitsAfter returns the applied commit and those before it, back to but without the given one. It returns nil if that is too old.
+func (w *worker) commitsAfter(hash string) (later []string) {
+	commit := w.good.Revision
+	for range maxSuspectSearch {
+		if commit.Commit == hash {
+			return later
+		}
+		if len(commit.Parents) == 0 {
+			return nil
+		}
+		later = append(later, commit.Commit)
+		parent, err := w.agent.source.At(commit.Parents[0])
+		if err != nil {
+			return nil
+		}
+		commit = parent
+	}
+	return nil
+}
+
+// hasRestored reports whether the applied commit gives the machines the same from some files as the parent of an earlier one.
+func (w *worker) hasRestored(files []string, hash string) bool {
+	commit, err := w.agent.source.At(hash)
+	if err != nil {
+		return false
+	}
+	before, err := w.agent.source.At(commit.Parents[0])
+	if err != nil {
+		return false
+	}
+	since := w.agent.history.Load(w.good.Revision).ChangeSince(w.agent.history.LoadToCompare(before), w.name)
+	return !core.ContainsAny(since.Machines, files)
+}
+
+// revertedSuspects returns the commits with a finding whose changes the applied commit has undone.
+func (w *worker) revertedSuspects() (commits []string) {
+	for commit, found := range w.origins {
+		w.origins[commit] = w.withRevert(found)
+		if w.origins[commit].revert.done {
+			commits = append(commits, commit)
+		}
+	}
+	return commits
+}
