@@ -37,8 +37,11 @@ func (c Renderer) Complete(remedies []Remedy) (complete []Remedy) {
 	for _, r := range remedies {
 		r = c.name(r)
 		var steps []Step
-		for _, step := range r.Steps {
+		for n, step := range r.Steps {
 			steps = append(steps, step)
+			if step.ChangesFiles() && n+1 < len(r.Steps) && r.Steps[n+1].ChangesFiles() {
+				continue // They are delivered together.
+			}
 			steps = append(steps, c.delivery(step).Steps...)
 		}
 		r.Steps = steps
@@ -131,6 +134,9 @@ func (s Step) operationType() (schema.OperationType, bool) {
 	}
 	return schema.OperationType{}, false
 }
+
+// ChangesFiles reports whether the step edits the fleet's files, or reverts a commit.
+func (s Step) ChangesFiles() bool { return s.Kind == KindEdit || s.Runs("git", "revert") }
 
 // Signs reports whether the step creates an operation.
 func (s Step) Signs() bool {

@@ -159,8 +159,8 @@ func checkInstall(d *steps.Decision, r Request) Verdict {
 func checkRestart(d *steps.Decision, r Request) Verdict {
 	name := r.Machine
 	m := d.In.Cluster.Machine(name)
-	if v := d.Excluded(m); !v.None() {
-		return stopf("%s", v.Message)
+	if why := d.WhyUnchanged(m.Metadata.Name); why != diag.None {
+		return stopf("%s", why)
 	}
 	seen, refuse := d.CheckManaged(m)
 	if refuse != diag.None {

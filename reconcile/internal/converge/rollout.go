@@ -126,7 +126,7 @@ func Interrupt(next *statefile.State, name, why string) {
 }
 
 // stoppedRemedies continue a rollout that has stopped at an unhealthy machine.
-var stoppedRemedies = []remedy.Remedy{remedy.Do("repair the machine"), remedy.Revert, remedy.Edit("correct it, or pause the machine")}
+var stoppedRemedies = []remedy.Remedy{remedy.Revert, remedy.Correct, core.RepairMachine}
 
 func (f *roller) stop(r *statefile.RolloutState, why diag.Message) {
 	r.SetStopped(why)

@@ -83,7 +83,7 @@ func (f *roller) beginDrains(wave []*schema.TalosMachine, together bool) (calls 
 
 // awaitGates returns what the health gates wait for, or diag.None. It precedes taking the lock.
 func (f *roller) awaitGates(name string) diag.Message {
-	return steps.AwaitGates(f.Decision, name, CordonForRollout, steps.GateRequest{}).Wait
+	return steps.AwaitGates(f.Decision, name, CordonForRollout, steps.GateRequest{Signed: core.Reboot(name)}).Wait
 }
 
 // reboot continues the phases that boot a staged config, even outside a window. done ends the rollout on the machine.

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -19,6 +20,10 @@ var (
 	AwaitTry = remedy.Do("wait for Talos to roll back the config that it is trying")
 	// WrongMachineRemedy is for a machine that reports another UUID.
 	WrongMachineRemedy = remedy.Edit(reason.WrongMachineRemedy)
+	// RepairMachine follows the revert of a change at which a machine has failed.
+	RepairMachine = remedy.Do("repair the machine").When("if the change is not the cause")
+	// Unpause ends the pause of a machine or a cluster.
+	Unpause = remedy.Edit("remove the annotation %s", schema.AnnotationPaused)
 	// RaiseCount keeps a surplus control plane.
 	RaiseCount = remedy.Edit("raise spec.controlPlane.count")
 )

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -111,12 +112,18 @@ type Waits struct {
 // Add records a wait.
 func (w *Waits) Add(wait Wait) { w.Steps = append(w.Steps, wait) }
 
-// Refusal returns why admission has refused a machine in this decision, or diag.None. Of several
-// refusals, it returns the first one for a reason other than the agent's own work.
+// Refusal returns why admission has refused a machine in this decision, or diag.None.
 func (w Waits) Refusal(machine string) diag.Message {
+	admissions := xslices.Filter(w.Steps, func(step Wait) bool { return step.Kind == ForAdmission })
+	return Waits{Steps: admissions}.Of(machine)
+}
+
+// Of returns what a machine waits for in this decision, or diag.None if no wait has a message. Of
+// several waits, it returns the first one for something other than the agent's own work.
+func (w Waits) Of(machine string) diag.Message {
 	queued := diag.None
 	for _, step := range w.Steps {
-		if step.Machine != machine || step.Kind != ForAdmission {
+		if step.Machine != machine || step.Message == diag.None {
 			continue
 		}
 		if step.EndedBy != OwnWork {

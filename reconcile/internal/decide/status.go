@@ -59,7 +59,7 @@ func writeStatus(d *steps.Decision) {
 		if moved := movedHint(d, m); moved != diag.None {
 			v.Message = diag.Newf("%s%s", v.Message, moved)
 		} else {
-			v = v.With(repairRemedy(d, m, v))
+			v = v.With(configRemedy(d, name), repairRemedy(d, m, v))
 		}
 		setReady(d, &memory.Ready, v.Reason == "Ready", v)
 		if v.Reason == "NotApproved" || v.Reason == "Removed" {
@@ -137,7 +137,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	sort.Strings(notReady)
 	transition := describeTransition(d)
 	unread := cmp.Or(handover.UnreadVerdict(d), trial.UnreadVerdict(d))
-	gates, initial, kubeProxy := cmp.Or(trial.FailureVerdict(d), trial.StrandingVerdict(d), steps.GateVerdict(d.Next)), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
+	gates, initial, kubeProxy := cmp.Or(trial.FailureVerdict(d), trial.StrandingVerdict(d), steps.GateVerdict(d)), d.Results[activity.InitialManifests].Verdict, d.Results[activity.KubeProxy].Verdict
 	switch {
 	case !d.Cluster.None():
 		return d.Cluster

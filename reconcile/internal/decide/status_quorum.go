@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/talos"
 )
 
@@ -118,7 +119,7 @@ func changeRemediesOf(d *steps.Decision, name string) []remedy.Remedy {
 		if !responds {
 			return nil
 		}
-		return core.Stopped(flight).Message.Remedies()
+		return core.Stopped(flight).Message.With(trial.UndoChange(d, name)).Remedies()
 	}
 	if flight.Rollout != nil && flight.Rollout.Stopped != "" {
 		return nil // The previous config fails too, so the cause is another one.

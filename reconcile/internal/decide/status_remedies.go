@@ -6,11 +6,13 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -67,6 +69,7 @@ func (d remedyCheck) feasible(r remedy.Remedy) remedy.Remedy {
 	if m == nil {
 		return r
 	}
+	r.Steps = withUnpause(r.Steps, m)
 	if awaits := d.gateOf(m.Metadata.Name, action, last.Command); awaits != "" {
 		r.Awaits = awaits
 		return r
@@ -80,6 +83,19 @@ func (d remedyCheck) feasible(r remedy.Remedy) remedy.Remedy {
 		}
 	}
 	return r
+}
+
+// withUnpause ends the pause of a machine before the last step, if that signs an operation on it. The
+// steps may be from an earlier decision.
+func withUnpause(steps []remedy.Step, m *schema.TalosMachine) []remedy.Step {
+	unpause := core.Unpause.Steps[0]
+	steps = xslices.Filter(steps, func(s remedy.Step) bool { return s.Text != unpause.Text })
+	last := len(steps) - 1
+	_, paused := core.Paused(m.Metadata)
+	if !paused || !steps[last].Signs() {
+		return steps
+	}
+	return slices.Insert(steps, last, unpause)
 }
 
 // gateOf returns the end of a soak or of a hold that would pause a command's operation, or "".
@@ -180,4 +196,18 @@ func withRejoin(d *steps.Decision, name string, v core.Verdict) core.Verdict {
 		v.Message = diag.New(v.Message.Cause()).With(converge.RejoinRemedy(d, name)).With(v.Message.Remedies()...)
 	}
 	return v
+}
+
+// configRemedy is for a failing machine whose config may be the cause, although no rollout has stopped at it.
+// Otherwise it returns the zero Remedy.
+func configRemedy(d *steps.Decision, name string) remedy.Remedy {
+	memory := d.Next.Machines[name]
+	hasNeverWorked := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero()
+	switch {
+	case hasNeverWorked && core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack):
+		return d.Reaching(name, remedy.Edit("correct its patches").When("if its first config keeps it from starting"))
+	case core.FailingFor(d.In, d.Next, name, 0):
+		return trial.UndoChange(d, name)
+	}
+	return remedy.Remedy{}
 }

@@ -35,7 +35,7 @@ func (s Situation) gateRequest() steps.GateRequest {
 func (d *description) gates(name string) {
 	spec, removal := d.cluster.Object.Spec.Rollout, d.spec.Node.Action == schema.ActionRemove
 	accepts := d.spec.Node.SkipGates && d.spec.Node.Action == schema.ActionReboot
-	if accepts && d.state != nil && trial.Acceptable(d.state.Trial, name) {
+	if accepts && d.state != nil && trial.Acceptable(d.state, name) {
 		d.warn("the workloads of %s are accepted as they are, and the change continues to the next machine", name)
 	}
 	d.ungatedStorage()

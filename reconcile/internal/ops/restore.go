@@ -320,8 +320,8 @@ func (s Situation) canBeRestored(m *schema.TalosMachine, uuid string) diag.Messa
 		return diag.Newf("the operation names %s with UUID %s, but Git declares %s", name, uuid, m.Spec.UUID).
 			With(remedy.Cancel.Then(remedy.Do("sign a new operation for the intended machine")))
 	}
-	if v := s.Excluded(m); !v.None() {
-		return v.Message
+	if why := s.WhyUnchanged(name); why != diag.None {
+		return why
 	}
 	seen, why := s.CheckManaged(m)
 	switch {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -24,7 +23,7 @@ func targetPaused(d *steps.Decision, spec schema.OperationSpec) diag.Message {
 	if m := d.In.Cluster.Machine(ref.Name); m != nil {
 		if reason, is := core.Paused(m.Metadata); is {
 			return diag.Newf("%s is paused (%s)", ref.Name, cmp.Or(reason, "no reason given")).
-				With(remedy.Edit("remove the pause annotation to continue"))
+				With(core.Unpause)
 		}
 	}
 	return diag.None

@@ -95,14 +95,15 @@ func GatesDelayed(d *Decision) bool {
 }
 
 // GateVerdict returns the cluster's status if a gate has timed out or cannot be evaluated.
-func GateVerdict(s *statefile.State) (v core.Verdict) {
+func GateVerdict(d *Decision) (v core.Verdict) {
+	s := d.Next
 	for _, w := range s.GateWaits {
 		switch g, op := worstGate(w.Gates), core.AcceptedOperation(s, w.Owner); {
 		case g.Blocked && op != nil:
 			return core.Verdictf("GateBlocked", "operation %s is paused: %s", op.Name, cmp.Or(op.Failure(), diag.New(g.Message)))
 		case g.Blocked:
 			return core.Verdictf("GateBlocked", "the %s waits at %s: %s", w.Owner, w.Machine, g.Message).
-				With(remedy.Do("fix the cause"), remedy.Edit("change spec.rollout"))
+				With(d.Plan.Waits.Of(w.Machine).Remedies()...).With(openGate...)
 		case g.Error:
 			v = core.Verdictf("GateError", "%s waits: %s", w.Machine, g.Message).
 				With(remedy.Edit("correct spec.rollout"), remedy.Run("ichor plan --live").When("to test a correction"))

@@ -36,7 +36,28 @@ type GateRequest struct {
 	Skip      bool
 	// SkipDrain is its skipDrain.
 	SkipDrain bool
+	// Signed is the command that signs the same disruption, if Ichor starts it by itself and there is one.
+	Signed remedy.Remedy
 }
+
+// gateExits returns how a person can end the wait at a closed gate. Ichor cannot know why a gate is closed,
+// so it never skips one itself.
+func (d *Decision) gateExits(machine string, r GateRequest) []remedy.Remedy {
+	if r.Operation != "" {
+		return nil // The operation pauses at the timeout, and has its own.
+	}
+	if len(r.Signed.Steps) == 0 {
+		return openGate
+	}
+	skip := []remedy.Remedy{r.Signed.Flag("--skip-gates").When("if the gate cannot open until %s has rebooted", machine)}
+	t := d.Next.Trial
+	if t != nil && slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool { return f.Machine == machine }) {
+		return slices.Concat(skip, openGate) // Its failing workloads may be what closes the gate.
+	}
+	return slices.Concat(openGate, skip)
+}
+
+var openGate = []remedy.Remedy{remedy.Do("fix the cause"), remedy.Edit("change spec.rollout")}
 
 // AwaitGates is done once the health gates and storage permit the disruption of a machine. It must
 // be called in every decision of the wait, and the caller must wait without the cluster lock.
@@ -78,7 +99,7 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 		if gate.Name == healthgate.Longhorn && drainsWithReplicas && podsCanMove(d.In, machine) {
 			result = d.In.Gates.View.LonghornDrain(result, w.node().Name)
 		}
-		statuses = append(statuses, w.track(gate, result))
+		statuses = append(statuses, w.track(gate, result, d.gateExits(machine, r)))
 	}
 	if drains && evicts {
 		statuses = w.evict(*spec.Storage, evicted, statuses)
@@ -144,7 +165,7 @@ func (w gateWait) status(name string) statefile.GateStatus {
 
 // track returns the status of a gate after a new result. The timeout runs until the gate has
 // passed, so a flapping gate times out too.
-func (w gateWait) track(gate healthgate.Gate, result healthgate.Result) statefile.GateStatus {
+func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []remedy.Remedy) statefile.GateStatus {
 	g, now := w.status(gate.Name), w.In.Timestamp()
 	if !result.Checked.IsZero() && !w.fresh(&g, result.Checked) && result.Open {
 		result = healthgate.Result{Message: "Rook has not checked Ceph's health since " + result.Checked.Format(time.RFC3339)}
@@ -171,7 +192,8 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result) statefil
 		w.In.Await(core.Wait{Kind: core.ForGateHold, Machine: w.Machine, Since: g.OpenSince, Limit: gate.Hold})
 		g.Blocked = g.Blocked && w.age(g.Since) >= gate.Timeout
 	} else {
-		g.Blocked = w.In.Await(core.Wait{Kind: core.ForGate, Machine: w.Machine, Since: g.Since, Limit: gate.Timeout}).Expired()
+		closed := diag.Newf("gate %s %s: %s", gate.Name, state, result.Message).With(exits...)
+		g.Blocked = w.In.Await(core.Wait{Kind: core.ForGate, Machine: w.Machine, Message: closed, Since: g.Since, Limit: gate.Timeout}).Expired()
 	}
 	if g.Blocked {
 		state = "has not passed within " + core.FormatDuration(gate.Timeout)

@@ -46,7 +46,7 @@ func (w gateWait) evict(storage schema.StorageSpec, done func(healthgate.Longhor
 		w.Evicting = false
 		return others
 	}
-	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: storage.Limit()}, done(node))
+	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: storage.Limit()}, done(node), openGate)
 	// After a timeout, the eviction is undone for the same length of time and then retried.
 	w.Evicting = !g.Blocked || w.age(g.Since)/storage.Limit()%2 == 0
 	recorded := slices.ContainsFunc(w.Next.Evictions, func(e statefile.ReplicaEviction) bool { return e.UID == string(node.UID) })

@@ -1,21 +1,28 @@
 package trial
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // advice says what the findings of a machine hold, and how a person can end that.
 func advice(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+	return d.PastPause(name, adviceWithoutPause(d, name, findings))
+}
+
+func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
 	t := d.Next.Trial
 	holding := xslices.Filter(findings, func(f statefile.Finding) bool { return !reverted(f) })
-	if len(holding) == 0 {
+	if len(holding) == 0 || revertedInGit(d, holding) {
 		return adviceAfterRevert(d, name, findings)
 	}
 	held := fmt.Sprintf("commit %.12s", commitHeldBy(t, holding[0]))
@@ -28,7 +35,16 @@ func advice(d *steps.Decision, name string, findings []statefile.Finding) diag.M
 		until = "such a pod works on " + name
 	}
 	hold := diag.Newf("%s goes no further until %s", held, until)
-	return diag.Join(hold, unusedAccept(d), hiddenBy(d, holding), possibleRepair(d, name, holding)).With(choices(d, holding)...)
+	// The revert precedes the exits of a wait, because the change that waits may be no repair.
+	message := diag.Join(hold, unusedAccept(d), hiddenBy(d, holding)).With(remedy.Revert, remedy.Correct)
+	return diag.Join(message, possibleRepair(d, name, holding)).With(choices(d, holding)...)
+}
+
+// revertedInGit reports whether no commit is left to revert. The findings still hold, if other changes have come too.
+func revertedInGit(d *steps.Decision, findings []statefile.Finding) bool {
+	return !slices.ContainsFunc(findings, func(f statefile.Finding) bool {
+		return !slices.Contains(d.In.Workloads.Reverted, commitHeldBy(d.Next.Trial, f))
+	})
 }
 
 // unusedAccept says that the value of workloads.accept does not end this hold, or returns diag.None.
@@ -56,6 +72,9 @@ func hiddenBy(d *steps.Decision, findings []statefile.Finding) diag.Message {
 
 // possibleRepair describes the change that may yet repair the findings, or returns diag.None.
 func possibleRepair(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
+	if why := d.WhyUnchanged(name); why != diag.None {
+		return why
+	}
 	if repairPending(d) {
 		return pendingChange(d, nextToRepair(d, name), "a change that may repair it")
 	}
@@ -80,18 +99,18 @@ func nextToRepair(d *steps.Decision, affected string) string {
 	return "" // Only Kubernetes components or manifests are left.
 }
 
-// pendingChange says why a machine has yet to get a change. Its remedies are those of admission's refusal.
+// pendingChange says why a machine has yet to get a change, with the exits of its wait. name may be "".
 func pendingChange(d *steps.Decision, name, change string) diag.Message {
-	refusal := d.Plan.Waits.Refusal(name)
-	if name == "" || len(refusal.Remedies()) == 0 {
+	why := cmp.Or(d.WhyUnchanged(name), d.Plan.Waits.Of(name), d.Verdicts[name].Message)
+	if name == "" || why == diag.None {
 		return diag.Newf("%s is being rolled out", change)
 	}
-	return diag.Newf("%s has yet to get %s: %s", name, change, refusal)
+	return diag.Newf("%s has yet to get %s: %s", name, change, why)
 }
 
-// choices are the ways in which a person can end a hold.
+// choices are the ways in which a person can end a hold without a revert of its commit.
 func choices(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
-	remedies := []remedy.Remedy{remedy.Revert, remedy.Correct}
+	var remedies []remedy.Remedy
 	if hasNoNode(findings[0]) { // A drain is the first thing that asks for new pods.
 		remedies = append(remedies, remedy.Edit("revert the older commit").When("if an older commit keeps new pods from starting"))
 	}
@@ -99,17 +118,24 @@ func choices(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
 }
 
 func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
-	t := d.Next.Trial
-	change := fmt.Sprintf("commit %.12s", commitHeldBy(t, findings[0]))
+	change := fmt.Sprintf("commit %.12s", commitHeldBy(d.Next.Trial, findings[0]))
 	if m := d.In.Cluster.Machine(name); m != nil && lacks(d, m, ConfigPart) {
 		return orWait(d, pendingChange(d, name, "the revert of "+change))
 	}
-	message := diag.Join(diag.Newf("%s is reverted, and holds no other machine", change), hiddenBy(d, findings))
-	if seen := d.In.Seen[name]; older(seen.Config.Installer.Version, seen.TalosVersion) {
+	state := diag.Newf("%s is reverted, and holds no other machine", change)
+	if !reverted(findings[0]) {
+		state = diag.Newf("%s is reverted, and the changes that came with that go no further", change)
+	}
+	message := diag.Join(state, hiddenBy(d, findings))
+	switch seen := d.In.Seen[name]; {
+	case older(seen.Config.Installer.Version, seen.TalosVersion):
 		message = message.With(remedy.Run("ichor node upgrade %s --allow-downgrade", name))
-	} else if comparedPhase(findings) == statefile.MachineReverted {
+	case older(talos.ReleaseOf(seen.Config.Targets.Kubelet), talos.ReleaseOf(seen.Config.Images.Kubelet)):
+		message = diag.Newf("%s; %s keeps its Kubernetes version, which Ichor never lowers", message, name).
+			With(remedy.Edit("set kubernetesVersion to a later release that works"))
+	case comparedPhase(findings) != statefile.MachineChecking:
 		message = message.With(remedy.Do("repair that"))
-	} else {
+	default:
 		message = orWait(d, message)
 	}
 	return message.With(acceptRemedy(d, findings), ignoreRemedy(findings))
@@ -132,4 +158,21 @@ func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {
 		names = findings[0].Name
 	}
 	return remedy.Edit("add %s to spec.rollout.workloads.ignore", names).When("if the loss is intended on every machine")
+}
+
+// UndoChange returns the remedy for a machine that fails with a config which has not passed the check, if no
+// rollout is left to take that back. A pause leaves a machine so. Otherwise it returns the zero Remedy.
+func UndoChange(d *steps.Decision, name string) remedy.Remedy {
+	t := d.Next.Trial
+	if t == nil || sentPart(t, name, ConfigPart) == nil || core.FlightOf(d.Next, name).Machine() != "" {
+		return remedy.Remedy{}
+	}
+	gitHasChanged := lacks(d, d.In.Cluster.Machine(name), ConfigPart)
+	switch {
+	case gitHasChanged && d.IsPaused(name):
+		return core.Unpause
+	case gitHasChanged, Reverts(d, name), t.Machines[name].Phase == statefile.MachinePassed:
+		return remedy.Remedy{}
+	}
+	return d.Reaching(name, remedy.Revert)
 }

@@ -12,16 +12,25 @@ import (
 // Accept ends the findings of a machine, because an operator has signed for that.
 func Accept(d *steps.Decision, name string) {
 	t := d.Next.Trial
-	if t == nil || len(findingsOf(t, name)) == 0 {
+	if t == nil || len(findingsOf(t, name)) == 0 || bootsAnotherConfig(d.Next, name) {
 		return
 	}
 	writeOff(t, name)
 	t.Machines[name] = &statefile.TrialMachine{Phase: statefile.MachineAccepted}
 }
 
-// Acceptable reports whether a machine has reported findings that [Accept] would end. t may be nil.
-func Acceptable(t *statefile.Trial, name string) bool {
-	return slices.ContainsFunc(Holding(t), func(f statefile.Finding) bool { return f.Machine == name && f.Phase.Reported() })
+// Acceptable reports whether a machine has reported findings that [Accept] would end.
+func Acceptable(s *statefile.State, name string) bool {
+	if bootsAnotherConfig(s, name) {
+		return false
+	}
+	return slices.ContainsFunc(Holding(s.Trial), func(f statefile.Finding) bool { return f.Machine == name && f.Phase.Reported() })
+}
+
+// bootsAnotherConfig reports whether a reboot is an attempt at a repair. That is checked like any change, so
+// that a wrong fix which has skipped a gate goes no further.
+func bootsAnotherConfig(s *statefile.State, name string) bool {
+	return s.Machines[name] != nil && s.Machines[name].StagedDigest != ""
 }
 
 // dropExcused forgets what Git ignores, and the machines that are no longer managed.

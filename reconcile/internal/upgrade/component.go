@@ -80,7 +80,7 @@ func stepIsLate(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
 // advanceComponent sets the images and waits for their effect. It does not use try mode, whose
 // expiry would be an unplanned downgrade. It returns the zero Result once the step has ended.
 func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Result {
-	if m := d.In.Cluster.Machine(c.Machine); m == nil || !d.Excluded(m).None() || d.In.Unlisted.Has(c.Machine) {
+	if leavesMachine(d, c.Machine) || d.In.Unlisted.Has(c.Machine) {
 		setComponent(d.Next, c.Machine, nil)
 		return steps.Result{}
 	}
@@ -91,6 +91,9 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 		return steps.Result{}
 	}
 	revertIfSuperseded(d, c, seen)
+	if d.IsPaused(c.Machine) && len(dueChanges(c, seen)) > 0 {
+		return steps.Result{Verdict: core.Verdictf("UpgradeStopped", "%s cannot continue: %s", describeStep(c), d.WhyUnchanged(c.Machine))}
+	}
 	phase := stepPhaseOf(d, c, seen)
 	if phase == settingImages && wasRefused(c, seen) && len(trial.Holding(d.Next.Trial)) > 0 {
 		setComponent(d.Next, c.Machine, nil) // The machine is unchanged, so it needs a new admission.
@@ -107,7 +110,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	case phase == stepFailed:
 	case stepIsLate(d, c) && !d.In.Stabilizing(c.Machine):
 		c.SetStopped(diag.Newf("%s did not finish within %s: %s", describeStep(c), d.In.Timing.ComeBack, missing).
-			With(remedy.Do("repair the machine"), remedy.Revert))
+			With(remedy.Revert, core.RepairMachine))
 	case needsConfig:
 		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", c.Machine, missing))
 	case steps.YieldsToReturn(d, c.Machine, d.In.Elapsed(c.Since)):
@@ -115,7 +118,17 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	default:
 		return working("%s (%s)", describeStep(c), missing)
 	}
-	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: c.Diagnose()}}
+	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: d.PastPause(c.Machine, c.Diagnose())}}
+}
+
+// leavesMachine reports whether a step ends because Git excludes its machine. It stays on a paused machine
+// that fails, because only the step's record leads back to the images that worked.
+func leavesMachine(d *steps.Decision, name string) bool {
+	if d.IsPaused(name) {
+		return !core.FailingFor(d.In, d.Next, name, 0)
+	}
+	m := d.In.Cluster.Machine(name)
+	return m == nil || !d.Excluded(m).None()
 }
 
 // wasRefused reports whether a step has used up its attempts, and its machine has none of its images.

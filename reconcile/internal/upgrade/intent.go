@@ -235,7 +235,7 @@ func resolveSetImage(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 				c.Since = d.In.Timestamp()
 				c.SetStopped(diag.Newf("%s did not accept the %s image in %d attempts (%s); Ichor retries every %s",
 					intent.Machine, component, maxFailures, cmp.Or(intent.Message, "no response"), core.FormatDuration(d.In.Timing.ComeBack)).
-					With(remedy.Do("repair the machine"), remedy.Revert))
+					With(remedy.Revert, core.RepairMachine))
 			}
 		}
 		return steps.TimedOut("its config does not show the image")

@@ -19,7 +19,7 @@ func Suspend(d *steps.Decision) {
 		m := d.In.Cluster.Machine(f.Machine())
 		excluded := m == nil || !d.Excluded(m).None()
 		switch n := (node{Decision: d, NodeUpgrade: f.Node}); {
-		case f.Node == nil && (excluded || componentSettled(d, f.Component)):
+		case f.Node == nil && (leavesMachine(d, f.Machine()) || componentSettled(d, f.Component)):
 			setComponent(d.Next, f.Machine(), nil)
 		case f.Node == nil:
 		case excluded:

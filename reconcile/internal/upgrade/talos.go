@@ -92,7 +92,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 	if !pulled.None() {
 		return pulled
 	}
-	if r := awaitGates(d, m.Metadata.Name, steps.GateRequest{}); !r.None() {
+	if r := awaitGates(d, m.Metadata.Name, steps.GateRequest{Signed: core.Upgrade(m.Metadata.Name)}); !r.None() {
 		return r
 	}
 	if r := awaitConfigHandover(d, m); !r.None() {

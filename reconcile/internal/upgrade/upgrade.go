@@ -165,7 +165,7 @@ func Interrupt(d *steps.Decision, name, why string) {
 	_, responds := d.In.Observed(name)
 	switch n := (node{Decision: d, NodeUpgrade: f.Node}); {
 	case f.Node == nil:
-		f.Component.SetStopped(cmp.Or(f.Component.Diagnose(), diag.New(why).With(remedy.Do("repair the machine"), remedy.Revert)))
+		f.Component.SetStopped(cmp.Or(f.Component.Diagnose(), diag.New(why).With(remedy.Revert, core.RepairMachine)))
 	case n.phase().stopped():
 	case n.phase() == preparing:
 		n.end()
