@@ -221,10 +221,5 @@ func (d *day) startWorkloads() {
 		d.workloads = append(d.workloads, d.startWeb(3))
 		return
 	}
-	db := d.startWorkload(model.Workload{Name: "db", Pinned: "w-1"}, 1)
-	d.workloads = append(d.workloads, db, d.startWorkload(model.Workload{Name: "web", MinAvailable: 2}, 3))
-	d.eachSecond(func() {
-		ready, all := db.Ready()
-		d.cluster.c.Storage.Objects = map[string]string{"StatefulSet": fmt.Sprintf("{metadata: {name: pg}, status: {ready: %t}}", ready == all)}
-	})
+	d.workloads = append(d.workloads, d.startGatedDatabase(), d.startWorkload(model.Workload{Name: "web", MinAvailable: 2}, 3))
 }
