@@ -166,8 +166,9 @@ func (d *day) judgeEnd() {
 	if d.failed() {
 		return
 	}
-	if left := d.differencesFromGit(); len(left) > 0 {
-		d.failf(notAsDeclared, "%s", strings.Join(left, "; "))
+	// A cluster is Healthy already while a restore syncs its manifests.
+	if !d.until(reactionTime, func() bool { return len(d.differencesFromGit()) == 0 }) {
+		d.failf(notAsDeclared, "%s", strings.Join(d.differencesFromGit(), "; "))
 	}
 }
 

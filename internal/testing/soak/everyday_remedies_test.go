@@ -46,7 +46,7 @@ func asAction(step jsonStep) jsonStep { return jsonStep{Kind: "action", Text: st
 var (
 	alwaysTrue = regexp.MustCompile(`^$|^to see whether|^if this persists`)
 	// alwaysFalse are about another trouble, or are for a user who accepts a loss.
-	alwaysFalse = regexp.MustCompile(`^to (inspect|test|find|continue earlier|reboot it)| anyway$|^if the loss is intended|^if that fails|^if (it is|they are) permanently`)
+	alwaysFalse = regexp.MustCompile(`^to (inspect|test|find|continue earlier|reboot it|drop them)| anyway$|^if the loss is intended|^if that fails|after that$|^if (it is|they are) permanently`)
 	aboutChange = regexp.MustCompile(`^if the (newer )?version is (wrong|the cause)|^if its first config`)
 )
 
@@ -109,7 +109,7 @@ var outsideRepairs = map[string]struct {
 	mention      string
 	instructions []string
 }{
-	troubleRegistry: {"pull|registry|install failed", []string{"fix the cause", "check the registry", "repair the image", "ichor node"}},
+	troubleRegistry: {"pull|registry|install failed", []string{"fix the cause", "check the registry", "repair the image"}},
 	troubleStore:    {"backup|snapshot|store", []string{"fix the cause", "repair the backup", "repair the control planes, the local disk or the store"}},
 	troubleGit:      {"repository", []string{"ichor check"}},
 	troubleMachine:  {"cp-3|w-2", []string{"fix the cause", "check its power", "start "}},
@@ -119,6 +119,9 @@ var outsideRepairs = map[string]struct {
 // bad change, so advice such as "fix the cause" is of no use then.
 func (d *day) abilities(p jsonProblem) map[string]func() {
 	able := map[string]func(){"detach any boot media": func() {}}
+	if len(d.machinesThat(func(m *model.Machine) bool { return !m.RunsDefault() })) == 0 {
+		able["check which entry its boot menu selects"] = func() {}
+	}
 	if d.edits.attempt > 0 {
 		able["revert the commit"] = d.edit(func(e *edits) { e.attempt = 0 })
 	}
@@ -133,6 +136,9 @@ func (d *day) abilities(p jsonProblem) map[string]func() {
 		able["remove its ichor.maesh.dev/paused annotation"] = resume
 	}
 	repair := outsideRepairs[d.trouble.name]
+	if d.troubled && d.trouble.name == troubleRegistry {
+		able["ichor node"] = func() { d.setTrouble(false) } // The machine's events and logs show the failed pull.
+	}
 	if d.troubled && regexp.MustCompile(repair.mention).MatchString(strings.ToLower(p.Reason+" "+p.Cause)) {
 		for _, instruction := range repair.instructions {
 			able[instruction] = func() { d.setTrouble(false) }

@@ -59,7 +59,7 @@ func writeStatus(d *steps.Decision) {
 		if moved := movedHint(d, m); moved != diag.None {
 			v.Message = diag.Newf("%s%s", v.Message, moved)
 		} else {
-			v = v.With(configRemedy(d, name), repairRemedy(d, m, v))
+			v = v.With(configRemedy(d, name, v.Reason), repairRemedy(d, m, v))
 		}
 		setReady(d, &memory.Ready, v.Reason == "Ready", v)
 		if v.Reason == "NotApproved" || v.Reason == "Removed" {

@@ -79,7 +79,7 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 		v = core.Verdictf("NotRunning", "%s is in maintenance mode", name)
 	default:
 		v = core.Verdictf("NotReady", "%s is not ready: %s", name, core.Unhealthy(d.In, d.Next, name)).
-			With(core.RegisterAgain(d.In, name), configRemedy(d, name), core.Inspect(d.In, name))
+			With(core.RegisterAgain(d.In, name), configRemedy(d, name, ready.Reason), core.Inspect(d.In, name))
 		// The config in Git may be the repair, and a failed machine gets its image only by a signed upgrade.
 		if ready.Reason == "ChangePending" && upgrade.NeedsImageFirst(d, name) {
 			v.Message = diag.Newf("%s; %s", v.Message, ready.Diagnose())

@@ -200,10 +200,12 @@ func withRejoin(d *steps.Decision, name string, v core.Verdict) core.Verdict {
 
 // configRemedy is for a failing machine whose config may be the cause, although no rollout has stopped at it.
 // Otherwise it returns the zero Remedy.
-func configRemedy(d *steps.Decision, name string) remedy.Remedy {
+func configRemedy(d *steps.Decision, name, status string) remedy.Remedy {
 	memory := d.Next.Machines[name]
 	hasNeverWorked := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero()
 	switch {
+	case hasNeverWorked && status != "Paused" && reason.Status.Of(status).Is(reason.NeedsOperator):
+		return remedy.Remedy{} // The cause is known, and has its own remedy.
 	case hasNeverWorked && core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack):
 		return d.Reaching(name, remedy.Edit("correct its patches").When("if its first config keeps it from starting"))
 	case core.FailingFor(d.In, d.Next, name, 0):

@@ -8,7 +8,6 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
-	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -158,21 +157,4 @@ func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {
 		names = findings[0].Name
 	}
 	return remedy.Edit("add %s to spec.rollout.workloads.ignore", names).When("if the loss is intended on every machine")
-}
-
-// UndoChange returns the remedy for a machine that fails with a config which has not passed the check, if no
-// rollout is left to take that back. A pause leaves a machine so. Otherwise it returns the zero Remedy.
-func UndoChange(d *steps.Decision, name string) remedy.Remedy {
-	t := d.Next.Trial
-	if t == nil || sentPart(t, name, ConfigPart) == nil || core.FlightOf(d.Next, name).Machine() != "" {
-		return remedy.Remedy{}
-	}
-	gitHasChanged := lacks(d, d.In.Cluster.Machine(name), ConfigPart)
-	switch {
-	case gitHasChanged && d.IsPaused(name):
-		return core.Unpause
-	case gitHasChanged, Reverts(d, name), t.Machines[name].Phase == statefile.MachinePassed:
-		return remedy.Remedy{}
-	}
-	return d.Reaching(name, remedy.Revert)
 }
