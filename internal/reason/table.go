@@ -189,7 +189,7 @@ var conditions = []Info{
 	{"KeyNotEnrolled", Warning, 0, "Talos could not add, update or remove an encryption key at this boot", either{do("fix the error in the message").Then(run("ichor node reboot MACHINE --cluster CLUSTER"))}, "changes.md#encryption-keys"},
 	{"VolumeNotReady", Warning, 0, "A declared volume has failed or is missing", either{do("fix the error in the message"), run("ichor node describe MACHINE --cluster CLUSTER").When("to list the disks")}, ""},
 	{"ConfigRefused", Fault, 0, "The last error of Talos about the first config", either{do("correct the cause in the message")}, ""},
-	{"InstallFailed", Fault, 0, "The last error of the first install", either{do("repair the image or the disk")}, "repair.md#the-first-install-fails"},
+	{"InstallFailed", Fault, 0, "The last error of the first install", either{do("repair the image or the disk").Then(run("ichor approve MACHINE --cluster CLUSTER --push")).When("if the machine is back in maintenance mode"), do("repair the image or the disk").When("otherwise")}, "repair.md#the-first-install-fails"},
 }
 
 // backups are the reasons of backups.

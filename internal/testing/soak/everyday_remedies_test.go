@@ -44,7 +44,7 @@ func (d *day) firstRemedy(p jsonProblem, lasted time.Duration) jsonRemedy {
 func asAction(step jsonStep) jsonStep { return jsonStep{Kind: "action", Text: step.String()} }
 
 var (
-	alwaysTrue = regexp.MustCompile(`^$|^to see whether|^if this persists`)
+	alwaysTrue = regexp.MustCompile(`^$|^otherwise$|^to see whether|^if this persists`)
 	// alwaysFalse are about another trouble, or are for a user who accepts a loss.
 	alwaysFalse = regexp.MustCompile(`^to (inspect|test|find|continue earlier|reboot it|drop them)| anyway$|^if the loss is intended|^if that fails|after that$|^if (it is|they are) permanently`)
 	aboutChange = regexp.MustCompile(`^if the (newer )?version is (wrong|the cause)|^if its first config`)
@@ -59,6 +59,8 @@ func (d *day) holds(condition string, p jsonProblem) bool {
 		return false
 	case aboutChange.MatchString(condition):
 		return d.trouble.harm != harmless
+	case condition == "if the machine is back in maintenance mode":
+		return len(d.machinesThat(func(m *model.Machine) bool { return !m.Configured() })) > 0
 	case condition == "if the change is not the cause":
 		return d.trouble.harm == harmless
 	case strings.HasPrefix(condition, "if the gate cannot open"): // The database is pinned to w-1.

@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -52,8 +53,8 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		v.Message = diag.Newf("%s; etcd fails on %s", v.Message, plural.List(failing, 7))
 	}
 	if op := core.Restoring(d.Next); op != nil {
-		v.Message = diag.Newf("%s; operation %s is restoring it", v.Message, op.Name)
-		return v.With(remedy.Do("let the restore finish"))
+		v.Message = diag.Newf("%s; %s", v.Message, describeRestore(op))
+		return v
 	}
 	if d.Cluster.Reason == "Locked" {
 		return v.With(remedy.Do("let the recovery that holds the cluster lock finish or, if it was interrupted, run its command again"))
@@ -89,6 +90,14 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		harmless = append(harmless, readdress.When("if their addresses have changed"))
 	}
 	return v.With(append(harmless, restore.When("otherwise"))...)
+}
+
+// describeRestore says what an etcd that is being restored waits for.
+func describeRestore(op *statefile.OperationState) diag.Message {
+	if op.Phase == statefile.OperationPaused {
+		return diag.Newf("restore %s is paused: %s", op.Name, op.Failure())
+	}
+	return diag.Newf("operation %s is restoring it", op.Name).With(remedy.Do("let the restore finish"))
 }
 
 // changeRemedies returns how to undo the config changes that have cost etcd its quorum, so that nobody restores

@@ -411,7 +411,7 @@ func NextRestore(s Situation) move {
 		m.Pause = unchanged(diag.Load(view.Problem, view.Diagnosis))
 	case view.Problem != "":
 		byHand := remedy.Do("stop this agent").Then(Recover(s.In, s.Spec.EtcdRestore, false).As("finish it"))
-		m.Pause = diag.Load(view.Problem, view.Diagnosis).With(remedy.Resume, byHand)
+		m.Pause = diag.Load(view.Problem, view.Diagnosis).With(remedy.Do("fix the cause").Then(remedy.Resume), byHand)
 	default:
 		order.Marked = s.Op.Marked
 		s.Plan.Restore, m.Wait = order, diag.New(cmp.Or(view.Say, restorePhaseWords(view.Step)))
