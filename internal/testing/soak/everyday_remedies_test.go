@@ -11,10 +11,10 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 )
 
-// firstProblem returns the one that the terminal prints first, or the zero value.
+// firstProblem returns the one that the terminal prints first, which is the cause of the worst. It may be the zero value.
 func firstProblem(status jsonStatus) jsonProblem {
 	for _, p := range status.Problems {
-		if p.FollowsFrom == "" {
+		if p.ID == cmp.Or(status.Problems[0].FollowsFrom, status.Problems[0].ID) {
 			return p
 		}
 	}

@@ -129,6 +129,9 @@ func (d *day) followRemedies() {
 		status, text := d.look()
 		d.w.say("status: %s", text)
 		d.judgeAdvice(status)
+		if d.failed() {
+			return
+		}
 		if status.allIsWell() && taskDone {
 			if !d.tidyUp() {
 				return

@@ -23,8 +23,8 @@ type (
 		WaitsOn  *jsonProblem
 	}
 	jsonProblem struct {
-		Reason, Cause, FollowsFrom string
-		Remedies                   []jsonRemedy
+		ID, Reason, Cause, FollowsFrom string
+		Remedies                       []jsonRemedy
 	}
 	jsonRemedy struct {
 		When, Awaits string

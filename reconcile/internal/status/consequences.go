@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // needEtcd are the reasons that a fault of all of etcd explains.
@@ -22,6 +23,9 @@ var leftByFailure = []string{"Cordoned", "BootEntryUnknown"}
 
 // linkProblems marks each problem that follows from another. A consequence has none of its own.
 func (c *ClusterStatus) linkProblems(list []Problem) {
+	if root := c.interruptedRestore(list); root != nil {
+		link(list, *root, c.followsRestore)
+	}
 	// Failed work comes first, because it can also be why etcd is down.
 	for _, root := range list {
 		if reason.Status.Of(root.Reason).Is(reason.ExplainsDown) && !c.heldByEtcd(list, root) {
@@ -39,6 +43,25 @@ func link(list []Problem, root Problem, follows func(Problem) bool) {
 			list[n].FollowsFrom = cmp.Or(root.FollowsFrom, root.ID)
 		}
 	}
+}
+
+// interruptedRestore returns the problem of a restore that has paused after it began to wipe machines, or nil.
+func (c *ClusterStatus) interruptedRestore(list []Problem) *Problem {
+	op := xslices.Find(c.Operations, func(op OperationStatus) bool {
+		return op.WayOut != "" && op.Phase == string(statefile.OperationPaused)
+	})
+	if op == nil {
+		return nil
+	}
+	return xslices.Find(list, func(p Problem) bool { return p.ID == OperationID(op.Name) })
+}
+
+// followsRestore reports whether only the end of a restore can end a problem. A machine that is unreachable has its own cause.
+func (c *ClusterStatus) followsRestore(p Problem) bool {
+	if p.Reason == core.ConditionNoQuorum {
+		return !c.quorumUnobserved()
+	}
+	return c.ofControlPlane(p) && (slices.Contains(needQuorum, p.Reason) || p.Reason == "Cordoned")
 }
 
 func isEtcdFault(p Problem) bool { return p.Kind == KindEtcd }
@@ -107,8 +130,18 @@ func (c *ClusterStatus) deferToEtcd(list []Problem) {
 	}
 }
 
-// Roots returns the problems that follow from no other, worst first.
-func (c *ClusterStatus) Roots() []Problem { return c.Consequences("") }
+// Roots returns the problems that follow from no other, worst first. Each is as bad as its worst consequence.
+func (c *ClusterStatus) Roots() (roots []Problem) {
+	listed := map[string]bool{}
+	for _, p := range c.Problems {
+		root := c.RootOf(p)
+		if !listed[root.ID] {
+			listed[root.ID] = true
+			roots = append(roots, root)
+		}
+	}
+	return roots
+}
 
 // Consequences returns the problems that follow from the one with the given ID.
 func (c *ClusterStatus) Consequences(id string) []Problem {
