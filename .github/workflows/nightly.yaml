@@ -1,4 +1,5 @@
-# Runs what CI only samples or omits: random histories with new seeds, every crash point, the simulated weeks and the tour.
+# Runs what CI only samples or omits: random histories with new seeds, the table of ordinary days, every crash point,
+# the simulated weeks and the tour.
 name: nightly
 on:
   schedule:
@@ -51,4 +52,4 @@ jobs:
         go-version: "1.26"
         check-latest: true
         cache: false
-    - run: make --keep-going test-weeks tour crash
+    - run: make --keep-going everyday test-weeks tour crash

@@ -19,5 +19,6 @@
 // [Options.SeriousOnly], it continues until a serious harm. Every history is also written down as a [Record], which replays without the generator.
 // Failures are shrunk and stored in that form, and the small scope is a list of records.
 //
-// The tests of this package run a sample. 'make soak SEEDS=n' runs more random histories, and 'make scope' the whole small scope.
+// The tests of this package run a sample. 'make soak SEEDS=n' runs more random histories, 'make scope' the whole small scope, and
+// 'make everyday' the whole table of ordinary days.
 package soak
