@@ -44,7 +44,7 @@ func (d *day) firstRemedy(p jsonProblem, lasted time.Duration) jsonRemedy {
 func asAction(step jsonStep) jsonStep { return jsonStep{Kind: "action", Text: step.String()} }
 
 var (
-	alwaysTrue = regexp.MustCompile(`^$|^otherwise$|^to see whether|^if this persists`)
+	alwaysTrue = regexp.MustCompile(`^$|^otherwise$|^to see whether|^to finish|^if this persists`)
 	// alwaysFalse are about another trouble, or are for a user who accepts a loss.
 	alwaysFalse = regexp.MustCompile(`^to (inspect|test|find|continue earlier|reboot it|drop them)| anyway$|^if the loss is intended|^if that fails|after that$|^if (it is|they are) permanently`)
 	aboutChange = regexp.MustCompile(`^if the (newer )?version is (wrong|the cause)|^if its first config`)

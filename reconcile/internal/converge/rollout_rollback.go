@@ -84,6 +84,9 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 		// Wait until the machine responds.
 	case b.Superseded && !precedesNewerConfig(b, r, seen):
 		setRollback(d.Next, b.Machine, nil)
+		if upgrade := core.FlightOf(d.Next, b.Machine).Node; upgrade != nil {
+			upgrade.ConfigFrom = "" // It would otherwise start the same rollback again.
+		}
 	case seen.Previous == nil:
 		endRollback(d, b, r, diag.Newf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back",
 			b.Machine, b.Cause).With(remedy.Revert, remedy.Correct))

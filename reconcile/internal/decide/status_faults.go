@@ -78,8 +78,11 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 	case seen.Mode == talos.ModeMaintenance:
 		v = core.Verdictf("NotRunning", "%s is in maintenance mode", name)
 	default:
-		v = core.Verdictf("NotReady", "%s is not ready: %s", name, core.Unhealthy(d.In, d.Next, name)).
-			With(core.RegisterAgain(d.In, name), configRemedy(d, name, ready.Reason), core.Inspect(d.In, name))
+		v = core.Verdictf("NotReady", "%s is not ready: %s", name, core.Unhealthy(d.In, d.Next, name))
+		if b := core.FlightOf(d.Next, name).Rollback; b != nil && b.Superseded { // No failed commit shows that rollback.
+			v = v.With(rollbackRemedies(d, name)...)
+		}
+		v = v.With(core.RegisterAgain(d.In, name), configRemedy(d, name, ready.Reason), core.Inspect(d.In, name))
 		// The config in Git may be the repair, and a failed machine gets its image only by a signed upgrade.
 		if ready.Reason == "ChangePending" && upgrade.NeedsImageFirst(d, name) {
 			v.Message = diag.Newf("%s; %s", v.Message, ready.Diagnose())

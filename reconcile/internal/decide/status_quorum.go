@@ -9,7 +9,6 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
-	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -98,48 +97,6 @@ func describeRestore(op *statefile.OperationState) diag.Message {
 		return diag.Newf("restore %s is paused: %s", op.Name, op.Failure())
 	}
 	return diag.Newf("operation %s is restoring it", op.Name).With(remedy.Do("let the restore finish"))
-}
-
-// changeRemedies returns how to undo the config changes that have cost etcd its quorum, so that nobody restores
-// intact data. It returns nil if that cannot bring a quorum back.
-func changeRemedies(d *steps.Decision, members, down []string) (remedies []remedy.Remedy) {
-	expected := 0
-	for _, name := range members {
-		own := changeRemediesOf(d, name)
-		if len(own) > 0 || !slices.Contains(down, name) {
-			expected++
-		}
-		remedies = remedy.Merge(remedies, own)
-	}
-	if expected <= len(members)/2 {
-		return nil
-	}
-	return remedies
-}
-
-// changeRemediesOf returns nil unless a rollback or a revert may still bring a member back.
-func changeRemediesOf(d *steps.Decision, name string) []remedy.Remedy {
-	flight := core.FlightOf(d.Next, name)
-	seen, responds := d.In.Observed(name)
-	if seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No {
-		return nil
-	}
-	if flight.Rollback == nil {
-		if !responds {
-			return nil
-		}
-		return core.Stopped(flight).Message.With(trial.UndoChange(d, name)).Remedies()
-	}
-	if flight.Rollout != nil && flight.Rollout.Stopped != "" {
-		return nil // The previous config fails too, so the cause is another one.
-	}
-	if own := d.Verdicts[name].Message.Remedies(); responds && len(own) > 0 {
-		return own // The rollback waits for something, such as a signed reboot.
-	}
-	if d.In.Foreground {
-		return []remedy.Remedy{remedy.Apply.When("to finish the rollback of " + name)}
-	}
-	return []remedy.Remedy{remedy.Do("wait for the rollback of %s", name)}
 }
 
 // repairNeeds returns a remedy for the first need that a member's etcd is known to lack.
