@@ -121,14 +121,18 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: d.PastPause(c.Machine, c.Diagnose())}}
 }
 
-// leavesMachine reports whether a step ends because Git excludes its machine. It stays on a paused machine
-// that fails, because only the step's record leads back to the images that worked.
+// leavesMachine reports whether a step ends because Git excludes its machine. It stays on a paused control plane
+// until that is healthy, because only its record leads back to the images that worked. An upgrade never
+// continues without a control plane anyway.
 func leavesMachine(d *steps.Decision, name string) bool {
-	if d.IsPaused(name) {
-		return !core.FailingFor(d.In, d.Next, name, 0)
-	}
 	m := d.In.Cluster.Machine(name)
-	return m == nil || !d.Excluded(m).None()
+	if m == nil {
+		return true
+	}
+	if d.IsPaused(name) && core.IsControlPlane(m) {
+		return core.Unhealthy(d.In, d.Next, name) == ""
+	}
+	return !d.Excluded(m).None()
 }
 
 // wasRefused reports whether a step has used up its attempts, and its machine has none of its images.
