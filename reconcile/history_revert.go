@@ -10,7 +10,8 @@ import (
 type revert struct {
 	// at is the applied commit that it is for.
 	at string
-	// commits are the arguments of 'git revert', the newest first.
+	// commits are the arguments of 'git revert', the newest first. There are none if a later
+	// commit edits those files and also something that must stay, such as a pause.
 	commits []string
 	// done is set if the changed files are as they were before.
 	done bool
@@ -28,12 +29,17 @@ func (w *worker) withRevert(o origin) origin {
 		files = append(files, w.changeOf(commit).Machines...)
 	}
 	// A later commit that edits the same files, such as a failed correction, would make the revert conflict.
+	separable := true
 	for _, commit := range slices.Backward(w.commitsAfter(o.changes[0])) {
 		change := w.changeOf(commit)
-		if core.ContainsAny(change.Machines, files) && !change.Management {
+		if core.ContainsAny(change.Machines, files) {
 			o.revert.commits = append([]string{commit}, o.revert.commits...)
 			files = append(files, change.Machines...)
+			separable = separable && !change.Management
 		}
+	}
+	if !separable {
+		o.revert.commits = nil
 	}
 	o.revert.done = w.hasRestored(files, o.changes[len(o.changes)-1])
 	return o

@@ -130,3 +130,14 @@ func TestHold_AdvisesNoSecondRevert(t *testing.T) {
 		require.Equal(s.t, skipGatesOfFirstWorker, hold.Remedies[0].Steps[0].Line())
 	}, unreported)
 }
+
+func TestHold_PrintsNoRevertThatWouldConflictOrEndAPause(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		s.requireRegressed()
+		s.changeDuringPause("w-2", sysctl("again: '1', "+model.SettingCrashesPods), s.workerNames()...)
+		message := s.requireRegressed()
+		require.Contains(s.t, message, "revert the commit")
+		require.NotContains(s.t, message, "git revert")
+	}, unreported)
+}
