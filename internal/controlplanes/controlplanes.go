@@ -6,10 +6,11 @@ import "ichor.maesh.dev/schema"
 
 // NeededWithout returns how many control planes must remain if a working one is removed. That is
 // the cluster's count, or one fewer if the machine has the annotation allow-delete. Annotating
-// several machines therefore never takes out more than one at a time. m is nil if Git lacks it.
+// several machines therefore never takes out more than one at a time. m is nil if its file
+// is deleted, which has needed the annotation or a surplus.
 func NeededWithout(cluster *schema.TalosCluster, m *schema.TalosMachine) int {
 	count := cluster.Spec.ControlPlane.Count
-	if m != nil && AllowsDelete(m) {
+	if m == nil || AllowsDelete(m) {
 		return count - 1
 	}
 	return count

@@ -163,3 +163,34 @@ func TestShrink_ContinuesOnceTheFileIsDeleted(t *testing.T) {
 		})
 	})
 }
+
+func TestReinstall_RemovalMayComeWithTheDeletionOfTheFile(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.allowDelete("cp-2")
+		s.awaitReady()
+		removal := s.sign(s.cluster.c, nodeBody(s.machine("cp-2"), "remove", "    confirm: cp-2\n"), true, time.Hour)
+		s.deleteFile("cp-2")
+		s.awaitOperation(removal, statefile.OperationCompleted)
+	}, unreported)
+}
+
+func TestReinstall_IsNotAdvisedBetweenTwoReplacements(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		approve := func(name string) {
+			s.locked(func() {
+				s.want(s.cluster, name, schema.RoleControlPlane, true)
+				s.cluster.machines[name].at = time.Now()
+			})
+		}
+		approve("cp-4")
+		s.push("cp-4")
+		s.sleep(10 * time.Minute)
+		approve("cp-5")
+		s.sleep(time.Minute)
+		s.wipeAndRemove("cp-2")
+		s.sleep(20 * time.Minute)
+		require.Contains(s.t, s.state().Ready.Message, "ichor node remove cp-1")
+	}, unreported)
+}

@@ -156,7 +156,7 @@ func (s Situation) mayLoseControlPlane(r removed) (refuse, wait diag.Message) {
 func (s Situation) tooFewLeft(name string, left int) diag.Message {
 	count := s.In.Cluster.Object.Spec.ControlPlane.Count
 	why := diag.Newf("count is %d, and removing %s would leave %d approved", count, name, left)
-	if left == count-1 && s.In.Cluster.Machine(name) != nil {
+	if left == count-1 {
 		why = why.With(remedy.Edit("set the annotation %s: %s on it", schema.AnnotationAllowDelete, name).When("to reinstall it"))
 	}
 	return why.With(remedy.Edit("approve another control plane first"), remedy.Edit("lower spec.controlPlane.count").When("to shrink the cluster"))

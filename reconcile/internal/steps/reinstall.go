@@ -11,9 +11,15 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+// fewestRedundant is the size of the smallest etcd that survives a failure.
+const fewestRedundant = 3
+
 // TakenOut returns a control plane that was removed and has neither returned nor been replaced, or "".
 // Git still approves it, so the user may be reinstalling it.
 func (d *Decision) TakenOut() string {
+	if len(d.Wanted) >= max(fewestRedundant, d.In.Cluster.Object.Spec.ControlPlane.Count) {
+		return ""
+	}
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
 		if !core.IsControlPlane(m) || !m.Spec.Approved || slices.Contains(d.Wanted, name) || d.Etcd.Holds(name) {
