@@ -193,11 +193,19 @@ func heldByPerson(c ClusterStatus, s *statefile.State, op *statefile.OperationSt
 // workloads, within their deadlines.
 func preparing(s *statefile.State, waits core.Waits) bool {
 	for _, wait := range s.GateWaits {
-		if !slices.ContainsFunc(wait.Gates, func(g statefile.GateStatus) bool { return g.Blocked }) {
+		if awaitsGates(wait) {
 			return true
 		}
 	}
 	return waits.Preparing || trial.Strands(s.Trial) || trial.AwaitsTimeout(s.Trial)
+}
+
+// awaitsGates is false once a gate has timed out, or all have passed. A later step may still keep the record.
+func awaitsGates(wait *statefile.GateWait) bool {
+	if slices.ContainsFunc(wait.Gates, func(g statefile.GateStatus) bool { return g.Blocked }) {
+		return false
+	}
+	return len(wait.Gates) == 0 || slices.ContainsFunc(wait.Gates, func(g statefile.GateStatus) bool { return g.Message != "" })
 }
 
 // unfinished reports whether a flight has a rollback, or a change that has not stopped.
