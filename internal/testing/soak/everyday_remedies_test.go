@@ -61,6 +61,8 @@ func (d *day) holds(condition string, p jsonProblem) bool {
 		return d.trouble.harm != harmless
 	case condition == "if the machine is back in maintenance mode":
 		return len(d.machinesThat(func(m *model.Machine) bool { return !m.Configured() })) > 0
+	case condition == "if it stays unhealthy":
+		return false // The user waits for the rollback, whose failure would be another problem.
 	case condition == "if the change is not the cause":
 		return d.trouble.harm == harmless
 	case strings.HasPrefix(condition, "if the gate cannot open"): // The database is pinned to w-1.
@@ -118,7 +120,7 @@ var outsideRepairs = map[string]struct {
 }
 
 // abilities returns the edits and physical actions that the user can take for a problem. Only Git can repair a
-// bad change, so advice such as "fix the cause" is of no use then.
+// bad change, so advice such as "fix the cause" is of no use then. A repair that is done already counts as a step.
 func (d *day) abilities(p jsonProblem) map[string]func() {
 	able := map[string]func(){"detach any boot media": func() {}}
 	if len(d.machinesThat(func(m *model.Machine) bool { return !m.RunsDefault() })) == 0 {
@@ -138,10 +140,10 @@ func (d *day) abilities(p jsonProblem) map[string]func() {
 		able["remove its ichor.maesh.dev/paused annotation"] = resume
 	}
 	repair := outsideRepairs[d.trouble.name]
-	if d.troubled && d.trouble.name == troubleRegistry {
+	if d.trouble.name == troubleRegistry {
 		able["ichor node"] = func() { d.setTrouble(false) } // The machine's events and logs show the failed pull.
 	}
-	if d.troubled && regexp.MustCompile(repair.mention).MatchString(strings.ToLower(p.Reason+" "+p.Cause)) {
+	if regexp.MustCompile(repair.mention).MatchString(strings.ToLower(p.Reason+" "+p.Cause)) {
 		for _, instruction := range repair.instructions {
 			able[instruction] = func() { d.setTrouble(false) }
 		}

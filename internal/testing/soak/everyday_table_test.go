@@ -146,6 +146,8 @@ func (c dayCase) senseless() string {
 		return "apply reads the user's checkout"
 	case c.trouble.name == troubleMachine && c.shape.controlPlanes == 1:
 		return "nobody starts a task on a cluster that is off"
+	case c.trouble.name == troublePaused && c.shape.controlPlanes == 1 && c.task.name == taskShutdown:
+		return "no machine is left to shut down"
 	case c.move == moveWrongFix && c.trouble.name == troubleNone:
 		return "there is nothing to fix"
 	case c.move == movePause && !bad:

@@ -79,11 +79,11 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 			applied, awaitsSync = slices.Delete(applied, n, n+1), true
 		}
 	}
-	unsynced := ""
+	unsynced := diag.None
 	if awaitsSync {
 		unsynced = upgrade.DescribeSyncWait(d)
 	}
-	set(conditionNotInEffect, diag.Join(diag.New(unsynced), ignoredArgs, diag.New(install.Ignored()), acknowledgeable(effect.Explain(effect.Never, applied))))
+	set(conditionNotInEffect, diag.Join(unsynced, ignoredArgs, diag.New(install.Ignored()), acknowledgeable(effect.Explain(effect.Never, applied))))
 	if core.IsControlPlane(m) {
 		set(conditionUnsyncedObjects, acknowledgeable(diag.New(upgrade.Unsynced(d))))
 	}

@@ -32,6 +32,9 @@ func (c *ClusterStatus) linkProblems(list []Problem) {
 			link(list, root, func(p Problem) bool { return c.followsWork(p, root) })
 		}
 	}
+	if root := xslices.Find(list, isHold); root != nil { // It shows the gate too, after the revert that may open it.
+		link(list, *root, func(p Problem) bool { return p.Reason == "GateBlocked" })
+	}
 	if root := xslices.Find(list, isEtcdFault); root != nil {
 		link(list, *root, func(p Problem) bool { return c.followsEtcd(p, *root) || c.heldByEtcd(list, p) })
 	}

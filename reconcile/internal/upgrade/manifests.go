@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -86,12 +87,13 @@ func SyncManifests(d *steps.Decision) steps.Result {
 }
 
 // DescribeSyncWait returns what a changed manifest waits for.
-func DescribeSyncWait(d *steps.Decision) string {
+func DescribeSyncWait(d *steps.Decision) diag.Message {
 	m := d.Next.Manifests
 	if name := admit.RendersNewerVersion(d); name != "" && m.Pending() && !m.VersionSynced {
-		return fmt.Sprintf("a changed manifest is synced once %s runs the version in Git, because the sync would also bring its newer version", name)
+		return diag.Newf("a changed manifest is synced once %s runs the version in Git, because the sync would also bring its newer version", name).
+			With(remedy.Edit("raise the version in Git"))
 	}
-	return "a changed manifest is synced once all control planes have the same manifests and versions"
+	return diag.New("a changed manifest is synced once all control planes have the same manifests and versions")
 }
 
 func syncJob(d *steps.Decision, policy string, checkOnly bool) core.JobResult {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/canary"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -92,7 +93,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 	if !pulled.None() {
 		return pulled
 	}
-	if r := awaitGates(d, m.Metadata.Name, steps.GateRequest{Signed: core.Upgrade(m.Metadata.Name)}); !r.None() {
+	if r := awaitGates(d, m.Metadata.Name, steps.GateRequest{Signed: signedFirst(d, m.Metadata.Name)}); !r.None() {
 		return r
 	}
 	if r := awaitConfigHandover(d, m); !r.None() {
@@ -122,4 +123,12 @@ func snapshotOccasion(d *steps.Decision, m *schema.TalosMachine) string {
 		return stageTalos
 	}
 	return ""
+}
+
+// signedFirst returns the operation that would take a machine's next reboot. An upgrade waits for a staged config.
+func signedFirst(d *steps.Decision, name string) remedy.Remedy {
+	if steps.HasStaged(d.In.Seen[name]) && !StagedForInstall(d, name) {
+		return core.Reboot(name)
+	}
+	return core.Upgrade(name)
 }
