@@ -58,6 +58,8 @@ type kubelet struct {
 	nodeIP atomic.Bool
 	// version is that of the image that the service last started with.
 	version atomic.Value
+	// started is set by each start of the service, because a quick restart can fall between two rounds.
+	started atomic.Bool
 }
 
 // KubeletUp says whether the kubelet runs and has found everything in order.
@@ -105,6 +107,9 @@ func (k *kubelet) follow() {
 			k.mu.Unlock()
 		}
 		k.name, k.up = name, time.Time{}
+	}
+	if k.started.Swap(false) {
+		k.registered = false
 	}
 	switch {
 	case !k.m.services.isUp("kubelet"):

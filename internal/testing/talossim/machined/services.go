@@ -180,6 +180,7 @@ func (m *Machine) serviceDef(id string) serviceDef {
 				return fmt.Errorf("image %s does not run", settings.Image())
 			}
 			m.kubelet.version.Store(m.recordStart(id, settings.Image()))
+			m.kubelet.started.Store(true)
 			return flagset.CheckKubernetes(id, flagset.Format(settings.ExtraArgs()))
 		}
 		def.pre = func(ctx context.Context) error {
