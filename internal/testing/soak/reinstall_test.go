@@ -1,12 +1,14 @@
 package soak
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -193,4 +195,22 @@ func TestReinstall_IsNotAdvisedBetweenTwoReplacements(t *testing.T) {
 		s.sleep(20 * time.Minute)
 		require.Contains(s.t, s.state().Ready.Message, "ichor node remove cp-1")
 	}, unreported)
+}
+
+func TestReinstall_AdvisesNoRejoinAfterAnInterruptedRemoval(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.allowDelete("cp-2")
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.signAction("remove", "cp-2", thenReboot)
+		run := s.startApply(nil, new(*reconcile.ClusterStatus))
+		for began := time.Now(); len(s.calls("remove-member")) == 0; s.sleep(time.Millisecond) {
+			require.Less(s.t, time.Since(began), 10*time.Minute)
+		}
+		run.terminate("while cp-2 leaves etcd")
+		s.awaitEnd(run)
+		s.sleep(time.Minute)
+		status, _ := s.readObserving()
+		require.NotContains(s.t, fmt.Sprint(status.Problems, status.Machines), "rejoin")
+	}, withoutAgent, unreported)
 }

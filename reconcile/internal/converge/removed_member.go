@@ -207,6 +207,12 @@ func RemovedMember(d *steps.Decision, name string) core.Verdict {
 			return core.Verdict{}
 		}
 	}
+	removal := core.FindOperation(d.Next, func(op *statefile.OperationState) bool {
+		return op.Action == schema.ActionRemove && op.Target == name && op.Phase == statefile.OperationRunning
+	})
+	if removal != nil {
+		return core.Verdictf("Removing", "%s has left etcd for operation %s", name, removal.Name)
+	}
 	message := fmt.Sprintf("%s is not an etcd member, and cannot join with the etcd data that it has", name)
 	if core.MemberWasRemoved(d.Next.Machines[name]) {
 		message = fmt.Sprintf("the etcd member of %s was removed, and it cannot join with its old data", name)
