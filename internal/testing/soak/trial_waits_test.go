@@ -141,3 +141,21 @@ func TestHold_PrintsNoRevertThatWouldConflictOrEndAPause(t *testing.T) {
 		require.NotContains(s.t, message, "git revert")
 	}, unreported)
 }
+
+func TestHold_RevertBehindAGateAndABudgetKeepsBothExits(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.closeGateByHarm()
+		s.holdDrain("w-1")
+		s.commit("")
+		s.sleep(2 * time.Minute)
+		first := s.awaitOperation(s.typed(skipGatesOfFirstWorker), statefile.OperationPaused)
+		const exit = "ichor node reboot w-1 --skip-gates --skip-drain --cluster prod"
+		require.Contains(s.t, s.shownRemedies(), exit)
+
+		s.control(s.cluster, first, false, "")
+		s.sleep(time.Minute)
+		s.typed(exit)
+		s.requireSuccess()
+		require.Empty(s.t, s.hurtMachines())
+	}, unreported)
+}

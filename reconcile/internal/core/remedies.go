@@ -36,6 +36,18 @@ func NodeAction(action, machine string) remedy.Remedy {
 	return remedy.Run("ichor node %s %s", action, machine)
 }
 
+// SignAgain signs the same action with the same overrides, without which it would stop at an earlier step.
+func SignAgain(signed schema.NodeOperation) remedy.Remedy {
+	again := NodeAction(signed.Action, signed.MachineRef.Name)
+	if signed.SkipGates {
+		again = again.Flag("--skip-gates")
+	}
+	if signed.AllowDowngrade {
+		again = again.Flag("--allow-downgrade")
+	}
+	return again
+}
+
 // Reboot signs a reboot.
 func Reboot(machine string) remedy.Remedy { return remedy.Run("ichor node reboot %s", machine) }
 

@@ -101,7 +101,7 @@ func (s Situation) prepare(step steps.Step) move {
 	if len(step.Stuck.Remedies()) == 0 {
 		step.Stuck = step.Stuck.With(remedy.Do("let the pods be evicted"))
 	}
-	return s.fail(name, step.Stuck.With(steps.SkipDrainRemedy(core.NodeAction(action, name))))
+	return s.fail(name, step.Stuck.With(steps.SkipDrainRemedy(core.SignAgain(*s.Spec.Node))))
 }
 
 // held tolerates a failing check for a while, so that one missed observation does not pause the

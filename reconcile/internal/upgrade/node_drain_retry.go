@@ -10,7 +10,7 @@ import (
 func (n node) stopDrain(why diag.Message) steps.Result {
 	steps.RecordFailedDrain(n.Decision, n.Machine, n.Evacuation, why)
 	if n.signed != nil {
-		why = why.With(steps.FailedDrainRemedies(n.In, n.Machine, core.Upgrade(n.Machine)))
+		why = why.With(steps.FailedDrainRemedies(n.In, n.Machine, core.SignAgain(*n.signed)))
 	} else {
 		why = steps.DescribeFailedDrain(n.Decision, n.Machine, core.Upgrade(n.Machine))
 	}
