@@ -11,29 +11,44 @@ import (
 // maxSuspectSearch is how many commits are searched for the ones to revert.
 const maxSuspectSearch = 20
 
-// suspect caches the search for the commit to revert.
-type suspect struct{ applied, commit string }
+// suspect caches the search for the commits to revert.
+type suspect struct {
+	applied string
+	// commits are the arguments of 'git revert', or nil if only a person can tell.
+	commits []string
+}
 
-// suspectCommit returns the commit whose revert restores the files that last succeeded, if the
-// applied ones have not. Otherwise, or if several commits have changed them, it returns "".
-// It is published before any failure, because a reader sees the state sooner than the heartbeat.
+// suspectCommit finds the commits whose revert restores the files that last succeeded, if the applied
+// ones have not. It returns the commit if there is exactly one, and else "".
+// They are published before any failure, because a reader sees the state sooner than the heartbeat.
 func (w *worker) suspectCommit(history []statefile.HistoryEntry) string {
 	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
-	if w.good == nil || len(applied) < 2 {
+	if w.good == nil || len(applied) < 2 || applied[len(applied)-1].Result == statefile.ResultSuccess {
+		w.suspect = suspect{}
 		return ""
 	}
-	good, bad := applied[len(applied)-2], applied[len(applied)-1]
-	if good.Result != statefile.ResultSuccess || bad.Result == statefile.ResultSuccess {
+	if head := w.good.Revision; w.suspect.applied != head.Commit && w.filesOf(head) == applied[len(applied)-1].Files {
+		w.suspect = suspect{applied: head.Commit, commits: w.commitsSinceSuccess(head, applied)}
+	}
+	if w.suspect.applied != w.good.Revision.Commit || len(w.suspect.commits) != 1 {
 		return ""
 	}
-	if head := w.good.Revision; w.suspect.applied != head.Commit {
-		w.suspect = suspect{applied: head.Commit}
-		changes := w.changesSince(good.Files, head)
-		if len(changes) == 1 && w.filesOf(head) == bad.Files {
-			w.suspect.commit = changes[0]
+	return w.suspect.commits[0]
+}
+
+// commitsSinceSuccess returns all of them if there are several, because a revert of only the newest
+// would send a config again that has already failed.
+func (w *worker) commitsSinceSuccess(head *gitsource.Revision, history []statefile.HistoryEntry) []string {
+	if previous := history[len(history)-2]; previous.Result == statefile.ResultSuccess {
+		if changes := w.changesSince(previous.Files, head); len(changes) == 1 {
+			return changes
 		}
 	}
-	return w.suspect.commit
+	found := w.withRevert(w.originOf(head.Commit, history))
+	if found.partial || found.revert.done {
+		return nil
+	}
+	return found.revert.commits
 }
 
 // changesSince returns the commits that have changed the cluster's files since they were good, from

@@ -30,7 +30,7 @@ type Progress struct {
 	LastSuccess *Commit `json:"lastSuccess,omitempty"`
 	// Suspect is the one commit that has changed the files since they last succeeded, or "".
 	Suspect string `json:"suspect,omitempty"`
-	// HeldChanges is nil unless the workloads hold a commit.
+	// HeldChanges is nil unless the workloads hold a commit, or several have changed machines since the last success.
 	HeldChanges *HeldChanges `json:"heldChanges,omitempty"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"forgeProblem,omitempty"`
@@ -40,7 +40,7 @@ type Progress struct {
 	Stop *contract.Stop `json:"stop,omitempty"`
 }
 
-// HeldChanges maps a held commit to the commits that have changed machines between its last success
+// HeldChanges maps a held or applied commit to the commits that have changed machines between its last success
 // and that one, the newest first.
 type HeldChanges map[string][]string
 

@@ -92,6 +92,19 @@ func (d *day) revertCommits(hashes []string) error {
 	return nil
 }
 
+// revertNewest is for advice that names no commit. The user takes it for the last one that was more than a pause.
+func (d *day) revertNewest() {
+	for _, c := range slices.Backward(d.commits) {
+		c.before.paused = c.after.paused
+		if c.before != c.after {
+			c.before.paused = d.edits.paused
+			d.edits = c.before
+			break
+		}
+	}
+	d.writeEdits()
+}
+
 // revertLine undoes the change of one line, and reports whether that was possible without a conflict.
 func revertLine[T comparable](line *T, before, after T) bool {
 	if before == after || *line == before {

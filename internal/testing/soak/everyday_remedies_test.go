@@ -127,7 +127,7 @@ func (d *day) abilities(p jsonProblem) map[string]func() {
 		able["check which entry its boot menu selects"] = func() {}
 	}
 	if d.edits.attempt > 0 {
-		able["revert the commit"] = d.edit(func(e *edits) { e.attempt = 0 })
+		able["revert the commit"] = d.revertNewest
 	}
 	if d.edits.attempt == 0 && d.task.name == taskUpgrade { // Only the config of that task can be bad.
 		able["raise the version in Git"] = d.edit(func(e *edits) { e.talos = d.newestTalos() })
@@ -143,7 +143,7 @@ func (d *day) abilities(p jsonProblem) map[string]func() {
 	if d.trouble.name == troubleRegistry {
 		able["ichor node"] = func() { d.setTrouble(false) } // The machine's events and logs show the failed pull.
 	}
-	if regexp.MustCompile(repair.mention).MatchString(strings.ToLower(p.Reason+" "+p.Cause)) {
+	if regexp.MustCompile(repair.mention).MatchString(strings.ToLower(p.Reason + " " + p.Cause)) {
 		for _, instruction := range repair.instructions {
 			able[instruction] = func() { d.setTrouble(false) }
 		}

@@ -93,3 +93,15 @@ func TestRollback_OfAWorkerShowsItsExit(t *testing.T) {
 		require.Contains(s.t, s.read().Roots()[0].Remedies[0].Steps[0].Line(), "ichor node reboot w-1")
 	}, unreported)
 }
+
+func TestRollback_AfterASecondCommitAdvisesRevertingBoth(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.commitTo("cp-1", fileWith(model.SettingStopsBoot))
+		faulty := s.w.git.Tip()
+		s.awaitBrokenBoot("cp-1")
+		s.pushLive()
+		s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+		require.Contains(s.t, s.shownRemedies(), "git revert --no-edit -m 1 "+s.w.git.Tip()[:12]+" "+faulty[:12])
+	}, unreported)
+}

@@ -136,6 +136,8 @@ func (c *ClusterStatus) commitsToRevert(p Problem) []string {
 		commits = c.heldChanges()
 	case c.Suspect != "":
 		commits = []string{c.Suspect}
+	case c.HeldChanges != nil:
+		commits = (*c.HeldChanges)[c.Revision.Applied]
 	}
 	return xslices.Map(commits, func(hash string) string { return fmt.Sprintf("%.12s", hash) })
 }
