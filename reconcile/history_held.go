@@ -15,8 +15,6 @@ type origin struct {
 	// changes are the commits that have changed machines between the last success and that one, the newest first.
 	// Any of them may be the cause, because a fault can show late, and an accept changes no machine itself.
 	changes []string
-	// partial is set if changes omits a commit that has changed something else too.
-	partial bool
 	// revert is what undoes those changes at the applied commit.
 	revert revert
 }
@@ -54,11 +52,7 @@ func (w *worker) originOf(hash string, history []statefile.HistoryEntry) origin 
 	for _, candidate := range candidates {
 		// A revert must not undo a pause, a retention or a CA rotation that was committed in the meantime.
 		change := w.changeOf(candidate)
-		switch {
-		case len(change.Machines) == 0:
-		case change.Management && !slices.Contains(pushed, candidate):
-			found.partial = true
-		default:
+		if len(change.Machines) > 0 && (!change.Management || slices.Contains(pushed, candidate)) {
 			found.changes = append(found.changes, candidate)
 		}
 	}
@@ -111,7 +105,8 @@ func (w *worker) filesOfHeld(state *statefile.State) (files []string) {
 // changesOfHeld returns what the agent publishes about the origins, or nil if there are none.
 func (w *worker) changesOfHeld() *statefile.HeldChanges {
 	changes := statefile.HeldChanges{}
-	if len(w.suspect.commits) > 1 {
+	_, held := w.origins[w.suspect.applied]
+	if len(w.suspect.commits) > 1 && !held {
 		changes[w.suspect.applied] = w.suspect.commits
 	}
 	for commit, found := range w.origins {

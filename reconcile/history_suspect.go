@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"slices"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/xslices"
@@ -11,44 +12,44 @@ import (
 // maxSuspectSearch is how many commits are searched for the ones to revert.
 const maxSuspectSearch = 20
 
-// suspect caches the search for the commits to revert.
+// suspect caches the search for the commits that may have caused a failure.
 type suspect struct {
 	applied string
-	// commits are the arguments of 'git revert', or nil if only a person can tell.
+	// commits have changed the cluster's files since they last succeeded, the newest first.
 	commits []string
 }
 
-// suspectCommit finds the commits whose revert restores the files that last succeeded, if the applied
-// ones have not. It returns the commit if there is exactly one, and else "".
-// They are published before any failure, because a reader sees the state sooner than the heartbeat.
+// suspectCommit finds the suspects, if the applied files have not succeeded. It returns the commit if there
+// is exactly one, and else "". They are published before any failure, because a reader sees the state
+// sooner than the heartbeat.
 func (w *worker) suspectCommit(history []statefile.HistoryEntry) string {
 	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
 	if w.good == nil || len(applied) < 2 || applied[len(applied)-1].Result == statefile.ResultSuccess {
 		w.suspect = suspect{}
 		return ""
 	}
-	if head := w.good.Revision; w.suspect.applied != head.Commit && w.filesOf(head) == applied[len(applied)-1].Files {
-		w.suspect = suspect{applied: head.Commit, commits: w.commitsSinceSuccess(head, applied)}
+	head, bad := w.good.Revision, applied[len(applied)-1]
+	if w.suspect.applied != head.Commit {
+		w.suspect = suspect{applied: head.Commit}
+		good := lastGoodFiles(applied)
+		if good != "" && good != bad.Files && w.filesOf(head) == bad.Files {
+			w.suspect.commits = w.changesSince(good, head)
+		}
 	}
-	if w.suspect.applied != w.good.Revision.Commit || len(w.suspect.commits) != 1 {
+	if len(w.suspect.commits) != 1 {
 		return ""
 	}
 	return w.suspect.commits[0]
 }
 
-// commitsSinceSuccess returns all of them if there are several, because a revert of only the newest
-// would send a config again that has already failed.
-func (w *worker) commitsSinceSuccess(head *gitsource.Revision, history []statefile.HistoryEntry) []string {
-	if previous := history[len(history)-2]; previous.Result == statefile.ResultSuccess {
-		if changes := w.changesSince(previous.Files, head); len(changes) == 1 {
-			return changes
+// lastGoodFiles returns the files that last succeeded, or "".
+func lastGoodFiles(history []statefile.HistoryEntry) string {
+	for _, e := range slices.Backward(history) {
+		if e.Result == statefile.ResultSuccess {
+			return e.Files
 		}
 	}
-	found := w.withRevert(w.originOf(head.Commit, history))
-	if found.partial || found.revert.done {
-		return nil
-	}
-	return found.revert.commits
+	return ""
 }
 
 // changesSince returns the commits that have changed the cluster's files since they were good, from

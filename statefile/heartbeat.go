@@ -30,7 +30,7 @@ type Progress struct {
 	LastSuccess *Commit `json:"lastSuccess,omitempty"`
 	// Suspect is the one commit that has changed the files since they last succeeded, or "".
 	Suspect string `json:"suspect,omitempty"`
-	// HeldChanges is nil unless the workloads hold a commit, or several have changed machines since the last success.
+	// HeldChanges is nil unless the workloads hold a commit, or several have changed the files since the last success.
 	HeldChanges *HeldChanges `json:"heldChanges,omitempty"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"forgeProblem,omitempty"`
@@ -40,8 +40,8 @@ type Progress struct {
 	Stop *contract.Stop `json:"stop,omitempty"`
 }
 
-// HeldChanges maps a held or applied commit to the commits that have changed machines between its last success
-// and that one, the newest first.
+// HeldChanges maps a held commit to the commits that have changed machines between its last success
+// and that one, the newest first. It maps an applied commit that is not held to its suspects.
 type HeldChanges map[string][]string
 
 // Runner is the kind of process that holds, or last held, a lease.

@@ -29,7 +29,9 @@ type Renderer struct {
 	Backup  string
 	// Commits are those to revert, the newest first.
 	Commits []string
-	Runner  Runner
+	// Suspects are named instead, if only a person can tell which of them to revert.
+	Suspects []string
+	Runner   Runner
 }
 
 // Complete returns remedies whose commands work as printed, with every step up to the cluster's change.
@@ -68,6 +70,8 @@ func (c Renderer) name(r Remedy) Remedy {
 	r.Steps = slices.Clone(r.Steps)
 	for n, step := range r.Steps {
 		switch {
+		case step.needs(Commit) && len(c.Suspects) > 1:
+			r.Steps[n] = Step{Kind: KindEdit, Text: "revert whichever commits are at fault, of " + strings.Join(c.Suspects, ", ")}
 		case step.needs(Commit):
 			r.Steps[n] = Step{Kind: KindEdit, Text: step.Text}
 		case step.needs(Operation):

@@ -129,6 +129,10 @@ func (d *day) abilities(p jsonProblem) map[string]func() {
 	if d.edits.attempt > 0 {
 		able["revert the commit"] = d.revertNewest
 	}
+	first := slices.IndexFunc(d.commits, func(c editCommit) bool { return c.after.attempt > 0 })
+	if d.edits.attempt > 0 && strings.Contains(fmt.Sprint(p.Remedies), d.commits[first].hash[:12]) {
+		able["revert whichever commits are at fault"] = d.edit(func(e *edits) { e.attempt = 0 })
+	}
 	if d.edits.attempt == 0 && d.task.name == taskUpgrade { // Only the config of that task can be bad.
 		able["raise the version in Git"] = d.edit(func(e *edits) { e.talos = d.newestTalos() })
 	}

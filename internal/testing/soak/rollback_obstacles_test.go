@@ -94,7 +94,7 @@ func TestRollback_OfAWorkerShowsItsExit(t *testing.T) {
 	}, unreported)
 }
 
-func TestRollback_AfterASecondCommitAdvisesRevertingBoth(t *testing.T) {
+func TestRollback_AfterASecondCommitNamesBothAndRevertsNeither(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.commitTo("cp-1", fileWith(model.SettingStopsBoot))
@@ -102,6 +102,7 @@ func TestRollback_AfterASecondCommitAdvisesRevertingBoth(t *testing.T) {
 		s.awaitBrokenBoot("cp-1")
 		s.pushLive()
 		s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
-		require.Contains(s.t, s.shownRemedies(), "git revert --no-edit -m 1 "+s.w.git.Tip()[:12]+" "+faulty[:12])
+		require.Contains(s.t, s.shownRemedies(), "are at fault, of "+s.w.git.Tip()[:12]+", "+faulty[:12])
+		require.NotContains(s.t, s.shownRemedies(), "git revert", "the second commit might have added a machine")
 	}, unreported)
 }

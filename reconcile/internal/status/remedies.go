@@ -115,6 +115,9 @@ func (c *ClusterStatus) complete(p Problem) Problem {
 		p.Remedies = core.ObserveElsewhere
 	}
 	renderer.Commits = c.commitsToRevert(p)
+	if c.HeldChanges != nil && !isHold(p) && p.ID != RefusedID {
+		renderer.Suspects = shortHashes((*c.HeldChanges)[c.Revision.Applied])
+	}
 	p.Remedies = slices.DeleteFunc(renderer.Complete(p.Remedies), func(r remedy.Remedy) bool { return r.Needs(remedy.Machine) })
 	if len(p.Remedies) == 0 {
 		p.Remedies = []remedy.Remedy{remedy.Do("fix the cause")}
@@ -136,9 +139,11 @@ func (c *ClusterStatus) commitsToRevert(p Problem) []string {
 		commits = c.heldChanges()
 	case c.Suspect != "":
 		commits = []string{c.Suspect}
-	case c.HeldChanges != nil:
-		commits = (*c.HeldChanges)[c.Revision.Applied]
 	}
+	return shortHashes(commits)
+}
+
+func shortHashes(commits []string) []string {
 	return xslices.Map(commits, func(hash string) string { return fmt.Sprintf("%.12s", hash) })
 }
 
