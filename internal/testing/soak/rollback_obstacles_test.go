@@ -106,3 +106,19 @@ func TestRollback_AfterASecondCommitNamesBothAndRevertsNeither(t *testing.T) {
 		require.NotContains(s.t, s.shownRemedies(), "git revert", "the second commit might have added a machine")
 	}, unreported)
 }
+
+func TestRollback_RevertDoesNotFailDuringItsReboot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.startWeb(2)
+		s.commitTo("w-1", fileWith(model.SettingStopsBoot))
+		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("reboot")) == 2 }))
+		s.power(false, "w-1")
+		s.commit("")
+		s.sleep(2 * time.Minute)
+		require.Equal(s.t, statefile.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result)
+		require.NotContains(s.t, s.shownRemedies(), "revert")
+		s.power(true, "w-1")
+		s.requireSuccess()
+	}, unreported)
+}

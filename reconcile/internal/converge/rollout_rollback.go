@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -76,6 +77,8 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 	compared := seen.Config.Wanted != "" && seen.Config.Active != ""
 	if compared {
 		b.Superseded = seen.Config.Wanted != b.Digest
+	} else if d.In.Seen[b.Machine].Reverted || trial.Reverts(d, b.Machine) {
+		b.Superseded = true // The revert would otherwise fail while the rollback reboots the machine.
 	}
 	switch {
 	case m == nil || !d.Excluded(m).None(), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
