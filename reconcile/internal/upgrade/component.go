@@ -22,6 +22,9 @@ import (
 
 // apiServerServes reports whether the machine's API server serves with an image.
 func apiServerServes(seen core.Seen, image string) bool {
+	if seen.APIServer.Ready == talos.No && !seen.APIServer.Blocked {
+		return false // Its pod's status can be Ready just before each crash.
+	}
 	release := talos.ReleaseOf(image)
 	return seen.Config.Images.APIServer == image && slices.ContainsFunc(seen.StaticPods, func(pod talos.StaticPod) bool {
 		return pod.Name == string(talos.APIServer) && pod.Current && pod.Ready && isRelease(pod.Image, release)
