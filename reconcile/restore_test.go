@@ -26,7 +26,7 @@ func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.
 		w.keepRestore(r, RestoreView{Problem: why, Marked: true})
 		r.view.Digest = s.Op.Digest
 		s.In.Restore = r.view
-		require.Equal(t, why+"; resume this operation, or stop this agent, then finish it with '"+command+"'", ops.NextRestore(s).Pause.String())
+		require.Equal(t, why+"; fix the cause, then resume this operation; or stop this agent, then finish it with '"+command+"'", ops.NextRestore(s).Pause.String())
 
 		w.keepRestore(r, RestoreView{Problem: why})
 		s.Op.Marked, r.view.Digest = false, s.Op.Digest

@@ -107,6 +107,7 @@ var flagsOf = map[string][]string{
 	"--from-survivor":   {"ichor restore --recover-cluster"},
 	"--backup":          {"ichor restore --live", "ichor restore --recover-cluster"},
 	"--follow":          {"ichor backup now"},
+	"--skip-gates":      {"ichor node reboot 1", "ichor node upgrade 1", "ichor node shutdown 1", "ichor etcd rejoin 1"},
 }
 
 // Only a constant can be the template of a command, so the source has every command of every remedy.
