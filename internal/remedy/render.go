@@ -70,7 +70,7 @@ func (c Renderer) name(r Remedy) Remedy {
 	r.Steps = slices.Clone(r.Steps)
 	for n, step := range r.Steps {
 		switch {
-		case step.needs(Commit) && len(c.Suspects) > 1:
+		case step.needs(Commit) && len(c.Suspects) > 1 && step.Text == Revert.Steps[0].Text: // Any other text says which commit it means.
 			r.Steps[n] = Step{Kind: KindEdit, Text: "revert whichever commits are at fault, of " + strings.Join(c.Suspects, ", ")}
 		case step.needs(Commit):
 			r.Steps[n] = Step{Kind: KindEdit, Text: step.Text}
