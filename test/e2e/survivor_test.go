@@ -154,6 +154,8 @@ func TestLong_Survivor_DamagedOneIsRefused(t *testing.T) {
 	require.NoError(t, os.WriteFile(database, []byte(damaged), 0o600))
 	node.PowerOn()
 
+	// Early in its boot, the machine does not show its data yet, and the advice is to restore a snapshot.
+	l.run(0, "cd fleet; until ichor status | grep -q 'save the database of cp-1'; do sleep 1; done")
 	block := endingOf(t, l.run(1, "cd fleet; "+l.restoreRemedy()[0]+" --yes"))
 	require.Contains(t, block, "its drill failed")
 	commands := firstRemedyIn(block)
