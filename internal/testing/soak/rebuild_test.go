@@ -37,7 +37,7 @@ func (s *scenario) rebuildAsPrinted() {
 			continue
 		}
 		for _, step := range problem.Remedies[n].Steps {
-			r.take(step)
+			require.NoError(s.t, r.take(step))
 		}
 		return
 	}

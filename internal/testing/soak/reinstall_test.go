@@ -44,7 +44,7 @@ func (r *reader) complete(command string) {
 	if r.noAgent {
 		command += " --follow"
 	}
-	r.signAsPrinted(command)
+	require.NoError(r.t, r.signAsPrinted(command))
 }
 
 func (s *scenario) requireMembers(count int) {
