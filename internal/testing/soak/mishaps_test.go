@@ -83,7 +83,7 @@ func TestRemovedMachine_MovesInOneCommit(t *testing.T) {
 	}
 	play(t, 1, 2, func(s *scenario) {
 		s.wipeAndRemove("w-1")
-		s.die("w-1") // The model ties a machine to its cluster, so another one with its UUID stands in.
+		s.die("w-1") // The model ties a machine to its cluster, so another one with its UUID represents it.
 		var moved *model.Machine
 		s.locked(func() {
 			moved = s.w.addMachine(edge.c, "w-1", schema.RoleWorker)
