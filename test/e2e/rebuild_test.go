@@ -36,7 +36,7 @@ func TestLong_RebuildAWipedCluster(t *testing.T) {
 	last := previous[len(previous)-1]
 	plan := l.run(0, "cd fleet; "+restoreNow+" --dry-run")
 	require.NotContains(t, plan, last, "the default is a snapshot of the new cluster")
-	require.Regexp(t, `\s[1-9]\d+\s+keys`, plan, "Kubernetes had written to it")
+	require.Regexp(t, `keys, including .*\d namespaces?`, plan, "Kubernetes had written to it")
 	require.Contains(t, l.run(0, "cd fleet; "+restoreNow+" --snapshot "+last), "the snapshot is of the previous cluster")
 	require.True(t, etcd.has("/registry/previous"))
 }
