@@ -37,6 +37,8 @@ type labNode interface {
 	PowerOff() error
 	PowerCycle() error
 	LoseEtcdData() error
+	DetachMedium()
+	WipeFromMedium() error
 	Inject(talossim.Fault) (remove func())
 }
 
@@ -218,6 +220,9 @@ func (n modelNode) PowerOff() error     { return n.locked(n.m.PowerOff) }
 func (n modelNode) PowerCycle() error   { return n.locked(n.m.PowerCycle) }
 func (n modelNode) LoseEtcdData() error { return n.locked(n.m.WipeEtcd) }
 
+func (n modelNode) DetachMedium()         { n.locked(func() { n.m.MediumDetached = true }) }
+func (n modelNode) WipeFromMedium() error { return n.locked(n.m.WipeFromMedium) }
+
 func (n modelNode) Powered() (on bool) {
 	n.locked(func() { on = n.m.Powered })
 	return on
@@ -230,7 +235,8 @@ func (n modelNode) KubeletUp() (up bool) {
 
 func (n modelNode) Inject(f talossim.Fault) func() {
 	point := map[string]string{talossim.AfterMemberAdd: model.AfterMemberAdd, talossim.BeforePromotion: model.BeforePromotion,
-		talossim.BeforeStopping: model.BeforeStopping, talossim.BeforeGoingDown: model.BeforeGoingDown, talossim.BeforeWipe: model.BeforeWipe}[f.Method]
+		talossim.BeforeStopping: model.BeforeStopping, talossim.BeforeGoingDown: model.BeforeGoingDown, talossim.BeforeWipe: model.BeforeWipe,
+		talossim.AfterPartitioning: model.AfterPartitioning}[f.Method]
 	kind, known := map[talossim.FaultKind]model.FaultKind{talossim.Hang: model.Hang, talossim.Fail: model.Fail,
 		talossim.DropEffect: model.DropEffect, talossim.EndEarly: model.EndEarly, talossim.Damage: model.Damage}[f.Kind]
 	if !known {

@@ -59,8 +59,8 @@ func (s *Session) sequence(ctx context.Context, call Call, stage string, done fu
 	})
 }
 
-func (s *Session) Reboot(ctx context.Context, _ talos.RebootMode) error {
-	return s.sequence(ctx, Call{Method: "Reboot", Action: "reboot"}, StageRebooting, (*Machine).BootUp)
+func (s *Session) Reboot(ctx context.Context, mode talos.RebootMode) error {
+	return s.sequence(ctx, Call{Method: "Reboot", Action: "reboot"}, StageRebooting, func(m *Machine) { m.restart(mode) })
 }
 
 func (s *Session) Shutdown(ctx context.Context, _ bool) error {
@@ -89,6 +89,7 @@ func (s *Session) Reset(ctx context.Context, request talos.ResetRequest) error {
 		}
 		if request.WholeDisk {
 			m.Preinstalled = false
+			m.halfWritten = false
 			m.Leftovers = nil
 		}
 		if m.BootUp(); !request.Reboot {

@@ -34,6 +34,8 @@ const (
 	BeforeStopping  = "before the services stop"
 	BeforeGoingDown = "after the services have stopped"
 	BeforeWipe      = "before the wipe"
+	// AfterPartitioning is in a first install. A power cut there leaves a disk with META that cannot boot.
+	AfterPartitioning = "after the installer has partitioned the disk"
 )
 
 // Fault makes a call or a step of a machine go wrong.

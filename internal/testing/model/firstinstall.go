@@ -48,12 +48,25 @@ func (m *Machine) install(c *Config) {
 		case fails:
 			m.installing.failure = installerError
 			m.Enter(StageInstalling, 2*time.Second, func() { m.away(m.BootUp) })
+		case m.Preinstalled: // Talos takes any disk with META for an installation.
+			m.Persistent = c
+			m.restart(talos.RebootDefault)
 		default:
-			if m.Persistent = c; !m.Preinstalled && image.name != "" {
-				m.written = m.newEntry(image, c, talos.Observation{Active: c.Provider}.ExtraKernelArgs())
-			}
-			m.BootUp()
+			m.writeDisk(image, c)
 		}
+	})
+}
+
+// writeDisk partitions the disk, writes the boot files and starts them.
+func (m *Machine) writeDisk(image storedImage, c *Config) {
+	m.Preinstalled, m.halfWritten = true, true
+	m.pass(AfterPartitioning, func() {
+		m.Preinstalled, m.halfWritten = false, false
+		m.Persistent = c
+		if image.name != "" {
+			m.written = m.newEntry(image, c, talos.Observation{Active: c.Provider}.ExtraKernelArgs())
+		}
+		m.restart(talos.RebootDefault)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/internal/testing/uplink"
 	"ichor.maesh.dev/talos"
 )
 
@@ -30,6 +31,10 @@ const (
 	ImageUnbootable
 	// ImageFailsLate makes an upgrade's installer fail after it has made an unbootable entry the default.
 	ImageFailsLate
+	// ImageOnlyKexec starts through kexec, and hangs when the firmware boots it.
+	ImageOnlyKexec
+	// ImageServiceWaits has an extension service that waits forever, so the machine stays in StageBooting.
+	ImageServiceWaits
 )
 
 // Keys of [Machine.Delays].
@@ -181,10 +186,10 @@ func (s *Session) PullImage(ctx context.Context, _ talos.ImageStore, name string
 	err = s.wait(ctx, "ImagePull "+name, delay, func(m *Machine) error {
 		image, stored := m.resolve(name)
 		if err := m.ReachRegistry(name); err != nil && !stored {
-			return failure(codes.Unknown, "failed to pull "+name+": "+err.Error())
+			return failure(codes.Unknown, uplink.PullUnreachable(name, err))
 		}
 		if image.fault == ImageMissing {
-			return failure(codes.NotFound, name+": not found")
+			return failure(codes.NotFound, uplink.PullNotFound(name))
 		}
 		m.store(image)
 		if pulled = name; talosrelease.AtLeast(m.Version, "v1.13") {

@@ -45,6 +45,7 @@ type Machine struct {
 	// Version and Schematic describe the installed Talos.
 	Version, Schematic string
 	installer
+	firmware
 	trust trust
 	// lease is the DHCP address, once a static one has replaced it.
 	lease string
@@ -246,6 +247,10 @@ func (m *Machine) BootUp() {
 	m.Boot++
 	m.bootInstallation()
 	m.Powered, m.DownBy, m.hungAt, m.DataUnreadable = true, "", nil, false
+	if !m.kernelStarts() {
+		m.Enter(StageAway, 0, nil)
+		return
+	}
 	if m.Undecryptable = !m.openVolumes(m.Active); m.Undecryptable {
 		m.Enter(StageAway, 0, nil) // Without a config, the Talos API does not start.
 		return
@@ -304,10 +309,15 @@ func (m *Machine) stepBoot() {
 	if m.KubeletStarted.IsZero() && !m.inSubnets(m.Active.nodeSubnets) {
 		return
 	}
+	if m.extensionWaits() {
+		return
+	}
 	if m.Stage == StageBooting && m.unmetCondition() == "" && m.pullLeft(m.Active.Images.Kubelet) == 0 && m.now().Sub(m.Since) >= m.Delay("booting", 8*time.Second, 30*time.Second) {
 		m.Stage, m.Since = StageRunning, m.now()
 	}
 }
+
+func (m *Machine) extensionWaits() bool { return m.Cluster.imageFault(m.Image) == ImageServiceWaits }
 
 // inhibitorTimeout is how long Talos waits for a hung kubelet to release its shutdown inhibitor.
 const inhibitorTimeout = 20 * time.Minute

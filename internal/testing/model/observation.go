@@ -100,6 +100,10 @@ func (m *Machine) services() (services []talos.Service) {
 	for _, id := range slices.Sorted(maps.Keys(m.ExtraServices)) {
 		running(id, true, m.ExtraServices[id])
 	}
+	if m.Stage == StageBooting && m.extensionWaits() {
+		services = append(services, talos.Service{ID: "ext-qemu-guest-agent", State: "Waiting",
+			Message: `Waiting for file "/dev/virtio-ports/org.qemu.guest_agent.0" to exist`})
+	}
 	if !m.KubeletStarted.IsZero() {
 		running("kubelet", m.elapsed("kubelet health", m.KubeletStarted, 5*time.Second) && !m.Active.Has(FlagStopsKubelet) && m.Hung != "kubelet" &&
 			m.Cluster.imageFault(m.Active.Images.Kubelet) != ImageNeverReady, m.KubeletStarted)

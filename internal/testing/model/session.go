@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/talos"
 )
 
@@ -31,8 +32,9 @@ func (c Client) Session(m *Machine) *Session {
 	return s
 }
 
+// failure returns an error as the Talos client does, which bounds the text of a node.
 func failure(code codes.Code, message string) error {
-	return &talos.CallError{Code: code, Message: message}
+	return &talos.CallError{Code: code, Message: printable.Truncate(message, 300)}
 }
 
 func refusal(message string) error { return failure(codes.FailedPrecondition, message) }

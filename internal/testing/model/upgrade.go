@@ -100,7 +100,7 @@ func (s *Session) InstallerRunning(ctx context.Context) (bool, error) {
 }
 
 // LegacyUpgrade returns before the installer runs. The machine reboots whether or not that succeeds.
-func (s *Session) LegacyUpgrade(ctx context.Context, name string, _ talos.RebootMode) error {
+func (s *Session) LegacyUpgrade(ctx context.Context, name string, mode talos.RebootMode) error {
 	image, _ := s.resolve(name)
 	return s.change(ctx, Call{Method: "Upgrade", Action: "legacy-upgrade", Note: image.name}, func(m *Machine) (func(), error) {
 		if m.GoingDown() {
@@ -112,7 +112,7 @@ func (s *Session) LegacyUpgrade(ctx context.Context, name string, _ talos.Reboot
 		return func() {
 			m.DownBy = "legacy-upgrade"
 			length := m.startInstaller(image, talos.Observation{Active: m.Active.Provider}.ExtraKernelArgs())
-			m.Enter(StageRebooting, length, func() { m.GoDown(StageRebooting, m.BootUp) })
+			m.Enter(StageRebooting, length, func() { m.GoDown(StageRebooting, func() { m.restart(mode) }) })
 		}, nil
 	})
 }

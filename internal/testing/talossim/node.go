@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -59,6 +60,9 @@ const BeforeGoingDown = machined.BeforeGoingDown
 // BeforeStopping is such a point too: a machine that reboots, resets or shuts down has answered, and all its services run still.
 const BeforeStopping = machined.BeforeStopping
 
+// AfterPartitioning is such a point too: a power cut there leaves a first install with a disk that has META and cannot boot.
+const AfterPartitioning = machined.AfterPartitioning
+
 // BeforeWipe is such a point too: a machine that resets is about to wipe. With the kind Fail its wipe fails, and it reboots as it was.
 const BeforeWipe = machined.BeforeWipe
 
@@ -67,6 +71,8 @@ const DuringInstall = machined.DuringInstall
 
 // Node is one machine: its hardware, its power switch and its cable. Its methods may be called from any goroutine.
 type Node struct {
+	mediumDetached atomic.Bool
+
 	farm    *Farm
 	spec    NodeSpec
 	addr    netip.Addr
@@ -394,13 +400,15 @@ func (n *Node) run(ctx context.Context) {
 		if outcome != machined.Kexec && n.farm.pace.Sleep(ctx, firmwareTime) != nil {
 			return
 		}
-		if n.spec.DiskOnly && !n.store.Installed() && n.store.EverInstalled() {
+		if n.hasNothingToBoot(outcome) {
 			n.front.Cut()
-			<-ctx.Done() // nothing to boot from
+			<-ctx.Done()
 			return
 		}
 		n.front.Cut() // from here on the machine refuses connections rather than ignoring them
-		m := machined.New(n.hardware())
+		cfg := n.hardware()
+		cfg.Kexec = outcome == machined.Kexec
+		m := machined.New(cfg)
 		n.mu.Lock()
 		n.machine = m
 		n.boots++

@@ -67,6 +67,9 @@ const BeforeWipe = "sequence/before-wipe"
 // DuringInstall is a point at which an upgrade's installer runs and has written nothing yet. With the kind Fail it exits with code 1.
 const DuringInstall = "installer/running"
 
+// AfterPartitioning is a point at which a first install has created META, and has not written the boot files.
+const AfterPartitioning = "installer/after-partitioning"
+
 // Fault is something that goes wrong with calls of a method.
 type Fault struct {
 	// Method is the bare name (Bootstrap) or the full one.

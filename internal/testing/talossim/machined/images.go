@@ -2,6 +2,7 @@ package machined
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -48,11 +49,11 @@ func (m *Machine) pull(ctx context.Context, key imageKey) (world.Image, error) {
 	}
 	registry, _, _ := strings.Cut(key.name, "/")
 	if err := uplink.Of(m.conf.current()).Reach(registry); err != nil {
-		return world.Image{}, fmt.Errorf("failed to do request: %w", err)
+		return world.Image{}, errors.New(uplink.PullUnreachable(key.name, err))
 	}
 	image := m.image(key.name)
 	if image.Fault == world.Missing {
-		return image, status.Errorf(codes.NotFound, "error pulling image: %s: not found", key.name)
+		return image, status.Error(codes.NotFound, uplink.PullNotFound(key.name))
 	}
 	if _, hasLayers := m.images.find(imageKey{key.driver, key.namespace, image.ByDigest}, m.pace.Clock.Now()); !hasLayers {
 		if err := m.pace.Sleep(ctx, image.PullTime); err != nil {

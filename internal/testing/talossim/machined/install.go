@@ -3,13 +3,13 @@ package machined
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"ichor.maesh.dev/internal/testing/talossim/world"
+	"ichor.maesh.dev/internal/testing/uplink"
 )
 
 // installBackOff stands for the growing delay with which Talos restarts a controller that failed.
@@ -100,7 +100,7 @@ func (m *Machine) install(ctx context.Context) error {
 	var image world.Image
 	if name != "" {
 		if image = m.image(name); image.Fault == world.Missing {
-			return fmt.Errorf("error pulling image: %s: not found", name)
+			return errors.New(uplink.PullNotFound(name))
 		}
 		if err := m.pace.Sleep(ctx, slowPart(image)); err != nil {
 			return err
@@ -108,6 +108,10 @@ func (m *Machine) install(ctx context.Context) error {
 	}
 	if err := m.runInstaller(ctx, image); err != nil {
 		return err
+	}
+	m.cfg.Faults.halt(ctx, AfterPartitioning)
+	if ctx.Err() != nil {
+		return errors.Join(context.Cause(ctx), m.cfg.Store.interruptInstall(disk))
 	}
 	if err := m.cfg.Store.setSystem(name, m.newSystem(image, true)); err != nil {
 		return err

@@ -53,6 +53,8 @@ type Config struct {
 	GRUB, SecureBoot bool
 	// PlatformAddress is set if only MediumPlatform supplies the address.
 	PlatformAddress bool
+	// Kexec is set if the previous boot started this one, without the firmware.
+	Kexec bool
 	// Faults may be nil.
 	Faults *Faults
 	// LooseMembership switches etcd's strict checks of member changes off.
@@ -233,6 +235,9 @@ func (m *Machine) end(o Outcome) error {
 
 func (m *Machine) main(ctx context.Context) {
 	if m.pace.Sleep(ctx, kernelTime) != nil || m.release.Fault == world.Hangs {
+		return
+	}
+	if m.release.Fault == world.OnlyKexec && !m.cfg.Kexec {
 		return
 	}
 	if m.release.Fault == world.FallsBack {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	machineconfig "github.com/siderolabs/talos/pkg/machinery/config/machine"
+
+	"ichor.maesh.dev/internal/testing/talossim/world"
 )
 
 // The times of phases that in Talos depend on the machine; those that Talos itself fixes stand where they are used.
@@ -121,6 +123,9 @@ func (m *Machine) startEverything(ctx context.Context) error {
 	ids := []string{"cri", "kubelet"}
 	if m.conf.machineType().IsControlPlane() {
 		ids = append(ids, "etcd", "trustd")
+	}
+	if m.release.Fault == world.ServiceWaits {
+		ids = append(ids, waitingExtension)
 	}
 	for _, id := range ids {
 		m.services.load(m.serviceDef(id))

@@ -131,7 +131,7 @@ func (s *services) waitUp(ctx context.Context, ids ...string) error {
 }
 
 // viaAPI is what a caller may do to a service: restart and start the kubelet, nothing else
-// (extension services aside, of which a simulated machine has none).
+// (Talos also allows it for extension services).
 func (s *services) viaAPI(ctx context.Context, id, operation string) error {
 	svc := s.get(id)
 	if svc == nil {
@@ -148,6 +148,9 @@ func (s *services) viaAPI(ctx context.Context, id, operation string) error {
 	svc.start()
 	return nil
 }
+
+// waitingExtension is the service of an image with the fault world.ServiceWaits.
+const waitingExtension = "ext-qemu-guest-agent"
 
 // serviceDef says what a service is made of.
 func (m *Machine) serviceDef(id string) serviceDef {
@@ -192,6 +195,9 @@ func (m *Machine) serviceDef(id string) serviceDef {
 		return def
 	case "etcd":
 		return m.etcdDef(&etcdService{m: m})
+	case waitingExtension:
+		channel := condition{`file "/dev/virtio-ports/org.qemu.guest_agent.0" to exist`, func() bool { return false }}
+		return serviceDef{id: id, waits: []condition{channel}}
 	default: // udevd, auditd, syslogd, dashboard: they only last
 		return serviceDef{id: id}
 	}

@@ -88,9 +88,24 @@ func (s *Store) Install(disk string) error {
 	}
 	return s.changeDisks(func(d *diskState) {
 		d.SystemDisk, d.Ever = disk, true
+		d.HalfWritten = false
 		d.erase(disk) // the installer leaves nothing of what was there
 	})
 }
+
+// interruptInstall leaves the partitions of an install without its boot files.
+func (s *Store) interruptInstall(disk string) error {
+	if err := s.Install(disk); err != nil {
+		return err
+	}
+	return s.changeDisks(func(d *diskState) {
+		d.bootEntries = bootEntries{}
+		d.HalfWritten = true
+	})
+}
+
+// HalfWritten reports whether the last install was interrupted, so that the disk cannot boot.
+func (s *Store) HalfWritten() bool { return s.disks().HalfWritten }
 
 // diskState is what is known about the disks beyond the partitions' folders.
 type diskState struct {
@@ -99,6 +114,8 @@ type diskState struct {
 	Wiped      []string `json:"wiped,omitempty"`
 	Encrypted  []string `json:"encrypted,omitempty"`
 	Ever       bool     `json:"everInstalled,omitempty"`
+	// HalfWritten is set if the system disk has its partitions, but no boot files.
+	HalfWritten bool `json:"halfWritten,omitempty"`
 	// Keys holds the keys that open each encrypted volume, and MetaKeys those that Talos tries for STATE.
 	Keys     map[string][]diskKey `json:"keys,omitempty"`
 	MetaKeys []diskKey            `json:"metaKeys,omitempty"`

@@ -37,11 +37,15 @@ const (
 	Unbootable ImageFault = "unbootable"
 	// NeverReady starts and does not become Ready.
 	NeverReady ImageFault = "never-ready"
+	// OnlyKexec starts through kexec, and hangs when the firmware boots it.
+	OnlyKexec ImageFault = "only-kexec"
+	// ServiceWaits has an extension service that waits forever, so the machine stays in the stage booting.
+	ServiceWaits ImageFault = "service-waits"
 )
 
 // ImageFaults lists the faults.
 func ImageFaults() []ImageFault {
-	return []ImageFault{Missing, Expired, FailsInstall, FailsLate, FallsBack, Hangs, Unbootable, NeverReady}
+	return []ImageFault{Missing, Expired, FailsInstall, FailsLate, FallsBack, Hangs, Unbootable, NeverReady, OnlyKexec, ServiceWaits}
 }
 
 // Image describes a container image. Empty fields are derived from its name.
