@@ -178,7 +178,7 @@ func choiceFormats() map[string]*format {
 		"role":          choice(string(RoleControlPlane), string(RoleWorker)),
 		"mode":          choice(ModeManage, ModeObserve),
 		"reboots":       choice(string(RebootsAutomatic), string(RebootsWindow), string(RebootsManual)),
-		"rebootMode":    choice(RebootModeDefault, RebootModePowerCycle),
+		"rebootMode":    choice(RebootModeKexec, RebootModeDefault, RebootModePowerCycle),
 		"manifests":     choice(ManifestsBuiltin, ManifestsAll, ManifestsNone),
 		"evict":         choice(EvictOnRemove, EvictAlways),
 		"cni":           choice("flannel", "none"),

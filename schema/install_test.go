@@ -75,7 +75,7 @@ func TestLoad_InvalidUpgradeFields(t *testing.T) {
 	for field, want := range map[string]string{
 		"install: {schematic: {file: missing.yaml}}":                                   "cannot read the schematic missing.yaml",
 		"install: {schematic: {file: s.txt}, image: f.example/i/" + kernelArgsID + "}": "ends with a schematic ID",
-		"rollout: {rebootMode: hard}":                                                  "default or powercycle",
+		"rollout: {rebootMode: hard}":                                                  "kexec, default or powercycle",
 		"rollout: {manifests: some}":                                                   "builtin, all or none",
 		"rollout: {storage: {timeout: 1h}}":                                            "names no storage system",
 		"rollout: {storage: {longhorn: , rookCeph: {}}}":                               "longhorn is empty; write {}",

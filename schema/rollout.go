@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// The values of rollout.rebootMode.
+// The values of rollout.rebootMode. RebootModeDefault is Talos's name for RebootModeKexec.
 const (
+	RebootModeKexec      = "kexec"
 	RebootModeDefault    = "default"
 	RebootModePowerCycle = "powercycle"
 )
@@ -24,7 +25,8 @@ const (
 	EvictAlways   = "always"
 )
 
-// RebootModeOrDefault returns rebootMode, or [RebootModeDefault].
+// RebootModeOrDefault returns rebootMode, or [RebootModeDefault]. It does not describe the reboot
+// of an upgrade, which goes through the firmware if rebootMode is not set.
 func (r RolloutSpec) RebootModeOrDefault() string { return cmp.Or(r.RebootMode, RebootModeDefault) }
 
 // ManifestPolicy returns manifests, or [ManifestsBuiltin].

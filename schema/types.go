@@ -250,7 +250,8 @@ type RolloutSpec struct {
 	After *AfterSpec `json:"after,omitempty" null:"refuse"`
 	// Drain configures the drain before a reboot.
 	Drain DrainSpec `json:"drain,omitempty"`
-	// RebootMode is default, which may use kexec, or powercycle, which boots through the firmware.
+	// RebootMode is powercycle, which boots through the firmware, or kexec (also called default), which may skip it.
+	// If it is not set, upgrades use powercycle and other reboots use kexec.
 	RebootMode string `json:"rebootMode,omitempty" is:"rebootMode"`
 	// Manifests selects the bootstrap manifests that are synced: builtin (the default), all or none.
 	Manifests string `json:"manifests,omitempty" is:"manifests"`

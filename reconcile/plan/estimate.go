@@ -21,6 +21,7 @@ const (
 	drainTime        = 10 * time.Second
 	installTime      = 25 * time.Second
 	bootTime         = 35 * time.Second
+	firmwareTime     = 10 * time.Second
 	etcdStartTime    = 25 * time.Second
 	apiServerTime    = 45 * time.Second
 	otherRestartTime = 15 * time.Second
@@ -38,6 +39,9 @@ func durationOf(s reconcile.Step, in reconcile.Input) time.Duration {
 	reboot := bootTime + quiet
 	if m := in.Cluster.Machine(s.Machine); m != nil && core.IsControlPlane(m) {
 		reboot += etcdStartTime
+	}
+	if bootsThroughFirmware(*s.Action, in) {
+		reboot += firmwareTime
 	}
 	switch s.Action.Kind {
 	case core.ActTry:
@@ -62,6 +66,11 @@ func durationOf(s reconcile.Step, in reconcile.Input) time.Duration {
 	default:
 		return callTime
 	}
+}
+
+func bootsThroughFirmware(a reconcile.Action, in reconcile.Input) bool {
+	reboots := a.Kind == core.ActReboot || a.Kind == core.ActLegacyUpgrade
+	return reboots && core.RebootMode(in.Cluster.Object.Spec.Rollout, a) == talos.RebootPowercycle
 }
 
 func imagesDuration(a reconcile.Action, quiet time.Duration) time.Duration {

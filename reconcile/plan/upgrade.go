@@ -131,6 +131,9 @@ func (c *clusterPlan) upgradeNotes(in reconcile.Input, f reconcile.Forecast) {
 		if steps.ActiveBackup(in.Cluster) == nil {
 			c.note("the cluster has no active backup, so no snapshot is taken before the upgrade")
 		}
+		if bootsThroughFirmware(*s.Action, in) {
+			c.note("upgraded machines reboot through their firmware, which can take minutes on a server; detach any boot media first")
+		}
 		if s.Action.Kind == core.ActStage && !in.Seen[s.Machine].Config.NeedsReboot {
 			c.note("the new image boots with the new config, which is therefore not tried first; a mistake in the network settings would need the first machine's console")
 		}

@@ -9,7 +9,6 @@ import (
 
 	"ichor.maesh.dev/internal/intent"
 	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -64,10 +63,7 @@ func sendAwaitFirstInstall(ctx context.Context, d delivery) error {
 }
 
 func rebootMode(d delivery) talos.RebootMode {
-	if d.Cluster.Spec.Rollout.RebootModeOrDefault() == schema.RebootModePowerCycle {
-		return talos.RebootPowercycle
-	}
-	return talos.RebootDefault
+	return core.RebootMode(d.Cluster.Spec.Rollout, d.Action)
 }
 
 func classify(err error) statefile.Outcome {

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 const stepPrepare = "prepare"
@@ -99,6 +100,9 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 		d.step("%s first reboots, because an installer has already run on this boot", name)
 	}
 	d.step("%s runs the installer and reboots, with any config change in Git that needs a reboot or the new image; such a change is not tried first", name)
+	if core.RebootMode(d.cluster.Object.Spec.Rollout, core.Action{Component: talos.Talos}) == talos.RebootPowercycle {
+		d.warn("%s reboots through its firmware; detach any boot media first", name)
+	}
 	d.step("it has 20 minutes to be Ready with the new version, and is then uncordoned")
 	if node.BootEntryChecked {
 		d.warn("if the running system is not the default boot entry of %s, the install overwrites it", name)
