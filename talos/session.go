@@ -135,9 +135,5 @@ func (s *Session) fact(text string) string {
 
 // sane redacts and bounds free text from a node. Nothing may be decided on its result.
 func sane(scrubber *scrub.Scrubber, text string) string {
-	text = strings.TrimSpace(scrubber.Text(text))
-	if len(text) > maxNodeText {
-		text = strings.ToValidUTF8(text[:maxNodeText], "") + "…"
-	}
-	return text
+	return printable.Shorten(strings.TrimSpace(scrubber.Text(text)), maxNodeText)
 }

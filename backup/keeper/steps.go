@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -55,10 +56,7 @@ func unusable(err error) string {
 
 func (t *tender) verdict(p *problem) Verdict {
 	text := t.keeper.options.Scrubber.Text(p.Error())
-	if len(text) > textLimit {
-		text = strings.ToValidUTF8(text[:textLimit], "") + "…"
-	}
-	return Verdict{p.reason, text}
+	return Verdict{p.reason, printable.Shorten(text, textLimit)}
 }
 
 // saw notes what was seen at the destination, or why it was not.

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/blang/semver/v4"
+
+	"ichor.maesh.dev/internal/text/printable"
 )
 
 // instant is a time formatted for display. The zero value means never.
@@ -65,6 +67,9 @@ func clip(limit int, text string) string {
 	}
 	return text[:limit] + "…"
 }
+
+// shorten is clip for a message, whose cause may be at its end.
+func shorten(limit int, text string) string { return printable.Shorten(text, limit) }
 
 // abbreviate shortens a commit hash or digest.
 func abbreviate(hash string) string { return fmt.Sprintf("%.12s", hash) }

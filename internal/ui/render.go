@@ -38,7 +38,8 @@ func serveAsset(w http.ResponseWriter, r *http.Request) {
 // do not pay for them.
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	shared := template.Must(template.New("").Funcs(template.FuncMap{
-		"clip": clip, "abbreviate": abbreviate, "plural": plural.Of, "bytes": bytesize.Text[int64], "choiceLabel": choiceLabel, "choices": choicesOf,
+		"clip": clip, "shorten": shorten,
+		"abbreviate": abbreviate, "plural": plural.Of, "bytes": bytesize.Text[int64], "choiceLabel": choiceLabel, "choices": choicesOf,
 	}).ParseFS(files, "templates/shared/*.html"))
 	names, _ := fs.Glob(files, "templates/*.html")
 	sets := map[string]*template.Template{}

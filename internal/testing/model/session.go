@@ -34,7 +34,7 @@ func (c Client) Session(m *Machine) *Session {
 
 // failure returns an error as the Talos client does, which bounds the text of a node.
 func failure(code codes.Code, message string) error {
-	return &talos.CallError{Code: code, Message: printable.Truncate(message, 300)}
+	return &talos.CallError{Code: code, Message: printable.Shorten(message, 300)}
 }
 
 func refusal(message string) error { return failure(codes.FailedPrecondition, message) }

@@ -27,6 +27,19 @@ func Truncate(s string, limit int) string {
 	return s
 }
 
+// Shorten limits s to that many bytes by replacing its middle with an ellipsis. It keeps more of the
+// end than of the start, because a wrapped error has its cause there.
+func Shorten(s string, limit int) string {
+	const ellipsis = "…"
+	if len(s) <= limit {
+		return s
+	}
+	room := max(0, limit-len(ellipsis))
+	head := room / 3
+	tail := room - head
+	return strings.ToValidUTF8(s[:head], "") + ellipsis + strings.ToValidUTF8(s[len(s)-tail:], "")
+}
+
 func clean(s string, keepLines bool) string {
 	if isPlain(s) {
 		return s

@@ -48,7 +48,7 @@ func alarmMessage(cluster string, opened []finding) notice.Message {
 		m.Lines = append(m.Lines, fmt.Sprintf("Repeated: this is outage %d, with less than %.0f minutes between them", worst.episodes, memory.Minutes()))
 	}
 	root := cmp.Or(xslices.Find(opened, func(f finding) bool { return f.ID == worst.FollowsFrom }), &worst)
-	m.Lines = append(m.Lines, "Cause: "+printable.Truncate(root.Cause, maxCause))
+	m.Lines = append(m.Lines, "Cause: "+printable.Shorten(root.Cause, maxCause))
 	if root.Remedy != "" {
 		m.Lines = append(m.Lines, "Remedy: "+root.Remedy)
 	}
