@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
 
@@ -79,7 +80,7 @@ func Check(o talos.Observation) Problems {
 	}
 	var problems Problems
 	if o.Stage != "running" {
-		problems = Problems{{Component: Boot, Message: "the machine is " + cmp.Or(o.Stage, "in an unknown stage")}}
+		problems = Problems{{Component: Boot, Message: describeStage(o)}}
 	}
 	problems = slices.Concat(checkServices(o), problems, checkStaticPods(o), checkDefinitions(o))
 	if !o.Ready {
@@ -97,11 +98,39 @@ func Check(o talos.Observation) Problems {
 	return problems
 }
 
+// describeStage describes a machine that is not running. Talos ends a boot only when every service is
+// up or has finished, so it names those that checkServices does not, such as an extension's.
+func describeStage(o talos.Observation) string {
+	const most = 3
+	stage := "the machine is " + cmp.Or(o.Stage, "in an unknown stage")
+	if o.Stage != "booting" {
+		return stage
+	}
+	var awaited []string
+	for _, service := range o.Services {
+		if service.ID == Etcd || service.ID == Kubelet {
+			continue
+		}
+		if isUp(service) || service.State == "Finished" || service.State == "Skipped" {
+			continue
+		}
+		awaited = append(awaited, fmt.Sprintf("%s (%s)", service.ID, cmp.Or(service.Message, service.State)))
+	}
+	if len(awaited) == 0 {
+		return stage
+	}
+	return stage + ", and waits for " + plural.List(awaited, most)
+}
+
+func isUp(service talos.Service) bool {
+	return service.State == "Running" && service.Healthy != talos.No
+}
+
 // checkServices checks etcd and the kubelet. Talos's ready flag covers a service that is missing.
 func checkServices(o talos.Observation) (problems Problems) {
 	for _, id := range []string{Etcd, Kubelet} {
 		service, listed := talos.ServiceNamed(o.Services, id)
-		if !listed || service.State == "Running" && service.Healthy != talos.No {
+		if !listed || isUp(service) {
 			continue
 		}
 		problem := Problem{Component: id, Message: id + " is not healthy"}
