@@ -256,6 +256,8 @@ type MachineState struct {
 	Keys *DiskKeys `json:"keys,omitempty"`
 	// Installs is set from a first config that runs an unattended install until the machine boots from its disk.
 	Installs bool `json:"installs,omitempty"`
+	// InstallSequence is the same for a first config that runs Talos's older install sequence.
+	InstallSequence bool `json:"installSequence,omitempty"`
 }
 
 // DiskKeys follows a machine's encryption keys. Talos opens STATE with the keys of the config that

@@ -28,6 +28,7 @@ func EnrollMachines(d *steps.Decision) {
 		if seen.Mode == talos.ModeConfigured {
 			spendApproval(d, m)
 		}
+		trackWipe(d.Next.Machines[name], seen)
 		enroll(d, m, seen)
 	}
 }
@@ -46,6 +47,8 @@ func enroll(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 		d.Verdicts[name] = awaitConfigured(name, memory)
 	case approvalUsed:
 		d.Verdicts[name] = awaitNewApproval(d.In, m, memory)
+	case installInterrupted:
+		d.Verdicts[name] = refuseInterruptedInstall(d.In, name, memory)
 	case installing:
 		d.Verdicts[name] = followInstall(d, name, seen)
 	case installUnread:

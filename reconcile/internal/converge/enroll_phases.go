@@ -11,7 +11,8 @@ import (
 //	awaitingConfig -> configSent -> installing -> firstBoot -> configured
 //
 // A config that is refused or does not arrive returns it to awaitingConfig. Any later return to
-// maintenance mode leads to approvalUsed, which a new approval ends.
+// maintenance mode leads to approvalUsed, which a new approval ends. If the install has left partitions
+// and was never seen to boot, it leads to installInterrupted, which only a wipe ends.
 
 // enrollPhase is how far a machine that responds has come.
 type enrollPhase int
@@ -25,6 +26,8 @@ const (
 	configSent
 	// approvalUsed is in maintenance mode, and may not be the machine that was approved.
 	approvalUsed
+	// installInterrupted is in maintenance mode, with the partitions of an install that Ichor never saw boot.
+	installInterrupted
 	installing
 	// installUnread was installing, and has not said how far it is.
 	installUnread
@@ -65,6 +68,9 @@ func (e enrollment) phase() enrollPhase {
 func (e enrollment) maintenancePhase() enrollPhase {
 	if e.deferred {
 		return sendDeferred
+	}
+	if installUnproved(e.memory) && e.seen.Preinstalled == talos.Yes {
+		return installInterrupted
 	}
 	// Older approvals count as used too; otherwise a Git revert would renew one.
 	if e.memory.ConfigSentFor == "" || e.approval > e.memory.ConfigSentFor {

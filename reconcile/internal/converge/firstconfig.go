@@ -103,7 +103,7 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 	}
 	return &core.Action{
 		Kind: core.ActFirstConfig, Machine: name, UUID: seen.UUID, Boot: seen.Fingerprint, Digest: seen.Config.Wanted, Approval: key,
-		Facts: facts, Attempt: attempt,
+		Facts: facts, Attempt: attempt, EmptyDisk: seen.Preinstalled == talos.No,
 		Why: fmt.Sprintf("applying the first config to %s, which is in maintenance mode and approved (%s)", name, key),
 	}, refusalOr(memory, seen.Config.Wanted, core.Verdictf("Configuring", "applying the first config to %s", name))
 }
@@ -156,6 +156,7 @@ func recordFirstConfig(s *statefile.State, a core.Action, _ statefile.Intent) {
 	m.PersistentDigest = a.Digest
 	m.TalosVersion, m.DefaultEntry = "", nil // They describe the system that is replaced.
 	m.Installs = a.Facts[factInstalls] != ""
+	m.InstallSequence = a.EmptyDisk && !m.Installs
 	m.Keys = nil
 	m.BeforeUpgrade = statefile.BootIdentity{}
 	core.DropCondition(m, conditionInstallFailed)

@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // factInstalls marks a first config that runs an unattended install, which ends with a reboot.
@@ -20,11 +21,29 @@ func TrackInstall(memory *statefile.MachineState, seen core.Seen) {
 	}
 	if view.Persistent != memory.ConfigDigest || view.Forecast {
 		memory.Installs = false
+		memory.InstallSequence = false
+	}
+	if seen.EphemeralMounted == talos.Yes { // The install sequence reboots before it mounts that.
+		memory.InstallSequence = false
 	}
 	runsFirstConfig := memory.ConfigSentTo != "" && memory.LastReconciled.IsZero() && view.Active == memory.ConfigDigest
 	if runsFirstConfig && view.Persistent == "" && memory.PersistentDigest == memory.ConfigDigest {
 		memory.PersistentDigest = "" // It may have been adopted just before its install.
 	}
+}
+
+// trackWipe forgets an install that has left nothing on the disk, so that a disk image can follow it.
+func trackWipe(memory *statefile.MachineState, seen core.Seen) {
+	laterBoot := seen.Mode == talos.ModeMaintenance && seen.Fingerprint != memory.ConfigSentTo
+	if laterBoot && seen.Preinstalled == talos.No {
+		memory.Installs = false
+		memory.InstallSequence = false
+	}
+}
+
+// installUnproved reports whether Ichor began an install on a machine, and has not seen it boot.
+func installUnproved(memory *statefile.MachineState) bool {
+	return memory.Installs || memory.InstallSequence
 }
 
 // installEnded requires the machine's word. Its install status is read only after its config.
@@ -64,6 +83,16 @@ func reportStalledInstall(d *steps.Decision, name string) core.Verdict {
 			Then(steps.Approve(name)))
 }
 
+// refuseInterruptedInstall refuses a disk that Talos would take for an installation, although it may
+// not boot. In maintenance mode, the API can neither reset a machine nor wipe its system disk.
+func refuseInterruptedInstall(in *core.Input, name string, memory *statefile.MachineState) core.Verdict {
+	recordInstallFailure(in, memory, in.LastJobResult(awaitInstall(name, memory)).Output)
+	return core.Verdictf("InstallFailed", "%s%s is in maintenance mode with the partitions of an install that was never seen to boot, "+
+		"and Talos would not install again", installFailureNote(name, memory), name).
+		With(remedy.Do("wipe its system disk: select the Reset entry in the ISO's boot menu, " +
+			"or boot once with the kernel argument talos.experimental.wipe=system").Then(steps.Approve(name)))
+}
+
 // awaitInstall is the job that follows the install of the last observed boot. Talos 1.13 and
 // earlier report a failure only in an event, seconds before they reboot.
 func awaitInstall(name string, memory *statefile.MachineState) core.Action {
@@ -79,11 +108,19 @@ func recordInstallFailure(in *core.Input, memory *statefile.MachineState, failur
 // installNote describes the install of a machine that is back in maintenance mode, as the start of a
 // message. It returns diag.None if the machine ran before.
 func installNote(name string, memory *statefile.MachineState) diag.Message {
-	if reported, failed := installFailure(memory); failed {
-		return diag.Newf("%s could not install Talos (%s); ", name, reported)
+	if note := installFailureNote(name, memory); note != diag.None {
+		return note
 	}
 	if awaitsFirstBoot(memory) {
 		return diag.New(name + " has not booted an installed system since it received its config, so the install may have failed; ")
+	}
+	return diag.None
+}
+
+// installFailureNote returns the installer's error as the start of a message, or diag.None.
+func installFailureNote(name string, memory *statefile.MachineState) diag.Message {
+	if reported, failed := installFailure(memory); failed {
+		return diag.Newf("%s could not install Talos (%s); ", name, reported)
 	}
 	return diag.None
 }

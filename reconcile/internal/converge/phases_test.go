@@ -33,6 +33,7 @@ func TestEnrollPhase(t *testing.T) {
 	const earlier, approval, later = "2026-01-01", "2026-01-02", "2026-01-03"
 	maintenance := talos.Observation{Mode: talos.ModeMaintenance, Fingerprint: "f"}
 	running := talos.Observation{Mode: talos.ModeConfigured, ActiveDigest: "a"}
+	partitioned := talos.Observation{Mode: talos.ModeMaintenance, Fingerprint: "f", Preinstalled: talos.Yes}
 	for name, c := range map[string]struct {
 		memory   record
 		seen     talos.Observation
@@ -46,6 +47,9 @@ func TestEnrollPhase(t *testing.T) {
 		"another boot":      {record{ConfigSentFor: approval, ConfigSentTo: "g"}, maintenance, false, approvalUsed},
 		"reverted approval": {record{ConfigSentFor: later}, maintenance, false, approvalUsed},
 		"no fingerprint":    {record{ConfigSentFor: approval}, talos.Observation{Mode: talos.ModeMaintenance}, false, approvalUsed},
+		"interrupted":       {record{ConfigSentFor: approval, ConfigSentTo: "g", InstallSequence: true}, partitioned, false, installInterrupted},
+		"still unwiped":     {record{ConfigSentFor: earlier, ConfigSentTo: "g", Installs: true}, partitioned, false, installInterrupted},
+		"disk image":        {record{ConfigSentFor: earlier, ConfigSentTo: "g"}, partitioned, false, awaitingConfig},
 		"installing":        {record{Installs: true}, talos.Observation{Mode: talos.ModeConfigured, Stage: "installing"}, false, installing},
 		"config unread":     {record{Installs: true}, talos.Observation{Mode: talos.ModeConfigured}, false, installUnread},
 		"no reboot":         {record{Installs: true, ConfigSentTo: "f"}, running, false, installStalled},

@@ -153,6 +153,8 @@ type Action struct {
 	Attempt int
 	// Approval is the approval that a first config is sent for.
 	Approval string
+	// EmptyDisk is set if a first config goes to a machine that has no Talos on a disk, so that an installer runs.
+	EmptyDisk bool
 	// Operation is the digest of the requesting operation, or "" for automatic actions.
 	Operation string
 
