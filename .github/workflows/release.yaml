@@ -14,8 +14,11 @@ jobs:
   test:
     uses: ./.github/workflows/ci.yaml
 
+  talos:
+    uses: ./.github/workflows/talos.yaml
+
   build:
-    needs: test
+    needs: [test, talos]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     steps:

@@ -18,6 +18,7 @@ func TestMentions_FollowTheTable(t *testing.T) {
 		want          []string
 	}{
 		{".github/workflows/talos.yaml", ` talos: (v\d+\.\d+)`, []string{talosrelease.Newest, talosrelease.Offset(talosrelease.Newest, -1)}},
+		{".github/workflows/talos.yaml", ` NEWEST: (v\d+\.\d+)`, []string{talosrelease.Newest}},
 		{"docs/upgrades.md", `allow-untested: (v\d+\.\d+)`, untested},
 		{"docs/fields.md", `allow-untested: (v\d+\.\d+)`, untested},
 	} {
