@@ -7,6 +7,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim"
@@ -26,6 +28,19 @@ func TestCheckTimeServers_NeedsOneAnswer(t *testing.T) {
 		problem, err := r.session(n).CheckTimeServers(r.soon())
 		require.NoError(t, err)
 		require.Equal(t, want, problem)
+	}
+}
+
+func TestCheckTimeServers_NeedsAnOperatorOnCurrentTalos(t *testing.T) {
+	r, n := newMachine(t, "127.0.40.149", "v1.13.11", "v1.13")
+	r.configure(n, r.render(n))
+	r.awaitEmptyEtcd(n, "")
+	for role, want := range map[talos.Role]codes.Code{talos.RoleReader: codes.PermissionDenied, talos.RoleOperator: codes.OK} {
+		session, err := r.client.Dial(r.soon(), r.target(n), role)
+		require.NoError(t, err)
+		_, err = session.CheckTimeServers(r.soon())
+		require.Equal(t, want, status.Code(err), role)
+		require.NoError(t, session.Close())
 	}
 }
 

@@ -67,7 +67,7 @@ func TestSchematicPush_ChecksExtensions(t *testing.T) {
 		switch r.URL.Path {
 		case "/version/v1.13.6/extensions/official":
 			fmt.Fprint(w, `[{"name":"siderolabs/iscsi-tools","ref":"r","digest":"d"},{"name":"siderolabs/gone"}]`)
-		case "/version/v1.14.1/extensions/official":
+		case "/version/" + defaultTalosVersion + "/extensions/official":
 			fmt.Fprint(w, `[{"name":"siderolabs/iscsi-tools"}]`)
 		case "/schematics":
 			body, _ := io.ReadAll(r.Body)
@@ -92,7 +92,7 @@ func TestSchematicPush_ChecksExtensions(t *testing.T) {
 	push("siderolabs/iscsi-tools", true, "")
 	push("siderolabs/iscsi-tool", false, `"siderolabs/iscsi-tool"; did you mean "siderolabs/iscsi-tools"?`)
 	push("iscsi-tools", false, `did you mean "siderolabs/iscsi-tools"?`)
-	push("siderolabs/gone", false, "for Talos v1.14.1")
+	push("siderolabs/gone", false, "for Talos "+defaultTalosVersion)
 	push("siderolabs/gone", true, "", "--skip-extension-check")
 	push("siderolabs/gone", true, "not checked", "--talos-version", "1.12.0")
 

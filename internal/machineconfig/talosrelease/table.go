@@ -9,6 +9,8 @@ type release struct {
 	kubernetes string
 	// images has the first version and each one that changed an image.
 	images []imagesSince
+	// deniedToReaders has the methods that os:reader could once call, each with the first version of this release that refuses it.
+	deniedToReaders map[string]string
 	// kinds are the config document kinds that the release introduced.
 	kinds []string
 	// fields are those that a version added to an older kind, as "KIND path". A field that a later
@@ -65,12 +67,13 @@ var releases = []release{
 		waiting: "cloudflared lldpd nebula newt nut-client tailscale zerotier",
 	},
 	{
-		name: "v1.12", latest: "v1.12.11", kubernetes: "v1.35.0",
+		name: "v1.12", latest: "v1.12.12", kubernetes: "v1.35.0",
 		images: []imagesSince{
 			{"v1.12.0", Images{"registry.k8s.io/etcd:v3.6.7", "registry.k8s.io/pause:3.10"}},
 			{"v1.12.5", Images{"registry.k8s.io/etcd:v3.6.8", "registry.k8s.io/pause:3.10"}},
 			{"v1.12.7", Images{"registry.k8s.io/etcd:v3.6.9", "registry.k8s.io/pause:3.10"}},
 			{"v1.12.8", Images{"registry.k8s.io/etcd:v3.6.11", "registry.k8s.io/pause:3.10.1"}},
+			{"v1.12.12", Images{"registry.k8s.io/etcd:v3.6.14", "registry.k8s.io/pause:3.10.1"}},
 		},
 		kinds: []string{
 			"BondConfig", "BridgeConfig", "DHCPv4Config", "DHCPv6Config", "DummyLinkConfig", "HCloudVIPConfig", "HostnameConfig",
@@ -89,12 +92,13 @@ var releases = []release{
 		waiting: "bird2 netbird",
 	},
 	{
-		name: "v1.13", latest: "v1.13.9", kubernetes: "v1.36.2",
+		name: "v1.13", latest: "v1.13.12", kubernetes: "v1.36.2",
 		images: []imagesSince{
 			{"v1.13.0", Images{"registry.k8s.io/etcd:v3.6.9", "registry.k8s.io/pause:3.10.1"}},
 			{"v1.13.1", Images{"registry.k8s.io/etcd:v3.6.11", "registry.k8s.io/pause:3.10.1"}},
 			{"v1.13.4", Images{"registry.k8s.io/etcd:v3.6.12", "registry.k8s.io/pause:3.10.1"}},
 		},
+		deniedToReaders: map[string]string{TimeCheck: "v1.13.11"},
 		kinds: []string{
 			"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig", "ImageVerificationConfig", "KubeSpanConfig",
 			"RoutingRuleConfig", "TCPProbeConfig", "VRFConfig",
@@ -117,10 +121,13 @@ var releases = []release{
 		},
 	},
 	{
-		name: "v1.14", latest: "v1.14.1", kubernetes: "v1.37.0",
+		name: "v1.14", latest: "v1.14.5", kubernetes: "v1.37.0",
 		images: []imagesSince{
 			{"v1.14.0", Images{"registry.k8s.io/etcd:3.7.1", "registry.k8s.io/pause:3.10.2"}},
+			{"v1.14.3", Images{"registry.k8s.io/etcd:3.7.2", "registry.k8s.io/pause:3.10.2"}},
+			{"v1.14.5", Images{"registry.k8s.io/etcd:3.7.3", "registry.k8s.io/pause:3.10.2"}},
 		},
+		deniedToReaders: map[string]string{TimeCheck: "v1.14.3"},
 		kinds: []string{
 			"BGPInstanceConfig", "CRIBaseRuntimeSpecConfig", "CRICustomizationConfig", "ContainerConfig", "DiscoveryIdentityConfig",
 			"DiscoveryServiceConfig", "EtcFileConfig", "FilesystemScrubConfig", "FilesystemTrimConfig", "HTTPProbeConfig",

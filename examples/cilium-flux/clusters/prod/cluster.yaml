@@ -6,7 +6,7 @@ spec:
   id: 98f060f47913f5ff # derived from secrets.age; ichor secrets generate prints yours
   endpoint: https://10.0.0.10:6443 # the Kubernetes API
   # renovate: datasource=github-releases depName=siderolabs/talos
-  talosVersion: v1.14.1
+  talosVersion: v1.14.5
   # renovate: datasource=docker depName=ghcr.io/siderolabs/kubelet
   kubernetesVersion: v1.37.0
   contract: v1.14 # Talos version used to generate configs; upgrades do not change it
