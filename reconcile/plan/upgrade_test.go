@@ -124,3 +124,18 @@ func TestPlan_UpgradeOfAClusterWithABackup(t *testing.T) {
 	report := change.planned(base, base.identities)
 	require.Len(t, report.Clusters[0].Reboots, 5, report.Clusters[0].Notes)
 }
+
+func TestPlan_UpgradeThroughTheFirmware(t *testing.T) {
+	fleet := newRepository(t)
+	planWith := func(rollout string) plan.Cluster {
+		base := fleet.copy()
+		base.spec("  contract: v1.13\n  rollout: {" + rollout + "}\n")
+		change := base.copy()
+		change.edit("clusters/prod/cluster.yaml", "v1.13.6", "v1.13.7")
+		return change.planned(base, base.identities).Clusters[0]
+	}
+	firmware, kexec := planWith(""), planWith("rebootMode: kexec")
+	require.Contains(t, strings.Join(firmware.Notes, "\n"), "detach any boot media")
+	require.NotContains(t, strings.Join(kexec.Notes, "\n"), "boot media")
+	require.Greater(t, firmware.EstimatedSeconds, kexec.EstimatedSeconds)
+}

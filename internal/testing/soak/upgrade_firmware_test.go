@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
 )
 
 func TestUpgrade_RebootMode(t *testing.T) {
@@ -30,4 +31,15 @@ func TestUpgrade_RebootMode(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestUpgrade_SignedRebootsThroughTheFirmware(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageOnlyKexec)
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitCluster("UpgradePending")
+		op := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationPaused)
+		require.Contains(s.t, op.Message, "cp-1 is unreachable")
+	}, withReboots("manual"))
 }
