@@ -220,7 +220,7 @@ func (n modelNode) PowerOff() error     { return n.locked(n.m.PowerOff) }
 func (n modelNode) PowerCycle() error   { return n.locked(n.m.PowerCycle) }
 func (n modelNode) LoseEtcdData() error { return n.locked(n.m.WipeEtcd) }
 
-func (n modelNode) DetachMedium()         { n.locked(func() { n.m.MediumDetached = true }) }
+func (n modelNode) DetachMedium()         { _ = n.locked(func() { n.m.MediumDetached = true }) }
 func (n modelNode) WipeFromMedium() error { return n.locked(n.m.WipeFromMedium) }
 
 func (n modelNode) Powered() (on bool) {
