@@ -125,6 +125,8 @@ type link struct {
 	systemDisk   atomic.Pointer[Disk]
 	manifests    atomic.Pointer[knownManifests]
 	kernel       atomic.Pointer[knownKernel]
+	// bootedEntry holds the name of the running entry of systemd-boot.
+	bootedEntry atomic.Value
 	// installed is set once the unattended install has reached its final phase.
 	installed atomic.Bool
 	// opened holds an OpenedVolume by ID.

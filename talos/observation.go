@@ -74,6 +74,8 @@ type Observation struct {
 	Active, Persistent config.Provider
 	// ActiveDigest and PersistentDigest are their Digest; empty when not read.
 	ActiveDigest, PersistentDigest string
+	// BootEntries are read only from a configured machine.
+	BootEntries BootEntries
 	// Services are the registered Talos services.
 	Services []Service
 	// EphemeralMounted reports whether the EPHEMERAL volume is mounted at /var.

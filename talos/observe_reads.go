@@ -101,6 +101,10 @@ func (l *look) admin(ctx context.Context) {
 			id, err := session.bootID(ctx)
 			return func(o *Observation) { o.BootID = id }, err
 		})
+		inner.probe(ctx, "reading its boot entries", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+			entries := session.readBootEntries(ctx, l.cache())
+			return func(o *Observation) { o.BootEntries = entries }, nil
+		})
 		inner.read(ctx, "reading its config", l.client.limits.read, session.readActive)
 		inner.read(ctx, "reading its stored config", l.client.limits.read, session.readPersistent)
 		inner.wg.Wait()
@@ -108,6 +112,7 @@ func (l *look) admin(ctx context.Context) {
 		defer l.mu.Unlock()
 		l.addProblemsOf(&inner)
 		l.observation.BootID = inner.observation.BootID
+		l.observation.BootEntries = inner.observation.BootEntries
 		l.observation.Active, l.observation.ActiveDigest = inner.observation.Active, inner.observation.ActiveDigest
 		l.observation.Persistent, l.observation.PersistentDigest = inner.observation.Persistent, inner.observation.PersistentDigest
 	})
