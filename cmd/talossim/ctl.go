@@ -20,12 +20,14 @@ import (
 // actions are what can be done to a machine, with what it does.
 func actions() map[string]string {
 	return map[string]string{
-		"power-cycle": "Power a machine off and on again",
-		"power-off":   "Cut a machine's power",
-		"power-on":    "Power on a machine",
-		"partition":   "Disconnect a machine from the network, silently dropping its traffic",
-		"heal":        "Reconnect a machine and remove any delay",
-		"slow":        "Delay everything that a machine sends",
+		"boot-other":    "Power-cycle a machine, and select the entry that is not the default in its boot menu",
+		"default-other": "Like boot-other, and press d to make that entry the default",
+		"power-cycle":   "Power a machine off and on again",
+		"power-off":     "Cut a machine's power",
+		"power-on":      "Power on a machine",
+		"partition":     "Disconnect a machine from the network, silently dropping its traffic",
+		"heal":          "Reconnect a machine and remove any delay",
+		"slow":          "Delay everything that a machine sends",
 	}
 }
 

@@ -239,6 +239,10 @@ func (b *board) Do(_ context.Context, machine, action string, delay time.Duratio
 	switch action {
 	case "power-cycle":
 		return node.PowerCycle()
+	case "boot-other":
+		return node.BootOtherEntry(false)
+	case "default-other":
+		return node.BootOtherEntry(true)
 	case "power-off":
 		return node.PowerOff()
 	case "power-on":

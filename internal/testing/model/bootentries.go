@@ -1,8 +1,12 @@
 package model
 
 import (
+	"cmp"
+	"fmt"
 	"path"
 	"strings"
+
+	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/talos"
@@ -16,6 +20,8 @@ var installErrors = map[ImageFault]string{
 
 // bootEntry is an installed system that does not run.
 type bootEntry struct {
+	// file is its name under systemd-boot.
+	file                                         string
 	image, version, schematic, kernelArgs, cloud string
 	fault                                        ImageFault
 }
@@ -24,15 +30,95 @@ type bootEntry struct {
 type bootLoader struct {
 	entries              [2]*bootEntry
 	booted, defaultEntry int
+	// bootedFile is empty for the system of the first install.
+	bootedFile string
+	// lostDefault is set if systemd-boot's default names a file that does not exist.
+	lostDefault string
+	// atConsole makes the next boot start the entry that works.
+	atConsole bool
+	installs  int
+	// FailedBoots counts the boots in which the default entry did not come up.
+	FailedBoots int
+	// EntriesUnreadable makes each read of the EFI variables fail.
+	EntriesUnreadable bool
+}
+
+func (m *Machine) runningFile() string { return cmp.Or(m.bootedFile, "talos-"+m.Version+".efi") }
+
+// nextEntry returns the default entry, which is nil if it is the running system. An installer that has ended counts.
+func (m *Machine) nextEntry() *bootEntry {
+	if m.written != nil && m.written.fault != ImageFailsInstall && !m.now().Before(m.installEnds) {
+		return m.written
+	}
+	return m.entries[m.defaultEntry]
+}
+
+func (e *bootEntry) broken() bool {
+	return e != nil && (e.fault == ImageUnbootable || e.fault == ImageFailsLate)
+}
+
+// RebootIsBlind reports whether a reboot would select a system that an earlier boot or a failed install has shown to be broken.
+func (m *Machine) RebootIsBlind() bool {
+	untried := m.written != nil && m.written.fault == ImageUnbootable
+	return m.nextEntry().broken() && !untried
+}
+
+// observeEntries returns what the EFI variables show.
+func (m *Machine) observeEntries() talos.BootEntries {
+	if !m.SDBoot || m.EntriesUnreadable {
+		return talos.BootEntries{}
+	}
+	found := talos.BootEntries{Booted: m.runningFile(), Default: cmp.Or(m.lostDefault, m.runningFile())}
+	if next := m.nextEntry(); next != nil && m.lostDefault == "" {
+		found.Default = next.file
+	}
+	return found
+}
+
+// LoseInstall cuts the power just after the installer has set the default entry, so that its file is lost.
+// systemd-boot then selects the highest version.
+func (m *Machine) LoseInstall() {
+	m.lostDefault = m.written.file
+	m.written = nil
+	if other := m.entries[1-m.booted]; other != nil && semver.Compare(other.version, m.Version) > 0 {
+		m.defaultEntry = 1 - m.booted
+	}
+	m.PowerCycle()
+}
+
+// SelectWorkingEntry power-cycles the machine, and selects the entry that works in the boot menu.
+func (m *Machine) SelectWorkingEntry() {
+	m.PowerOff()
+	m.completeInstall()
+	m.atConsole = true
+	m.PowerOn()
+}
+
+// SelectDefaultEntry also presses d in the menu of systemd-boot.
+func (m *Machine) SelectDefaultEntry() {
+	m.SelectWorkingEntry()
+	m.defaultEntry = m.booted
+	m.lostDefault = ""
+}
+
+// StuckInBoot reports whether the machine has started a system that does not boot.
+func (m *Machine) StuckInBoot() bool {
+	return m.Powered && m.Stage == StageAway && m.then == nil && m.nextEntry().broken()
 }
 
 // RunsDefault reports whether an install would keep the running system. The installer keeps the
 // default entry and overwrites the other.
-func (m *Machine) RunsDefault() bool { return m.booted == m.defaultEntry && m.entries[m.booted] == nil }
+func (m *Machine) RunsDefault() bool {
+	return (m.booted == m.defaultEntry || m.lostDefault != "") && m.entries[m.booted] == nil
+}
 
 // Rollback is 'talosctl rollback': it makes the other entry the default, and reboots.
 func (m *Machine) Rollback() {
 	m.completeInstall()
+	if m.lostDefault != "" { // Talos then takes the running entry for the default.
+		m.defaultEntry = m.booted
+		m.lostDefault = ""
+	}
 	m.defaultEntry = 1 - m.defaultEntry
 	m.GoDown(StageRebooting, m.BootUp)
 }
@@ -40,6 +126,8 @@ func (m *Machine) Rollback() {
 // newEntry returns what an installer writes when it reads the config c.
 func (m *Machine) newEntry(image storedImage, c *Config, kernelArgs []string) *bootEntry {
 	e := &bootEntry{image: image.name, version: talos.ReleaseOf(image.name), fault: image.fault}
+	m.installs++
+	e.file = fmt.Sprintf("talos-%s~%d.efi", e.version, m.installs)
 	if id, _, _ := strings.Cut(path.Base(image.name), ":"); schematic.IsID(id) {
 		e.schematic = id
 	}
@@ -60,34 +148,43 @@ func (m *Machine) completeInstall() {
 	m.written = nil
 }
 
-// bootInstallation starts an entry.
-func (m *Machine) bootInstallation() {
+// bootInstallation starts an entry, and reports whether that boots. Only GRUB falls back to the other by itself.
+func (m *Machine) bootInstallation() (boots bool) {
 	m.completeInstall()
 	n := m.defaultEntry
+	if e := m.entries[n]; e.broken() || e != nil && e.fault == ImageFallsBack {
+		m.FailedBoots++
+	}
+	chooses := m.atConsole || !m.SDBoot
+	m.atConsole = false
 	switch e := m.entries[n]; {
 	case e != nil && e.fault == ImageFallsBack:
 		m.defaultEntry = 1 - n
 		n = 1 - n
-	case e != nil && (e.fault == ImageUnbootable || e.fault == ImageFailsLate):
+	case e.broken() && !chooses:
+		return false
+	case e.broken():
 		n = 1 - n
 	}
 	e := m.entries[n]
 	if e == nil {
-		return
+		return true
 	}
 	if m.entries[m.booted] == nil {
-		m.entries[m.booted] = &bootEntry{image: m.Image, version: m.Version, schematic: m.Schematic, cloud: m.Cloud, kernelArgs: m.KernelArgs}
+		m.entries[m.booted] = &bootEntry{file: m.runningFile(), image: m.Image, version: m.Version, schematic: m.Schematic, cloud: m.Cloud, kernelArgs: m.KernelArgs}
 	}
 	m.Image, m.Version, m.Schematic, m.KernelArgs = e.image, e.version, e.schematic, e.kernelArgs
 	m.Cloud = e.cloud
+	m.bootedFile = e.file
 	m.booted, m.entries[n] = n, nil
 	if e.fault == ImageLosesConfig {
 		m.Persistent = nil
 	}
+	return true
 }
 
 // BootOtherEntry power-cycles the machine, and selects the other entry in the boot menu from then on.
 func (m *Machine) BootOtherEntry() {
-	m.entries[m.booted] = &bootEntry{image: m.Image, version: m.Version, schematic: m.Schematic, cloud: m.Cloud, fault: ImageUnbootable}
-	m.PowerCycle()
+	m.entries[m.booted] = &bootEntry{file: m.runningFile(), image: m.Image, version: m.Version, schematic: m.Schematic, cloud: m.Cloud, fault: ImageUnbootable}
+	m.SelectWorkingEntry()
 }

@@ -27,7 +27,7 @@ const (
 	ImageFallsBack
 	ImageNeverReady
 	ImageLosesConfig
-	// ImageUnbootable stays the default entry, while GRUB's fallback or the boot menu starts the other.
+	// ImageUnbootable stays the default entry. GRUB's fallback starts the other, and systemd-boot needs the console.
 	ImageUnbootable
 	// ImageFailsLate makes an upgrade's installer fail after it has made an unbootable entry the default.
 	ImageFailsLate

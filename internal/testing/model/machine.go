@@ -245,9 +245,9 @@ func (m *Machine) advance() {
 // BootUp starts a new boot, in maintenance mode if there is no config.
 func (m *Machine) BootUp() {
 	m.Boot++
-	m.bootInstallation()
+	boots := m.bootInstallation()
 	m.Powered, m.DownBy, m.hungAt, m.DataUnreadable = true, "", nil, false
-	if !m.kernelStarts() {
+	if !boots || !m.kernelStarts() {
 		m.Enter(StageAway, 0, nil)
 		return
 	}

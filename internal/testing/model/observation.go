@@ -49,6 +49,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	}
 	o.Services, o.Installation, o.Keys = m.services(), m.installation(), m.observeKeys()
 	o.Kernel = m.kernel()
+	o.BootEntries = m.observeEntries()
 	o.KubeletImage, o.ProxyImage = m.Active.Images.Kubelet, m.Active.Images.Proxy
 	if m.Node != nil && (m.Cluster.scripted || m.Cluster.Served()) {
 		o.NodeReady, o.Unschedulable = fact(m.Stage == StageRunning && (m.Cluster.scripted || m.Node.Ready == kube.Yes)), fact(m.Node.Unschedulable)

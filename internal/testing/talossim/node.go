@@ -316,6 +316,16 @@ func (n *Node) PowerCycle() error {
 	return nil
 }
 
+// BootOtherEntry power-cycles the machine, and selects the entry that is not the default in the boot menu.
+// pressD also makes it the default, as in the menu of systemd-boot.
+func (n *Node) BootOtherEntry(pressD bool) error {
+	if err := n.PowerOff(); err != nil {
+		return err
+	}
+	defer n.PowerOn()
+	return n.store.SelectOtherEntry(pressD)
+}
+
 // FreezeKubelet stops the kubelet from responding until it is restarted. The machine must be on.
 func (n *Node) FreezeKubelet() { n.current().FreezeKubelet() }
 

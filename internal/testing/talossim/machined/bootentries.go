@@ -2,6 +2,7 @@ package machined
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"ichor.maesh.dev/internal/machineconfig/schematic"
@@ -19,12 +20,24 @@ type bootEntries struct {
 	PreviousSystem *system `json:"previousSystem,omitempty"`
 	// Fallback is set from an upgrade until the machine is first running and ready.
 	Fallback bool `json:"fallback,omitempty"`
+	// OtherOnce makes the next boot start the entry that is not the default.
+	OtherOnce bool `json:"otherOnce,omitempty"`
 }
 
 // system is the content of a boot entry. It does not follow its tag.
 type system struct {
 	world.Image
 	KernelArgs []string `json:"kernelArgs,omitempty"`
+	// Index tells two entries of one version apart.
+	Index int `json:"index,omitempty"`
+}
+
+// file returns the name of the entry under systemd-boot.
+func (s system) file() string {
+	if s.Index > 0 {
+		return fmt.Sprintf("Talos-%s~%d.efi", s.Version, s.Index)
+	}
+	return "Talos-" + s.Version + ".efi"
 }
 
 func (e *bootEntries) swap() {
@@ -48,6 +61,14 @@ func (s *Store) upgrade(image string, content *system) error {
 	})
 }
 
+// SelectOtherEntry selects the entry that is not the default in the menu of the next boot. pressD also makes it the default.
+func (s *Store) SelectOtherEntry(pressD bool) error {
+	if pressD {
+		return s.rollBack()
+	}
+	return s.changeDisks(func(d *diskState) { d.OtherOnce = true })
+}
+
 func (s *Store) rollBack() error { return s.changeDisks((*diskState).swap) }
 
 func (s *Store) fallBack() error {
@@ -57,21 +78,31 @@ func (s *Store) fallBack() error {
 	return s.rollBack()
 }
 
+func (s *Store) leaveMenu() error {
+	if !s.disks().OtherOnce {
+		return nil
+	}
+	return s.changeDisks(func(d *diskState) { d.OtherOnce = false })
+}
+
 func (s *Store) dropFallback() error {
 	return s.changeDisks(func(d *diskState) { d.Fallback = false })
 }
 
-// bootedSystem returns what a boot runs: the default entry, the other one if that is unbootable, or
-// the medium.
+// bootedSystem returns what a boot runs: the default entry, the other one, or the medium. Only GRUB
+// falls back from an unbootable entry by itself.
 func bootedSystem(cfg Config) system {
 	entries := cfg.Store.disks().bootEntries
 	if !cfg.Store.Installed() {
 		entries = bootEntries{}
 	}
 	booted := entries.defaultSystem(cfg)
-	if booted.Fault == world.Unbootable {
+	if entries.OtherOnce || booted.Fault == world.Unbootable && cfg.GRUB {
 		entries.swap() // Only in memory: the default stays.
 		booted = entries.defaultSystem(cfg)
+	}
+	if err := cfg.Store.leaveMenu(); err != nil {
+		cfg.Log.Error("cannot leave the boot menu", "err", err)
 	}
 	if booted.Fault == world.Unbootable || entries.Image != "" && cfg.SecureBoot && !strings.Contains(entries.Image, "secureboot") {
 		booted.Fault = world.Hangs
@@ -92,10 +123,29 @@ func (e *bootEntries) defaultSystem(cfg Config) system {
 	return system{Image: cfg.World.Registry.Get(e.Image)}
 }
 
+func (m *Machine) defaultSystem() system {
+	entries := m.cfg.Store.disks().bootEntries
+	return entries.defaultSystem(m.cfg)
+}
+
+func (m *Machine) usesSDBoot() bool { return !m.cfg.GRUB && !m.cfg.Container }
+
+// defaultEntryVariable returns the file of LoaderEntryDefault in efivarfs: its attributes, and then the name in UTF-16.
+func (m *Machine) defaultEntryVariable() []byte {
+	variable := []byte{7, 0, 0, 0}
+	for _, b := range []byte(m.defaultSystem().file() + "\x00") {
+		variable = append(variable, b, 0)
+	}
+	return variable
+}
+
 // newSystem returns what an installer writes. Only GRUB's own command line keeps the platform and takes
 // the config's arguments, which only the install sequence and the one-call upgrade pass.
 func (m *Machine) newSystem(image world.Image, withKernelArgs bool) *system {
 	written := &system{Image: image}
+	if kept := m.defaultSystem(); m.cfg.Store.Installed() && kept.Version == image.Version {
+		written.Index = kept.Index + 1
+	}
 	if !m.keepsOwnCmdline() {
 		written.KernelArgs = schematic.Read([]byte(image.SchematicText)).KernelArgs
 		return written

@@ -20,7 +20,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-const bootIDPath = "/proc/sys/kernel/random/boot_id"
+const (
+	bootIDPath       = "/proc/sys/kernel/random/boot_id"
+	defaultEntryPath = "/sys/firmware/efi/efivars/LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
+)
 
 // keepStatus leaves a gRPC status as it is and rewrites the paths of any other error.
 func (v *volumes) keepStatus(err error) error {
@@ -34,6 +37,9 @@ func (v *volumes) keepStatus(err error) error {
 func (m *Machine) virtualFile(p string) ([]byte, bool) {
 	if p == bootIDPath {
 		return []byte(m.bootID + "\n"), true
+	}
+	if p == defaultEntryPath && m.usesSDBoot() {
+		return m.defaultEntryVariable(), true
 	}
 	return nil, false
 }

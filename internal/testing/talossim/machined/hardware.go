@@ -38,8 +38,13 @@ func (m *Machine) hardware(context.Context) {
 	m.put(platform)
 
 	security := runtime.NewSecurityStateSpec(runtime.NamespaceName)
-	security.TypedSpec().SecureBoot, security.TypedSpec().BootedWithUKI = m.cfg.SecureBoot, !m.cfg.GRUB && !m.cfg.Container
+	security.TypedSpec().SecureBoot, security.TypedSpec().BootedWithUKI = m.cfg.SecureBoot, m.usesSDBoot()
 	m.put(security)
+	if m.usesSDBoot() {
+		booted := runtime.NewBootedEntrySpec()
+		booted.TypedSpec().BootedEntry = strings.ToLower(m.release.file())
+		m.put(booted)
+	}
 
 	if !m.cfg.Container {
 		info := hardware.NewSystemInformation(hardware.SystemInformationID)

@@ -33,7 +33,7 @@ const (
 	FallsBack ImageFault = "falls-back"
 	// Hangs never brings up the network.
 	Hangs ImageFault = "hangs"
-	// Unbootable stays the default entry, while GRUB's fallback or the boot menu starts the other.
+	// Unbootable stays the default entry. GRUB's fallback starts the other, and systemd-boot needs the console.
 	Unbootable ImageFault = "unbootable"
 	// NeverReady starts and does not become Ready.
 	NeverReady ImageFault = "never-ready"
