@@ -55,7 +55,7 @@ var unredacted = map[string]string{
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",
 	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +
-		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld PreviousSettings FailedVolumes PreviousAddress InstalledOn HeldImages",
+		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld PreviousSettings FailedEntry PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldImages",
 	"ManifestSync": "Acknowledged",
 	"NodeMetadata": "Owned",
 	"NodeUpgrade":  "Machine Image Version Schematic Pulled Config ConfigFrom Operation Phase BootID DrainSettings Reason",

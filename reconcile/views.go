@@ -324,6 +324,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.ChangesTime = slices.ContainsFunc(changes, changesTime)
 	v.OnlyInstallOptions = talos.InstallOptionsOf(o.Active) != wanted.Installer.Options && !slices.ContainsFunc(changes, outsideInstall)
 	v.Registries = strings.Join(before.ChangedRegistries(after), " ")
+	v.ChangesPulls = v.Registries != "" || slices.ContainsFunc(changes, changesPathToRegistry)
 	v.NodeGains = strings.Join(effect.AddedToNode(o.Active, wanted.Config), " ")
 	v.NodeLoses = strings.Join(effect.AddedToNode(wanted.Config, o.Active), " ")
 	v.Keys.Wanted, v.Keys.Change = keysOf(wanted.Config), changesKeys(o.Active, wanted.Config)

@@ -21,6 +21,11 @@ func changesTime(c meaning.Change) bool {
 	return strings.HasPrefix(c.Setting, "TimeSyncConfig") || strings.HasPrefix(c.Setting, "ResolverConfig") || strings.HasPrefix(c.Setting, "StaticHostConfig")
 }
 
+// changesPathToRegistry includes the time, because a wrong clock makes certificates invalid.
+func changesPathToRegistry(c meaning.Change) bool {
+	return changesAddresses(c) || changesTime(c) || strings.HasPrefix(c.Setting, "TrustedRootsConfig") || strings.HasPrefix(c.Setting, "EnvironmentConfig")
+}
+
 // misfit returns why the desired config does not fit the addresses and links that a machine shows, or "".
 func (c *Comparer) misfit(name string, v ConfigView, o talos.Observation, wanted *talos.Rendered) string {
 	// New addresses are only known once the config is active. A try can show them without harm.

@@ -215,6 +215,10 @@ type MachineState struct {
 	// PreviousSettings is the settings digest of the config with which the machine was healthy before its last
 	// change. It is kept until the machine has that config again, or gets another Talos image.
 	PreviousSettings string `json:"previousSettings,omitempty"`
+	// PreviousSchematic is the schematic with which the machine was healthy before its last install, if that changed it.
+	PreviousSchematic string `json:"previousSchematic,omitempty"`
+	// FailedEntry is the system of an upgrade that has ended in its boot, until the machine is healthy or runs another.
+	FailedEntry *BootEntry `json:"failedEntry,omitempty"`
 	// Returned is set if the machine's last change was a return, while it is down or other machines have yet to return.
 	Returned bool `json:"returned,omitempty"`
 	// Unhealthy is nil while the machine is healthy.

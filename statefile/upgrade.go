@@ -19,7 +19,7 @@ type BootEntry struct {
 	Schematic string `json:"schematic,omitempty"`
 	// Incomplete is set if its installer failed, possibly after it made the entry the default.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Image is the entry's installer. It is set only if the machine was paused before it booted the entry.
+	// Image is the entry's installer. In DefaultEntry, it is set only if the machine was paused before it booted the entry.
 	Image string `json:"image,omitempty"`
 }
 

@@ -27,6 +27,8 @@ type Install struct {
 	First bool
 	// Original is the machine's platform before an upgrade that is not known to have kept it, or "".
 	Original string
+	// Returns is set if the machine has worked with the installer's schematic before its last install.
+	Returns bool
 }
 
 // Next returns the next install of an observed machine, if it has the declared config by then.

@@ -56,7 +56,11 @@ func (l Loss) Diagnose(machine string) diag.Message {
 
 // Losses returns what the install would lose. Extensions come first, because a factory image that keeps them keeps the rest too.
 func (i Install) Losses() (losses []Loss) {
-	for _, check := range []func(Install) *Loss{lostExtensions, lostSecureBoot, lostPlatform, lostOverlay, lostKernelArgs} {
+	checks := []func(Install) *Loss{lostExtensions, lostSecureBoot, lostPlatform, lostOverlay, lostKernelArgs}
+	if i.Returns {
+		checks = []func(Install) *Loss{lostSecureBoot, lostPlatform} // The schematic decides the others.
+	}
+	for _, check := range checks {
 		if loss := check(i); loss != nil {
 			losses = append(losses, *loss)
 		}
@@ -87,7 +91,7 @@ func lostExtensions(i Install) *Loss {
 	return &Loss{
 		Of:     Extensions,
 		Cause:  fmt.Sprintf("has extensions or other customizations (%s) that the default installer lacks", cmp.Or(i.On.Extensions, "a schematic")),
-		Remedy: edit + "; to drop them, declare an empty schematic",
+		Remedy: "to keep them, " + edit + "; to drop them, declare an empty schematic",
 	}
 }
 

@@ -126,7 +126,7 @@ var statuses = []Info{
 	{"UpgradeRefused", Fault, NeedsOperator | FailsCommit, "The upgrade is unsupported or unsafe for the machine", either{do("follow the message")}, "upgrades.md#when-an-upgrade-stops"},
 	{"UpgradeCheckFailed", Fault, NeedsOperator | FailsCommit, "The new Kubernetes version removes something in use, or the checks could not run", either{do("remove what the message names")}, "upgrades.md#when-an-upgrade-stops"},
 	{"DrainFailed", Fault, NeedsOperator | FailsCommit, "Pods cannot be evicted before an upgrade or a reboot; Ichor makes at most three attempts by itself", either{do("let the pods be evicted").Then(run("ichor node retry MACHINE --cluster CLUSTER"))}, "repair.md#a-drain-is-blocked"},
-	{"RolledBack", Fault, NeedsOperator | FailsCommit | ExplainsDown, "The machine booted its previous version", either{do("detach any boot media, and check the default boot entry")}, "upgrades.md#after-a-failed-boot"},
+	{"RolledBack", Fault, NeedsOperator | FailsCommit | ExplainsDown, "The machine booted its previous version", either{do("revert the commit"), do("repair the image").Then(run("ichor node upgrade MACHINE --cluster CLUSTER"))}, "upgrades.md#after-a-failed-boot"},
 	{"UpgradeStopped", Fault, NeedsOperator | FailsCommit | ExplainsDown, "A machine or component is not ready after its upgrade", either{do("wait if it is only slow; otherwise repair it, or revert the commit and downgrade")}, "upgrades.md#when-an-upgrade-stops"},
 
 	// Operations.
@@ -157,7 +157,7 @@ var conditions = []Info{
 	{"UpgradePending", Notice, 0, "The versions, schematic or installer options differ from Git", either{do("follow the message")}, "upgrades.md#when-an-upgrade-starts"},
 	{"ManifestPodsFailing", Fault, Degrades, "Pods of the bootstrap manifests fail during a sync", either{edit("correct the manifest"), remedy.Revert}, "upgrades.md#bootstrap-manifests"},
 	{"UnsyncedObjects", Notice, NeedsOperator, "The last manifest sync found leftover or missing objects, or skipped those of another tool", either{do("review the objects in the message")}, "upgrades.md#bootstrap-manifests"},
-	{"BootEntryUnknown", Warning, NeedsOperator, "An install failed or the machine returned to its previous system, so the other one may be the default", either{do("check the default boot entry")}, "upgrades.md#after-a-failed-boot"},
+	{"BootEntryUnknown", Warning, NeedsOperator, "The next boot may start a broken system, so Ichor does not reboot the machine", either{do("check the default boot entry")}, "upgrades.md#after-a-failed-boot"},
 	{"InstallerMismatch", Warning, NeedsOperator, "The installer does not suit the machine, so its next upgrade is held", either{do("follow the message")}, "machines.md#installer-images"},
 	{"OtherSystemDisk", Notice, 0, "Talos runs from another disk than Git declares", either{edit("correct spec.install, or move Talos")}, "machines.md#installer-images"},
 	{"NotInEffect", Notice, 0, "Talos accepted a change that it does not act on", either{do("apply it as the message says")}, "changes.md#when-a-change-takes-effect"},

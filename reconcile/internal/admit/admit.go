@@ -39,6 +39,8 @@ const (
 	// LiveReturn and ReturnWithReboot ask whether a return could start if other work gave up its turn.
 	LiveReturn
 	ReturnWithReboot
+	// OwnReboot is any call that restarts a machine without an operation. It is asked just before the call.
+	OwnReboot
 	// RequestedReboot is the reboot that an operation requests.
 	RequestedReboot
 	// StagedConfig lets the next reboot, whatever causes it, bring a change to the workloads.

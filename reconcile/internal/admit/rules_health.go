@@ -108,6 +108,15 @@ func checkBootAddresses(d *steps.Decision, r Request) Verdict {
 	return stopf("%s is not rebooted: %s", r.Machine, core.ExplainStranded(r.Machine, stranded))
 }
 
+// checkBootEntry refuses a boot that may start a broken system. It has no exception, not even for a rollback.
+func checkBootEntry(d *steps.Decision, r Request) Verdict {
+	seen, _ := d.In.Observed(r.Machine)
+	if doubt := core.BootEntryDoubt(d.In, r.Machine, d.Next.Machines[r.Machine], seen); doubt != diag.None {
+		return stopf("Ichor does not reboot %s: %s", r.Machine, doubt)
+	}
+	return Verdict{}
+}
+
 // checkRequestedReboot also accepts a failing machine, which the reboot may repair.
 func checkRequestedReboot(d *steps.Decision, m *schema.TalosMachine, skipDrain bool) Verdict {
 	name := m.Metadata.Name

@@ -49,6 +49,7 @@ const (
 	Replacing
 	WorkersDown
 	NoAddressAtBoot
+	BootEntryInDoubt
 	UnfitToReboot
 	UnfitToInstall
 	UnfitToRestart
@@ -94,6 +95,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	Replacing:            checkReplacement,
 	WorkersDown:          checkWorkers,
 	NoAddressAtBoot:      checkBootAddresses,
+	BootEntryInDoubt:     checkBootEntry,
 	UnfitToReboot:        checkReboot,
 	UnfitToInstall:       checkInstall,
 	UnfitToRestart:       checkRestart,
@@ -127,9 +129,10 @@ var rulesOf = map[Step][]Reason{
 	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
-	Reboot:           slices.Concat([]Reason{ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
+	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
 	LiveReturn:       returnRules,
-	ReturnWithReboot: slices.Concat([]Reason{ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
+	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
+	OwnReboot:        {BootEntryInDoubt},
 	RequestedReboot:  {NoAddressAtBoot, UnfitToReboot},
 	StagedConfig:     workloadRules,
 	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{ReturnFirst, NoAddressAtBoot, UnfitToInstall}, workloadRules),
@@ -239,7 +242,7 @@ func Overrides(signed *schema.NodeOperation) bool {
 
 func partOf(step Step) statefile.PartKind {
 	switch step {
-	case Queue, Try, Stage, KeepStaged, Config, SendTry, SendStaged, Reboot, LiveReturn, ReturnWithReboot, RequestedReboot, StagedConfig, DrainedForConfig:
+	case Queue, Try, Stage, KeepStaged, Config, SendTry, SendStaged, Reboot, LiveReturn, ReturnWithReboot, OwnReboot, RequestedReboot, StagedConfig, DrainedForConfig:
 		return statefile.PartConfig
 	case Kubernetes:
 		return statefile.PartKubernetes

@@ -16,7 +16,7 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 	switch v.Reason {
 	case ManualReboots, Calendar, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
 		return core.Person
-	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot:
+	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot, BootEntryInDoubt:
 		return core.Person
 	case LastManager, SignedRebootFirst, OutOfTurn, UpgradeFirst, ReturnFirst:
 		return core.OwnWork
@@ -139,6 +139,7 @@ var exitOf = map[Reason]remedy.Remedy{
 	ForeignConfig:      remedy.Do("apply its running config again"),
 	AlarmFirst:         core.SeeStatus,
 	NoAddressAtBoot:    remedy.Edit("correct the subnets"),
+	BootEntryInDoubt:   remedy.Do("check the default boot entry"),
 	WorkloadsUnread:    remedy.Do("allow Ichor to reach the Kubernetes API"),
 	WorkersDown:        remedy.Edit("raise spec.rollout.maxUnavailableWorkers"),
 	EtcdUnhealthy:      core.SeeStatus,

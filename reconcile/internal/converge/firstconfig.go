@@ -154,7 +154,7 @@ func recordFirstConfig(s *statefile.State, a core.Action, _ statefile.Intent) {
 	m.ConfigSentTo = a.Boot
 	m.ConfigDigest = a.Digest
 	m.PersistentDigest = a.Digest
-	m.TalosVersion, m.DefaultEntry = "", nil // They describe the system that is replaced.
+	m.TalosVersion, m.PreviousSchematic, m.DefaultEntry = "", "", nil // They describe the system that is replaced.
 	m.Installs = a.Facts[factInstalls] != ""
 	m.InstallSequence = a.EmptyDisk && !m.Installs
 	m.Keys = nil

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/activity"
+	"ichor.maesh.dev/reconcile/internal/admit"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
@@ -33,6 +34,12 @@ func joins(d *steps.Decision) steps.Result {
 		RepairMembers, repairByReset, repairStaleName, repairDeadService,
 	} {
 		action = cmp.Or(action, repair(d.In, d.Next, d.Etcd, says, mendable))
+	}
+	if action != nil && slices.Contains(core.EndsBoot, action.Kind) {
+		if v := admit.Check(d, admit.Request{Step: admit.OwnReboot, Machine: action.Machine}); !v.Admitted() {
+			says[action.Machine] = core.Verdictf("JoinStuck", "%s, but %s", action.Why, v.Message)
+			action = nil
+		}
 	}
 	d.Report(says)
 	return steps.Result{Action: action}

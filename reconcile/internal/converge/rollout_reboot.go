@@ -227,7 +227,7 @@ func (f *roller) disrupt(m *schema.TalosMachine, r *statefile.RolloutState, from
 		if refuse, wait = f.CheckReboot(m, false); !compared {
 			refuse = cmp.Or(refuse, wait, diag.New(name+" is unreachable"))
 		}
-		return refuse, wait
+		return refuse, cmp.Or(wait, admit.Check(f.Decision, admit.Request{Step: admit.OwnReboot, Machine: name}).Message)
 	}
 	if !r.WasReady {
 		x.Drain = steps.DrainIfPossible(m, seen)

@@ -119,7 +119,9 @@ type ConfigView struct {
 	ChangesAddresses bool
 	// ChangesTime is set if it changes the time servers, or how their names resolve.
 	ChangesTime bool
-	Firewall    FirewallView
+	// ChangesPulls is set if it changes how a registry is reached or trusted.
+	ChangesPulls bool
+	Firewall     FirewallView
 	// OldEndpoint is the host of the cluster endpoint in the active config, if the desired config has another.
 	OldEndpoint string
 	// ChangesManager is set if the change reconfigures the controller manager.

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -15,6 +16,29 @@ func ImagesCompared(seen Seen) bool {
 	configRead := seen.Mode == talos.ModeConfigured && seen.Config.Active != ""
 	installationKnown := seen.TalosVersion != "" && seen.Installation.Known
 	return configRead && installationKnown && seen.Config.Installer.Image != ""
+}
+
+// RunsInstaller reports whether a machine shows what the installer installs.
+func RunsInstaller(seen Seen, installer talos.Installer) bool {
+	return seen.TalosVersion == installer.Version && (installer.Schematic == "" || installer.SameSchematic(seen.Installation) == talos.Yes)
+}
+
+// RunningSchematic returns the ID of the schematic that a machine shows, or "" for a custom image.
+func RunningSchematic(on talos.Installation) string {
+	if on.Known && on.Schematic == "" && on.Extensions == "" {
+		return schema.EmptySchematic
+	}
+	return on.Schematic
+}
+
+// ReturnsToImage reports whether Git declares the schematic that a machine ran before its last install.
+func ReturnsToImage(memory *statefile.MachineState, seen Seen) bool {
+	return memory.PreviousSchematic != "" && memory.PreviousSchematic == seen.Config.Installer.Schematic
+}
+
+// DropsExtensions reports whether the image in Git would take a machine's extensions by accident.
+func DropsExtensions(memory *statefile.MachineState, seen Seen) bool {
+	return seen.Config.Installer.LosesExtensions(seen.Installation) && !ReturnsToImage(memory, seen)
 }
 
 // TalosAhead reports whether a machine runs a newer Talos than Git declares.
@@ -30,7 +54,7 @@ func ChangesContents(memory *statefile.MachineState, seen Seen) bool {
 		return false
 	case target.Schematic == "":
 		return request.From != "" && talos.WithRelease(request.From, target.Version) != target.Image
-	case target.LosesExtensions(seen.Installation): // Unless Git declared them before, it never described this machine.
+	case DropsExtensions(memory, seen): // Unless Git declared them before, it never described this machine.
 		return seen.Installation.Schematic != "" && strings.Contains(request.From, seen.Installation.Schematic)
 	}
 	return target.SameSchematic(seen.Installation) == talos.No

@@ -99,6 +99,7 @@ func cloneMachine(m *statefile.MachineState) *statefile.MachineState {
 	c.Unhealthy = clonePointer(m.Unhealthy)
 	c.Upgrade = clonePointer(m.Upgrade)
 	c.DefaultEntry = clonePointer(m.DefaultEntry)
+	c.FailedEntry = clonePointer(m.FailedEntry)
 	c.HeldImages = maps.Clone(m.HeldImages)
 	c.Unproved = clonePointer(m.Unproved)
 	c.Keys = clonePointer(m.Keys)

@@ -121,6 +121,7 @@ func repairRemedy(d *steps.Decision, m *schema.TalosMachine, v core.Verdict) rem
 			return core.RemoveGone(name)
 		}
 	case core.HasStaleData(d.Next.Machines[name]): // A reboot cannot make it a member.
+	case core.BootEntryInDoubt(d.Next.Machines[name], seen): // Its reboot may start a broken system.
 	case core.MajorityLostData(d.In): // No machine becomes Ready before a restore.
 	case slices.ContainsFunc(v.Message.Remedies(), func(r remedy.Remedy) bool { return r.Runs("ichor", "node", "reboot", name) }):
 	case core.FailingFor(d.In, d.Next, name, d.In.Timing.ComeBack) && !d.Etcd.ExplainsFailure(seen):

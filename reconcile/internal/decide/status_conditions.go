@@ -70,7 +70,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		set(conditionOtherSystemDisk, diag.New(otherSystemDisk(seen)))
 	}
 	set(conditionAhead, newer)
-	set(upgrade.ConditionBootEntryUnknown, upgrade.BootEntryCondition(d.In, m.Metadata.Name, memory, seen))
+	set(core.ConditionBootEntryUnknown, core.BootEntryDoubt(d.In, m.Metadata.Name, memory, seen))
 	pending = diag.Join(pending, pendingArgs, install.Pending(), acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
 	set(core.ConditionUpgradePending, upgrade.ForVersion(seen, pending))
 	awaitsSync := upgrade.AwaitsSync(d, m.Metadata.Name)

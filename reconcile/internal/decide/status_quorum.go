@@ -39,6 +39,9 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		if len(ofChange) > 0 {
 			return v.With(ofChange...)
 		}
+		for _, name := range silent {
+			v = v.With(core.ConsoleAfterUpgrade(d.Next, name))
+		}
 		return v.With(
 			remedy.Do("check their power and Ichor's network"),
 			remedy.Do("replace them").Then(remedy.Run("ichor restore --recover-cluster")).When("if they are lost"),

@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -39,7 +40,7 @@ func changeRemediesOf(d *steps.Decision, name string) []remedy.Remedy {
 	case !responds && (flight.Rollback == nil || !core.Advances(flight.Rollout)):
 		return nil // No reboot of a rollback explains that.
 	case flight.Rollback == nil:
-		return core.Stopped(flight).Message.With(trial.UndoChange(d, name)).Remedies()
+		return core.Stopped(flight).Message.With(trial.UndoChange(d, name), upgrade.LeaveFailedImage(d, name)).Remedies()
 	case flight.Rollout != nil && flight.Rollout.Stopped != "":
 		return nil // The previous config fails too, so the cause is another one.
 	}

@@ -126,7 +126,8 @@ func (d remedyCheck) gateOf(name, action string, command []string) string {
 func (d remedyCheck) readyToReboot(r remedy.Remedy, m *schema.TalosMachine, action string, skipsDrain bool) remedy.Remedy {
 	name := m.Metadata.Name
 	configSettled := !steps.HasStaged(d.In.Seen[name]) || upgrade.StagedForInstall(d.Decision, name)
-	if action == schema.ActionUpgrade && !configSettled {
+	configWaitsForIt := core.BootEntryInDoubt(d.Next.Machines[name], d.In.Seen[name])
+	if action == schema.ActionUpgrade && !configSettled && !configWaitsForIt {
 		r.Awaits = "its config change has finished"
 		return r
 	}

@@ -218,6 +218,7 @@ func (w *clusterModel) boot(s *core.Seen) {
 	}
 	s.Stage, s.Ready, s.Unmet = "booting", false, nil
 	s.Services, s.StaticPods = nil, nil
+	s.BootEntries.Booted = s.BootEntries.Default
 	if c := &s.Config; c.Persistent != "" {
 		c.Active = c.Persistent
 		arrive(c)

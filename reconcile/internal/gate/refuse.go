@@ -66,7 +66,7 @@ type Attempt struct {
 // values and the remedy.
 func Refuse(a Attempt) error {
 	for _, check := range []func(Attempt) string{
-		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseSecondInstall, refuseDisarm, refuseQuorum,
+		refuseForm, refuseBundle, refuseMachine, refuseFacts, refuseLease, refuseOperation, refuseBootstrap, refuseSecondInstall, refuseUnknownEntry, refuseDisarm, refuseQuorum,
 		refuseSpread, refuseUndrained,
 	} {
 		if why := check(a); why != "" {

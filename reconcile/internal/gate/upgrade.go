@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/intent"
@@ -77,6 +78,18 @@ func classify(err error) statefile.Outcome {
 func refuseSecondInstall(a Attempt) string {
 	if m := a.State.Machines[a.Action.Machine]; core.Installs(a.Action.Kind) && m != nil && m.InstalledOn == a.Boot {
 		return "an install was already sent to this boot; the machine must reboot first"
+	}
+	return ""
+}
+
+// refuseUnknownEntry keeps Ichor from starting a system that may be broken. An operation may, because its plan has warned.
+func refuseUnknownEntry(a Attempt) string {
+	memory := a.State.Machines[a.Action.Machine]
+	if memory == nil || !slices.Contains(core.EndsBoot, a.Action.Kind) || core.IsOperationLock(a.State.Lock) {
+		return ""
+	}
+	if doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown); doubt != nil {
+		return doubt.Message
 	}
 	return ""
 }

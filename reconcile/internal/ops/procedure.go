@@ -53,6 +53,8 @@ type Procedure struct {
 	// late, if set, returns the final message of a paused operation whose machine has succeeded
 	// after a timeout, or "". It makes no call, so it needs no resume.
 	late func(Situation) diag.Message
+	// obsolete, if set, returns why a paused operation can no longer be resumed, or diag.None.
+	obsolete func(Situation) diag.Message
 	// describe writes the plan that is shown before signing.
 	describe func(*description)
 	// lock is set if the operation holds the cluster lock throughout. It comes from package activity.

@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
 	"ichor.maesh.dev/schema"
 )
 
@@ -138,7 +137,7 @@ func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOper
 		d.warn("if the cluster has a virtual IP, %s cannot hold it again until the etcd alarm is disarmed; the address goes down when the last control plane restarts", name)
 	}
 	if d.state != nil && d.state.Machines[name] != nil {
-		if unknown := core.FindCondition(d.state.Machines[name], upgrade.ConditionBootEntryUnknown); unknown != nil {
+		if unknown := core.FindCondition(d.state.Machines[name], core.ConditionBootEntryUnknown); unknown != nil {
 			d.warn("%s", unknown.Diagnose())
 		}
 	}

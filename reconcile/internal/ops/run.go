@@ -54,7 +54,7 @@ func runMatching(d *steps.Decision, matches func(*statefile.OperationState) bool
 // RunExclusive advances an operation during which no other reconciliation runs.
 func RunExclusive(d *steps.Decision, op *statefile.OperationState) { procedureOf(op).exclusive(d, op) }
 
-// completeLate ends a paused operation whose result has appeared meanwhile.
+// completeLate ends a paused operation whose result has appeared meanwhile, or can no longer appear.
 func completeLate(d *steps.Decision, op *statefile.OperationState) {
 	// A resume or cancel that is under way would be refused if its operation ended first.
 	control := func(other *statefile.OperationState) bool {
@@ -67,6 +67,12 @@ func completeLate(d *steps.Decision, op *statefile.OperationState) {
 	proc, _ := procedureFor(spec)
 	if refusal != nil || CheckTarget(d, op, spec) != nil {
 		return
+	}
+	if proc.obsolete != nil {
+		if why := proc.obsolete(newSituation(d, op, spec)); why != diag.None {
+			finish(d, op, statefile.OperationCancelled, why)
+			return
+		}
 	}
 	done := proc.late(newSituation(d, op, spec))
 	if done == diag.None || d.In.Operations.Signers == nil {

@@ -54,7 +54,7 @@ func procedures() map[operationKey]Procedure {
 		node(schema.ActionRemove):            {check: RefuseRemove, next: NextRemove, describe: onNode(describeRemove)},
 		node(schema.ActionRestartService):    {check: refuseRestartService, next: nextRestartService, describe: onNode(describeRestartService)},
 		node(schema.ActionRetry):             {decline: declineRetry, check: checkRetry, next: nextRetry, describe: describeRetry},
-		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, describe: onNode(describeUpgrade), pausable: beforeInstall},
+		node(schema.ActionUpgrade):           {check: checkUpgrade, next: nextUpgrade, late: lateUpgrade, obsolete: obsoleteUpgrade, describe: onNode(describeUpgrade), pausable: beforeInstall},
 		node(schema.ActionShutdown):          {check: refuseShutdown, next: nextShutdown, describe: onNode(describeShutdown)},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/upgrade"
@@ -43,6 +44,16 @@ func lateUpgrade(s Situation) diag.Message {
 	return diag.Newf("%s runs %s and is Ready", name, s.Spec.Node.Image)
 }
 
+// obsoleteUpgrade ends an upgrade whose image a commit has replaced, so that it does not hold the next one.
+func obsoleteUpgrade(s Situation) diag.Message {
+	seen, _ := s.In.Observed(s.Op.Target)
+	declared := seen.Config.Installer.Image
+	if declared == "" || declared == s.Spec.Node.Image {
+		return diag.None
+	}
+	return diag.Newf("Git now declares %s for %s instead of %s", declared, s.Op.Target, s.Spec.Node.Image)
+}
+
 // nextUpgrade drives the state machine of package upgrade. If the operation pauses, the agent
 // uncordons or finishes the machine as it does for an upgrade from Git.
 func nextUpgrade(s Situation) move {
@@ -60,7 +71,7 @@ func nextUpgrade(s Situation) move {
 	case r.None():
 		return move{Done: diag.Newf("%s runs %s and is Ready", name, image)}
 	case upgrade.Failed(r):
-		return move{Pause: r.Message}
+		return move{Pause: r.Message.Map(cancelBeforeRevert)}
 	case r.AtGates:
 		return move{Step: stepGates, Wait: r.Message}
 	case !r.Active:
@@ -71,6 +82,15 @@ func nextUpgrade(s Situation) move {
 	default:
 		return move{Step: n.Phase, act: r.Action, Wait: r.Message}
 	}
+}
+
+// cancelBeforeRevert completes a remedy that changes the image in Git. The operation names the old one, so it cannot be resumed.
+func cancelBeforeRevert(r remedy.Remedy) remedy.Remedy {
+	changesImage := remedy.Same(r, remedy.Revert) || remedy.Same(r, remedy.Correct)
+	if changesImage {
+		r.Steps = remedy.Cancel.Then(r).Steps
+	}
+	return r
 }
 
 // beforeInstall reports whether the machine still boots its old installation. Afterwards, the only
@@ -107,7 +127,7 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 	if node.BootEntryChecked {
 		d.warn("if the running system is not the default boot entry of %s, the install overwrites it", name)
 	} else if d.state != nil && d.state.Machines[name] != nil {
-		if unknown := core.FindCondition(d.state.Machines[name], upgrade.ConditionBootEntryUnknown); unknown != nil {
+		if unknown := core.FindCondition(d.state.Machines[name], core.ConditionBootEntryUnknown); unknown != nil {
 			d.block("%s", unknown.Diagnose())
 		}
 	}

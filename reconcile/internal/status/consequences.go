@@ -19,7 +19,7 @@ var needEtcd = []string{core.ConditionEtcdOverQuota, "EndpointDown", core.Worklo
 var needQuorum = []string{"EtcdUnhealthy", "NotReady", "NodeNotReady"}
 
 // leftByFailure are the reasons that a machine gets as a result of failed work on it.
-var leftByFailure = []string{"Cordoned", "BootEntryUnknown"}
+var leftByFailure = []string{"Cordoned", core.ConditionBootEntryUnknown}
 
 // linkProblems marks each problem that follows from another. A consequence has none of its own.
 func (c *ClusterStatus) linkProblems(list []Problem) {
@@ -123,7 +123,7 @@ func (c *ClusterStatus) deferToEtcd(list []Problem) {
 		if p.Kind == KindEtcd || p.Kind == KindOperation {
 			continue
 		}
-		if c.ofControlPlane(p) && (p.Kind == KindMachine || p.Kind == KindChange) {
+		if c.ofControlPlane(p) && (p.Kind == KindMachine || p.Kind == KindChange || p.Reason == core.ConditionBootEntryUnknown) {
 			continue // Its repair may be that of etcd.
 		}
 		list[n].Remedies = slices.DeleteFunc(slices.Clone(p.Remedies), remedy.Remedy.Signs)

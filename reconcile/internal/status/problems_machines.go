@@ -25,15 +25,24 @@ func (c *ClusterStatus) downMachines() (list []Problem) {
 		switch down.Reason {
 		case "Unreachable":
 			p.Title = m.Name + " is unreachable"
-			if !slices.ContainsFunc(p.Remedies, core.IsKeepOff) {
-				p.Remedies = remedy.Merge(info.Remedies, p.Remedies)
-			}
+			p.Remedies = withPowerCheck(m.Name, p.Remedies, info.Remedies)
 		case "Stabilizing":
 			p.Remedies = []remedy.Remedy{remedy.Do("wait until it has stayed healthy")}
 		}
 		list = append(list, p)
 	}
 	return list
+}
+
+// withPowerCheck adds the general remedies for an unreachable machine. They come first, unless Ichor knows a likelier cause.
+func withPowerCheck(name string, own, general []remedy.Remedy) []remedy.Remedy {
+	switch {
+	case slices.ContainsFunc(own, core.IsKeepOff):
+		return own
+	case len(own) > 0 && remedy.Same(own[0], core.CheckConsole(name)):
+		return remedy.Merge(own[:1], general, own)
+	}
+	return remedy.Merge(general, own)
 }
 
 // etcdFaults are the reasons that stop all of etcd.

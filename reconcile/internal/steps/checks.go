@@ -70,10 +70,11 @@ func (d *Decision) Unobserved(m *schema.TalosMachine) core.Verdict {
 		return core.Verdictf("Unreachable", "%s (%s) is unreachable, and the running etcd does not list it", name, m.Spec.Endpoint).
 			With(core.KeepOff.When("if a restore has excluded it"), remedy.Do("start it, and check its network and spec.endpoint").When("otherwise"))
 	case seen.Mode == talos.ModeUnknown:
+		message := diag.Newf("%s (%s) is unreachable: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no response"))
 		if seen.DialProblem != "" { // Problem already names the machine and its address.
-			return core.Verdict{Reason: "Unreachable", Message: diag.New(seen.Problem)}
+			message = diag.New(seen.Problem)
 		}
-		return core.Verdictf("Unreachable", "%s (%s) is unreachable: %s", name, m.Spec.Endpoint, cmp.Or(seen.Problem, "no response"))
+		return core.Verdict{Reason: "Unreachable", Message: message.With(core.ConsoleAfterUpgrade(d.Next, name))}
 	case seen.UUID == "":
 		return core.Verdictf("IdentityUnknown", "the machine at %s does not answer every read (%s), so the state of %s is unknown",
 			m.Spec.Endpoint, cmp.Or(seen.Problem, "no reason given"), name)

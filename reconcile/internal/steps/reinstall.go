@@ -22,7 +22,9 @@ func (d *Decision) TakenOut() string {
 	}
 	for _, m := range d.In.Cluster.Machines {
 		name := m.Metadata.Name
-		if !core.IsControlPlane(m) || !m.Spec.Approved || slices.Contains(d.Wanted, name) || d.Etcd.Holds(name) {
+		declared := core.IsControlPlane(m) && m.Spec.Approved
+		inCluster := slices.Contains(d.Wanted, name) || d.Etcd.Holds(name)
+		if !declared || inCluster {
 			continue
 		}
 		removed := removedAt(d.Next, name)
@@ -53,7 +55,9 @@ func removedAt(s *statefile.State, name string) time.Time {
 func (d *Decision) ApproveAgain(name string) remedy.Remedy {
 	record := d.In.Record(name)
 	seen, _ := d.In.Observed(name)
-	if !record.Removed || record.RemovalCreated.IsZero() || seen.Mode != talos.ModeMaintenance || core.Reclaiming(d.Next, name) {
+	removed := record.Removed && !record.RemovalCreated.IsZero()
+	installable := seen.Mode == talos.ModeMaintenance && !core.Reclaiming(d.Next, name)
+	if !removed || !installable {
 		return remedy.Remedy{}
 	}
 	return Approve(name).As("approve %s again", name)

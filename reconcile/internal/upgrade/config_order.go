@@ -27,6 +27,9 @@ func HoldsConfig(d *steps.Decision, name string) diag.Message {
 	if why := needsItsImage(d, name, seen); why != diag.None || admit.Returns(d, name) {
 		return why
 	}
+	if why := awaitsImage(d, name, seen); why != diag.None {
+		return why
+	}
 	if core.RollingBack(d.Next) || d.Etcd.ReadOnly() || core.NeedsRepair(d.In, d.Next, name) {
 		return diag.None // The config may be a repair.
 	}
@@ -37,8 +40,11 @@ func HoldsConfig(d *steps.Decision, name string) diag.Message {
 		return diag.None
 	}
 	if request := d.Next.Machines[name].Upgrade; request != nil && NeedsInstall(seen, request) {
-		if why := followsTalos(d, name, seen); why != diag.None || timingOf(d, name) != afterUpgrade {
-			return why
+		if NeedsImageFirst(d, name) {
+			return diag.New("it is staged with its upgrade").With(core.Upgrade(name).When("to start that now"))
+		}
+		if timingOf(d, name) != afterUpgrade {
+			return diag.None
 		}
 	}
 	return followsKubernetes(d, name, seen)
@@ -67,14 +73,14 @@ func needsItsImage(d *steps.Decision, name string, seen core.Seen) diag.Message 
 	if !NeedsImageFirst(d, name) {
 		return diag.None
 	}
-	if seen.Config.Installer.LosesExtensions(seen.Installation) {
+	if core.DropsExtensions(d.Next.Machines[name], seen) {
 		return diag.New("it is meant for an image without the machine's extensions").With(
 			remedy.Edit("declare a schematic file with only 'customization: {}'").When("to drop them"),
 			remedy.Run("ichor node upgrade %s", name).When("if the machine is not Ready after that"),
 		)
 	}
-	if !seen.Config.NeedsReboot {
-		return diag.None // Try mode would undo it.
+	if !seen.Config.NeedsReboot && !core.ReturnsToImage(d.Next.Machines[name], seen) {
+		return diag.None // It may be a repair, and try mode would undo it.
 	}
 	if failed := failedUpgrades(d.Next); len(failed) > 0 && !slices.Contains(failed, name) {
 		return diag.Newf("it boots only with the image in Git, and the upgrade of %s has failed", failed[0])
@@ -83,10 +89,41 @@ func needsItsImage(d *steps.Decision, name string, seen core.Seen) diag.Message 
 	if core.TalosAhead(seen) {
 		command = command.Flag("--allow-downgrade")
 	}
-	return diag.New("it boots only with the image in Git").With(
-		command.When("to install both now"),
-		remedy.Edit("declare the image that the machine runs").When("to apply the config alone"),
-	)
+	return diag.New("it boots only with the image in Git").With(command.When("to install both now"), keepImage(d.Next.Machines[name]))
+}
+
+// keepImage is the remedy that separates a config from the image in Git, unless the machine's own image has failed.
+func keepImage(memory *statefile.MachineState) remedy.Remedy {
+	if memory.FailedEntry != nil {
+		return remedy.Remedy{}
+	}
+	return remedy.Edit("declare the image that the machine runs").When("to apply the config alone")
+}
+
+// bootsWithImage reports whether a machine has a config change that needs a reboot, and awaits an install.
+func bootsWithImage(d *steps.Decision, name string) bool {
+	seen, _ := d.In.Observed(name)
+	request := d.Next.Machines[name].Upgrade
+	awaitsInstall := request != nil && NeedsInstall(seen, request)
+	return awaitsInstall && seen.Config.NeedsReboot && !d.Etcd.ReadOnly() // No upgrade runs until a config has ended an etcd alarm.
+}
+
+// awaitsImage keeps a config that needs a reboot from going ahead of its image, even as a repair.
+func awaitsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
+	if !bootsWithImage(d, name) {
+		return diag.None
+	}
+	alone := keepImage(d.Next.Machines[name])
+	postponed := d.Upgrade.None() && admit.Postponement(d, admit.Talos) != diag.None
+	switch {
+	case postponed && seen.Config.Persistent == seen.Config.Wanted:
+		return diag.None // It was staged before the commit of the image.
+	case postponed:
+		return diag.New("it is staged with its upgrade").With(core.Upgrade(name).When("to start that now"))
+	case core.NeedsRepair(d.In, d.Next, name): // Ichor upgrades no failing machine by itself.
+		return diag.New("it boots with the machine's upgrade").With(core.Upgrade(name).When("to install both now"), alone)
+	}
+	return diag.New("it boots with the machine's upgrade").With(alone)
 }
 
 // failedUpgrades returns the machines whose upgrade has stopped or has damaged their workloads.
@@ -119,23 +156,6 @@ func stoppedWithConfig(s *statefile.State, name string) string {
 	return ""
 }
 
-// followsTalos holds the config of a machine that awaits an install.
-func followsTalos(d *steps.Decision, name string, seen core.Seen) diag.Message {
-	if seen.Config.NeedsReboot && defaultUnknown(d.Next.Machines[name], seen) {
-		return diag.New("its reboot may start a half-installed system").With(bootEntryRemedies(d.In, name)...)
-	}
-	unstaged := seen.Config.NeedsReboot && seen.Config.Persistent != seen.Config.Wanted
-	postponed := d.Upgrade.None() && admit.Postponement(d, admit.Talos) != diag.None
-	if unstaged && postponed || NeedsImageFirst(d, name) {
-		return diag.New("it is staged with its upgrade").With(remedy.Run("ichor node upgrade %s", name).When("to start that now"))
-	}
-	if timingOf(d, name) == withUpgrade && underWay(d) && !mayRepairWorkloads(d, name) {
-		return diag.New("it boots with the machine's upgrade").
-			With(remedy.Edit("declare the version that the machine runs").When("to apply it alone"))
-	}
-	return diag.None
-}
-
 // followsKubernetes holds the config of a machine whose Kubernetes upgrade has only been interrupted. During
 // a long wait, a config goes ahead unless it may have flags for the next version.
 func followsKubernetes(d *steps.Decision, name string, seen core.Seen) diag.Message {
@@ -143,14 +163,17 @@ func followsKubernetes(d *steps.Decision, name string, seen core.Seen) diag.Mess
 	if u == nil || !u.Kubernetes || u.Order == statefile.ConfigFirst {
 		return diag.None
 	}
-	if !hasComponent(seen, behind) || !underWay(d) || mayRepairWorkloads(d, name) {
+	if !hasComponent(seen, behind) || mayRepairWorkloads(d, name) {
 		return diag.None
 	}
-	if awaitsKubernetes(seen) || interrupted(d) {
-		return diag.New("it follows the Kubernetes upgrade").
-			With(remedy.Edit("declare the version that the machine runs").When("to apply it first"))
+	follows := underWay(d) && (awaitsKubernetes(seen) || interrupted(d))
+	if d.Results[activity.Upgrade].Reason == reasonPullFailed {
+		follows = awaitsKubernetes(seen) || seen.Config.NeedsReboot
 	}
-	return diag.None
+	if !follows {
+		return diag.None
+	}
+	return diag.New("it follows the Kubernetes upgrade").With(remedy.Edit("declare the version that the machine runs").When("to apply it first"))
 }
 
 func mayRepairWorkloads(d *steps.Decision, name string) bool {

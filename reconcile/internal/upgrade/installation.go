@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -19,6 +20,7 @@ func DeclaredInstall(in *core.Input, m *schema.TalosMachine, seen core.Seen) ins
 	next := installation.Next(in.Cluster.Object, m, seen.Observation, seen.Config.Installer)
 	if seen.Mode == talos.ModeConfigured {
 		next.Original = in.Record(m.Metadata.Name).BeforeUpgrade.Platform
+		next.Returns = core.ReturnsToImage(in.Record(m.Metadata.Name), seen)
 	}
 	return next
 }
@@ -64,6 +66,24 @@ func recordIdentity(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 	}
 	if !declaresHostname(m, seen) {
 		before.Hostname = cmp.Or(before.Hostname, seen.Hostname)
+	}
+}
+
+// recordSchematic notes the schematic that a machine leaves, so that a later revert is known to be a return.
+// An image that has failed, or whose workloads are still being checked, is nothing to return to.
+func recordSchematic(d *steps.Decision, name string, seen core.Seen) {
+	onTrial := d.Next.Trial != nil && trial.SentImage(d.Next.Trial, name)
+	if onTrial || !core.RunsReady(seen) {
+		return
+	}
+	memory := d.Next.Machines[name]
+	running := core.RunningSchematic(seen.Installation)
+	switch {
+	case core.ReturnsToImage(memory, seen) && running != memory.PreviousSchematic: // The return must pass until it has happened.
+	case running == seen.Config.Installer.Schematic:
+		memory.PreviousSchematic = ""
+	default:
+		memory.PreviousSchematic = running
 	}
 }
 

@@ -20,6 +20,9 @@ func (n node) setAside() steps.Result {
 	if staying && memory.DefaultEntry != nil && !memory.DefaultEntry.Incomplete && memory.InstalledOn != "" {
 		memory.DefaultEntry.Image = n.Image
 	}
+	if staying {
+		n.recordFailedEntry()
+	}
 	return n.end()
 }
 

@@ -169,22 +169,16 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	return steps.TimedOut("its result is unknown; it is not repeated before the next boot")
 }
 
-// installFailed stops the upgrade. Unless the installer failed early, the default entry is unknown.
+// installFailed stops the upgrade. Unless the installer failed early, it may have changed the default entry.
 func (n node) installFailed(intent statefile.Intent) steps.Outcome {
 	memory := n.Next.Machines[n.Machine]
 	v := core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message)
-	if n.Config != "" && intent.Action == string(core.ActLegacyUpgrade) {
-		v.Message = diag.Newf("%s; the machine has rebooted with the new config all the same", v.Message)
-	}
-	if earlyFailure.MatchString(intent.Message) {
-		memory.DefaultEntry = nil
-		n.stopForRetry(v)
-	} else {
+	memory.DefaultEntry = nil
+	if !earlyFailure.MatchString(intent.Message) {
 		memory.DefaultEntry = entryOf(n.NodeUpgrade)
 		memory.DefaultEntry.Incomplete = true
-		v.Message = diag.Newf("%s%s", v.Message, diag.New("; it may have changed the default boot entry").With(bootEntryRemedies(n.In, n.Machine)...))
-		n.stop(v)
 	}
+	n.stopForRetry(v)
 	return steps.Done(diag.New(intent.Message))
 }
 

@@ -79,7 +79,7 @@ func prepareKubernetes(d *steps.Decision, queue []change, running []statefile.Fl
 		pulled = worse(pulled, one)
 	}
 	if Failed(pulled) {
-		return failUnlessChanging(d, pulled.Verdict)
+		return failPull(d, pulled.Verdict)
 	}
 	if !verdict.Admitted() {
 		r := waiting(verdict.Message)

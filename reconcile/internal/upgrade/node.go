@@ -28,6 +28,7 @@ const maxInstalls = 2
 // Reasons for which an upgrade stops.
 const (
 	reasonRolledBack    = "RolledBack"
+	reasonPullFailed    = "ImagePullFailed"
 	reasonInstallFailed = "InstallFailed"
 	reasonNeedsApproval = "NeedsApproval"
 )
@@ -45,8 +46,8 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 	target := seen.Config.Installer
 	n := &statefile.NodeUpgrade{
 		Machine: m.Metadata.Name, Image: target.Image, Version: target.Version, Schematic: target.Schematic,
-		Reinstall: shows(seen, target), Phase: core.UpgradeDrain, Since: d.In.Timestamp(),
-		AddsKernelArgs: shows(seen, target) && lacksKernelArgs(seen),
+		Reinstall: core.RunsInstaller(seen, target), Phase: core.UpgradeDrain, Since: d.In.Timestamp(),
+		AddsKernelArgs: core.RunsInstaller(seen, target) && lacksKernelArgs(seen),
 	}
 	if pulled != target.Image {
 		n.Pulled = pulled
@@ -59,6 +60,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 		}
 	}
 	recordIdentity(d, m, seen)
+	recordSchematic(d, n.Machine, seen)
 	setNode(d.Next, n.Machine, n)
 	return node{Decision: d, NodeUpgrade: n}
 }
@@ -135,7 +137,7 @@ func (n node) wanted() bool {
 		return false
 	case !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None():
 		return false
-	case defaultUnknown(n.Next.Machines[n.Machine], seen):
+	case core.BootEntryInDoubt(n.Next.Machines[n.Machine], seen):
 		return false
 	case n.signed != nil:
 		return n.signed.Image == n.Image

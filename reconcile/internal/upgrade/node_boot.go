@@ -102,7 +102,7 @@ func (n node) arrived() bool {
 	if args := seen.HasKernelArgs(); n.AddsKernelArgs && args != talos.Unknown {
 		return args == talos.Yes
 	}
-	return shows(seen, talos.Installer{Version: n.Version, Schematic: n.Schematic}) && (n.Confirmed || !n.Reinstall)
+	return core.RunsInstaller(seen, talos.Installer{Version: n.Version, Schematic: n.Schematic}) && (n.Confirmed || !n.Reinstall)
 }
 
 // booted reports whether the machine has reported what it runs since the upgrade's reboot.
@@ -115,7 +115,7 @@ func (n node) booted() bool {
 // may have succeeded.
 func (n node) rolledBack() bool {
 	installed := n.Installs > 0 && (!n.Reinstall || n.AddsKernelArgs)
-	return n.booted() && !n.arrived() && (installed || defaultUnknown(n.Next.Machines[n.Machine], n.seen()))
+	return n.booted() && !n.arrived() && (installed || core.BootEntryInDoubt(n.Next.Machines[n.Machine], n.seen()))
 }
 
 // bootResult is what a machine shows after the upgrade's reboot.
@@ -199,11 +199,11 @@ func (n node) awaitHealth(step steps.Step) steps.Result {
 		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready with its new image and config (%s), so %s", n.Machine, step.Wait, n.rollbackNote()).
 			With(goBack(n.Machine).When("if it stays unhealthy")))
 	case late && n.arrived():
-		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s)%s", n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).
-			With(goBack(n.Machine), core.Inspect(n.In, n.Machine).When("to find out why it fails")))
+		return n.stop(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its upgrade (%s)", n.Machine, n.In.Timing.Return, step.Wait).
+			With(goBack(n.Machine), n.correctConfig(), core.Inspect(n.In, n.Machine).When("to find out why it fails")))
 	case late:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s)%s",
-			n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).With(remedy.Do("check its console")))
+			n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).With(core.CheckConsole(n.Machine)))
 	case steps.YieldsToReturn(n.Decision, n.Machine, n.In.Elapsed(n.Since)):
 		return waiting(diag.Newf("%s; %s returns to its previous config meanwhile", step.Wait, n.NextReturn))
 	case n.signed == nil && n.arrived() && n.awaitsNewerConfig():

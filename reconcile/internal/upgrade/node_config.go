@@ -168,11 +168,18 @@ func (n node) rollbackNote() diag.Message {
 	return diag.New("Ichor rolls the config back")
 }
 
-// configNote returns a message suffix for a machine that fails after it booted a new config too.
-func (n node) configNote() diag.Message {
+// configNote returns a message suffix for a machine that does not respond, and may have booted a new config too.
+func (n node) configNote() string {
 	if n.Config == "" {
-		return diag.None
+		return ""
 	}
-	return diag.New("; it also booted a new config, and the previous image in its boot menu keeps that config").
-		With(remedy.Edit("correct the config, which may be enough"))
+	return "; it also booted a new config, and the previous image in its boot menu keeps that config"
+}
+
+// correctConfig is a remedy for a machine that has booted a new config with its image.
+func (n node) correctConfig() remedy.Remedy {
+	if n.Config == "" {
+		return remedy.Remedy{}
+	}
+	return remedy.Edit("correct the config, which may be enough")
 }

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // stop ends the rollout at this machine.
@@ -15,7 +16,7 @@ func (n node) stop(v core.Verdict) steps.Result {
 	n.Reason = v.Reason
 	n.SetStopped(v.Message)
 	n.Since = n.In.Timestamp()
-	return steps.Result{Verdict: v}
+	return n.failure()
 }
 
 func (n node) stopForRetry(v core.Verdict) steps.Result {
@@ -24,14 +25,15 @@ func (n node) stopForRetry(v core.Verdict) steps.Result {
 
 func (n node) stopRolledBack() steps.Result {
 	memory := n.Next.Machines[n.Machine]
-	memory.DefaultEntry = cmp.Or(memory.DefaultEntry, entryOf(n.NodeUpgrade))
+	if n.seen().RunsDefaultEntry() != talos.Yes {
+		memory.DefaultEntry = cmp.Or(memory.DefaultEntry, entryOf(n.NodeUpgrade))
+	}
 	doubt := ""
 	if !n.Confirmed {
 		doubt = "; no result of the install was seen, so it may never have started"
 	}
-	return n.stop(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s%s",
-		n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), doubt).
-		With(bootEntryRemedies(n.In, n.Machine)...))
+	return n.stopForRetry(core.Verdictf(reasonRolledBack, "%s booted its previous installation (Talos %s) instead of %s%s",
+		n.Machine, n.seen().TalosVersion, withDigest(n.Image, n.Pulled), doubt))
 }
 
 // goBack is the remedy for a machine that runs a broken installation.
@@ -45,6 +47,7 @@ func (n node) giveUp() steps.Result {
 	if memory := n.Next.Machines[n.Machine]; memory.Upgrade != nil && mayRunImage {
 		memory.Upgrade = &statefile.UpgradeRequest{From: n.Image}
 	}
+	n.recordFailedEntry()
 	return n.end()
 }
 
@@ -92,10 +95,6 @@ func (n node) resumeAt(step string) steps.Result {
 	n.Reason = ""
 	n.SetStopped(diag.None)
 	return n.enter(step)
-}
-
-func (n node) failure() steps.Result {
-	return steps.Result{Verdict: core.Verdict{Reason: n.Reason, Message: n.Diagnose()}}
 }
 
 func (n node) healthy() bool { return core.Unhealthy(n.In, n.Next, n.Machine) == "" }

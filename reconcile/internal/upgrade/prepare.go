@@ -136,7 +136,7 @@ func awaitPull(d *steps.Decision, job *core.Action) (string, steps.Result) {
 	case result.Failure != "":
 		// The newest commit need not be the one, and the status cannot always tell which is.
 		revert := remedy.Revert.As("revert the commit that introduced %s", job.Image)
-		return "", steps.Resultf("ImagePullFailed", "%s cannot pull %s: %s", job.Machine, job.Image, withoutImage(result.Failure, job.Image)).
+		return "", steps.Resultf(reasonPullFailed, "%s cannot pull %s: %s", job.Machine, job.Image, withoutImage(result.Failure, job.Image)).
 			With(revert.When("if the version is wrong"), remedy.Do("check the registry"))
 	}
 	return "", working("pulling %s on %s", job.Image, job.Machine)

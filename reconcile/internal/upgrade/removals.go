@@ -38,7 +38,7 @@ func checkRemovals(d *steps.Decision, next change) steps.Result {
 		}
 	}
 	failed := func(why diag.Message) steps.Result {
-		return failUnlessChanging(d, core.Verdictf("UpgradeCheckFailed", "cannot move to Kubernetes %s: %s", to, why))
+		return failUnlessChanging(d, core.Verdictf("UpgradeCheckFailed", "cannot move to Kubernetes %s: %s", to, why), changesKubernetes)
 	}
 	if why := removedSettings(d.In, names, to); why != diag.None {
 		return failed(why)

@@ -29,6 +29,7 @@ func TrackRequests(d *steps.Decision) {
 		trackImages(memory, seen)
 		trackBootEntry(d, name, seen)
 		trackIdentity(d, m, seen)
+		trackFailedEntry(memory, seen)
 		if memory.Upgrade == nil && memory.InstalledOn == "" {
 			continue
 		}
@@ -147,8 +148,10 @@ func restart(d *steps.Decision) *statefile.Upgrade {
 // name the machine, so that the status can group them.
 func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer diag.Message) {
 	if core.TalosAhead(seen) || hasComponent(seen, ahead) {
-		newer = diag.Newf("the machine runs a newer version than Git declares (%s); Ichor does not downgrade on its own", seen.Config.Upgrade).
-			With(remedy.Edit("raise the version in Git"))
+		newer = diag.Newf("the machine runs a newer version than Git declares (%s); Ichor does not downgrade on its own", seen.Config.Upgrade)
+		if d.Next.Machines[name].FailedEntry == nil {
+			newer = newer.With(remedy.Edit("raise the version in Git"))
+		}
 		if core.TalosAhead(seen) {
 			newer = newer.With(remedy.Run("ichor node upgrade MACHINE --allow-downgrade"))
 		}

@@ -49,7 +49,7 @@ func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.Nod
 			return why
 		}
 	}
-	if spec.BootEntryChecked {
+	if spec.BootEntryChecked && seen.RunsDefaultEntry() == talos.Unknown { // What Ichor has read outranks the operator's word.
 		return objection(d, m, seen).Message
 	}
 	return cmp.Or(objection(d, m, seen), bootEntryObjection(d, name, seen)).Message
@@ -98,7 +98,7 @@ func Arrived(d *steps.Decision, name string, op *statefile.OperationState, spec 
 	if deviation(d, name) != diag.None {
 		return false
 	}
-	return shows(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == ""
+	return core.RunsInstaller(seen, seen.Config.Installer) && core.Unhealthy(d.In, d.Next, name) == ""
 }
 
 // Describe returns an operation's installer with the digest that its machine pulled, if known.
@@ -143,7 +143,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if n := core.FlightOf(d.Next, name).Node; n != nil {
 		steps.ReleaseCordon(d.Next, name, n.Evacuation)
 	}
-	if seen, _ := d.In.Observed(name); defaultUnknown(d.Next.Machines[name], seen) {
+	if seen, _ := d.In.Observed(name); core.BootEntryInDoubt(d.Next.Machines[name], seen) {
 		d.Next.Machines[name].DefaultEntry = nil // CheckSigned has required the operator's word.
 	}
 	if spec.SkipGates && d.In.Promotion().Upstream != nil {

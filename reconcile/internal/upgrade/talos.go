@@ -51,7 +51,7 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 	for _, m := range queue {
 		if seen, _ := d.In.Observed(m.Metadata.Name); core.ImagesCompared(seen) && d.Eligible(m.Metadata.Name) {
 			if v := cmp.Or(objection(d, m, seen), bootEntryObjection(d, m.Metadata.Name, seen)); !v.None() && configMayResolve(d, m, seen, v) {
-				return failUnlessChanging(d, v)
+				return failUnlessChanging(d, v, anyChange)
 			} else if !v.None() {
 				return steps.Result{Verdict: v}
 			}
@@ -82,9 +82,12 @@ func prepareTalos(d *steps.Decision, queue []*schema.TalosMachine, running []sta
 		}
 	}
 	if Failed(pulled) {
-		return failUnlessChanging(d, pulled.Verdict)
+		return failPull(d, pulled.Verdict)
 	}
 	if v := askTalos(d, admit.Talos, m, nil); !v.Admitted() {
+		if r := awaitSignedRepair(d, queue); !r.None() {
+			return r
+		}
 		return waiting(v.Message)
 	}
 	if _, objection := configToStage(d, m, false); cmp.Or(objection, diag.New(liveChangeFirst(d, queue))) != diag.None {

@@ -19,11 +19,6 @@ const (
 	ahead  = 1
 )
 
-// shows reports whether the node reports what the installer installs.
-func shows(seen core.Seen, installer talos.Installer) bool {
-	return seen.TalosVersion == installer.Version && (installer.Schematic == "" || installer.SameSchematic(seen.Installation) == talos.Yes)
-}
-
 // NeedsInstall reports whether a machine is known to be behind its target. request may be nil.
 func NeedsInstall(seen core.Seen, request *statefile.UpgradeRequest) bool {
 	target := seen.Config.Installer
@@ -77,5 +72,5 @@ func RaisesVersion(seen core.Seen) bool {
 
 // UpToDate reports whether a machine runs the Talos and Kubernetes versions in Git.
 func UpToDate(seen core.Seen) bool {
-	return shows(seen, seen.Config.Installer) && !hasComponent(seen, behind) && !hasComponent(seen, ahead)
+	return core.RunsInstaller(seen, seen.Config.Installer) && !hasComponent(seen, behind) && !hasComponent(seen, ahead)
 }
