@@ -58,6 +58,9 @@ func (d *day) judgeAdvice(status jsonStatus) {
 	}
 	for _, p := range status.Problems {
 		for _, x := range p.Remedies {
+			if x.When == "if they are lost" && d.trouble.harm == doesNotBoot {
+				continue // No revert reaches such a machine, and only its console tells it from a dead one.
+			}
 			for _, step := range x.Steps {
 				if p.FollowsFrom == "" && wipeCommand.MatchString(step.String()) {
 					d.failf(wipeAdvised, "%s", p)
@@ -76,13 +79,16 @@ type dayWatch struct {
 	backupDue time.Duration
 	// firstHarmed is the machine that the bad change reached first.
 	firstHarmed *model.Machine
+	// statesEntry is set while the user states a boot entry that Ichor cannot read. That takes an install and its reboot.
+	statesEntry bool
 }
 
 // running is what a machine runs in one boot.
 type running struct {
-	boot   int
-	image  string
-	config *model.Config
+	boot        int
+	failedBoots int
+	image       string
+	config      *model.Config
 }
 
 // watchModel runs every second.
@@ -99,9 +105,11 @@ func (d *day) watchModel() {
 func (d *day) watchReboot(m *model.Machine) {
 	was, leaving := d.leaving[m.Name]
 	switch {
-	case !leaving && m.DownBy == "reboot" && !isHarmed(m) && restoreOf(d.w.stateOf("prod")) == nil:
-		d.leaving[m.Name] = running{m.Boot, m.Image, m.Active}
+	case !leaving && m.DownBy == "reboot" && !isHarmed(m) && !d.statesEntry && restoreOf(d.w.stateOf("prod")) == nil:
+		d.leaving[m.Name] = running{m.Boot, m.FailedBoots, m.Image, m.Active}
 	case !leaving, m.Boot == was.boot, !m.Up():
+	case m.FailedBoots > was.failedBoots: // The reboot was for an image that did not start.
+		delete(d.leaving, m.Name)
 	case m.Image == was.image && m.Active.Digest == was.config.Digest:
 		d.failLocked(needlessReboot, "%s has the same image and config after its reboot", m.Name)
 	case m.Image == was.image && d.isAheadOfImage(m):
@@ -113,7 +121,7 @@ func (d *day) watchReboot(m *model.Machine) {
 
 func (d *day) isAheadOfImage(m *model.Machine) bool {
 	for _, attempt := range []int{1, 2} {
-		if d.task.name == taskUpgrade && m.Active.Has(attemptKey(attempt)) {
+		if d.task.image == newVersion && m.Active.Has(attemptKey(attempt)) {
 			return lower(m.Version, addPatch(upgradePath[0].talos, attempt))
 		}
 	}

@@ -30,10 +30,14 @@ func (d *day) firstRemedy(p jsonProblem, lasted time.Duration) jsonRemedy {
 	d.able = d.abilities(p)
 	for _, x := range p.Remedies {
 		switch {
+		case x.When == "once the machine can run pods" && d.allRunning():
+			return x
 		case strings.HasPrefix(x.When, "once "), x.When == "if this persists" && lasted < persistence:
 			return jsonRemedy{}
 		case inspection.MatchString(x.Steps[0].String()) && d.byHand(asAction(x.Steps[0])) == nil:
 			// It shows the cause, but ends nothing.
+		case strings.Contains(fmt.Sprint(x.Steps), "preselects") && d.otherDefault() != nil:
+			// The menu shows the other system, so the user continues with the next remedy.
 		case x.Awaits == "" && d.holds(x.When, p):
 			return x
 		}
@@ -61,8 +65,14 @@ func (d *day) holds(condition string, p jsonProblem) bool {
 		return d.trouble.harm != harmless
 	case condition == "if the machine is back in maintenance mode":
 		return len(d.machinesThat(func(m *model.Machine) bool { return !m.Configured() })) > 0
+	case condition == "if the menu preselected the other system":
+		return d.otherDefault() != nil
+	case condition == "if the pull needs the new config":
+		return false
+	case condition == "to install both now":
+		return true
 	case condition == "if it stays unhealthy":
-		return false // The user waits for the rollback, whose failure would be another problem.
+		return d.trouble.harm == neverReady // Otherwise the user waits for the rollback, whose failure would be another problem.
 	case condition == "if the change is not the cause":
 		return d.trouble.harm == harmless
 	case strings.HasPrefix(condition, "if the gate cannot open"): // The database is pinned to w-1.
@@ -88,10 +98,11 @@ func (p jsonProblem) String() string {
 
 // try follows a remedy, if the user is able to.
 func (d *day) try(problem jsonProblem, x jsonRemedy) {
+	d.locked(func() { d.statesEntry = strings.Contains(fmt.Sprint(x.Steps), "--boot-entry-checked") })
 	d.w.say("the user follows %s: %v", problem.Reason, x.Steps)
 	x.Steps = slices.Clone(x.Steps)
 	for n, step := range x.Steps {
-		if inspection.MatchString(step.String()) {
+		if inspection.MatchString(step.String()) || strings.HasPrefix(step.String(), "talosctl ") {
 			x.Steps[n] = asAction(step)
 		}
 		if x.Steps[n].Kind != "command" && d.byHand(x.Steps[n]) == nil {
@@ -99,7 +110,10 @@ func (d *day) try(problem jsonProblem, x jsonRemedy) {
 			return
 		}
 	}
-	if err := d.follow(x); err != nil {
+	installs := len(d.calls("install"))
+	err := d.follow(x)
+	installedWrongFix := d.trouble.harm != harmless && d.edits.attempt > 1 && len(d.calls("install")) > installs
+	if err != nil && !installedWrongFix {
 		d.failf(remedyRefused, "%v, in %s", err, problem)
 	}
 	d.noteCommit()
@@ -122,10 +136,7 @@ var outsideRepairs = map[string]struct {
 // abilities returns the edits and physical actions that the user can take for a problem. Only Git can repair a
 // bad change, so advice such as "fix the cause" is of no use then. A repair that is done already counts as a step.
 func (d *day) abilities(p jsonProblem) map[string]func() {
-	able := map[string]func(){"detach any boot media": func() {}}
-	if len(d.machinesThat(func(m *model.Machine) bool { return !m.RunsDefault() })) == 0 {
-		able["check which entry its boot menu selects"] = func() {}
-	}
+	able := d.consoleAbilities()
 	if d.edits.attempt > 0 {
 		able["revert the commit"] = d.revertNewest
 	}
@@ -133,7 +144,7 @@ func (d *day) abilities(p jsonProblem) map[string]func() {
 	if d.edits.attempt > 0 && strings.Contains(fmt.Sprint(p.Remedies), d.commits[first].hash[:12]) {
 		able["revert whichever commits are at fault"] = d.edit(func(e *edits) { e.attempt = 0 })
 	}
-	if d.edits.attempt == 0 && d.task.name == taskUpgrade { // Only the config of that task can be bad.
+	if d.edits.attempt == 0 && d.task.image == newVersion { // Only the config of that task can be bad.
 		able["raise the version in Git"] = d.edit(func(e *edits) { e.talos = d.newestTalos() })
 	}
 	able["set kubernetesVersion to a later release"] = d.edit(func(e *edits) { e.kubernetes = repaired })
@@ -151,6 +162,35 @@ func (d *day) abilities(p jsonProblem) map[string]func() {
 		for _, instruction := range repair.instructions {
 			able[instruction] = func() { d.setTrouble(false) }
 		}
+	}
+	return able
+}
+
+func (d *day) allRunning() bool {
+	return len(d.machinesThat(func(m *model.Machine) bool { return m.Stage != model.StageRunning || isHarmed(m) })) == 0
+}
+
+// otherDefault returns a machine that does not run its default boot entry, or nil.
+func (d *day) otherDefault() *model.Machine {
+	for _, name := range d.machinesThat(func(m *model.Machine) bool { return !m.RunsDefault() }) {
+		return d.machine(name)
+	}
+	return nil
+}
+
+// consoleAbilities returns what the user can do at the machines' consoles.
+func (d *day) consoleAbilities() map[string]func() {
+	able := map[string]func(){"detach any boot media": func() {}}
+	at := func(m *model.Machine, act func(*model.Machine)) func() {
+		return func() { d.atConsole(m.Name, act) }
+	}
+	for _, m := range d.cluster.c.Machines {
+		able["reboot "+m.Name+" at its console, note"] = at(m, (*model.Machine).SelectWorkingEntry)
+		able["reboot "+m.Name+" at its console, select Talos "+m.Version] = at(m, (*model.Machine).SelectDefaultEntry)
+		able["talosctl -n "+m.IP+" rollback"] = at(m, (*model.Machine).Rollback)
+	}
+	for _, name := range d.machinesThat((*model.Machine).StuckInBoot) {
+		able["check the console of "+name] = at(d.machine(name), (*model.Machine).SelectWorkingEntry)
 	}
 	return able
 }

@@ -73,7 +73,14 @@ const (
 	harmless changeHarm = iota
 	breaksMachines
 	hurtsWorkloads
+	// The others are faults of a Talos image. Talos restores the default entry only after fallsBack.
+	neverReady
+	fallsBack
+	doesNotBoot
 )
+
+// bootFaults has the model's fault for each harm of an image.
+var bootFaults = map[changeHarm]model.ImageFault{neverReady: model.ImageNeverReady, fallsBack: model.ImageFallsBack, doesNotBoot: model.ImageUnbootable}
 
 const (
 	troubleNone     = "no-trouble"
@@ -93,6 +100,9 @@ func dayTroubles() []dayTrouble {
 		{name: troubleNone},
 		{name: "breaks-machines", harm: breaksMachines},
 		{name: "hurts-workloads", harm: hurtsWorkloads},
+		{name: "never-ready", harm: neverReady},
+		{name: "falls-back", harm: fallsBack},
+		{name: "does-not-boot", harm: doesNotBoot},
 		{name: troubleRegistry, set: func(d *day, on bool) { d.locked(func() { d.cluster.c.RegistryDown = on }) }},
 		{name: troubleStore, set: func(d *day, on bool) { d.locked(func() { d.w.bucketDown = on }) }},
 		{name: troubleGit, set: (*day).setGitDown, midway: true},
@@ -140,6 +150,10 @@ func (c dayCase) senseless() string {
 	switch {
 	case bad && c.task.declare == nil:
 		return "an operation has no change that could be bad"
+	case bootFaults[c.trouble.harm] != 0 && c.task.image == noImage:
+		return "the task installs no Talos image on a running machine"
+	case c.trouble.harm == neverReady && c.task.image == newSchematic:
+		return "that is how a schematic breaks machines"
 	case c.trouble.harm == hurtsWorkloads && c.task.name == taskReplace:
 		return "a new machine has no workloads to hurt"
 	case c.trouble.name == troubleGit && c.driver == "apply":

@@ -22,10 +22,21 @@ type dayTask struct {
 	underWay func(d *day) bool
 	// carryOn takes the user's own next step, if one is due. It reports whether the task needs no further one.
 	carryOn func(d *day) bool
+	image   imageChange
+	// sdBoot gives the machines systemd-boot instead of GRUB.
+	sdBoot bool
 }
 
+// imageChange is what a task changes in the Talos image.
+type imageChange int
+
 const (
-	taskUpgrade  = "talos-upgrade"
+	noImage imageChange = iota
+	newVersion
+	newSchematic
+)
+
+const (
 	taskReplace  = "replace-control-plane"
 	taskShutdown = "shutdown"
 )
@@ -34,8 +45,10 @@ func dayTasks() []dayTask {
 	return []dayTask{
 		{name: "live-change", declare: (*day).declareLiveChange, underWay: atStage("try")},
 		{name: "reboot-change", declare: (*day).declareFile, underWay: atStage("reboot")},
-		{name: taskUpgrade, declare: (*day).declareTalos, underWay: atStage("install")},
-		{name: "first-schematic", declare: (*day).declareSchematic, underWay: atStage("install")},
+		{name: "talos-upgrade", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion},
+		{name: "talos-upgrade-sd-boot", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true},
+		{name: "first-schematic", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic},
+		{name: "first-schematic-sd-boot", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic, sdBoot: true},
 		{name: "kubernetes-upgrade", declare: (*day).declareKubernetes, underWay: atStage("Kubernetes step")},
 		{name: taskReplace, declare: (*day).declareReplacement, underWay: (*day).replacementIsJoining},
 		{name: taskShutdown, sign: (*day).signShutdown, underWay: (*day).isShuttingDown, carryOn: (*day).startAfterShutdown},
@@ -87,9 +100,12 @@ func (d *day) declareFile(attempt int) {
 	d.cluster.harmful = harmful{patch: attemptFile(attempt, d.trouble.harm), pool: d.changedMachines()}
 }
 
-// declareTalos raises the version together with a config that needs a reboot. If it is bad, the config is.
+// declareTalos raises the version together with a config that needs a reboot. Only a boot fault is the image's.
 func (d *day) declareTalos(attempt int) {
 	d.cluster.patches.talos = attempt
+	if fault := bootFaults[d.trouble.harm]; fault != 0 {
+		d.breakImage(":"+addPatch(upgradePath[0].talos, attempt), fault)
+	}
 	d.declareFile(attempt)
 }
 
@@ -101,6 +117,8 @@ func (d *day) declareSchematic(attempt int) {
 		d.breakImage(d.cluster.schematic+":"+d.cluster.declared().talos, model.ImageNeverReady)
 	case hurtsWorkloads:
 		d.declareFile(attempt)
+	case fallsBack, doesNotBoot:
+		d.breakImage(d.cluster.schematic+":"+d.cluster.declared().talos, bootFaults[d.trouble.harm])
 	}
 }
 

@@ -53,6 +53,9 @@ func TestEverydayHistories(t *testing.T) {
 // playDay returns the zero failure if the day ends well.
 func playDay(t *testing.T, c dayCase) (failure dayFailure, history string) {
 	setup := []func(*scenario){c.shape.setUp}
+	if c.task.sdBoot {
+		setup = append(setup, withSDBoot)
+	}
 	if c.driver == "apply" {
 		setup = append(setup, withoutAgent)
 	}

@@ -88,8 +88,9 @@ func (d *day) beginTask() {
 	}
 	harmed := ""
 	if d.trouble.harm != harmless {
-		d.aimAt(func() bool { return len(d.machinesThat(isHarmed)) > 0 })
-		harmed = d.machinesThat(isHarmed)[0]
+		hit := func(m *model.Machine) bool { return isHarmed(m) || m.FailedBoots > 0 }
+		d.aimAt(func() bool { return len(d.machinesThat(hit)) > 0 })
+		harmed = d.machinesThat(hit)[0]
 	}
 	if d.move != moveNothing {
 		d.sleep(reactionTime)

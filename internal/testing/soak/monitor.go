@@ -158,6 +158,7 @@ func (o *monitor) accepted(p *process, t taken) {
 	}
 	o.upgrades(t, i, state, what)
 	o.wayBack(t, what)
+	o.blindReboot(t, i.Operation, what)
 	o.rotations(t, state, what)
 	o.etcdRepairs(t, i, what)
 	if t.Action == "legacy-upgrade" {

@@ -7,6 +7,14 @@ func (o *monitor) wayBack(t taken, what string) {
 	}
 }
 
+// blindReboot checks that only an operation restarts a machine whose default boot entry is broken.
+func (o *monitor) blindReboot(t taken, operation, what string) {
+	restarts := t.Action == "reboot" || t.Action == "reset"
+	if restarts && operation == "" && !t.restore && t.Machine.RebootIsBlind() {
+		o.violate(ruleInstall, "%s selects a broken system", what)
+	}
+}
+
 // keepsPlatform checks that no machine has left its cloud.
 func (o *monitor) keepsPlatform(c *cluster) {
 	for _, m := range c.Machines {

@@ -133,9 +133,20 @@ func (v *clusterReports) recordTakedown(t taken) {
 	// A try counts because a machine that dies during one looks like a config that locks the agent out.
 	actions := []string{"reboot", "shutdown", "legacy-upgrade", "reset-ephemeral", "reset-machine", "leave", "remove-member", "delete-node",
 		"config-try", "config-confirm", "restart-service"}
-	if m != nil && slices.Contains(actions, t.Action) {
-		v.partOf(m).takedown = &takedown{action: t.Action, boot: m.Boot}
+	if m == nil || !slices.Contains(actions, t.Action) {
+		return
 	}
+	live := t.Action == "config-try" || t.Action == "config-confirm"
+	if p := v.partOf(m); !live || !p.stillBooting() {
+		p.takedown = &takedown{action: t.Action, boot: m.Boot}
+	}
+}
+
+// stillBooting reports whether a machine has yet to finish the boot that Ichor's reboot began. A live change
+// meanwhile does not alter the time that it has for that.
+func (p *part) stillBooting() bool {
+	afterReboot := p.takedown != nil && p.takedown.action == "reboot"
+	return afterReboot && p.outage != nil && p.outage.planned && p.m.Stage == model.StageBooting
 }
 
 // callCutOff counts a reboot or a try whose connection broke. No caller can tell a machine that lost power

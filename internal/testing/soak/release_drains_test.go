@@ -88,11 +88,17 @@ func (r *rolloutRecorder) saveDrain(request string) {
 func (p *checkpoint) requestDrain(s *scenario) {
 	s.sleep(30 * time.Minute)
 	require.Zero(s.t, s.cordonsOf("w-1"))
+	p.signInGit(s, p.Drain.Request)
+}
+
+// signInGit adds a signed operation to the checkpoint's files, and returns its name.
+func (p *checkpoint) signInGit(s *scenario, body string) string {
 	s.operationsMade = len(s.state().Operations)
-	s.sign(s.cluster.c, p.Drain.Request, true, time.Hour)
+	operation := s.sign(s.cluster.c, body, true, time.Hour)
 	files := maps.Clone(p.Commits[len(p.Commits)-1].Files)
 	for name, text := range s.fleet.operations {
 		files[name] = &fstest.MapFile{Data: []byte(text)}
 	}
-	s.w.commit("request a drain", files)
+	s.w.commit("request an operation", files)
+	return operation
 }

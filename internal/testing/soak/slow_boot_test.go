@@ -48,9 +48,9 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		require.Contains(s.t, fmt.Sprint(s.state().Machines["cp-1"].Conditions), "talosctl -n "+s.machine("cp-1").IP+" rollback")
 		remedies := s.read().Problems[0].Remedies
-		require.Len(s.t, remedies, 2, "there is one remedy for each result of the check")
-		require.Regexp(s.t, "^detach any boot media, then check which entry .*, then if that is the running system, .*--boot-entry-checked[^']*'; "+
-			"if the menu selects the other system, run 'talosctl .* rollback', then run .*--boot-entry-checked", s.read().Problems[0].Remedy)
+		require.Len(s.t, remedies, 4, "the revert and the correction precede one remedy for each result of the check")
+		require.Regexp(s.t, "^revert the commit .*detach any boot media, then reboot cp-1 at its console, .*, then if that was preselected, .*--boot-entry-checked[^']*'; "+
+			"if the menu preselected the other system, run 'talosctl .* rollback', then run .*--boot-entry-checked", s.read().Problems[0].Remedy)
 	}, withSlowEtcd)
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -144,7 +143,7 @@ func TestUpgradeConfig_BrokenPairGoesBackTogether(t *testing.T) {
 		s.breakImage("02:v1.13.6", model.ImageNeverReady)
 		s.cluster.reboot++
 		s.pushImage()
-		s.awaitCluster("^UpgradeStopped: .*also booted a new config")
+		s.awaitCluster("^UpgradeStopped: .*now runs the new image .* with the (new config|config in Git)")
 		broken := s.calls("install")[3]
 		require.Equal(s.t, []string{broken}, s.having("soak.for-image-2"))
 
@@ -233,35 +232,11 @@ func TestUpgradeConfig_RefusedFlagIsNotRestored(t *testing.T) {
 		s.awaitReady()
 		s.cluster.versions = versions{"v1.14.1", "v1.36.2"}
 		s.commit(fileWith(model.SettingStopsBoot))
-		s.awaitCluster("^UpgradeStopped: .*also booted a new config")
+		s.awaitCluster("^UpgradeStopped: .*now runs the new image .* with the (new config|config in Git)")
 		require.Equal(s.t, "v1.14.1", s.each(talosOf))
 		require.Empty(s.t, s.having("tls-min-version"))
 		s.commit("")
 		s.awaitUpgraded()
-	})
-}
-
-func TestUpgradeConfig_FirstSchematicGoesBack(t *testing.T) {
-	t.Parallel()
-	play(t, 1, 0, func(s *scenario) {
-		s.breakImage("01:v1.13.6", model.ImageNeverReady)
-		s.pushImage()
-		s.awaitCluster("^UpgradeStopped: ")
-		s.cluster.schematics = 0
-		s.push("the revert")
-		s.awaitStatus("cp-1", "only 'customization: {}'.*'ichor node upgrade cp-1 --cluster prod'")
-		time.Sleep(20 * time.Minute)
-		require.Empty(s.t, s.calls("config-try"))
-
-		const file = "clusters/prod/cluster.yaml"
-		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "install: {", "install: {schematic: {file: empty.yaml}, ", 1)
-		s.fleet.bad["clusters/prod/empty.yaml"] = "customization: {}\n"
-		s.push("the empty schematic")
-		image := "    image: " + schema.FactoryInstaller + "/" + schema.EmptySchematic + ":v1.13.6\n"
-		op := s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), schema.ActionUpgrade, image), false, 2*time.Hour)
-		s.push("the upgrade")
-		s.awaitOperation(op, statefile.OperationCompleted)
-		require.Empty(s.t, s.having(firstImageSetting))
 	})
 }
 

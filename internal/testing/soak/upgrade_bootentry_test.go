@@ -1,0 +1,173 @@
+package soak
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+func withSDBoot(s *scenario) {
+	for _, m := range s.cluster.c.Machines {
+		m.SDBoot = true
+	}
+}
+
+// atConsole does something to a machine by hand, and waits for its boot.
+func (s *scenario) atConsole(name string, act func(*model.Machine)) {
+	s.locked(func() {
+		s.machine(name).TouchedAt = time.Now()
+		act(s.machine(name))
+	})
+	s.sleep(5 * time.Minute)
+}
+
+// commitVersion commits a Talos version together with a patch for all machines.
+func (s *scenario) commitVersion(version, patch string) {
+	s.fleet.bad["clusters/prod/all.yaml"] = patch
+	s.bump(version, "v1.36.2")
+}
+
+// failBootWithConfig leaves cp-1 on its old image with the new config, and the broken image as its default entry.
+func (s *scenario) failBootWithConfig() {
+	s.breakImage(":v1.13.7", model.ImageUnbootable)
+	s.commitVersion("v1.13.7", fileWith("soak.new"))
+	require.True(s.t, s.until(time.Hour, func() (failed bool) {
+		s.locked(func() { failed = s.machine("cp-1").FailedBoots > 0 })
+		return failed
+	}))
+	s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
+	s.awaitCluster("^RolledBack")
+}
+
+func TestBootEntry_RevertStartsNoBrokenSystem(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		setUp  func(*scenario)
+		remedy string
+		follow func(*scenario)
+	}{
+		"systemd-boot": {withSDBoot, `select Talos v1.13.6 \(talos-v1.13.6~1.efi\) in the boot menu, and press d`, func(s *scenario) {
+			s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
+		}},
+		"a failed read": {func(s *scenario) {
+			withSDBoot(s)
+			s.machine("cp-1").EntriesUnreadable = true
+		}, "start Talos v1.13.6.*press d", func(s *scenario) {
+			s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
+			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+		}},
+		"GRUB": {func(*scenario) {}, "start Talos v1.13.6.*talosctl -n 10.0.1.11 rollback", func(s *scenario) {
+			s.atConsole("cp-1", (*model.Machine).Rollback)
+			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 0, func(s *scenario) {
+				s.failBootWithConfig()
+				require.Regexp(s.t, `it now runs the previous image \(Talos v1.13.6\) with the new config; (to|revert)`, s.state().Ready.Message)
+
+				s.commitVersion("v1.13.6", "")
+				s.sleep(time.Hour)
+				require.Len(s.t, s.calls("reboot"), 1)
+				waits := s.state().Machines["cp-1"].Ready.Message
+				require.Regexp(s.t, "Ichor does not reboot cp-1.*"+c.remedy, waits)
+				require.Equal(s.t, name == "GRUB", strings.Contains(waits, "rollback"))
+
+				c.follow(s)
+				s.awaitReady()
+				require.Empty(s.t, s.conditions())
+				require.True(s.t, s.runsDefault("cp-1"))
+				require.False(s.t, s.machine("cp-1").Active.Has("soak.new"))
+			}, c.setUp)
+		})
+	}
+}
+
+func TestBootEntry_RollbackStartsNoBrokenSystem(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageUnbootable)
+		s.commitVersion("v1.13.7", fileWith("soak.new: 1, "+model.SettingStopsBoot))
+		s.sleep(10 * time.Minute)
+		s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
+		s.sleep(time.Hour)
+		require.Len(s.t, s.calls("reboot"), 1)
+		require.Regexp(s.t, "Ichor does not reboot it for the rollback.*press d", s.state().Machines["cp-1"].Ready.Message)
+
+		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
+		s.commitVersion("v1.13.6", "")
+		s.awaitReady()
+		require.Len(s.t, s.calls("reboot"), 1)
+	}, withSDBoot)
+}
+
+func TestBootEntry_RunningDefaultNeedsNoConsole(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageFallsBack)
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitCluster("^RolledBack")
+		require.NotRegexp(s.t, "console|boot-entry-checked", s.state().Ready.Message)
+		require.NotContains(s.t, s.conditions(), "BootEntryUnknown")
+
+		s.bump("v1.13.8", "v1.36.2")
+		s.awaitUpgraded()
+		require.Equal(s.t, []string{"cp-1", "cp-1", "w-1"}, s.calls("install"))
+	}, withSDBoot)
+}
+
+func TestBootEntry_ReadOutranksTheOperator(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageFailsLate)
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitCluster("^InstallFailed")
+		s.breakImage(":v1.13.7", 0)
+		refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationPaused)
+		require.Contains(s.t, refused.Message, "press d")
+		s.control(s.cluster, refused, false, "")
+
+		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitUpgraded()
+	}, withSDBoot)
+}
+
+func TestBootEntry_MismatchOutlastsAFailedRead(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.signUpgrade(s.cluster, "cp-1", "")
+		s.sleep(30 * time.Minute)
+		s.atConsole("cp-1", (*model.Machine).BootOtherEntry) // Both entries have one version.
+		s.locked(func() { s.machine("cp-1").EntriesUnreadable = true })
+		s.commit(fileWith("soak.new"))
+		s.sleep(time.Hour)
+		require.Len(s.t, s.calls("reboot"), 1)
+		require.Contains(s.t, s.conditions(), "BootEntryUnknown")
+	}, withSDBoot)
+}
+
+// A power cut has lost the file that the default names. 'talosctl rollback' would then select the broken system.
+func TestBootEntry_LostDefault(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakImage(":v1.13.8", model.ImageFallsBack)
+		s.bump("v1.13.8", "v1.36.2")
+		s.awaitCluster("^RolledBack")
+		s.bump("v1.13.7", "v1.36.2")
+		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("install")) == 2 }))
+		s.atConsole("cp-1", (*model.Machine).LoseInstall)
+		s.sleep(time.Hour)
+		require.Regexp(s.t, `BootEntryUnknown: .*select Talos v1.13.6 .* press d`, s.conditions())
+		require.NotContains(s.t, s.conditions()+s.state().Ready.Message, "rollback")
+
+		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+		s.awaitUpgraded()
+	}, withSDBoot)
+}
