@@ -158,6 +158,10 @@ RENOVATE ?= renovate
 test-renovate: ## the real Renovate on a generated fleet, offline (RENOVATE=/path/to/renovate)
 	ICHOR_RENOVATE=$(RENOVATE) go test -count=1 -ldflags=-w -v -run '^TestRenovate$$' ./cmd/ichor/internal/scaffold
 
+.PHONY: test-radosgw
+test-radosgw: ## the state, backups and a restore on Ceph's gateway, started on loopback (Debian: radosgw ceph-mon ceph-osd)
+	ICHOR_RADOSGW=1 go test -count=1 -p 1 -timeout 30m -ldflags=-w -v -run '^TestRadosGW$$' ./statefile ./test/e2e
+
 .PHONY: test-seaweedfs
 test-seaweedfs: ## the store suite against SeaweedFS, started on loopback (WEED=/path/to/weed)
 	ICHOR_WEED=$(WEED) go test -count=1 -ldflags=-w -v -run '^TestSeaweedFS$$' ./statefile

@@ -103,8 +103,8 @@ func (d *Destination) sealedKey(key string) string {
 }
 
 // Probe tests the "read", "write", "list" and "delete" permissions with a temporary object. A
-// missing permission is an error, except for delete, which only prevents pruning. Conditional
-// writes are not required.
+// missing permission is an error, except for delete, which only prevents pruning. A store without
+// conditional writes is tested with their emulation, which the index then uses.
 func (d *Destination) Probe(ctx context.Context) (*statefile.ProbeResult, error) {
 	result, err := statefile.ProbeKey(ctx, d.objects, probeKey, "the backup destination "+DisplayLocation(d.Location()))
 	if err == nil || errors.Is(err, statefile.ErrNoConditions) {
@@ -344,11 +344,7 @@ func (d *Destination) CheckName(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return checkName(&list.index, name)
-}
-
-func checkName(i *index, name string) error {
-	if newest := i.newest(); name <= newest {
+	if newest := list.newest(); name <= newest {
 		return &ClockBehindError{Name: name, Newest: newest}
 	}
 	return nil
@@ -369,14 +365,15 @@ func (d *Destination) Store(ctx context.Context, s Snapshot, t *Taken) error {
 	return d.list(ctx, s)
 }
 
-// list puts a stored snapshot into the index.
+// list puts a stored snapshot into the index. Newer ones may have been listed since its upload,
+// such as that of a restore.
 func (d *Destination) list(ctx context.Context, s Snapshot) error {
 	err := d.swapIndex(ctx, func(i *index) error {
-		if have := i.find(s.Name); have != nil && have.SHA256 == s.SHA256 {
+		if have := i.find(s.Name); have != nil {
+			if have.SHA256 != s.SHA256 {
+				return &ClockBehindError{Name: s.Name, Newest: i.newest()}
+			}
 			return nil // an earlier write of this process, whose answer was lost
-		}
-		if err := checkName(i, s.Name); err != nil {
-			return err
 		}
 		i.add(s)
 		// Record the ETags of copies that were verified, so that moved snapshots are not read again.

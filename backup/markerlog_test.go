@@ -135,7 +135,8 @@ func TestMarkerLog_RefusesStaleListings(t *testing.T) {
 func TestDestination_WithoutConditionalWrites(t *testing.T) {
 	tier.Integration(t)
 	server := startS3(t)
-	for name, quirk := range map[string]s3quirks.Quirk{"ignored": s3quirks.IgnoresConditions, "rejected": s3quirks.RejectsConditions} {
+	for name, quirk := range map[string]s3quirks.Quirk{"ignored": s3quirks.IgnoresConditions, "rejected": s3quirks.RejectsConditions,
+		"if-match-refused": s3quirks.RejectsIfMatch, "versioned-ceph": s3quirks.VersionedCeph} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
 			d, err := backup.OpenDestination(ctx, statefile.S3Config{Endpoint: s3quirks.Start(t, server.Endpoint, access, secret, quirk), Bucket: "backups",

@@ -55,21 +55,13 @@ func OpenBucket(ctx context.Context, config S3Config) (*Bucket, error) {
 // and [ErrPermission] if it cannot be written. The first call creates and deletes the object key.
 func (b *Bucket) ProbeConditions(ctx context.Context, key string) error {
 	if b.s3.conditional.Load() == nil {
-		p := &probe{store: b.s3, key: key, result: &ProbeResult{}}
-		err := p.conditions(ctx)
-		if p.refusal != nil {
-			return p.refusal
-		}
-		_ = b.Delete(ctx, key) // The permission to delete is optional.
-		if err != nil {
-			return err
-		}
-		b.s3.conditional.Store(&p.result.Conditional)
+		defer func() { _ = b.Delete(ctx, key) }() // The permission to delete is optional.
 	}
-	if !*b.s3.conditional.Load() {
-		return ErrNoConditions
-	}
-	return nil
+	return b.s3.probeConditions(ctx, key)
+}
+
+func (b *Bucket) lacksConditions(ctx context.Context) bool {
+	return errors.Is(b.s3.probeConditions(ctx, bucketProbeKey), ErrNoConditions)
 }
 
 // Stat holds the attributes of an object.
@@ -113,7 +105,7 @@ func headError(err error) error {
 
 // Upload atomically stores an object under an unused key, then verifies its size. Unanswered
 // requests are retried, and an existing object with identical content counts as success. Metadata
-// keys must be lowercase.
+// keys must be lowercase. The first upload probes the bucket, and leaves ichor-probe.json there.
 //
 // It returns [ErrConflict] if a different object exists, and may return [ErrUnavailable],
 // [ErrUnacknowledged], [ErrPermission] or an error from reading content.
@@ -210,20 +202,20 @@ func (b *Bucket) uploadParts(ctx context.Context, key string, content *io.Sectio
 	})
 }
 
-// create sends the request that makes an object appear, with If-None-Match unless the store rejects it.
+// create sends the request that makes an object appear, with If-None-Match unless the store lacks conditions.
 func (b *Bucket) create(ctx context.Context, key string, opts minio.PutObjectOptions, call func(context.Context, minio.PutObjectOptions) error) error {
 	send := func(opts minio.PutObjectOptions) error {
 		return b.attempt(ctx, key, partTimeout, func(ctx context.Context) error { return call(ctx, opts) })
 	}
-	ifAbsent := opts
-	ifAbsent.SetMatchETagExcept("*")
-	err := send(ifAbsent)
-	// A server that rejects a large request early may close the connection before its response is read.
-	if errors.Is(err, ErrNoConditions) ||
-		errors.Is(err, ErrUnacknowledged) && errors.Is(b.ProbeConditions(ctx, "probe-"+NewNonce()+".json"), ErrNoConditions) {
-		return send(opts)
+	if !b.lacksConditions(ctx) {
+		ifAbsent := opts
+		ifAbsent.SetMatchETagExcept("*")
+		// The probe may have had no result, and does not cover multipart uploads.
+		if err := send(ifAbsent); !errors.Is(err, ErrNoConditions) {
+			return err
+		}
 	}
-	return err
+	return send(opts)
 }
 
 // attempt makes one request of an upload, again while the store is unavailable or gives no answer.

@@ -97,6 +97,7 @@ func TestLong_UploadThroughBadConnectionIsDoneOnce(t *testing.T) {
 					break
 				}
 				bucket := openBucket(t, server, through(box))
+				bucket.SkipProbe()
 				changing := 0
 				box.expect(func(method string, _ int) spoiled {
 					if method == http.MethodPut || method == http.MethodPost {
@@ -120,6 +121,7 @@ func TestAnUploadThatIsGivenUpLeavesNothing(t *testing.T) {
 	server := startS3(t)
 	box := startMiddlebox(t, server)
 	bucket := openBucket(t, server, through(box))
+	bucket.SkipProbe()
 	ctx, cancel := context.WithCancel(t.Context())
 	box.expect(func(method string, n int) spoiled {
 		if method == http.MethodPut && n == 2 {

@@ -6,22 +6,30 @@ import (
 	"fmt"
 	"hash/crc32"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// EmulateConditions wraps a store that ignores or rejects conditional writes. It checks each
-// condition with a read, which excludes other goroutines but not other processes or late requests.
-func EmulateConditions(store Store) Store { return &emulated{Store: store, always: true} }
+// EmulateConditions wraps a store whose conditional writes do not work, and sends it no condition.
+// It checks each one with a read, which excludes other goroutines but not other processes or late
+// requests.
+func EmulateConditions(store Store) Store {
+	return &emulated{Store: store, lacksConditions: func(context.Context) bool { return true }}
+}
 
-// OptionalConditions is [EmulateConditions] from the moment that the store rejects a condition as
-// not implemented. It does not affect other stores.
-func OptionalConditions(store Store) Store { return &emulated{Store: store} }
+// OptionalConditions is [EmulateConditions] for a store that turns out to need it. An S3 store is
+// probed before the first conditional write. Without a result, as with keys that may write only an
+// inbox, the condition is sent, and is emulated if the store rejects it as not implemented.
+func OptionalConditions(store Store) Store {
+	if s3, ok := store.(interface{ lacksConditions(context.Context) bool }); ok {
+		return &emulated{Store: store, lacksConditions: s3.lacksConditions}
+	}
+	return &emulated{Store: store, lacksConditions: func(context.Context) bool { return false }}
+}
 
 type emulated struct {
 	Store
-	always   bool
-	rejected atomic.Bool
+	// lacksConditions reports whether the store is known to have no working conditions.
+	lacksConditions func(context.Context) bool
 	// locks are striped by key, so that a slow write rarely delays a lease.
 	locks [1024]sync.Mutex
 }
@@ -33,23 +41,26 @@ func (s *emulated) Put(ctx context.Context, key string, data []byte, cond If) (s
 	lock := &s.locks[crc32.ChecksumIEEE([]byte(key))%uint32(len(s.locks))]
 	lock.Lock()
 	defer lock.Unlock()
-	if !s.rejected.Load() {
-		if s.always {
-			if err := s.check(ctx, key, cond); err != nil {
-				return "", err
-			}
+	if !s.lacksConditions(ctx) {
+		etag, err := putConditionally(ctx, s.Store, key, data, cond)
+		if !errors.Is(err, ErrNoConditions) {
+			return etag, err
 		}
-		for range 2 { // One stray 501 from a proxy must not turn conditions off.
-			if etag, err := s.Store.Put(ctx, key, data, cond); !errors.Is(err, ErrNoConditions) {
-				return etag, err
-			}
-		}
-		s.rejected.Store(true)
 	}
 	if err := s.check(ctx, key, cond); err != nil {
 		return "", err
 	}
 	return s.Store.Put(ctx, key, data, If{})
+}
+
+// putConditionally repeats a write that was rejected as not implemented, because one stray 501
+// from a proxy must not turn conditions off.
+func putConditionally(ctx context.Context, store Store, key string, data []byte, cond If) (string, error) {
+	etag, err := store.Put(ctx, key, data, cond)
+	if errors.Is(err, ErrNoConditions) {
+		return store.Put(ctx, key, data, cond)
+	}
+	return etag, err
 }
 
 func (s *emulated) check(ctx context.Context, key string, cond If) error {

@@ -17,7 +17,12 @@ import (
 // could overwrite each other's writes.
 var ErrNoConditions = errors.New("the store does not support conditional writes")
 
-const probeKey = leasesFolder + "/probe.json"
+// The objects with which the state's store and a [Bucket] are probed. They are never deleted,
+// because a concurrent probe would take that for an ignored condition.
+const (
+	probeKey       = leasesFolder + "/probe.json"
+	bucketProbeKey = "ichor-probe.json"
+)
 
 // probeTries bounds how often the probe starts again because another agent probes at the same time.
 const probeTries = 8
@@ -52,9 +57,9 @@ type probe struct {
 // Probe checks a store's permissions and conditional writes. It creates an object twice, swaps with
 // a stale ETag and swaps a missing object. It leaves one object behind, leases/probe.json.
 //
-// It returns [ErrNoConditions] with details in the result, [ErrPermission] naming the missing read,
-// write or list permissions, or a request error. A missing delete permission is not an error,
-// because agents do not need it.
+// It returns [ErrNoConditions] if the store works only with [EmulateConditions], [ErrPermission]
+// naming the missing read, write or list permissions, or a request error. A missing delete
+// permission is not an error, because agents do not need it.
 func Probe(ctx context.Context, store Store) (*ProbeResult, error) {
 	return ProbeKey(ctx, store, probeKey, "the state store")
 }
@@ -78,17 +83,22 @@ func ProbeKey(ctx context.Context, store Store, key, what string) (*ProbeResult,
 	return p.result, nil
 }
 
-// conditions is write, but lets the probe continue on a store that only takes plain writes.
+// conditions tests the store's conditions. If they do not work, it tests their emulation, which is
+// how such a store is then used.
 func (p *probe) conditions(ctx context.Context) error {
 	err := p.write(ctx)
 	if !errors.Is(err, ErrNoConditions) {
 		return err
 	}
 	p.unconditional = err
-	if _, _, err := p.put(ctx, p.key, If{}); !p.refused(err, "write") {
-		return err
+	p.store = EmulateConditions(p.store)
+	p.etags = nil
+	err = p.write(ctx)
+	p.result.Conditional = false
+	if errors.Is(err, ErrNoConditions) {
+		return fmt.Errorf("a read of %s does not return the last write; check whether a proxy caches objects or rewrites ETags", p.key)
 	}
-	return nil
+	return err
 }
 
 // refused notes a missing permission and says whether that was it.
@@ -147,7 +157,7 @@ func (p *probe) write(ctx context.Context) error {
 		}
 	}
 	if len(slices.Compact(p.etags)) == 1 {
-		return fmt.Errorf("the store does not replace %s although If-Match has its current ETag; check whether a proxy caches objects or rewrites ETags", p.key)
+		return fmt.Errorf("%w: it does not replace %s although If-Match has its current ETag", ErrNoConditions, p.key)
 	}
 	return fmt.Errorf("%s was modified concurrently %d times: %w", p.key, probeTries, ErrUnavailable)
 }
@@ -218,6 +228,6 @@ func (p *probe) put(ctx context.Context, key string, cond If) (data []byte, etag
 	if err != nil {
 		return nil, "", err
 	}
-	etag, err = p.store.Put(ctx, key, data, cond)
+	etag, err = putConditionally(ctx, p.store, key, data, cond)
 	return data, etag, err
 }

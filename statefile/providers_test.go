@@ -44,6 +44,8 @@ func TestS3_Providers(t *testing.T) {
 		"throttled":           {s3quirks.Throttles(), nil},
 		"conditions ignored":  {s3quirks.IgnoresConditions, statefile.ErrNoConditions},
 		"conditions rejected": {s3quirks.RejectsConditions, statefile.ErrNoConditions},
+		"If-Match refused":    {s3quirks.RejectsIfMatch, statefile.ErrNoConditions},
+		"versioned Ceph":      {s3quirks.VersionedCeph, statefile.ErrNoConditions},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bucket := openBucket(t, server, withQuirk(t, test.quirk))
@@ -66,16 +68,6 @@ func TestS3_Providers(t *testing.T) {
 		require.NoError(t, err)
 		_, err = store.Put(t.Context(), "a", []byte("2"), statefile.IfMatch("stale"))
 		require.ErrorIs(t, err, statefile.ErrConflict)
-	})
-	t.Run("no rival is blamed for an unchanged object", func(t *testing.T) {
-		_, err := statefile.Probe(t.Context(), openS3(t, server, withQuirk(t, func(r *http.Request) *s3quirks.Refusal {
-			if r.Header.Get("If-Match") == "" {
-				return nil
-			}
-			return &s3quirks.Refusal{Status: 412, Code: "PreconditionFailed"}
-		})))
-		require.ErrorContains(t, err, "although If-Match has its current ETag")
-		require.NotErrorIs(t, err, statefile.ErrUnavailable)
 	})
 	t.Run("throttling that does not end", func(t *testing.T) {
 		box := startMiddlebox(t, server)

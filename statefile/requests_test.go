@@ -27,6 +27,7 @@ func TestEachRequestIsCountedByWhatItAsksAndOfWhichBucket(t *testing.T) {
 	require.NoError(t, state.Delete(t.Context(), "prod/state.json"))
 
 	backups := openBucket(t, server, counted(statefile.BucketOfBackups))
+	backups.SkipProbe()
 	_, err = backups.Upload(t.Context(), "large", section(randomBytes(6<<20)), nil)
 	require.NoError(t, err)
 	body, _, err := backups.Download(t.Context(), "large")

@@ -68,7 +68,7 @@ type s3Store struct {
 	dates    *s3http.Dates
 	close    func()
 	etagForm atomic.Int32
-	// conditional caches the result of [Bucket.ProbeConditions].
+	// conditional caches the result of probeConditions.
 	conditional atomic.Pointer[bool]
 }
 

@@ -85,3 +85,27 @@ func (s *s3Store) put(ctx context.Context, key string, data []byte, cond If, for
 	})
 	return etag, err
 }
+
+// probeConditions returns [ErrNoConditions] if the store's conditions do not work. It probes with
+// the object key until it has a result.
+func (s *s3Store) probeConditions(ctx context.Context, key string) error {
+	if s.conditional.Load() == nil {
+		p := &probe{store: s, key: key, result: &ProbeResult{}}
+		err := p.conditions(ctx)
+		if p.refusal != nil {
+			return p.refusal
+		}
+		if err != nil {
+			return err
+		}
+		s.conditional.Store(&p.result.Conditional)
+	}
+	if !*s.conditional.Load() {
+		return ErrNoConditions
+	}
+	return nil
+}
+
+func (s *s3Store) lacksConditions(ctx context.Context) bool {
+	return errors.Is(s.probeConditions(ctx, probeKey), ErrNoConditions)
+}

@@ -21,6 +21,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/fileloader"
+	"ichor.maesh.dev/cmd/ichor/internal/preflight"
 	"ichor.maesh.dev/cmd/ichor/internal/watched"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/userfile"
@@ -407,8 +408,7 @@ func (f *agentFlags) prove(ctx context.Context, store statefile.Store, log *slog
 		log.Warn("the state backend does not support conditional writes; no other agent may use this state (--single-agent)")
 		return nil
 	case errors.Is(err, statefile.ErrNoConditions):
-		return cannot(scrubber.Error(err), "use a backend with conditional writes, or --single-agent if no other "+
-			"agent will ever use this state")
+		return cannot(scrubber.Error(err), preflight.NoConditionsFix)
 	}
 	return cannot(scrubber.Error(fmt.Errorf("cannot use the state backend: %w", err)), "")
 }

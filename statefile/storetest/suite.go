@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -155,37 +156,37 @@ func testCreateRace(t *testing.T, store statefile.Store) {
 	}
 }
 
+// Each write appends a word, and every acknowledged one must stay.
 func testNoLostUpdate(t *testing.T, store statefile.Store) {
 	const writers, each = 4, 10
-	const mostLost = 1000 // each conflict is another's success, where the store doesn't invent them
-	put(t, store, "count.json", "0 start", statefile.IfAbsent())
+	const mostAttempts = 1000
+	put(t, store, "list.json", "start", statefile.IfAbsent())
+	var acknowledged [writers][]string
 	var group sync.WaitGroup
 	for writer := range writers {
 		group.Go(func() {
-			for i, lost := 0, 0; i < each; {
-				object, err := store.Get(t.Context(), "count.json", "")
+			for attempt := 0; len(acknowledged[writer]) < each; attempt++ {
+				object, err := store.Get(t.Context(), "list.json", "")
 				if err != nil {
 					t.Errorf("reading: %v", err)
 					return
 				}
-				before, _, _ := strings.Cut(string(object.Data), " ")
-				n, _ := strconv.Atoi(before)
-				_, err = store.Put(t.Context(), "count.json", fmt.Appendf(nil, "%d %d-%d", n+1, writer, i), statefile.IfMatch(object.ETag))
+				word := fmt.Sprintf("%d-%d", writer, attempt)
+				_, err = store.Put(t.Context(), "list.json", fmt.Appendf(nil, "%s %s", object.Data, word), statefile.IfMatch(object.ETag))
+				// Ceph RGW responds with status 500 to some of the writers that lose a race.
+				lost := errors.Is(err, statefile.ErrConflict) || errors.Is(err, statefile.ErrUnacknowledged)
 				switch {
 				case err == nil:
-					i++
-				case !errors.Is(err, statefile.ErrConflict) || lost == mostLost:
-					t.Errorf("writing, after %d conflicts: %v", lost, err)
+					acknowledged[writer] = append(acknowledged[writer], word)
+				case !lost || attempt >= mostAttempts:
+					t.Errorf("writing, in attempt %d: %v", attempt, err)
 					return
-				default:
-					lost++
 				}
 			}
 		})
 	}
 	group.Wait()
-	after, _, _ := strings.Cut(read(t, store, "count.json"), " ")
-	require.Equal(t, strconv.Itoa(writers*each), after)
+	require.Subset(t, strings.Fields(read(t, store, "list.json")), slices.Concat(acknowledged[:]...))
 }
 
 func testNoTornRead(t *testing.T, store statefile.Store) {

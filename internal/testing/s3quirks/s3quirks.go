@@ -74,9 +74,22 @@ func RejectsConditions(r *http.Request) *Refusal {
 	return refuseIf(writes(r) && r.Header.Get("If-Match")+r.Header.Get("If-None-Match") != "", http.StatusNotImplemented, "NotImplemented", "")
 }
 
-// RejectsQuotedETags models some releases of Ceph RGW.
+// RejectsQuotedETags models a bucket of Ceph RGW 16.2 without versioning.
 func RejectsQuotedETags(r *http.Request) *Refusal {
 	return refuseIf(writes(r) && strings.HasPrefix(r.Header.Get("If-Match"), `"`), http.StatusPreconditionFailed, "PreconditionFailed", "")
+}
+
+// RejectsIfMatch models a store that refuses every write with If-Match, even with the current ETag.
+func RejectsIfMatch(r *http.Request) *Refusal {
+	return refuseIf(writes(r) && r.Header.Get("If-Match") != "", http.StatusPreconditionFailed, "PreconditionFailed", "")
+}
+
+// VersionedCeph models a bucket of Ceph RGW 16.2 with versioning, which also ignores If-None-Match.
+func VersionedCeph(r *http.Request) *Refusal {
+	if refusal := RejectsIfMatch(r); refusal != nil {
+		return refusal
+	}
+	return IgnoresConditions(r)
 }
 
 // RequiresMD5 models an AWS bucket with a default Object Lock retention.

@@ -22,6 +22,10 @@ const (
 	warnSkew = 30 * time.Second
 )
 
+// NoConditionsFix is the remedy for a state in a store without conditional writes.
+const NoConditionsFix = "use a bucket with conditional writes (on Ceph, one without versioning), or --single-agent if no other " +
+	"agent will ever use this state"
+
 func (c *checker) checkState(ctx context.Context) Result {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -41,7 +45,7 @@ func (c *checker) checkState(ctx context.Context) Result {
 	case errors.Is(err, statefile.ErrNoConditions) && c.SingleAgent:
 		return warned(where+" lacks conditional writes", "never run a second agent on this state")
 	case errors.Is(err, statefile.ErrNoConditions):
-		return failed(err, "use a server with conditional writes, or --single-agent")
+		return failed(err, NoConditionsFix)
 	case err != nil:
 		return failed(err, fix)
 	}
@@ -102,6 +106,8 @@ func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bu
 		return failed(err, fix)
 	case slices.Contains(probe.Missing, "delete"):
 		return warned("old snapshots cannot be pruned", "grant the delete permission, or expire them with a lifecycle rule")
+	case !probe.Conditional:
+		return passed("%s is writable, without conditional writes", backup.DisplayLocation(bucket.Location()))
 	}
 	return passed("%s is writable", backup.DisplayLocation(bucket.Location()))
 }

@@ -1,0 +1,115 @@
+package statefile_test
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/s3quirks"
+	"ichor.maesh.dev/internal/testing/tier"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/storetest"
+)
+
+// countConditions counts the conditional writes that are not those of a probe.
+func countConditions(count *atomic.Int64, quirk s3quirks.Quirk) s3quirks.Quirk {
+	return func(r *http.Request) *s3quirks.Refusal {
+		conditional := r.Header.Get("If-Match")+r.Header.Get("If-None-Match") != ""
+		if conditional && r.Method != http.MethodGet && !strings.Contains(r.URL.Path, "probe") {
+			count.Add(1)
+		}
+		return quirk(r)
+	}
+}
+
+// requireSwaps sends four conditional writes, of which two must fail.
+func requireSwaps(t *testing.T, store statefile.Store, key string) {
+	t.Helper()
+	first, err := store.Put(t.Context(), key, []byte("1"), statefile.IfAbsent())
+	require.NoError(t, err)
+	_, err = store.Put(t.Context(), key, []byte("2"), statefile.IfAbsent())
+	require.ErrorIs(t, err, statefile.ErrConflict)
+	_, err = store.Put(t.Context(), key, []byte("3"), statefile.IfMatch(first))
+	require.NoError(t, err)
+	_, err = store.Put(t.Context(), key, []byte("4"), statefile.IfMatch(first))
+	require.ErrorIs(t, err, statefile.ErrConflict)
+}
+
+func TestWrites_FollowTheProbe(t *testing.T) {
+	tier.Integration(t)
+	server := startS3(t)
+	var rejected atomic.Bool
+	stray501 := func(r *http.Request) *s3quirks.Refusal {
+		if r.Method == http.MethodPut && !rejected.Swap(true) {
+			return s3quirks.RejectsConditions(r)
+		}
+		return nil
+	}
+	for name, test := range map[string]struct {
+		quirk      s3quirks.Quirk
+		conditions int
+	}{
+		"working":          {s3quirks.RequiresMD5, 10},
+		"one stray 501":    {stray501, 10},
+		"ignored":          {s3quirks.IgnoresConditions, 0},
+		"rejected":         {s3quirks.RejectsConditions, 0},
+		"If-Match refused": {s3quirks.RejectsIfMatch, 0},
+		"versioned Ceph":   {s3quirks.VersionedCeph, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var sent atomic.Int64
+			proxy := withQuirk(t, countConditions(&sent, test.quirk))
+			requireSwaps(t, statefile.OptionalConditions(openS3(t, server, proxy)), "state")
+			requireSwaps(t, statefile.OptionalConditions(openBucket(t, server, proxy)), "index")
+			requireUploads(t, openBucket(t, server, proxy))
+			require.EqualValues(t, test.conditions, sent.Load())
+		})
+	}
+}
+
+func TestOptionalConditions_KeysThatCannotProbe(t *testing.T) {
+	tier.Integration(t)
+	server := startS3(t)
+	for name, quirk := range map[string]s3quirks.Quirk{"working": s3quirks.RequiresMD5, "rejected": s3quirks.RejectsConditions} {
+		t.Run(name, func(t *testing.T) {
+			var sent atomic.Int64
+			store := openS3(t, server, withQuirk(t, countConditions(&sent, func(r *http.Request) *s3quirks.Refusal {
+				if strings.Contains(r.URL.Path, "probe") {
+					return s3quirks.ReadOnly(r)
+				}
+				return quirk(r)
+			})))
+			requireSwaps(t, statefile.OptionalConditions(store), "prod/inbox/a.yaml")
+			require.GreaterOrEqual(t, sent.Load(), int64(4), "an unknown store gets every condition")
+		})
+	}
+}
+
+// cachingStore serves the first version that it read of an object for ever.
+type cachingStore struct {
+	statefile.Store
+	cache *storetest.Memory
+}
+
+func (s cachingStore) Get(ctx context.Context, key, known string) (*statefile.Object, error) {
+	object, err := s.Store.Get(ctx, key, "")
+	if err != nil {
+		return nil, err
+	}
+	_, _ = s.cache.Put(ctx, key, object.Data, statefile.IfAbsent()) // A conflict keeps the first version.
+	return s.cache.Get(ctx, key, known)
+}
+
+// Neither --single-agent nor a backup can use such a store, so it must not pass as one without conditions.
+func TestProbe_RefusesStaleReads(t *testing.T) {
+	for _, store := range []statefile.Store{storetest.NewMemory(), s3quirks.Unconditional{Store: storetest.NewMemory()}} {
+		_, err := statefile.Probe(t.Context(), cachingStore{store, storetest.NewMemory()})
+		require.ErrorContains(t, err, "does not return the last write")
+		require.NotErrorIs(t, err, statefile.ErrNoConditions)
+		require.NotErrorIs(t, err, statefile.ErrUnavailable)
+	}
+}

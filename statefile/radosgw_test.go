@@ -1,0 +1,43 @@
+package statefile_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/radosgw"
+	"ichor.maesh.dev/internal/testing/s3gateway"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/storetest"
+)
+
+func TestRadosGW(t *testing.T) {
+	gateway := radosgw.Start(t, canaryAccess, canarySecret)
+	gateway.MakeBucket(t, "state")
+	server := &s3gateway.Child{Endpoint: gateway.Endpoint}
+
+	t.Run("unversioned", func(t *testing.T) {
+		bucket := openBucket(t, server)
+		_, err := statefile.Probe(t.Context(), bucket)
+		require.NoError(t, err)
+		requireUploads(t, bucket)
+		storetest.Suite(t, func(t *testing.T) statefile.Store { return openS3(t, server) })
+	})
+
+	gateway.EnableVersioning(t, "state")
+	t.Run("versioned", func(t *testing.T) {
+		// s3quirks.VersionedCeph imitates these two responses.
+		store := openS3(t, server)
+		_, err := store.Put(t.Context(), "a", []byte("1"), statefile.If{})
+		require.NoError(t, err)
+		etag, err := store.Put(t.Context(), "a", []byte("2"), statefile.IfAbsent())
+		require.NoError(t, err, "If-None-Match is ignored")
+		_, err = store.Put(t.Context(), "a", []byte("3"), statefile.IfMatch(etag))
+		require.ErrorIs(t, err, statefile.ErrConflict, "If-Match is refused")
+
+		_, err = statefile.Probe(t.Context(), store)
+		require.ErrorIs(t, err, statefile.ErrNoConditions)
+		requireUploads(t, openBucket(t, server))
+		storetest.Suite(t, func(t *testing.T) statefile.Store { return statefile.OptionalConditions(openS3(t, server)) })
+	})
+}
