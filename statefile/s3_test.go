@@ -410,6 +410,16 @@ func TestCredentialsFilesAreReadStrictlyAndNeverShown(t *testing.T) {
 	}
 }
 
+func TestParseS3Credentials_ReadsScalarsAsText(t *testing.T) {
+	for _, text := range []string{"0012345670", "5123456789012345678901234", "12e3", "0x1F", "1_000", "1.50", "yes", "True", "2026-01-02"} {
+		credentials, err := statefile.ParseS3Credentials(fmt.Appendf(nil, "accessKeyID: %[1]s\nsecretAccessKey: %[1]s\nsessionToken: %[1]s\n", text))
+		require.NoError(t, err, text)
+		require.Equal(t, []string{text, text, text}, []string{credentials.AccessKeyID, credentials.SecretAccessKey, credentials.SessionToken})
+	}
+	_, err := statefile.ParseS3Credentials([]byte("accessKeyID: 1\naccessKeyID: 2\nsecretAccessKey: 3\n"))
+	require.Error(t, err, "a repeated key")
+}
+
 func TestWhatIsWrongWithABucketsAddressIsSaid(t *testing.T) {
 	good := statefile.S3Config{
 		Bucket: "state", Endpoint: "https://s3.example.com", Credentials: &statefile.S3Credentials{AccessKeyID: "a", SecretAccessKey: "b"},

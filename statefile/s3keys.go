@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"sigs.k8s.io/yaml"
+	"go.yaml.in/yaml/v3"
 
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/statefile/internal/awschain"
@@ -37,10 +37,11 @@ func (S3Credentials) String() string { return "S3Credentials{…}" }
 func (S3Credentials) GoString() string { return "statefile.S3Credentials{…}" }
 
 // ParseS3Credentials parses a plaintext YAML credentials file with accessKeyID, secretAccessKey and
-// optionally sessionToken and ca.crt. Its errors never contain the values.
+// optionally sessionToken and ca.crt. Every value is text, even one of digits. Its errors never
+// contain the values.
 func ParseS3Credentials(data []byte) (*S3Credentials, error) {
 	var fields map[string]string
-	if len(data) > 1<<20 || yamllimit.Check(data) != nil || yaml.UnmarshalStrict(data, &fields) != nil {
+	if len(data) > 1<<20 || yamllimit.Check(data) != nil || yaml.Unmarshal(data, &fields) != nil {
 		return nil, errNoS3Credentials
 	}
 	given := &S3Credentials{}
