@@ -102,6 +102,7 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 		return err
 	}
 	report.Findings = append(report.Findings, secrets...)
+	report.Findings = append(report.Findings, validate.CheckRecipients(old, proposal.Fleet)...)
 	operations, err := a.checkOperations(engine, &f.signers, old, proposal)
 	if err != nil {
 		return err

@@ -23,6 +23,12 @@ type Recipient struct {
 	Text string
 }
 
+// Key returns the recipient's line without the comment that may follow an SSH key.
+func (r Recipient) Key() string {
+	fields := strings.Fields(r.Text)
+	return strings.Join(fields[:min(2, len(fields))], " ")
+}
+
 // ParseRecipients reads recipients.txt: one age or SSH public key a line; empty lines and lines that begin with # are
 // comments. name stands in errors for the file.
 func ParseRecipients(name string, data []byte) ([]Recipient, error) {
@@ -50,7 +56,7 @@ func parseRecipient(line string) (age.Recipient, error) {
 	case strings.HasPrefix(strings.ToUpper(line), "AGE-SECRET-KEY-"):
 		return nil, errors.New("this is a secret key, so replace it now; recipients are public keys (age-keygen -y " +
 			"prints yours)")
-	case strings.HasPrefix(line, "ssh-"):
+	case isSSH(line):
 		recipient, err := agessh.ParseRecipient(line)
 		if err != nil {
 			return nil, errors.New("not an SSH public key that age supports (ssh-ed25519 or ssh-rsa)")
@@ -92,26 +98,4 @@ func Seal(recipients []Recipient, data []byte) ([]byte, error) {
 		return nil, fmt.Errorf("cannot encrypt: %w", err)
 	}
 	return out.Bytes(), nil
-}
-
-// CountRecipients says to how many recipients data is sealed. To whom, a sealed file doesn't say.
-func CountRecipients(data []byte) (int, error) {
-	counted := &counter{}
-	_, err := (&Identities{identities: []age.Identity{counted}}).decrypt(data)
-	if errors.Is(err, ErrOtherRecipients) {
-		return counted.recipients, nil
-	}
-	return 0, err
-}
-
-// counter is an identity that opens nothing, and sees what it is shown.
-type counter struct{ recipients int }
-
-func (c *counter) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
-	for _, stanza := range stanzas {
-		if !strings.HasSuffix(stanza.Type, "-grease") { // some programs add one that stands for nobody
-			c.recipients++
-		}
-	}
-	return nil, age.ErrIncorrectIdentity
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
@@ -74,15 +73,9 @@ func (p *Plan) committedRecipients(ctx context.Context, file *File) ([]sealed.Re
 func without(some, others []sealed.Recipient) []string {
 	var left []string
 	for _, one := range some {
-		if !slices.ContainsFunc(others, func(other sealed.Recipient) bool { return keyOf(one) == keyOf(other) }) {
+		if !slices.ContainsFunc(others, func(other sealed.Recipient) bool { return one.Key() == other.Key() }) {
 			left = append(left, one.Text)
 		}
 	}
 	return left
-}
-
-// keyOf strips the comment that may follow an SSH key.
-func keyOf(recipient sealed.Recipient) string {
-	fields := strings.Fields(recipient.Text)
-	return strings.Join(fields[:min(2, len(fields))], " ")
 }
