@@ -152,6 +152,11 @@ func (f facts) attemptDue() time.Time {
 	return due
 }
 
+// timeForDrill returns how long a drill that starts now may take. No snapshot is taken meanwhile.
+func (f facts) timeForDrill() time.Duration {
+	return f.attemptDue().Add(drillOverrun).Sub(f.Now).Round(time.Second)
+}
+
 // lostNewest reports whether the last attempt stored a snapshot that is no longer usable.
 func lostNewest(m statefile.BackupState) bool {
 	return m.LastError == "" && m.LastSuccess.Before(m.LastAttempt.Truncate(time.Second))

@@ -273,3 +273,11 @@ func TestADestinationIsNeverWhereTheStateIs(t *testing.T) {
 		require.Equal(t, c.want, Within(c.location, c.state), strings.Join([]string{c.location, c.state}, " "))
 	}
 }
+
+func TestTimeForDrill_EndsSoonAfterASnapshotIsDue(t *testing.T) {
+	hourly, err := backup.ParseSchedule("0 * * * *")
+	require.NoError(t, err)
+	last := time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
+	f := facts{Order: order{Schedule: hourly}, Memory: statefile.BackupState{LastAttempt: last, LastSuccess: last}, Now: last.Add(20 * time.Minute)}
+	require.Equal(t, 40*time.Minute+drillOverrun, f.timeForDrill())
+}

@@ -48,7 +48,7 @@ type Options struct {
 	History History
 	// Drill restores a snapshot and counts what it holds; nil is [drill.Run].
 	Drill func(ctx context.Context, plain io.Reader, size int64, spool *backup.Spool) (drill.Counts, error)
-	// DrillLimit bounds one drill; zero is three hours.
+	// DrillLimit bounds one drill; zero is three hours. A drill also ends 30 minutes after a snapshot is due.
 	DrillLimit time.Duration
 	Clock      clock.WithTickerAndDelayedExecution
 	Log        *slog.Logger

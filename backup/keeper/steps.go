@@ -19,10 +19,14 @@ import (
 const (
 	// finishAgain is how soon a destination is asked again about what was left open.
 	finishAgain = time.Minute
+	// finishLimit is the age after which an attempt that cannot be finished fails.
+	finishLimit = 10 * time.Minute
 	// pinnedFor is how long the copy that a restore rested on is kept at least; that of a restore which never began, as long.
 	pinnedFor = 24 * time.Hour
 	// drillLimit bounds one drill.
 	drillLimit = 3 * time.Hour
+	// drillOverrun is how long a drill may keep a due snapshot waiting.
+	drillOverrun = 30 * time.Minute
 )
 
 // open opens the destination, and tries it with a throw-away object when that was not done yet.
@@ -157,7 +161,12 @@ func (t *tender) finish(ctx context.Context) error {
 	now := t.time()
 	t.finishAt = now.Add(finishAgain)
 	t.saw(now, backup.Contents{}, err)
-	return t.write(ctx, nil)
+	if now.Sub(a.At) < finishLimit {
+		return t.write(ctx, nil)
+	}
+	// The object is not deleted, because it may be the newest copy of the data.
+	t.finishAt = time.Time{}
+	return t.fail(ctx, t.verdict(ofStore(fmt.Errorf("gave up on %s, which may remain as an unlisted snapshot: %w", a.Snapshot.Name, err))))
 }
 
 // settle records what became of an attempt that had come as far as storing.
@@ -408,7 +417,7 @@ func deleting(m *statefile.BackupState, names []string, yes bool) {
 }
 
 // drill restores the newest snapshot into a throw-away etcd.
-func (t *tender) drill(ctx context.Context) (again bool, err error) {
+func (t *tender) drill(ctx context.Context, limit time.Duration) (again bool, err error) {
 	select {
 	case t.keeper.options.Limits.drills <- struct{}{}:
 		defer func() { <-t.keeper.options.Limits.drills }()
@@ -442,11 +451,10 @@ func (t *tender) drill(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return true, t.restore(ctx, place, snapshot)
+	return true, t.restore(ctx, place, snapshot, limit)
 }
 
-func (t *tender) restore(ctx context.Context, place *Place, snapshot backup.Snapshot) error {
-	limit := t.keeper.options.DrillLimit
+func (t *tender) restore(ctx context.Context, place *Place, snapshot backup.Snapshot, limit time.Duration) error {
 	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	result, err := t.try(bounded, place, snapshot)

@@ -205,7 +205,7 @@ func (t *tender) do(ctx context.Context, d decision, order order, state *statefi
 	case stepPrune:
 		return true, t.prune(ctx, order)
 	case stepDrill:
-		return t.drill(ctx)
+		return t.drill(ctx, min(t.keeper.options.DrillLimit, t.facts(state, order).timeForDrill()))
 	}
 	return false, nil
 }
