@@ -118,6 +118,7 @@ func (w *worker) advanceHistory(state *statefile.State) {
 		w.traceHolds(state, next.Entries)
 		applied.Held = w.filesOfHeld(state)
 		next.Reverts = status.AdvanceReverts(next.Reverts, &c, now)
+		status.AddSchedules(&c, w.good.Cluster(w.name).Backups)
 	}
 	next.Entries = status.AdvanceHistory(next.Entries, &c, applied, now)
 	lastSuccess := status.LastSuccess(next.Entries, c.Commit(state.Revision.Applied), applied.Files)

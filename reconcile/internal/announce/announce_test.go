@@ -196,9 +196,9 @@ func TestBackup_WorseIsAnnouncedAndEtcdExplainsIt(t *testing.T) {
 	b.backup("WaitingForEtcd")
 	b.expect(time.Hour)
 	b.backup("Stale")
-	b.expect(time.Hour, "high prod: backup daily is failing (Stale)")
+	b.expect(time.Hour, "high prod: backup daily is overdue (Stale)")
 	b.backup("Succeeded")
-	b.expect(time.Hour, "normal Resolved: prod: backup daily is failing")
+	b.expect(time.Hour, "normal Resolved: prod: backup daily is overdue")
 
 	b.cluster("EtcdSplit")
 	b.backup("Failed")

@@ -61,6 +61,9 @@ func (c *ClusterStatus) interruptedRestore(list []Problem) *Problem {
 
 // followsRestore reports whether only the end of a restore can end a problem. A machine that is unreachable has its own cause.
 func (c *ClusterStatus) followsRestore(p Problem) bool {
+	if p.Kind == KindBackup {
+		return p.Reason == "Stale"
+	}
 	if p.Reason == core.ConditionNoQuorum {
 		return !c.quorumUnobserved()
 	}

@@ -83,11 +83,8 @@ func BackupID(name string) string { return "backup/" + name }
 
 func (c *ClusterStatus) backupProblems() (list []Problem) {
 	for _, b := range c.Backups {
-		// DrillFailed implies that snapshots succeed, and any other reason would hide the drill.
-		if info := reason.Backup.Of(b.Reason); !b.Ready && b.Reason != "" && b.Reason != "DrillFailed" && info.Severity >= reason.Fault {
-			list = append(list, Problem{ID: BackupID(b.Name), Kind: KindBackup, Severity: info.Severity, Reason: b.Reason,
-				Title: fmt.Sprintf("backup %s is failing", b.Name), Cause: b.Message,
-				Subject: Subject{SubjectBackup, b.Name}, Remedies: info.Remedies, Since: OptionalTime(b.since)})
+		if p := c.snapshotProblem(b); p != nil {
+			list = append(list, *p)
 		}
 		if d, info := b.Drill, reason.Backup.Of("DrillFailed"); d != nil && !d.Passed {
 			list = append(list, Problem{ID: "drill/" + b.Name, Kind: KindBackup, Severity: info.Severity, Reason: info.Name, Since: OptionalTime(d.At),
@@ -104,12 +101,19 @@ var expiryStages = []struct {
 	severity reason.Severity
 }{{0, reason.Critical}, {7, reason.Critical}, {30, reason.Fault}, {90, reason.Warning}}
 
-// expiringCAs takes the time from the status's age, so it finds nothing in a bare state.
-func (c *ClusterStatus) expiringCAs() (list []Problem) {
+// now takes the time from the status's age, so it is unknown in a bare state.
+func (c *ClusterStatus) now() (now time.Time, known bool) {
 	if c.Freshness == nil || c.Freshness.ConfirmedAt == "" {
+		return time.Time{}, false
+	}
+	return ParseTime(c.Freshness.ConfirmedAt).Add(time.Duration(c.Freshness.AgeSeconds) * time.Second), true
+}
+
+func (c *ClusterStatus) expiringCAs() (list []Problem) {
+	now, known := c.now()
+	if !known {
 		return nil
 	}
-	now := ParseTime(c.Freshness.ConfirmedAt).Add(time.Duration(c.Freshness.AgeSeconds) * time.Second)
 	for _, ca := range c.CAs {
 		expiry := ParseTime(ca.ExpiresAt)
 		for _, stage := range expiryStages {

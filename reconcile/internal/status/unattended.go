@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
@@ -18,8 +17,9 @@ func (c *ClusterStatus) markOverdueBackups(now time.Time) {
 	}
 	for n := range c.Backups {
 		b := &c.Backups[n]
-		since, scheduled := b.overdueAt()
-		if !scheduled || now.Before(since) {
+		succeeded := b.Ready || b.Reason == "DrillFailed" // Any other reason says why there is no snapshot.
+		since, scheduled := b.staleAt()
+		if !succeeded || !scheduled || now.Before(since) {
 			continue
 		}
 		v := keeper.Verdict{Reason: "Stale", Message: "a snapshot is overdue, because no agent runs the schedule; the newest is from " + b.LastSuccess}
@@ -28,21 +28,6 @@ func (c *ClusterStatus) markOverdueBackups(now time.Time) {
 		b.Message = v.Message
 		b.since = since
 	}
-}
-
-// overdueAt returns when the newest snapshot becomes too old. It returns false for a backup that is
-// suspended, or that already reports why it takes no snapshots.
-func (b BackupStatus) overdueAt() (time.Time, bool) {
-	succeeded := b.Ready || b.Reason == "DrillFailed"
-	if !succeeded || b.Suspended || b.LastSuccess == "" {
-		return time.Time{}, false
-	}
-	schedule, err := backup.ParseSchedule(b.Schedule)
-	if err != nil {
-		return time.Time{}, false
-	}
-	at := schedule.StaleAt(ParseTime(b.LastSuccess))
-	return at, !at.IsZero()
 }
 
 // unconfirmed reports whether the status has expired, or is current only because its reader stood in for the agent.
