@@ -179,7 +179,7 @@ to read the two CAs, and you must type the cluster's name.`,
 }, {
 	Kind: OperationShutdown, Body: "shutdown", Target: TargetCluster, Confirm: TargetCluster, Override: true,
 	Short: "Power off a whole cluster; completes when the machines are back",
-	Long: `Takes a snapshot, then shuts down the workers, the control planes, and the agent's own machine last.
+	Long: `Tries a snapshot, then shuts down the workers, the control planes, and the agent's own machine last.
 Nothing is drained. The operation rests in ShutDown until you power the machines on, in any order.
 You must type the cluster's name. To shut down one machine, use 'ichor node shutdown'.`,
 	summary: summarizeShutdown,

@@ -10,7 +10,7 @@ import (
 type ClusterShutdown struct {
 	// Pause is the operation's pause count when the boot IDs were recorded.
 	Pause int `json:"pause,omitempty"`
-	// Prepared is set once the snapshot is stored or skipped. Note says which.
+	// Prepared is set once the snapshot is stored or skipped. Note says which, and names the paused machines.
 	Prepared bool   `json:"prepared,omitempty"`
 	Note     string `json:"note,omitempty"`
 	// Leader is the etcd leader, as last seen before a control plane was stopped.

@@ -37,6 +37,8 @@ func TestShutdown_Plan(t *testing.T) {
 	require.Regexp(t, "(?s)hourly takes a snapshot.*workers shut down: w-1, w-2, w-9\n.*leader last: cp-1, cp-3\ncp-2, which runs the agent", strings.Join(plan.Steps, "\n"))
 	require.Contains(t, strings.Join(plan.Warnings, "\n"), "w-1 was last seen as Unreachable")
 
+	require.Contains(t, strings.Join(plan.Steps, "\n"), "takes at most 24m")
+
 	blockers := func(draft *runop.Draft) string {
 		return strings.Join(reconcile.DescribeOperation(draft.Target.Cluster, state, draft.Operation).Blockers, "\n")
 	}

@@ -48,6 +48,7 @@ func (c *clone) Poll(ctx context.Context) (*gitsource.Revision, error) {
 	if err := c.p.point(ctx, "git", "poll"); err != nil {
 		return nil, err
 	}
+	c.hangIfSilent(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if h.away != "" {
@@ -56,6 +57,22 @@ func (c *clone) Poll(ctx context.Context) (*gitsource.Revision, error) {
 	}
 	c.p.fetched = w.git.Tip()
 	return w.git.Poll(ctx)
+}
+
+// gitSilent is the outage of a repository that neither answers nor refuses.
+const gitSilent = "timeout"
+
+func (c *clone) hangIfSilent(ctx context.Context) {
+	c.p.w.mu.Lock()
+	silent := c.p.host.away == gitSilent
+	c.p.w.mu.Unlock()
+	if !silent {
+		return
+	}
+	select {
+	case <-time.After(10 * time.Minute):
+	case <-ctx.Done():
+	}
 }
 
 // Seen implements reconcile.Source: nothing but the last good commit is kept from one process to the next.

@@ -13,13 +13,17 @@ const kindShutdown = string(schema.OperationShutdown)
 
 // signClusterShutdown signs the shutdown of the approved machines.
 func (r *run) signClusterShutdown(c *wantedCluster) string {
+	name := r.sign(c.c, shutdownBody(c), true, time.Hour)
+	r.push(fmt.Sprintf("%s: shut down %s", name, c.c.Name))
+	return name
+}
+
+func shutdownBody(c *wantedCluster) string {
 	body := fmt.Sprintf("  kind: shutdown\n  shutdown:\n    confirm: %s\n    machines:\n", c.c.Name)
 	for _, name := range slices.Concat(c.approved(schema.RoleControlPlane), c.approved(schema.RoleWorker)) {
 		body += fmt.Sprintf("      %s: %s\n", name, c.machines[name].m.UUID)
 	}
-	name := r.sign(c.c, body, true, time.Hour)
-	r.push(fmt.Sprintf("%s: shut down %s", name, c.c.Name))
-	return name
+	return body
 }
 
 // shutDownCluster signs a shutdown. Half the time, later events interrupt it. Otherwise it runs its
@@ -69,7 +73,7 @@ func (r *run) signPause() bool {
 	return n >= 0
 }
 
-// seeToShutdown cancels a shutdown that has waited an hour for a machine, as its alert advises.
+// seeToShutdown cancels a shutdown whose cluster has shown no restarted machine for an hour.
 func (r *run) seeToShutdown(c *wantedCluster, state *statefile.State) {
 	for _, op := range state.Operations {
 		key := "return " + op.Digest

@@ -386,7 +386,7 @@ func (o *monitor) operations(p *process, what, cluster string, before, after *st
 		}
 		if op.Phase == statefile.OperationCompleted && (was == nil || was.Phase != statefile.OperationCompleted) {
 			o.oneState(p, op.Digest, what+" completes "+op.Name) // An adoption and a backup make no call.
-			if why := cmp.Or(o.undone(cluster, op, after), o.notReturned(cluster, was)); why != "" {
+			if why := cmp.Or(o.undone(cluster, op, after), o.notReturned(cluster, was, op)); why != "" {
 				o.violate(ruleFalseSuccess, "%s says that %s is completed (%s), and %s", what, op.Name, op.Message, why)
 			}
 		}

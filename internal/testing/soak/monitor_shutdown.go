@@ -2,8 +2,10 @@ package soak
 
 import (
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -41,8 +43,13 @@ func (o *monitor) clusterShutdown(t taken, i *meant, state *statefile.State, wha
 }
 
 // notReturned names a machine that contradicts the completion of a cluster shutdown, or returns "".
-func (o *monitor) notReturned(cluster string, was *statefile.OperationState) string {
+// After the return timeout, a machine may still be off, if the result says so.
+func (o *monitor) notReturned(cluster string, was, op *statefile.OperationState) string {
 	if was == nil || was.Shutdown == nil {
+		return ""
+	}
+	timedOut := was.Step == statefile.ShutdownReturning && op.FinishedAt.Sub(was.StepSince) >= reconcile.DefaultTiming().Return
+	if timedOut && strings.Contains(op.Message, " is not back") {
 		return ""
 	}
 	for _, said := range was.Shutdown.Machines {

@@ -356,7 +356,12 @@ func (p *process) config() reconcile.Config {
 		Notify: func(m notice.Message) {
 			w.monitor.notified(p, m.Title, strings.Join(m.Lines, "\n"), m.Priority >= notice.High)
 		},
-		Inbox: func(context.Context, string) ([]statefile.InboxFile, bool, error) { return nil, false, nil },
+		Inbox: func(ctx context.Context, cluster string) ([]statefile.InboxFile, bool, error) {
+			if !w.inbox {
+				return nil, false, nil
+			}
+			return statefile.ReadInbox(ctx, store, cluster)
+		},
 	}
 }
 
@@ -396,7 +401,8 @@ func (p *process) through(bucket statefile.Store, at string) *agentStore {
 		lot := p.w.draw(at, p.id, calls.Add(1)) % 100
 		p.w.mu.Lock()
 		mode := p.host.store
-		if p.w.bucketDown && at != stateBucket {
+		stuck := p.w.indexStuck && call.Op == storetest.Put && strings.HasSuffix(call.Key, "index.json")
+		if (p.w.bucketDown || stuck) && at != stateBucket {
 			mode = "unavailable"
 		}
 		p.w.mu.Unlock()

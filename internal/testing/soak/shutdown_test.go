@@ -198,9 +198,7 @@ func TestShutdown_StopsWhenThePowerHasReturned(t *testing.T) {
 		name := s.signClusterShutdown(s.cluster)
 		s.await("w-1 to be off", func(*statefile.State) bool { return !s.machine("w-1").Powered })
 		s.locked(func() { s.machine("cp-1").PowerCycle(); s.machine("cp-1").TouchedAt = time.Now() })
-		op := s.awaitOperation(name, statefile.OperationPaused)
-		require.Contains(s.t, op.FailureReason, "cp-1 has restarted since the shutdown began")
-		s.control(s.cluster, op, false, "")
+		require.Contains(s.t, s.awaitOperation(name, statefile.OperationCancelled).Message, "restarted before the shutdown had finished")
 		s.powerUpAll()
 		s.awaitReady()
 		require.Equal(s.t, []string{"w-1"}, s.calls("shutdown"))
@@ -211,7 +209,7 @@ func TestShutdown_DoesNotWaitForAClusterThatIsOff(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.locked(func() { s.machine("cp-1").PowerOff(); s.machine("cp-1").TouchedAt = time.Now() })
-		require.Contains(s.t, s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationPaused).FailureReason, "no configured machine responds")
+		require.Contains(s.t, s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationRefused).Message, "no machine was shut down")
 		s.powerUpAll()
 		s.awaitStatus("cp-1", "^Ready")
 		require.Empty(s.t, s.calls("shutdown"))
@@ -230,7 +228,7 @@ func TestMonitor_ReportsBrokenShutdowns(t *testing.T) {
 				o.clusterShutdown(taken{Call: model.Call{Machine: s.machine("cp-1"), Action: "shutdown"}}, &meant{Intent: statefile.Intent{Operation: digest}},
 					&statefile.State{Operations: []*statefile.OperationState{op}}, "it")
 			}
-			said, returned, o.broken = fmt.Sprint(o.broken), o.notReturned("prod", op), nil
+			said, returned, o.broken = fmt.Sprint(o.broken), o.notReturned("prod", op, op), nil
 		})
 		require.Regexp(s.t, "while the worker w-1 runs.*not the machine's one call.*during a cluster shutdown", said)
 		require.Equal(s.t, "w-1 has not restarted", returned)
@@ -246,7 +244,7 @@ func TestShutdown_DegradedCluster(t *testing.T) {
 		s.powerUp("cp-1", "cp-3", "w-1")
 		require.Contains(s.t, s.awaitOperation(name, statefile.OperationCompleted).Message, "2 of 3 etcd members are healthy")
 
-		// Without quorum there is no snapshot, and a machine that never returns needs a cancel.
+		// Without quorum there is no snapshot, and a cancel ends the wait for a machine early.
 		s.locked(func() { s.machine("cp-3").PowerOff(); s.machine("cp-3").TouchedAt = time.Now() })
 		name = s.signClusterShutdown(s.cluster)
 		op := s.awaitOperation(name, statefile.OperationShutDown)
@@ -296,15 +294,32 @@ func TestShutdown_AgentKilled(t *testing.T) {
 	}
 }
 
+// The agent dies at each point of a shutdown without a store, with a paused machine, and with a worker that stays off.
+func TestShutdown_AgentKilledOnABadDay(t *testing.T) {
+	t.Parallel()
+	atEachPoint(t, "cluster shutdown on a bad day", 3, func(t *testing.T, n int) (killed bool) {
+		play(t, 1, 2, func(s *scenario) {
+			s.cluster.paused = "w-2"
+			s.locked(func() { s.w.bucketDown = true })
+			first := s.hosts[0].process
+			killAtEffect(first, n)
+			name := s.signClusterShutdown(s.cluster)
+			require.Regexp(s.t, "sent no request: w-2; no snapshot was taken", s.awaitRest(name).Message)
+			s.locked(func() { s.w.bucketDown = false })
+			s.power(true, "cp-1")
+			require.Contains(s.t, s.awaitOperation(name, statefile.OperationCompleted).Message, "w-1 is not back")
+			require.Equal(s.t, []string{"w-1", "cp-1"}, s.calls("shutdown"))
+			killed = first.isDead()
+			require.True(s.t, killed || n > 10, "the crash points were not reached")
+		}, withBackups)
+		return killed
+	})
+}
+
 // powerCycleCluster sees a shutdown through despite an agent crash, and powers the cluster on again.
 func (s *scenario) powerCycleCluster(name string) {
 	s.t.Helper()
-	for op := s.awaitRest(name); op.Phase == statefile.OperationPaused; op = s.awaitRest(name) {
-		// Only a lost snapshot needs the operator.
-		require.Contains(s.t, op.FailureReason, "the agent stopped before")
-		s.control(s.cluster, op, true, "")
-		s.awaitOperation(fmt.Sprint("op-", s.operationsMade), statefile.OperationCompleted)
-	}
+	require.Empty(s.t, s.awaitRest(name).FailureReason)
 	time.Sleep(time.Minute)
 	require.Empty(s.t, s.powered())
 	s.powerUpAll()

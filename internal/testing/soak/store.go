@@ -48,7 +48,10 @@ func (s *agentStore) pass(ctx context.Context, what, key string) error {
 		return fmt.Errorf("%s %s: %w: %w", what, key, lost, ctx.Err())
 	}
 	s.p.w.mu.Lock()
-	hangs := s.p.host.store == "hangs"
+	hangs, timeout := s.p.host.store == "hangs", 30*time.Second
+	if s.p.w.bucketSilent && s.at != stateBucket {
+		hangs, timeout = true, 10*time.Minute
+	}
 	s.p.w.mu.Unlock()
 	if !hangs {
 		return nil
@@ -57,7 +60,7 @@ func (s *agentStore) pass(ctx context.Context, what, key string) error {
 	select {
 	case <-ctx.Done():
 		return fmt.Errorf("%s %s: %w: %w", what, key, lost, ctx.Err())
-	case <-time.After(30 * time.Second):
+	case <-time.After(timeout):
 		return fmt.Errorf("%s %s: %w: no answer", what, key, lost)
 	}
 }

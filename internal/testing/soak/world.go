@@ -52,6 +52,12 @@ type World struct {
 	lines   []string
 	// bucketDown makes the backups' bucket unavailable, while the state's store works.
 	bucketDown bool
+	// bucketSilent makes each call to the backups' bucket hang for longer than a shutdown waits.
+	bucketSilent bool
+	// indexStuck makes the backups' bucket refuse writes to the index, while it stores snapshots.
+	indexStuck bool
+	// inbox lets the agents read operations from the state's store.
+	inbox bool
 	// faults counts what befell, by kind.
 	faults map[string]int
 	calls  map[string]int

@@ -46,23 +46,26 @@ type row struct {
 }
 
 var (
-	caRotation  = Of(schema.OperationCARotation, "")
-	nodeUpgrade = Of(schema.OperationNode, schema.ActionUpgrade)
+	caRotation      = Of(schema.OperationCARotation, "")
+	nodeUpgrade     = Of(schema.OperationNode, schema.ActionUpgrade)
+	signedBackup    = Of(schema.OperationEtcdBackup, "")
+	clusterShutdown = Of(schema.OperationShutdown, "")
 	// duringRotation repairs what stopped a rotation, or continues it. None of it sends a config. A
 	// shutdown is safe in every phase, because the stored configs of any two machines trust each other.
-	duringRotation = []Work{Bootstrap, Join, Upkeep, caRotation, Of(schema.OperationEtcdRestore, ""), Of(schema.OperationShutdown, ""),
+	duringRotation = []Work{Bootstrap, Join, Upkeep, caRotation, Of(schema.OperationEtcdRestore, ""), clusterShutdown,
 		Of(schema.OperationNode, schema.ActionReboot), Of(schema.OperationNode, schema.ActionRemove), Of(schema.OperationNode, schema.ActionRestartService),
 		Of(schema.OperationNode, schema.ActionEtcdDefrag), Of(schema.OperationNode, schema.ActionEtcdDisarm), Of(schema.OperationNode, schema.ActionEtcdRejoin)}
 )
 
-// table is searched in order. testdata/table.txt shows the result for every pair.
+// table is searched in order. testdata/table.txt shows the result for every pair. Scheduled backups
+// have no column, because they wait only for etcd and their store.
 var table = []row{
 	{activity: "the cluster shutdown", find: stoppingMachines, admits: only()},
-	{activity: "the cluster shutdown", find: shuttingDown, admits: only(Backup)},
-	// A backup stops on its own while its destination has a restore marker.
-	{activity: "the restore", find: restoring, admits: only(Backup)},
+	// The state may not show yet that the cluster is back, so these two check that themselves.
+	{activity: "the cluster shutdown", find: shuttingDown, admits: only(signedBackup, clusterShutdown)},
+	{activity: "the restore", find: restoring, admits: only()},
 	{activity: "the CA rotation", find: rotating, admits: func(w Work) bool { return slices.Contains(duringRotation, w) || !w.NeedsLock() && w != FirstConfig }},
-	{activity: "the paused operation", find: pausedHalfway, admits: func(w Work) bool { return !w.signed() || !w.NeedsLock() }, onlyPending: true},
+	{activity: "the paused operation", find: pausedHalfway, admits: func(w Work) bool { return !w.signed() || !w.NeedsLock() || w == clusterShutdown }, onlyPending: true},
 
 	{activity: "the lock's holder", find: locked, admits: func(w Work) bool { return !w.NeedsLock() }, effect: Queues},
 	{activity: "the rollout", find: changingMachine, admits: func(w Work) bool { return !w.NeedsLock() || only(Bootstrap, Join, Rollout, Upkeep)(w) }, effect: Queues},
@@ -115,19 +118,21 @@ func conflict(op *statefile.OperationState, format string, args ...any) Conflict
 }
 
 // shuttingDown does not depend on the lock, which a shutdown releases while the cluster is off.
-func shuttingDown(s *statefile.State) Conflict {
-	if op := core.ShuttingDown(s); op != nil {
-		return conflict(op, "waiting for the cluster shutdown %s to complete or be cancelled", op.Name)
-	}
-	return Conflict{}
+func shuttingDown(s *statefile.State) Conflict { return awaitShutdown(core.ShuttingDown(s)) }
+
+// stoppingMachines is a shutdown that neither rests nor is paused.
+func stoppingMachines(s *statefile.State) Conflict {
+	op := core.FindOperation(s, func(op *statefile.OperationState) bool {
+		return core.IsClusterShutdown(op) && op.Phase == statefile.OperationRunning
+	})
+	return awaitShutdown(op)
 }
 
-// stoppingMachines is a shutdown that has taken its snapshot and is not paused.
-func stoppingMachines(s *statefile.State) Conflict {
-	if s.ShutdownStage() == "" {
+func awaitShutdown(op *statefile.OperationState) Conflict {
+	if op == nil {
 		return Conflict{}
 	}
-	return shuttingDown(s)
+	return conflict(op, "waiting for the cluster shutdown %s to complete or be cancelled", op.Name)
 }
 
 func restoring(s *statefile.State) Conflict {

@@ -26,18 +26,17 @@ const (
 	Upkeep           Work = "Node upkeep" // Leftover cordons, labels, taints and Longhorn evictions.
 	KubeProxy        Work = "kube-proxy removal"
 	Defragment       Work = core.LockDefragment
-	Backup           Work = "scheduled backup"
 )
 
 // Own lists the work that needs no signature.
-var Own = []Work{InitialManifests, FirstConfig, Bootstrap, Join, Upgrade, Manifests, Rollout, Upkeep, KubeProxy, Defragment, Backup}
+var Own = []Work{InitialManifests, FirstConfig, Bootstrap, Join, Upgrade, Manifests, Rollout, Upkeep, KubeProxy, Defragment}
 
 // Of returns the work of an operation kind and, for a node operation, its action.
 func Of[Kind ~string](kind Kind, action string) Work {
 	return Work(strings.TrimSpace(string(kind) + " " + action))
 }
 
-var lockFree = []Work{InitialManifests, FirstConfig, Backup, Of(schema.OperationEtcdBackup, ""), Of(schema.OperationAdopt, ""),
+var lockFree = []Work{InitialManifests, FirstConfig, Of(schema.OperationEtcdBackup, ""), Of(schema.OperationAdopt, ""),
 	Of(schema.OperationAdoptCluster, ""), Of(schema.OperationNode, schema.ActionRetry)}
 
 // NeedsLock reports whether the work takes the cluster lock, or needs it to be free.

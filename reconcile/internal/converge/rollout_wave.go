@@ -116,8 +116,11 @@ func (f *roller) retryAlone(r *statefile.RolloutState) *core.Action {
 	return f.resume(r)
 }
 
-// backsOut reports whether a machine must give up its drain. A rollback continues.
+// backsOut reports whether a machine must give up its drain. A rollback does so only for a cluster shutdown.
 func (f *roller) backsOut(r *statefile.RolloutState) bool {
+	if core.QueuedShutdown(f.Next) != nil {
+		return true
+	}
 	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
 	return manual || !rollsBack(f.Next, r.Machine) && waves.BacksOut(f.Decision, core.Rollouts(f.Next), r.Machine)
 }

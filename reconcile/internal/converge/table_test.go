@@ -37,7 +37,7 @@ func TestTable_EveryCallHasOneOwner(t *testing.T) {
 }
 
 func TestTable_MatchesActivities(t *testing.T) {
-	works := map[activity.Work]bool{activity.Backup: true} // Backups run outside of decisions.
+	works := map[activity.Work]bool{}
 	for _, r := range table {
 		if r.work != "" {
 			require.Contains(t, activity.Own, r.work)

@@ -7,19 +7,31 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// ShuttingDown returns the cluster shutdown that suspends all other work, or nil. A paused one does
+// IsClusterShutdown reports whether an operation shuts down the whole cluster.
+func IsClusterShutdown(op *statefile.OperationState) bool {
+	return op.Kind == string(schema.OperationShutdown)
+}
+
+// QueuedShutdown returns a cluster shutdown that this writer has verified, and that awaits its turn, or nil.
+func QueuedShutdown(s *statefile.State) *statefile.OperationState {
+	return FindOperation(s, func(op *statefile.OperationState) bool {
+		return IsClusterShutdown(op) && op.Phase == statefile.OperationPending && op.JudgedEpoch == s.Writer.Epoch
+	})
+}
+
+// ShuttingDown returns the cluster shutdown that suspends all other changes, or nil. A paused one does
 // so once it has stopped a machine.
 func ShuttingDown(s *statefile.State) *statefile.OperationState {
 	return FindOperation(s, func(op *statefile.OperationState) bool {
 		begun := op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationShutDown || op.Phase == statefile.OperationPaused && !op.Unchanged
-		return op.Kind == string(schema.OperationShutdown) && begun
+		return IsClusterShutdown(op) && begun
 	})
 }
 
 // StopsCluster reports whether a call is part of a cluster shutdown.
 func StopsCluster(s *statefile.State, kind ActionKind, operation string) bool {
 	op := AcceptedOperation(s, operation)
-	return kind == ActShutdown && op != nil && op.Kind == string(schema.OperationShutdown)
+	return kind == ActShutdown && op != nil && IsClusterShutdown(op)
 }
 
 // ShutdownMachines returns the UUIDs, by name, that a cluster shutdown must name: the approved

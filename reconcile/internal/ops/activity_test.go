@@ -29,7 +29,7 @@ func emptySpec(typ schema.OperationType) schema.OperationSpec {
 }
 
 // For every activity and operation, the plan objects exactly if the agent does not go ahead, and
-// only warns if the operation merely awaits its turn in the agent's own work.
+// only warns if the operation merely awaits its turn in the agent's own work, or is a cluster shutdown.
 func TestActivities_AgentAndPlanAgree(t *testing.T) {
 	data, err := os.ReadFile("../activity/testdata/conditions.yaml")
 	require.NoError(t, err)
@@ -52,7 +52,7 @@ func TestActivities_AgentAndPlanAgree(t *testing.T) {
 			planned := "starts"
 			if len(plan.plan.Blockers) > 0 {
 				planned = "blocked"
-			} else if len(plan.plan.Warnings) > 0 {
+			} else if strings.Contains(strings.Join(plan.plan.Warnings, "\n"), "queued") {
 				planned = "queued"
 			}
 
@@ -64,7 +64,7 @@ func TestActivities_AgentAndPlanAgree(t *testing.T) {
 			switch why := mayNotStart(d, op, spec).String(); {
 			case typ.Kind == schema.OperationCARotation && newSituation(d, op, spec).checkIdle() != diag.None:
 				decided = "blocked"
-			case d.In.QueuedOperation() != "" && !core.IsOperationLock(d.Next.Lock):
+			case d.In.QueuedOperation() != "" && (!core.IsOperationLock(d.Next.Lock) || typ.Kind == schema.OperationShutdown):
 				decided = "queued"
 			case why != "":
 				decided = "blocked"

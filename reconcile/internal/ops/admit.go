@@ -74,6 +74,7 @@ func Admit(d *steps.Decision) {
 	admitFiles(d)
 	skipUnstarted(d)
 	endPending(d)
+	endObsoleteShutdowns(d)
 }
 
 // operationTime returns the current time, but never earlier than the latest time in the state.

@@ -26,9 +26,12 @@ func (s Situation) backup() *schema.TalosEtcdBackup {
 	return nil
 }
 
-// RunBackups is [Run] for a paused cluster: only signed backups proceed, because they change nothing.
+// RunBackups is [Run] for a paused cluster. Only signed backups and the return from a cluster shutdown
+// proceed, because they change no machine.
 func RunBackups(d *steps.Decision) {
-	runMatching(d, func(op *statefile.OperationState) bool { return op.Kind == string(schema.OperationEtcdBackup) })
+	runMatching(d, func(op *statefile.OperationState) bool {
+		return op.Kind == string(schema.OperationEtcdBackup) || core.IsClusterShutdown(op) && op.Phase == statefile.OperationShutDown
+	})
 }
 
 // refuseBackup requires a backup that exists and is not suspended.

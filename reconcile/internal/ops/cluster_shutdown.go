@@ -8,6 +8,8 @@ import (
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
@@ -15,47 +17,50 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// clusterShutdown is a whole-cluster shutdown within one decision. It prepares (this file), stops
-// the machines (cluster_shutdown_stop.go) and awaits their return (cluster_shutdown_return.go).
+// clusterShutdown is a whole-cluster shutdown within one decision. It tries a snapshot
+// (cluster_shutdown_snapshot.go), stops the machines (cluster_shutdown_stop.go) and awaits their
+// return (cluster_shutdown_return.go). cluster_shutdown_end.go ends one that is no longer wanted.
 type clusterShutdown struct {
 	Situation
 	*statefile.ClusterShutdown
 }
 
-// checkClusterShutdown requires the signed machines, all of which Ichor may change. It does not
-// require health: a power cut will not wait for that.
+// checkClusterShutdown requires the signed machines, and that Ichor manages those that it would
+// stop. It does not require health: a power cut will not wait for that.
 func checkClusterShutdown(s Situation) (refuse, wait diag.Message) {
 	machines := core.ShutdownMachines(s.In.Cluster, s.Next)
 	if why := cmp.Or(otherMachines(*s.Spec.Shutdown, machines), StateInside(s.In.Cluster, s.In.StateEndpoint, s.Next.AgentOn != "")); why != diag.None {
 		return why, diag.None
 	}
-	responds := false
-	for _, name := range slices.Sorted(maps.Keys(machines)) {
-		seen, ok := s.In.Observed(name)
-		if !ok || seen.Mode != talos.ModeConfigured || s.Next.Machines[name].Removed {
-			continue
-		}
+	for _, name := range stoppable(s.In, s.Next) {
+		seen, _ := s.In.Observed(name)
 		if why := s.mayNotStop(name, seen); why != diag.None {
 			return why, diag.None
 		}
-		responds = true
-	}
-	if !responds {
-		// Waiting would shut the cluster down as soon as its power returns.
-		return diag.New("no configured machine responds").
-			With(remedy.Do("repair the agent's network").Then(remedy.Resume), remedy.Cancel.When("if the cluster is already off")), diag.None
 	}
 	return diag.None, diag.None
 }
 
+// stoppable returns the configured machines that respond and are not paused.
+func stoppable(in *core.Input, s *statefile.State) []string {
+	return xslices.Filter(slices.Sorted(maps.Keys(core.ShutdownMachines(in.Cluster, s))), func(name string) bool {
+		seen, ok := in.Observed(name)
+		removed := s.Machines[name] != nil && s.Machines[name].Removed
+		return ok && seen.Mode == talos.ModeConfigured && !removed && !pausedInGit(in.Cluster, name)
+	})
+}
+
+func pausedInGit(c core.Cluster, name string) bool {
+	m := c.Machine(name)
+	if m == nil {
+		return false
+	}
+	_, paused := core.Paused(m.Metadata)
+	return paused
+}
+
 // mayNotStop returns why Ichor must not shut down a machine that responds, or diag.None.
 func (s Situation) mayNotStop(name string, seen core.Seen) diag.Message {
-	if m := s.In.Cluster.Machine(name); m != nil {
-		if _, paused := core.Paused(m.Metadata); paused {
-			return diag.Newf("%s is paused in Git", name).
-				With(remedy.Edit("remove its %s annotation, or power it off yourself", schema.AnnotationPaused))
-		}
-	}
 	if memory := s.Next.Machines[name]; !memory.Managed || !core.Marked(s.In, memory, seen.Config.Owner) {
 		return diag.Newf("%s is not managed by this agent", name).
 			With(append(core.AdoptFirst(memory, name), remedy.Do("power it off yourself"))...)
@@ -83,7 +88,7 @@ func otherMachines(signed schema.ShutdownOperation, machines map[string]string) 
 func runClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
 	Run(d)
 	d.PlanCalls(d.Signed)
-	if core.ShuttingDown(d.Next) != op {
+	if activity.Exclusive(d.Next) != op {
 		d.Plan.Busy = true
 		return
 	}
@@ -95,7 +100,7 @@ func runClusterShutdown(d *steps.Decision, op *statefile.OperationState) {
 // cancelClusterShutdown ends the wait for the machines.
 func cancelClusterShutdown(_ *statefile.State, op *statefile.OperationState) (effect, refusal string) {
 	if op.Phase == statefile.OperationShutDown {
-		effect = op.Name + " stops waiting for the machines to return; rollouts, backups and alerts resume"
+		effect = op.Name + " stops waiting for the machines to return; rollouts and alerts resume"
 	}
 	return effect, ""
 }
@@ -118,7 +123,7 @@ func shutdownStatus(in *core.Input, op *statefile.OperationState) (core.Verdict,
 	case statefile.OperationShutDown:
 		return core.Verdictf("ShutDown", "%s: %s", op.Name, op.Diagnose()), verdicts
 	case statefile.OperationPaused:
-		return core.Verdictf("OperationPaused", "the shutdown %s is paused, and nothing else runs until it is resumed or cancelled: %s", op.Name, op.Failure()), verdicts
+		return core.Verdictf("OperationPaused", "the shutdown %s is paused, and only backups run until it is resumed or cancelled: %s", op.Name, op.Failure()), verdicts
 	}
 	return core.Verdictf("ShuttingDown", "%s: %s", op.Name, op.Diagnose()), verdicts
 }
@@ -131,6 +136,7 @@ func nextClusterShutdown(s Situation) move {
 		if why, _ := checkClusterShutdown(s); why != diag.None {
 			return move{Pause: why}
 		}
+		supersedeShutdowns(s)
 		if s.Op.Shutdown == nil || s.Op.Shutdown.Pause != s.Op.Pause {
 			s.Op.Shutdown = newClusterShutdown(s)
 		}
@@ -151,7 +157,8 @@ func nextClusterShutdown(s Situation) move {
 		if m.Done == diag.None {
 			return m
 		}
-		c.Prepared, c.Note = true, m.Done.String()
+		c.Prepared = true
+		c.note(m.Done)
 	}
 	return c.stop()
 }
@@ -177,6 +184,7 @@ func (c clusterShutdown) refresh() {
 	if c.Op.Phase != statefile.OperationRunning {
 		return
 	}
+	c.skipPaused()
 	for n := range c.Machines {
 		if m := &c.Machines[n]; !m.Sent && (resumed || m.BootID == "") {
 			seen, _ := c.In.Observed(m.Name)
@@ -185,30 +193,22 @@ func (c clusterShutdown) refresh() {
 	}
 }
 
-// snapshot stores a snapshot if the cluster has an active backup and etcd responds.
-func (c clusterShutdown) snapshot() move {
-	b := steps.ActiveBackup(c.In.Cluster)
-	waited := c.Op.Step == stepRequested
-	switch {
-	case b == nil:
-		return move{Done: diag.New("no snapshot was taken, because the cluster has no active backup")}
-	case !c.Etcd.Known && c.Op.Sent[stepRequested] <= c.Op.Pause:
-		if waited && c.Since() >= c.In.Timing.Patience {
-			return move{Done: diag.New("no snapshot was taken, because etcd did not respond")}
+// skipPaused drops the paused machines that have had no call, and names them in the result.
+func (c clusterShutdown) skipPaused() {
+	var skipped []string
+	c.Machines = slices.DeleteFunc(c.Machines, func(m statefile.ShutdownMachine) bool {
+		skip := !m.Sent && pausedInGit(c.In.Cluster, m.Name)
+		if skip {
+			skipped = append(skipped, m.Name)
 		}
-		return move{Step: stepRequested, Wait: diag.New("waiting for etcd, to take a snapshot")}
+		return skip
+	})
+	if len(skipped) > 0 {
+		c.note(diag.Newf("paused in Git, and sent no request: %s", someOf(skipped)))
 	}
-	sub := c.Situation
-	sub.Spec.EtcdBackup = &schema.EtcdBackupOperation{BackupRef: schema.NameRef{Name: b.Metadata.Name}}
-	m := nextBackup(sub)
-	memory := c.In.State.Backups[b.Metadata.Name]
-	started := memory != nil && memory.Attempt != nil
-	overdue := waited && c.timedOut(c.In.Timing.ComeBack)
-	if m.Wait != diag.None && overdue && !started {
-		m.Pause, m.Wait = m.Wait, diag.None
-	}
-	if m.Pause != diag.None {
-		m.Pause = diag.Newf("no machine was stopped: %s", m.Pause).With(remedy.Do("repair or suspend the backup").Then(remedy.Resume))
-	}
-	return m
+}
+
+// note adds a sentence to the operation's result.
+func (c clusterShutdown) note(m diag.Message) {
+	c.Note = diag.Join(diag.New(c.Note), m).String()
 }

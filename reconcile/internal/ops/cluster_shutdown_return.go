@@ -38,8 +38,8 @@ func offMessage(c *statefile.ClusterShutdown) string {
 	return strings.Join(parts, "; ")
 }
 
-// awaitReturn rests until every machine that was shut down is healthy in a new boot. It does not
-// wait for those that were down before, since that would keep backups and alerts suspended.
+// awaitReturn rests until every machine that was shut down is healthy in a new boot, and at most
+// for the return timeout after the first has restarted. It does not wait for those that were down before.
 func (c clusterShutdown) awaitReturn() move {
 	var stopped, back int
 	var missing string
@@ -72,8 +72,7 @@ func (c clusterShutdown) awaitReturn() move {
 	}
 	count := plural.Of(stopped, "machine", "machines")
 	if why := cmp.Or(diag.New(missing), unhealthy); why != diag.None {
-		return move{Step: statefile.ShutdownReturning, rest: diag.Newf("%d of %s restarted, and %s", back, count, why).
-			With(remedy.Run("ichor operation cancel %s", c.Op.Name).When("to stop waiting"))}
+		return c.awaitRest(diag.Newf("%d of %s restarted, and %s", back, count, why))
 	}
 	if c.Etcd.ReadOnly() { // Kubernetes cannot confirm that the machines are Ready.
 		return move{Step: statefile.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted, but %s", count, c.Etcd.DescribeAlarms())}
@@ -81,9 +80,23 @@ func (c clusterShutdown) awaitReturn() move {
 	return move{Step: statefile.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted and Ready, and %s", count, core.CountMembers(c.Etcd))}
 }
 
+// awaitRest waits for the machines that are not back or not healthy. After the return timeout, they
+// are ordinary failures, whose repairs and alerts the operation must not hold.
+func (c clusterShutdown) awaitRest(progress diag.Message) move {
+	limit := c.In.Timing.Return
+	if c.Op.Step != statefile.ShutdownReturning || !c.timedOut(limit) {
+		return move{Step: statefile.ShutdownReturning, rest: progress.With(remedy.Run("ichor operation cancel %s", c.Op.Name).When("to stop waiting"))}
+	}
+	if !c.Etcd.Known {
+		return move{Done: diag.Newf("etcd is not back after %s: %s", core.FormatDuration(limit), progress), cancelled: true}
+	}
+	return move{Done: diag.Newf("etcd is back, and the wait ended after %s: %s", core.FormatDuration(limit), progress)}
+}
+
 // ReportReturn updates the status of a cluster shutdown whose machines have restarted while no agent runs.
-// An observation advances no operation, so the status would still ask to power them on.
+// An observation advances no operation, so the status would still ask to power them on, or to resume.
 func ReportReturn(in *core.Input, s *statefile.State) {
+	reportObsoleteShutdowns(in, s)
 	op := core.ShuttingDown(s)
 	if op == nil || op.Shutdown == nil || s.Ready.Reason != "ShutDown" {
 		return

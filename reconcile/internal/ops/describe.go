@@ -139,7 +139,8 @@ func (d *description) confirmed() {
 }
 
 // others reports the activities that do not admit the operation. It is not queued behind another
-// operation either, because that may change what this plan describes.
+// operation either, because that may change what this plan describes. Only a cluster shutdown is,
+// because a power cut will not wait.
 func (d *description) others() {
 	if d.state == nil || IsControl(d.spec.Kind) {
 		return
@@ -152,6 +153,8 @@ func (d *description) others() {
 		switch c := activity.Check(d.state, effect, work, nil); {
 		case c.Why == diag.None:
 			continue
+		case effect == activity.Queues && d.spec.Kind == schema.OperationShutdown:
+			d.warn("it is queued, %s; a drain gives way to it", c.Why)
 		case c.Operation != nil:
 			d.blockedBy(c.Operation)
 		case effect == activity.Queues:
@@ -160,6 +163,9 @@ func (d *description) others() {
 			d.block("%s", c.Why)
 		}
 		break
+	}
+	if len(d.plan.Blockers) == 0 && d.state.ShutdownStage() == statefile.ShutdownOff {
+		d.warn("the cluster was shut down by %s, so the operation is refused unless a machine has restarted", core.ShuttingDown(d.state).Name)
 	}
 	for _, other := range d.state.Operations {
 		if other.Phase == statefile.OperationPending && work.NeedsLock() && activity.Disruptive(other) {
@@ -175,7 +181,7 @@ func (d *description) blockedBy(other *statefile.OperationState) {
 			With(core.Resume(other).As("resume it"), core.Cancel(other).As("cancel it")))
 	case statefile.OperationShutDown:
 		if other.Step == statefile.ShutdownReturning {
-			d.refuse(diag.Newf("operation %s waits for every machine to be Ready again", other.Name).
+			d.refuse(diag.Newf("operation %s waits up to %s for every machine to be Ready again", other.Name, core.FormatDuration(core.DefaultTiming().Return)).
 				With(core.Cancel(other).As("first cancel it").When("to repair one")))
 		} else {
 			d.refuse(diag.Newf("the cluster is shut down by %s", other.Name).

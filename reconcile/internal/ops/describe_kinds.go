@@ -52,6 +52,8 @@ func (d *description) resume(resume schema.ResumeOperation) {
 			With(remedy.Run("ichor operation list")))
 	case op.Phase != statefile.OperationPaused:
 		d.block("%s is %s; only a paused operation can be resumed", op.Name, op.Phase)
+	case core.IsClusterShutdown(op) && !sentCalls(op) && hasExpired(op, d.spec.CreatedAt):
+		d.refuse(diag.Newf("%s cannot be resumed: %s", op.Name, expiredShutdown(op)).With(core.Cancel(op)))
 	case op.Pause != resume.Pause:
 		d.refuse(diag.Newf("%s is at pause %d, but this resume is for pause %d", op.Name, op.Pause, resume.Pause).
 			With(remedy.Do("check why it paused").Then(core.Resume(op))))

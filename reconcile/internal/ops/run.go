@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -176,11 +177,14 @@ func mayNotStart(d *steps.Decision, op *statefile.OperationState, spec schema.Op
 	return wait
 }
 
-// queue gives an operation the next turn. One that skips its machine's drain does not wait for that drain.
+// queue gives an operation the next turn. It does not wait for the drain of a machine that it would stop without one.
 func queue(d *steps.Decision, op *statefile.OperationState, spec schema.OperationSpec) {
 	d.In.QueueOperation(op.Name)
 	if spec.Node != nil && spec.Node.SkipDrain {
 		d.SkipsDrain = append(d.SkipsDrain, op.Target)
+	}
+	if spec.Shutdown != nil {
+		d.SkipsDrain = slices.AppendSeq(d.SkipsDrain, maps.Keys(d.Next.Machines))
 	}
 }
 

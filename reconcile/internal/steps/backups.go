@@ -9,7 +9,6 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/exclusion"
 	"ichor.maesh.dev/internal/xslices"
-	"ichor.maesh.dev/reconcile/internal/activity"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -54,6 +53,16 @@ func hasLeader(in core.Input) bool {
 	return slices.ContainsFunc(core.ControlPlaneNames(&in), func(name string) bool { return in.Seen[name].Etcd.Leader != 0 })
 }
 
+// etcdIsShutDown reports whether a cluster shutdown is stopping etcd, or has stopped it. It observes etcd,
+// because the operation also waits for machines that a snapshot does not need.
+func etcdIsShutDown(state *statefile.State, in core.Input) bool {
+	if state.ShutdownStage() == "" {
+		return false
+	}
+	goingDown := slices.ContainsFunc(core.ControlPlaneNames(&in), func(name string) bool { return GoingDown(in.Seen[name].Stage) })
+	return goingDown || !hasLeader(in)
+}
+
 // Survivors returns the wanted control planes that have etcd data, unless etcd can provide a snapshot.
 func Survivors(d *Decision) []string {
 	if d.Etcd.Known && hasLeader(*d.In) {
@@ -93,8 +102,8 @@ var AwaitsBootstrap = keeper.Verdict{Reason: "WaitingForBootstrap", Message: "th
 func BackupHold(state *statefile.State, in core.Input) keeper.Verdict {
 	etcd := core.ViewEtcd(&in)
 	switch {
-	case activity.Held(state, activity.Backup):
-		return keeper.Verdict{Reason: "ShutDown", Message: "backups are suspended until the cluster is back from its shutdown"}
+	case etcdIsShutDown(state, in):
+		return keeper.Verdict{Reason: "ShutDown", Message: "backups are suspended until etcd is back from the cluster's shutdown"}
 	case Elsewhere(state) != "":
 		return keeper.Verdict{Reason: "ManagedElsewhere",
 			Message: fmt.Sprintf("%s is managed by another Ichor instance, so this one takes no snapshots and runs no drills or pruning; "+

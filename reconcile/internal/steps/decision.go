@@ -40,7 +40,7 @@ type Decision struct {
 	// Signed has the next call of an operation. Verifications counts the files verified.
 	Signed        Result
 	Verifications int
-	// SkipsDrain lists the machines for which a verified operation with skipDrain awaits its turn.
+	// SkipsDrain lists the machines for which a verified cluster shutdown, or an operation with skipDrain, awaits its turn.
 	SkipsDrain []string
 	// NextReturn is a machine whose return to its previous config waits for nothing but its turn, or "".
 	NextReturn string

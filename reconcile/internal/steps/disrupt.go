@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/drain"
 	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -174,6 +175,10 @@ func (x Disruption) drain(d *Decision) Progress {
 	}
 	if e := *x.Record; e != nil && e.Drained {
 		memory.FailedDrain = nil
+	}
+	// An operation cannot return to a queue, so it pauses to let a cluster shutdown pass.
+	if shutdown := core.QueuedShutdown(d.Next); shutdown != nil && x.Gates.Operation != "" && !p.Done() {
+		return Progress{Stuck: diag.Newf("the drain of %s gave way to the cluster shutdown %s", x.Machine, shutdown.Name).With(remedy.Resume)}
 	}
 	return p
 }

@@ -122,11 +122,11 @@ groups:
       description: Its certificates stop working when it expires. `ichor status` shows the date. `ichor secrets rotate` replaces the Talos (os) and Kubernetes CAs.
   - alert: IchorShutdownIncomplete
     expr: max by (cluster) (ichor_cluster_shutdown{stage="returning"}) == 1
-    for: 1h
+    for: 30m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.cluster }} has not fully returned from its shutdown."
-      description: Backups, rollouts and other alerts are still suspended. `ichor status` names the missing machine; `ichor operation cancel` ends the wait.
+      description: The wait should have ended after 20 minutes, and it still silences the other alerts. `ichor status` shows why the operation does not advance.
 - name: ichor-etcd
   rules:
   - alert: IchorEtcdNearlyFull

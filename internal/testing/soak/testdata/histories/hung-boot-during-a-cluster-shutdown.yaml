@@ -93,10 +93,8 @@ events:
   - do: drift
     after: 54.408173869s
     with: {machine: cp-1}
-  - do: power on
-    after: 46.363274943s
   - do: shut down cluster
-    after: 30.891142878s
+    after: 1m17.254417821s
     with: {interrupted: set}
   - do: store fault
     after: 1m0.011589623s

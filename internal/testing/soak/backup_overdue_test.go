@@ -1,0 +1,59 @@
+package soak
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/statefile"
+)
+
+func TestBackups_AttemptThatCannotFinishEnds(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.locked(func() { s.w.indexStuck = true })
+		s.signBackup()
+		began := time.Now()
+		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).FailureReason, "may remain as an unlisted snapshot")
+		require.Less(s.t, time.Since(began), 12*time.Minute)
+		s.locked(func() { s.w.indexStuck = false })
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+	}, withBackups)
+}
+
+func TestBackups_OverdueIsReported(t *testing.T) {
+	t.Parallel()
+	for name, trouble := range map[string]func(*scenario){
+		"the store fails": func(s *scenario) { s.locked(func() { s.w.bucketDown = true }) },
+		"the store hangs": func(s *scenario) { s.locked(func() { s.w.bucketSilent = true }) },
+		"a restore is stuck": func(s *scenario) {
+			require.True(s.t, s.restore(s.cluster, 0, ""))
+			s.await("the wipe", func(*statefile.State) bool { return s.machine("cp-1").DownBy != "" })
+			s.power(false, "cp-1")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 0, func(s *scenario) {
+				s.awaitFirstSnapshot()
+				trouble(s)
+				_, text := s.notices(30 * time.Minute)
+				require.Contains(s.t, text, "backup "+backupName+" is overdue")
+				require.Contains(s.t, fmt.Sprint(s.read().Problems), "backup "+backupName+" is overdue")
+			}, withBackups)
+		})
+	}
+}
+
+func TestBackups_AreNotOverdueWhileTheClusterIsOff(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.awaitOperation(s.returnWithout(""), statefile.OperationCompleted)
+		_, text := s.notices(10 * time.Minute)
+		require.NotContains(s.t, text, "overdue")
+	}, withBackups)
+}
