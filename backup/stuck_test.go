@@ -26,7 +26,7 @@ func TestFinish_ListsSnapshotThatVersionedCephRefused(t *testing.T) {
 
 			d := backup.NewDestination(bucketAt(t, server, prefix), prefix, prod.owner(t))
 			want := []string{stuck.Name, first.Name}
-			if overtaken { // A restore that was waiting stores its own snapshot first.
+			if overtaken { // "ichor restore --recover-cluster" stores a snapshot before the agent returns.
 				want = append([]string{store(t, d, prod, at("2026-11-29 12:00:00")).Name}, want...)
 			}
 			stored, err := d.Finish(t.Context(), stuck)
