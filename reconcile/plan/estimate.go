@@ -70,7 +70,7 @@ func durationOf(s reconcile.Step, in reconcile.Input) time.Duration {
 
 func bootsThroughFirmware(a reconcile.Action, in reconcile.Input) bool {
 	reboots := a.Kind == core.ActReboot || a.Kind == core.ActLegacyUpgrade
-	return reboots && core.RebootMode(in.Cluster.Object.Spec.Rollout, a) == talos.RebootPowercycle
+	return reboots && core.RebootMode(in.Cluster.Object.Spec.Rollout, core.BootsNewImage(in.State, a)) == talos.RebootPowercycle
 }
 
 func imagesDuration(a reconcile.Action, quiet time.Duration) time.Duration {

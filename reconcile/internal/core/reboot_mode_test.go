@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -17,7 +18,14 @@ func TestRebootMode_OnlyUpgradesDefaultToTheFirmware(t *testing.T) {
 		"default":    {talos.RebootDefault, talos.RebootDefault},
 	} {
 		rollout := schema.RolloutSpec{RebootMode: mode}
-		require.Equal(t, want.upgrade, RebootMode(rollout, Action{Kind: ActReboot, Component: talos.Talos}), mode)
-		require.Equal(t, want.other, RebootMode(rollout, Action{Kind: ActReboot}), mode)
+		require.Equal(t, want.upgrade, RebootMode(rollout, true), mode)
+		require.Equal(t, want.other, RebootMode(rollout, false), mode)
 	}
+}
+
+func TestBootsNewImage(t *testing.T) {
+	s := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {InstalledOn: "boot-1"}}}
+	require.True(t, BootsNewImage(nil, Action{Machine: "w-1", Boot: "boot-2", Component: talos.Talos}))
+	require.True(t, BootsNewImage(s, Action{Machine: "w-1", Boot: "boot-1"}), "a signed reboot starts the pending install")
+	require.False(t, BootsNewImage(s, Action{Machine: "w-1", Boot: "boot-2"}))
 }

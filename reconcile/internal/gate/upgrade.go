@@ -64,7 +64,7 @@ func sendAwaitFirstInstall(ctx context.Context, d delivery) error {
 }
 
 func rebootMode(d delivery) talos.RebootMode {
-	return core.RebootMode(d.Cluster.Spec.Rollout, d.Action)
+	return core.RebootMode(d.Cluster.Spec.Rollout, core.BootsNewImage(d.Base, d.Action))
 }
 
 func classify(err error) statefile.Outcome {

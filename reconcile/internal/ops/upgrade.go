@@ -120,7 +120,7 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 		d.step("%s first reboots, because an installer has already run on this boot", name)
 	}
 	d.step("%s runs the installer and reboots, with any config change in Git that needs a reboot or the new image; such a change is not tried first", name)
-	if core.RebootMode(d.cluster.Object.Spec.Rollout, core.Action{Component: talos.Talos}) == talos.RebootPowercycle {
+	if core.RebootMode(d.cluster.Object.Spec.Rollout, true) == talos.RebootPowercycle {
 		d.warn("%s reboots through its firmware; detach any boot media first", name)
 	}
 	d.step("it has 20 minutes to be Ready with the new version, and is then uncordoned")
