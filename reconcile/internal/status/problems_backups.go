@@ -37,7 +37,7 @@ func (c *ClusterStatus) snapshotProblem(b BackupStatus) *Problem {
 	switch {
 	case succeeded:
 		p.Remedies = stale.Remedies
-	case b.Reason == reasonRestoreInProgress:
+	case b.Reason == "RestoreInProgress":
 		p.Cause += ": " + b.Message
 		p.Remedies = []remedy.Remedy{remedy.Do("let the restore finish"), remedy.Run("ichor restore --recover-cluster").When("if nothing continues it")}
 	default:
@@ -46,8 +46,6 @@ func (c *ClusterStatus) snapshotProblem(b BackupStatus) *Problem {
 	}
 	return p
 }
-
-const reasonRestoreInProgress = "RestoreInProgress"
 
 // neverOverdue are the reasons for which this agent owes no snapshot: the user has stopped the backup or
 // etcd, or another instance takes them.
