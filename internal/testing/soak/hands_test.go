@@ -75,9 +75,8 @@ func TestHands_ComputerReturnsWhileTheClusterIsOff(t *testing.T) {
 		s.awaitOperation(shutdown, statefile.OperationShutDown)
 
 		s.switchComputer()
-		s.awaitOperation(shutdown, statefile.OperationPaused)
+		s.awaitOperation(shutdown, statefile.OperationRefused)
 		s.powerUpAll()
-		s.requireSkipped(shutdown, "names another Ichor instance")
 		s.awaitManagedElsewhere()
 		require.True(s.t, s.adoptAsPrinted(s.cluster))
 		s.awaitConverged()

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,11 @@ func (s *scenario) commitVersion(version, patch string) {
 func (s *scenario) failBootWithConfig() {
 	s.breakImage(":v1.13.7", model.ImageUnbootable)
 	s.commitVersion("v1.13.7", fileWith("soak.new"))
+	s.bypassFailedBoot()
+}
+
+// bypassFailedBoot waits until the new system of cp-1 has failed to boot, and starts the previous one.
+func (s *scenario) bypassFailedBoot() {
 	require.True(s.t, s.until(time.Hour, func() (failed bool) {
 		s.locked(func() { failed = s.machine("cp-1").FailedBoots > 0 })
 		return failed
@@ -170,4 +176,47 @@ func TestBootEntry_LostDefault(t *testing.T) {
 		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
 		s.awaitUpgraded()
 	}, withSDBoot)
+}
+
+// A machine does not show which custom image it runs, but its boot entries show that it has bypassed the new one.
+func TestBootEntry_CustomImageThatDoesNotBootIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	const file = "clusters/prod/cluster.yaml"
+	play(t, 1, 1, func(s *scenario) {
+		s.breakImage("/bad:v1.13.6", model.ImageUnbootable)
+		s.fleet.bad[file] = strings.Replace(s.fleet.bad[file], "/good", "/bad", 1)
+		s.push("a bad image")
+		s.bypassFailedBoot()
+		s.sleep(time.Hour)
+		require.Equal(s.t, []string{"cp-1"}, s.calls("install"))
+	}, withSDBoot, func(s *scenario) {
+		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "install: {", "install: {image: registry.example.com/good, ", 1)
+	})
+}
+
+func TestBootEntry_OperationsWarn(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.failBootWithConfig()
+		s.locked(func() { s.hosts[0].away = "503" }) // The agent must not start the operations.
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		for _, operation := range []string{"op-1", s.signAction("reboot", "cp-1", ""), s.signAction("shutdown", "cp-1", ""), s.signClusterShutdown(s.cluster)} {
+			require.Regexp(s.t, "cp-1: the default boot entry .* press d", fmt.Sprint(s.planOfOperation(operation).Warnings), operation)
+		}
+	}, withSDBoot, withBackups, unreported)
+}
+
+func TestBootEntry_RollbackOnGRUBWaitsForTheConsole(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageFallsBack)
+		s.commitVersion("v1.13.7", fileWith(model.SettingStopsBoot))
+		s.sleep(time.Hour)
+		require.Len(s.t, s.calls("reboot"), 1)
+		s.commitVersion("v1.13.6", "")
+		s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
+		s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
+		s.awaitUpgraded()
+	})
 }

@@ -59,3 +59,29 @@ func TestRefusedUpgrade_KeepsItsConfig(t *testing.T) {
 		require.False(s.t, s.machine("cp-1").Persistent.Has("soak.new"))
 	})
 }
+
+func TestFailedPull_MirrorOfAnotherMachineReleasesNoReboot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.breakImage("kube-apiserver:v1.36.3", model.ImageMissing)
+		s.patchOnly(fileWith("soak.new"), "cp-1")
+		s.fleet.bad["clusters/prod/all.yaml"] = "machine: {registries: {mirrors: {factory.talos.dev: {endpoints: [https://mirror.example.com]}}}}"
+		s.bump("v1.13.6", "v1.36.3")
+		s.sleep(time.Hour)
+		require.Equal(s.t, "ImagePullFailed", s.state().Ready.Reason)
+		require.Empty(s.t, s.calls("reboot"))
+	})
+}
+
+func TestPendingUpgrade_LetsTheCorrectionOfAHoldPass(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.commitToWorkers(fileWith(model.SettingLosesDevice))
+		s.awaitCluster("^WorkloadsRegressed")
+		s.bump("v1.13.7", "v1.36.2")
+		s.sleep(10 * time.Minute)
+		s.commitToWorkers(fileWith("soak.corrected"))
+		s.sleep(2 * time.Hour)
+		require.Empty(s.t, s.hurtMachines())
+	}, withPlugins, unreported)
+}

@@ -71,3 +71,19 @@ func TestImageReturn_FailedVersionIsNotAdvised(t *testing.T) {
 		require.NotContains(s.t, printed, "raise the version")
 	})
 }
+
+func TestPausedUpgrade_EndsOnlyWithACommitOfAnotherImage(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.commitVersion("v1.13.7", fileWith(model.SettingStopsBoot))
+		s.sleep(5 * time.Minute)
+		name := s.signUpgrade(s.cluster, "cp-1", "")
+		s.sleep(50 * time.Minute)
+		require.Equal(s.t, statefile.OperationPaused, s.operationNamed(name).Phase, "the rollback of its config is no commit")
+
+		s.atConsole("cp-1", (*model.Machine).PowerCycle)
+		s.commitVersion("v1.13.8", "")
+		s.sleep(10 * time.Minute)
+		require.True(s.t, s.operationNamed(name).Phase.Over())
+	}, withSDBoot, manualReboots, unreported)
+}

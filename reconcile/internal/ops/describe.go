@@ -84,6 +84,7 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 	switch proc, found := procedures()[keyOf(op.Spec.Type())]; {
 	case found:
 		proc.describe(d)
+		d.bootEntries()
 	case op.Spec.Resume != nil:
 		d.resume(*op.Spec.Resume)
 	case op.Spec.Pause != nil:

@@ -136,11 +136,6 @@ func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOper
 	if d.undrainedUnderAlarm(name) {
 		d.warn("if the cluster has a virtual IP, %s cannot hold it again until the etcd alarm is disarmed; the address goes down when the last control plane restarts", name)
 	}
-	if d.state != nil && d.state.Machines[name] != nil {
-		if unknown := core.FindCondition(d.state.Machines[name], core.ConditionBootEntryUnknown); unknown != nil {
-			d.warn("%s", unknown.Diagnose())
-		}
-	}
 	d.evacuates(name)
 	d.step("%s is rebooted once", name)
 	back := "be Ready"

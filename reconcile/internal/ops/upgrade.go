@@ -46,6 +46,9 @@ func lateUpgrade(s Situation) diag.Message {
 
 // obsoleteUpgrade ends an upgrade whose image a commit has replaced, so that it does not hold the next one.
 func obsoleteUpgrade(s Situation) diag.Message {
+	if core.FlightOf(s.Next, s.Op.Target).Rollback != nil {
+		return diag.None // The decision sees the previous commit for this machine.
+	}
 	seen, _ := s.In.Observed(s.Op.Target)
 	declared := seen.Config.Installer.Image
 	if declared == "" || declared == s.Spec.Node.Image {

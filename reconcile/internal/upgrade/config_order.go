@@ -108,17 +108,20 @@ func bootsWithImage(d *steps.Decision, name string) bool {
 	return awaitsInstall && seen.Config.NeedsReboot && !d.Etcd.ReadOnly() // No upgrade runs until a config has ended an etcd alarm.
 }
 
-// awaitsImage keeps a config that needs a reboot from going ahead of its image, even as a repair.
+// awaitsImage keeps a config that needs a reboot from going ahead of its image, even on a failing machine.
 func awaitsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	if !bootsWithImage(d, name) {
 		return diag.None
 	}
+	if mayRepairWorkloads(d, name) {
+		return diag.None // The upgrade waits for the hold that this config may end.
+	}
 	alone := keepImage(d.Next.Machines[name])
-	postponed := d.Upgrade.None() && admit.Postponement(d, admit.Talos) != diag.None
+	postponed := admit.Postponement(d, admit.Talos) != diag.None && core.FlightOf(d.Next, name).Node == nil
 	switch {
 	case postponed && seen.Config.Persistent == seen.Config.Wanted:
 		return diag.None // It was staged before the commit of the image.
-	case postponed:
+	case postponed && d.Upgrade.None():
 		return diag.New("it is staged with its upgrade").With(core.Upgrade(name).When("to start that now"))
 	case core.NeedsRepair(d.In, d.Next, name): // Ichor upgrades no failing machine by itself.
 		return diag.New("it boots with the machine's upgrade").With(core.Upgrade(name).When("to install both now"), alone)

@@ -32,10 +32,10 @@ func trackFailedEntry(memory *statefile.MachineState, seen core.Seen) {
 
 // LeaveFailedImage returns how a machine leaves a failed image, or no remedy.
 func LeaveFailedImage(d *steps.Decision, name string) remedy.Remedy {
-	memory := d.Next.Machines[name]
+	memory, flight := d.Next.Machines[name], core.FlightOf(d.Next, name)
 	seen, _ := d.In.Observed(name)
 	switch {
-	case memory.FailedEntry == nil, core.FlightOf(d.Next, name).Node != nil:
+	case memory.FailedEntry == nil, flight.Node != nil, flight.Rollback != nil:
 		return remedy.Remedy{}
 	case core.TalosAhead(seen):
 		return core.Upgrade(name).Flag("--allow-downgrade")

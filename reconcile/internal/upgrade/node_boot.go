@@ -102,7 +102,13 @@ func (n node) arrived() bool {
 	if args := seen.HasKernelArgs(); n.AddsKernelArgs && args != talos.Unknown {
 		return args == talos.Yes
 	}
-	return core.RunsInstaller(seen, talos.Installer{Version: n.Version, Schematic: n.Schematic}) && (n.Confirmed || !n.Reinstall)
+	if n.Reinstall { // Both systems look alike, so only the installer's result and the boot entries tell them apart.
+		bypassed := n.booted() && seen.RunsDefaultEntry() == talos.No
+		if !n.Confirmed || bypassed {
+			return false
+		}
+	}
+	return core.RunsInstaller(seen, talos.Installer{Version: n.Version, Schematic: n.Schematic})
 }
 
 // booted reports whether the machine has reported what it runs since the upgrade's reboot.

@@ -57,6 +57,7 @@ func (n node) describeRunning() string {
 	switch {
 	case seen.Config.Active == n.Config:
 		config = "the new config"
+	case core.FlightOf(n.Next, n.Machine).Rollback != nil: // The decision sees the previous commit for this machine.
 	case seen.Config.ActiveSettings == seen.Config.WantedSettings:
 		config = "the config in Git"
 	}

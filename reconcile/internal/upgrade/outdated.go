@@ -22,14 +22,15 @@ func failUnlessChanging(d *steps.Decision, failure core.Verdict, mayEnd func(cor
 	return steps.Result{Verdict: failure}
 }
 
-// failPull waits only for a change that needs no reboot, so that a failed pull reboots nothing.
+// failPull waits for a change only if none needs a reboot, so that a failed pull reboots nothing.
 func failPull(d *steps.Decision, failure core.Verdict) steps.Result {
 	for _, name := range withPendingConfig(d) {
 		if d.In.Seen[name].Config.NeedsReboot {
-			failure = failure.With(remedy.Edit("let the config go first by declaring the images that the machines run").When("if the pull needs the new config"))
+			first := remedy.Edit("let the config go first by declaring the images that the machines run")
+			return steps.Result{Verdict: failure.With(first.When("if the pull needs the new config"))}
 		}
 	}
-	return failUnlessChanging(d, failure, func(c core.ConfigView) bool { return c.ChangesPulls && !c.NeedsReboot })
+	return failUnlessChanging(d, failure, func(c core.ConfigView) bool { return c.ChangesPulls })
 }
 
 func withPendingConfig(d *steps.Decision) (names []string) {
