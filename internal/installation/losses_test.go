@@ -39,7 +39,7 @@ func TestLosses(t *testing.T) {
 		"no installer exists":   {on("equinixMetal", plain), factory("metal-installer", own), "", "^$"},
 		"same board":            {on("metal", board), factory("metal-installer", own), "", "^$"},
 		"schematic by ID":       {on("metal", board), factory("metal-installer", other), "platform", "rpi_generic, which Ichor cannot look for"},
-		"default installer":     {on("nocloud", plain), talos.Installer{Image: schema.LegacyInstaller + ":v1.13.6", Schematic: schema.EmptySchematic}, "", "^m has extensions [^;]*; set spec.install.image to factory.talos.dev/nocloud-installer/" + own},
+		"default installer":     {on("nocloud", plain), talos.Installer{Image: schema.LegacyInstaller + ":v1.13.6", Schematic: schema.EmptySchematic}, "", "^m has extensions [^;]*; to keep them, set spec.install.image to factory.talos.dev/nocloud-installer/" + own},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := &schema.TalosCluster{}
