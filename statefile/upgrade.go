@@ -75,6 +75,8 @@ type NodeUpgrade struct {
 	// one that the machine was Ready with before.
 	Config     string `json:"config,omitempty"`
 	ConfigFrom string `json:"configFrom,omitempty"`
+	// SettingsFrom is the settings digest of ConfigFrom.
+	SettingsFrom string `json:"settingsFrom,omitempty"`
 	// NeedsConfig is set with Config if ConfigFrom may not work with the image, which has other
 	// extensions or kernel arguments, or refuses one of its flags.
 	NeedsConfig bool `json:"needsConfig,omitempty"`

@@ -85,3 +85,21 @@ func TestPendingUpgrade_LetsTheCorrectionOfAHoldPass(t *testing.T) {
 		require.Empty(s.t, s.hurtMachines())
 	}, withPlugins, unreported)
 }
+
+// The machine has booted that config with its previous image, but only by accident.
+func TestFailedPull_ConfigOfAFallbackIsNoReturn(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageFallsBack)
+		s.commitVersion("v1.13.7", fileWith("soak.new"))
+		s.awaitCluster("^RolledBack")
+		s.sleep(5 * time.Minute)
+		s.commitVersion("v1.13.6", "")
+		s.awaitReady()
+
+		s.breakImage(":v1.13.8", model.ImageMissing)
+		s.commitVersion("v1.13.8", fileWith("soak.new"))
+		s.sleep(time.Hour)
+		require.Len(s.t, s.calls("reboot"), 2)
+	}, withSDBoot)
+}

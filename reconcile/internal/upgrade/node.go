@@ -57,6 +57,7 @@ func newNode(d *steps.Decision, m *schema.TalosMachine, pulled string, signed bo
 		n.NeedsConfig = core.ChangesContents(d.Next.Machines[n.Machine], seen) || len(refusedFlags(seen, n.Version)) > 0
 		if core.RunsReady(seen) {
 			n.ConfigFrom = seen.Config.Active
+			n.SettingsFrom = seen.Config.ActiveSettings
 		}
 	}
 	recordIdentity(d, m, seen)

@@ -28,6 +28,9 @@ func (n node) stopRolledBack() steps.Result {
 	if n.seen().RunsDefaultEntry() != talos.Yes {
 		memory.DefaultEntry = cmp.Or(memory.DefaultEntry, entryOf(n.NodeUpgrade))
 	}
+	if n.SettingsFrom != "" { // The machine has worked with these on the image that it runs, so their revert is a return.
+		memory.PreviousSettings = n.SettingsFrom
+	}
 	doubt := ""
 	if !n.Confirmed {
 		doubt = "; no result of the install was seen, so it may never have started"
