@@ -99,7 +99,12 @@ func (r renderedMachine) checkInstallerChange(old *schema.TalosCluster, from tal
 	}
 	to := r.Installer
 	install := installation.Next(r.cluster, r.machine, talos.Observation{Installation: installation.Assumed(from)}, to)
-	if losses := install.Losses(); len(losses) > 0 {
+	switch losses := install.Losses(); {
+	case len(losses) == 0:
+	case losses[0].Of == installation.Extensions: // Only the state shows whether this is the revert of an image that has failed.
+		warn("the default installer lacks the extensions of the previous one, so it is installed only as the revert of the machine's " +
+			"last upgrade; to drop them at another time, declare an empty schematic")
+	default:
 		warn(losses[0].Message("judging by its previous installer, the machine"))
 	}
 	if to.Boot.KernelArgs != from.Boot.KernelArgs && !reachGRUB(to) {
