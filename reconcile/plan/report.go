@@ -191,4 +191,6 @@ type Operation struct {
 	// Digest is set if the plan has verified the operation's signature.
 	Digest   string `json:"digest,omitempty"`
 	Sentence string `json:"sentence"`
+	// OnlyWaits is set for a cluster shutdown that has made its calls, and waits for the machines to return.
+	OnlyWaits bool `json:"onlyWaits,omitempty"`
 }

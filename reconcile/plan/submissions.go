@@ -88,8 +88,9 @@ func (c *clusterPlan) describeOperations(in reconcile.Input, f reconcile.Forecas
 		runs = runs && refusal == nil && !op.AcceptedAt.IsZero()
 		wasShutDown := before != nil && before.Phase == statefile.OperationShutDown
 		switch {
-		case runs && wasShutDown && clusterIsOff:
+		case runs && wasShutDown && op.Shutdown != nil:
 			c.addOperation(op, read.Spec, "has shut the cluster down, and only waits until its machines are Ready again")
+			c.out.Operations[len(c.out.Operations)-1].OnlyWaits = true
 		case runs:
 			c.listOperation(in, op, read.Spec)
 		case before != nil && before.Phase != op.Phase && op.Phase == statefile.OperationCompleted:

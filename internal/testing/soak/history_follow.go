@@ -85,7 +85,7 @@ func (w *World) followOperation(ctx context.Context, p *process, c *cluster, op 
 		return nil, err
 	}
 	planned := report.Clusters[0]
-	others := slices.ContainsFunc(planned.Operations, func(o plan.Operation) bool { return o.Name != op.Metadata.Name })
+	others := slices.ContainsFunc(planned.Operations, func(o plan.Operation) bool { return o.Name != op.Metadata.Name && !o.OnlyWaits })
 	if others || len(planned.Terms.InProgress) > 0 {
 		return nil, errMoreThanOperation
 	}

@@ -134,7 +134,8 @@ func (p *OperationPlan) agreement(digests []string) agreement {
 // work of the applied commit counts only if it has begun on a machine, because the run starts none.
 func beyondOperations(target applyTarget, p clusterPlan, digests []string) string {
 	for _, o := range p.Operations {
-		if !slices.Contains(digests, o.Digest) && o.Kind != string(schema.OperationCancel) {
+		makesCalls := o.Kind != string(schema.OperationCancel) && !o.OnlyWaits
+		if makesCalls && !slices.Contains(digests, o.Digest) {
 			return "a run would also advance operation " + o.Name
 		}
 	}
