@@ -111,3 +111,17 @@ func TestShutdown_ReturnLetsARollbackRun(t *testing.T) {
 		require.True(s.t, s.until(10*time.Minute, func() bool { return len(s.having(model.SettingStopsBoot)) == 0 }))
 	})
 }
+
+func TestShutdown_AgainWhileTheAgentIsOff(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.hostAgent()
+		first, _ := s.submitShutdown(time.Hour)
+		s.timeUntilOff()
+		second := s.sign(s.cluster.c, shutdownBody(s.cluster), true, time.Hour)
+		require.Regexp(s.t, "the cluster is shut down by "+first, s.planOfOperation(second).Blockers)
+		s.powerUpAll()
+		s.awaitOperation(first, statefile.OperationCompleted)
+		require.Empty(s.t, s.planOfOperation(second).Blockers)
+	}, withInbox)
+}

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
 )
 
@@ -81,6 +82,16 @@ func describeClusterShutdown(d *description) {
 	if storage {
 		d.warn("first stop the workloads that use Longhorn or Ceph volumes; 'kubectl get volumeattachments' lists those in use")
 	}
+}
+
+// whileOff describes an operation for a cluster that was last seen off. An agent in that cluster cannot
+// refuse it, and would run it when the power returns.
+func (d *description) whileOff(shutdown *statefile.OperationState) {
+	if d.state.AgentOn != "" {
+		d.blockedBy(shutdown)
+		return
+	}
+	d.warn("the cluster was shut down by %s, so the operation is refused unless a machine has restarted", shutdown.Name)
 }
 
 // shutdownSize is what the duration of a cluster shutdown depends on. The counts omit the agent's machine.

@@ -166,7 +166,7 @@ func (d *description) others() {
 		break
 	}
 	if len(d.plan.Blockers) == 0 && d.state.ShutdownStage() == statefile.ShutdownOff {
-		d.warn("the cluster was shut down by %s, so the operation is refused unless a machine has restarted", core.ShuttingDown(d.state).Name)
+		d.whileOff(core.ShuttingDown(d.state))
 	}
 	for _, other := range d.state.Operations {
 		if other.Phase == statefile.OperationPending && work.NeedsLock() && activity.Disruptive(other) {
