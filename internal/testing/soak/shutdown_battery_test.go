@@ -217,3 +217,38 @@ func TestShutdown_PassesAPausedOperation(t *testing.T) {
 		s.timeUntilOff()
 	}, withInbox)
 }
+
+func TestShutdown_PassesAnOperationOnAPausedMachine(t *testing.T) {
+	t.Parallel()
+	for name, sign := range map[string]func(*scenario) string{
+		"reboot": func(s *scenario) string { return s.signAction("reboot", "w-1", "") },
+		"upgrade": func(s *scenario) string {
+			s.cluster.reboots = "manual"
+			upgradeTalos(s)
+			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", ""), statefile.OperationCompleted)
+			return s.signUpgrade(s.cluster, "w-1", "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 2, func(s *scenario) {
+				release := s.holdDrain("w-1")
+				held := sign(s)
+				s.await("the drain", func(*statefile.State) bool { return s.machine("w-1").Node.Unschedulable })
+				s.cluster.paused = "w-1"
+				s.push("pause")
+				s.awaitStatus("w-1", "^Paused")
+				shutdown, planned := s.submitShutdown(30 * time.Minute)
+				require.Less(s.t, s.timeUntilOff("w-1"), planned)
+				s.awaitOperation(shutdown, statefile.OperationShutDown)
+
+				release()
+				s.powerUpAll()
+				s.awaitOperation(shutdown, statefile.OperationCompleted)
+				s.cluster.paused = ""
+				s.control(s.cluster, s.awaitOperation(held, statefile.OperationPaused), true, "")
+				s.awaitOperation(held, statefile.OperationCompleted)
+			}, withInbox)
+		})
+	}
+}

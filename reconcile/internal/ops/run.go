@@ -220,7 +220,7 @@ func advance(d *steps.Decision, op *statefile.OperationState) {
 		return
 	}
 	if why := targetPaused(d, spec); why != diag.None {
-		op.SetMessage(named(d.Next, op, why))
+		awaitPausedTarget(d, op, why)
 		return
 	}
 	if AwaitsCancel(d.Next, op) {

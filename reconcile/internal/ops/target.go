@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/reuse"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -27,6 +28,17 @@ func targetPaused(d *steps.Decision, spec schema.OperationSpec) diag.Message {
 		}
 	}
 	return diag.None
+}
+
+// awaitPausedTarget holds an operation whose machine is paused. That wait has no limit, so the
+// operation gives up the cluster lock for a cluster shutdown.
+func awaitPausedTarget(d *steps.Decision, op *statefile.OperationState, why diag.Message) {
+	shutdown := core.QueuedShutdown(d.Next)
+	if shutdown == nil || core.LockOwner(d.Next) != op {
+		op.SetMessage(named(d.Next, op, why))
+		return
+	}
+	Pause(d, op, diag.Newf("it gave way to the cluster shutdown %s, because %s", shutdown.Name, why.Cause()).With(core.Unpause.Then(remedy.Resume)))
 }
 
 // CheckTarget checks that the machine in the applied revision is the one that the signer saw.
