@@ -125,3 +125,18 @@ func TestShutdown_AgainWhileTheAgentIsOff(t *testing.T) {
 		require.Empty(s.t, s.planOfOperation(second).Blockers)
 	}, withInbox)
 }
+
+func TestShutdown_EndsWhenOnlyASkippedMachineReturns(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.power(false, "cp-1")
+		shutdown := s.signClusterShutdown(s.cluster)
+		s.awaitOperation(shutdown, statefile.OperationShutDown)
+		s.power(true, "cp-1")
+		s.awaitStep(shutdown, statefile.ShutdownReturning)
+		s.signBackup()
+		s.awaitOperation("op-2", statefile.OperationCompleted)
+		require.Contains(s.t, s.awaitOperation(shutdown, statefile.OperationCompleted).Message, "w-1 is not back")
+	}, withBackups)
+}

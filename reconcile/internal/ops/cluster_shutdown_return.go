@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/diag"
@@ -62,7 +63,7 @@ func (c clusterShutdown) awaitReturn() move {
 		}
 		stopped++
 	}
-	if back == 0 {
+	if back == 0 && !c.etcdHasRestarted() {
 		return move{Step: statefile.ShutdownOff, rest: diag.New(offMessage(c.ClusterShutdown))}
 	}
 	for _, m := range c.Machines {
@@ -78,6 +79,12 @@ func (c clusterShutdown) awaitReturn() move {
 		return move{Step: statefile.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted, but %s", count, c.Etcd.DescribeAlarms())}
 	}
 	return move{Step: statefile.ShutdownReturning, Done: diag.Newf("the cluster is back: %s restarted and Ready, and %s", count, core.CountMembers(c.Etcd))}
+}
+
+// etcdHasRestarted reports whether etcd responds after a machine has restarted. Control planes that
+// lost their power before their call can start by themselves, while the machines that were shut down stay off.
+func (c clusterShutdown) etcdHasRestarted() bool {
+	return c.Etcd.Known && slices.ContainsFunc(c.Machines, func(m statefile.ShutdownMachine) bool { return c.newBoot(&m) })
 }
 
 // awaitRest waits for the machines that are not back or not healthy. After the return timeout, they
