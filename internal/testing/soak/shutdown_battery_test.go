@@ -252,3 +252,29 @@ func TestShutdown_PassesAnOperationOnAPausedMachine(t *testing.T) {
 		})
 	}
 }
+
+func TestShutdown_LosesItsMachinesDuringTheSnapshot(t *testing.T) {
+	t.Parallel()
+	interrupt := func(trouble func(*scenario), want statefile.OperationPhase, calls ...string) {
+		play(t, 1, 0, func(s *scenario) {
+			s.awaitFirstSnapshot()
+			s.locked(func() { s.w.bucketSilent = true })
+			name, _ := s.submitShutdown(30 * time.Minute)
+			s.awaitStep(name, "snapshot")
+			s.sleep(time.Minute)
+			trouble(s)
+			s.awaitOperation(name, want)
+			require.Equal(s.t, calls, s.calls("shutdown"))
+		}, withBackups, withInbox)
+	}
+	interrupt(func(s *scenario) {
+		s.locked(func() { s.hosts[0].link(s.machine("cp-1").IP).mode = "refused" })
+		s.sleep(20 * time.Second)
+		s.locked(func() { s.hosts[0].link(s.machine("cp-1").IP).mode = "" })
+	}, statefile.OperationShutDown, "cp-1")
+	interrupt(func(s *scenario) {
+		s.power(false, "cp-1")
+		s.sleep(20 * time.Second)
+		s.power(true, "cp-1")
+	}, statefile.OperationCancelled)
+}

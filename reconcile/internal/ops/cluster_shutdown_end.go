@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/internal/diag"
@@ -48,10 +49,19 @@ func obsoleteShutdown(in *core.Input, s *statefile.State, op *statefile.Operatio
 	if hasExpired(op, now) {
 		return expiredShutdown(op), operation.Expired
 	}
-	if len(stoppable(in, s)) == 0 {
+	if len(stoppable(in, s)) == 0 && !knowsBoots(op) {
 		return diag.New("no machine was shut down, because each is unreachable, paused or not configured"), refusedNothingToDo
 	}
 	return diag.None, ""
+}
+
+// knowsBoots reports whether a running shutdown has recorded a boot. It can then outlast a network
+// failure, because it would notice a restart.
+func knowsBoots(op *statefile.OperationState) bool {
+	if op.Phase != statefile.OperationRunning || op.Shutdown == nil {
+		return false
+	}
+	return slices.ContainsFunc(op.Shutdown.Machines, func(m statefile.ShutdownMachine) bool { return m.BootID != "" })
 }
 
 func expiredShutdown(op *statefile.OperationState) diag.Message {
