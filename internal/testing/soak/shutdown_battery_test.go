@@ -278,3 +278,17 @@ func TestShutdown_LosesItsMachinesDuringTheSnapshot(t *testing.T) {
 		s.power(true, "cp-1")
 	}, statefile.OperationCancelled)
 }
+
+func TestShutdown_ThatPausedEndsOnceExpiredAndAllRun(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.locked(func() { s.machine("w-2").Inject(model.Fault{Method: model.AnySequence, Kind: model.DropEffect}) })
+		name := s.sign(s.cluster.c, shutdownBody(s.cluster), true, 10*time.Minute)
+		s.push(name)
+		s.sleep(30 * time.Minute)
+		s.awaitOperation(name, statefile.OperationPaused) // It can be resumed while w-1 is off.
+		s.power(true, "w-1")
+		require.Contains(s.t, s.awaitOperation(name, statefile.OperationCancelled).Message, "it expired")
+		s.awaitReady()
+	})
+}

@@ -34,7 +34,7 @@ func endObsoleteShutdowns(d *steps.Decision) {
 }
 
 // obsoleteShutdown returns why a running or paused cluster shutdown must end, or diag.None. The
-// refusal is empty if the operation has stopped a machine, or its machines have restarted.
+// refusal is empty if the operation has sent a call, or its machines have restarted.
 func obsoleteShutdown(in *core.Input, s *statefile.State, op *statefile.OperationState, now time.Time) (diag.Message, operation.Reason) {
 	started := op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationPaused
 	if !core.IsClusterShutdown(op) || !started || s.Intent != nil && s.Intent.Operation == op.Digest {
@@ -42,6 +42,9 @@ func obsoleteShutdown(in *core.Input, s *statefile.State, op *statefile.Operatio
 	}
 	if powerHasReturned(in, op) {
 		return diag.New("the machines restarted before the shutdown had finished, so it stops no more of them"), ""
+	}
+	if sentCalls(op) && op.Phase == statefile.OperationPaused && hasExpired(op, now) && noneIsStopped(in, op) {
+		return diag.Newf("it expired at %s, and every machine that it asked to shut down is running", op.ExpiresAt.Format(time.RFC3339)), ""
 	}
 	if sentCalls(op) {
 		return diag.None, ""
@@ -66,6 +69,14 @@ func knowsBoots(op *statefile.OperationState) bool {
 
 func expiredShutdown(op *statefile.OperationState) diag.Message {
 	return diag.Newf("it expired at %s before it had stopped a machine", op.ExpiresAt.Format(time.RFC3339))
+}
+
+// noneIsStopped reports whether every machine that was sent its call has ignored it, or has restarted.
+func noneIsStopped(in *core.Input, op *statefile.OperationState) bool {
+	return op.Shutdown != nil && !slices.ContainsFunc(op.Shutdown.Machines, func(m statefile.ShutdownMachine) bool {
+		seen, responds := in.Observed(m.Name)
+		return m.Sent && (!responds || steps.GoingDown(seen.Stage))
+	})
 }
 
 // powerHasReturned reports whether a shutdown was interrupted, and every machine that responds has restarted since.
