@@ -44,18 +44,6 @@ func TestRotation_PausedAdmitsShutdown(t *testing.T) {
 	}
 }
 
-func TestRotation_RunningPrecedesShutdown(t *testing.T) {
-	t.Parallel()
-	play(t, 1, 1, func(s *scenario) {
-		name := s.signRotation(s.cluster, talos.AuthorityKubernetes)
-		s.awaitTurn(statefile.RotationAccept, "cp-1")
-		shutdown := s.signClusterShutdown(s.cluster)
-		s.awaitOperation(shutdown, statefile.OperationPending)
-		s.awaitOperation(shutdown, statefile.OperationRunning)
-		require.Equal(s.t, statefile.OperationCompleted, s.state().Operations[0].Phase, name)
-	})
-}
-
 // A rotation cannot pause while the API servers switch, so a dead control plane leaves it running.
 func TestRotation_StalledAdmitsShutdown(t *testing.T) {
 	t.Parallel()

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // These tests are about a shutdown on battery, which no optional work may delay for long.
@@ -291,4 +292,30 @@ func TestShutdown_ThatPausedEndsOnceExpiredAndAllRun(t *testing.T) {
 		require.Contains(s.t, s.awaitOperation(name, statefile.OperationCancelled).Message, "it expired")
 		s.awaitReady()
 	})
+}
+
+func TestShutdown_DoesNotWaitForARotation(t *testing.T) {
+	t.Parallel()
+	for _, authority := range []talos.Authority{talos.AuthorityTalos, talos.AuthorityKubernetes} {
+		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
+			t.Run(string(authority)+" "+string(phase), func(t *testing.T) {
+				t.Parallel()
+				play(t, 3, 2, func(s *scenario) {
+					s.awaitFirstSnapshot()
+					rotation := s.signRotation(s.cluster, authority)
+					s.awaitTurn(phase, "cp-1")
+					s.locked(func() { s.w.bucketSilent = true })
+					shutdown, planned := s.submitShutdown(30 * time.Minute)
+					require.Less(s.t, s.timeUntilOff(), planned)
+					s.awaitOperation(shutdown, statefile.OperationShutDown)
+
+					s.locked(func() { s.w.bucketSilent = false })
+					s.powerUpAll()
+					require.Contains(s.t, s.awaitOperation(shutdown, statefile.OperationCompleted).Message, "restarted and Ready")
+					s.control(s.cluster, s.awaitOperation(rotation, statefile.OperationPaused), true, "")
+					s.awaitOperation(rotation, statefile.OperationCompleted)
+				}, withBackups, withInbox)
+			})
+		}
+	}
 }

@@ -60,12 +60,15 @@ func pauseRequest(d *steps.Decision, op *statefile.OperationState) *statefile.Op
 }
 
 // nextUnlessPaused returns the procedure's next move, or one that leads to a pause: a signed
-// one, or that of a node operation that has failed.
+// one, that of a node operation that has failed, or that of a rotation for a cluster shutdown.
 func (s Situation) nextUnlessPaused(proc Procedure) move {
 	request := pauseRequest(s.Decision, s.Op)
+	shutdown := core.QueuedShutdown(s.Next)
 	switch {
 	case s.Op.FailureReason != "" && s.Spec.Node != nil:
 		return s.failing(s.Spec.Node.MachineRef.Name)
+	case shutdown != nil && s.Op.FailureReason == "" && s.Spec.Kind == schema.OperationCARotation && betweenMachines(s):
+		return s.fail(s.Op.Target, diag.Newf("it gave way to the cluster shutdown %s", shutdown.Name).With(remedy.Resume))
 	case request == nil || s.Op.FailureReason != "":
 		return proc.next(s)
 	case proc.pausable != nil && !proc.pausable(s):
