@@ -72,7 +72,7 @@ func TestRemedy_UpgradeWaitsForAnotherMember(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageFailsInstall)
 		s.bump("v1.13.7", "v1.36.2")
-		s.awaitCluster("retry with 'ichor node upgrade cp-2 --cluster prod'")
+		s.awaitCluster("to try again, .*'ichor node upgrade cp-2 --cluster prod'")
 		s.die("cp-3")
 		s.awaitStatus("cp-2", `'ichor node upgrade cp-2 --cluster prod' \(once etcd on cp-3 is healthy\)`)
 	})
@@ -110,7 +110,7 @@ func TestRemedy_UpgradeWaitsForAConfigChange(t *testing.T) {
 	play(t, 1, 2, func(s *scenario) {
 		s.breakImage(":v1.13.7", model.ImageFailsInstall)
 		s.bump("v1.13.7", "v1.36.2")
-		s.awaitCluster("retry with 'ichor node upgrade cp-1 --cluster prod'")
+		s.awaitCluster("to try again, .*'ichor node upgrade cp-1 --cluster prod'")
 		s.commit(sysctl("first")) // Talos shows a stored config only once one was applied in this boot.
 		s.sleep(3 * time.Minute)
 		s.commit(sysctl("good"))

@@ -220,3 +220,15 @@ func TestBootEntry_RollbackOnGRUBWaitsForTheConsole(t *testing.T) {
 		s.awaitUpgraded()
 	})
 }
+
+func TestBootEntry_PowerCutAdvisesTheConsole(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.failBootWithConfig()
+		s.commitVersion("v1.13.6", "")
+		s.sleep(10 * time.Minute)
+		s.atConsole("cp-1", (*model.Machine).PowerCycle)
+		s.sleep(10 * time.Minute)
+		require.Regexp(s.t, "^check the console of cp-1", s.read().Problems[0].Remedy)
+	}, withSDBoot)
+}

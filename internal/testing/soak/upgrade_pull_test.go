@@ -96,6 +96,7 @@ func TestFailedPull_ConfigOfAFallbackIsNoReturn(t *testing.T) {
 		s.sleep(5 * time.Minute)
 		s.commitVersion("v1.13.6", "")
 		s.awaitReady()
+		s.sleep(30 * time.Minute)
 
 		s.breakImage(":v1.13.8", model.ImageMissing)
 		s.commitVersion("v1.13.8", fileWith("soak.new"))

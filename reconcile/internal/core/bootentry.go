@@ -96,11 +96,12 @@ func CheckConsole(name string) remedy.Remedy {
 	return remedy.Do("check the console of %s, and if its new system does not boot, select the previous one in the boot menu", name)
 }
 
-// ConsoleAfterUpgrade returns CheckConsole for a silent machine whose upgrade has stopped or ended in its boot, or no remedy.
+// ConsoleAfterUpgrade returns CheckConsole for a silent machine that may have started a broken system, or no remedy.
 func ConsoleAfterUpgrade(s *statefile.State, name string) remedy.Remedy {
 	n := FlightOf(s, name).Node
 	stoppedInBoot := n != nil && n.Phase == UpgradeReboot && n.Stopped != ""
-	if !stoppedInBoot && s.Machines[name].FailedEntry == nil {
+	suspect := s.Machines[name].FailedEntry != nil || FindCondition(s.Machines[name], ConditionBootEntryUnknown) != nil
+	if !stoppedInBoot && !suspect {
 		return remedy.Remedy{}
 	}
 	return CheckConsole(name)

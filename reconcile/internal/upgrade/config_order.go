@@ -113,8 +113,8 @@ func awaitsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	if !bootsWithImage(d, name) {
 		return diag.None
 	}
-	if mayRepairWorkloads(d, name) {
-		return diag.None // The upgrade waits for the hold that this config may end.
+	if mayRepairWorkloads(d, name) || core.FlightOf(d.Next, name).Component != nil {
+		return diag.None // The install waits for a hold or a Kubernetes step, which this config may end.
 	}
 	alone := keepImage(d.Next.Machines[name])
 	postponed := admit.Postponement(d, admit.Talos) != diag.None && core.FlightOf(d.Next, name).Node == nil
