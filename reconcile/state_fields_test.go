@@ -60,7 +60,7 @@ var unredacted = map[string]string{
 	"NodeMetadata": "Owned",
 	"NodeUpgrade":  "Machine Image Version Schematic Pulled Config ConfigFrom SettingsFrom Operation Phase BootID DrainSettings Reason",
 	"OperationState": "Name Digest Kind Action Target Snapshot Source File Data Signature Signer Phase Step Refusal OnceNonce BootID " +
-		"Member Undo WayOut",
+		"Member Undo WayOut QueuedBoots",
 	"OperationStep":    "Name",
 	"PendingEvent":     "Nonce",
 	"RefusedRevision":  "Commit",

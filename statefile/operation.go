@@ -145,6 +145,9 @@ type OperationState struct {
 	Reinstall bool `json:"reinstall,omitempty"`
 	// Shutdown is the progress of a cluster shutdown. It is cleared when the operation ends.
 	Shutdown *ClusterShutdown `json:"shutdown,omitempty"`
+	// QueuedBoots has the boot IDs, by machine, from when a cluster shutdown began to wait for other work.
+	// It omits the machines of that work. The map is replaced, and never changed.
+	QueuedBoots map[string]string `json:"queuedBoots,omitempty"`
 }
 
 // lockHolder is the holder of the cluster lock while the operation has it.

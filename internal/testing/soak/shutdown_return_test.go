@@ -140,3 +140,36 @@ func TestShutdown_EndsWhenOnlyASkippedMachineReturns(t *testing.T) {
 		require.Contains(s.t, s.awaitOperation(shutdown, statefile.OperationCompleted).Message, "w-1 is not back")
 	}, withBackups)
 }
+
+func TestShutdown_QueuedOneEndsWhenThePowerReturns(t *testing.T) {
+	t.Parallel()
+	for cut, want := range map[bool]statefile.OperationPhase{true: statefile.OperationCancelled, false: statefile.OperationShutDown} {
+		play(t, 1, 2, func(s *scenario) {
+			s.slowInstaller("w-1")
+			upgradeTalos(s)
+			s.awaitCallTo("install", "w-1")
+			name, _ := s.submitShutdown(30 * time.Minute)
+			s.awaitOperation(name, statefile.OperationPending)
+			if cut {
+				s.power(false, "cp-1", "w-1", "w-2")
+				s.sleep(3 * time.Minute)
+				s.power(true, "cp-1", "w-1", "w-2")
+			}
+			s.awaitOperation(name, want)
+			require.Equal(s.t, cut, len(s.calls("shutdown")) == 0)
+		}, withInbox)
+	}
+}
+
+func TestShutdown_AgainForAControlPlaneThatWasPaused(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.cluster.paused = "cp-1"
+		s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationShutDown)
+		s.cluster.paused = ""
+		s.signClusterShutdown(s.cluster)
+		s.sleep(time.Hour)
+		require.Empty(s.t, s.powered())
+	}, withBackups)
+}

@@ -126,8 +126,9 @@ func (z shutdownSize) durations(t core.Timing) (longest, limit time.Duration) {
 // shutdownDuration states how long a battery must last.
 func (d *description) shutdownDuration(t core.Timing, size shutdownSize) {
 	longest, limit := size.durations(t)
-	d.step("this takes at most %s, after any reboot or config change in progress; if a machine needs over %s to power off, it can take %s or pause",
-		core.FormatDuration(longest), core.FormatDuration(powerOffTime), core.FormatDuration(limit))
+	d.step("this takes at most %s, after any install or config change in progress; a machine that does not return from its reboot adds %s; "+
+		"if a machine needs over %s to power off, it can take %s or pause",
+		core.FormatDuration(longest), core.FormatDuration(t.Return), core.FormatDuration(powerOffTime), core.FormatDuration(limit))
 	if life := d.spec.ExpiresAt.Sub(d.spec.CreatedAt); life < t.Inbox+snapshotLimit(t)+t.Silent {
 		d.warn("it ends if it has stopped no machine within %s; an unreachable machine delays the first by %s", core.FormatDuration(life), core.FormatDuration(t.Silent))
 	}

@@ -17,7 +17,7 @@ import (
 
 func hasExpired(op *statefile.OperationState, now time.Time) bool { return !now.Before(op.ExpiresAt) }
 
-// endObsoleteShutdowns ends the started cluster shutdowns that must not continue.
+// endObsoleteShutdowns ends the cluster shutdowns that must not continue.
 func endObsoleteShutdowns(d *steps.Decision) {
 	for _, op := range d.Next.Operations {
 		why, refusal := obsoleteShutdown(d.In, d.Next, op, operationTime(d))
@@ -30,12 +30,44 @@ func endObsoleteShutdowns(d *steps.Decision) {
 		default:
 			finish(d, op, statefile.OperationCancelled, why)
 		}
+		if op.Phase != statefile.OperationPending {
+			op.QueuedBoots = nil
+		}
 	}
 }
 
-// obsoleteShutdown returns why a running or paused cluster shutdown must end, or diag.None. The
+// recordQueuedBoots lets a shutdown that waits for other work notice a power cut. That work may restart its own machines.
+func recordQueuedBoots(s *statefile.State, op *statefile.OperationState) {
+	if op.QueuedBoots != nil {
+		return
+	}
+	boots := map[string]string{}
+	for name, memory := range s.Machines {
+		if memory.BootID != "" && !steps.BeingChanged(s, name) {
+			boots[name] = memory.BootID
+		}
+	}
+	op.QueuedBoots = boots
+}
+
+// restartedWhileQueued reports whether every recorded machine that responds has restarted, and there is one.
+func restartedWhileQueued(in *core.Input, op *statefile.OperationState) (restarted bool) {
+	for name, boot := range op.QueuedBoots {
+		seen, _ := in.Observed(name)
+		if seen.BootID == boot {
+			return false
+		}
+		restarted = restarted || seen.BootID != ""
+	}
+	return restarted
+}
+
+// obsoleteShutdown returns why a cluster shutdown must end, or diag.None. The
 // refusal is empty if the operation has sent a call, or its machines have restarted.
 func obsoleteShutdown(in *core.Input, s *statefile.State, op *statefile.OperationState, now time.Time) (diag.Message, operation.Reason) {
+	if op.Phase == statefile.OperationPending && restartedWhileQueued(in, op) {
+		return diag.New("the machines restarted while the shutdown waited for other work, so it stops none of them"), ""
+	}
 	started := op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationPaused
 	if !core.IsClusterShutdown(op) || !started || s.Intent != nil && s.Intent.Operation == op.Digest {
 		return diag.None, ""
@@ -129,7 +161,7 @@ func supersedeShutdowns(s Situation) {
 // declineWhileOff refuses an operation while the cluster is shut down. A second shutdown that waited
 // instead would run as soon as the power returns.
 func declineWhileOff(s Situation) diag.Message {
-	if s.Next.ShutdownStage() != statefile.ShutdownOff {
+	if s.Next.ShutdownStage() != statefile.ShutdownOff || s.Etcd.Known { // A paused control plane stays on.
 		return diag.None
 	}
 	return diag.Newf("the cluster is shut down by %s", core.ShuttingDown(s.Next).Name).With(remedy.Do("power it on"))

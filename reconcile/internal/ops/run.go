@@ -185,6 +185,7 @@ func queue(d *steps.Decision, op *statefile.OperationState, spec schema.Operatio
 	}
 	if spec.Shutdown != nil {
 		d.SkipsDrain = slices.AppendSeq(d.SkipsDrain, maps.Keys(d.Next.Machines))
+		recordQueuedBoots(d.Next, op)
 	}
 }
 
