@@ -161,7 +161,11 @@ func (t *tender) finish(ctx context.Context) error {
 	now := t.time()
 	t.finishAt = now.Add(finishAgain)
 	t.saw(now, backup.Contents{}, err)
-	if now.Sub(a.At) < finishLimit {
+	if t.finishFailed.Before(a.At) {
+		t.finishFailed = now
+	}
+	// An attempt that an earlier process has left is old at once, and must survive one error.
+	if now.Sub(a.At) < finishLimit || now.Sub(t.finishFailed) < 2*finishAgain {
 		return t.write(ctx, nil)
 	}
 	// The object is not deleted, because it may be the newest copy of the data.

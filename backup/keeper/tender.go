@@ -47,6 +47,8 @@ type tender struct {
 	looked   *schema.TalosEtcdBackup // what was looked at
 	proved   string                  // the key of the place that was tried with a throw-away object
 	finishAt time.Time
+	// finishFailed is when this process first failed to finish the latest attempt.
+	finishFailed time.Time
 	// replaced is as in facts. retaking is set if the next attempt repeats an interrupted one.
 	replaced time.Time
 	retaking bool

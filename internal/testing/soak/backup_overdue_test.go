@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -56,4 +57,38 @@ func TestBackups_AreNotOverdueWhileTheClusterIsOff(t *testing.T) {
 		_, text := s.notices(10 * time.Minute)
 		require.NotContains(s.t, text, "overdue")
 	}, withBackups)
+}
+
+func TestBackups_OldAttemptOutlastsOneError(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.locked(func() { s.w.indexStuck = true })
+		var name string
+		s.await("a stored snapshot", func(state *statefile.State) bool {
+			a := state.Backups[backupName].Attempt
+			if a == nil || a.Problem == "" {
+				return false
+			}
+			name = a.Snapshot.Name
+			return true
+		})
+		back := time.Now().Add(time.Hour)
+		s.w.foreground = func(ctx context.Context, next *process) {
+			select {
+			case <-time.After(time.Until(back)):
+				_ = next.agent.Run(ctx)
+			case <-ctx.Done():
+			}
+		}
+		s.hosts[0].process.stop()
+		s.sleep(time.Hour + 45*time.Second)
+		s.locked(func() { s.w.indexStuck = false })
+		s.sleep(5 * time.Minute)
+		var listed []string
+		for _, snapshot := range s.snapshotList() {
+			listed = append(listed, snapshot.Name)
+		}
+		require.Contains(s.t, listed, name)
+	}, withBackups, unreported)
 }
