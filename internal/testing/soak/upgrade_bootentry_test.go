@@ -29,8 +29,8 @@ func (s *scenario) atConsole(name string, act func(*model.Machine)) {
 
 // commitVersion commits a Talos version together with a patch for all machines.
 func (s *scenario) commitVersion(version, patch string) {
-	s.fleet.bad["clusters/prod/all.yaml"] = patch
-	s.bump(version, "v1.36.2")
+	s.cluster.versions = versions{version, "v1.36.2"}
+	s.commit(patch)
 }
 
 // failBootWithConfig leaves cp-1 on its old image with the new config, and the broken image as its default entry.

@@ -30,14 +30,16 @@ func endObsoleteShutdowns(d *steps.Decision) {
 		default:
 			finish(d, op, statefile.OperationCancelled, why)
 		}
-		if op.Phase != statefile.OperationPending {
-			op.QueuedBoots = nil
-		}
+		trackQueuedBoots(d.Next, op)
 	}
 }
 
-// recordQueuedBoots lets a shutdown that waits for other work notice a power cut. That work may restart its own machines.
-func recordQueuedBoots(s *statefile.State, op *statefile.OperationState) {
+// trackQueuedBoots lets a shutdown that waits for other work notice a power cut. That work may restart its own machines.
+func trackQueuedBoots(s *statefile.State, op *statefile.OperationState) {
+	if !core.IsClusterShutdown(op) || op.Phase != statefile.OperationPending {
+		op.QueuedBoots = nil
+		return
+	}
 	if op.QueuedBoots != nil {
 		return
 	}

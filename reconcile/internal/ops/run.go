@@ -146,6 +146,7 @@ func cannotVerify(d *steps.Decision) diag.Message {
 func begin(d *steps.Decision, op *statefile.OperationState) {
 	op.Phase = statefile.OperationRunning
 	op.StartedAt = operationTime(d)
+	op.QueuedBoots = nil
 	op.SetMessage(diag.New("starting"))
 	if op.OnceNonce == "" {
 		op.OnceNonce = d.In.Operations.Nonce + "-" + core.Short(op.Digest)
@@ -185,7 +186,6 @@ func queue(d *steps.Decision, op *statefile.OperationState, spec schema.Operatio
 	}
 	if spec.Shutdown != nil {
 		d.SkipsDrain = slices.AppendSeq(d.SkipsDrain, maps.Keys(d.Next.Machines))
-		recordQueuedBoots(d.Next, op)
 	}
 }
 
