@@ -146,7 +146,7 @@ type OperationState struct {
 	// Shutdown is the progress of a cluster shutdown. It is cleared when the operation ends.
 	Shutdown *ClusterShutdown `json:"shutdown,omitempty"`
 	// QueuedBoots has the boot IDs, by machine, from when a cluster shutdown began to wait for other work.
-	// It omits the machines of that work. The map is replaced, and never changed.
+	// It omits the machines of that work.
 	QueuedBoots map[string]string `json:"queuedBoots,omitempty"`
 }
 

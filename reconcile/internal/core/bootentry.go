@@ -53,7 +53,10 @@ func BootEntryDoubt(in *Input, name string, memory *statefile.MachineState, seen
 		if !RunsReady(seen) {
 			doubt = doubt.With(remedy.Do("select the other entry there, and press d unless it is the default").When("if the running system is the broken one"))
 		}
-		return doubt.With(Reboot(name).When("to start the default entry anyway"))
+		if entry := memory.DefaultEntry; entry == nil || *entry == (statefile.BootEntry{}) { // No install of Ichor has failed.
+			doubt = doubt.With(Reboot(name).When("to start the default entry anyway"))
+		}
+		return doubt
 	}
 	cause := "the machine returned to its previous system, and its next reboot may start the other one"
 	if memory.DefaultEntry.Incomplete {

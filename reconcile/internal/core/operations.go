@@ -107,6 +107,7 @@ func cloneOperations(list []*statefile.OperationState) []*statefile.OperationSta
 		one.Shutdown = cloneShutdown(op.Shutdown)
 		one.Steps = append([]statefile.OperationStep(nil), op.Steps...)
 		one.Sent = maps.Clone(op.Sent)
+		one.QueuedBoots = maps.Clone(op.QueuedBoots)
 		copied[n] = &one
 	}
 	return copied
