@@ -21,6 +21,8 @@ type features struct {
 	images bool
 	// cloud runs the machines on nocloud, with the installer for it.
 	cloud bool
+	// sdBoot gives the first machines systemd-boot. Those that join later have GRUB.
+	sdBoot bool
 	// busy adds plugins on every Node, and workloads that are pinned, broken, autoscaled, flapping or often deployed.
 	busy bool
 	// calm leaves out the faults that are not aimed at work, so that they explain no failure.
@@ -41,6 +43,7 @@ func (w *World) drawFeatures(options Options) features {
 	f := features{waves: options.Parallel || one("waves", 2), zones: one("zones", 2), budgets: one("budgets", 2), windows: one("windows", 5)}
 	f.busy = options.FaultFree || options.Busy || one("busy", 2)
 	f.cloud = one("cloud", 3)
+	f.sdBoot = one("sd-boot", 2)
 	if !options.FaultFree { // These make Ichor wait for a person, or need their own events.
 		f.taints, f.freezes, f.promotion, f.apply, f.calm = one("taints", 3), one("freezes", 2), one("promotion", 6), one("apply", 6), one("calm", 3)
 		f.encrypted, f.images = one("encrypted", 5), one("images", 3) && !options.Observe
@@ -52,7 +55,8 @@ func (w *World) drawFeatures(options Options) features {
 
 func (f *features) byName() map[string]*bool {
 	return map[string]*bool{"waves": &f.waves, "zones": &f.zones, "taints": &f.taints, "budgets": &f.budgets, "windows": &f.windows,
-		"freezes": &f.freezes, "promotion": &f.promotion, "apply": &f.apply, "calm": &f.calm, "encrypted": &f.encrypted, "busy": &f.busy, "images": &f.images, "cloud": &f.cloud}
+		"freezes": &f.freezes, "promotion": &f.promotion, "apply": &f.apply, "calm": &f.calm, "encrypted": &f.encrypted, "busy": &f.busy, "images": &f.images, "cloud": &f.cloud,
+		"sd-boot": &f.sdBoot}
 }
 
 func (f *features) names() (names []string) {
@@ -116,6 +120,9 @@ func (r *run) configure(c *wantedCluster) {
 	if f.windows {
 		c.reboots = "window"
 		c.addRollout(fmt.Sprintf("windows: [{schedule: '*/%.0f * * * *', duration: %.0fm}]", windowPeriod.Minutes(), windowLength.Minutes()))
+	}
+	for _, m := range c.c.Machines {
+		m.SDBoot = f.sdBoot
 	}
 	if f.cloud && !c.reference { // The reference cluster declares its own installer.
 		c.runOn("nocloud")
