@@ -33,7 +33,7 @@ const (
 	longestWait = 90 * time.Minute
 	// longestDay ends a day whose status alternates.
 	longestDay = 12 * time.Hour
-	// mostRemedies is how many the user follows, apart from waiting.
+	// mostRemedies is how many the user follows, apart from waiting. Each further machine whose boot fails adds as many.
 	mostRemedies = 6
 )
 
@@ -155,7 +155,8 @@ func (d *day) followRemedies() {
 			continue
 		}
 		followed++
-		if followed > mostRemedies {
+		failedBoots := d.machinesThat(func(m *model.Machine) bool { return m.FailedBoots > 0 })
+		if followed > mostRemedies*max(1, len(failedBoots)) {
 			d.failf(endlessRemedies, "%s", problem)
 		}
 		d.try(problem, first)

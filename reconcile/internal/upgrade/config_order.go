@@ -113,7 +113,7 @@ func awaitsImage(d *steps.Decision, name string, seen core.Seen) diag.Message {
 	if !bootsWithImage(d, name) {
 		return diag.None
 	}
-	if mayRepairWorkloads(d, name) || core.FlightOf(d.Next, name).Component != nil {
+	if mayEndReportedHold(d, name) || core.FlightOf(d.Next, name).Component != nil {
 		return diag.None // The install waits for a hold or a Kubernetes step, which this config may end.
 	}
 	alone := keepImage(d.Next.Machines[name])
@@ -177,6 +177,12 @@ func followsKubernetes(d *steps.Decision, name string, seen core.Seen) diag.Mess
 		return diag.None
 	}
 	return diag.New("it follows the Kubernetes upgrade").With(remedy.Edit("declare the version that the machine runs").When("to apply it first"))
+}
+
+// mayEndReportedHold ignores pods that have only just failed, because they may be starting after a boot.
+func mayEndReportedHold(d *steps.Decision, name string) bool {
+	reported := slices.ContainsFunc(trial.Holding(d.Next.Trial), func(f statefile.Finding) bool { return f.Phase.Reported() })
+	return reported && mayRepairWorkloads(d, name)
 }
 
 func mayRepairWorkloads(d *steps.Decision, name string) bool {
