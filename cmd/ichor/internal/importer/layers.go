@@ -56,6 +56,8 @@ type layered struct {
 	cause string
 	// afterRoles is set for a layer of all machines that must follow the patches of their roles.
 	afterRoles bool
+	// released are the changes that would override its settings. Its files omit those settings.
+	released []change
 }
 
 // refuse moves a layer to its next form. A plain part may be invalid alone, so the whole patch is tried first.
@@ -85,12 +87,13 @@ func (b *builder) keepLayers(ctx context.Context) error {
 		for _, layer := range layers {
 			p.place(layer)
 		}
+		p.keepOrder()
 		p.declareValues()
 		remaining, refused, err := p.try(ctx)
 		if err != nil {
 			return err
 		}
-		if len(refused) == 0 {
+		if len(refused) == 0 && !p.releaseOverridden(remaining) {
 			for i, m := range b.machines {
 				m.changes = remaining[i]
 			}

@@ -30,6 +30,12 @@ type placement struct {
 	notes []string
 }
 
+func (p *placement) noteOnce(note string) {
+	if !slices.Contains(p.notes, note) {
+		p.notes = append(p.notes, note)
+	}
+}
+
 func (p *placement) place(layer *layered) {
 	switch layer.form {
 	case omitted:
@@ -122,6 +128,16 @@ func (p *placement) write(layer *layered, scope Scope, users []*machine, part Pa
 	for _, field := range removed {
 		p.moved[field] = true
 	}
+	released := map[string]bool{}
+	for _, c := range layer.released {
+		if parsed.remove(c.Change) {
+			released[c.describeField(secret)] = true
+		}
+	}
+	if len(released) > 0 {
+		removed = append(removed, sortedList(released))
+		p.noteOnce(fmt.Sprintf("%s: %s is removed from this patch, because it would have no effect; generated patches keep the configs the same", layer.Origin, sortedList(released)))
+	}
 	if len(parsed.orphans) > 0 && !secret {
 		header := &p.header
 		if scope == Machines && len(users) == 1 {
@@ -184,6 +200,9 @@ func (p *placement) try(ctx context.Context) (remaining [][]change, refused map[
 		if err != nil {
 			failed, _ := errors.AsType[*talos.RenderError](err)
 			layer := p.owners[strings.TrimSuffix(failed.File, ".yaml")]
+			if layer == nil {
+				layer = p.failedCondition(m)
+			}
 			cause, _, _ := strings.Cut(failed.Message, "; run ") // The fleet will not have the file that the remedy is for.
 			if slices.ContainsFunc(p.patchesOf(m), isEncrypted) {
 				cause = "the cause is hidden, because it may quote a secret"
@@ -201,6 +220,24 @@ func (p *placement) try(ctx context.Context) (remaining [][]change, refused map[
 		}
 	}
 	return remaining, refused, nil
+}
+
+// failedCondition returns the first layer whose condition cannot be evaluated for a machine, or nil.
+// Its error is in no patch file, so each condition is tried alone.
+func (p *placement) failedCondition(m *machine) *layered {
+	bare := builder{Source: p.Source, cluster: p.cluster}
+	bare.cluster.Spec.Patches = schema.PatchesSpec{}
+	for _, patch := range p.patchesOf(m) {
+		if patch.When == "" {
+			continue
+		}
+		alone := *m
+		alone.object.Spec.Patches = []schema.Patch{{When: patch.When, Inline: map[string]any{"machine": map[string]any{}}}}
+		if _, err := bare.renderUnfinished(&alone, talos.RenderOptions{Platform: "cloud"}); err != nil {
+			return p.owners[fileOf(patch)]
+		}
+	}
+	return nil
 }
 
 func isEncrypted(patch schema.Patch) bool { return path.Ext(patch.File) == encryptedExtension }

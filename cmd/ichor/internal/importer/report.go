@@ -4,10 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"go.yaml.in/yaml/v4"
-
-	"ichor.maesh.dev/internal/text/plural"
 )
 
 // report adds the notes on what became of the user's patches.
@@ -16,7 +12,6 @@ func (p *placement) report() {
 	if len(p.moved) > 0 {
 		p.Notef("cluster.yaml and machines/ now declare these settings, so they were removed from the patches: %s", sortedList(p.moved))
 	}
-	p.reportOverrides()
 	unexplained := map[string]bool{}
 	for _, m := range p.machines {
 		for _, c := range m.changes {
@@ -29,36 +24,9 @@ func (p *placement) report() {
 	}
 }
 
-// reportOverrides names the settings of kept patches that no longer have an effect on some machines.
-func (p *placement) reportOverrides() {
-	fields, machines := map[string]map[string]bool{}, map[string]map[string]bool{}
-	for _, m := range p.machines {
-		for _, c := range m.changes {
-			if !c.overrides() {
-				continue
-			}
-			for _, patch := range p.touching(p.patchesOf(m), c.Change) {
-				origin := p.owners[fileOf(patch)].Origin
-				if fields[origin] == nil {
-					fields[origin], machines[origin] = map[string]bool{}, map[string]bool{}
-				}
-				fields[origin][c.printableField()] = true
-				machines[origin][m.object.Metadata.Name] = true
-			}
-		}
-	}
-	for _, origin := range slices.Sorted(maps.Keys(fields)) {
-		p.Notef("%s: a generated patch overrides %s on %s, to keep the config the same; make later changes there",
-			origin, sortedList(fields[origin]), plural.List(slices.Sorted(maps.Keys(machines[origin])), 3))
-	}
-}
-
 func sortedList(set map[string]bool) string {
 	return strings.Join(slices.Sorted(maps.Keys(set)), ", ")
 }
-
-// overrides reports whether a change discards the field's earlier value, instead of adding to it.
-func (c change) overrides() bool { return c.Remove || c.Value.Kind == yaml.ScalarNode }
 
 // printableField names the field of a change. For a secret, it omits the keys that a user can choose.
 func (c change) printableField() string {
@@ -68,6 +36,15 @@ func (c change) printableField() string {
 			depth = 2
 		}
 		c.Path = c.Path[:min(len(c.Path), depth)]
+	}
+	return c.Field()
+}
+
+// describeField is like printableField, but says if it names only the section of a secret field.
+func (c change) describeField(inEncryptedPatch bool) string {
+	c.secret = c.secret || inEncryptedPatch
+	if field := c.printableField(); field != c.Field() {
+		return "a setting in " + field
 	}
 	return c.Field()
 }

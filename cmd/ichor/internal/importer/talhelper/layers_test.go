@@ -68,11 +68,39 @@ func TestImport_KeepsFilesThatExtendOneList(t *testing.T) {
 `)
 	require.Equal(t, module("a"), files["patches/all/a.yaml"])
 
-	// No order of Ichor's puts a node's own items before those of all machines.
-	inputs["talconfig.yaml"] = minimal + "    kernelModules: [{name: own}]\n" + workers + "patches: ['@a.yaml']\n"
+	// A node's own patch precedes those of all machines, so its machine lists them too.
+	inputs["talconfig.yaml"] = minimal + "    patches: ['@c.yaml']\n" + workers + "patches: ['@a.yaml', '@time.yaml', '@b.yaml']\n"
 	notes, files, _ = imported(t, inputs)
-	require.Contains(t, notes, "a.yaml: a generated patch overrides machine.kernel.modules on cp,")
-	require.Equal(t, module("a"), files["patches/all/a.yaml"])
+	require.Empty(t, strings.TrimSpace(notes))
+	require.Contains(t, files["cluster.yaml"], `    all:
+      - file: patches/all/a.yaml
+        when: '!(machine.name in ["cp"])'
+      - file: patches/all/time.yaml
+      - file: patches/all/b.yaml
+        when: '!(machine.name in ["cp"])'
+`)
+	require.Contains(t, files["machines/cp.yaml"], `
+    - file: ../patches/machines/cp/c.yaml
+    - file: ../patches/all/a.yaml
+    - file: ../patches/all/b.yaml
+`)
+	require.NotContains(t, files["machines/cp.yaml"], "remove-defaults")
+}
+
+func TestImport_KeepsNoOverriddenSetting(t *testing.T) {
+	const kept = "machine:\n  time: {disabled: true}\n  kernel:\n    modules: [{name: nbd}] # For backups.\n"
+	for name, node := range map[string]string{
+		"a field that precedes it": "    kernelModules: [{name: own}]\n" + workers + "patches: ['@a.yaml']\n",
+		"a later JSON patch":       workers + "patches: ['@a.yaml', '[{op: replace, path: /machine/kernel/modules/0/name, value: own}]']\n",
+	} {
+		notes, files, _ := imported(t, map[string]string{"talconfig.yaml": minimal + node, "a.yaml": kept})
+		require.Contains(t, notes, "a.yaml: machine.kernel.modules is removed from this patch", name)
+		require.Equal(t, "machine:\n  time: {disabled: true}\n", files["patches/all/a.yaml"], name)
+		require.Contains(t, files["cluster.yaml"], "# For backups.", name)
+		for file, text := range files {
+			require.NotContains(t, text, "$patch: delete", "%s: %s", name, file)
+		}
+	}
 }
 
 func TestImport_KeepsEveryComment(t *testing.T) {
@@ -162,12 +190,14 @@ func TestImport_SharesEqualEncryptedPatches(t *testing.T) {
 }
 
 func TestImport_RemovalKeepsSecretKeyEncrypted(t *testing.T) {
-	_, files, _ := imported(t, map[string]string{
+	notes, _, encrypted := imported(t, map[string]string{
 		"talconfig.yaml": minimal + "patches: ['@keys.sops.yaml', '@undo.sops.yaml']\n",
 		"keys.sops.yaml": "machine: {env: {canary: a, other: b}}\n",
 		"undo.sops.yaml": "[{op: remove, path: /machine/env/canary}]\n",
 	})
-	require.Contains(t, files, "patches/controlplane/remove-defaults.age")
+	require.Contains(t, notes, "keys.sops.yaml: a setting in machine.env is removed")
+	require.Contains(t, encrypted, "other: b")
+	require.NotContains(t, encrypted, "canary")
 }
 
 func TestImport_NamesIgnoredSettingOnce(t *testing.T) {

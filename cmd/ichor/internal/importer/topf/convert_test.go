@@ -35,6 +35,10 @@ var conversions = map[string]string{
 	"{{ $x := .Data.text }}a: b # {{ $x }}":                   `a: b # values.text`,
 	"a:\n- 1\n{{- range .Data.list }}\n- x{{ . }}\n{{ end }}": `a: ${{ [1] + values.list.map(item, "x" + item) }}`,
 	`{{ if hasKey .Node.Data "gpu" }}a: b{{ end }}`:           `if has(values.gpu) a: b`,
+	`{{ if index .Data "on" }}a: b{{ end }}`:                  `if has(values.on) && values.on a: b`,
+	`{{ if not (index .Node.Data "text") }}a: b{{ end }}`:     `if !(has(values.nodeText) && size(values.nodeText) > 0) a: b`,
+	`{{ if ne (index .Data "text") "x" }}a: b{{ end }}`:       `if !(has(values.text) && values.text == "x") a: b`,
+	`{{ if or (index .Data "on") .Data.on }}a: b{{ end }}`:    `if (has(values.on) && values.on || values.on) a: b`,
 	`{{ if and .Data.on (not .Data.text) }}a: b{{ end }}`:     `if (values.on && !(size(values.text) > 0)) a: b`,
 	"a: b\n{{ if .Data.number }}\n---\nc: d\n{{ end }}":       "a: b if values.number != 0 ---\nc: d",
 

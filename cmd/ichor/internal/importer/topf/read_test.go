@@ -258,8 +258,8 @@ func TestRead_GeneratesWhatFilesDoNotExplain(t *testing.T) {
 	fleet := importWith(t, options)
 	require.Contains(t, fleet.notes, filepath.Join(dir, "worker", "identity.yaml")+": generated patches replace this patch")
 	require.Contains(t, fleet.notes, "of unknown origin: machine.sysctls, machine.time")
-	require.Contains(t, fleet.patches(), "patches/machines/w1/tuning/swap.yaml")
-	require.Contains(t, fleet.notes, "swap.yaml: a generated patch overrides machine.sysctls ")
+	require.NotContains(t, fleet.patches(), "patches/machines/w1/tuning/swap.yaml")
+	require.Contains(t, fleet.notes, "swap.yaml: a setting in machine.sysctls is removed from this patch")
 	require.Contains(t, fleet.encrypted, `vm.swappiness: "5"`)
 }
 

@@ -21,6 +21,8 @@ type operand struct {
 	samples []any
 	// quoted is set by the function quote.
 	quoted bool
+	// optional is set for a key that index reads, because that function accepts a missing one.
+	optional bool
 }
 
 // fieldSet translates the fields of topf's template context, and says how many names it used.
@@ -132,6 +134,9 @@ func (t translator) condition(o operand) string {
 	switch {
 	case o.code == "" || len(o.samples) == 0:
 		return ""
+	case o.optional:
+		o.optional = false
+		return o.ifPresent(t.condition(o))
 	case all[bool](o.samples):
 		return o.code
 	case all[int](o.samples):
@@ -140,6 +145,14 @@ func (t translator) condition(o operand) string {
 		return "size(" + o.code + ") > 0"
 	}
 	return ""
+}
+
+// ifPresent returns a condition that is false where the operand's key is missing, or "" without a condition.
+func (o operand) ifPresent(condition string) string {
+	if condition == "" {
+		return ""
+	}
+	return "has(" + o.code + ") && " + condition
 }
 
 func (t translator) pipe(pipe *parse.PipeNode) (o operand) {
@@ -156,6 +169,7 @@ func (t translator) pipe(pipe *parse.PipeNode) (o operand) {
 			}
 		case function.Ident == "index" && i == 0 && t.dataKey(command.Args[1:]).code != "":
 			o = t.dataKey(command.Args[1:])
+			o.optional = true
 		default:
 			arguments := xslices.Map(command.Args[1:], t.argument)
 			if i > 0 {
@@ -241,7 +255,7 @@ func (t translator) call(function string, arguments []operand) operand {
 			if len(o.samples) == 0 || !all[bool](o.samples) {
 				return operand{} // The result would be one of the arguments.
 			}
-			terms = append(terms, o.code)
+			terms = append(terms, t.condition(o))
 		}
 		return boolean("(" + strings.Join(terms, map[string]string{"and": " && ", "or": " || "}[function]) + ")")
 	}
@@ -258,5 +272,18 @@ func compare(a operand, operator string, b operand) operand {
 	if b.code == "" || strings.Contains(a.code+b.code, " ") && all[bool](a.samples) {
 		return operand{}
 	}
-	return boolean(a.code + operator + b.code)
+	if !a.optional && !b.optional {
+		return boolean(a.code + operator + b.code)
+	}
+	if b.optional {
+		a, b = b, a
+	}
+	if b.optional {
+		return operand{} // Two missing keys would be equal.
+	}
+	equal := a.ifPresent(a.code + " == " + b.code)
+	if operator == " != " {
+		return boolean("!(" + equal + ")")
+	}
+	return boolean("(" + equal + ")")
 }
