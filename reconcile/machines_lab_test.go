@@ -377,3 +377,19 @@ func TestNoSecretIsWrittenAnywhere(t *testing.T) {
 func (l *lab) sealedPatch(value string) {
 	l.fleet.write("clusters/prod/patch.age", l.fleet.key.Encrypt("machine:\n  sysctls:\n    kernel.core_pattern: \""+value+"\"\n"))
 }
+
+// Since 1.13.11, Talos refuses the time check to readers.
+func TestTimeCheck_WorksWithCurrentRoles(t *testing.T) {
+	t.Parallel()
+	l := newSimulatedLabWith(t, talossim.Options{ControlPlanes: 1, TalosVersion: "v1.13.11"})
+	l.replace(labCluster, "v1.13.6", "v1.13.11")
+	l.amend()
+	l.run(l.config("bring-up"), allReady)
+	text, _, _ := strings.Cut(string(l.fleet.files[labCluster].Data), "  patches:")
+	l.fleet.write(labCluster, text+"  patches: {all: [{file: time.yaml}]}\n")
+	l.fleet.write("clusters/prod/time.yaml", fleettest.TimeServerPatch(model.DeadTimeServer))
+	l.source.Push(l.fleet.files)
+
+	report := l.run(l.config("agent"), says(map[string]string{"cp-1": "RolloutStopped"}))
+	require.Contains(t, saysOf(report, "cp-1").Message, "none of its time servers answers")
+}

@@ -94,7 +94,7 @@ func (n talosNodes) ProbeCAs(ctx context.Context, target talos.Target, apiPort i
 func (n talosNodes) Close() error { return n.client.Close() }
 
 func (n talosNodes) CheckTimeServers(ctx context.Context, target talos.Target) (string, error) {
-	session, err := n.client.Dial(ctx, target, talos.RoleReader)
+	session, err := n.client.Dial(ctx, target, talos.RoleOperator)
 	if err != nil {
 		return "", errors.Join(talos.ErrNoConnection, err)
 	}

@@ -118,7 +118,7 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 	for n, name := range names {
 		last := w.kube.kubelets[name]
 		check := kubeletCheck{path: paths[n], at: w.agent.clocks.Now(), since: began, of: kubeletInstance(in, outside, name)}
-		if check.path.Works == talos.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
+		if check.path.Works == talos.Unknown && last.path.Works != talos.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
 			check.path = last.path // Otherwise one lost reply would leave the next change unchecked.
 		}
 		if check.path.Works == last.path.Works {
@@ -171,6 +171,10 @@ func (w *worker) reachOtherKubelet(ctx context.Context, in *core.Input, outside 
 		return path
 	}
 	server, ready := w.apiServerOf(ctx, in, m)
+	blocked := in.Seen[name].APIServer.Blocked
+	if len(in.Cluster.Machines) > 1 && (blocked || ready && outside.Nodes.Problem != "") {
+		return core.Path{Doubt: "Ichor cannot use its API server"}
+	}
 	if !ready || outside.Nodes.Problem != "" {
 		return path
 	}
@@ -191,7 +195,7 @@ func (w *worker) reachOtherKubelet(ctx context.Context, in *core.Input, outside 
 
 // reachKubelet asks the servers together, and returns the first one's failure. The path works if one
 // server reaches the kubelet and none fails to.
-func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node string) (path core.Path) {
+func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node string) core.Path {
 	ctx, cancel := context.WithTimeout(ctx, kubeletTimeout)
 	defer cancel()
 	problems, errs := make([]string, len(servers)), make([]error, len(servers))
@@ -203,8 +207,8 @@ func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node str
 	if problem := cmp.Or(problems...); problem != "" {
 		return core.Path{Works: talos.No, Problem: w.agent.scrubber.Text(problem)}
 	}
-	if slices.Contains(errs, nil) {
-		path.Works = talos.Yes
+	if !slices.Contains(errs, nil) {
+		return core.Path{Doubt: core.ProbeFailed}
 	}
-	return path
+	return core.Path{Works: talos.Yes}
 }

@@ -7,6 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
@@ -16,7 +19,7 @@ import (
 // probeTimeout outlasts Talos's own timeouts for a name lookup and a query.
 const probeTimeout = 20 * time.Second
 
-// prober tests one need of a machine. The result is unknown if it cannot ask.
+// prober tests one need of a machine. The result has a Doubt if it cannot ask.
 type prober func(ctx context.Context, in *core.Input, outside *core.Outside, name string) core.Path
 
 func (w *worker) probers() map[string]prober {
@@ -160,7 +163,8 @@ func (w *worker) reachTimeServer(ctx context.Context, in *core.Input, _ *core.Ou
 	if c := seen.Active.NetworkTimeSyncConfig(); c != nil && (c.Disabled() || c.BootTimeout() > 0) {
 		return core.Path{Works: talos.Yes} // A boot does not depend on the time.
 	}
-	return w.pathOf(w.nodes.CheckTimeServers(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}))
+	problem, err := w.nodes.CheckTimeServers(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)})
+	return w.pathOf(core.Probe{Machine: name, Need: core.PathTime}, problem, err)
 }
 
 func (w *worker) reachRegistry(ctx context.Context, in *core.Input, _ *core.Outside, name string) core.Path {
@@ -168,17 +172,24 @@ func (w *worker) reachRegistry(ctx context.Context, in *core.Input, _ *core.Outs
 	if seen.Config.Images.Kubelet == "" {
 		return core.Path{}
 	}
-	return w.pathOf(w.nodes.CheckRegistry(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, seen.Config.Images.Kubelet))
+	problem, err := w.nodes.CheckRegistry(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, seen.Config.Images.Kubelet)
+	return w.pathOf(core.Probe{Machine: name, Need: core.PathRegistry}, problem, err)
 }
 
-func (w *worker) pathOf(problem string, err error) core.Path {
+// pathOf returns the result of a probe. Its texts are fixed, so only the log has an error's own words.
+func (w *worker) pathOf(probe core.Probe, problem string, err error) core.Path {
+	if err != nil {
+		w.log.Warn("a path cannot be tested", "machine", probe.Machine, "path", probe.Need, "error", err)
+	}
 	switch {
 	case errors.Is(err, talos.ErrNoConnection): // The observation uses an older connection, which a firewall passes.
-		return core.Path{Works: talos.No, Problem: core.NoNewConnection}
+		return core.Path{Works: talos.No, Problem: core.NoNewConnection, Doubt: "Ichor could not open a new connection to its Talos API"}
+	case grpcstatus.Code(err) == codes.PermissionDenied:
+		return core.Path{Doubt: "Talos refused the probe"}
 	case err != nil:
-		return core.Path{}
+		return core.Path{Doubt: core.ProbeFailed}
 	case problem != "":
-		return core.Path{Works: talos.No, Problem: w.agent.scrubber.Text(problem)}
+		return core.Path{Works: talos.No, Problem: problem}
 	}
 	return core.Path{Works: talos.Yes}
 }

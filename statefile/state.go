@@ -229,6 +229,8 @@ type MachineState struct {
 	Kernel *KernelBaseline `json:"kernel,omitempty"`
 	// Paths is set from a config change until the machine has shown that its paths have survived.
 	Paths PathBaseline `json:"paths,omitzero"`
+	// UntestedPaths has, by path, why it could not be tested before that change. It is cleared with Paths.
+	UntestedPaths map[string]string `json:"untestedPaths,omitempty"`
 	// VIPMoves counts the attempts to take the virtual IP off the machine before its next change.
 	VIPMoves int `json:"vipMoves,omitempty"`
 	// KubeletRestarted is set between the restart of a hung kubelet and the call that it prepares.

@@ -13,8 +13,12 @@ import (
 // mostTimeServers limits the servers that one check asks.
 const mostTimeServers = 8
 
+// NoTimeWithoutNTS is the problem of a machine that uses NTS. Talos sends only plain queries on request,
+// so its servers may still answer Talos itself.
+const NoTimeWithoutNTS = "none of its time servers answers a query without NTS"
+
 // CheckTimeServers has the machine query its time servers. It returns why none of them answers, or "".
-// An error means that the result is unknown. A plain query says nothing about NTS, so only a failed lookup counts then.
+// An error means that the result is unknown. It requires [RoleOperator].
 func (s *Session) CheckTimeServers(ctx context.Context) (problem string, err error) {
 	const doing = "checking its time servers"
 	found, err := get[*network.TimeServerStatus](ctx, s.state, network.NamespaceName, network.TimeServerStatusType, network.TimeServerID)
@@ -53,7 +57,7 @@ func (s *Session) CheckTimeServers(ctx context.Context) (problem string, err err
 		return "the lookup of its time servers fails", nil
 	}
 	if found.TypedSpec().UseNTS {
-		return "", nil
+		return NoTimeWithoutNTS, nil
 	}
 	return "none of its time servers answers", nil // Their names may come from an encrypted patch.
 }

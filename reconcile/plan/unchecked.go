@@ -132,7 +132,7 @@ func (c *clusterPlan) noteUntestedTime(in reconcile.Input) {
 		}
 		wanted, err := c.after.compare.Desired(m, seen.Observation)
 		if err == nil && mayUseNTS(wanted) {
-			c.note("the time is not tested where Talos uses NTS, as it does from v1.14 without a time server; etcd and the kubelet wait for it at the next boot")
+			c.note("the time is tested only without NTS, which Talos uses from v1.14 without a time server; NTS also needs TCP port 4460")
 			return
 		}
 	}

@@ -9,8 +9,6 @@ type release struct {
 	kubernetes string
 	// images has the first version and each one that changed an image.
 	images []imagesSince
-	// deniedToReaders has the methods that os:reader could once call, each with the first version of this release that refuses it.
-	deniedToReaders map[string]string
 	// kinds are the config document kinds that the release introduced.
 	kinds []string
 	// fields are those that a version added to an older kind, as "KIND path". A field that a later
@@ -98,7 +96,6 @@ var releases = []release{
 			{"v1.13.1", Images{"registry.k8s.io/etcd:v3.6.11", "registry.k8s.io/pause:3.10.1"}},
 			{"v1.13.4", Images{"registry.k8s.io/etcd:v3.6.12", "registry.k8s.io/pause:3.10.1"}},
 		},
-		deniedToReaders: map[string]string{TimeCheck: "v1.13.11"},
 		kinds: []string{
 			"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig", "ImageVerificationConfig", "KubeSpanConfig",
 			"RoutingRuleConfig", "TCPProbeConfig", "VRFConfig",
@@ -127,7 +124,6 @@ var releases = []release{
 			{"v1.14.3", Images{"registry.k8s.io/etcd:3.7.2", "registry.k8s.io/pause:3.10.2"}},
 			{"v1.14.5", Images{"registry.k8s.io/etcd:3.7.3", "registry.k8s.io/pause:3.10.2"}},
 		},
-		deniedToReaders: map[string]string{TimeCheck: "v1.14.3"},
 		kinds: []string{
 			"BGPInstanceConfig", "CRIBaseRuntimeSpecConfig", "CRICustomizationConfig", "ContainerConfig", "DiscoveryIdentityConfig",
 			"DiscoveryServiceConfig", "EtcFileConfig", "FilesystemScrubConfig", "FilesystemTrimConfig", "HTTPProbeConfig",

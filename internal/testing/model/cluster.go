@@ -80,6 +80,8 @@ type Cluster struct {
 	TimeRateLimit time.Duration
 	// TimeQueriesToLose is how many of the next queries get no answer.
 	TimeQueriesToLose int
+	// RefusesTimeChecks denies those queries to every role.
+	RefusesTimeChecks bool
 	// Slowdown multiplies the time that machines need for their work, if it is above 1.
 	Slowdown int
 

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"ichor.maesh.dev/internal/testing/uplink"
 	"ichor.maesh.dev/talos"
 )
@@ -20,6 +23,9 @@ func (c Client) CheckTimeServers(ctx context.Context, target talos.Target) (prob
 		}
 		if !m.Active.admitsClients() {
 			return talos.ErrNoConnection
+		}
+		if m.Cluster.RefusesTimeChecks {
+			return status.Error(codes.PermissionDenied, "not authorized")
 		}
 		problem = m.queryTime()
 		return nil
@@ -43,7 +49,7 @@ func (m *Machine) queryTime() (problem string) {
 		return "the lookup of its time servers fails"
 	}
 	if link.UsesNTS(m.Version) {
-		return ""
+		return talos.NoTimeWithoutNTS
 	}
 	return "none of its time servers answers"
 }

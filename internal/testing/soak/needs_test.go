@@ -93,10 +93,10 @@ func TestNeeds_HarmlessChangePasses(t *testing.T) {
 	}
 }
 
-func TestNeeds_OnlyTheLookupIsTestedWithNTS(t *testing.T) {
+func TestNeeds_TimeIsTestedWithNTS(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		const note = "the time is not tested where Talos uses NTS"
+		const note = "the time is tested only without NTS"
 		withPatch(localTime)(s)
 		s.push("a local time server")
 		require.NotContains(s.t, s.applyPlanText(), note)
@@ -107,7 +107,12 @@ func TestNeeds_OnlyTheLookupIsTestedWithNTS(t *testing.T) {
 		require.Contains(s.t, s.applyPlanText(), note)
 		s.requireResult(statefile.ResultSuccess)
 
-		s.locked(func() { s.cluster.c.Offline = true })
+		s.locked(func() { s.cluster.c.Offline = true }) // The registry's probe shows nothing then.
+		withPatch(fleettest.GatewayPatch(uplink.DeadGateway))(s)
+		s.push("a wrong gateway")
+		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "none of its time servers answers a query without NTS any more")
+		require.Len(s.t, s.calls("config-confirm"), 1)
+
 		withPatch(fleettest.NameServerPatch(uplink.DeadNameServer))(s)
 		s.push("a dead name server")
 		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "the lookup of its time servers fails")

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -28,12 +29,17 @@ const (
 // NoNewConnection is a stored value of RolloutState.Cause, so it must not be reworded.
 const NoNewConnection = "the agent could not open a new connection to its Talos API; a firewall rule for port 50000 must allow the agent's address"
 
+// ProbeFailed is the Doubt of a probe whose error has no plainer description.
+const ProbeFailed = "the probe failed"
+
 // Path is what is known of one need.
 type Path struct {
 	Works talos.Fact
 	// Problem is why it does not work, or why that is not known yet. New is set if a failure has yet to last.
 	Problem string
 	New     bool
+	// Doubt is why the need could not be tested. It may be met, even if the probe has failed.
+	Doubt string
 }
 
 // baseline says how Ichor knows that a need was met before a change.
@@ -61,6 +67,8 @@ type need struct {
 	external bool
 }
 
+func (n need) isWaived(in *Input, name string) bool { return n.waived != nil && n.waived(in, name) }
+
 // needs is ordered so that a cause precedes what follows from it.
 func needs() []need {
 	return []need{
@@ -78,7 +86,7 @@ func needs() []need {
 		{name: PathOtherKubelets, title: "from its API server to the other kubelets",
 			prove: probed(PathOtherKubelets, "its API server can no longer reach another machine's kubelet (%s)")},
 		// The kubelet, etcd and trustd wait for the time. That needs a route, and usually DNS.
-		{name: PathTime, title: "to its time servers", prove: probed(PathTime, "%s, so its kubelet would not start after a boot")},
+		{name: PathTime, title: "to its time servers", prove: proveTime},
 		// The kubelet and etcd pull their images after a wipe or an upgrade. That needs DNS and a route too.
 		{name: PathRegistry, title: "to the registry of its kubelet", external: true,
 			prove: probed(PathRegistry, "%s, so it cannot pull images (if that is intended, allow the change lost-path, and then retry the machine)")},
@@ -113,10 +121,18 @@ func provePorts(in *Input, name string) Path {
 func proveEndpoint(in *Input, name string) Path {
 	seen, _ := in.Observed(name)
 	endpoint := ActiveEndpoint(in, seen)
-	if works := in.outside.Endpoints[endpoint]; works != talos.No {
-		return Path{Works: works}
+	works, watched := in.outside.Endpoints[endpoint]
+	path := Path{Works: works}
+	if works == talos.No {
+		path.Problem = "the cluster endpoint answered before the change, and " + endpoint + " does not"
 	}
-	return worksUnless("the cluster endpoint answered before the change, and " + endpoint + " does not")
+	switch {
+	case works == talos.No && !in.outside.EndpointAnswered:
+		path.Doubt = "it has never answered Ichor"
+	case works == talos.Unknown && watched:
+		path.Doubt = CannotReadKubernetes
+	}
+	return path
 }
 
 // endpointUnwatched exempts a worker that keeps its endpoint, because an endpoint can fail for many reasons.
@@ -126,10 +142,14 @@ func endpointUnwatched(in *Input, name string) bool {
 
 func proveKubelet(in *Input, name string) Path {
 	path := in.outside.Kubelets[name]
+	seen, _ := in.Observed(name)
+	if path.Works == talos.Unknown && RunsReady(seen) { // Otherwise no kubelet serves the path.
+		return Path{Doubt: cmp.Or(NodeUnchecked(seen), path.Doubt)}
+	}
 	if path.Works != talos.No {
 		return Path{Works: path.Works}
 	}
-	if seen, _ := in.Observed(name); seen.ServingCertificate == talos.No {
+	if seen.ServingCertificate == talos.No {
 		return worksUnless("the API server can no longer reach its kubelet, which has no serving certificate; an approver must run before the kubelet requests one")
 	}
 	return worksUnless(fmt.Sprintf("the API server can no longer reach its kubelet (%s); routes and firewall rules must let the control planes connect to port 10250", path.Problem))
@@ -139,13 +159,22 @@ func proveKubelet(in *Input, name string) Path {
 func probed(need, loss string) func(*Input, string) Path {
 	return func(in *Input, name string) Path {
 		path := in.outside.Probed[Probe{name, need}]
-		if path.Works != talos.No {
-			return Path{Works: path.Works}
+		if path.Works == talos.No && path.Problem != NoNewConnection {
+			path.Problem = fmt.Sprintf(loss, path.Problem)
 		}
-		if path.Problem == NoNewConnection {
-			return path
-		}
-		return worksUnless(fmt.Sprintf(loss, path.Problem))
+		return path
+	}
+}
+
+func proveTime(in *Input, name string) Path {
+	if in.outside.Probed[Probe{name, PathTime}].Problem != talos.NoTimeWithoutNTS {
+		return probed(PathTime, "%s, so its kubelet would not start after a boot")(in, name)
+	}
+	return Path{
+		Works: talos.No,
+		Doubt: "Talos can test them only without NTS, which gets no answer",
+		Problem: talos.NoTimeWithoutNTS + " any more, so its kubelet may not start after a boot " +
+			"(if they serve only NTS, allow the change lost-path, and then retry the machine)",
 	}
 }
 

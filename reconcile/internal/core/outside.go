@@ -55,6 +55,9 @@ type outsideView struct {
 	failure Failure
 }
 
+// CannotReadKubernetes is why a Node or a path was not checked.
+const CannotReadKubernetes = "the agent cannot read the Kubernetes API"
+
 // longestLease is the longest nodeLeaseDurationSeconds whose renewals, at a quarter of it, fit into a try.
 const longestLease = 120
 
@@ -93,7 +96,7 @@ func (s *Seen) addNode(o *Outside, name string, readOnly bool) {
 	problem := ""
 	switch {
 	case o.Nodes.Problem != "":
-		s.outside.unread = "the agent cannot read the Kubernetes API"
+		s.outside.unread = CannotReadKubernetes
 	case !found && (o.Nodes.Doubts[name] != "" || len(o.Nodes.Strangers) > 0):
 		s.outside.unread = "no Kubernetes Node matches the machine's UUID and name"
 	case !found:

@@ -26,8 +26,7 @@ func WorkingPaths(in *Input, s *statefile.State, a Action, earlier []string) (wo
 			continue
 		}
 		works := n.prove(in, name).Works
-		waived := n.waived != nil && n.waived(in, name)
-		met := works == talos.Yes && !waived
+		met := works == talos.Yes && !n.isWaived(in, name)
 		lostOtherwise := healthy && works == talos.No
 		stillOwed := slices.Contains(earlier, n.name) && !lostOtherwise
 		if met || stillOwed {

@@ -100,6 +100,7 @@ func cloneMachine(m *statefile.MachineState) *statefile.MachineState {
 	c.Upgrade = clonePointer(m.Upgrade)
 	c.DefaultEntry = clonePointer(m.DefaultEntry)
 	c.FailedEntry = clonePointer(m.FailedEntry)
+	c.UntestedPaths = maps.Clone(m.UntestedPaths)
 	c.HeldImages = maps.Clone(m.HeldImages)
 	c.Unproved = clonePointer(m.Unproved)
 	c.Keys = clonePointer(m.Keys)

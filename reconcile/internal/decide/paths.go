@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -15,8 +16,10 @@ import (
 // the change is undone and the machine is healthy again. A further change in between adds to them.
 func trackPaths(d *steps.Decision) {
 	for name, memory := range d.Next.Machines {
-		if memory.Paths.Working != "" && !needsPaths(d, name) {
+		noteUntested(d, name)
+		if memory.Paths != (statefile.PathBaseline{}) && !needsPaths(d, name) {
 			memory.Paths = statefile.PathBaseline{}
+			memory.UntestedPaths = nil
 		}
 	}
 	for _, a := range d.Plan.Actions {
@@ -26,11 +29,40 @@ func trackPaths(d *steps.Decision) {
 		memory := d.Next.Machines[a.Machine]
 		config := cmp.Or(memory.Paths.Config, d.In.Seen[a.Machine].Config.Active)
 		working := core.WorkingPaths(d.In, d.Next, a, strings.Fields(memory.Paths.Working))
+		memory.UntestedPaths = core.UntestedPaths(d.In, a.Machine, working, memory.UntestedPaths)
 		memory.Paths = statefile.PathBaseline{}
-		if len(working) > 0 {
+		if len(working)+len(memory.UntestedPaths) > 0 {
 			memory.Paths = statefile.PathBaseline{Config: config, Working: strings.Join(working, " ")}
 		}
 	}
+}
+
+// noteUntested keeps the condition that names the untested paths of a machine's change. It outlasts
+// the change, and ends with the next commit after a success, whose outcome must not repeat it.
+func noteUntested(d *steps.Decision, name string) {
+	memory := d.Next.Machines[name]
+	active := d.In.Seen[name].Config.Active
+	if memory.Paths == (statefile.PathBaseline{}) || active == "" {
+		if d.In.Previous() != nil && d.In.State.Ready.Status {
+			core.DropCondition(memory, core.ConditionPathUntested)
+		}
+		return
+	}
+	if bootedByItself(d, name) {
+		memory.UntestedPaths = core.UntestedByBoot(memory)
+	}
+	untested := core.DescribeUntested(d.In, d.Next, name)
+	if untested == "" || active == memory.Paths.Config {
+		core.DropCondition(memory, core.ConditionPathUntested)
+		return
+	}
+	core.RaiseCondition(d.In, memory, core.ConditionPathUntested, diag.New(untested))
+}
+
+// bootedByItself reports whether a machine has just booted its staged config without a call from Ichor.
+func bootedByItself(d *steps.Decision, name string) bool {
+	booted := d.In.Record(name).StagedDigest == d.In.Seen[name].Config.Active
+	return booted && core.FlightOf(d.In.State, name).Intent == nil
 }
 
 // undoes reports whether a machine returns to its config from before a change that has not

@@ -93,7 +93,7 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	changing := deferred.Result != "" || c.Rollout != nil || c.Upgrade != nil || slices.ContainsFunc(c.Machines, MachineStatus.outOfSync)
 	switch last := c.Sync.LastSuccessful; {
 	case !c.stale() && !changing && (c.Ready || last != nil && last.Hash == c.Revision.Applied): // A later fault is one of health.
-		return outcome(statefile.ResultSuccess, "", c.doubtfulPods())
+		return outcome(statefile.ResultSuccess, "", c.doubts())
 	case c.Ready:
 		return c.wait()
 	}
@@ -113,7 +113,25 @@ func (c *ClusterStatus) failureBy(p Problem) statefile.CommitOutcome {
 	return outcome(statefile.ResultFailure, p.Reason, p.message.Text(renderer))
 }
 
-// doubtfulPods returns the losses that a success accepts, and what it leaves in doubt, or "".
+// doubts returns the losses that a success accepts, and what it leaves in doubt, or "".
+func (c *ClusterStatus) doubts() string {
+	var untested grouper
+	for _, m := range c.Machines {
+		if condition := m.condition(core.ConditionPathUntested); condition != nil {
+			untested.add(condition.Type, m.Name, condition.Message)
+		}
+	}
+	var parts []string
+	if pods := c.doubtfulPods(); pods != "" {
+		parts = append(parts, pods)
+	}
+	for _, group := range untested.groups {
+		parts = append(parts, "on "+plural.List(group.Machines, 3)+", "+group.Message)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// doubtfulPods returns the doubts about workloads, or "".
 func (c *ClusterStatus) doubtfulPods() string {
 	var messages []string
 	for _, m := range c.Machines {

@@ -182,7 +182,7 @@ func buildNode(t *testing.T, a *authority, ip, hostname string, journal *apid.Jo
 	listener, err := net.Listen("unix", socket)
 	require.NoError(t, err)
 
-	server := grpc.NewServer(apid.ServerOptions(journal, func() string { return "boot-1" })...)
+	server := grpc.NewServer(apid.ServerOptions(journal, func() string { return "boot-1" }, func() string { return "v1.13.6" })...)
 	machine.RegisterMachineServiceServer(server, n.machine)
 	machine.RegisterLifecycleServiceServer(server, machine.UnimplementedLifecycleServiceServer{})
 

@@ -25,12 +25,12 @@ func NotAuthorized() error {
 }
 
 // ServerOptions are those of a machine service behind a front: message sizes, roles out of the front's metadata, the journal,
-// the role table, and a panic answered as Internal. bootID is asked at each call. A nil journal writes nothing.
+// the role table, and a panic answered as Internal. bootID and version are asked at each call. A nil journal writes nothing.
 //
 // The table lets readers call ApplyConfiguration and BlockDeviceWipe: the handlers must refuse them with [NotAuthorized] unless
 // the node is in maintenance mode, as Talos's do; [IsAdmin] says which they are.
-func ServerOptions(journal *Journal, bootID func() string) []grpc.ServerOption {
-	m := machineSide{journal: journal, bootID: bootID}
+func ServerOptions(journal *Journal, bootID, version func() string) []grpc.ServerOption {
+	m := machineSide{journal: journal, bootID: bootID, version: version}
 
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(constants.GRPCMaxMessageSize),
@@ -48,6 +48,7 @@ func IsAdmin(ctx context.Context) bool {
 type machineSide struct {
 	journal *Journal
 	bootID  func() string
+	version func() string
 }
 
 func (m machineSide) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
@@ -56,7 +57,7 @@ func (m machineSide) unary(ctx context.Context, req any, info *grpc.UnaryServerI
 
 	defer func() { m.end(call, recovered(recover(), &err)) }()
 
-	if err := authorize(ctx, info.FullMethod); err != nil {
+	if err := m.authorize(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
 
@@ -70,7 +71,7 @@ func (m machineSide) stream(srv any, stream grpc.ServerStream, info *grpc.Stream
 
 	defer func() { m.end(call, recovered(recover(), &err)) }()
 
-	if err := authorize(ctx, info.FullMethod); err != nil {
+	if err := m.authorize(ctx, info.FullMethod); err != nil {
 		return err
 	}
 
@@ -96,8 +97,8 @@ func (m machineSide) end(call *Call, err error) {
 	call.finish(err)
 }
 
-func authorize(ctx context.Context, method string) error {
-	if allowed(method).IncludesAny(Roles(ctx)) {
+func (m machineSide) authorize(ctx context.Context, method string) error {
+	if allowed(m.version(), method).IncludesAny(Roles(ctx)) {
 		return nil
 	}
 

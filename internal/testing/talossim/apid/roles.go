@@ -2,6 +2,7 @@ package apid
 
 import (
 	"github.com/siderolabs/talos/pkg/machinery/role"
+	"golang.org/x/mod/semver"
 )
 
 // The groups of roles that the table speaks of.
@@ -19,12 +20,27 @@ var ( //nolint:gochecknoglobals // constants that Go can't express as such
 
 // allowed says who may call a method (Talos: rules in internal/app/machined/pkg/system/services/machined.go). What the table
 // doesn't name is for admins.
-func allowed(method string) role.Set {
+func allowed(version, method string) role.Set {
+	if method == "/time.TimeService/TimeCheck" && hasPatch(version, "v1.13.11", "v1.14.3") {
+		return operators
+	}
+
 	if roles, ok := table()[method]; ok {
 		return roles
 	}
 
 	return adminOnly
+}
+
+// hasPatch reports whether a version has a change that came with the listed patch releases, oldest first.
+func hasPatch(version string, patches ...string) bool {
+	for _, patch := range patches {
+		if semver.MajorMinor(patch) == semver.MajorMinor(version) {
+			return semver.Compare(version, patch) >= 0
+		}
+	}
+
+	return semver.Compare(version, patches[len(patches)-1]) >= 0
 }
 
 // table is built once.

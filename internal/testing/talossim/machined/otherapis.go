@@ -12,13 +12,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	timeres "github.com/siderolabs/talos/pkg/machinery/resources/time"
-	"github.com/siderolabs/talos/pkg/machinery/role"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/testing/talossim/apid"
 	"ichor.maesh.dev/internal/testing/uplink"
 )
 
@@ -56,11 +53,7 @@ func (t *timeAPI) Time(context.Context, *emptypb.Empty) (*timeapi.TimeResponse, 
 	return t.answer("time.cloudflare.com"), nil
 }
 
-func (t *timeAPI) TimeCheck(ctx context.Context, in *timeapi.TimeRequest) (*timeapi.TimeResponse, error) {
-	isOperator := apid.Roles(ctx).IncludesAny(role.MakeSet(role.Admin, role.Operator))
-	if !isOperator && talosrelease.DeniesReader(t.m.release.Version, talosrelease.TimeCheck) {
-		return nil, apid.NotAuthorized()
-	}
+func (t *timeAPI) TimeCheck(_ context.Context, in *timeapi.TimeRequest) (*timeapi.TimeResponse, error) {
 	if err := uplink.Of(t.m.conf.current()).QueryTime(in.GetServer()); err != nil {
 		return nil, fmt.Errorf("error querying NTP server %q: %w", in.GetServer(), err)
 	}

@@ -1,0 +1,72 @@
+package core
+
+import (
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/statefile"
+)
+
+// A need that was unmet before a change is no concern of that change. A need whose probe could not
+// run is different: the change may break it unnoticed, so the commit's outcome names it.
+
+// ConditionPathUntested names the needs that a machine's last change may have broken unnoticed.
+const ConditionPathUntested = "PathUntested"
+
+// UntestedPaths returns, by need, why a change that starts now cannot be tested. It keeps the
+// causes of an earlier change that has not ended, unless the need is among the working ones.
+func UntestedPaths(in *Input, name string, working []string, earlier map[string]string) (untested map[string]string) {
+	for _, n := range needs() {
+		if n.baseline != beforeChange || slices.Contains(working, n.name) || n.isWaived(in, name) {
+			continue
+		}
+		cause := n.prove(in, name).Doubt
+		if cause == "" {
+			cause = earlier[n.name]
+		}
+		untested = withCause(untested, n.name, cause)
+	}
+	return untested
+}
+
+// UntestedByBoot adds the needs that only Ichor's own reboot records, for a staged config that has booted without one.
+func UntestedByBoot(memory *statefile.MachineState) map[string]string {
+	untested := memory.UntestedPaths
+	for _, n := range needs() {
+		if n.external && !slices.Contains(strings.Fields(memory.Paths.Working), n.name) {
+			untested = withCause(untested, n.name, "the config was not booted by Ichor")
+		}
+	}
+	return untested
+}
+
+func withCause(causes map[string]string, need, cause string) map[string]string {
+	if cause == "" {
+		return causes
+	}
+	if causes == nil {
+		causes = map[string]string{}
+	}
+	causes[need] = cause
+	return causes
+}
+
+// DescribeUntested names the needs that could not be tested before a machine's change, or cannot be
+// tested now that it is healthy. It returns "" if there are none.
+func DescribeUntested(in *Input, s *statefile.State, name string) string {
+	healthy := in.outside != nil && Unhealthy(in, s, name) == ""
+	var paths []string
+	for _, n := range needs() {
+		cause := s.Machines[name].UntestedPaths[n.name]
+		if healthy && MustKeep(in, name, n.name) {
+			cause = n.prove(in, name).Doubt
+		}
+		if cause != "" {
+			paths = append(paths, "the path "+n.title+" ("+cause+")")
+		}
+	}
+	if len(paths) == 0 {
+		return ""
+	}
+	return "the change was not tested for " + strings.Join(paths, ", or ")
+}
