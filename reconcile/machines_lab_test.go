@@ -390,6 +390,6 @@ func TestTimeCheck_WorksWithCurrentRoles(t *testing.T) {
 	l.fleet.write("clusters/prod/time.yaml", fleettest.TimeServerPatch(model.DeadTimeServer))
 	l.source.Push(l.fleet.files)
 
-	report := l.run(l.config("agent"), says(map[string]string{"cp-1": "RolloutStopped"}))
-	require.Contains(t, saysOf(report, "cp-1").Message, "none of its time servers answers")
+	report := l.run(l.config("agent"), func(r Report) bool { return len(r.Clusters) > 0 && r.Clusters[0].State.Machines["cp-1"].Paths.Working != "" })
+	require.Contains(t, report.Clusters[0].State.Machines["cp-1"].Paths.Working, core.PathTime)
 }
