@@ -390,6 +390,12 @@ func TestTimeCheck_WorksWithCurrentRoles(t *testing.T) {
 	l.fleet.write("clusters/prod/time.yaml", fleettest.TimeServerPatch(model.DeadTimeServer))
 	l.source.Push(l.fleet.files)
 
-	report := l.run(l.config("agent"), func(r Report) bool { return len(r.Clusters) > 0 && r.Clusters[0].State.Machines["cp-1"].Paths.Working != "" })
-	require.Contains(t, report.Clusters[0].State.Machines["cp-1"].Paths.Working, core.PathTime)
+	var working string
+	l.run(l.config("agent"), func(r Report) bool {
+		if len(r.Clusters) > 0 && r.Clusters[0].State != nil {
+			working = r.Clusters[0].State.Machines["cp-1"].Paths.Working
+		}
+		return working != ""
+	})
+	require.Contains(t, working, core.PathTime)
 }
