@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 
 	"ichor.maesh.dev/internal/boundedexec"
+	"ichor.maesh.dev/internal/gitexec"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -163,7 +163,7 @@ func UserAuthor(ctx context.Context) Author {
 // authorByGit asks git itself, which knows all places of its configuration. Empty where it isn't installed.
 func authorByGit(ctx context.Context, arguments ...string) Author {
 	get := func(key string) string {
-		out, err := boundedexec.Output(exec.CommandContext(ctx, "git", append(slices.Clone(arguments), "--get", key)...))
+		out, err := boundedexec.Output(gitexec.Command(ctx, gitexec.Options{}, append(slices.Clone(arguments), "--get", key)...))
 		if err != nil {
 			return ""
 		}

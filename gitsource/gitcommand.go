@@ -5,14 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/boundedexec"
+	"ichor.maesh.dev/internal/gitexec"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -37,30 +36,8 @@ func withoutSecrets(text string) string {
 	return printable.Text(userinfo.ReplaceAllString(strings.TrimSpace(text), "$1"))
 }
 
-// ownVariables are those by which git tells its children where they are: set by a hook or a wrapper, they would lead elsewhere.
-var ownVariables = []string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY", "GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_COMMON_DIR",
-	"GIT_NAMESPACE", "GIT_PREFIX", "GIT_QUARANTINE_PATH", "GIT_SHALLOW_FILE"}
-
-// command disables hooks, which would inspect the working tree rather than what is pushed, and
-// replacement objects, which the agent never sees.
 func (g gitCommand) command(ctx context.Context, arguments ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, "git", append([]string{"-C", g.dir, "--no-replace-objects", "-c", "core.hooksPath=" + os.DevNull,
-		"-c", "core.fsmonitor=", "-c", "gc.auto=0", "-c", "maintenance.auto=false", "-c", "advice.pushUpdateRejected=false"}, arguments...)...)
-	for _, variable := range os.Environ() {
-		name, _, _ := strings.Cut(variable, "=")
-		if !slices.Contains(ownVariables, name) && name != "LC_ALL" && name != "LANGUAGE" {
-			command.Env = append(command.Env, variable)
-		}
-	}
-	command.Env = append(command.Env, "LC_ALL=C")
-	if !g.prompts {
-		command.Env = append(command.Env, "GIT_TERMINAL_PROMPT=0")
-	}
-	if g.offline { // Older releases know only the second variable.
-		command.Env = append(command.Env, "GIT_NO_LAZY_FETCH=1", "GIT_ALLOW_PROTOCOL=none")
-	}
-	command.WaitDelay = 5 * time.Second
-	return command
+	return gitexec.Command(ctx, gitexec.Options{Dir: g.dir, Prompts: g.prompts, Offline: g.offline}, arguments...)
 }
 
 // run returns git's output without the final newline.

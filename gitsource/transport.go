@@ -10,14 +10,15 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"strings"
 	"time"
 
 	"github.com/go-git/go-git/v5/plumbing/transport"
 	githttp "github.com/go-git/go-git/v5/plumbing/transport/http"
 	"golang.org/x/crypto/ssh"
+
 	"ichor.maesh.dev/internal/file/fileurl"
+	"ichor.maesh.dev/internal/gitexec"
 )
 
 const (
@@ -210,18 +211,10 @@ func (s *Source) connectFile(ctx context.Context, service string) (*stream, erro
 	if _, err := os.Stat(path); err != nil {
 		return nil, err
 	}
-	git, err := exec.LookPath("git")
-	if err != nil {
+	if !gitexec.Installed() {
 		return nil, errNoGit
 	}
-	command := exec.CommandContext(ctx, git, service, "--", path)
-	// A hook or a wrapper may have set GIT_DIR and its kin for another repository.
-	for _, variable := range os.Environ() {
-		if !strings.HasPrefix(variable, "GIT_") {
-			command.Env = append(command.Env, variable)
-		}
-	}
-	command.Env = append(command.Env, "LC_ALL=C")
+	command := gitexec.Command(ctx, gitexec.Options{Role: gitexec.Server}, service, "--", path)
 	command.WaitDelay = time.Second
 	stderr := &lineBuffer{}
 	command.Stderr = stderr

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 
 	"github.com/go-git/go-git/v5/plumbing"
 
+	"ichor.maesh.dev/internal/gitexec"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -45,7 +45,7 @@ type RemoteOptions struct {
 // Remote returns the checkout's remote, accessed through the user's git. It returns [ErrNoGit] if
 // git is not installed. Unless ReadOnly is set, it fails immediately if git has no commit author.
 func (c *Checkout) Remote(ctx context.Context, options RemoteOptions) (*Remote, error) {
-	if _, err := exec.LookPath("git"); err != nil {
+	if !gitexec.Installed() {
 		return nil, ErrNoGit
 	}
 	c, err := openWithGit(c.Dir) // go-git may have opened it, and would miss newly fetched packs.

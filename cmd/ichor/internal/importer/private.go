@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/internal/boundedexec"
+	"ichor.maesh.dev/internal/gitexec"
 )
 
 // GitPrivate returns a function that reports why a file's content is not readable in its Git
@@ -42,9 +43,8 @@ func askGit(ctx context.Context, name string) (string, error) {
 		return "", err
 	}
 	git := func(args ...string) ([]byte, error) {
-		command := exec.CommandContext(ctx, "git", append(args, "--", "./"+filepath.Base(name))...)
-		command.Dir = dir
-		return boundedexec.Output(command)
+		args = append(args, "--", "./"+filepath.Base(name))
+		return boundedexec.Output(gitexec.Command(ctx, gitexec.Options{Dir: dir}, args...))
 	}
 	_, err = git("check-ignore", "--quiet")
 	if err == nil {

@@ -34,6 +34,15 @@ func TestGitPrivate(t *testing.T) {
 		require.Regexp(t, want, reason, name)
 	}
 
+	// With GIT_DIR, Git would take the file's directory for the top, and miss the rules above it.
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "talos"), 0o700))
+	t.Setenv("GIT_DIR", filepath.Join(dir, ".git"))
+	for name, want := range map[string]string{"private.env": "ignores", "crypt": "git-crypt"} {
+		reason, err := private(filepath.Join(dir, "talos", name))
+		require.NoError(t, err)
+		require.Contains(t, reason, want, name)
+	}
+
 	t.Setenv("PATH", "")
 	_, err = private(filepath.Join(dir, "plain"))
 	require.ErrorContains(t, err, "cannot ask Git")

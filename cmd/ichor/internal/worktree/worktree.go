@@ -8,14 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
 	"ichor.maesh.dev/internal/boundedexec"
+	"ichor.maesh.dev/internal/gitexec"
 )
 
 // Tree is a directory in a checkout.
@@ -148,18 +147,10 @@ func (t Tree) FastForward(ctx context.Context, branch, commit string) bool {
 		prints("", "-c", "core.hooksPath="+os.DevNull, "-c", "maintenance.auto=false", "merge", "--quiet", "--ff-only", "--no-overwrite-ignore", commit)
 }
 
-var (
-	userinfo = regexp.MustCompile(`://[^/\s]*@`)
-	// A calling hook sets these, and they would select another repository.
-	repositoryVariable = regexp.MustCompile(`^GIT_(DIR|WORK_TREE|INDEX_FILE|OBJECT_DIRECTORY|COMMON_DIR|NAMESPACE)=`)
-)
+var userinfo = regexp.MustCompile(`://[^/\s]*@`)
 
 func (t Tree) git(ctx context.Context, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", t.Dir}, args...)...)
-	cmd.Env = slices.DeleteFunc(os.Environ(), repositoryVariable.MatchString)
-	if !t.Prompts {
-		cmd.Env = append(cmd.Env, "GIT_TERMINAL_PROMPT=0")
-	}
+	cmd := gitexec.Command(ctx, gitexec.Options{Role: gitexec.User, Dir: t.Dir, Prompts: t.Prompts}, args...)
 	out, err := boundedexec.Output(cmd)
 	if err != nil {
 		message := strings.Join(strings.Fields(cmp.Or(boundedexec.Message(err), err.Error())), " ")
