@@ -3,10 +3,9 @@ package gitsource
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/gitlocation"
 )
 
 // Config specifies the fleet repository and how to access it. The files that it names are read on
@@ -79,7 +78,7 @@ func (c Config) withDefaults() Config {
 }
 
 // check refuses what can't be meant, so that it is said at the start and not at some poll.
-func (c Config) check(l location) error {
+func (c Config) check(l gitlocation.Location) error {
 	if c.Cache == "" {
 		return errors.New("no cache directory is set; set --cache")
 	}
@@ -97,24 +96,21 @@ func (c Config) check(l location) error {
 	case c.Bearer && !token:
 		return errors.New("bearer authentication needs a Git token; set --git-token-file")
 	}
-	web := l.endpoint.Protocol == protocolHTTP || l.endpoint.Protocol == protocolHTTPS
-	if (l.username != "" || l.password != "") && (basic || token) {
+	web := l.Endpoint.Protocol == gitlocation.HTTP || l.Endpoint.Protocol == gitlocation.HTTPS
+	if (l.Username != "" || l.Password != "") && (basic || token) {
 		return errors.New("credentials are set both in the repository URL and separately; remove them from the URL")
 	}
 	if (basic || token) && !web {
-		return fmt.Errorf("a Git token, user or password works only with http and https, but the repository is %s", l.shown)
+		return fmt.Errorf("a Git token, user or password works only with http and https, but the repository is %s", l.Shown)
 	}
 	if !web && c.CAFile != "" {
-		return fmt.Errorf("a CA file works only with https, but the repository is %s", l.shown)
+		return fmt.Errorf("a CA file works only with https, but the repository is %s", l.Shown)
 	}
-	if l.endpoint.Protocol == protocolHTTP && c.CAFile != "" {
-		return fmt.Errorf("a CA file works only with https, but the repository is %s; use an https URL", l.shown)
+	if l.Endpoint.Protocol == gitlocation.HTTP && c.CAFile != "" {
+		return fmt.Errorf("a CA file works only with https, but the repository is %s; use an https URL", l.Shown)
 	}
-	if l.endpoint.Protocol != protocolSSH && (c.SSHKeyFile != "" || c.KnownHostsFile != "" || c.SSHPassphrase != "" || c.SSHPassphraseFile != "") {
-		return fmt.Errorf("an SSH key or known_hosts file works only with ssh, but the repository is %s", l.shown)
+	if l.Endpoint.Protocol != gitlocation.SSH && (c.SSHKeyFile != "" || c.KnownHostsFile != "" || c.SSHPassphrase != "" || c.SSHPassphraseFile != "") {
+		return fmt.Errorf("an SSH key or known_hosts file works only with ssh, but the repository is %s", l.Shown)
 	}
-	if branch := c.Branch; branch != "" && (strings.HasPrefix(branch, "refs/") || strings.ContainsAny(branch, " ~^:?*[\\") || strings.Contains(branch, "..")) {
-		return fmt.Errorf("%q is not a branch name, such as main or release/1.2", printable.Text(branch))
-	}
-	return nil
+	return gitlocation.CheckBranch(c.Branch)
 }

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -74,17 +75,17 @@ func readCredential(what, file string) ([]byte, error) {
 	return nil, fmt.Errorf("cannot read %s %s: %w; it is reloaded at the next poll", what, file, err)
 }
 
-func loadCredentials(c Config, l location) (credentials, error) {
-	switch l.endpoint.Protocol {
-	case protocolHTTP, protocolHTTPS:
+func loadCredentials(c Config, l gitlocation.Location) (credentials, error) {
+	switch l.Endpoint.Protocol {
+	case gitlocation.HTTP, gitlocation.HTTPS:
 		return httpCredentials(c, l)
-	case protocolSSH:
+	case gitlocation.SSH:
 		return sshCredentials(c, l)
 	}
 	return credentials{}, nil
 }
 
-func httpCredentials(c Config, l location) (credentials, error) {
+func httpCredentials(c Config, l gitlocation.Location) (credentials, error) {
 	var out credentials
 	token, err := secret("the Git token file", c.Token, c.TokenFile, userfile.Token)
 	if err != nil {
@@ -95,8 +96,8 @@ func httpCredentials(c Config, l location) (credentials, error) {
 		return out, err
 	}
 	username := c.Username
-	if l.username != "" && token == "" && password == "" {
-		username, password = l.username, l.password
+	if l.Username != "" && token == "" && password == "" {
+		username, password = l.Username, l.Password
 	}
 	switch {
 	case token != "" && c.Bearer:
@@ -107,11 +108,11 @@ func httpCredentials(c Config, l location) (credentials, error) {
 	case username != "" || password != "":
 		out.http = &githttp.BasicAuth{Username: username, Password: password}
 	}
-	for _, secret := range []string{token, password, l.password} {
+	for _, secret := range []string{token, password, l.Password} {
 		out.hide(username, secret)
 	}
-	if l.username != "" && l.password == "" { // https://TOKEN@host/
-		out.hide("", l.username)
+	if l.Username != "" && l.Password == "" { // https://TOKEN@host/
+		out.hide("", l.Username)
 	}
 	if c.CAFile == "" {
 		return out, nil
@@ -128,14 +129,14 @@ func httpCredentials(c Config, l location) (credentials, error) {
 	return out, nil
 }
 
-func sshCredentials(c Config, l location) (credentials, error) {
+func sshCredentials(c Config, l gitlocation.Location) (credentials, error) {
 	var out credentials
 	if c.KnownHostsFile == "" {
 		return out, fmt.Errorf("no known_hosts file is set, and unknown hosts are never trusted; get the host key "+
-			"with \"ssh-keyscan %s\", compare it with the one that the server's operator publishes, and set --known-hosts", strings.Trim(l.endpoint.Host, "[]"))
+			"with \"ssh-keyscan %s\", compare it with the one that the server's operator publishes, and set --known-hosts", strings.Trim(l.Endpoint.Host, "[]"))
 	}
 	if c.SSHKeyFile == "" {
-		return out, fmt.Errorf("no private key is set for %s; set --ssh-key", l.shown)
+		return out, fmt.Errorf("no private key is set for %s; set --ssh-key", l.Shown)
 	}
 	passphrase, err := secret("the passphrase file", c.SSHPassphrase, c.SSHPassphraseFile, userfile.Secret)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp/sideband"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -101,7 +102,7 @@ func (f *fullDisk) Write(p []byte) (int, error) {
 func TestAFullDiskIsSaidAsSuch(t *testing.T) {
 	err := writePack(&fullDisk{room: 10}, bytes.NewReader(packOf(0, make([]byte, 100))), 1<<20)
 	require.ErrorIs(t, err, syscall.ENOSPC)
-	p := &poll{source: &Source{config: Config{Cache: "/cache"}, location: location{shown: "https://host/x"}}}
+	p := &poll{source: &Source{config: Config{Cache: "/cache"}, location: gitlocation.Location{Shown: "https://host/x"}}}
 	explained := p.explain(t.Context(), err)
 	require.EqualError(t, explained, "the disk of the cache directory /cache is full; free some space, and polling resumes automatically")
 }
@@ -242,11 +243,11 @@ func FuzzParseLocation(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, raw string) {
-		l, err := parseLocation(raw)
+		l, err := gitlocation.Parse(raw)
 		if err != nil {
 			return
 		}
-		require.False(t, l.password != "" && len(l.password) > 8 && !strings.Contains(l.endpoint.Host+l.endpoint.Path, l.password) && strings.Contains(l.shown, l.password))
-		require.Empty(t, l.endpoint.Password)
+		require.False(t, l.Password != "" && len(l.Password) > 8 && !strings.Contains(l.Endpoint.Host+l.Endpoint.Path, l.Password) && strings.Contains(l.Shown, l.Password))
+		require.Empty(t, l.Endpoint.Password)
 	})
 }

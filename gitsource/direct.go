@@ -75,7 +75,7 @@ func (d *direct) source(branch string) (*Source, error) {
 
 func (d *direct) shown() string {
 	for _, s := range d.sources {
-		return s.location.shown
+		return s.location.Shown
 	}
 	return "the repository"
 }
@@ -107,7 +107,7 @@ func (d *direct) defaultBranch(ctx context.Context) (string, error) {
 		return "", atOnce(p.explain(ctx, err))
 	}
 	if p.branch == "" {
-		return "", fmt.Errorf("%s has no default branch; specify the branch that the agent watches", s.location.shown)
+		return "", fmt.Errorf("%s has no default branch; specify the branch that the agent watches", s.location.Shown)
 	}
 	return p.branch, nil
 }

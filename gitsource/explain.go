@@ -25,6 +25,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	sshknownhosts "golang.org/x/crypto/ssh/knownhosts"
 
+	"ichor.maesh.dev/internal/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -68,7 +69,7 @@ func (e *fetchTimeoutError) Unwrap() error { return e.cause }
 // explain makes one sentence with the way out of whatever failed. Only text that went through scrub gets into it.
 func (p *poll) explain(ctx context.Context, err error) error {
 	if ctx.Err() != nil { // the caller's own doing
-		return fmt.Errorf("polling %s was interrupted: %w", p.source.location.shown, ctx.Err())
+		return fmt.Errorf("polling %s was interrupted: %w", p.source.location.Shown, ctx.Err())
 	}
 	if rewound, ok := errors.AsType[*RewoundError](err); ok {
 		rewound.Branch = p.creds.scrub(rewound.Branch)
@@ -84,13 +85,13 @@ func (p *poll) explain(ctx context.Context, err error) error {
 			return &Error{Reason: reason, Message: message, cause: err}
 		}
 	}
-	message := fmt.Sprintf("cannot read %s: %s", p.source.location.shown, p.creds.scrub(err.Error()))
+	message := fmt.Sprintf("cannot read %s: %s", p.source.location.Shown, p.creds.scrub(err.Error()))
 	return &Error{Reason: ReasonServer, Message: message, cause: err}
 }
 
 // explainOwn is about what this package itself found.
 func (p *poll) explainOwn(err error) (Reason, string) {
-	shown := p.source.location.shown
+	shown := p.source.location.Shown
 	var (
 		credential *credentialError
 		branch     *branchError
@@ -137,7 +138,7 @@ func (p *poll) explainOwn(err error) (Reason, string) {
 }
 
 func (p *poll) noBranch(e *branchError) string {
-	shown := p.source.location.shown
+	shown := p.source.location.Shown
 	names := e.branches
 	more := ""
 	if len(names) > 5 {
@@ -160,11 +161,11 @@ func (p *poll) explainDisk(err error) (Reason, string) {
 	if inCache || isFull(err) {
 		return ReasonCache, explainCache(cache, err).Error()
 	}
-	if errors.Is(err, fs.ErrNotExist) && p.source.location.endpoint.Protocol == protocolFile {
-		return ReasonNotFound, fmt.Sprintf("%s does not exist; create the repository, or fix the URL", p.source.location.shown)
+	if errors.Is(err, fs.ErrNotExist) && p.source.location.Endpoint.Protocol == gitlocation.File {
+		return ReasonNotFound, fmt.Sprintf("%s does not exist; create the repository, or fix the URL", p.source.location.Shown)
 	}
-	if errors.Is(err, fs.ErrPermission) && p.source.location.endpoint.Protocol == protocolFile {
-		return ReasonUnauthorized, fmt.Sprintf("permission denied for %s; grant this user read access", p.source.location.shown)
+	if errors.Is(err, fs.ErrPermission) && p.source.location.Endpoint.Protocol == gitlocation.File {
+		return ReasonUnauthorized, fmt.Sprintf("permission denied for %s; grant this user read access", p.source.location.Shown)
 	}
 	return "", ""
 }
@@ -199,7 +200,7 @@ func plainCause(err error) string {
 
 // explainRefused is about credentials and repositories that the server doesn't accept.
 func (p *poll) explainRefused(err error) (Reason, string) {
-	shown, text := p.source.location.shown, err.Error()
+	shown, text := p.source.location.Shown, err.Error()
 	switch {
 	case errors.Is(err, transport.ErrAuthenticationRequired) && p.creds.http == nil:
 		return ReasonUnauthorized, fmt.Sprintf("%s requires credentials (401); set --git-token-file", shown)
@@ -212,17 +213,17 @@ func (p *poll) explainRefused(err error) (Reason, string) {
 		return ReasonEmpty, fmt.Sprintf("%s is empty; push a first commit, such as the files from \"ichor init\"", shown)
 	case strings.Contains(text, "dubious ownership"):
 		return ReasonUnauthorized, fmt.Sprintf("git refuses to read %s, because it belongs to another user; run \"git config --system --add safe.directory %s\"",
-			shown, p.source.location.endpoint.Path)
+			shown, p.source.location.Endpoint.Path)
 	case strings.Contains(text, "unable to authenticate"):
 		return ReasonUnauthorized, fmt.Sprintf("%s rejected the private key %s (%s) for the user %s; add its public "+
 			"key to the repository's deploy keys",
-			shown, p.source.config.SSHKeyFile, ssh.FingerprintSHA256(p.creds.signer.PublicKey()), p.source.location.endpoint.User)
+			shown, p.source.config.SSHKeyFile, ssh.FingerprintSHA256(p.creds.signer.PublicKey()), p.source.location.Endpoint.User)
 	}
 	var remote *remoteError
 	if errors.Is(err, transport.ErrRepositoryNotFound) || errors.As(err, &remote) && isNotFound(remote.text) {
 		message := fmt.Sprintf("there is no repository at %s, or these credentials cannot access it; fix the URL, or "+
 			"grant read access", shown)
-		if p.source.location.endpoint.Protocol == protocolFile {
+		if p.source.location.Endpoint.Protocol == gitlocation.File {
 			message = fmt.Sprintf("%s is not a Git repository; initialize it, or fix the URL", shown)
 		}
 		return ReasonNotFound, message
@@ -242,8 +243,8 @@ func isNotFound(text string) bool {
 
 // explainTrust is about certificates and host keys.
 func (p *poll) explainTrust(err error) (Reason, string) {
-	shown := p.source.location.shown
-	host := strings.Trim(p.source.location.endpoint.Host, "[]")
+	shown := p.source.location.Shown
+	host := strings.Trim(p.source.location.Endpoint.Host, "[]")
 	var (
 		keyError  *sshknownhosts.KeyError
 		revoked   *sshknownhosts.RevokedError
@@ -262,11 +263,11 @@ func (p *poll) explainTrust(err error) (Reason, string) {
 	case errors.As(err, &mismatch) && mismatch.What == "host key":
 		return ReasonUntrusted, fmt.Sprintf("%s offers no host key of a type that %s has for it; get its keys with \"ssh-keyscan %s\", "+
 			"compare them with those that the server's operator publishes, and add one to the file",
-			shown, p.source.config.KnownHostsFile, sshKeyscan(host, p.source.location.endpoint.Port))
+			shown, p.source.config.KnownHostsFile, sshKeyscan(host, p.source.location.Endpoint.Port))
 	case knownhosts.IsHostUnknown(err):
 		return ReasonUntrusted, fmt.Sprintf("%s is not in %s, and unknown hosts are never trusted; get the host key "+
 			"with \"ssh-keyscan %s\", compare it with the one that the server's operator publishes, and add it "+
-			"to the file", shown, p.source.config.KnownHostsFile, sshKeyscan(host, p.source.location.endpoint.Port))
+			"to the file", shown, p.source.config.KnownHostsFile, sshKeyscan(host, p.source.location.Endpoint.Port))
 	case errors.As(err, &authority):
 		return ReasonUntrusted, fmt.Sprintf("the certificate of %s is signed by an unknown CA; set --git-ca to the "+
 			"CA's certificate", shown)
@@ -292,8 +293,8 @@ func sshKeyscan(host string, port int) string {
 
 // explainNetwork is about servers that don't answer.
 func (p *poll) explainNetwork(err error) (Reason, string) {
-	shown := p.source.location.shown
-	host := strings.Trim(p.source.location.endpoint.Host, "[]")
+	shown := p.source.location.Shown
+	host := strings.Trim(p.source.location.Endpoint.Host, "[]")
 	var (
 		dns     *net.DNSError
 		timeout net.Error
@@ -323,7 +324,7 @@ func (p *poll) explainNetwork(err error) (Reason, string) {
 
 // explainAnswer is about servers that answer with something else than Git's protocol.
 func (p *poll) explainAnswer(err error) (Reason, string) {
-	shown := p.source.location.shown
+	shown := p.source.location.Shown
 	var (
 		unexpected *packp.ErrUnexpectedData
 		line       *pktline.ErrorLine

@@ -15,6 +15,7 @@ import (
 	"github.com/gofrs/flock"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -26,7 +27,7 @@ var ErrNone = errors.New("no revision yet")
 type Source struct {
 	config   Config
 	clock    clock.Clock
-	location location
+	location gitlocation.Location
 	lock     *flock.Flock
 	store    *store
 	history  *history
@@ -71,7 +72,7 @@ type Stats struct {
 // Open validates config and locks the cache directory. It does not use the network; Poll reports
 // credential and server errors.
 func Open(config Config, clk clock.Clock) (*Source, error) {
-	where, err := parseLocation(config.URL)
+	where, err := gitlocation.Parse(config.URL)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +100,7 @@ func Open(config Config, clk clock.Clock) (*Source, error) {
 		_ = lock.Unlock()
 		return nil, err
 	}
-	if other := s.record.Repository; other != "" && other != where.shown {
+	if other := s.record.Repository; other != "" && other != where.Shown {
 		_ = lock.Unlock()
 		return nil, fmt.Errorf("the cache directory %s belongs to another repository, %s; set --cache to another "+
 			"directory, or delete this one if the repository has moved", config.Cache, printable.Text(other))
@@ -180,7 +181,7 @@ func (s *Source) updateRecord(change func(*record)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := s.record
-	next.Repository = s.location.shown
+	next.Repository = s.location.Shown
 	change(&next)
 	if next == s.record {
 		return nil

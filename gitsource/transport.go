@@ -19,6 +19,7 @@ import (
 
 	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/gitexec"
+	"ichor.maesh.dev/internal/gitlocation"
 )
 
 const (
@@ -32,10 +33,10 @@ const (
 
 // connect begins a conversation, before beginning ends. A conversation over pipes ends with ctx at the latest.
 func (s *Source) connect(ctx, beginning context.Context, creds credentials) (session, error) {
-	switch s.location.endpoint.Protocol {
-	case protocolFile:
+	switch s.location.Endpoint.Protocol {
+	case gitlocation.File:
 		return opened(s.connectFile(ctx, uploadPack))
-	case protocolSSH:
+	case gitlocation.SSH:
 		return opened(s.connectSSH(beginning, creds, uploadPack))
 	default:
 		client, endpoint, auth := s.connectHTTP(creds)
@@ -49,14 +50,14 @@ func (s *Source) connect(ctx, beginning context.Context, creds credentials) (ses
 
 // connectToPush is connect for a conversation in which commits are sent.
 func (s *Source) connectToPush(ctx, beginning context.Context, creds credentials) (pushSession, error) {
-	switch s.location.endpoint.Protocol {
-	case protocolFile:
+	switch s.location.Endpoint.Protocol {
+	case gitlocation.File:
 		stream, err := s.connectFile(ctx, receivePackService)
 		if err != nil {
 			return nil, err
 		}
 		return stream, nil
-	case protocolSSH:
+	case gitlocation.SSH:
 		stream, err := s.connectSSH(beginning, creds, receivePackService)
 		if err != nil {
 			return nil, err
@@ -101,7 +102,7 @@ func (s *Source) connectHTTP(creds credentials) (transport.Transport, *transport
 		s.httpCA = creds.ca
 	}
 	client := githttp.NewClient(&http.Client{Transport: boundedTransport{s.http}})
-	endpoint := *s.location.endpoint // a redirect changes it
+	endpoint := *s.location.Endpoint // a redirect changes it
 	var auth transport.AuthMethod
 	if creds.http != nil {
 		auth = creds.http
@@ -135,7 +136,7 @@ type boundedBody struct {
 // connectSSH dials by itself rather than through go-git's client, whose handshake has no deadline, and which obeys the user's
 // ~/.ssh/config.
 func (s *Source) connectSSH(ctx context.Context, creds credentials, service string) (*stream, error) {
-	address := hostPort(s.location.endpoint, 22)
+	address := gitlocation.HostPort(s.location.Endpoint, 22)
 	dialer := net.Dialer{Timeout: dialTimeout}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -144,7 +145,7 @@ func (s *Source) connectSSH(ctx context.Context, creds credentials, service stri
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() }) // go-git's and ssh's own calls know no context
 	defer stop()
 	sshConn, channels, requests, err := ssh.NewClientConn(conn, address, &ssh.ClientConfig{
-		User:              s.location.endpoint.User,
+		User:              s.location.Endpoint.User,
 		Auth:              []ssh.AuthMethod{ssh.PublicKeys(creds.signer)},
 		HostKeyCallback:   creds.knownHosts.HostKeyCallback(),
 		HostKeyAlgorithms: creds.knownHosts.HostKeyAlgorithms(address),
@@ -157,7 +158,7 @@ func (s *Source) connectSSH(ctx context.Context, creds credentials, service stri
 		return nil, err
 	}
 	client := ssh.NewClient(sshConn, channels, requests)
-	opened, err := openSSHStream(client, "git-"+service+" "+shellQuote(s.location.endpoint.Path))
+	opened, err := openSSHStream(client, "git-"+service+" "+shellQuote(s.location.Endpoint.Path))
 	if err != nil {
 		_ = client.Close()
 		return nil, err
@@ -207,7 +208,7 @@ var errNoGit = errors.New("git is not installed")
 
 // connectFile runs git itself, as git itself does for a repository on the same machine.
 func (s *Source) connectFile(ctx context.Context, service string) (*stream, error) {
-	path := fileurl.Native.Path(s.location.endpoint.Path)
+	path := fileurl.Native.Path(s.location.Endpoint.Path)
 	if _, err := os.Stat(path); err != nil {
 		return nil, err
 	}

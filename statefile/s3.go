@@ -20,6 +20,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/internal/s3server"
 	"ichor.maesh.dev/internal/sleep"
 	"ichor.maesh.dev/statefile/internal/s3http"
 )
@@ -95,7 +96,7 @@ func openS3(config S3Config, transport http.RoundTripper) (*s3Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	lookup, err := bucketLookup(config.Addressing)
+	lookup, err := s3server.ParseAddressing(config.Addressing)
 	if err != nil {
 		return nil, err
 	}
@@ -330,13 +331,7 @@ func (s *s3Store) wrap(verb, key string, err error) error {
 }
 
 func s3Endpoint(endpoint string) (*url.URL, error) {
-	endpoint = cmp.Or(endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
-	parsed, err := url.Parse(endpoint)
-	if err != nil || (parsed.Scheme != "https" && parsed.Scheme != "http") || parsed.Host == "" || parsed.User != nil ||
-		strings.Trim(parsed.Path, "/") != "" || parsed.RawQuery != "" || parsed.Fragment != "" {
-		return nil, errors.New("the S3 endpoint must be a URL with only a scheme and host, such as https://s3.example.com")
-	}
-	return parsed, nil
+	return s3server.ParseEndpoint(cmp.Or(endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
 }
 
 func s3Region(region string, endpoint *url.URL) string {
@@ -350,19 +345,6 @@ func s3Region(region string, endpoint *url.URL) string {
 func isAWS(endpoint *url.URL) bool {
 	host := endpoint.Hostname()
 	return strings.HasSuffix(host, ".amazonaws.com") || strings.HasSuffix(host, ".amazonaws.com.cn")
-}
-
-func bucketLookup(addressing string) (minio.BucketLookupType, error) {
-	switch addressing {
-	case "", "auto":
-		return minio.BucketLookupAuto, nil
-	case "path":
-		return minio.BucketLookupPath, nil
-	case "host":
-		return minio.BucketLookupDNS, nil
-	default:
-		return 0, fmt.Errorf("unknown S3 addressing %.20q; use auto, path or host", addressing)
-	}
 }
 
 func s3Transport(ca []byte) (*http.Transport, error) {

@@ -78,12 +78,16 @@ func Installed() bool {
 
 // environment returns the variables for git. Of two with the same name, the last one applies.
 func (o Options) environment(inherited []string) []string {
+	removed := callerVariables
+	if o.Role != User {
+		removed = slices.Concat(removed, []string{"LC_ALL", "LANGUAGE"})
+	}
 	env := slices.DeleteFunc(inherited, func(variable string) bool {
 		name, _, _ := strings.Cut(strings.ToUpper(variable), "=") // Windows ignores the case.
-		return slices.Contains(callerVariables, name) || o.Role == Server && strings.HasPrefix(name, "GIT_")
+		return slices.Contains(removed, name) || o.Role == Server && strings.HasPrefix(name, "GIT_")
 	})
 	if o.Role != User {
-		env = append(env, "LC_ALL=C", "LANGUAGE=")
+		env = append(env, "LC_ALL=C")
 	}
 	if !o.Prompts {
 		env = append(env, "GIT_TERMINAL_PROMPT=0")

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -20,13 +19,14 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"ichor.maesh.dev/internal/oidcconfig"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
 // The paths that [Login.Register] serves.
 const (
 	PathLogin    = "/auth/login"
-	PathCallback = "/auth/callback"
+	PathCallback = oidcconfig.CallbackPath
 	PathLogout   = "/auth/logout"
 )
 
@@ -72,30 +72,14 @@ type session struct{ User, Rule string }
 
 // New validates a configuration. It does not contact the provider.
 func New(config Config) (*Login, error) {
-	if _, err := secureURL("--oidc-issuer", config.Issuer); err != nil {
+	if err := oidcconfig.CheckIssuer(config.Issuer); err != nil {
 		return nil, err
 	}
-	redirect, err := secureURL("--oidc-redirect-url", config.RedirectURL)
+	origin, err := oidcconfig.ParseRedirect(config.RedirectURL)
 	if err != nil {
 		return nil, err
 	}
-	origin := url.URL{Scheme: redirect.Scheme, Host: redirect.Host}
-	if redirect.Path != PathCallback {
-		return nil, fmt.Errorf("--oidc-redirect-url must be %s%s", &origin, PathCallback)
-	}
 	return &Login{Config: config, origin: origin}, checkRules(config.Allow)
-}
-
-func secureURL(flag, text string) (*url.URL, error) {
-	parsed, err := url.Parse(text)
-	if err != nil || parsed.Host == "" || parsed.User != nil {
-		return nil, fmt.Errorf("%s must be a URL without a user, such as https://example.com/path", flag)
-	}
-	address, _ := netip.ParseAddr(parsed.Hostname()) // A name is no loopback address.
-	if parsed.Scheme != "https" && (parsed.Scheme != "http" || !address.IsLoopback() && parsed.Hostname() != "localhost") {
-		return nil, fmt.Errorf("%s must use https, except on loopback", flag)
-	}
-	return parsed, nil
 }
 
 // Host returns the host name that browsers use for the agent.

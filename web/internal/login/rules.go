@@ -3,9 +3,10 @@ package login
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
+
+	"ichor.maesh.dev/internal/oidcconfig"
 )
 
 // claims are what a provider says about a user.
@@ -38,9 +39,8 @@ func checkRules(rules []string) error {
 		return errors.New("--oidc-issuer needs at least one --oidc-allow, such as group:platform or email:alice@example.com")
 	}
 	for _, rule := range rules {
-		kind, value, _ := strings.Cut(rule, ":")
-		if value == "" || kind != "group" && kind != "subject" && (kind != "email" || !strings.Contains(value, "@")) {
-			return fmt.Errorf("invalid --oidc-allow %q; use group:NAME, email:ADDRESS or subject:ID", rule)
+		if err := oidcconfig.CheckRule(rule); err != nil {
+			return err
 		}
 	}
 	return nil
