@@ -22,6 +22,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/fileloader"
 	"ichor.maesh.dev/cmd/ichor/internal/preflight"
+	"ichor.maesh.dev/cmd/ichor/internal/setting"
 	"ichor.maesh.dev/cmd/ichor/internal/watched"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/userfile"
@@ -451,19 +452,14 @@ func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {
 
 // logger writes the agent's log to standard error, scrubbed.
 func (a *app) logger(format, level string, scrubber *scrub.Scrubber) (*slog.Logger, error) {
-	var lowest slog.Level
-	if lowest.UnmarshalText([]byte(level)) != nil {
-		return nil, usageError(fmt.Errorf("unknown --log-level %s", level), "use debug, info, warn or error")
+	lowest, err := setting.ParseLogLevel(level)
+	if err = cmp.Or(err, setting.CheckLogFormat(format)); err != nil {
+		return nil, err
 	}
 	options := &slog.HandlerOptions{Level: lowest}
-	var handler slog.Handler
-	switch format {
-	case "text":
-		handler = slog.NewTextHandler(a.err, options)
-	case "json":
+	var handler slog.Handler = slog.NewTextHandler(a.err, options)
+	if format == "json" {
 		handler = slog.NewJSONHandler(a.err, options)
-	default:
-		return nil, usageError(fmt.Errorf("unknown --log-format %s", format), "use text or json")
 	}
 	return slog.New(scrubber.Handler(handler)), nil
 }
@@ -476,11 +472,11 @@ func copyLog(log *slog.Logger, file io.Writer, scrubber *scrub.Scrubber) *slog.L
 func parseNetworks(list []string) ([]netip.Prefix, error) {
 	var networks []netip.Prefix
 	for _, text := range list {
-		network, err := netip.ParsePrefix(text)
+		network, err := setting.ParseNetwork(text)
 		if err != nil {
-			return nil, usageError(fmt.Errorf("--trust-maintenance-network %s is not a CIDR", text), "use a value such as 10.0.0.0/24")
+			return nil, fmt.Errorf("--trust-maintenance-network: %w", err)
 		}
-		networks = append(networks, network.Masked())
+		networks = append(networks, network)
 	}
 	return slices.Compact(networks), nil
 }

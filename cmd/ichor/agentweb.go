@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/setting"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/reconcile"
@@ -23,9 +24,6 @@ type webFlags struct {
 	config web.Config
 	listen *pflag.Flag
 }
-
-// noPage is what --listen is given where nothing is served.
-const noPage = "none"
 
 func (f *webFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
@@ -58,7 +56,7 @@ type page struct {
 // had does.
 func (f *webFlags) serve(ctx context.Context, clock clock.WithTicker, log *slog.Logger, scrubber *scrub.Scrubber) (*page, error) {
 	p := &page{stop: func() {}}
-	if f.config.Address == noPage {
+	if f.config.Address == setting.NoListener {
 		return p, nil
 	}
 	f.config.Version, f.config.Clock, f.config.Log, f.config.Scrubber = readVersion().Version, clock, log, scrubber

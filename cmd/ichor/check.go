@@ -153,7 +153,7 @@ func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err er
 			return client.Observe(ctx, target)
 		},
 	}
-	if _, err := gitsource.OpenCheckout(f.fleet); err == nil {
+	if _, err := gitsource.OpenCheckout(f.fleet); err == nil && f.fleet != "" {
 		env.Checkout = os.DirFS(f.fleet)
 	}
 	if places.Own, err = keeper.ParseOwn(settings.backups); err != nil {

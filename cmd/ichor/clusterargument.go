@@ -108,17 +108,14 @@ func rewriteArguments(cmd *cobra.Command, rewrite func([]string) ([]string, erro
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return run(cmd, rewritten) }
 }
 
-// pathOrCluster returns the path to read. An argument that names no file selects a cluster instead.
-func pathOrCluster(args []string, cluster *string) string {
-	if len(args) == 0 {
-		return change.Enclosing(".")
+// namesCluster reports whether the argument of a command that takes PATH | CLUSTER is a cluster,
+// because it names no file.
+func namesCluster(cmd *cobra.Command, args []string) bool {
+	if len(args) == 0 || !strings.Contains(cmd.Use, "CLUSTER") || cmd.Flags().Changed("cluster") {
+		return false
 	}
-	path := pathArgument(args)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) && *cluster == "" && clusterName.MatchString(path) {
-		*cluster = path
-		return change.Enclosing(".")
-	}
-	return path
+	_, err := os.Stat(args[0])
+	return errors.Is(err, fs.ErrNotExist) && clusterName.MatchString(args[0])
 }
 
 // requireCluster fails if a change does not concern the named cluster, so that a typo does not pass.

@@ -12,12 +12,16 @@ import (
 type completion = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective)
 
 // complete makes a completion of one argument out of what is committed in the checkout: a shell waits for it, so no server is asked.
-func complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluster string) []string) completion {
+func (a *app) complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluster string) []string) completion {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		checkout, err := gitsource.OpenCheckout(f.Repo)
+		dir := f.Repo
+		if !cmd.Flags().Changed("repo") {
+			dir = a.searchFleet(cmd).Dir
+		}
+		checkout, err := gitsource.OpenCheckout(dir)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -32,7 +36,7 @@ func complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluster string)
 }
 
 func (a *app) completeMachines(f *workspaceFlags, controlPlanes bool) completion {
-	return complete(f, func(fleet *schema.Fleet, cluster string) []string {
+	return a.complete(f, func(fleet *schema.Fleet, cluster string) []string {
 		var words []string
 		for _, m := range fleet.Machines {
 			if cluster != "" && m.Spec.ClusterRef.Name != cluster || controlPlanes && m.Spec.Role != schema.RoleControlPlane {
@@ -45,7 +49,7 @@ func (a *app) completeMachines(f *workspaceFlags, controlPlanes bool) completion
 }
 
 func (a *app) completeBackups(f *workspaceFlags) completion {
-	return complete(f, func(fleet *schema.Fleet, cluster string) []string {
+	return a.complete(f, func(fleet *schema.Fleet, cluster string) []string {
 		var words []string
 		for _, b := range fleet.Backups {
 			if cluster == "" || b.Spec.ClusterRef.Name == cluster {
@@ -57,7 +61,7 @@ func (a *app) completeBackups(f *workspaceFlags) completion {
 }
 
 func (a *app) completeOperations(f *workspaceFlags) completion {
-	return complete(f, func(fleet *schema.Fleet, cluster string) []string {
+	return a.complete(f, func(fleet *schema.Fleet, cluster string) []string {
 		var words []string
 		for _, o := range fleet.Operations {
 			if cluster == "" || o.Spec.ClusterRef.Name == cluster {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
-	"path"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -15,7 +13,6 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/addresses"
 	"ichor.maesh.dev/cmd/ichor/internal/approval"
-	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/discovery"
 	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
 	"ichor.maesh.dev/internal/text/bytesize"
@@ -209,7 +206,7 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		}
 		return reconcile.WriteJSON(a.out, found)
 	}
-	fleet := fleetAround(a.paths)
+	fleet, _ := loadTree(a.fleet.Dir, a.paths...) // 'ichor validate' reports the problems.
 	if !f.clusterGiven && len(fleet.Clusters) == 1 {
 		f.cluster = fleet.Clusters[0].Metadata.Name
 	}
@@ -306,11 +303,4 @@ func (a *app) reportProgress(done <-chan struct{}, asked *atomic.Int64, all int,
 		}
 	}()
 	return finished
-}
-
-// fleetAround returns the fleet of a checkout that init has laid out in the current directory, or an empty one.
-func fleetAround(saved []string) *schema.Fleet {
-	roots := xslices.Map(change.Roots(".", saved), func(root string) string { return path.Join(root, "clusters") })
-	fleet, _ := schema.Load(os.DirFS("."), roots) // 'ichor validate' reports the problems.
-	return fleet
 }

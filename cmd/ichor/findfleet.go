@@ -1,6 +1,9 @@
 package main
 
 import (
+	"cmp"
+	"fmt"
+	"io/fs"
 	"os"
 	"regexp"
 	"slices"
@@ -10,34 +13,157 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/locate"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/watched"
+	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/schema"
 )
 
-// Every command finds the fleet in the same way. It starts at the directory that it is given, or
-// else at the nearest one with a cluster. Within that, it reads only the saved paths, unless
-// it names something that they lack.
-
-// findFleet sets the default of --fleet and the saved paths. It must run after the flags are filled.
+// findFleet finds the fleet and its saved paths, for every command that reads one. It must run after
+// the flags are filled.
 func (a *app) findFleet(cmd *cobra.Command, args []string) error {
 	flags := cmd.Flags()
-	a.paths = a.savedPaths(flags)
-	// In a command that calls it --repo, the name is an alias, and the whole checkout is meant.
-	if flag := flags.Lookup("fleet"); flag != nil && flag.Name == "fleet" && !flag.Changed {
-		if err := flag.Value.Set(change.Enclosing(".")); err != nil {
-			return err
-		}
+	paths, err := flags.GetStringSlice("path")
+	if err != nil {
+		paths = a.defaultOf("path")
+	}
+	a.paths = paths
+	if !readsFleet(cmd) {
+		return nil
+	}
+	if dir := namedFleet(cmd, args); dir != "" {
+		a.fleet = locate.Fleet{Dir: dir, Source: locate.Named}
+	} else if err := a.useDefaultFleet(cmd, args); err != nil {
+		return err
 	}
 	names := namedTargets(cmd, args)
 	if len(names) == 0 || len(a.paths) == 0 || flags.Lookup("path") != nil {
 		return nil
 	}
 	// A saved path must not hide a second fleet of the repository from its backups and restores.
-	fleet, _ := loadTree(change.Enclosing(checkoutFlag(cmd)), a.paths...)
+	fleet, _ := loadTree(a.fleet.Dir, a.paths...)
 	if slices.ContainsFunc(names, func(name string) bool { return !declares(fleet, name) }) {
 		a.paths = nil
 	}
 	return nil
+}
+
+// checkoutFlags returns the flags that select the fleet.
+func checkoutFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
+	for _, flag := range []*pflag.Flag{workspaceFlag(cmd), cmd.Flags().Lookup("fleet")} {
+		if flag != nil {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
+}
+
+// workspaceFlag returns the flag -C, or nil if the command does not use it. A restore does so only with --live.
+func workspaceFlag(cmd *cobra.Command) *pflag.Flag {
+	if live, err := cmd.Flags().GetBool("live"); err == nil && !live {
+		return nil
+	}
+	return cmd.Flags().ShorthandLookup("C")
+}
+
+// takesPath reports whether a command's optional argument is the fleet's directory.
+func takesPath(cmd *cobra.Command) bool {
+	return strings.Contains(cmd.Use, "[PATH") || strings.Contains(cmd.Use, "PATH]")
+}
+
+func readsFleet(cmd *cobra.Command) bool {
+	changed := cmd.Flags().Changed
+	// A bundle and a source of snapshots together replace the fleet.
+	if changed("bundle") && (changed("from") || changed("file")) && !changed("fleet") {
+		return false
+	}
+	return len(checkoutFlags(cmd)) > 0 || takesPath(cmd) || cmd.Name() == "discover"
+}
+
+// namedFleet returns the directory or URL that the user has named, or "".
+func namedFleet(cmd *cobra.Command, args []string) string {
+	for _, flag := range checkoutFlags(cmd) {
+		if flag.Changed {
+			return cmp.Or(flag.Value.String(), ".")
+		}
+	}
+	if takesPath(cmd) && len(args) > 0 && !namesCluster(cmd, args) {
+		return cmp.Or(args[0], ".")
+	}
+	// Encrypted files need no fleet around them.
+	if cmd.Name() == "rekey" && localpath.Exists("recipients.txt") {
+		return "."
+	}
+	return ""
+}
+
+// searchFleet returns the fleet of this checkout, or else the saved one.
+func (a *app) searchFleet(cmd *cobra.Command) locate.Fleet {
+	search := locate.Search{Dir: ".", Home: userconfig.Home(a.getenv)}
+	if config := a.savedConfig(); config != nil {
+		search.Saved = watched.SavedCheckout(config)
+	}
+	if base := cmd.Flags().Lookup("base"); base != nil {
+		search.Base = func(checkout *gitsource.Checkout) fs.FS {
+			return change.BaseTree(checkout, base.Value.String(), a.getenv)
+		}
+	}
+	return search.Find()
+}
+
+// reportingCommands change nothing, and also work without a fleet.
+var reportingCommands = []string{"audit", "check", "discover", "history", "status"}
+
+// useDefaultFleet searches for the fleet, and makes it the default of the command's flags.
+func (a *app) useDefaultFleet(cmd *cobra.Command, args []string) error {
+	a.fleet = a.searchFleet(cmd)
+	if a.fleet.Source == locate.Saved && !slices.Contains(reportingCommands, topCommand(cmd)) {
+		fmt.Fprintf(a.err, "Using the saved checkout %s.\n", a.clean(a.fleet.Dir))
+	}
+	if a.fleet.Source == locate.Nowhere && needsFleet(cmd) {
+		return a.noFleet(cmd, args)
+	}
+	for _, flag := range checkoutFlags(cmd) {
+		// -C means the whole checkout, and reads its server, which can have a fleet that the checkout lacks.
+		if flag.Shorthand == "C" && a.fleet.Source != locate.Saved {
+			continue
+		}
+		if err := flag.Value.Set(a.fleet.Dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// needsFleet reports whether a command cannot work without a directory that has a fleet. The others
+// can use the state or the Git server instead. A restore checks its mode first, and then reports a missing fleet.
+func needsFleet(cmd *cobra.Command) bool {
+	flags := cmd.Flags()
+	if flags.ShorthandLookup("C") != nil || flags.Changed("explain") {
+		return false
+	}
+	return cmd.Name() != "rights" && !slices.Contains(reportingCommands, topCommand(cmd))
+}
+
+// noFleet returns the error of a command that has found no fleet.
+func (a *app) noFleet(cmd *cobra.Command, args []string) error {
+	err := locate.ErrNotFound
+	if config := a.savedConfig(); config != nil && watched.SavedCheckout(config) != "" {
+		err = fmt.Errorf("this directory has no fleet, and the saved checkout %s does not exist", watched.SavedCheckout(config))
+	}
+	if takesPath(cmd) && namesCluster(cmd, args) {
+		err = fmt.Errorf("there is no directory or TalosCluster %s: %w", args[0], err)
+	}
+	name := "set --fleet DIR"
+	switch {
+	case takesPath(cmd):
+		name = "name its directory"
+	case cmd.Flags().Lookup("from") != nil:
+		name += " or both --bundle and --from"
+	}
+	return cannot(err, "run this in the fleet's checkout, "+name+", or run 'ichor config set checkout DIR'; 'ichor init' creates a fleet")
 }
 
 // takesTargets matches the usage of a command that names clusters, machines or a directory.
@@ -64,25 +190,8 @@ func declares(fleet *schema.Fleet, name string) bool {
 	return fleet.ClusterFor("", name) == name || slices.ContainsFunc(fleet.Machines, hasName)
 }
 
-// savedPaths returns what --path is, or would be if the command had that flag.
-func (a *app) savedPaths(flags *pflag.FlagSet) []string {
-	if paths, err := flags.GetStringSlice("path"); err == nil {
-		return paths
-	}
-	if paths := a.getenv(environmentName("path")); paths != "" {
-		return strings.Split(paths, ",")
-	}
-	config, err := userconfig.Load(a.getenv)
-	if err != nil {
-		return nil // The commands that need the file have reported this.
-	}
-	if state := flags.Lookup("state"); state != nil && state.Changed && config.Differs("state", state.Value.String()) {
-		return nil // The file is for another fleet.
-	}
-	return config.Get("path")
-}
-
-// loadTree reads the fleet in a directory. File names are relative to that directory.
+// loadTree reads the fleet in a directory. File names are relative to that directory. If dir is
+// empty, so is the fleet.
 func loadTree(dir string, saved ...string) (*schema.Fleet, []schema.Problem) {
 	return schema.Load(os.DirFS(dir), change.Roots(dir, saved))
 }

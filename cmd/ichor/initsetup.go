@@ -130,7 +130,10 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 	if saved := cmp.Or(s.config.Get("agent.repo")...); fileurl.Native.Parse(saved) == localpath.Resolved(s.tree.Dir) {
 		local = saved // Earlier releases did not escape the path.
 	}
-	remote := cmp.Or(s.remote, local)
+	remote := s.remote
+	if _, err := userconfig.Parse("agent.repo", []string{remote}); err != nil {
+		remote = local // There is no remote, or none that an agent can fetch from.
+	}
 	s.state.url = cmp.Or(s.state.url, userconfig.DefaultState(a.getenv))
 	if _, err := statefile.ParseStoreURL(s.state.url); err != nil {
 		return nil, usageError(errors.New("--save-config needs a valid --state"), "use s3://BUCKET/PREFIX or file:///PATH")
@@ -162,7 +165,7 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 	}
 	for _, key := range userconfig.Keys() {
 		if flag := s.flags.Lookup(userconfig.Flag(key)); flag != nil && flag.Changed {
-			values[key] = []string{flag.Value.String()}
+			values[key] = flagValues(flag)
 		}
 	}
 	if keys.out != "" {

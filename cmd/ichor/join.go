@@ -20,17 +20,22 @@ var choosesState = []string{"agent", "import", "init"}
 func (a *app) offerSharedState(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	state := flags.Lookup("state")
-	if state == nil || a.typed["state"] != nil {
+	if state == nil || a.typed["state"] != nil || a.fleet.Dir == "" {
 		return
 	}
 	if flags.Changed("base") || slices.Contains(choosesState, topCommand(cmd)) {
 		return
 	}
-	checkout, err := gitsource.OpenCheckout(checkoutFlag(cmd))
+	checkout, err := gitsource.OpenCheckout(a.fleet.Dir)
 	if err != nil {
 		return // A command that needs a checkout reports this.
 	}
 	team, err := userconfig.ReadTeam(checkout.Dir)
+	if team != nil {
+		for _, warning := range team.Warnings {
+			fmt.Fprintf(a.err, "warning: %s\n", a.clean(warning))
+		}
+	}
 	current := state.Value.String()
 	switch {
 	case err != nil:
@@ -40,20 +45,15 @@ func (a *app) offerSharedState(cmd *cobra.Command) {
 	case current != "":
 		fmt.Fprintf(a.err, "warning: %s names the state %s, but yours is %s; for a second fleet, set ICHOR_CONFIG to a new file\n",
 			userconfig.TeamFile, a.clean(team.State), a.clean(current))
+	case team.Settings == nil:
+		a.stateIsShared = true
+		fmt.Fprintf(a.err, "This fleet has a shared state. Correct %s, and run this command again to see its settings.\n\n", userconfig.TeamFile)
 	default:
 		a.stateIsShared = true
 		fmt.Fprintf(a.err, "This fleet has a shared state. Check that %s names your team's server, which will receive your S3 keys. Then run:\n", userconfig.TeamFile)
 		fmt.Fprintf(a.err, "  ichor config set %s\n", a.clean(strings.Join(xslices.Map(team.Settings, quoted), " ")))
 		fmt.Fprint(a.err, "Add state-credentials=FILE unless your keys are in the AWS_* variables, and age-identity=FILE if you have one.\n\n")
 	}
-}
-
-// checkoutFlag returns the directory that a command takes for the fleet's checkout.
-func checkoutFlag(cmd *cobra.Command) string {
-	if flag := cmd.Flags().Lookup("fleet"); flag != nil && flag.Value.String() != "" {
-		return flag.Value.String()
-	}
-	return "."
 }
 
 // topCommand returns the first word of a command, such as "node".

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ichor.maesh.dev/cmd/ichor/internal/locate"
 	"ichor.maesh.dev/internal/remedy"
 )
 
@@ -19,11 +20,7 @@ func typedFlags(cmd *cobra.Command) map[string][]string {
 		if !strings.HasPrefix(flag.Name, "state") && !slices.Contains([]string{"age-identity", "fleet", "path"}, flag.Name) {
 			return
 		}
-		if list, is := flag.Value.(pflag.SliceValue); is {
-			typed[flag.Name] = list.GetSlice()
-		} else {
-			typed[flag.Name] = []string{flag.Value.String()}
-		}
+		typed[flag.Name] = flagValues(flag)
 	})
 	return typed
 }
@@ -39,8 +36,8 @@ func (a *app) withTypedFlags(step remedy.Step) remedy.Step {
 	if step.Runs("ichor") {
 		step.Command = slices.Concat(step.Command, a.typedFor(step.Command[1:]))
 	}
-	if dir := a.typed["fleet"]; step.Runs("git") && len(dir) == 1 {
-		step.Command = slices.Concat([]string{"git", "-C", dir[0]}, step.Command[1:])
+	if isElsewhere := a.typed["fleet"] != nil || a.fleet.Source == locate.Saved; isElsewhere && step.Runs("git") {
+		step.Command = slices.Concat([]string{"git", "-C", a.fleet.Dir}, step.Command[1:])
 	}
 	return step
 }

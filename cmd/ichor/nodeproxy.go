@@ -23,7 +23,7 @@ func useNodeProxy(cmd *cobra.Command) error {
 	entries, _ := cmd.Flags().GetStringSlice("node-proxy") // Completion commands do not parse flags.
 	routes, err := nodeproxy.Parse(entries)
 	if err != nil {
-		return usageError(fmt.Errorf("--node-proxy: %w", err), "for 'ssh -D 1080', use socks5://127.0.0.1:1080")
+		return fmt.Errorf("--node-proxy: %w", err)
 	}
 	cluster, _ := cmd.Flags().GetString("cluster") // Not every command has it.
 	cmd.SetContext(nodeproxy.Select(nodeproxy.With(cmd.Context(), routes), cluster))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/locate"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 )
@@ -58,6 +59,9 @@ func (a *app) opRights(f *opRightsFlags) error {
 		return err
 	}
 	clusters := f.clusters
+	if len(clusters) == 0 && f.fleet == "" {
+		return cannot(locate.ErrNotFound, "set --cluster, or set --fleet to a checkout")
+	}
 	if len(clusters) == 0 {
 		fleet, _ := loadTree(f.fleet, a.paths...)
 		for _, cluster := range fleet.Clusters {

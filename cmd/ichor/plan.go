@@ -70,7 +70,10 @@ Exits 1 if the change is refused, and 2 if planning fails.`,
 			if !f.mayBeLive() && !f.comment.enabled {
 				a.onlyReads()
 			}
-			return a.plan(cmd.Context(), f, pathOrCluster(args, &f.only))
+			if namesCluster(cmd, args) {
+				f.only = args[0]
+			}
+			return a.plan(cmd.Context(), f, a.fleet.Dir)
 		},
 	}
 	f.state.add(cmd)

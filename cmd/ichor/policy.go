@@ -199,12 +199,15 @@ func (a *app) explainRule(engine *validate.Engine, rule, at string) error {
 		return nil
 	}
 	known := engine.Rules()
-	repo, err := change.OpenRepository(at, a.paths...)
-	if err != nil {
-		return err
+	fleet := &schema.Fleet{}
+	if at != "" {
+		repo, err := change.OpenRepository(at, a.paths...)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = repo.Close() }()
+		fleet, _ = schema.Load(repo.Tree, repo.Roots)
 	}
-	defer func() { _ = repo.Close() }()
-	fleet, _ := schema.Load(repo.Tree, repo.Roots)
 	if text, ok := validate.ExplainPolicy(fleet, rule); ok {
 		fmt.Fprintln(a.out, strings.TrimRight(printable.Lines(text), "\n"))
 		return nil

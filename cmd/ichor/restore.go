@@ -119,11 +119,7 @@ func commandLine(cmd *cobra.Command, without ...string) string {
 		if slices.Contains(without, flag.Name) || slices.Contains(flag.Annotations[groupNote], liveOnlyFlags) {
 			return
 		}
-		values := []string{flag.Value.String()}
-		if list, ok := flag.Value.(pflag.SliceValue); ok {
-			values = list.GetSlice()
-		}
-		for _, value := range values {
+		for _, value := range flagValues(flag) {
 			switch {
 			case flag.Value.Type() == "bool" && value == "true":
 				parts = append(parts, "--"+flag.Name)

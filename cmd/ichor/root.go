@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/locate"
 	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
 	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/internal/sealed"
@@ -26,6 +27,10 @@ type app struct {
 	rules func() (*validate.Engine, error)
 	// configured lists the flags that the config file set.
 	configured []string
+	// ignoresConfig is set if the config file is for another fleet than the flags select.
+	ignoresConfig bool
+	// fleet is where the command reads the fleet. It is the zero value if there is none.
+	fleet locate.Fleet
 	// stateIsShared is set if the checkout has a shared state that the user has not saved.
 	stateIsShared bool
 	// branchIsProtected is set if the user has saved the route through the state.
@@ -104,16 +109,18 @@ cannot run.`,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			sealed.UseTerminal(a.keyTerminal(cmd))
-			a.typed = typedFlags(cmd)
-			if err := flagsFromEnvironment(cmd, a.getenv); err != nil {
+			if err := a.fillFlags(cmd); err != nil {
 				return err
 			}
-			if err := a.flagsFromConfig(cmd); err != nil {
+			if err := cmp.Or(useNodeProxy(cmd), a.checkOutput(cmd)); err != nil {
+				return err
+			}
+			if err := a.findFleet(cmd, args); err != nil {
 				return err
 			}
 			a.offerSharedState(cmd)
-			a.branchIsProtected = cmd.Flags().Lookup("state") != nil && a.savedViaState()
-			return cmp.Or(a.findFleet(cmd, args), useNodeProxy(cmd), a.checkOutput(cmd))
+			a.branchIsProtected = cmd.Flags().Lookup("state") != nil && slices.Equal(a.defaultOf("via-state"), []string{"true"})
+			return nil
 		},
 	}
 	addNodeProxy(root)

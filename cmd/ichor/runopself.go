@@ -30,7 +30,7 @@ func (a *app) applyFlags(run ownRun) (*applyFlags, error) {
 	cmd := a.newApplyCommand(f)
 	quiet := *a // This command has already said whether it ignores the config file.
 	quiet.terminal, quiet.configured = &terminal{err: &bytes.Buffer{}}, nil
-	if err := cmp.Or(cmd.Flags().Set("state", run.state.url), flagsFromEnvironment(cmd, a.getenv), quiet.flagsFromConfig(cmd)); err != nil {
+	if err := cmp.Or(cmd.Flags().Set("state", run.state.url), quiet.fillFlags(cmd)); err != nil {
 		return nil, err
 	}
 	f.agent.state, f.agent.signers, f.agent.git.Paths, f.fleet, f.dryRun = run.state, run.signers, run.paths, run.dir, false

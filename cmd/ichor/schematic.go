@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/change"
 	"ichor.maesh.dev/cmd/ichor/internal/factory"
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
@@ -39,7 +38,7 @@ Given a FILE, it registers that schematic with --factory and prints its ID.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := &http.Client{Timeout: time.Minute}
 			if len(args) == 0 {
-				args = []string{change.Enclosing(".")}
+				args = []string{a.fleet.Dir}
 			}
 			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
 				check := &factory.Check{Client: client, SkipExtensions: skipCheck}

@@ -50,8 +50,8 @@ secrets.`,
 		Example: `  ichor secrets rekey --age-identity key.txt
   ichor secrets rekey clusters/prod --age-identity key.txt --yes`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.secretsRekey(cmd.Context(), f, pathArgument(args))
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.secretsRekey(cmd.Context(), f, a.fleet.Dir)
 		},
 	}
 	flags := cmd.Flags()

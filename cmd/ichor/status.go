@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/localhead"
+	"ichor.maesh.dev/cmd/ichor/internal/locate"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
@@ -73,9 +74,6 @@ a later commit supersedes it, the outcome of that one counts.`,
 			}
 			if f.commit != "" && f.follow {
 				return usageError(errors.New("--commit cannot be used with --follow"), "use --commit with --wait 15m")
-			}
-			if !cmd.Flags().Changed("fleet") {
-				f.fleet = a.defaultCheckout(f.state.url)
 			}
 			f.head = a.headOptions(f.fleet)
 			if f.wait > 0 {
@@ -253,6 +251,9 @@ func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
 
 // bundleFromCheckout opens the secrets bundle of a cluster from a checkout of the fleet repository.
 func bundleFromCheckout(folder, name string, identities *sealed.Identities, saved ...string) (*talos.Bundle, error) {
+	if folder == "" {
+		return nil, fmt.Errorf("%w; set --fleet to a checkout", locate.ErrNotFound)
+	}
 	fleet, _ := loadTree(folder, saved...)
 	if fleet.Cluster(name) == nil && len(saved) > 0 {
 		fleet, _ = loadTree(folder) // Another fleet of the repository may share the state.

@@ -44,9 +44,6 @@ Logs, configs, downloads, restores and CA rotations need --age-identity.`,
 		Example: "  ichor ui --state s3://ichor/prod\n  ichor ui --state s3://ichor/prod --branch operations",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !cmd.Flags().Changed("repo") {
-				f.workspace.Repo = a.defaultCheckout(f.state.url)
-			}
 			return a.runUI(cmd.Context(), f)
 		},
 	}

@@ -35,25 +35,27 @@ func (a *app) validateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "validate [PATH | CLUSTER]",
 		Short: "Validate a fleet repository or a proposed change",
-		Long: `Validates every document under PATH (default: the current directory), including uncommitted files.
+		Long: `Validates every document under PATH (default: the fleet), including uncommitted files.
 With --base, it also validates the branch's changes against the tip of that revision. On GitHub,
 Gitea and GitLab CI, the base is detected automatically.
 
 Exits 1 if there are errors, and 2 if validation cannot run.`,
 		Example: "  ichor validate\n  ichor validate clusters/prod --base origin/main\n  ichor validate --explain approval-cap",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			a.onlyReads()
 			rules := async(a.engine)
-			path := pathOrCluster(args, &f.only)
+			if namesCluster(cmd, args) {
+				f.only = args[0]
+			}
 			if f.explain == "" {
-				return a.validate(rules, f, path)
+				return a.validate(rules, f, a.fleet.Dir)
 			}
 			engine, err := rules()
 			if err != nil {
 				return err
 			}
-			return a.explainRule(engine, f.explain, path)
+			return a.explainRule(engine, f.explain, a.fleet.Dir)
 		},
 	}
 	flags := cmd.Flags()

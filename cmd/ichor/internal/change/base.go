@@ -3,6 +3,7 @@ package change
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 
 	"ichor.maesh.dev/gitsource"
@@ -109,4 +110,14 @@ func (c *Change) CheckBase() error {
 	}
 	return failure.New(errors.New("cannot read the base: Git objects are missing or corrupt"),
 		"in a partial clone, run `git fetch --refetch --no-filter origin` or clone without --filter; otherwise run `git fsck`")
+}
+
+// BaseTree returns the files of the base that [Load] would compare a checkout with, or nil if it
+// cannot read one.
+func BaseTree(checkout *gitsource.Checkout, name string, getenv func(string) string) fs.FS {
+	base, err := findBase(name, &Repository{Checkout: checkout}, getenv)
+	if err != nil || base == nil {
+		return nil
+	}
+	return base.Tip.Tree
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/foldertree"
+	"ichor.maesh.dev/cmd/ichor/internal/locate"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/relocation"
@@ -58,7 +59,7 @@ func OpenRepository(path string, saved ...string) (*Repository, error) {
 		return nil, failure.New(fmt.Errorf("cannot read %s: %w", path, err), "")
 	}
 	if checkout == nil {
-		if err := checkEntryCount(path, top, maxEntriesOutsideGit); err != nil {
+		if err := checkEntryCount(path, top, locate.MaxEntriesOutsideGit); err != nil {
 			return nil, err
 		}
 	}
@@ -79,9 +80,6 @@ func OpenRepository(path string, saved ...string) (*Repository, error) {
 	}
 	return repo, nil
 }
-
-// maxEntriesOutsideGit is far above the few thousand files of a fleet with 1,000 machines.
-const maxEntriesOutsideGit = 50_000
 
 // checkEntryCount rejects a directory such as $HOME, which would take minutes to read.
 func checkEntryCount(path, top string, limit int) error {

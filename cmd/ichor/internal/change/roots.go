@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/cmd/ichor/internal/locate"
 	"ichor.maesh.dev/gitsource"
 )
 
@@ -36,7 +37,7 @@ func Roots(dir string, saved []string) []string {
 			roots = append(roots, filepath.ToSlash(root))
 		}
 	}
-	if !slices.ContainsFunc(roots, func(root string) bool { return containsCluster(os.DirFS(here), root) }) {
+	if !slices.ContainsFunc(roots, func(root string) bool { return locate.ContainsCluster(os.DirFS(here), root) }) {
 		return whole
 	}
 	return roots

@@ -44,34 +44,62 @@ type location struct {
 
 // locate validates the config. Its errors quote no URL, because one may contain credentials.
 func (c Config) locate() (location, error) {
-	kind := Kind(c.Kind)
-	if kind == "forgejo" {
-		kind = Gitea
-	}
-	if kind != GitHub && kind != GitLab && kind != Gitea {
-		return location{}, fmt.Errorf("unknown --forge %q; use github, gitlab, gitea or forgejo", c.Kind)
+	kind, err := ParseKind(c.Kind)
+	if err != nil {
+		return location{}, err
 	}
 	origin, path := splitRemote(c.Remote)
 	if kind != GitLab && strings.Count(path, "/") > 1 { // The server is installed in a subdirectory.
 		parts := strings.Split(path, "/")
 		origin, path = origin+"/"+strings.Join(parts[:len(parts)-2], "/"), strings.Join(parts[len(parts)-2:], "/")
 	}
-	server, err := url.Parse(strings.TrimRight(cmp.Or(c.URL, origin), "/"))
-	if err != nil || server.Host == "" || server.Scheme != "https" && server.Scheme != "http" || server.User != nil || server.RawQuery != "" {
-		return location{}, errors.New("cannot tell the forge's address; set --forge-url to its http(s) URL, without credentials")
+	server, err := ParseServer(cmp.Or(c.URL, origin))
+	if err != nil {
+		return location{}, err
 	}
 	if kind == GitLab && strings.HasPrefix(c.Remote, "http") {
 		path = strings.TrimPrefix(path, strings.TrimPrefix(strings.TrimSuffix(server.Path, "/api/v4")+"/", "/"))
 	}
-	parts := strings.Split(cmp.Or(c.Repo, path), "/")
-	if len(parts) < 2 || len(parts) > 2 && kind != GitLab || slices.ContainsFunc(parts, badSegment) {
-		return location{}, errors.New("cannot tell the repository's name on the forge; set --forge-repo to OWNER/NAME")
+	parts, err := ParseRepo(cmp.Or(c.Repo, path))
+	if err != nil || len(parts) > 2 && kind != GitLab {
+		return location{}, errRepoName
 	}
 	repo := "/repos/" + strings.Join(parts, "/")
 	if kind == GitLab {
 		repo = "/projects/" + strings.Join(parts, "%2F")
 	}
 	return location{kind, apiRoot(kind, server), repo}, nil
+}
+
+// ParseKind parses the name of a forge. Forgejo has the API of Gitea.
+func ParseKind(name string) (Kind, error) {
+	switch kind := Kind(name); kind {
+	case GitHub, GitLab, Gitea:
+		return kind, nil
+	case "forgejo":
+		return Gitea, nil
+	}
+	return "", fmt.Errorf("unknown --forge %q; use github, gitlab, gitea or forgejo", name)
+}
+
+// ParseServer parses the URL of a forge.
+func ParseServer(text string) (*url.URL, error) {
+	server, err := url.Parse(strings.TrimRight(text, "/"))
+	if err != nil || server.Host == "" || server.Scheme != "https" && server.Scheme != "http" || server.User != nil || server.RawQuery != "" {
+		return nil, errors.New("cannot tell the forge's address; set --forge-url to its http(s) URL, without credentials")
+	}
+	return server, nil
+}
+
+var errRepoName = errors.New("cannot tell the repository's name on the forge; set --forge-repo to OWNER/NAME")
+
+// ParseRepo returns the parts of OWNER/NAME. On GitLab, the owner can have several.
+func ParseRepo(name string) ([]string, error) {
+	parts := strings.Split(name, "/")
+	if len(parts) < 2 || slices.ContainsFunc(parts, badSegment) {
+		return nil, errRepoName
+	}
+	return parts, nil
 }
 
 var segment = regexp.MustCompile(`^[\w.+-]+$`)

@@ -3,6 +3,7 @@
 package snapshots
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,7 +162,7 @@ func (s *Source) FindCluster() (*schema.TalosCluster, error) {
 	}
 	switch {
 	case len(names) == 0:
-		return nil, failure.New(fmt.Errorf("%s contains no valid TalosCluster", s.Dir),
+		return nil, failure.New(fmt.Errorf("%s contains no valid TalosCluster", cmp.Or(s.Dir, "this directory")),
 			"set --fleet to a checkout, or set --bundle FILE and --from s3://bucket/prefix; run 'ichor validate' to "+
 				"find errors")
 	case s.Cluster == "":

@@ -75,10 +75,7 @@ var (
 func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) {
 	w := &Workspace{roots: []string{"."}}
 	if len(o.Paths) > 0 {
-		w.roots = nil
-		for _, given := range o.Paths {
-			w.roots = append(w.roots, path.Clean(strings.Trim(strings.ReplaceAll(given, `\`, "/"), "/")))
-		}
+		w.roots = o.Paths
 	}
 	if o.Local {
 		o.Offline, o.Push = true, false

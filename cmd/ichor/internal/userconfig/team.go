@@ -6,9 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"ichor.maesh.dev/internal/text/plural"
 )
 
 // TeamFile is the name of the file, at the root of a repository, that says where its shared state is.
@@ -21,8 +24,11 @@ var teamKeys = []string{"state", "state-endpoint", "state-region", "state-addres
 // the endpoint receives the user's credentials, so it is only ever shown for the user to save.
 type Team struct {
 	State string
-	// Settings are the arguments of 'ichor config set', each in the form KEY=VALUE.
+	// Settings are the arguments of 'ichor config set', each in the form KEY=VALUE. There are none if
+	// a value is invalid, because the others alone could select another server.
 	Settings []string
+	// Warnings name the keys that are ignored and the values that are invalid, with their positions.
+	Warnings []string
 }
 
 // ReadTeam reads the [TeamFile] of a checkout. It returns nil if there is none.
@@ -48,13 +54,31 @@ func ReadTeam(checkout string) (*Team, error) {
 	if !f.hasBucket() {
 		return nil, fmt.Errorf("%s must have a line of the form state: s3://BUCKET/PREFIX", f.Path)
 	}
+	return f.team(), nil
+}
+
+func (f *File) team() *Team {
 	team := &Team{State: f.Get("state")[0]}
+	valid := true
+	for pair := range slices.Chunk(f.root().Content, 2) {
+		key := pair[0]
+		if !slices.Contains(teamKeys, key.Value) {
+			team.Warnings = append(team.Warnings, fmt.Sprintf("%s:%d: ignoring the key %.60q; this file can set %s",
+				f.Path, key.Line, key.Value, plural.Join(teamKeys, "and")))
+		} else if err := f.Check(key.Value); err != nil {
+			team.Warnings = append(team.Warnings, err.Error())
+			valid = false
+		}
+	}
+	if !valid {
+		return team
+	}
 	for _, key := range teamKeys {
 		for _, value := range f.Get(key) {
 			team.Settings = append(team.Settings, key+"="+value)
 		}
 	}
-	return team, nil
+	return team
 }
 
 // MarshalTeam returns the [TeamFile] for these settings, or nil if their state cannot be shared.

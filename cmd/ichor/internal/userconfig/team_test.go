@@ -25,7 +25,10 @@ state-credentials: /home/user/.aws/credentials
 from-a-later-release: yes
 `))
 	require.NoError(t, err)
-	require.Equal(t, &Team{State: "s3://bucket/fleet", Settings: []string{"state=s3://bucket/fleet", "path=a", "path=b"}}, team)
+	require.Equal(t, "s3://bucket/fleet", team.State)
+	require.Equal(t, []string{"state=s3://bucket/fleet", "path=a", "path=b"}, team.Settings)
+	require.Len(t, team.Warnings, 4)
+	require.Contains(t, team.Warnings[0], TeamFile+`:4: ignoring the key "allowed-signers"`)
 }
 
 func TestReadTeam_Refuses(t *testing.T) {

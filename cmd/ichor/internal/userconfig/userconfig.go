@@ -19,6 +19,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/cmd/ichor/internal/setting"
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
@@ -153,28 +154,59 @@ func items(node *yaml.Node) []*yaml.Node {
 	return []*yaml.Node{node}
 }
 
-// Get returns the values of a key. It resolves relative paths against the file's directory.
-func (f *File) Get(key string) (values []string) {
+// Get returns the values of a key in their normal form. It resolves relative paths against the
+// file's directory. It returns invalid values as they are written, and [File.Check] reports them.
+func (f *File) Get(key string) []string {
+	values, _ := f.normalize(key, f.written(key), filepath.Dir(f.Path))
+	return values
+}
+
+// Check returns an error, with its position, if the saved value of a key is invalid. Loading does
+// not check values, so that a user can still replace one.
+func (f *File) Check(key string) error {
+	if _, err := f.normalize(key, f.written(key), filepath.Dir(f.Path)); err != nil {
+		return fmt.Errorf("%s:%d: %s: %w", f.Path, f.root().Content[f.index(key)].Line, key, err)
+	}
+	return nil
+}
+
+func (f *File) written(key string) (values []string) {
 	if n := f.index(key); n >= 0 {
 		for _, item := range items(f.root().Content[n+1]) {
-			values = append(values, f.resolve(key, item.Value, filepath.Dir(f.Path)))
+			values = append(values, item.Value)
 		}
 	}
 	return values
 }
 
-func (f *File) resolve(key, value, dir string) string {
-	if !keys[key].path || filepath.IsAbs(value) {
-		return value
+// normalize parses values, and resolves relative paths against dir. With an error, it returns the
+// values unparsed but resolved, so that no path depends on the working directory.
+func (f *File) normalize(key string, values []string, dir string) ([]string, error) {
+	var resolved []string
+	var failed error
+	for _, value := range values {
+		if expanded, err := setting.ExpandHome(value, f.home); err == nil {
+			value = expanded
+		} else {
+			failed = err
+		}
+		if keys[key].path && !filepath.IsAbs(value) {
+			value = filepath.Join(dir, value)
+		}
+		resolved = append(resolved, value)
 	}
-	if rest, ok := strings.CutPrefix(value, "~/"); ok && f.home != "" {
-		return filepath.Join(f.home, rest)
+	parsed, err := Parse(key, resolved)
+	if err = cmp.Or(failed, err); err != nil {
+		return resolved, err
 	}
-	return filepath.Join(dir, value)
+	return parsed, nil
 }
 
-// Differs reports whether a key is set to another value.
+// Differs reports whether a key is set to another value. Two spellings of one value do not differ.
 func (f *File) Differs(key, value string) bool {
+	if normal, err := Parse(key, []string{value}); err == nil {
+		value = normal[0]
+	}
 	values := f.Get(key)
 	return len(values) > 0 && values[0] != value
 }
@@ -194,13 +226,13 @@ func HasURL(value string) bool {
 	return err != nil
 }
 
-// Set replaces the values of a key, or removes it if there are none. It makes paths absolute.
+// Set replaces the values of a key with their normal form, or removes it if there are none. It
+// makes paths absolute, and refuses invalid values and secrets.
 func (f *File) Set(key string, values ...string) error {
 	dir, err := os.Getwd()
 	if err = cmp.Or(err, checkKey(key, len(values))); err != nil {
 		return err
 	}
-	node := &yaml.Node{Kind: yaml.SequenceNode}
 	for _, value := range values {
 		if value == "" {
 			return fmt.Errorf("%s needs a value", key)
@@ -211,7 +243,13 @@ func (f *File) Set(key string, values ...string) error {
 		if urlCredentials.MatchString(value) {
 			return fmt.Errorf("the URL for %s contains credentials; put them in a token or password file", key)
 		}
-		node.Content = append(node.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: f.resolve(key, value, dir)})
+	}
+	if values, err = f.normalize(key, values, dir); err != nil {
+		return fmt.Errorf("%s: %w", key, err)
+	}
+	node := &yaml.Node{Kind: yaml.SequenceNode}
+	for _, value := range values {
+		node.Content = append(node.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value})
 	}
 	if len(values) == 1 {
 		node = node.Content[0]
