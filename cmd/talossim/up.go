@@ -67,6 +67,7 @@ DIR/nodes.json lists the machines, and DIR/NODE/journal.jsonl records every call
 	cmd.Flags().IntVar(&options.Workers, "workers", 1, "number of worker machines (w-1, w-2, …)")
 	cmd.Flags().StringVar(&options.First, "first", "127.0.10.1", "loopback address of the first machine; the others "+
 		"follow in order")
+	cmd.Flags().StringVar(&options.Second, "second", "", "address of the first machine on a second network; the others follow in order")
 	cmd.Flags().Float64Var(&options.TimeScale, "time-scale", 1, "speed-up factor for Talos's delays and timeouts")
 	cmd.Flags().StringVar(&platform, "platform", string(talossim.Metal), "metal, nocloud or container")
 	cmd.Flags().StringVar(&options.TalosVersion, "talos-version", "", "Talos version that the machines boot before they are installed (default "+machined.Version+")")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/testing/firewall"
 	"ichor.maesh.dev/talos"
 )
 
@@ -136,7 +137,7 @@ func (e *Etcd) moveLeader(c *Cluster) {
 }
 
 // PeerURL is the address of the machine's etcd member.
-func (m *Machine) PeerURL() string { return "https://" + m.IP + ":2380" }
+func (m *Machine) PeerURL() string { return "https://" + m.selected(firewall.Links.Etcd) + ":2380" }
 
 func (m *Machine) stepEtcd() {
 	m.unpeered = m.unpeered && m.refusedByPeers()

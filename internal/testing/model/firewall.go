@@ -21,8 +21,8 @@ func (m *Machine) observable() bool { return m.Active.admitsClients() || m.bootC
 
 // admits reports whether the machine's firewall lets another one open a connection.
 func (m *Machine) admits(other *Machine, port uint16) bool {
-	from, err := netip.ParseAddr(other.IP)
-	return err != nil || m.Active == nil || firewall.Admits(m.Active.Provider, from, port)
+	from := other.links()
+	return len(from) == 0 || m.Active == nil || firewall.Connects(from, m.links(), m.Active.Provider, port)
 }
 
 // admitsToTrustd reports whether a control plane's firewall lets a worker ask for its certificate.
@@ -55,5 +55,12 @@ func (m *Machine) exchangesRaftWith(other *Machine) bool {
 func (m *Machine) mayJoin(e *Etcd) bool {
 	return m.Cluster.find(func(member *Machine) bool {
 		return member.Etcd == e && member.admits(m, constants.EtcdClientPort) && m.exchangesRaftWith(member)
+	}) != nil
+}
+
+// ClosesEtcd reports whether a member's firewall refuses another member's new connections.
+func (m *Machine) ClosesEtcd() bool {
+	return m.Etcd != nil && m.Cluster.find(func(other *Machine) bool {
+		return other != m && other.Etcd == m.Etcd && !m.admits(other, constants.EtcdPeerPort)
 	}) != nil
 }

@@ -47,7 +47,7 @@ func (m *Machine) Register() *Node {
 		uid += fmt.Sprint("-", m.registrations)
 	}
 	m.Node = &Node{created: m.now(), Node: kube.Node{Name: m.Hostname, UID: uid, SystemUUID: m.UUID,
-		Ready: kube.Yes, ControlPlane: m.ControlPlane(), Addresses: []string{m.IP}, KubeletVersion: "v1.36.2"}}
+		Ready: kube.Yes, ControlPlane: m.ControlPlane(), Addresses: []string{m.nodeIP()}, KubeletVersion: "v1.36.2"}}
 	if m.Active != nil {
 		m.Node.Taints, m.Node.Metadata = m.Active.taints, m.Active.taints
 	}

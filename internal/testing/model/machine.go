@@ -42,6 +42,8 @@ type Machine struct {
 	Cluster                  *Cluster
 	Name, Hostname, IP, UUID string
 	Role                     schema.Role
+	// SecondIP is its address on a second link, or "". It must be higher than IP, which Talos then selects by default.
+	SecondIP string
 	// Version and Schematic describe the installed Talos.
 	Version, Schematic string
 	installer

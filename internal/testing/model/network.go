@@ -2,32 +2,66 @@ package model
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/internal/testing/firewall"
 	"ichor.maesh.dev/talos"
 )
 
+// addresses returns the machine's own addresses.
+func (m *Machine) addresses() []string {
+	if m.SecondIP == "" {
+		return []string{m.IP}
+	}
+	return []string{m.IP, m.SecondIP}
+}
+
+func (m *Machine) links() (links firewall.Links) {
+	for _, text := range m.addresses() {
+		if address, err := netip.ParseAddr(text); err == nil {
+			links = append(links, address)
+		}
+	}
+	return links
+}
+
+// selected returns the first address that the active config gives a service.
+func (m *Machine) selected(service func(firewall.Links, config.Provider) []netip.Addr) string {
+	if m.SecondIP == "" || m.Active == nil {
+		return m.IP
+	}
+	if found := service(m.links(), m.Active.Provider); len(found) > 0 {
+		return found[0].String()
+	}
+	return m.IP
+}
+
+func (m *Machine) nodeIP() string { return m.selected(firewall.Links.Kubelet) }
+
 // followAddress moves the machine to the static address of its active config, or back to its DHCP
-// lease. Like Talos, it then updates the peer URL of its etcd member.
+// lease. Like Talos, it then updates its Node and the peer URL of its etcd member.
 func (m *Machine) followAddress() {
 	static := ""
 	if m.Active != nil {
 		static = m.Active.address
 	}
-	if static == "" && m.lease == "" {
+	before := m.IP
+	if static != "" || m.lease != "" {
+		m.lease = cmp.Or(m.lease, m.IP)
+		m.IP = cmp.Or(static, m.lease)
+	}
+	if m.IP == before && m.SecondIP == "" {
 		return
 	}
-	m.lease = cmp.Or(m.lease, m.IP)
-	if m.IP == cmp.Or(static, m.lease) {
-		return
-	}
-	m.IP = cmp.Or(static, m.lease)
 	if m.Node != nil {
-		m.Node.Addresses = []string{m.IP}
+		m.Node.Addresses = []string{m.nodeIP()}
 	}
 	if m.Etcd != nil {
 		if n := slices.IndexFunc(m.Etcd.Members, func(member talos.EtcdMember) bool { return member.ID == m.Member }); n >= 0 {
-			m.Etcd.Members[n].PeerURLs = []string{"https://" + m.IP + ":2380"}
+			m.Etcd.Members[n].PeerURLs = []string{m.PeerURL()}
 		}
 	}
 }

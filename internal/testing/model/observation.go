@@ -25,7 +25,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	if !m.Answers() {
 		return talos.Observation{At: m.now(), Problem: "connection refused"}
 	}
-	o := talos.Observation{At: m.now(), UUID: m.UUID, Stage: m.Stage, Hostname: m.Hostname, Addresses: []string{m.IP},
+	o := talos.Observation{At: m.now(), UUID: m.UUID, Stage: m.Stage, Hostname: m.Hostname, Addresses: m.addresses(),
 		TalosVersion: m.Version, Disks: m.disks()}
 	if m.Preinstalled || m.Configured() {
 		o.SystemDisk = &o.Disks[0]
@@ -82,7 +82,7 @@ func (c *Cluster) discovery() []talos.DiscoveredMember {
 	found := make([]talos.DiscoveredMember, 0, len(c.Machines))
 	for _, m := range c.Machines {
 		if m.Configured() && (m.Powered || !m.elapsed("discovery", m.offSince, 30*time.Minute)) {
-			found = append(found, talos.DiscoveredMember{Name: m.Hostname, Addresses: []string{m.IP}, MachineType: string(m.Role)})
+			found = append(found, talos.DiscoveredMember{Name: m.Hostname, Addresses: m.addresses(), MachineType: string(m.Role)})
 		}
 	}
 	return found

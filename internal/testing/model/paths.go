@@ -9,7 +9,6 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"ichor.maesh.dev/internal/testing/firewall"
 	"ichor.maesh.dev/internal/testing/uplink"
 )
 
@@ -30,10 +29,10 @@ func (c *Config) readPaths() {
 	}
 }
 
-// inSubnets reports whether the machine's address is in one of the subnets. An empty list has all addresses.
+// inSubnets reports whether one of the machine's addresses is in one of the subnets. An empty list has all addresses.
 func (m *Machine) inSubnets(subnets []string) bool {
 	return len(subnets) == 0 || slices.ContainsFunc(subnets, func(subnet string) bool {
-		return netip.MustParsePrefix(subnet).Contains(netip.MustParseAddr(m.IP))
+		return slices.ContainsFunc(m.links(), netip.MustParsePrefix(subnet).Contains)
 	})
 }
 
@@ -58,7 +57,7 @@ func (m *Machine) kubeletProblem(server *Machine) string {
 	switch {
 	case !m.Up() || m.Hung == "kubelet" || m.KubeletFiltered:
 		return timedOut
-	case m != server && (m.cutOff() || !firewall.Admits(m.Active.Provider, netip.MustParseAddr(server.IP), constants.KubeletPort)):
+	case m != server && (m.cutOff() || !m.admits(server, constants.KubeletPort)):
 		return timedOut
 	case m != server && m.Active.Has(SettingHidesKubelet):
 		return timedOut

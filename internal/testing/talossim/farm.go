@@ -234,6 +234,9 @@ func (o *Options) defaulted() ([]NodeSpec, error) {
 		specs = append(specs, NodeSpec{Name: fmt.Sprintf("w-%d", i+1), Role: Worker})
 	}
 	specs = append(specs, o.Nodes...)
+	if err := o.addSecondNetwork(specs); err != nil {
+		return nil, err
+	}
 	seen := map[string]bool{}
 	for i := range specs {
 		if specs[i].Address == "" {
@@ -253,6 +256,22 @@ func (o *Options) defaulted() ([]NodeSpec, error) {
 		}
 	}
 	return specs, nil
+}
+
+// addSecondNetwork numbers the machines on their second links.
+func (o Options) addSecondNetwork(specs []NodeSpec) error {
+	if o.Second == "" {
+		return nil
+	}
+	next, err := netip.ParseAddr(o.Second)
+	if err != nil || !next.Is4() {
+		return fmt.Errorf("the second address is %q; give an IPv4 address", o.Second)
+	}
+	for i := range specs {
+		specs[i].SecondAddress = cmp.Or(specs[i].SecondAddress, next)
+		next = next.Next()
+	}
+	return nil
 }
 
 func (s *NodeSpec) fill(before NodeSpec) error {

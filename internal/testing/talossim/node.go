@@ -127,7 +127,7 @@ func newNode(f *Farm, spec NodeSpec) (*Node, error) {
 		Link:   n.link,
 		Clock:  f.opts.Clock, TimeScale: f.opts.TimeScale,
 	})
-	f.world.Network.SetFirewall(addr, n.Config)
+	f.world.Network.SetFirewall(addr, spec.SecondAddress, n.Config)
 	n.faults = &machined.Faults{Cut: n.front.ResetConnections}
 	return n, nil
 }
@@ -446,6 +446,7 @@ func (n *Node) hardware() machined.Config {
 		HostBootID: n.farm.hostBootID, Store: n.store, World: n.farm.world, Front: n.front, Journal: n.journal, Faults: n.faults,
 		LooseMembership: n.farm.opts.LooseMembership, ForeignKubernetes: n.farm.opts.ForeignKubernetes, Pace: n.farm.pace, Log: n.farm.opts.Logger,
 	}
+	cfg.SecondAddress = n.spec.SecondAddress
 	cfg.PlatformAddress = n.spec.PlatformAddress
 	for _, d := range n.spec.Disks {
 		disk := machined.Disk{DevPath: d.DevPath, Model: d.Model, Serial: d.Serial, Transport: d.Transport, Size: d.Size, Readonly: d.Readonly}

@@ -2,6 +2,7 @@ package talossim
 
 import (
 	"log/slog"
+	"net/netip"
 
 	"k8s.io/utils/clock"
 )
@@ -35,6 +36,8 @@ type Options struct {
 	Dir string
 	// First is the address of the first machine; the next ones follow it. Default 127.0.10.1.
 	First string
+	// Second, if set, is the address of the first machine on a second network; the next ones follow it.
+	Second string
 	// ControlPlanes and Workers are how many machines there are, named cp-1, cp-2, … and w-1, w-2, …
 	ControlPlanes, Workers int
 	// Nodes are machines described one by one. They come after those of ControlPlanes and Workers; what is left empty in
@@ -72,6 +75,8 @@ type NodeSpec struct {
 	Name string `json:"name"`
 	// Address is a loopback IPv4 address without a port.
 	Address string `json:"address"`
+	// SecondAddress is its address on a second link. Nothing listens on it, but Talos selects it and firewalls see it.
+	SecondAddress netip.Addr `json:"secondAddress,omitzero"`
 	// UUID is the SMBIOS UUID.
 	UUID string `json:"uuid"`
 	// Role is a hint for config writers.

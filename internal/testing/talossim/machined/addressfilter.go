@@ -3,7 +3,17 @@ package machined
 import (
 	"net/netip"
 	"slices"
+
+	"ichor.maesh.dev/internal/testing/firewall"
 )
+
+// addresses returns the machine's address on each link.
+func (m *Machine) addresses() firewall.Links {
+	if m.cfg.SecondAddress.IsValid() {
+		return firewall.Links{m.cfg.Address, m.cfg.SecondAddress}
+	}
+	return firewall.Links{m.cfg.Address}
+}
 
 // addressUsable reports whether etcd and the kubelet may use the machine's address. Talos ignores
 // addresses in the pod and service networks.

@@ -19,15 +19,19 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// publishLinks shows a loopback interface, and eth0 with the machine's address.
+// publishLinks shows a loopback interface, eth0 with the machine's address, and eth1 if it has a second one.
 func (m *Machine) publishLinks() {
-	for name, prefix := range map[string]netip.Prefix{"lo": netip.MustParsePrefix("::1/128"), "eth0": netip.PrefixFrom(m.cfg.Address, 24)} {
+	links := map[string]netip.Prefix{"lo": netip.MustParsePrefix("::1/128"), "eth0": netip.PrefixFrom(m.cfg.Address, 24)}
+	if m.cfg.SecondAddress.IsValid() {
+		links["eth1"] = netip.PrefixFrom(m.cfg.SecondAddress, 24)
+	}
+	for name, prefix := range links {
 		link := network.NewLinkStatus(network.NamespaceName, name)
 		spec := link.TypedSpec()
 		spec.Type, spec.MTU, spec.LinkState, spec.OperationalState = nethelpers.LinkEther, 1500, true, nethelpers.OperStateUp
 		if name == "lo" {
 			spec.Type, spec.MTU, spec.OperationalState = nethelpers.LinkLoopbck, 65536, nethelpers.OperStateUnknown
-		} else {
+		} else if name == "eth0" {
 			spec.AltNames = []string{"enp1s0"}
 		}
 		m.put(link)

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -91,7 +92,7 @@ func (m *Machine) platformMode() string {
 	return "cloud"
 }
 
-// publishAddresses shows the machine's own address, and the virtual IPs that it holds.
+// publishAddresses shows the machine's own addresses, and the virtual IPs that it holds.
 func (m *Machine) publishAddresses(vips ...netip.Addr) {
 	prefix := netip.PrefixFrom(m.cfg.Address, 24)
 	for _, id := range []string{
@@ -101,6 +102,10 @@ func (m *Machine) publishAddresses(vips ...netip.Addr) {
 	} {
 		r := network.NewNodeAddress(network.NamespaceName, id)
 		r.TypedSpec().Addresses = []netip.Prefix{prefix}
+		if second := m.cfg.SecondAddress; second.IsValid() && id != network.NodeAddressDefaultID {
+			r.TypedSpec().Addresses = append(r.TypedSpec().Addresses, netip.PrefixFrom(second, 24))
+			slices.SortFunc(r.TypedSpec().Addresses, netip.Prefix.Compare)
+		}
 		for _, vip := range vips {
 			if id != network.NodeAddressDefaultID {
 				r.TypedSpec().Addresses = append(r.TypedSpec().Addresses, netip.PrefixFrom(vip, vip.BitLen()))

@@ -3,18 +3,16 @@ package machined
 import (
 	"errors"
 	"net/netip"
-	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"ichor.maesh.dev/internal/testing/firewall"
 	"ichor.maesh.dev/internal/testing/talossim/kubeapi"
 )
 
 // kubeletPort is the machine's world.KubeletPort.
 func (m *Machine) kubeletPort(from netip.Addr) error {
 	p := m.conf.current()
-	filtered := from != m.cfg.Address && !firewall.Admits(p, from, constants.KubeletPort)
+	filtered := !m.cfg.World.Network.Admits(from, m.cfg.Address, constants.KubeletPort)
 	switch {
 	case filtered || !m.cfg.World.Network.Reachable(from, m.cfg.Address):
 		return kubeapi.ErrDropped
@@ -33,12 +31,7 @@ func (m *Machine) hasNodeIP() bool {
 	if p == nil || p.K8sNodeConfig() == nil {
 		return false
 	}
-	subnets := p.K8sNodeConfig().NodeIP().ValidSubnets()
-	matches := func(subnet string) bool {
-		prefix, err := netip.ParsePrefix(subnet)
-		return err == nil && prefix.Contains(m.cfg.Address)
-	}
-	if m.addressUsable() && (len(subnets) == 0 || slices.ContainsFunc(subnets, matches)) {
+	if m.addressUsable() && len(m.addresses().Kubelet(p)) > 0 {
 		m.kubelet.nodeIP.Store(true)
 	}
 	return m.kubelet.nodeIP.Load()

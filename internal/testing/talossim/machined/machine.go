@@ -37,6 +37,8 @@ type Config struct {
 	Name    string
 	Address netip.Addr
 	UUID    string
+	// SecondAddress is that of a second link. It is optional.
+	SecondAddress netip.Addr
 	// Container is the container platform instead of metal.
 	Container bool
 	// HostBootID is the boot ID of the container's host; metal draws its own.

@@ -25,11 +25,12 @@ type Network struct {
 	on      map[netip.Addr]bool
 	members map[string]netip.Addr
 	configs map[netip.Addr]func() config.Provider
+	seconds map[netip.Addr]netip.Addr
 }
 
 func newNetwork(clk clock.WithTicker) *Network {
 	return &Network{clk: clk, links: map[netip.Addr]*apid.Link{}, on: map[netip.Addr]bool{}, members: map[string]netip.Addr{},
-		configs: map[netip.Addr]func() config.Provider{}}
+		configs: map[netip.Addr]func() config.Provider{}, seconds: map[netip.Addr]netip.Addr{}}
 }
 
 // Link returns the cable of the machine at an address, making it when there is none yet.
@@ -62,11 +63,23 @@ func (n *Network) Reachable(from, to netip.Addr) bool {
 	return on && !n.Link(from).Partitioned() && !n.Link(to).Partitioned()
 }
 
-// SetFirewall tells the network where to find the active config of the machine at an address.
-func (n *Network) SetFirewall(addr netip.Addr, active func() config.Provider) {
+// SetFirewall tells the network where to find the active config of the machine at an address. Its
+// second address is optional.
+func (n *Network) SetFirewall(addr, second netip.Addr, active func() config.Provider) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.configs[addr] = active
+	n.seconds[addr] = second
+}
+
+// Addresses returns all addresses of the machine at an address.
+func (n *Network) Addresses(addr netip.Addr) firewall.Links {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if second := n.seconds[addr]; second.IsValid() {
+		return firewall.Links{addr, second}
+	}
+	return firewall.Links{addr}
 }
 
 // Admits reports whether a machine's firewall accepts a new TCP connection from another one.
@@ -74,7 +87,7 @@ func (n *Network) Admits(from, to netip.Addr, port uint16) bool {
 	n.mu.Lock()
 	active := n.configs[to]
 	n.mu.Unlock()
-	return from == to || active == nil || firewall.Admits(active(), from, port)
+	return from == to || active == nil || firewall.Connects(n.Addresses(from), n.Addresses(to), active(), port)
 }
 
 // RefusesAll reports whether there are other machines, and a machine's firewall admits none of them to a port.
