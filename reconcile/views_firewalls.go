@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/machineconfig/ingress"
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -15,23 +16,28 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// addFirewalls evaluates each machine's active and desired firewall against the addresses that the others show.
+// addFirewalls evaluates each machine's active and desired firewall against the addresses that the others use.
 func (c *Comparer) addFirewalls(in *core.Input) {
 	state := cmp.Or(c.state, &statefile.State{})
-	sources := firewallSources(in, state)
+	sources := c.firewallSources(in, state)
 	cluster := ingress.NewCluster(sources)
 	shutOut := cluster.ShutOut()
+	filtered := slices.ContainsFunc(sources, func(m ingress.Machine) bool { return m.Host != nil && m.Host.Filters() })
 	for _, source := range sources {
 		if source.Host == nil {
 			continue
 		}
 		seen := in.Seen[source.Name]
-		seen.Config.Firewall.ShutOut = shutOut[source.Name]
+		firewall := &seen.Config.Firewall
+		firewall.ShutOut = shutOut[source.Name].Outright
+		firewall.SourceShutOut = shutOut[source.Name].Selected
+		firewall.ChoosesSource = filtered && len(source.Addresses) > 1
 		if closed := ingress.Needed(cluster.Closed(source.Name, *source.Host)); len(closed) > 0 {
-			seen.Config.Firewall.Closed = ingress.Describe(closed)
-			seen.Config.Firewall.ClosesEtcd = closed[0].Service == ingress.Etcd
+			firewall.Closed = ingress.Describe(closed)
+			firewall.ClosesEtcd = closed[0].Service == ingress.Etcd
+			firewall.ClosesEtcdOutright = firewall.ClosesEtcd && closed[0].Outright(source.Name)
 		}
-		refusal := c.refuseFirewall(in.Cluster.Machine(source.Name), state, seen, *source.Host, cluster)
+		refusal := c.refuseFirewall(source, state, seen, cluster)
 		if refusal != "" && !undoesChange(state, source.Name, seen.Config) {
 			seen.Config.Unsafe = refusal
 			seen.Config.Misfit = true
@@ -40,10 +46,9 @@ func (c *Comparer) addFirewalls(in *core.Input) {
 	}
 }
 
-// firewallSources returns the machines of the cluster. For one that does not respond, its endpoint
-// stands in, unless the others show that endpoints are not their own addresses.
-func firewallSources(in *core.Input, state *statefile.State) []ingress.Machine {
-	endpointsAreOwn := true
+// firewallSources returns the machines of the cluster, or none if no config has a firewall.
+func (c *Comparer) firewallSources(in *core.Input, state *statefile.State) []ingress.Machine {
+	filters, endpointsAreOwn := false, true
 	sources := make([]ingress.Machine, 0, len(in.Cluster.Machines))
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
@@ -55,41 +60,64 @@ func firewallSources(in *core.Input, state *statefile.State) []ingress.Machine {
 		source := ingress.Machine{Name: name, ControlPlane: core.IsControlPlane(m)}
 		if seen, _ := in.Observed(name); seen.Active != nil {
 			source.Host = new(ingress.HostOf(seen.Active))
-			source.Addresses = nodeaddress.Sources(seen.Active, seen.Observation)
-			endpointsAreOwn = endpointsAreOwn && slices.Contains(seen.Addresses, core.Host(in.CurrentEndpoint(name)))
+			if seen.Config.Wanted != seen.Config.Active {
+				source.Next = c.desiredHost(m, seen)
+			}
+			source.Addresses = source.Host.Addressing.Observed(nodeaddress.Reported(seen.Observation))
+			filters = filters || source.Host.Filters() || source.Next != nil && source.Next.Filters()
+			endpointsAreOwn = endpointsAreOwn && (len(seen.Addresses) == 0 || slices.Contains(seen.Addresses, core.Host(in.CurrentEndpoint(name))))
 		}
 		sources = append(sources, source)
 	}
-	for n, source := range sources {
-		if source.Host != nil || !endpointsAreOwn {
-			continue
-		}
-		if address, err := netip.ParseAddr(in.Cluster.Machine(source.Name).Spec.Host()); err == nil {
-			sources[n].Addresses = []netip.Addr{address}
+	if !filters {
+		return nil
+	}
+	for n := range sources {
+		if len(sources[n].Addresses) == 0 {
+			c.addDeclared(in, &sources[n], endpointsAreOwn)
 		}
 	}
 	return sources
 }
 
+// addDeclared gives a machine that shows no addresses those in its files, as validation does. Its endpoint
+// counts unless the others show that endpoints are not their own addresses.
+func (c *Comparer) addDeclared(in *core.Input, source *ingress.Machine, endpointsAreOwn bool) {
+	m := in.Cluster.Machine(source.Name)
+	if source.Host == nil {
+		source.Next = c.desiredHost(m, in.Seen[source.Name])
+	}
+	endpoint := addressing.Endpoint{Own: endpointsAreOwn}
+	if endpointsAreOwn {
+		endpoint.IP, _ = netip.ParseAddr(m.Spec.Host())
+	}
+	source.Addresses = cmp.Or(source.Host, source.Next, &ingress.Host{}).Addressing.Declared(endpoint)
+}
+
+// desiredHost returns nil if the config cannot be rendered. The machine's view has that problem.
+func (c *Comparer) desiredHost(m *schema.TalosMachine, seen Seen) *ingress.Host {
+	wanted, err := c.Desired(m, seen.Observation)
+	if err != nil {
+		return nil
+	}
+	return new(ingress.HostOf(wanted.Config))
+}
+
 // refuseFirewall describes the needed ports that the desired config would close, or returns "".
-func (c *Comparer) refuseFirewall(m *schema.TalosMachine, state *statefile.State, seen Seen, active ingress.Host, cluster *ingress.Cluster) string {
+func (c *Comparer) refuseFirewall(m ingress.Machine, state *statefile.State, seen Seen, cluster *ingress.Cluster) string {
 	view := seen.Config
 	if view.Unsafe != view.Networks.Refusal {
 		return "" // It is refused already.
 	}
-	if view.Wanted == view.Active || transition.LostPath.AllowedBy(c.cluster) {
+	if m.Next == nil || transition.LostPath.AllowedBy(c.cluster) {
 		return ""
 	}
-	wanted, err := c.Desired(m, seen.Observation)
-	if err != nil {
-		return "" // The view has the problem.
-	}
-	desired := ingress.HostOf(wanted.Config)
+	active, desired := *m.Host, *m.Next
 	override := fmt.Sprintf("to apply it anyway, annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, transition.LostPath.Name)
-	if closed := ingress.Needed(cluster.Closes(m.Metadata.Name, active, desired)); len(closed) > 0 {
+	if closed := ingress.Needed(cluster.Closes(m.Name, active, desired)); len(closed) > 0 {
 		return fmt.Sprintf("its firewall %s; %s", ingress.Describe(closed), override)
 	}
-	record := cmp.Or(state.Machines[m.Metadata.Name], &statefile.MachineState{})
+	record := cmp.Or(state.Machines[m.Name], &statefile.MachineState{})
 	bootsUntried := view.NeedsReboot || core.ChangesContents(record, seen)
 	if bootsUntried && ingress.MayLockOut(active, desired) {
 		return "it changes who may connect to port 50000 and needs a reboot, so Talos could not roll it back if it locks Ichor out; " +

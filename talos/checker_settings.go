@@ -7,6 +7,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/machineconfig/ingress"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/meaning"
@@ -149,20 +150,4 @@ func (r *renderer) warningPosition(warning string) schema.Position {
 }
 
 // VirtualIPs returns the addresses that a config shares with the other control planes.
-func VirtualIPs(provider config.Provider) []string {
-	var addresses []string
-	for _, vip := range provider.NetworkVirtualIPConfigs() {
-		addresses = append(addresses, vip.VIP().String())
-	}
-	for _, device := range provider.Machine().Network().Devices() {
-		if vip := device.VIPConfig(); vip != nil {
-			addresses = append(addresses, vip.IP())
-		}
-		for _, vlan := range device.Vlans() {
-			if vip := vlan.VIPConfig(); vip != nil {
-				addresses = append(addresses, vip.IP())
-			}
-		}
-	}
-	return addresses
-}
+func VirtualIPs(provider config.Provider) []string { return addressing.VirtualIPs(provider) }

@@ -65,7 +65,9 @@ type Observation struct {
 	Hostname  string
 	Addresses []string
 	// External are those of Addresses that no link has, such as a cloud's public address behind NAT.
-	External     []string
+	External []string
+	// AddressLinks has the link of each of Addresses. It is read only if there are several.
+	AddressLinks map[string]AddressLink
 	TalosVersion string
 	MachineType  string
 	// Active is the running config, and Persistent is the config for the next boot. They are nil if

@@ -107,3 +107,31 @@ func (o Observation) resolveLinks(rendered *Rendered) (_ links.Result, _ *links.
 	otherKernel = o.Preinstalled != Yes && (renames || semver.MajorMinor(installer.Version) != semver.MajorMinor(o.TalosVersion) || installer.SameSchematic(o.Installation) == No)
 	return links.Check(rendered.Config, &inventory), &inventory, otherKernel
 }
+
+// AddressLink is the link that has an address.
+type AddressLink struct {
+	Name string
+	// Prefix is the address with the length of its network.
+	Prefix netip.Prefix
+}
+
+// readAddressLinks returns the links of a machine's addresses, or nil if it has no choice between addresses.
+func (s *Session) readAddressLinks(ctx context.Context, addresses []string) (map[string]AddressLink, error) {
+	if len(addresses) < 2 {
+		return nil, nil
+	}
+	all, err := list[*network.AddressStatus](ctx, s.state, network.NamespaceName, network.AddressStatusType)
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]AddressLink{}
+	for _, status := range all {
+		spec := status.TypedSpec()
+		address := spec.Address.Addr().String()
+		// A CNI may repeat a link's address on a device of its own, without the network.
+		if earlier, repeated := found[address]; !repeated || spec.Address.Bits() < earlier.Prefix.Bits() {
+			found[address] = AddressLink{Name: spec.LinkName, Prefix: spec.Address}
+		}
+	}
+	return found, nil
+}

@@ -207,7 +207,11 @@ func (s *Session) readAddresses(ctx context.Context) (func(*Observation), error)
 			external = append(external, address)
 		}
 	}
-	return func(o *Observation) { o.Addresses, o.External = current, external }, nil
+	onLinks, err := s.readAddressLinks(ctx, current)
+	if err != nil {
+		return nil, err
+	}
+	return func(o *Observation) { o.Addresses, o.External, o.AddressLinks = current, external, onLinks }, nil
 }
 
 func (s *Session) readType(ctx context.Context) (func(*Observation), error) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/netip"
 
+	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/machineconfig/ingress"
 	"ichor.maesh.dev/schema"
 )
@@ -11,7 +13,7 @@ import (
 const ruleFirewall = "firewall"
 
 // checkFirewalls warns of the ports that a machine's firewall closes to the other machines. It is no
-// error, because a machine's endpoint need not be the address that it connects from.
+// error, because a machine can have addresses and routes that the files do not show.
 func (c *configs) checkFirewalls(groups *findingGroups) {
 	filtering := map[string][]int{}
 	for n, m := range c.fleet.Machines {
@@ -37,11 +39,18 @@ func (c *configs) checkFirewalls(groups *findingGroups) {
 
 func sourceOf(m *schema.TalosMachine, try *renderTry) ingress.Machine {
 	source := ingress.Machine{Name: m.Metadata.Name, ControlPlane: m.Spec.Role == schema.RoleControlPlane}
-	if address, err := netip.ParseAddr(m.Spec.Host()); err == nil {
-		source.Addresses = []netip.Addr{address.Unmap().WithZone("")}
-	}
+	ip, _ := netip.ParseAddr(m.Spec.Host())
+	endpoint := addressing.Endpoint{IP: ip.Unmap().WithZone("")}
 	if try.Settings != nil {
 		source.Host = &try.Settings.Ingress
+		installer, _ := imagename.Parse(try.Settings.Installer.Image)
+		endpoint.InCloud = imagename.IsCloud(installer.Platform)
+	}
+	source.Addresses = cmp.Or(source.Host, &ingress.Host{}).Addressing.Declared(endpoint)
+	for n, a := range source.Addresses {
+		// A patch that cannot be decrypted may select another address.
+		text := a.IP().String()
+		source.Addresses[n].Withheld = try.partial || a.IP() != endpoint.IP && try.Settings.Redact(text) != text
 	}
 	return source
 }

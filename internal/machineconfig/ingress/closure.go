@@ -1,8 +1,8 @@
 package ingress
 
 import (
+	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,8 +12,8 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 )
 
-// These limit the machines and the addresses in a message.
-const mostListed, mostAddresses = 5, 8
+// mostListed limits the machines in a message.
+const mostListed = 5
 
 // Closure is a service whose ports a firewall closes to machines that connect to it.
 type Closure struct {
@@ -21,25 +21,51 @@ type Closure struct {
 	// Sources may include the machine that has the firewall, because machines usually share their rules.
 	Sources []Machine
 
-	// clients are all machines that connect to the service.
-	clients  []Machine
+	// outright names the sources to which a port is closed whichever address they use.
+	outright []string
+	// doubtful is set if the ports are open to some of the addresses that the sources may use.
+	doubtful bool
 	protocol nethelpers.Protocol
-	// ports are those of allPorts that are closed.
-	ports, allPorts []uint16
-	blocks          bool
-	text            string
+	ports    []uint16
+	text     string
+	// key is equal for the closures of machines with the same firewall and networks.
+	key string
 }
 
-func (c *Closure) add(from Machine, port uint16) {
+func (c *Closure) add(from Machine, port uint16, outright bool) {
 	if last := len(c.Sources) - 1; last < 0 || c.Sources[last].Name != from.Name {
 		c.Sources = append(c.Sources, from)
+	}
+	if outright {
+		c.outright = append(c.outright, from.Name)
 	}
 	if !slices.Contains(c.ports, port) {
 		c.ports = append(c.ports, port)
 	}
 }
 
-// String names the ports and the sources, and gives the missing rule. It shows nothing of the
+// Outright reports whether the named machine closes a port to all addresses of another one.
+func (c Closure) Outright(owner string) bool {
+	return slices.ContainsFunc(c.outright, func(name string) bool { return name != owner })
+}
+
+// exclude records the closure for the sources that have no exclusion yet.
+func (c Closure) exclude(owner string, found map[string]Exclusion) {
+	text := fmt.Sprintf("the firewall of %s closes %s to it", owner, c.describePorts())
+	for _, source := range c.Sources {
+		if source.Name == owner {
+			continue
+		}
+		exclusion := found[source.Name]
+		exclusion.Selected = cmp.Or(exclusion.Selected, text)
+		if slices.Contains(c.outright, source.Name) {
+			exclusion.Outright = cmp.Or(exclusion.Outright, text)
+		}
+		found[source.Name] = exclusion
+	}
+}
+
+// String names the ports and the sources, and gives the missing rule if its addresses are known. It shows nothing of the
 // existing rules, which may come from an encrypted patch.
 func (c Closure) String() string { return c.text }
 
@@ -74,60 +100,9 @@ func (c Closure) describe() string {
 	for _, m := range c.Sources {
 		names = append(names, m.Name)
 	}
-	closed := fmt.Sprintf("closes %s to %s", c.describePorts(), plural.List(names, mostListed))
-	if !c.blocks {
-		return fmt.Sprintf("%s; add %s to the ingress of each NetworkRuleConfig that selects it", closed, entriesFor(c.Sources))
+	ports := fmt.Sprintf("%s to %s", c.describePorts(), plural.List(names, mostListed))
+	if c.doubtful {
+		return "may close " + ports + ", because Ichor cannot tell from which addresses they connect"
 	}
-	// A patch replaces an earlier rule of that name, so the rule lists every port and client.
-	name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(string(c.Service), "the "), " ", "-"))
-	advice := "add"
-	if c.Service == TalosAPI {
-		advice = "keep a rule that admits Ichor's address and yours, and add"
-	}
-	return fmt.Sprintf("%s; %s the patch {apiVersion: v1alpha1, kind: NetworkRuleConfig, name: cluster-%s, portSelector: {ports: [%s], protocol: %s}, ingress: [%s]}",
-		closed, advice, name, numbers(c.allPorts, ", "), c.protocol, entriesFor(c.clients))
-}
-
-// entriesFor returns ingress entries with all addresses of the machines or, for many, a private subnet
-// that has them. SUBNET stands for what the user must fill in.
-func entriesFor(machines []Machine) string {
-	var subnets []netip.Prefix
-	complete := true
-	for _, m := range machines {
-		complete = complete && len(m.Addresses) > 0
-		for _, address := range m.Addresses {
-			subnets = append(subnets, netip.PrefixFrom(address, address.BitLen()))
-		}
-	}
-	summarized := len(subnets) > mostAddresses
-	if summarized {
-		subnets = enclosing(subnets)
-	}
-	var entries []string
-	for _, subnet := range subnets {
-		if summarized && !subnet.Addr().IsPrivate() { // It would admit strangers.
-			complete = false
-			continue
-		}
-		entries = append(entries, fmt.Sprintf("{subnet: %q}", subnet))
-	}
-	if !complete {
-		entries = append(entries, "{subnet: SUBNET}")
-	}
-	return strings.Join(entries, ", ")
-}
-
-// enclosing returns the smallest subnet of each address family that contains the given ones.
-func enclosing(subnets []netip.Prefix) (found []netip.Prefix) {
-	for _, subnet := range subnets {
-		n := slices.IndexFunc(found, func(p netip.Prefix) bool { return p.Addr().Is4() == subnet.Addr().Is4() })
-		if n < 0 {
-			found = append(found, subnet)
-			continue
-		}
-		for !found[n].Contains(subnet.Addr()) {
-			found[n] = netip.PrefixFrom(found[n].Addr(), found[n].Bits()-1).Masked()
-		}
-	}
-	return found
+	return "closes " + ports
 }

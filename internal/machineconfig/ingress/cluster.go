@@ -6,147 +6,184 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 )
 
-// Service names what listens on a port.
-type Service string
+// Machine is a member of a cluster.
+type Machine struct {
+	Name         string
+	ControlPlane bool
+	// Addresses is empty if nothing is known of them.
+	Addresses []addressing.Address
+	// Host is its active config, and Next the one that it is to get. Each is nil if it is not known.
+	Host, Next *Host
+}
 
-// The services that a cluster's machines connect to.
-const (
-	TalosAPI  Service = "the Talos API"
-	Trustd    Service = "trustd"
-	Etcd      Service = "etcd"
-	APIServer Service = "the API server"
-	Kubelet   Service = "the kubelet"
-	Flannel   Service = "Flannel"
-)
+func (m Machine) mayUseKubeSpan() bool {
+	h := cmp.Or(m.Host, m.Next)
+	return h == nil || h.kubeSpan
+}
+
+// Cluster evaluates firewalls against a cluster's machines. It evaluates equal firewalls on equal networks
+// once, and is not safe for concurrent use.
+type Cluster struct {
+	machines []Machine
+	byName   map[string]Machine
+	// links are the networks of all machines' links.
+	links   []netip.Prefix
+	overlay overlay
+	known   map[string][]Closure
+}
+
+// NewCluster returns a Cluster of the machines.
+func NewCluster(machines []Machine) *Cluster {
+	c := &Cluster{byName: map[string]Machine{}, known: map[string][]Closure{}}
+	for _, m := range machines {
+		if len(m.Addresses) == 0 {
+			m.Addresses = addressing.Unknown()
+		}
+		c.machines = append(c.machines, m)
+		c.byName[m.Name] = m
+		if m.Host != nil && c.overlay.port == 0 {
+			c.overlay = m.Host.overlay
+		}
+		for _, a := range m.Addresses {
+			if a.Network.IsValid() && !a.Network.IsSingleIP() && !slices.Contains(c.links, a.Network) {
+				c.links = append(c.links, a.Network)
+			}
+		}
+	}
+	return c
+}
 
 // Needed omits the Talos API, to which control planes connect only to forward the requests of clients.
 func Needed(all []Closure) []Closure {
 	return slices.DeleteFunc(all, func(c Closure) bool { return c.Service == TalosAPI })
 }
 
-// group is a set of machines, by role.
-type group struct{ controlPlanes, workers bool }
-
-func (g group) has(controlPlane bool) bool {
-	if controlPlane {
-		return g.controlPlanes
-	}
-	return g.workers
+// Closed returns what the firewall of one of the machines is certain to close to other machines.
+func (c *Cluster) Closed(name string, h Host) []Closure {
+	return slices.DeleteFunc(c.compare(change{name: name, after: h}), func(one Closure) bool { return one.doubtful })
 }
 
-// flow is a kind of connection between machines. A port of zero is not in use.
-type flow struct {
-	service  Service
-	from, to group
-	protocol nethelpers.Protocol
-	ports    []uint16
-}
-
-// flows lists the connections to a machine, the most important first. They follow Talos's guide to the ingress firewall.
-func flows(to Host, flannelPort uint16) []flow {
-	const tcp, udp = nethelpers.ProtocolTCP, nethelpers.ProtocolUDP
-	controlPlanes, workers, all := group{controlPlanes: true}, group{workers: true}, group{true, true}
-	return []flow{
-		{Etcd, controlPlanes, controlPlanes, tcp, []uint16{constants.EtcdClientPort, constants.EtcdPeerPort}},
-		{Trustd, workers, controlPlanes, tcp, []uint16{constants.TrustdPort}},
-		{APIServer, all, controlPlanes, tcp, []uint16{to.apiPort}},
-		{Kubelet, controlPlanes, all, tcp, []uint16{constants.KubeletPort}},
-		{Flannel, all, all, udp, []uint16{flannelPort}},
-		{TalosAPI, controlPlanes, all, tcp, []uint16{constants.ApidPort}},
-	}
-}
-
-// Machine is the source of connections.
-type Machine struct {
-	Name         string
-	ControlPlane bool
-	// Addresses is empty if they are not known. Only a port that is closed to everyone then shuts the machine out.
-	Addresses []netip.Addr
-	// Host is nil if its config is not known.
-	Host *Host
-}
-
-// Cluster evaluates firewalls against a cluster's machines. It evaluates equal firewalls once, and is not safe for concurrent use.
-type Cluster struct {
-	machines    []Machine
-	flannelPort uint16
-	known       map[[2]string][]Closure
-}
-
-// NewCluster returns a Cluster of the machines.
-func NewCluster(machines []Machine) *Cluster {
-	c := &Cluster{machines: machines, known: map[[2]string][]Closure{}}
-	for _, m := range machines {
-		if m.Host != nil {
-			c.flannelPort = cmp.Or(c.flannelPort, m.Host.flannelPort)
-		}
-	}
-	return c
-}
-
-// Closed returns what the firewall of the named machine closes to other machines.
-func (c *Cluster) Closed(name string, h Host) []Closure { return c.Closes(name, Host{}, h) }
-
-// Closes returns what is open under before, and closed under after.
+// Closes returns what a change of one machine's config closes, or may close.
 func (c *Cluster) Closes(name string, before, after Host) []Closure {
-	if !after.Filters() || before.key == after.key {
+	return c.compare(change{name: name, before: before, after: after, planned: true})
+}
+
+// change is two configs of a machine.
+type change struct {
+	name          string
+	before, after Host
+	// planned is set if the other machines get their next configs too.
+	planned bool
+}
+
+func (c *Cluster) compare(ch change) (found []Closure) {
+	if !ch.after.Filters() {
 		return nil
 	}
-	pair := [2]string{before.key, after.key}
-	if _, evaluated := c.known[pair]; !evaluated {
-		c.known[pair] = c.evaluate(before, after)
+	addresses := c.byName[ch.name].Addresses
+	earlier := listener{ch.before, addresses, c}.needs()
+	for i, n := range (listener{ch.after, addresses, c}).needs() {
+		if len(n.routes) == 0 {
+			continue
+		}
+		key := fmt.Sprint(ch.before.key, earlier[i], ch.after.key, n)
+		closures, evaluated := c.known[key]
+		if !evaluated {
+			closures = c.evaluate(ch.after, n, func(from Machine, port int) (before, after verdict) {
+				return ch.before.judge(from, earlier[i], earlier[i].ports[port]), ch.after.judge(from, n, n.ports[port])
+			})
+			for j := range closures {
+				closures[j].key = key
+			}
+			c.known[key] = closures
+		}
+		if n.service == KubeSpan && len(closures) > 0 {
+			closures = c.evaluateKubeSpan(ch, earlier[i], n)
+		}
+		found = append(found, closures...)
 	}
 	// The firewall does not filter a machine's connections to itself.
-	return slices.DeleteFunc(slices.Clone(c.known[pair]), func(one Closure) bool {
-		return len(one.Sources) == 1 && one.Sources[0].Name == name
+	return slices.DeleteFunc(found, func(one Closure) bool {
+		return len(one.Sources) == 1 && one.Sources[0].Name == ch.name
 	})
 }
 
-func (c *Cluster) evaluate(before, after Host) (found []Closure) {
-	earlier := flows(before, c.flannelPort)
-	for n, f := range flows(after, c.flannelPort) {
-		if !f.to.has(after.controlPlane) || f.ports[0] == 0 {
-			continue
-		}
-		closure := Closure{Service: f.service, protocol: f.protocol, allPorts: f.ports, blocks: after.blocks}
-		for _, from := range c.machines {
-			if !f.from.has(from.ControlPlane) {
-				continue
-			}
-			closure.clients = append(closure.clients, from)
-			for i, port := range f.ports {
-				if before.admits(from, f.protocol, earlier[n].ports[i]) && !after.admits(from, f.protocol, port) {
-					closure.add(from, port)
-				}
+// evaluate returns a Closure for the clients that lose a port, and one for those that may. judge takes the index of a port.
+func (c *Cluster) evaluate(h Host, n need, judge func(from Machine, port int) (before, after verdict)) (found []Closure) {
+	clients := slices.DeleteFunc(slices.Clone(c.machines), func(m Machine) bool { return !n.from.has(m.ControlPlane) })
+	byAccess := map[access]*Closure{closed: {Service: n.service}, doubtful: {Service: n.service, doubtful: true}}
+	for _, from := range clients {
+		for i, port := range n.ports {
+			if before, after := judge(from, i); after.worseThan(before) {
+				byAccess[after.access].add(from, port, h.refusesOutright(from, n, port))
 			}
 		}
+	}
+	for _, closure := range []*Closure{byAccess[closed], byAccess[doubtful]} {
 		if len(closure.Sources) > 0 {
-			closure.text = closure.describe()
-			found = append(found, closure)
+			closure.protocol = n.protocol
+			closure.text = closure.describe() + "; " + advise(h, n, closure.Sources, clients)
+			found = append(found, *closure)
 		}
 	}
 	return found
 }
 
-// ShutOut describes, by machine, a needed port that the firewall of another machine closes to it.
-func (c *Cluster) ShutOut() map[string]string {
-	found := map[string]string{}
+// refusesOutright reports whether a port is closed to a machine whichever address or tunnel it takes.
+func (h Host) refusesOutright(from Machine, n need, port uint16) bool {
+	tunneled := h.kubeSpan && from.mayUseKubeSpan()
+	return !tunneled && n.service != KubeSpan && h.refusesAll(from, n.protocol, port)
+}
+
+// evaluateKubeSpan judges pairs of machines, because a tunnel needs an open port at only one of its ends.
+func (c *Cluster) evaluateKubeSpan(ch change, earlier, n need) []Closure {
+	owner := c.byName[ch.name]
+	pair := func(h Host, n need, peer Machine, config *Host) verdict {
+		if config == nil || peer.Name == owner.Name {
+			return h.judge(peer, n, n.ports[0])
+		}
+		if !config.kubeSpan {
+			return verdict{}
+		}
+		v := h.judge(peer, n, n.ports[0])
+		reverse := listener{*config, peer.Addresses, c}.kubeSpanNeed()
+		v.access = min(v.access, config.judge(owner, reverse, n.ports[0]).access)
+		return v
+	}
+	return c.evaluate(ch.after, n, func(peer Machine, _ int) (before, after verdict) {
+		active := cmp.Or(peer.Host, peer.Next)
+		next := active
+		if ch.planned {
+			next = cmp.Or(peer.Next, peer.Host)
+		}
+		return pair(ch.before, earlier, peer, active), pair(ch.after, n, peer, next)
+	})
+}
+
+// Exclusion describes a needed port that the firewall of another machine closes to a machine.
+type Exclusion struct {
+	// Selected is one that is closed to the address that the machine uses for it.
+	Selected string
+	// Outright is one that is closed to all of its addresses.
+	Outright string
+}
+
+// ShutOut returns the exclusions by machine.
+func (c *Cluster) ShutOut() map[string]Exclusion {
+	found := map[string]Exclusion{}
 	evaluated := map[string]int{}
 	for _, owner := range c.machines {
-		// A second machine with the same firewall can only add the first one.
-		if owner.Host == nil || evaluated[owner.Host.key] == 2 {
+		if owner.Host == nil {
 			continue
 		}
-		evaluated[owner.Host.key]++
 		for _, closure := range Needed(c.Closed(owner.Name, *owner.Host)) {
-			for _, source := range closure.Sources {
-				if source.Name != owner.Name && found[source.Name] == "" {
-					found[source.Name] = fmt.Sprintf("the firewall of %s closes %s to it", owner.Name, closure.describePorts())
-				}
+			// A second machine with the same closure can only add the first one.
+			evaluated[closure.key]++
+			if evaluated[closure.key] <= 2 || closure.Service == KubeSpan {
+				closure.exclude(owner.Name, found)
 			}
 		}
 	}

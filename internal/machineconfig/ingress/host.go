@@ -6,10 +6,11 @@ package ingress
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 )
 
 // linuxVXLANPort is the port that Flannel uses unless its config names one.
@@ -17,16 +18,32 @@ const linuxVXLANPort = 8472
 
 // Host is what a machine's config says about its connections. The zero Host has no firewall.
 type Host struct {
+	// Addressing selects the addresses of its services.
+	Addressing addressing.Settings
+
 	controlPlane bool
 	// blocks is set if the default action is to block.
 	blocks bool
 	rules  []rule
-	// kubeSpan is set if KubeSpan is on. The firewall trusts its interface.
-	kubeSpan bool
-	// apiPort and flannelPort are zero on a worker, and flannelPort also without Talos's Flannel.
-	apiPort, flannelPort uint16
-	// key is equal for hosts that admit the same connections.
+	// key is equal for hosts with the same firewall.
 	key string
+
+	kubeSpan bool
+	// kubeSpanEndpoints selects the addresses at which peers open tunnels. No tunnel carries the networks in untunneled.
+	kubeSpanEndpoints addressing.Selection
+	untunneled        []netip.Prefix
+
+	// The remaining fields are zero on a worker. endpoint is also zero if the cluster endpoint is a name.
+	apiPort              uint16
+	endpoint             netip.Addr
+	kubePrism, discovery bool
+	overlay              overlay
+}
+
+// overlay is the config of Talos's Flannel. It is zero for another CNI.
+type overlay struct {
+	port  uint16
+	flags addressing.Flannel
 }
 
 type rule struct {
@@ -40,12 +57,10 @@ func HostOf(c config.Provider) Host {
 	if c == nil || c.Machine() == nil {
 		return Host{}
 	}
-	h := Host{controlPlane: c.Machine().Type().IsControlPlane()}
-	if span := c.NetworkKubeSpanConfig(); span != nil {
-		h.kubeSpan = span.Enabled()
-	}
+	h := Host{Addressing: addressing.Of(c), controlPlane: c.Machine().Type().IsControlPlane()}
+	h.readKubeSpan(c)
 	if h.controlPlane {
-		h.readPorts(c)
+		h.readControlPlane(c)
 	}
 	firewall := c.NetworkRules()
 	h.blocks = firewall.DefaultAction() == nethelpers.DefaultActionBlock
@@ -58,17 +73,31 @@ func HostOf(c config.Provider) Host {
 	return h
 }
 
-func (h *Host) readPorts(c config.Provider) {
+func (h *Host) readKubeSpan(c config.Provider) {
+	span := c.NetworkKubeSpanConfig()
+	h.kubeSpan = span != nil && span.Enabled()
+	if h.kubeSpan && span.Filters() != nil {
+		h.kubeSpanEndpoints = addressing.Selection{Subnets: span.Filters().Endpoints(), External: true}
+		h.untunneled = span.Filters().ExcludeAdvertisedNetworks()
+	}
+}
+
+func (h *Host) readControlPlane(c config.Provider) {
+	h.kubePrism = c.K8sKubePrismConfig() != nil
+	h.discovery = len(c.DiscoveryServiceConfigs()) > 0
+	if cluster := c.K8sClusterConfig(); cluster != nil && cluster.ClusterEndpoint() != nil {
+		h.endpoint, _ = netip.ParseAddr(cluster.ClusterEndpoint().Hostname())
+	}
 	if server := c.K8sAPIServerConfig(); server != nil {
 		h.apiPort = uint16(server.APIPort())
 	}
 	if flannel := c.K8sFlannelCNIConfig(); flannel != nil && flannel.BackendType() == "vxlan" {
-		h.flannelPort = flannel.BackendPort().ValueOr(linuxVXLANPort)
+		h.overlay = overlay{flannel.BackendPort().ValueOr(linuxVXLANPort), addressing.FlannelWith(flannel.ExtraArgs())}
 	}
 }
 
 func (h Host) identify() string {
-	key := fmt.Sprint(h.controlPlane, h.blocks, h.kubeSpan, h.apiPort)
+	key := fmt.Sprint(h.blocks, h.kubeSpan)
 	for _, r := range h.rules {
 		key += fmt.Sprint(r.protocol, r.ports, r.subnets, r.except)
 	}
@@ -77,42 +106,3 @@ func (h Host) identify() string {
 
 // Filters reports whether the machine has a firewall.
 func (h Host) Filters() bool { return h.blocks || len(h.rules) > 0 }
-
-// admits reports whether a new connection from a machine may pass. Which of its addresses the machine
-// connects from is not known, so any of them is enough.
-func (h Host) admits(from Machine, protocol nethelpers.Protocol, port uint16) bool {
-	if h.kubeSpan && (from.Host == nil || from.Host.kubeSpan) {
-		return true
-	}
-	if len(from.Addresses) == 0 {
-		return !h.blocks || slices.ContainsFunc(h.rules, func(r rule) bool { return r.covers(protocol, port) })
-	}
-	return slices.ContainsFunc(from.Addresses, func(address netip.Addr) bool { return h.admitsAddress(address, protocol, port) })
-}
-
-// admitsAddress follows Talos's controllers/network/nftables_chain_config.go. If the default is to
-// block, one rule must list the source. Otherwise, every rule for the port must list it.
-func (h Host) admitsAddress(source netip.Addr, protocol nethelpers.Protocol, port uint16) bool {
-	covering, listing := 0, 0
-	for _, r := range h.rules {
-		if !r.covers(protocol, port) {
-			continue
-		}
-		covering++
-		if contains(r.subnets, source) && !contains(r.except, source) {
-			listing++
-		}
-	}
-	if h.blocks {
-		return listing > 0
-	}
-	return listing == covering
-}
-
-func (r rule) covers(protocol nethelpers.Protocol, port uint16) bool {
-	return r.protocol == protocol && slices.ContainsFunc(r.ports, func(span [2]uint16) bool { return span[0] <= port && port <= span[1] })
-}
-
-func contains(subnets []netip.Prefix, address netip.Addr) bool {
-	return slices.ContainsFunc(subnets, func(subnet netip.Prefix) bool { return subnet.Contains(address) })
-}

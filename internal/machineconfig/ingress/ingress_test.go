@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/machineconfig/ingress"
 )
 
@@ -29,14 +30,25 @@ func open(ports string, sources ...string) string {
 
 func host(t *testing.T, role, documents string) ingress.Host {
 	t.Helper()
-	config, err := configloader.NewFromBytes([]byte("{version: v1alpha1, machine: {type: " + role + "}, cluster: {network: {cni: {name: flannel}}}}\n" + documents))
+	config, err := configloader.NewFromBytes([]byte("{version: v1alpha1, machine: {type: " + role + "}, cluster: {network: {cni: {name: flannel}, podSubnets: [10.244.0.0/16], serviceSubnets: [10.96.0.0/12]}}}\n" + documents))
 	require.NoError(t, err)
 	return ingress.HostOf(config)
 }
 
+// at returns addresses such as "10.0.0.11", or "eth0 10.0.0.11/24" if the link is known.
+func at(texts ...string) (addresses []addressing.Address) {
+	for _, text := range texts {
+		if link, prefix, found := strings.Cut(text, " "); found {
+			addresses = append(addresses, addressing.OnLink(link, netip.MustParsePrefix(prefix)))
+		} else {
+			addresses = append(addresses, addressing.At(netip.MustParseAddr(text)))
+		}
+	}
+	return addresses
+}
+
 // cluster has three control planes from 10.0.0.11, and a worker at 10.0.0.21.
 func cluster(controlPlane, worker ingress.Host) *ingress.Cluster {
-	at := func(address string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(address)} }
 	return ingress.NewCluster([]ingress.Machine{
 		{Name: "cp-1", ControlPlane: true, Addresses: at("10.0.0.11"), Host: &controlPlane},
 		{Name: "cp-2", ControlPlane: true, Addresses: at("10.0.0.12"), Host: &controlPlane},
@@ -52,7 +64,7 @@ var (
 	workerRules  = block + open("tcp 10250", subnet) + open("udp 4789", subnet) + open("tcp 50000", subnet)
 	besidesEtcd  = workerRules + open("tcp 50001", subnet) + open("tcp 6443", "0.0.0.0/0", "::/0")
 	recommended  = besidesEtcd + open("tcp 2379-2380", "10.0.0.11/32", "10.0.0.12/32", "10.0.0.13/32")
-	withKubeSpan = block + "---\n{apiVersion: v1alpha1, kind: KubeSpanConfig, enabled: true}\n"
+	withKubeSpan = block + open("udp 51820", subnet) + "---\n{apiVersion: v1alpha1, kind: KubeSpanConfig, enabled: true}\n"
 )
 
 func TestClosed(t *testing.T) {
@@ -99,20 +111,20 @@ func TestCloses_OmitsWhatWasClosedAlready(t *testing.T) {
 func TestClosed_UnknownAddressNeedsOnlySomeRule(t *testing.T) {
 	c := ingress.NewCluster([]ingress.Machine{{Name: "cp-1", ControlPlane: true}, {Name: "cp-2", ControlPlane: true}})
 	require.Empty(t, c.Closed("cp-1", host(t, "controlplane", recommended)))
-	require.Contains(t, c.Closed("cp-1", host(t, "controlplane", besidesEtcd))[0].String(), "ingress: [{subnet: SUBNET}]")
+	require.Equal(t, "closes TCP ports 2379 and 2380 (etcd) to cp-1, cp-2; add a NetworkRuleConfig that admits the addresses from which they connect",
+		ingress.Describe(c.Closed("cp-1", host(t, "controlplane", besidesEtcd))))
 }
 
 func TestClosed_ManySourcesGetOneSubnet(t *testing.T) {
-	var workers []ingress.Machine
-	for n := range byte(10) {
-		workers = append(workers, ingress.Machine{Name: fmt.Sprint("w-", n), Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, 20 + n})}})
+	advice := func(network string) string {
+		machines := []ingress.Machine{{Name: "cp-1", ControlPlane: true, Addresses: at(network + "11")}}
+		for n := range 10 {
+			machines = append(machines, ingress.Machine{Name: fmt.Sprint("w-", n), Addresses: at(fmt.Sprint(network, 20+n))})
+		}
+		return ingress.NewCluster(machines).Closed("cp-1", host(t, "controlplane", block))[0].String()
 	}
-	closed := ingress.NewCluster(workers).Closed("cp-1", host(t, "controlplane", block))
-	require.Contains(t, closed[0].String(), `ingress: [{subnet: "10.0.0.16/28"}]`)
-
-	workers[0].Addresses = append(workers[0].Addresses, netip.MustParseAddr("203.0.113.5"))
-	closed = ingress.NewCluster(workers).Closed("cp-1", host(t, "controlplane", block))
-	require.Contains(t, closed[0].String(), `ingress: [{subnet: SUBNET}]`, "their common subnet is the whole Internet")
+	require.Contains(t, advice("10.0.0."), `ingress: [{subnet: "10.0.0.16/28"}]`)
+	require.NotContains(t, advice("203.0.113."), "subnet:", "a public subnet would admit strangers")
 }
 
 func TestClosed_RuleHasEveryPortOfItsService(t *testing.T) {
@@ -121,16 +133,18 @@ func TestClosed_RuleHasEveryPortOfItsService(t *testing.T) {
 	require.Regexp(t, `closes TCP port 2380 .*ports: \[2379, 2380\]`, closed[0].String())
 }
 
-func TestClosed_RuleHasEveryAddressOfEveryClient(t *testing.T) {
+func TestClosed_RuleHasTheSourceOfEveryClient(t *testing.T) {
 	c := ingress.NewCluster([]ingress.Machine{
-		{Name: "w-1", Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.21")}},
-		{Name: "w-2", Addresses: []netip.Addr{netip.MustParseAddr("10.9.0.1"), netip.MustParseAddr("10.0.0.22")}},
+		{Name: "cp-1", ControlPlane: true, Addresses: at("eth0 10.0.0.11/24")},
+		{Name: "w-1", Addresses: at("10.0.0.21")},
+		{Name: "w-2", Addresses: at("10.9.0.1", "10.0.0.22")},
 	})
-	closed := c.Closed("cp-1", host(t, "controlplane", block+open("tcp 50001", "10.0.0.21/32")))
-	require.Regexp(t, `\(trustd\) to w-2; .*"10.0.0.21/32".*"10.9.0.1/32".*"10.0.0.22/32"`, closed[0].String())
+	closed := c.Closed("cp-1", host(t, "controlplane", block+open("tcp 50001", "10.0.0.21/32", "10.9.0.1/32")))
+	require.Regexp(t, `\(trustd\) to w-2; .*ingress: \[{subnet: "10.0.0.21/32"}, {subnet: "10.0.0.22/32"}\]`, closed[0].String())
 }
 
 func TestShutOut(t *testing.T) {
 	controlPlane := host(t, "controlplane", besidesEtcd+open("tcp 2379-2380", "10.0.0.12/31"))
-	require.Equal(t, map[string]string{"cp-1": "the firewall of cp-2 closes TCP ports 2379 and 2380 (etcd) to it"}, cluster(controlPlane, ingress.Host{}).ShutOut())
+	const text = "the firewall of cp-2 closes TCP ports 2379 and 2380 (etcd) to it"
+	require.Equal(t, map[string]ingress.Exclusion{"cp-1": {Selected: text, Outright: text}}, cluster(controlPlane, ingress.Host{}).ShutOut())
 }

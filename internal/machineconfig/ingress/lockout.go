@@ -6,6 +6,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 )
 
 // MayLockOut reports whether a change could close the Talos API to Ichor. The address that a machine
@@ -27,7 +29,7 @@ func (h Host) talosAPIRules() string {
 // opensTalosAPI tests both ends of each address family, which only a rule for all addresses admits.
 func (h Host) opensTalosAPI() bool {
 	admits := func(address string) bool {
-		return h.admitsAddress(netip.MustParseAddr(address), nethelpers.ProtocolTCP, constants.ApidPort)
+		return h.admits(addressing.At(netip.MustParseAddr(address)).Within, nethelpers.ProtocolTCP, constants.ApidPort) == open
 	}
 	allIPv4 := admits("0.0.0.1") && admits("255.255.255.254")
 	allIPv6 := admits("::2") && admits("ffff::1")

@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -26,6 +27,18 @@ func (m *Machine) links() (links firewall.Links) {
 		}
 	}
 	return links
+}
+
+// addressLinks is nil for one address, as the Talos client leaves it.
+func (m *Machine) addressLinks() map[string]talos.AddressLink {
+	if m.SecondIP == "" {
+		return nil
+	}
+	found := map[string]talos.AddressLink{}
+	for n, address := range m.links() {
+		found[address.String()] = talos.AddressLink{Name: fmt.Sprint("eth", n), Prefix: netip.PrefixFrom(address, firewall.NetworkBits)}
+	}
+	return found
 }
 
 // selected returns the first address that the active config gives a service.

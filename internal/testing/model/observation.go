@@ -26,7 +26,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 		return talos.Observation{At: m.now(), Problem: "connection refused"}
 	}
 	o := talos.Observation{At: m.now(), UUID: m.UUID, Stage: m.Stage, Hostname: m.Hostname, Addresses: m.addresses(),
-		TalosVersion: m.Version, Disks: m.disks()}
+		AddressLinks: m.addressLinks(), TalosVersion: m.Version, Disks: m.disks()}
 	if m.Preinstalled || m.Configured() {
 		o.SystemDisk = &o.Disks[0]
 	}

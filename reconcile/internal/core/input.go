@@ -155,8 +155,13 @@ type FirewallView struct {
 	// Closed describes the needed ports that its own firewall closes to other machines. ClosesEtcd is set if one is etcd's.
 	Closed     string
 	ClosesEtcd bool
-	// ShutOut describes a needed port that another machine's firewall closes to it.
-	ShutOut string
+	// ClosesEtcdOutright is set if that port is closed to all addresses of a control plane.
+	ClosesEtcdOutright bool
+	// ShutOut describes a needed port that another machine's firewall closes to all of its addresses, and
+	// SourceShutOut one that is closed to the address that it uses.
+	ShutOut, SourceShutOut string
+	// ChoosesSource is set if it has several addresses, and a machine of the cluster has a firewall.
+	ChoosesSource bool
 }
 
 // FieldHostname is in ConfigView.Why if the change renames the Kubernetes Node.

@@ -21,6 +21,7 @@ const (
 	PathTime          = "time"
 	PathRegistry      = "registry"
 	pathPorts         = "ports"
+	pathSources       = "sources"
 	checkAddress      = "address"
 	checkNode         = "node"
 	checkReadyz       = "readyz"
@@ -79,6 +80,8 @@ func needs() []need {
 		// etcd needs its peers, a worker needs trustd for its Talos API, and pods need the other Nodes.
 		// A machine's own firewall is evaluated before it is sent, so this row fails if its address changes.
 		{name: pathPorts, title: "through the other machines' firewalls", prove: provePorts},
+		// The same holds for the address that it uses. That has its own name, because earlier releases recorded "ports" without checking it.
+		{name: pathSources, title: "from its selected addresses", prove: proveSources, waived: hasOneSource},
 		// The kubelet registers through the cluster endpoint.
 		{name: PathEndpoint, title: "to the cluster endpoint", prove: proveEndpoint, waived: endpointUnwatched},
 		// Logs, exec and metrics need both halves of the path from an API server to a kubelet.
@@ -117,6 +120,12 @@ func proveAPIAccess(in *Input, name string) Path {
 func provePorts(in *Input, name string) Path {
 	return worksUnless(in.Seen[name].Config.Firewall.ShutOut)
 }
+
+func proveSources(in *Input, name string) Path {
+	return worksUnless(in.Seen[name].Config.Firewall.SourceShutOut)
+}
+
+func hasOneSource(in *Input, name string) bool { return !in.Seen[name].Config.Firewall.ChoosesSource }
 
 func proveEndpoint(in *Input, name string) Path {
 	seen, _ := in.Observed(name)

@@ -9,9 +9,9 @@ import (
 	"net/netip"
 	"slices"
 
-	talosnet "github.com/siderolabs/net"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/talos"
@@ -28,12 +28,10 @@ type Mismatch struct {
 	Message string
 }
 
-// selection is one of the filters by which Talos chooses a service's address.
+// selection is a service's filter.
 type selection struct {
-	service, setting string
-	subnets          []string
-	// external is set if it may also select an address that no link has.
-	external bool
+	service string
+	addressing.Selection
 }
 
 // Mismatches returns at most one Mismatch for each service. It returns none if the config or the addresses are not known.
@@ -41,30 +39,38 @@ func Mismatches(c config.Provider, o talos.Observation) (found []Mismatch) {
 	if !readable(c) || len(o.Addresses) == 0 {
 		return nil
 	}
-	for _, s := range selections(c) {
-		own := ownAddresses(c, o, s.external)
+	settings := addressing.Of(c)
+	// A machine holds a virtual IP only for a time.
+	own := slices.DeleteFunc(Reported(o), func(a addressing.Address) bool { return settings.IsVirtual(a.IP()) })
+	usable := slices.DeleteFunc(slices.Clone(own), func(a addressing.Address) bool { return settings.InKubernetes(a.IP()) })
+	for _, s := range []selection{{"kubelet", settings.Kubelet}, {"etcd", settings.EtcdAdvertised}, {"etcd", settings.EtcdListening}} {
 		reported := slices.ContainsFunc(found, func(m Mismatch) bool { return m.Service == s.service })
-		if !reported && !selectsAny(s.subnets, usable(c, own)) {
+		if !reported && len(s.Subnets) > 0 && len(s.Filter(usable)) == 0 {
 			found = append(found, Mismatch{s.service, printable.Text(s.describe(own))})
 		}
 	}
 	return found
 }
 
-// Sources returns the addresses from which a machine can connect to the others. Behind NAT, they see an external one.
-func Sources(c config.Provider, o talos.Observation) []netip.Addr {
-	if !readable(c) {
-		return nil
+// Reported returns the addresses that a machine shows, in Talos's order.
+func Reported(o talos.Observation) (all []addressing.Address) {
+	for _, text := range o.Addresses {
+		ip, err := netip.ParseAddr(text)
+		if err != nil {
+			continue
+		}
+		a := addressing.At(ip)
+		if link, found := o.AddressLinks[text]; found {
+			a = addressing.OnLink(link.Name, link.Prefix)
+		}
+		a.External = slices.Contains(o.External, text)
+		all = append(all, a)
 	}
-	return usable(c, ownAddresses(c, o, true))
+	return all
 }
 
 func readable(c config.Provider) bool {
 	return c != nil && c.Machine() != nil && c.K8sNodeConfig() != nil && c.K8sNetworkConfig() != nil
-}
-
-func usable(c config.Provider, own []netip.Addr) []netip.Addr {
-	return slices.DeleteFunc(slices.Clone(own), func(address netip.Addr) bool { return inKubernetesNetwork(c, address) })
 }
 
 // Runs reports whether the service still runs on a machine, with the address that Talos has kept.
@@ -83,67 +89,16 @@ func Stranded(c config.Provider, o talos.Observation) string {
 	return ""
 }
 
-func selections(c config.Provider) (all []selection) {
-	if kubelet := c.K8sKubeletConfig(); kubelet != nil && len(kubelet.ExtraArgs()["node-ip"]) == 0 {
-		s := selection{service: "kubelet", setting: "nodeIP.validSubnets", subnets: c.K8sNodeConfig().NodeIP().ValidSubnets()}
-		if len(s.subnets) == 0 {
-			s.setting = "the address family of the service network"
-			s.subnets = serviceFamilies(c)
-		}
-		all = append(all, s)
-	}
-	if c.Machine().Type().IsControlPlane() && c.Cluster() != nil {
-		etcd := c.Cluster().Etcd()
-		all = append(all,
-			selection{service: "etcd", setting: "etcd.advertisedSubnets", subnets: etcd.AdvertisedSubnets(), external: true},
-			selection{service: "etcd", setting: "etcd.listenSubnets", subnets: etcd.ListenSubnets()})
-	}
-	return slices.DeleteFunc(all, func(s selection) bool { return len(s.subnets) == 0 })
-}
-
-func serviceFamilies(c config.Provider) (subnets []string) {
-	for _, network := range c.K8sNetworkConfig().ServiceCIDRs() {
-		if network.Addr().Is6() {
-			subnets = append(subnets, "::/0")
-		} else {
-			subnets = append(subnets, "0.0.0.0/0")
-		}
-	}
-	return subnets
-}
-
-// ownAddresses omits virtual IPs, which a machine holds only for a time.
-func ownAddresses(c config.Provider, o talos.Observation, external bool) (own []netip.Addr) {
-	omitted := talos.VirtualIPs(c)
-	if !external {
-		omitted = append(omitted, o.External...)
-	}
-	for _, text := range o.Addresses {
-		if address, err := netip.ParseAddr(text); err == nil && !slices.Contains(omitted, text) {
-			own = append(own, address)
-		}
-	}
-	return own
-}
-
-func inKubernetesNetwork(c config.Provider, address netip.Addr) bool {
-	networks := slices.Concat(c.K8sNetworkConfig().PodCIDRs(), c.K8sNetworkConfig().ServiceCIDRs())
-	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(address) })
-}
-
-func selectsAny(subnets []string, addresses []netip.Addr) bool {
-	selected, err := talosnet.FilterIPs(addresses, subnets)
-	return err == nil && len(selected) > 0
-}
-
-func (s selection) describe(own []netip.Addr) string {
+func (s selection) describe(own []addressing.Address) string {
 	var addresses []string
-	for _, address := range own {
-		addresses = append(addresses, address.String())
+	for _, a := range own {
+		if s.External || !a.External {
+			addresses = append(addresses, a.IP().String())
+		}
 	}
 	listed := plural.List(addresses, mostListed)
-	if selectsAny(s.subnets, own) {
+	if len(s.Filter(own)) > 0 {
 		return fmt.Sprintf("%s cannot start after a boot, because Talos ignores addresses inside the pod and service networks, and the machine has %s", s.service, listed)
 	}
-	return fmt.Sprintf("%s cannot start after a boot, because %s matches none of the machine's addresses (%s)", s.service, s.setting, listed)
+	return fmt.Sprintf("%s cannot start after a boot, because %s matches none of the machine's addresses (%s)", s.service, s.Setting, listed)
 }

@@ -1,0 +1,98 @@
+package ingress
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/machineconfig/addressing"
+)
+
+// mostAddresses limits the addresses in a rule that a message gives.
+const mostAddresses = 8
+
+// advise says how to open a need to the excluded machines. clients are all machines that have the need.
+func advise(h Host, n need, excluded, clients []Machine) string {
+	if !h.blocks {
+		entries, known := entriesFor(n, excluded)
+		if !known {
+			entries = "the addresses from which they connect"
+		}
+		return fmt.Sprintf("add %s to the ingress of each NetworkRuleConfig that selects it", entries)
+	}
+	advice := "add"
+	if n.service == TalosAPI {
+		advice = "keep a rule that admits Ichor's address and yours, and add"
+	}
+	// A patch replaces an earlier rule of that name, so the rule lists every port and client.
+	entries, known := entriesFor(n, clients)
+	if !known {
+		return advice + " a NetworkRuleConfig that admits the addresses from which they connect"
+	}
+	name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(string(n.service), "the "), " ", "-"))
+	return fmt.Sprintf("%s the patch {apiVersion: v1alpha1, kind: NetworkRuleConfig, name: cluster-%s, portSelector: {ports: [%s], protocol: %s}, ingress: [%s]}",
+		advice, name, numbers(n.ports, ", "), n.protocol, entries)
+}
+
+// entriesFor returns ingress entries for every address that the machines may use for a need or, for many, their
+// private subnets. known is false if an entry would be a guess, show a secret or admit strangers.
+func entriesFor(n need, machines []Machine) (entries string, known bool) {
+	var subnets []netip.Prefix
+	for _, m := range machines {
+		for _, r := range n.routes {
+			sources := r.toAdmit(m)
+			if !printable(sources) {
+				return "", false
+			}
+			for _, source := range sources {
+				subnets = append(subnets, source.Within)
+			}
+		}
+	}
+	slices.SortFunc(subnets, netip.Prefix.Compare)
+	subnets = slices.Compact(subnets)
+	if len(subnets) > mostAddresses {
+		subnets = summarize(subnets)
+	}
+	var texts []string
+	for _, subnet := range subnets {
+		texts = append(texts, fmt.Sprintf("{subnet: %q}", subnet))
+	}
+	return strings.Join(texts, ", "), len(texts) > 0 && len(texts) <= mostAddresses
+}
+
+// toAdmit returns the addresses of a machine that a rule must admit to open the route.
+func (r route) toAdmit(from Machine) (all []addressing.Address) {
+	for _, t := range r.targets {
+		sources := r.sources(from, t)
+		if r.alternatives && len(sources) > 0 && printable(sources) {
+			return sources
+		}
+		all = append(all, sources...)
+	}
+	return all
+}
+
+// printable accepts an unknown address if the config confines it to a private subnet.
+func printable(addresses []addressing.Address) bool {
+	return !slices.ContainsFunc(addresses, func(a addressing.Address) bool {
+		return a.Withheld || !a.Known() && !addressing.PrivateBlock(a.Within).IsValid()
+	})
+}
+
+// summarize replaces the subnets in each private block with the smallest one that contains them.
+func summarize(subnets []netip.Prefix) (found []netip.Prefix) {
+	for _, subnet := range subnets {
+		block := addressing.PrivateBlock(subnet)
+		n := slices.IndexFunc(found, func(p netip.Prefix) bool { return block.IsValid() && addressing.PrivateBlock(p) == block })
+		if n < 0 {
+			found = append(found, subnet)
+			continue
+		}
+		for !addressing.Covers(found[n], subnet) {
+			found[n] = netip.PrefixFrom(found[n].Addr(), found[n].Bits()-1).Masked()
+		}
+	}
+	return found
+}
