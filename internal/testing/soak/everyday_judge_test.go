@@ -21,6 +21,7 @@ const (
 	endlessRemedies dayCause = "remedies-do-not-end"
 	wipeAdvised     dayCause = "wipe-advised"
 	needlessReboot  dayCause = "needless-reboot"
+	etcdClosed      dayCause = "etcd-closed"
 	harmSpread      dayCause = "harm-spread"
 	backupsStopped  dayCause = "backups-stopped"
 	notShutDown     dayCause = "not-shut-down"
@@ -96,6 +97,9 @@ func (d *day) watchModel() {
 	for _, m := range d.cluster.c.Machines {
 		d.watchReboot(m)
 		d.watchSpread(m)
+		if d.shape.twoNetworks && m.ClosesEtcd() {
+			d.failLocked(etcdClosed, "the firewall of %s closes etcd to another member", m.Name)
+		}
 	}
 	d.watchBackups()
 }

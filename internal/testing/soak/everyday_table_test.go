@@ -33,12 +33,15 @@ type dayShape struct {
 	controlPlanes, workers int
 	// spare is the machine that is down or paused. No task starts with it.
 	spare string
+	// twoNetworks puts etcd and the kubelets on a second link, behind a firewall.
+	twoNetworks bool
 }
 
 var dayShapes = []dayShape{
-	{"single", 1, 0, "cp-1"},
-	{"three", 3, 0, "cp-3"},
-	{"gated", 3, 2, "w-2"}, // It also has a database with a health gate, and a disruption budget.
+	{name: "single", controlPlanes: 1, spare: "cp-1"},
+	{name: "three", controlPlanes: 3, spare: "cp-3"},
+	{name: "gated", controlPlanes: 3, workers: 2, spare: "w-2"}, // It also has a database with a health gate, and a disruption budget.
+	{name: "two-networks", controlPlanes: 3, spare: "cp-3", twoNetworks: true},
 }
 
 var dayDrivers = []string{"agent", "apply"}
@@ -73,6 +76,8 @@ const (
 	harmless changeHarm = iota
 	breaksMachines
 	hurtsWorkloads
+	// closesEtcd admits etcd's peers only on the network that etcd does not use. No machine may get that change.
+	closesEtcd
 	// The others are faults of a Talos image. Talos restores the default entry only after fallsBack.
 	neverReady
 	fallsBack
@@ -100,6 +105,7 @@ func dayTroubles() []dayTrouble {
 		{name: troubleNone},
 		{name: "breaks-machines", harm: breaksMachines},
 		{name: "hurts-workloads", harm: hurtsWorkloads},
+		{name: "closes-etcd", harm: closesEtcd},
 		{name: "never-ready", harm: neverReady},
 		{name: "falls-back", harm: fallsBack},
 		{name: "does-not-boot", harm: doesNotBoot},
@@ -164,8 +170,29 @@ func (c dayCase) senseless() string {
 		return "no machine is left to shut down"
 	case c.move == moveWrongFix && c.trouble.name == troubleNone:
 		return "there is nothing to fix"
-	case c.move == movePause && !bad:
+	case c.move == movePause && (!bad || c.trouble.harm == closesEtcd):
 		return "no machine is harmed"
+	case c.trouble.harm == closesEtcd && !c.shape.twoNetworks:
+		return "the cluster has no other network"
+	case c.shape.twoNetworks:
+		return c.senselessOnTwoNetworks()
+	}
+	return ""
+}
+
+// senselessOnTwoNetworks leaves out what does not depend on addresses, because the cluster "three" has those cases.
+func (c dayCase) senselessOnTwoNetworks() string {
+	switch {
+	case c.task.sdBoot || c.task.image == newSchematic:
+		return "one kind of Talos upgrade is enough"
+	case c.trouble.harm == closesEtcd && (c.task.name == taskKubernetes || c.task.name == taskReplace):
+		return "the task patches no running machine"
+	case c.trouble.harm == closesEtcd:
+		return ""
+	case !slices.Contains([]string{troubleNone, troubleMachine, troublePowerCut}, c.trouble.name):
+		return "the trouble neither hides a machine's addresses nor ends its connections"
+	case c.move != moveNothing:
+		return "the move changes no address or rule"
 	}
 	return ""
 }
@@ -225,6 +252,9 @@ func everyPair(table []dayCase) (sample []dayCase) {
 func (shape dayShape) setUp(s *scenario) {
 	withBackups(s)
 	s.cluster.c.Plugins = true
+	if shape.twoNetworks {
+		onTwoNetworks(s)
+	}
 	if shape.workers > 0 {
 		s.cluster.dedicated = true
 		s.cluster.rollout = databaseGate

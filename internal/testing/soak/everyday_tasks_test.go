@@ -37,8 +37,9 @@ const (
 )
 
 const (
-	taskReplace  = "replace-control-plane"
-	taskShutdown = "shutdown"
+	taskReplace    = "replace-control-plane"
+	taskShutdown   = "shutdown"
+	taskKubernetes = "kubernetes-upgrade"
 )
 
 func dayTasks() []dayTask {
@@ -49,7 +50,7 @@ func dayTasks() []dayTask {
 		{name: "talos-upgrade-sd-boot", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true},
 		{name: "first-schematic", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic},
 		{name: "first-schematic-sd-boot", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic, sdBoot: true},
-		{name: "kubernetes-upgrade", declare: (*day).declareKubernetes, underWay: atStage("Kubernetes step")},
+		{name: taskKubernetes, declare: (*day).declareKubernetes, underWay: atStage("Kubernetes step")},
 		{name: taskReplace, declare: (*day).declareReplacement, underWay: (*day).replacementIsJoining},
 		{name: taskShutdown, sign: (*day).signShutdown, underWay: (*day).isShuttingDown, carryOn: (*day).startAfterShutdown},
 		{name: "restore", sign: (*day).signRestore, underWay: (*day).isRestoring},
@@ -78,10 +79,19 @@ func attemptKey(attempt int) string { return fmt.Sprint("soak.attempt-", attempt
 func (d *day) declareLiveChange(attempt int) {
 	more := map[changeHarm]string{
 		harmless:       "}",
+		closesEtcd:     "}",
 		breaksMachines: "}, kubelet: {extraArgs: {" + model.FlagStopsKubelet + ": '1'}}",
 		hurtsWorkloads: ", " + model.SettingLosesDriver + ": '1'}",
 	}[d.trouble.harm]
 	patch := "machine: {sysctls: {" + attemptKey(attempt) + ": '1'" + more + "}\n"
+	d.declarePatch(patch)
+}
+
+// declarePatch gives the changed machines a patch, with the rule that closes etcd if that is the trouble.
+func (d *day) declarePatch(patch string) {
+	if d.trouble.harm == closesEtcd {
+		patch += etcdRules(machineNetwork)
+	}
 	d.cluster.harmful = harmful{patch: patch, pool: d.changedMachines()}
 }
 
@@ -97,7 +107,7 @@ func attemptFile(attempt int, harm changeHarm) string {
 }
 
 func (d *day) declareFile(attempt int) {
-	d.cluster.harmful = harmful{patch: attemptFile(attempt, d.trouble.harm), pool: d.changedMachines()}
+	d.declarePatch(attemptFile(attempt, d.trouble.harm))
 }
 
 // declareTalos raises the version together with a config that needs a reboot. Only a boot fault is the image's.

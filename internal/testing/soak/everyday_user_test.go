@@ -87,7 +87,7 @@ func (d *day) beginTask() {
 		d.setTrouble(true)
 	}
 	harmed := ""
-	if d.trouble.harm != harmless {
+	if d.trouble.harm != harmless && d.trouble.harm != closesEtcd {
 		hit := func(m *model.Machine) bool { return isHarmed(m) || m.FailedBoots > 0 }
 		d.aimAt(func() bool { return len(d.machinesThat(hit)) > 0 })
 		harmed = d.machinesThat(hit)[0]

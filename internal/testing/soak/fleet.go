@@ -201,6 +201,7 @@ spec:
 				files[folder+"machines/"+name+".yaml"] += "  labels: {" + strings.Join(labels, ", ") + "}\n"
 			}
 		}
+		c.addPrivateNetwork(files, folder)
 		c.addFeatures(files, folder)
 		c.addMistake(files, folder)
 	}

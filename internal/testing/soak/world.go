@@ -85,6 +85,8 @@ type cluster struct {
 	change    change
 	// cloud is the platform that its machines must keep, or "" if that is not checked.
 	cloud string
+	// twoNetworks gives each machine a second link, on privateNetwork.
+	twoNetworks bool
 }
 
 func newWorld(seed uint64, keys *Keys) *World {
@@ -136,6 +138,9 @@ func (w *World) addMachine(c *cluster, name string, role schema.Role) *model.Mac
 	ip := netip.AddrFrom4([4]byte{10, byte(last / 250), byte(c.number), byte(last%250 + last/250)}).String()
 	m := c.Add(name, role, ip, fmt.Sprintf("4c4c4544-00%02x-4000-8000-%012x", c.number, last))
 	m.Cloud = c.cloud
+	if c.twoNetworks {
+		m.SecondIP = secondAddress(m)
+	}
 	return m
 }
 

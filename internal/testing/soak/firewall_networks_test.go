@@ -1,0 +1,118 @@
+package soak
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+func onTwoNetworks(s *scenario) {
+	s.cluster.c.twoNetworks = true
+	for _, m := range s.cluster.c.Machines {
+		m.SecondIP = secondAddress(m)
+	}
+}
+
+// etcdRules are further documents that replace the rules for etcd's ports.
+func etcdRules(network string) string {
+	return fleettest.PortRule(network, fleettest.EtcdClientPort) + fleettest.PortRule(network, fleettest.EtcdPeerPort)
+}
+
+// firewallMisplacing returns privateFirewall with one port open on the other network instead.
+func firewallMisplacing(port int) string {
+	return strings.Replace(privateFirewall(), fleettest.PortRule(privateNetwork, port), fleettest.PortRule(machineNetwork, port), 1)
+}
+
+func TestFirewall_RuleForTheOtherNetworkIsRefused(t *testing.T) {
+	t.Parallel()
+	for port, cause := range map[int]string{
+		fleettest.EtcdPeerPort: "closes TCP port 2380 (etcd) to cp-1, cp-2, cp-3",
+		fleettest.KubeletPort:  "closes TCP port 10250 (the kubelet) to cp-1, cp-2, cp-3",
+	} {
+		t.Run(fmt.Sprint(port), func(t *testing.T) {
+			t.Parallel()
+			play(t, 3, 1, func(s *scenario) {
+				require.NotContains(s.t, s.problems(), "PortClosed")
+				base, _ := schema.Load(s.fleet.tree(), []string{"."})
+				s.commitFile("firewall.yaml", firewallMisplacing(port))
+				require.True(s.t, s.livePlan(base).Refused)
+				c := s.requireResult(statefile.ResultFailure)
+				require.Contains(s.t, c.Sync.Message, cause)
+				require.Subset(s.t, []string{"w-1"}, s.calls("config-try"), "a worker has no etcd to close")
+
+				_, rule, _ := strings.Cut(c.Sync.Message, "add the patch ")
+				rule, _, _ = strings.Cut(rule, "; to apply it anyway")
+				require.NotContains(s.t, rule, s.machine("cp-1").IP)
+				s.commitFile("firewall.yaml", firewallMisplacing(port)+"---\n"+rule+"\n")
+				s.requireResult(statefile.ResultSuccess)
+				s.judgeNextBoot()
+			}, onTwoNetworks, unreported)
+		})
+	}
+}
+
+func TestFirewall_EtcdMayNotMoveToAClosedNetwork(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.commitFile("etcd.yaml", "cluster: {etcd: {advertisedSubnets: ["+machineNetwork+"]}}\n")
+		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "closes TCP ports 2379 and 2380 (etcd)")
+		require.Empty(s.t, s.calls("config-try"))
+		require.Empty(s.t, s.calls("config-stage"))
+	}, onTwoNetworks, unreported)
+}
+
+// misplaceEtcd opens etcd's peer port only on the other network, as earlier releases let a commit do.
+func (s *scenario) misplaceEtcd() {
+	s.allowLostPath()
+	s.fleet.bad["clusters/prod/firewall.yaml"] = firewallMisplacing(fleettest.EtcdPeerPort)
+	s.push("etcd's peer port on the other network")
+	s.requireResult(statefile.ResultSuccess)
+	delete(s.fleet.bad, "clusters/prod/cluster.yaml")
+}
+
+func TestFirewall_InheritedRuleForTheOtherNetworkBlocksNothing(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.misplaceEtcd()
+		s.pushLive()
+		s.requireResult(statefile.ResultSuccess)
+		require.Contains(s.t, s.problems(), "PortClosed")
+		before := len(s.snapshotList())
+		s.sleep(15 * time.Minute)
+		require.Greater(s.t, len(s.snapshotList()), before)
+		require.Empty(s.t, s.calls("reboot"))
+
+		// The model must agree with the warning.
+		s.judgeNextBoot()
+		s.locked(func() {
+			require.Len(s.t, s.w.monitor.breaches, 1)
+			require.Equal(s.t, ruleNextBoot, s.w.monitor.breaches[0].rule)
+			s.w.monitor.broken = nil
+		})
+		s.sleep(10 * time.Minute)
+		require.Contains(s.t, s.quorumRemedies(), "because a firewall closes etcd's ports")
+	}, onTwoNetworks, withBackups, unreported)
+}
+
+// A member that only one peer shuts out still joins, because one open port of a pair carries Raft.
+func TestFirewall_InheritedRuleForTheOtherNetworkStopsNoRestore(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.allowLostPath()
+		s.cluster.harmful = harmful{patch: fleettest.PortRule(machineNetwork, fleettest.EtcdPeerPort), pool: []string{"cp-3"}}
+		s.push("cp-3 opens etcd's peer port on the other network")
+		s.requireResult(statefile.ResultSuccess)
+		clear(s.fleet.bad)
+		require.Contains(s.t, s.problems(), "PortClosed")
+		require.True(s.t, s.restore(s.cluster, 0, ""))
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+	}, onTwoNetworks, withBackups, unreported)
+}
