@@ -80,8 +80,8 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleNetworkSize, "# The pod and service networks have sizes that Talos accepts from contract v1.14 on.\n" +
 		"# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# Each Node gets a /24 or a /64 of the pod network, unless a patch sets another size.\n"},
-	{ruleFirewall, "# A machine's ingress firewall admits the other machines to etcd, trustd, the API server, the kubelet, Flannel and the Talos API.\n" +
-		"# This is not a CEL rule: it checks the rendered configs.\n# It takes each machine's endpoint for its address.\n"},
+	{ruleFirewall, "# A machine's ingress firewall admits the other machines to etcd, trustd, the API server, the kubelet, Flannel, KubeSpan and the Talos API.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n# It reports only what they prove.\n"},
 	{ruleComponentImage, "# The installer and each enabled Kubernetes component have an image.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# Without an image, a component runs Talos's default version, so the agent sends such a config only to machines that already lack the image.\n" +
 		"# If a component other than kube-proxy already runs another minor version, first set its image to that version in a patch.\n"},
