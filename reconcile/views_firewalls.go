@@ -63,7 +63,9 @@ func (c *Comparer) firewallSources(in *core.Input, state *statefile.State) []ing
 			if seen.Config.Wanted != seen.Config.Active {
 				source.Next = c.desiredHost(m, seen)
 			}
-			source.Addresses = source.Host.Addressing.Observed(nodeaddress.Reported(seen.Observation))
+			if !awaitsAddress(seen) {
+				source.Addresses = source.Host.Addressing.Observed(nodeaddress.Reported(seen.Observation))
+			}
 			filters = filters || source.Host.Filters() || source.Next != nil && source.Next.Filters()
 			endpointsAreOwn = endpointsAreOwn && (len(seen.Addresses) == 0 || slices.Contains(seen.Addresses, core.Host(in.CurrentEndpoint(name))))
 		}
@@ -75,9 +77,15 @@ func (c *Comparer) firewallSources(in *core.Input, state *statefile.State) []ing
 	for n := range sources {
 		if len(sources[n].Addresses) == 0 {
 			c.addDeclared(in, &sources[n], endpointsAreOwn)
+			sources[n].Returning = core.FlightOf(state, sources[n].Name) != statefile.Flight{}
 		}
 	}
 	return sources
+}
+
+// awaitsAddress reports whether a booting machine has yet to get an address that its config selects, such as a VPN's.
+func awaitsAddress(seen Seen) bool {
+	return seen.Stage == "booting" && len(nodeaddress.Mismatches(seen.Active, seen.Observation)) > 0
 }
 
 // addDeclared gives a machine that shows no addresses those in its files, as validation does. Its endpoint

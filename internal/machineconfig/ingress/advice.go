@@ -12,23 +12,25 @@ import (
 // mostAddresses limits the addresses in a rule that a message gives.
 const mostAddresses = 8
 
-// advise says how to open a need to the excluded machines. clients are all machines that have the need.
-func advise(h Host, n need, excluded, clients []Machine) string {
+// advise says how to end the closure of a need. clients are all machines that have the need.
+func (c Closure) advise(h Host, n need, clients []Machine) string {
 	if !h.blocks {
-		entries, known := entriesFor(n, excluded)
-		if !known {
-			entries = "the addresses from which they connect"
-		}
-		return fmt.Sprintf("add %s to the ingress of each NetworkRuleConfig that selects it", entries)
+		clients = c.Sources // Entries are added to the existing rules. A patch replaces a rule, so it lists every port and client.
 	}
+	entries, known := entriesFor(n, clients)
 	advice := "add"
-	if n.service == TalosAPI {
+	if n.service == TalosAPI && h.blocks {
 		advice = "keep a rule that admits Ichor's address and yours, and add"
 	}
-	// A patch replaces an earlier rule of that name, so the rule lists every port and client.
-	entries, known := entriesFor(n, clients)
-	if !known {
+	switch {
+	case c.doubtful && (!known || slices.ContainsFunc(c.Sources, func(m Machine) bool { return m.Host == nil })):
+		return "start any that is down, or open the port to all addresses"
+	case !known && h.blocks:
 		return advice + " a NetworkRuleConfig that admits the addresses from which they connect"
+	case !known:
+		return "add the addresses from which they connect to the ingress of each NetworkRuleConfig that selects it"
+	case !h.blocks:
+		return fmt.Sprintf("add %s to the ingress of each NetworkRuleConfig that selects it", entries)
 	}
 	name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(string(n.service), "the "), " ", "-"))
 	return fmt.Sprintf("%s the patch {apiVersion: v1alpha1, kind: NetworkRuleConfig, name: cluster-%s, portSelector: {ports: [%s], protocol: %s}, ingress: [%s]}",

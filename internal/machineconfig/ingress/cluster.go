@@ -17,6 +17,8 @@ type Machine struct {
 	Addresses []addressing.Address
 	// Host is its active config, and Next the one that it is to get. Each is nil if it is not known.
 	Host, Next *Host
+	// Returning is set if it shows no addresses because Ichor is changing it. A doubt about them waits for its return.
+	Returning bool
 }
 
 func (m Machine) mayUseKubeSpan() bool {
@@ -117,7 +119,9 @@ func (c *Cluster) evaluate(h Host, n need, judge func(from Machine, port int) (b
 	byAccess := map[access]*Closure{closed: {Service: n.service}, doubtful: {Service: n.service, doubtful: true}}
 	for _, from := range clients {
 		for i, port := range n.ports {
-			if before, after := judge(from, i); after.worseThan(before) {
+			before, after := judge(from, i)
+			postponed := after.access == doubtful && from.Returning
+			if after.worseThan(before) && !postponed {
 				byAccess[after.access].add(from, port, h.refusesOutright(from, n, port))
 			}
 		}
@@ -125,7 +129,7 @@ func (c *Cluster) evaluate(h Host, n need, judge func(from Machine, port int) (b
 	for _, closure := range []*Closure{byAccess[closed], byAccess[doubtful]} {
 		if len(closure.Sources) > 0 {
 			closure.protocol = n.protocol
-			closure.text = closure.describe() + "; " + advise(h, n, closure.Sources, clients)
+			closure.text = closure.describe() + "; " + closure.advise(h, n, clients)
 			found = append(found, *closure)
 		}
 	}

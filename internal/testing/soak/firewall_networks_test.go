@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -115,4 +116,68 @@ func TestFirewall_InheritedRuleForTheOtherNetworkStopsNoRestore(t *testing.T) {
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		s.awaitOperation("op-1", statefile.OperationCompleted)
 	}, onTwoNetworks, withBackups, unreported)
+}
+
+// firewallListing returns privateFirewall with etcd's peer port open to both addresses of each control plane, and to no other.
+func (s *scenario) firewallListing() string {
+	var subnets []string
+	for _, m := range s.cluster.c.Machines {
+		subnets = append(subnets, m.IP+"/32", m.SecondIP+"/32")
+	}
+	listed := fleettest.PortRule(strings.Join(subnets, "}, {subnet: "), fleettest.EtcdPeerPort)
+	return strings.Replace(privateFirewall(), fleettest.PortRule(privateNetwork, fleettest.EtcdPeerPort), listed, 1)
+}
+
+func TestFirewall_ChangeFailsIfItsMachineLosesTheAdmittedAddress(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.commitFile("firewall.yaml", s.firewallListing())
+		s.requireResult(statefile.ResultSuccess)
+		s.eachSecond(func() {
+			for _, m := range s.cluster.c.Machines {
+				m.SecondIP = secondAddress(m)
+				if m.Active.Has("vm.max_map_count") {
+					m.SecondIP = "192.168.50.99"
+				}
+			}
+		})
+		s.pushLive()
+		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "closes TCP port 2380 (etcd) to it")
+		require.LessOrEqual(s.t, len(s.having("vm.max_map_count")), 1)
+	}, onTwoNetworks, unreported)
+}
+
+func TestFirewall_WaitsForTheAddressOfAMachineThatIsDown(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.locked(s.machine("cp-3").PowerOff)
+		s.sleep(time.Minute)
+		s.commitFile("firewall.yaml", s.firewallListing())
+		s.awaitStatus("cp-1", `^ChangeRefused: .*may close TCP port 2380 \(etcd\) to cp-3, .*start any that is down`)
+		s.locked(s.machine("cp-3").PowerOn)
+		s.awaitReady()
+		require.Len(s.t, s.calls("config-confirm"), 3)
+	}, onTwoNetworks, unreported)
+}
+
+func TestFirewall_RebootOfItsOwnRolloutRaisesNoDoubt(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.eachSecond(func() {
+			for _, m := range s.cluster.c.Machines {
+				m.SecondIP = secondAddress(m)
+				if m.Stage == model.StageBooting && time.Since(m.Since) < 20*time.Second {
+					m.SecondIP = "" // The second link comes up late, as a VPN does.
+				}
+			}
+			for name, m := range s.w.stateOf("prod").Machines {
+				if m.Ready.Reason == "ChangeRefused" {
+					s.w.monitor.breach("%s: %s", name, m.Ready.Message)
+				}
+			}
+		})
+		s.cluster.reboot++
+		s.commitFile("firewall.yaml", s.firewallListing())
+		s.requireResult(statefile.ResultSuccess)
+	}, onTwoNetworks)
 }
