@@ -115,10 +115,20 @@ type AddressLink struct {
 	Prefix netip.Prefix
 }
 
+// addressLinks is the result of readAddressLinks for some addresses.
+type addressLinks struct {
+	addresses []string
+	links     map[string]AddressLink
+}
+
 // readAddressLinks returns the links of a machine's addresses, or nil if it has no choice between addresses.
+// They are read again only when the addresses change, so that an idle machine costs no further request.
 func (s *Session) readAddressLinks(ctx context.Context, addresses []string) (map[string]AddressLink, error) {
 	if len(addresses) < 2 {
 		return nil, nil
+	}
+	if known := s.addressLinks.Load(); known != nil && slices.Equal(known.addresses, addresses) {
+		return known.links, nil
 	}
 	all, err := list[*network.AddressStatus](ctx, s.state, network.NamespaceName, network.AddressStatusType)
 	if err != nil {
@@ -133,5 +143,6 @@ func (s *Session) readAddressLinks(ctx context.Context, addresses []string) (map
 			found[address] = AddressLink{Name: spec.LinkName, Prefix: spec.Address}
 		}
 	}
+	s.addressLinks.Store(&addressLinks{addresses: slices.Clone(addresses), links: found})
 	return found, nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
 	"google.golang.org/grpc"
@@ -32,6 +33,8 @@ type Session struct {
 
 	mu      sync.Mutex
 	configs map[string]knownConfig
+	// addressLinks are those of the addresses that the machine last showed.
+	addressLinks atomic.Pointer[addressLinks]
 }
 
 // Maintenance reports whether the machine is in maintenance mode, where the client is not

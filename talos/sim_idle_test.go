@@ -3,11 +3,13 @@
 package talos_test
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/talos"
 )
 
@@ -34,4 +36,11 @@ func TestObserve_RequestsWhenIdle(t *testing.T) {
 		require.Positive(t, slices.Min(counts))
 		require.LessOrEqual(t, slices.Min(counts), limit, n.Name())
 	}
+}
+
+func TestObserve_LinksOfSeveralAddresses(t *testing.T) {
+	r := startRig(t, talossim.Options{First: "127.0.40.239", Second: "192.168.50.1", Workers: 1, TimeScale: 30})
+	o := r.seen(r.farm.Nodes()[0], "shows its addresses", func(o talos.Observation) bool { return len(o.Addresses) > 0 })
+	require.Equal(t, []string{"127.0.40.239", "192.168.50.1"}, o.Addresses)
+	require.Equal(t, talos.AddressLink{Name: "eth1", Prefix: netip.MustParsePrefix("192.168.50.1/24")}, o.AddressLinks["192.168.50.1"])
 }
