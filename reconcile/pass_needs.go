@@ -55,7 +55,7 @@ func (w *worker) observeNeeds(ctx context.Context, in *core.Input, outside *core
 	var due []core.Probe
 	for need := range w.probers() {
 		for name := range in.Seen {
-			if !core.MustKeep(in, name, need) {
+			if !core.MustKeep(in, name, need) && !core.InDoubt(in, name, need) {
 				continue
 			}
 			probe := core.Probe{Machine: name, Need: need}

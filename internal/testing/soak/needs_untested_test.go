@@ -70,15 +70,29 @@ func TestUntested_ProbeThatFailsAfterTheBoot(t *testing.T) {
 
 func TestUntested_StagedConfigThatBootsWithoutIchor(t *testing.T) {
 	t.Parallel()
+	for want, offline := range map[string]bool{"^$": false, `the registry of its kubelet \(the config was not booted by Ichor\)`: true} {
+		play(t, 1, 0, func(s *scenario) {
+			manualReboots(s)
+			changeWithReboot(s)
+			s.sleep(20 * time.Minute)
+			require.Nil(s.t, s.state().Machines["cp-1"].UntestedPaths)
+			s.locked(func() { s.cluster.c.Offline = offline })
+			s.cutPower("cp-1")
+			s.sleep(5 * time.Minute)
+			require.Regexp(s.t, want, s.successNote())
+		}, unreported)
+	}
+}
+
+func TestUntested_PathThatWorksAfterTheChange(t *testing.T) {
+	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		manualReboots(s)
-		changeWithReboot(s)
-		s.sleep(20 * time.Minute)
-		require.Nil(s.t, s.state().Machines["cp-1"].UntestedPaths)
-		s.cutPower("cp-1")
-		s.sleep(5 * time.Minute)
-		require.Contains(s.t, s.successNote(), "the registry of its kubelet (the config was not booted by Ichor)")
-	}, unreported)
+		s.refuseTimeChecks(true)
+		s.pushLive()
+		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("config-try")) > 0 }))
+		s.refuseTimeChecks(false)
+		require.Empty(s.t, s.successNote())
+	}, withDefaultTiming)
 }
 
 func TestUntested_ServersThatOfferOnlyNTS(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // A need that was unmet before a change is no concern of that change. A need whose probe could not
@@ -51,15 +52,24 @@ func withCause(causes map[string]string, need, cause string) map[string]string {
 	return causes
 }
 
-// DescribeUntested names the needs that could not be tested before a machine's change, or cannot be
-// tested now that it is healthy. It returns "" if there are none.
+// InDoubt reports whether a machine runs a changed config, and a need could not be tested before that.
+func InDoubt(in *Input, name, need string) bool {
+	record, active := in.Record(name), in.Seen[name].Config.Active
+	return record.UntestedPaths[need] != "" && active != "" && active != record.Paths.Config
+}
+
+// DescribeUntested names the needs that a machine's change may have broken unnoticed, or returns "".
+// One that could not be tested before the change is settled if it works now.
 func DescribeUntested(in *Input, s *statefile.State, name string) string {
 	healthy := in.outside != nil && Unhealthy(in, s, name) == ""
 	var paths []string
 	for _, n := range needs() {
 		cause := s.Machines[name].UntestedPaths[n.name]
-		if healthy && MustKeep(in, name, n.name) {
+		switch {
+		case healthy && MustKeep(in, name, n.name):
 			cause = n.prove(in, name).Doubt
+		case cause != "" && in.outside != nil && n.prove(in, name).Works == talos.Yes:
+			cause = ""
 		}
 		if cause != "" {
 			paths = append(paths, "the path "+n.title+" ("+cause+")")
