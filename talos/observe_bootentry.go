@@ -38,6 +38,9 @@ func (o Observation) RunsDefaultEntry() Fact {
 
 // readBootEntries reports no error, because a machine without EFI variables has no problem. kept remembers the booted entry.
 func (s *Session) readBootEntries(ctx context.Context, kept *link) (found BootEntries) {
+	if known := kept.installation.Load(); known != nil && known.SDBoot == No {
+		return BootEntries{}
+	}
 	found.Booted, _ = kept.bootedEntry.Load().(string)
 	if found.Booted == "" {
 		booted, err := get[*runtimeres.BootedEntry](ctx, s.state, runtimeres.NamespaceName, runtimeres.BootedEntryType, runtimeres.BootedEntryID)

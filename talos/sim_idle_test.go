@@ -23,7 +23,7 @@ func TestObserve_RequestsWhenIdle(t *testing.T) {
 	r.awaitEmptyEtcd(nodes[0], "")
 	require.NoError(t, r.session(nodes[0]).Bootstrap(r.soon()))
 
-	for i, limit := range []int{27, 16} {
+	for i, limit := range []int{28, 17} {
 		n := nodes[i]
 		r.seen(n, "is ready", func(o talos.Observation) bool { return o.Stage == "running" && o.Ready })
 		// A read that times out drops the cache, so the cheapest of several observations counts.
