@@ -558,9 +558,7 @@ func (a *Agent) hideOpened(identities *sealed.Identities) {
 	if a.hidden.identities != identities {
 		a.hidden.identities, a.hidden.values = identities, 0
 	}
-	fresh := identities.ValuesAfter(a.hidden.values)
-	a.scrubber.Add(fresh...)
-	a.hidden.values += len(fresh)
+	a.hidden.values = identities.HideNewIn(a.scrubber, a.hidden.values)
 }
 
 func (a *Agent) openState(name string, bundle *talos.Bundle) (StateStore, error) {

@@ -31,6 +31,7 @@ func (w *worker) openBundle(f *revisions.Contents) error {
 	if w.declared != nil && w.opened == f {
 		return nil
 	}
+	w.publishFiles(f)
 	cluster := f.Cluster(w.name).Object
 	switch {
 	case cluster == nil && w.declared != nil:

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/health"
-	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -98,7 +97,7 @@ func (w *worker) readFailure(ctx context.Context, in *core.Input, name string, k
 	}
 	w.log.Warn(componentFailed, "machine", name, "problem", problem.Message, "log", log.Name, "cause", cmp.Or(cause, "not recognized"))
 	excerpt := ComponentLog{Machine: name, Component: log.Name}
-	unknown := scrub.New(w.compare.unknownValues(m, seen.Observation)...)
+	unknown := w.agent.scrubber.ForPrivate(w.compare.unknownValues(m, seen.Observation)...)
 	for _, line := range lines[max(0, len(lines)-failureLines):] {
 		line = printable.Truncate(unknown.String(w.agent.scrubber.Text(line)), failureLineLength)
 		w.log.Warn("component log", "machine", name, "log", log.Name, "line", line)

@@ -19,6 +19,8 @@ func (w *worker) decide(ctx context.Context, desired Cluster, state, next *state
 	if err != nil {
 		return Plan{}, core.Input{}, trouble("IdentityUnusable", "cannot use the age identity: %w", err)
 	}
+	w.publishFiles(w.good)
+	w.publishMachines(state)
 	w.renewComparer(desired, identities)
 	desired.RenderedEndpoint = w.compare.Endpoint()
 	sending := w.stillSending() // Before settleUnsent: a call that ends in between is still awaited.
@@ -89,7 +91,6 @@ func (w *worker) renewComparer(desired Cluster, identities *sealed.Identities) {
 		w.compare.fleet = w.good.Fleet // releases the older revision
 		return
 	}
-	w.agent.scrubber.AddPublic(publicNames(desired)...)
 	compare := NewComparer(w.good.Fleet, desired.Object, w.bundle, identities, w.agent.mark)
 	compare.files = files
 	if w.compare != nil {

@@ -34,12 +34,3 @@ func replacedValues(diff string, active config.Provider, wanted *talos.Rendered)
 	fmt.Fprintf(mac, "%q", values)
 	return fmt.Sprintf("%.8x", mac.Sum(nil))
 }
-
-// publicNames returns the names that remedies use. Plain files have them, even if an encrypted one repeats them.
-func publicNames(c Cluster) []string {
-	names := []string{c.Object.Metadata.Name}
-	for _, m := range c.Machines {
-		names = append(names, m.Metadata.Name)
-	}
-	return names
-}

@@ -41,6 +41,8 @@ type worker struct {
 	opened *revisions.Contents // the revision that the bundle was last opened from
 	// openedWith decrypted declared.
 	openedWith *sealed.Identities
+	// published identifies the files whose public values the scrubber has.
+	published *revisions.Digest
 	// searchedFrom is a commit whose history has no readable bundle.
 	searchedFrom string
 	// declared has the bundles of opened, and nextErr is why its next bundle is unusable. bundle

@@ -38,7 +38,7 @@ func DiffShowingUnknown(active config.Provider, wanted, before *Rendered) (strin
 	secrets := scrub.New()
 	for _, side := range []*Rendered{wanted, before} {
 		if side != nil {
-			secrets.Add(secretsIn(side.hidden)...)
+			secrets.Add(secretsIn(side.hidden.settings)...)
 		}
 	}
 	mask := newMasker()

@@ -83,3 +83,30 @@ func TestSettings_Redact(t *testing.T) {
 		require.Equal(t, want, settings.Redact(value))
 	}
 }
+
+func TestSettings_RedactShowsPublicValues(t *testing.T) {
+	rendered := withPatches(t, RenderOptions{}, "machine: {env: {A: time.example.com}}",
+		"machine: {certSANs: [time.example.com, kube-system, cluster.local, 198.51.100.1]}")
+	settings := Settings{hidden: rendered.hidden}
+	for _, value := range []string{"time.example.com", "kube-system", "svc.cluster.local", "198.51.100.12"} {
+		require.Equal(t, value, settings.Redact(value))
+	}
+	require.Equal(t, "(hidden)", settings.Redact("198.51.100.1"))
+}
+
+func TestRender_HidesOnlyWhatTalosQuotes(t *testing.T) {
+	const notes = "machine: {env: {NOTE: 'the private key is base64 data, and the subnet of walrus is valid'}}\n---\n"
+	for patch, want := range map[string]string{
+		notes + "apiVersion: v1alpha1\nkind: WireguardConfig\nname: wg0\nprivateKey: mistyped!": "wireguard private key is invalid: illegal base64 data",
+		"machine: {env: {NOTE: a valid subnet}, kubelet: {nodeIP: {validSubnets: [walrus]}}}":   `subnet is not valid: "(hidden)"`,
+		"machine: {kubelet: {nodeIP: {validSubnets: [subnet]}}}":                                `subnet is not valid: "(hidden)"`,
+	} {
+		s := newSealer(t)
+		machine := testMachine("cp-1")
+		machine.Spec.Patches = []schema.Patch{{File: "patch.age"}}
+		read := repository(map[string]string{"clusters/prod/machines/patch.age": s.seal(t, patch)})
+		_, err := Render(testCluster(), machine, testBundle(), RenderOptions{Identities: s.identities, Read: read})
+		require.ErrorContains(t, err, want)
+		require.NotRegexp(t, "walrus|mistyped", err.Error())
+	}
+}

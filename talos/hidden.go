@@ -5,11 +5,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/plainvalues"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/xslices"
 )
 
 // setting is a value with the nearest key above it. Most settings keep that key when they move
@@ -17,24 +20,52 @@ import (
 type setting struct{ name, value string }
 
 // encryptedValues are the values of a machine's encrypted patches, which messages must not quote.
-type encryptedValues []setting
+type encryptedValues struct {
+	settings []setting
+	// public returns the values of the machine's plain files and defaults. Most renderings never need them.
+	public func() *plainvalues.Values
+}
 
 // encryptedValuesOf leaves out the ordinary values that a plain patch has too.
-func encryptedValuesOf(patches []*loadedPatch) (values encryptedValues) {
+func (r *renderer) encryptedValuesOf(patches []*loadedPatch) encryptedValues {
 	if !slices.ContainsFunc(patches, (*loadedPatch).isEncrypted) {
-		return nil
+		return encryptedValues{}
 	}
+	var values []setting
+	var texts [][]byte
 	plain := map[string]bool{}
 	for _, patch := range patches {
+		if patch.sealed {
+			values = append(values, patch.settings()...)
+			continue
+		}
+		texts = append(texts, patch.text)
 		for _, s := range patch.settings() {
-			if patch.sealed {
-				values = append(values, s)
-			} else {
-				plain[s.value] = true
-			}
+			plain[s.value] = true
 		}
 	}
-	return slices.DeleteFunc(values, func(s setting) bool { return plain[s.value] && sealed.Secrets(s.name, s.value) == nil })
+	values = slices.DeleteFunc(values, func(s setting) bool { return plain[s.value] && sealed.Secrets(s.name, s.value) == nil })
+	bare := r.bare()
+	return encryptedValues{values, sync.OnceValue(func() *plainvalues.Values {
+		public := bare.publicValues(nil)
+		for _, text := range texts {
+			public.AddPatch(text)
+		}
+		return public
+	})}
+}
+
+// publicValues returns those of the machine and its cluster. If read is nil, it skips the patches in files.
+func (r *renderer) publicValues(read plainvalues.Reader) *plainvalues.Values {
+	public := plainvalues.New()
+	public.AddCluster(r.cluster, read)
+	public.AddMachine(r.machine, read)
+	return public
+}
+
+// isHeader reports whether keys lead to a document's type, whose words occur in most of the validator's messages.
+func isHeader(keys []string) bool {
+	return len(keys) == 1 && (keys[0] == "apiVersion" || keys[0] == "kind")
 }
 
 func (p *loadedPatch) isEncrypted() bool { return p.sealed }
@@ -43,11 +74,10 @@ func (p *loadedPatch) isEncrypted() bool { return p.sealed }
 func (p *loadedPatch) settings() (found []setting) {
 	for _, document := range p.nodes {
 		eachScalar(document, nil, func(keys []string, node *yaml.Node) {
-			name := lastKey(keys)
-			// These words occur in most of the validator's messages.
-			if len(keys) == 1 && (name == "apiVersion" || name == "kind") {
+			if isHeader(keys) {
 				return
 			}
+			name := lastKey(keys)
 			found = append(found, setting{name, node.Value})
 			if written := canonicalAddress(node.Value); written != node.Value {
 				found = append(found, setting{name, written})
@@ -71,21 +101,35 @@ func canonicalAddress(value string) string {
 	return value
 }
 
-// value hides a value that one of Ichor's messages quotes, if it comes from an encrypted patch.
+// value hides a value that one of Ichor's messages quotes, if only an encrypted patch has it.
 // Otherwise it hides only the secrets in it.
 func (e encryptedValues) value(value string) string {
-	if len(e) == 0 || value == "" {
+	if len(e.settings) == 0 || value == "" {
 		return value
 	}
+	hidden := e.hideIn(value, scrub.New())
+	if hidden == value {
+		return value
+	}
+	if e.public().Has(value) {
+		return value
+	}
+	scrubber := scrub.New()
+	scrubber.SetPublic("machine", e.public().List())
+	return e.hideIn(value, scrubber)
+}
+
+// hideIn is value with the public values of a scrubber.
+func (e encryptedValues) hideIn(value string, scrubber *scrub.Scrubber) string {
 	lower := strings.ToLower(value)
-	for _, s := range e {
+	for _, s := range e.settings {
 		if hasWords(strings.ToLower(s.value), lower) {
 			return scrub.Hidden
 		}
 	}
-	secrets := slices.DeleteFunc(secretsIn(e), func(secret string) bool { return !strings.Contains(value, secret) })
+	scrubber.AddPrivate(slices.DeleteFunc(secretsIn(e.settings), func(secret string) bool { return !strings.Contains(value, secret) })...)
 	// A message may shorten an ID.
-	return word.ReplaceAllStringFunc(scrub.New(secrets...).String(value), func(found string) string {
+	return word.ReplaceAllStringFunc(scrubber.String(value), func(found string) string {
 		if len(found) < scrub.MinLength || sealed.IsOrdinary(found) {
 			return found
 		}
@@ -102,23 +146,32 @@ func hasWords(text, part string) bool {
 	return strings.Contains(spaced(text), spaced(part))
 }
 
-// words is for a message of Talos that an encrypted patch causes. It can quote any fragment of a
-// value, so every word that occurs in one is hidden.
+// words is for a message of Talos that an encrypted patch causes. It hides every suspect.
 func (e encryptedValues) words(text string) string {
-	if len(e) == 0 {
-		return text
-	}
-	const minWord = 3
-	var all strings.Builder
-	for _, s := range e {
-		all.WriteString(strings.ToLower(s.value) + "\n")
-	}
+	suspects := e.suspectsIn(text)
 	return word.ReplaceAllStringFunc(text, func(found string) string {
-		if len(found) >= minWord && strings.Contains(all.String(), strings.ToLower(found)) {
+		if slices.Contains(suspects, strings.ToLower(found)) {
 			return scrub.Hidden
 		}
 		return found
 	})
+}
+
+// suspectsIn returns, in lower case, the words of a text that occur in a value which is not public.
+func (e encryptedValues) suspectsIn(text string) (suspects []string) {
+	const minWord = 3
+	words := slices.DeleteFunc(word.FindAllString(strings.ToLower(text), -1), func(found string) bool { return len(found) < minWord })
+	slices.Sort(words)
+	words = slices.Compact(words)
+	for _, s := range e.settings {
+		lower := strings.ToLower(s.value)
+		found := xslices.Filter(words, func(w string) bool { return strings.Contains(lower, w) })
+		if len(found) > 0 && !e.public().Has(s.value) {
+			suspects = append(suspects, found...)
+		}
+	}
+	slices.Sort(suspects)
+	return slices.Compact(suspects)
 }
 
 var word = regexp.MustCompile(`[\pL\pN]+`)

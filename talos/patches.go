@@ -55,7 +55,11 @@ func (r *renderer) failure(err error) error {
 	}
 	failed.Machine = r.machine.Metadata.Name
 	scrubber := scrub.New(r.bundle.Scalars()...)
-	scrubber.Add(r.options.Identities.Values()...)
+	r.options.Identities.HideIn(scrubber)
+	// Few messages have a private value, so the public ones are collected only now.
+	if scrubber.String(failed.Message) != failed.Message {
+		scrubber.SetPublic("machine", r.publicValues(r.options.Read).List())
+	}
 	failed.Message = fmt.Sprintf("%s: %s", failed.Machine, scrubber.Text(failed.Message))
 	return failed
 }

@@ -199,7 +199,7 @@ func (r *renderer) settle() (*Rendered, error) {
 		defer yamllimit.Large.Unlock()
 	}
 	r.applied = patches
-	r.hidden = encryptedValuesOf(patches)
+	r.hidden = r.encryptedValuesOf(patches)
 	if r.shared != nil {
 		r.shared.count()
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/xslices"
 )
 
 // doubtful is an error that a patch which cannot be decrypted could resolve, in the way that how names.
@@ -75,20 +74,4 @@ func (p *loadedPatch) isQuotedIn(text string) bool {
 	return p.find(func(keys []string, value string) bool {
 		return value != "" && !(len(keys) == 1 && isIdentity(keys[0])) && (strings.Contains(text, `"`+value+`"`) || strings.Contains(text, "'"+value+"'"))
 	}) != nil
-}
-
-// redact hides the values of encrypted patches in the validator's messages. A message that the other
-// patches cause on their own cannot contain any, and is left as it is.
-func (r *renderer) redact(messages []string, base config.Provider, mode validation.RuntimeMode) []string {
-	redacted := xslices.Map(messages, r.hidden.words)
-	if slices.Equal(redacted, messages) {
-		return redacted
-	}
-	_, problems, warnings := r.review(base, slices.DeleteFunc(slices.Clone(r.applied), func(p *loadedPatch) bool { return p.sealed }), mode)
-	for n, message := range messages {
-		if slices.Contains(problems, message) || slices.Contains(warnings, message) {
-			redacted[n] = message
-		}
-	}
-	return redacted
 }

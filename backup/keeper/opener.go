@@ -75,7 +75,7 @@ func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosE
 		return nil, &problem{"CredentialsUnreadable", fmt.Errorf("cannot use the age identity: %w", err)}
 	}
 	config, err := backup.BucketOf(fleet, b, identities)
-	p.Scrubber.Add(identities.Values()...)
+	identities.HideIn(p.Scrubber)
 	if err != nil {
 		return nil, &problem{"CredentialsUnreadable", fmt.Errorf("cannot open the destination: %w", err)}
 	}

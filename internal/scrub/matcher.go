@@ -2,82 +2,107 @@ package scrub
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 )
 
-// matcher finds many strings in one pass: a position is looked at closely only when the four bytes there begin a form. Its zero value finds
-// nothing.
-type matcher struct {
-	// first has a bit for each two bytes that begin a form: most positions of a text end there.
+// index finds many strings in one pass: a position is examined only if the four bytes there start
+// one of them. Its zero value finds nothing. Each string must have at least MinLength bytes.
+type index struct {
+	// first has a bit for each two bytes that start a string, which rules out most positions.
 	first [1 << 16 / 64]uint64
-	// byPrefix lists forms by their first four bytes.
+	// byPrefix lists the strings by their first four bytes.
 	byPrefix map[uint32][]string
-	// public has the texts that are left as they are.
-	public map[string]bool
 }
 
-const prefixLength = 4
+func prefixOf(text string) uint32 { return binary.LittleEndian.Uint32([]byte(text[:4])) }
 
-// add makes a form known, at a cost that doesn't grow with those that are known already.
-func (m *matcher) add(form string) {
-	if m.byPrefix == nil {
-		m.byPrefix = map[uint32][]string{}
+// add takes a time that does not grow with the index.
+func (x *index) add(text string) {
+	if x.byPrefix == nil {
+		x.byPrefix = map[uint32][]string{}
 	}
-	key := binary.LittleEndian.Uint32([]byte(form[:prefixLength]))
-	m.byPrefix[key] = append(m.byPrefix[key], form)
-	m.first[uint16(key)/64] |= 1 << (uint16(key) % 64)
+	key := prefixOf(text)
+	x.byPrefix[key] = append(x.byPrefix[key], text)
+	x.first[uint16(key)/64] |= 1 << (uint16(key) % 64)
 }
 
-// replace puts Hidden in the place of every form. Forms that overlap or touch give one Hidden: nothing of either stays.
-func (m *matcher) replace(text string) string {
-	if len(text) < MinLength {
-		return text
-	}
-	var out strings.Builder
-	done := 0  // text before it is written or hidden
-	from := -1 // start of the range that is being hidden, or -1
-	until := 0 // end of that range
-	flush := func() {
-		if from >= 0 && !m.public[text[from:until]] {
-			out.WriteString(text[done:from])
-			out.WriteString(Hidden)
-			done = until
-		}
-		from = -1
-	}
-	for n := 0; n+MinLength <= len(text); n++ {
-		two := uint16(text[n]) | uint16(text[n+1])<<8
-		if m.first[two/64]&(1<<(two%64)) == 0 {
-			continue
-		}
-		length := m.longest(text[n:])
-		if length == 0 {
-			continue
-		}
-		if from >= 0 && n > until {
-			flush()
-		}
-		if from < 0 {
-			from = n
-		}
-		until = max(until, n+length)
-	}
-	flush()
-	if done == 0 {
-		return text
-	}
-	out.WriteString(text[done:])
-	return out.String()
+func (x *index) remove(text string) {
+	key := prefixOf(text)
+	x.byPrefix[key] = slices.DeleteFunc(x.byPrefix[key], func(other string) bool { return other == text })
 }
 
-// longest is the length of the longest form that text begins with.
-func (m *matcher) longest(text string) int {
-	key := uint32(text[0]) | uint32(text[1])<<8 | uint32(text[2])<<16 | uint32(text[3])<<24
+// candidates returns the strings that a text may start with.
+func (x *index) candidates(text string) []string {
+	two := uint16(text[0]) | uint16(text[1])<<8
+	if x.first[two/64]&(1<<(two%64)) == 0 {
+		return nil
+	}
+	return x.byPrefix[prefixOf(text)]
+}
+
+// longest returns the length of the longest string that a text starts with, or 0.
+func (x *index) longest(text string) int {
 	longest := 0
-	for _, form := range m.byPrefix[key] {
-		if len(form) > longest && strings.HasPrefix(text, form) {
-			longest = len(form)
+	for _, candidate := range x.candidates(text) {
+		if len(candidate) > longest && strings.HasPrefix(text, candidate) {
+			longest = len(candidate)
 		}
 	}
 	return longest
+}
+
+// search finds the secrets in one text, from left to right.
+type search struct {
+	text                  string
+	keys, private, public *index
+	// publicUntil is the furthest end of the public values that start before publicRead.
+	publicRead, publicUntil int
+}
+
+// secretAt returns the length of the longest secret that starts at a position, or 0.
+func (s *search) secretAt(from int) int {
+	rest := s.text[from:]
+	longest := s.keys.longest(rest)
+	for _, form := range s.private.candidates(rest) {
+		if len(form) <= longest || !strings.HasPrefix(rest, form) {
+			continue
+		}
+		until := from + len(form)
+		if s.isPublic(from, until) || cutsAddress(s.text[:from], form, s.text[until:]) {
+			continue
+		}
+		longest = len(form)
+	}
+	return longest
+}
+
+// isPublic reports whether a range of the text lies within a public value.
+func (s *search) isPublic(from, until int) bool {
+	for ; s.publicRead <= from; s.publicRead++ {
+		s.publicUntil = max(s.publicUntil, s.publicRead+s.public.longest(s.text[s.publicRead:]))
+	}
+	return until <= s.publicUntil
+}
+
+// replace puts Hidden in the place of every secret. Secrets that overlap or touch give one Hidden.
+func (s *search) replace() string {
+	var out strings.Builder
+	done := 0 // The text before it is written or hidden.
+	for n := 0; n+MinLength <= len(s.text); n++ {
+		length := s.secretAt(n)
+		if length == 0 {
+			continue
+		}
+		if done == 0 || n > done {
+			out.WriteString(s.text[done:n])
+			out.WriteString(Hidden)
+		}
+		done = max(done, n+length)
+	}
+	if done == 0 {
+		return s.text
+	}
+	out.WriteString(s.text[done:])
+	return out.String()
 }

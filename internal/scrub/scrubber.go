@@ -17,9 +17,34 @@ const Hidden = "(hidden)"
 // characters. Safe for use by many goroutines; secrets may be added at any time. An agent of a thousand clusters knows their bundles one
 // after the other, so what adding a secret costs doesn't grow with those that are known.
 type Scrubber struct {
-	mu      sync.RWMutex
-	known   map[string]struct{}
-	matcher matcher
+	mu sync.RWMutex
+	// keys are hidden everywhere, and private values unless they are public.
+	keys, private secrets
+	public        publicValues
+	// parent, if set, has the public values instead.
+	parent *Scrubber
+}
+
+// secrets has each form of some secrets.
+type secrets struct {
+	known map[string]bool
+	index
+}
+
+func (s *secrets) learn(secret string) {
+	if s.known[secret] || len(secret) < MinLength {
+		return
+	}
+	if strings.Contains(Hidden, secret) {
+		return // Stored messages are redacted on every write, and must not grow each time.
+	}
+	if s.known == nil {
+		s.known = map[string]bool{}
+	}
+	s.known[secret] = true
+	for _, form := range forms(secret) {
+		s.add(form)
+	}
 }
 
 // New makes a Scrubber that knows secrets.
@@ -29,7 +54,12 @@ func New(secrets ...string) *Scrubber {
 	return s
 }
 
-// Add makes secrets known. Adding what is known already costs a map look-up, so callers may add on every pass.
+// minKey is the length of the shortest secret that Talos generates: the secret half of a token.
+const minKey = 16
+
+// Add hides keys, tokens and passwords, even if a plain file has them too. A short one counts as a
+// private value, because it can equal a name by chance, and the gaps would then reveal it.
+// Adding a known secret costs a map lookup, so callers may add on every pass.
 func (s *Scrubber) Add(secrets ...string) {
 	if s == nil {
 		return
@@ -37,35 +67,26 @@ func (s *Scrubber) Add(secrets ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, secret := range secrets {
-		if _, ok := s.known[secret]; ok || len(secret) < MinLength {
-			continue
-		}
-		if strings.Contains(Hidden, secret) {
-			continue // stored messages are redacted on every write, and must not grow each time
-		}
-		if s.known == nil {
-			s.known = map[string]struct{}{}
-		}
-		s.known[secret] = struct{}{}
-		for _, form := range forms(secret) {
-			s.matcher.add(form)
+		if len(secret) < minKey {
+			s.private.learn(secret)
+		} else {
+			s.keys.learn(secret)
 		}
 	}
 }
 
-// AddPublic declares names that a plain file has, such as those of machines. An equal secret is not
-// hidden, because a remedy needs the name.
-func (s *Scrubber) AddPublic(names ...string) {
+// AddPrivate hides the values of encrypted files and running configs, except where they are public
+// (see [Scrubber.SetPublic]) or part of a longer address.
+func (s *Scrubber) AddPrivate(values ...string) {
 	if s == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.matcher.public == nil {
-		s.matcher.public = map[string]bool{}
-	}
-	for _, name := range names {
-		s.matcher.public[name] = true
+	for _, value := range values {
+		if !s.keys.known[value] {
+			s.private.learn(value)
+		}
 	}
 }
 
@@ -76,7 +97,11 @@ func (s *Scrubber) String(text string) string {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.matcher.replace(text)
+	public := s.publicValues()
+	public.mu.RLock()
+	defer public.mu.RUnlock()
+	found := search{text: text, keys: &s.keys.index, private: &s.private.index, public: &public.index}
+	return found.replace()
 }
 
 // Text replaces every known secret and takes out control characters: what may go to a terminal, a log or a status.

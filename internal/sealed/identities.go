@@ -2,13 +2,11 @@ package sealed
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 
@@ -66,8 +64,8 @@ type Identities struct {
 	searched sync.Map
 
 	mu     sync.Mutex
-	known  map[string]struct{}
-	values []string // in the order in which they were seen
+	known  map[openedValue]bool
+	values []openedValue // in the order in which they were seen
 }
 
 // LoadIdentities reads age identities from files: age-keygen's format (several keys a file) or an SSH private key.
@@ -223,47 +221,4 @@ func (i *Identities) decrypt(data []byte) ([]byte, error) {
 		return nil, fmt.Errorf("it decrypts to more than %d MiB", maxPlaintext>>20)
 	}
 	return plain, nil
-}
-
-// Remember adds the values of a YAML or JSON text to Values.
-func (i *Identities) Remember(plain []byte) {
-	// A patch is opened again for each machine.
-	digest := sha256.Sum256(plain)
-	if _, isKnown := i.searched.Load(digest); isKnown {
-		return
-	}
-	found := Scalars(plain)
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.searched.Store(digest, true)
-	if i.known == nil {
-		i.known = map[string]struct{}{}
-	}
-	for _, value := range found {
-		if _, is := i.known[value]; !is {
-			i.known[value] = struct{}{}
-			i.values = append(i.values, value)
-		}
-	}
-}
-
-// Values gives the [Scalars] of every sealed file that was opened so far, sorted. They are for scrubbers only.
-func (i *Identities) Values() []string {
-	if i == nil {
-		return nil
-	}
-	values := slices.Clone(i.ValuesAfter(0))
-	slices.Sort(values)
-	return values
-}
-
-// ValuesAfter gives the values that were seen after the first n, in the order in which they were seen: for who asks again and again.
-// Nobody may change them.
-func (i *Identities) ValuesAfter(n int) []string {
-	if i == nil {
-		return nil
-	}
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return slices.Clip(i.values[min(n, len(i.values)):])
 }

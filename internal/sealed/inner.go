@@ -28,8 +28,10 @@ const (
 var (
 	// assignment matches a name and its whole value, which may contain the separators of other values.
 	assignment = regexp.MustCompile(`([\w.-]+)["']?[ \t]*=[ \t]*("[^"]*"|'[^']*'|[^\s&;]+)`)
-	// addresses matches IPv4 addresses, networks and ports.
+	// addresses matches IPv4 addresses, networks and ports. The search for hosts covers them.
 	addresses = regexp.MustCompile(`^\d{1,5}(?:[.:/,]\d{1,5})+$`)
+	// upsMonitor matches the login of Talos's nut-client extension, whose password has no name.
+	upsMonitor = regexp.MustCompile(`^MONITOR\s+\S+\s+\d+\s+\S+\s+("[^"]*"|\S+)`)
 	// random matches a part of a token that no name has: a long run of letters and digits.
 	random = regexp.MustCompile(`[A-Za-z0-9]{13,}`)
 )
@@ -38,10 +40,12 @@ var (
 type parts struct {
 	found  map[string]bool
 	counts map[partKind]int
+	// hasCredential is set once a part has a name that suggests a secret.
+	hasCredential bool
 }
 
 // partKind is the evidence that a part is a secret.
-type partKind struct{ hasSecretName, isAssigned bool }
+type partKind struct{ hasSecretName, isAssigned, isHost bool }
 
 func newSearch() innerSearch {
 	return innerSearch{parts: &parts{found: map[string]bool{}, counts: map[partKind]int{}}}
@@ -59,10 +63,16 @@ type innerSearch struct {
 
 // add notes a part of a value if it may be a secret. A phrase counts only if it is assigned to something.
 func (s innerSearch) add(name, part string, isAssigned bool) {
-	if len(part) < scrub.MinLength || s.found[part] || !s.isSecret(name, part, isAssigned) {
+	if len(part) < scrub.MinLength || !s.isSecret(name, part, isAssigned) {
 		return
 	}
-	if kind := (partKind{SuggestsSecret(name), isAssigned}); s.counts[kind] < maxInnerParts {
+	kind := partKind{hasSecretName: SuggestsSecret(name), isAssigned: isAssigned}
+	s.hasCredential = s.hasCredential || kind.hasSecretName
+	s.keep(part, kind)
+}
+
+func (s innerSearch) keep(part string, kind partKind) {
+	if !s.found[part] && s.counts[kind] < maxInnerParts {
 		s.counts[kind]++
 		s.found[part] = true
 	}
@@ -90,11 +100,12 @@ func (s innerSearch) text(name, text string) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		s.wholeValues(line)
+		s.hosts(line)
 		var last piece
 		piece{line, 0, len(line)}.split(separators, func(p piece) {
 			// A step that finds no separator repeats the piece.
 			if p != last && p.isCandidate() {
-				s.add(cmp.Or(p.name(), name), p.text(), p.isAssigned())
+				s.add(cmp.Or(p.name(), name), p.text(), p.isAssigned() || p.isPassphrase())
 			}
 			last = p
 		})
@@ -104,6 +115,9 @@ func (s innerSearch) text(name, text string) {
 
 // wholeValues adds the passwords of URLs and the values of assignments, which splitting may cut apart.
 func (s innerSearch) wholeValues(line string) {
+	if match := upsMonitor.FindStringSubmatch(line); match != nil {
+		s.add("password", strings.Trim(match[1], `"`), true)
+	}
 	if strings.Contains(line, "@") {
 		for _, match := range cleartext.Userinfo.FindAllStringSubmatch(line, -1) {
 			_, password, _ := strings.Cut(match[2], ":")
@@ -117,6 +131,16 @@ func (s innerSearch) wholeValues(line string) {
 		if name, rest, _ := strings.Cut(line, "="); SuggestsSecret(strings.TrimSpace(name)) {
 			s.add("password", strings.TrimSpace(rest), true) // A passphrase has spaces.
 		}
+	}
+}
+
+// hosts adds the hosts of a line, because logs print them without their port or prefix length.
+func (s innerSearch) hosts(line string) {
+	if s.inObject {
+		return
+	}
+	for _, host := range hostsIn(line) {
+		s.keep(host, partKind{isHost: true})
 	}
 }
 

@@ -47,6 +47,12 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 		{"passphrase", "wifi psk = correct horse battery", "correct horse battery"},
 		{"base64", "key = YWJj/2RlZg== # backup\n", "YWJj/2RlZg=="},
 		{"fields", "MONITOR ups@10.0.0.11 1 backup " + secret + " secondary\n", secret},
+		{"UPS client", "MONITOR ups@10.0.0.11 1 backup Sunshine secondary\n", "Sunshine"},
+		{"passphrase among fields", "login backup Blue-Harbor-Lamp kube-system\n", "Blue-Harbor-Lamp"},
+		{"address with a port", "203.0.113.7:51820", "203.0.113.7"},
+		{"address of a link", "203.0.113.7/24", "203.0.113.7"},
+		{"address in a file", "[peer]\nEndpoint = [2001:DB8:0::7]:51820\n", "2001:db8::7"},
+		{"name with a port", "vpn.private.example:51820", "vpn.private.example"},
 		{"XML", "<login><user>backup</user><password>swordfish</password></login>", "swordfish"},
 		{"YAML", "level: warning\nlogin: {community: " + secret + "}\n", secret},
 		{"JSON", `{"auths":{"login":"` + secret + `"}}`, secret},
@@ -61,7 +67,7 @@ func TestScalars_FindsSecretsInsideAValue(t *testing.T) {
 			require.NoError(t, err)
 			values := Scalars(patch)
 			require.Contains(t, values, c.found)
-			for _, ordinary := range []string{"warning", "10.0.0.11", "kube-system", "cloud-login", "backup"} {
+			for _, ordinary := range []string{"warning", "kube-system", "cloud-login", "backup"} {
 				require.NotContains(t, values, ordinary)
 			}
 		})
@@ -87,6 +93,11 @@ func TestScalars_HasNoNameFromInsideAValue(t *testing.T) {
 	for _, name := range []string{"TS_AUTHKEY", "ephemeral", "--log2-file", "--accept-routes", "plugins", "ipv6_only", "https:", "socks5"} {
 		require.NotContains(t, values, name)
 	}
+}
+
+func TestScalars_HasNoAddressThatIdentifiesNoHost(t *testing.T) {
+	values := Scalars([]byte("a: ['127.0.0.1:8080', '0.0.0.0:53', 10.9.0.0/16]"))
+	require.Equal(t, []string{"0.0.0.0:53", "10.9.0.0/16", "127.0.0.1:8080"}, values)
 }
 
 func TestScalars_HidesTheArgumentOfAFlag(t *testing.T) {

@@ -20,6 +20,8 @@ var (
 	word = regexp.MustCompile(`^(?:[A-Z]+|[A-Za-z][a-z]*(?:[A-Z][a-z]{2,})*)$`)
 	// quantity matches a number, a size, a duration or a version.
 	quantity = regexp.MustCompile(`^(?:v?\d{1,10}(?:\.\d{1,4}){0,2}[a-zA-Z%]{0,3}|(?:\d{1,4}[hms])+)$`)
+	// flagName matches a flag without a value of its own, such as those of the commands in messages.
+	flagName = regexp.MustCompile(`^-(?:-[a-z]{1,12})+(?:=(?:true|false))?$`)
 	// shortName matches the names that are too vague to report a plain file for, but suggest a
 	// secret in an encrypted one.
 	shortName = regexp.MustCompile(`(?:^|[^A-Za-z])(?i:pass|pwd?|pin|psk|key|auth|bearer|credentials?)$|[a-z](?:Key|Pass)$`)
@@ -34,9 +36,9 @@ var publicHosts = []string{
 	"github.com", "raw.githubusercontent.com", "gitlab.com",
 }
 
-// IsOrdinary reports whether a value is a word, a quantity or a public host.
+// IsOrdinary reports whether a value is a word, a quantity, a flag or a public host.
 func IsOrdinary(value string) bool {
-	return isWord(value) || quantity.MatchString(value) || slices.Contains(publicHosts, value)
+	return isWord(value) || quantity.MatchString(value) || flagName.MatchString(value) || slices.Contains(publicHosts, value)
 }
 
 func isWord(value string) bool { return len(value) <= maxWord && word.MatchString(value) }

@@ -64,11 +64,7 @@ func collect(name string, node *yaml.Node, values []string, depth int) []string 
 			if node.Content[n+1].Kind == yaml.ScalarNode && slices.Contains(structural, node.Content[n].Value) {
 				continue
 			}
-			inner := nameOf(node, n)
-			if longName.MatchString(name) {
-				inner = name // Everything under a name such as passwords is one.
-			}
-			values = collect(inner, node.Content[n+1], values, depth+1)
+			values = collect(innerName(name, node, n), node.Content[n+1], values, depth+1)
 		}
 	case yaml.DocumentNode, yaml.SequenceNode:
 		for n, child := range node.Content {
@@ -76,6 +72,14 @@ func collect(name string, node *yaml.Node, values []string, depth int) []string 
 		}
 	}
 	return values
+}
+
+// innerName is nameOf for a mapping that has a name itself.
+func innerName(name string, mapping *yaml.Node, n int) string {
+	if longName.MatchString(name) {
+		return name // Everything under a name such as passwords is one.
+	}
+	return nameOf(mapping, n)
 }
 
 // nameOf returns the name of the value whose key is at index n of a mapping. An environment variable

@@ -80,6 +80,15 @@ func (p piece) isAssigned() bool {
 	return strings.HasSuffix(before, "=") || strings.HasSuffix(before, "://") || strings.HasSuffix(before, "@")
 }
 
+// passphrase matches three or more words that are joined as password generators join them.
+var passphrase = regexp.MustCompile(`^[A-Za-z]{3,}\d*(?:[-_.+][A-Za-z]{3,}\d*){2,}$`)
+
+// isPassphrase reports whether the piece may be a password that only its position in the line identifies.
+func (p piece) isPassphrase() bool {
+	isBlank := func(n int) bool { return n == len(p.line) || strings.IndexByte(" \t\"'", p.line[n]) >= 0 }
+	return p.from > 0 && isBlank(p.from-1) && isBlank(p.to) && passphrase.MatchString(p.text())
+}
+
 // isKey reports whether the piece is the name of a setting or a URL's scheme.
 func (p piece) isKey() bool {
 	if strings.HasPrefix(p.line[p.to:], "://") || strings.HasPrefix(p.line[p.to-1:], "://") {

@@ -71,3 +71,13 @@ func TestPlan_OneNoteForPatchesThatCannotBeDecrypted(t *testing.T) {
 	require.Contains(t, shown, "cannot decrypt clusters/prod/w-1.age, clusters/prod/w-2.age, so their settings are omitted")
 	require.Equal(t, 1, strings.Count(shown, "settings are omitted"))
 }
+
+func TestPlan_ShowsAnAddressThatExtendsAnEncryptedOne(t *testing.T) {
+	r := newRepository(t)
+	const encrypted = "machine: {certSANs: [198.51.100.1, private.example, shared.example]}"
+	base := r.withMachine("{nodeAnnotations: {peer: 198.51.100.11}}", encrypted)
+	shown := text(t, r.withMachine("{nodeAnnotations: {peer: 198.51.100.12, site: shared.example}}", encrypted).planned(base, r.identities).WriteText)
+	require.Contains(t, shown, "machine.nodeAnnotations.peer: 198.51.100.12 (was 198.51.100.11)\n")
+	require.Contains(t, shown, "machine.nodeAnnotations.site: shared.example\n")
+	require.NotContains(t, shown, "private.example")
+}

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/installation"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/plainvalues"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/text/printable"
@@ -95,6 +96,7 @@ func Of(ctx context.Context, change Change, options Options) (*Report, error) {
 	if options.Scrubber == nil {
 		options.Scrubber = scrub.New()
 	}
+	plainvalues.Publish(options.Scrubber, change.Base, change.Proposed)
 	p := &planner{change: change, options: options, stopped: reconcile.StoppedBy(change.Findings),
 		report: &Report{Base: change.BaseCommit, Live: options.Look != nil, Findings: change.Findings, Notes: []string{}, Clusters: []Cluster{}}}
 	if p.report.Findings == nil {
@@ -281,11 +283,7 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 		started = c.imagine(&in)
 	}
 	forecast := c.forecast(in)
-	c.options.Scrubber.Add(c.options.Identities.Values()...)
-	c.options.Scrubber.AddPublic(c.name)
-	for _, m := range c.after.cluster.Machines {
-		c.options.Scrubber.AddPublic(m.Metadata.Name)
-	}
+	c.options.Identities.HideIn(c.options.Scrubber)
 	c.describe(in, forecast, started)
 	c.manifestSync(ctx, in, forecast)
 	c.noteInitialManifests(forecast)

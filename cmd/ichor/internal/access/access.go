@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/plainvalues"
 	"ichor.maesh.dev/internal/relocation"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
@@ -79,11 +80,10 @@ func RedactAllPatches(scrubber *scrub.Scrubber, fleet *schema.Fleet, cluster *sc
 	for _, m := range fleet.Machines {
 		if m.Spec.ClusterRef.Name == cluster.Metadata.Name {
 			learn(m.Source.File, m.Spec.Patches)
-			scrubber.AddPublic(m.Metadata.Name)
 		}
 	}
-	scrubber.Add(identities.Values()...)
-	scrubber.AddPublic(cluster.Metadata.Name)
+	plainvalues.Publish(scrubber, fleet)
+	identities.HideIn(scrubber)
 	return failed
 }
 

@@ -38,7 +38,7 @@ func (c *Cluster) hideUnknown(m *schema.TalosMachine, seen talos.Observation) er
 		return c.Scrubber.Error(err)
 	}
 	unknown, err := talos.UnknownSecrets(seen.Active, rendered)
-	c.Scrubber.Add(unknown...)
+	c.Scrubber.AddPrivate(unknown...)
 	return err
 }
 

@@ -75,7 +75,7 @@ func (r *Recovery) openBackup(ctx context.Context, b *schema.TalosEtcdBackup) (*
 		return backup.OpenDirectory(r.source.BackupRoot, name, false, r.source.Owner)
 	}
 	config, err := backup.BucketOf(r.source.Fleet, b, r.source.Identities)
-	r.source.Scrubber.Add(r.source.Identities.Values()...)
+	r.source.Identities.HideIn(r.source.Scrubber)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/machinefiles"
 	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/plainvalues"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
@@ -97,8 +98,16 @@ func (e *editor) verify() error {
 		settings = append(settings, fmt.Sprintf("%s (%s)", n.Text, plural.List(n.Machines, 3)))
 	}
 	// Values are left out, but a setting's name can also come from an encrypted patch.
-	text := scrub.New(e.identities.Values()...).Text(plural.List(settings, 10))
+	text := e.hide(plural.List(settings, 10))
 	return failure.Refuse(fmt.Errorf("the conversion would change %s", text), byHand)
+}
+
+// hide removes from a text the values that only encrypted files have.
+func (e *editor) hide(text string) string {
+	scrubber := scrub.New()
+	plainvalues.Publish(scrubber, e.fleet)
+	e.identities.HideIn(scrubber)
+	return scrubber.Text(text)
 }
 
 // refuseInvalid explains the error of a converted config. A setting on the wrong role is a mistake in
@@ -165,7 +174,7 @@ func (e *editor) compareByReplay(migrated *schema.Fleet, m *schema.TalosMachine)
 func (e *editor) checkRepeats(machine string, before config.Provider) error {
 	for _, path := range machinefiles.Repeated(before) {
 		if kind, _ := machinefiles.Replacement(path, "overwrite"); kind != "" {
-			shown := scrub.New(e.identities.Values()...).Text(path)
+			shown := e.hide(path)
 			return failure.Refuse(fmt.Errorf("machine.files of %s repeats %q, and only one entry takes effect", machine, shown),
 				"nothing was changed; "+machinefiles.MergeAdvice)
 		}

@@ -39,7 +39,7 @@ type Files struct {
 func FindFiles(ctx context.Context, options Options, name string) ([]*Files, error) {
 	s := &Source{Options: options, Scrubber: scrub.New(os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN"))}
 	found, err := s.findFiles(ctx, name)
-	s.Scrubber.Add(s.Identities.Values()...)
+	s.Identities.HideIn(s.Scrubber)
 	return found, s.Scrub(err)
 }
 

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/failure"
 	"ichor.maesh.dev/internal/file/boundedfile"
+	"ichor.maesh.dev/internal/plainvalues"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/schema"
@@ -66,7 +67,8 @@ type Source struct {
 func Load(options Options) (*Source, error) {
 	s := &Source{Options: options, Scrubber: scrub.New(os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN"))}
 	err := s.load()
-	s.Scrubber.Add(s.Identities.Values()...)
+	plainvalues.Publish(s.Scrubber, s.Fleet)
+	s.Identities.HideIn(s.Scrubber)
 	return s, s.Scrub(err)
 }
 
