@@ -11,15 +11,12 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 )
@@ -280,10 +277,10 @@ func (r *renderer) apply(provider config.Provider, patch *loadedPatch) (config.P
 	if err != nil || loaded == nil {
 		return provider, err
 	}
-	if err := r.nothingToDelete(provider, loaded, patch); err != nil {
+	if err := r.checkDeletions(provider, loaded, patch); err != nil {
 		return nil, err
 	}
-	patched, err := configpatcher.StrategicMerge(provider, configpatcher.NewStrategicMergePatch(loaded))
+	patched, err := r.merge(provider, loaded)
 	if err != nil {
 		// An earlier patch may have the deleted setting in the old form, so its conversion comes first.
 		earlier := r.applied[:max(0, slices.Index(r.applied, patch))]
@@ -306,43 +303,6 @@ func (r *renderer) mergeProblem(patch *loadedPatch, err error) error {
 		return misplaced
 	}
 	return patch.problem(where, patch.words(fmt.Errorf("the patch deletes %s, which is not in the config; remove the '$patch: delete'", match[1]), failed))
-}
-
-// nothingToDelete refuses to delete in a document that the config doesn't have: the machinery would add the deletion itself
-// to the config, as if it were a document.
-func (r *renderer) nothingToDelete(provider, loaded config.Provider, patch *loadedPatch) error {
-	have := map[string]bool{}
-	for _, document := range provider.Documents() {
-		have[documentID(document)] = true
-	}
-	for _, document := range loaded.Documents() {
-		_, isDeletion := document.(configloader.Selector)
-		id := documentID(document)
-		if !isDeletion {
-			have[id] = true
-			continue
-		}
-		if id == v1alpha1.Version || have[id] {
-			continue
-		}
-		if misplaced := r.misplacedDeletion(patch, patch.documentSpot(id), ""); misplaced != nil {
-			return misplaced
-		}
-		return patch.problem(patch.documentSpot(id), fmt.Errorf("the patch deletes from %s, but the config has no "+
-			"such document (%s); remove the '$patch: delete'", id, r.whyAbsent(id)))
-	}
-	return nil
-}
-
-// whyAbsent explains why the config lacks a document.
-func (r *renderer) whyAbsent(id string) string {
-	if id == "KubeFlannelCNIConfig" && r.cluster.Spec.Network.CNI == "none" {
-		return "spec.network.cni: none already removes it"
-	}
-	if base, err := r.generate(); err == nil && slices.Contains(xslices.Map(base.Documents(), documentID), id) {
-		return "an earlier patch deletes it"
-	}
-	return fmt.Sprintf("contract %s does not generate it for this role", r.cluster.Spec.ContractVersion())
 }
 
 // documentSpot gives the place of the document with that ID.

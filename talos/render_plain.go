@@ -5,7 +5,6 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 )
 
 // withoutEncrypted returns the value of Rendered.plain. It keeps only the texts of the plain patches.
@@ -40,7 +39,7 @@ func (r *renderer) renderPlain(patches [][]byte) (*Rendered, error) {
 		if err != nil {
 			continue
 		}
-		if patched, err := configpatcher.StrategicMerge(provider, configpatcher.NewStrategicMergePatch(loaded)); err == nil {
+		if patched, err := r.merge(provider, loaded); err == nil {
 			provider = patched
 		}
 	}

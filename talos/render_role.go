@@ -51,8 +51,7 @@ func misplacedSetting(complaints string, patches []*loadedPatch) error {
 	return nil
 }
 
-// misplacedDeletion returns an error if a worker lacks what a patch deletes but a control plane has it, or nil.
-// path is that of the deleted field, or "" for a document.
+// misplacedDeletion returns an error if a worker lacks the field that a patch deletes but a control plane has it, or nil.
 func (r *renderer) misplacedDeletion(patch *loadedPatch, where spot, path string) error {
 	if r.machine.Spec.Role != schema.RoleWorker {
 		return nil

@@ -207,7 +207,7 @@ func TestARefusedPatchIsNamedByFileAndLine(t *testing.T) {
 		"a field at the wrong depth":       {"sysctls: {a: b}\n", 1, "the document has no kind"},
 		"one document twice":               {"machine: {}\n---\nmachine: {}\n", 3, "duplicate document"},
 		"deleting what isn't there":        {"machine:\n  sysctls:\n    x:\n      $patch: delete\n", 3, "the patch deletes machine.sysctls.x, which is not in the config"},
-		"deleting in a missing document":   {"apiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\n$patch: delete\n", 1, "the patch deletes from KmsgLogConfig/a, but the config has no such document"},
+		"deleting a misspelt kind":         {"apiVersion: v1alpha1\nkind: HostnamConfig\n$patch: delete\n", 1, "the patch deletes from HostnamConfig, but Talos has no such kind"},
 		"a value that Talos refuses":       {"machine:\n  env: {A: b}\n  kubelet:\n    nodeIP:\n      validSubnets: [300.0.0.0/8]\n", 5, `not valid: v1alpha1.Config: kubelet nodeIP subnet is not valid: "300.0.0.0/8"`},
 		"a document that Talos refuses":    {"machine: {}\n---\napiVersion: v1alpha1\nkind: KmsgLogConfig\nname: a\nurl: foo\n", 3, "KmsgLogConfig/a: url scheme must be"},
 		"what the contract has elsewhere":  {"machine:\n  network:\n    hostname: x\n", 3, "remove machine.network.hostname, and set spec.hostname"},
@@ -312,7 +312,7 @@ func TestRender_RefusesEtcdSettingsOnWorkers(t *testing.T) {
 func TestADocumentThatOneContractHasAndAnotherHasNotIsPatchedWhereItIs(t *testing.T) {
 	for name, test := range map[string]struct{ contract, text, want string }{
 		"deleted where it is":         {"v1.13", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", ""},
-		"deleted where it isn't":      {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", "the patch deletes from HostnameConfig, but the config has no such document (contract v1.11 does not generate it for this role)"},
+		"deleted where it isn't":      {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\n$patch: delete\n", "the patch deletes from HostnameConfig, but contract v1.11 has these settings in the v1alpha1 document"},
 		"the old field, old contract": {"v1.11", "machine:\n  network:\n    hostname: x\n", ""},
 		"the old field, new contract": {"v1.13", "machine:\n  network:\n    hostname: x\n", "static hostname is already set"},
 		"the new document, old one":   {"v1.11", "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: x\n", "remove HostnameConfig, and set spec.hostname"},

@@ -166,7 +166,12 @@ func documentType(root *yaml.Node) reflect.Type {
 	if kind == "" {
 		return reflect.TypeFor[v1alpha1.Config]()
 	}
-	head, err := yaml.Marshal(map[string]string{"apiVersion": scalarAt(root, "apiVersion"), "kind": kind})
+	return typeOfKind(scalarAt(root, "apiVersion"), kind)
+}
+
+// typeOfKind returns nil if Talos has no such kind of document.
+func typeOfKind(apiVersion, kind string) reflect.Type {
+	head, err := yaml.Marshal(map[string]string{"apiVersion": apiVersion, "kind": kind})
 	if err != nil {
 		return nil
 	}

@@ -95,8 +95,6 @@ type pastedExample struct {
 
 func TestPasted_ControlPlanePatch(t *testing.T) {
 	for name, example := range map[string]pastedExample{
-		"deleted Flannel":   {"v1.14", ofKind + "KubeFlannelCNIConfig\n$patch: delete", 1},
-		"deleted plugin":    {"v1.14", ofKind + "KubeAdmissionControlConfig\nname: PodSecurity\n$patch: delete", 1},
 		"deleted label":     {"v1.14", ofKind + "KubeNodeConfig\nlabels:\n  node.kubernetes.io/exclude-from-external-load-balancers: {$patch: delete}", 3},
 		"deleted old label": {"v1.13", "machine:\n  nodeLabels:\n    node.kubernetes.io/exclude-from-external-load-balancers: {$patch: delete}", 2},
 		"deleted old field": {"v1.13", "cluster:\n  apiServer:\n    admissionControl: {$patch: delete}", 3},
@@ -134,13 +132,41 @@ func TestPasted_MixedPatchIsSplit(t *testing.T) {
 	}
 }
 
-func TestPasted_DeletionOfAbsentDocument(t *testing.T) {
-	p := paste(t, "v1.14", ofKind+"KubeFlannelCNIConfig\n$patch: delete")
-	p.listUnderControlPlane()
-	p.replace("cluster.yaml", "- file: patch.yaml", "- file: patch.yaml\n    - file: patch.yaml")
-	p.finding(1, "an earlier patch deletes it")
-	p.replace("cluster.yaml", "  patches:", "  network: {cni: none}\n  patches:")
-	p.finding(1, "cni: none already removes it")
+func TestPasted_DeletionWhoseResultHolds(t *testing.T) {
+	const taint = ofKind + "KubeNodeConfig\ntaints: {node-role.kubernetes.io/control-plane: {$patch: delete}}"
+	for name, test := range map[string]struct{ contract, patch, role, field string }{
+		"Flannel on a worker":    {"v1.14", ofKind + "KubeFlannelCNIConfig\n$patch: delete", "all", ""},
+		"a plugin on a worker":   {"v1.14", ofKind + "KubeAdmissionControlConfig\nname: PodSecurity\n$patch: delete", "all", ""},
+		"Flannel without a CNI":  {"v1.14", ofKind + "KubeFlannelCNIConfig\n$patch: delete", "all", "  network: {cni: none}\n"},
+		"the same, old contract": {"v1.13", ofKind + "KubeFlannelCNIConfig\n$patch: delete", "all", "  network: {cni: none}\n"},
+		"an optional document":   {"v1.13", ofKind + "KmsgLogConfig\nname: a\n$patch: delete", "all", ""},
+		"a newer default":        {"v1.13", ofKind + "FilesystemTrimConfig\n$patch: delete", "all", ""},
+		"the taint":              {"v1.14", taint, "controlPlane", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := paste(t, test.contract, test.patch)
+			p.replace("cluster.yaml", "  patches:\n    all:", test.field+"  patches:\n    "+test.role+":")
+			require.Empty(t, p.findings())
+			p.replace("cluster.yaml", "- file: patch.yaml", "- file: patch.yaml\n    - file: patch.yaml")
+			require.Empty(t, p.findings())
+		})
+	}
+}
+
+func TestPasted_DeletionThatMissesItsAim(t *testing.T) {
+	for message, example := range map[string]pastedExample{
+		"contract v1.13 has these settings in the v1alpha1 document": {"v1.13", ofKind + "KubeFlannelCNIConfig\n$patch: delete", 1},
+		"Talos has no such kind":                                     {"v1.14", ofKind + "KubeFlanelCNIConfig\n$patch: delete", 1},
+		"name, which is case-sensitive":                              {"v1.14", ofKind + "KubeAdmissionControlConfig\nname: podsecurity\n$patch: delete", 1},
+		"case-sensitive and required":                                {"v1.14", ofKind + "KubeAdmissionControlConfig\n$patch: delete", 1},
+		"other, which is not in the config":                          {"v1.14", ofKind + "KubeNodeConfig\ntaints: {other: {$patch: delete}}", 3},
+	} {
+		t.Run(message, func(t *testing.T) {
+			p := paste(t, example.contract, example.patch)
+			p.listUnderControlPlane()
+			p.finding(example.line, message)
+		})
+	}
 }
 
 func TestPasted_RepeatedEntry(t *testing.T) {
