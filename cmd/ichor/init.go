@@ -366,6 +366,8 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		Name: f.cluster, ID: schema.ClusterID(bundle.ClusterID()), Endpoint: f.endpoint, VIP: vip, VIPLink: f.vipLink,
 		TalosVersion: f.talosVersion, KubernetesVersion: f.kubernetesVersion, Contract: contract, AllowUntested: f.untested(),
 		ControlPlanes: f.count, Schedulable: f.schedulable, InstallImage: f.installImage, InstallDisk: f.installDisk,
+		// Control planes without workloads get workers later, and those serve the load balancers.
+		ServeLoadBalancers: len(f.workers) == 0 && f.schedulable,
 	}.YAML()
 	if err != nil {
 		return nil, cannot(err, "")

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -19,6 +20,9 @@ const (
 	clusterName = "acceptance"
 	clusterDir  = "fleet/clusters/" + clusterName + "/"
 )
+
+// loadBalancerPatch matches what init writes without workers, in a form that an older contract refuses.
+var loadBalancerPatch = regexp.MustCompile(`    - inline: # without workers.*\n(?: {8}.*\n)+`)
 
 // initFleet creates and validates the fleet repository and the operator's keys.
 func (c *cluster) initFleet(t *testing.T, chosen []step) {
@@ -45,6 +49,7 @@ func (c *cluster) initFleet(t *testing.T, chosen []step) {
 	}
 	if c.contract != "" {
 		c.setVersion(t, "contract", c.contract)
+		c.write(t, clusterDir+"cluster.yaml", loadBalancerPatch.ReplaceAllString(c.read(t, clusterDir+"cluster.yaml"), ""))
 	}
 	c.addCNI(t)
 	c.addPatches(t)
@@ -84,7 +89,7 @@ func (c *cluster) addPatches(t *testing.T) {
 		signedKubelet = "machine: {kubelet: {extraArgs: {rotate-server-certificates: \"true\"}}}\n"
 	}
 	var patches string
-	if !strings.Contains(c.read(t, clusterDir+"cluster.yaml"), "\n  patches:\n") { // --vip-link starts the list.
+	if !strings.Contains(c.read(t, clusterDir+"cluster.yaml"), "\n  patches:\n") { // init may have started the list.
 		patches = "  patches:\n    controlPlane:\n"
 	}
 	c.setAPIServerArgs(t, "")

@@ -151,8 +151,7 @@ func (d *demo) addSetting() error {
 	if err := os.WriteFile(file, []byte("machine:\n  sysctls:\n    "+setting+": \""+wantedNow+"\"\n"), 0o644); err != nil {
 		return err
 	}
-	patches := "  patches:\n    all:\n    - file: patches/sysctls.yaml\n"
-	return d.edit("clusters/"+cluster+"/cluster.yaml", "\nspec:\n", "\nspec:\n"+patches)
+	return d.listPatch("all", "file: patches/sysctls.yaml")
 }
 
 // pushChange adds a setting, and then changes it.

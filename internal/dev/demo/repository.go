@@ -120,3 +120,20 @@ func (d *demo) edit(file, old, replacement string) error {
 	}
 	return os.WriteFile(path, []byte(strings.Replace(string(data), old, replacement, 1)), 0o644)
 }
+
+// listPatch puts an entry first in a list of the cluster's patches. Without workers, init has started one.
+func (d *demo) listPatch(list, entry string) error {
+	const file = "clusters/" + cluster + "/cluster.yaml"
+	data, err := os.ReadFile(filepath.Join(d.path("fleet"), file))
+	if err != nil {
+		return err
+	}
+	added := "    - " + entry + "\n"
+	for _, heading := range []string{"    " + list + ":\n", "  patches:\n"} {
+		if strings.Contains(string(data), "\n"+heading) {
+			return d.edit(file, "\n"+heading, "\n"+heading+added)
+		}
+		added = heading + added
+	}
+	return d.edit(file, "\nspec:\n", "\nspec:\n"+added)
+}

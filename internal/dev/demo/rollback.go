@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-const mistypedFlag = "    controlPlane:\n    - inline: {cluster: {apiServer: {extraArgs: {event-tll: 2h}}}}\n"
+const mistypedFlag = "inline: {cluster: {apiServer: {extraArgs: {event-tll: 2h}}}}"
 
 // rollBackBadChange pushes a commit that is valid but crashes the API server, and waits for its rollback.
 func (d *demo) rollBackBadChange(ctx context.Context) error {
@@ -19,7 +19,7 @@ func (d *demo) rollBackBadChange(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := d.edit("clusters/"+cluster+"/cluster.yaml", "  patches:\n", "  patches:\n"+mistypedFlag); err != nil {
+	if err := d.listPatch("controlPlane", mistypedFlag); err != nil {
 		return err
 	}
 	if err := d.push(ctx, "Keep events for two hours"); err != nil {

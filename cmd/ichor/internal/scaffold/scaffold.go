@@ -28,6 +28,8 @@ type Cluster struct {
 	AllowUntested string
 	// Schedulable says whether workloads may run on control planes.
 	Schedulable bool
+	// ServeLoadBalancers removes the label with which Talos excludes control planes from load balancers.
+	ServeLoadBalancers bool
 	// InstallImage may be empty: Talos's own installer. InstallDisk is that of every machine that names none.
 	InstallImage, InstallDisk string
 	// VIP, if set, is an address that the control planes share on the interface VIPLink.
