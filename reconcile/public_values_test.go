@@ -25,12 +25,12 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 		Identities: func() (*sealed.Identities, error) { return key.Identities, nil },
 		OpenState:  func(string, *talos.Bundle) (StateStore, error) { return nil, nil },
 	}), "prod")
-	key.Identities.Remember([]byte("machine: {certSANs: [127.0.10.1, 127.0.10.2, kube-system, vpn.example, private.example]}"))
+	key.Identities.Remember([]byte("machine: {certSANs: [192.0.2.1, 192.0.2.2, kube-system, vpn.example, private.example]}"))
 	cluster := fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.1", 1) + "  patches: {all: [{file: plain.yaml}]}\n"
 	commit := func(plain string) {
 		fleet, problems := schema.Load(fstest.MapFS{
 			"cluster.yaml": {Data: []byte(cluster)}, "secrets.age": {Data: []byte(key.EncryptBundle(bundle))},
-			"cp-1.yaml": {Data: []byte(benchMachine("prod", "cp-1", "127.0.10.1", 1))}, "plain.yaml": {Data: []byte(plain)},
+			"cp-1.yaml": {Data: []byte(benchMachine("prod", "cp-1", "192.0.2.1", 1))}, "plain.yaml": {Data: []byte(plain)},
 		}, []string{"."})
 		require.Empty(t, problems)
 		require.NoError(t, w.openBundle(revisions.NewContents(&gitsource.Revision{}, fleet, nil)))
@@ -45,13 +45,13 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 	}
 
 	commit("machine: {certSANs: [vpn.example, " + token + "]}")
-	require.Regexp(t, `^kube-system/coredns cannot reach vpn.example or \(hidden\);.*talosctl -n 127.0.10.1 rollback`, stored("127.0.10.1"))
+	require.Regexp(t, `^kube-system/coredns cannot reach vpn.example or \(hidden\);.*talosctl -n 192.0.2.1 rollback`, stored("192.0.2.1"))
 	require.Equal(t, scrub.Hidden, scrubber.String(token))
 
 	commit("machine: {}")
-	require.Contains(t, stored("127.0.10.1"), "cannot reach (hidden) or (hidden)", "only an encrypted patch has it now")
+	require.Contains(t, stored("192.0.2.1"), "cannot reach (hidden) or (hidden)", "only an encrypted patch has it now")
 
-	require.NotContains(t, stored("127.0.10.2"), "127.0.10.2")
-	w.publishMachines(&statefile.State{Machines: map[string]*statefile.MachineState{"cp-2": {Address: "127.0.10.2:50000"}}})
-	require.Contains(t, stored("127.0.10.2"), "talosctl -n 127.0.10.2 rollback", "the machine has left Git")
+	require.NotContains(t, stored("192.0.2.2"), "192.0.2.2")
+	w.publishMachines(&statefile.State{Machines: map[string]*statefile.MachineState{"cp-2": {Address: "192.0.2.2:50000"}}})
+	require.Contains(t, stored("192.0.2.2"), "talosctl -n 192.0.2.2 rollback", "the machine has left Git")
 }
