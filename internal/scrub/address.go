@@ -3,6 +3,8 @@ package scrub
 import (
 	"net/netip"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 const (
@@ -21,8 +23,19 @@ func cutsAddress(before, match, after string) bool {
 	}
 	return extendsAddress(trailing(before, digits), leading(match, ipv4Bytes), "") ||
 		extendsAddress("", trailing(match, ipv4Bytes), leading(after, digits)) ||
-		extendsAddress(trailing(before, ipv6Bytes), leading(match, ipv6Bytes), "") ||
+		extendsAddress(groupsAtEnd(before), leading(match, ipv6Bytes), "") ||
 		extendsAddress("", trailing(match, ipv6Bytes), leading(after, ipv6Bytes))
+}
+
+// groupsAtEnd returns the end of a text that may start an IPv6 address. The last letters of a
+// label, as in "node:", are no group.
+func groupsAtEnd(text string) string {
+	groups := trailing(text, ipv6Bytes)
+	last, _ := utf8.DecodeLastRuneInString(strings.TrimSuffix(text, groups))
+	if unicode.IsLetter(last) {
+		_, groups, _ = strings.Cut(groups, ":")
+	}
+	return groups
 }
 
 // extendsAddress reports whether an address becomes another one with the text around it.

@@ -61,6 +61,8 @@ func TestScrubber_HidesNothingInsideALongerAddress(t *testing.T) {
 		"dns%2010.0.2.1":     "dns%20(hidden)",
 		"10.0.2.11,10.0.2.1": "10.0.2.11,(hidden)",
 		"ip:fd00:1::1: down": "ip:(hidden): down",
+		"{Source:fd00:1::1}": "{Source:(hidden)}",
+		"node:fd00:1::1":     "node:(hidden)",
 		"[fd00:1::1]:6443":   "[(hidden)]:6443",
 		"fd00:1::1:51820":    "(hidden):51820",
 	} {
