@@ -63,9 +63,9 @@ type verdict struct {
 	sources map[netip.Prefix]access
 }
 
-// worseThan also compares two doubts, because the address that is lost may be the one in use.
+// worseThan also compares two doubts or two closures, because the address that is lost may be in use.
 func (v verdict) worseThan(before verdict) bool {
-	if v.access != doubtful || before.access != doubtful {
+	if v.access == open || v.access != before.access {
 		return v.access > before.access
 	}
 	for source, now := range v.sources {

@@ -154,6 +154,15 @@ func TestCloses_UnknownSourceIsNeitherOpenNorClosed(t *testing.T) {
 	require.Empty(t, c.ShutOut())
 }
 
+func TestCloses_InheritedMistakeInOneFamilyExcusesNoOther(t *testing.T) {
+	s := sites["dual stack"]
+	neither := s.firewall("udp 4789")
+	onlyIPv4 := neither + open("udp 4789", "10.0.0.0/24")
+	require.Contains(t, strings.Join(s.refusals(t, onlyIPv4, neither), "\n"), "closes UDP port 4789 (Flannel)")
+	require.Empty(t, s.refusals(t, onlyIPv4, onlyIPv4))
+	require.Empty(t, s.refusals(t, neither, onlyIPv4))
+}
+
 func TestCloses_KubeSpanNeedsOneOpenEnd(t *testing.T) {
 	s := sites["KubeSpan"]
 	machines := s.machines(t, s.firewall(""), s.firewall(""))
