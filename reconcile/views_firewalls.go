@@ -31,7 +31,7 @@ func (c *Comparer) addFirewalls(in *core.Input) {
 		firewall := &seen.Config.Firewall
 		firewall.ShutOut = shutOut[source.Name].Outright
 		firewall.SourceShutOut = shutOut[source.Name].Selected
-		firewall.ChoosesSource = filtered && len(source.Addresses) > 1
+		firewall.InCluster = filtered
 		if closed := ingress.Needed(cluster.Closed(source.Name, *source.Host)); len(closed) > 0 {
 			firewall.Closed = ingress.Describe(closed)
 			firewall.ClosesEtcd = closed[0].Service == ingress.Etcd

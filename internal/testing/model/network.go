@@ -20,6 +20,13 @@ func (m *Machine) addresses() []string {
 	return []string{m.IP, m.SecondIP}
 }
 
+// reportedAddresses returns them sorted, as Talos does. A service takes the first by default.
+func (m *Machine) reportedAddresses() []string {
+	addresses := m.addresses()
+	slices.SortFunc(addresses, func(a, b string) int { return netip.MustParseAddr(a).Compare(netip.MustParseAddr(b)) })
+	return addresses
+}
+
 func (m *Machine) links() (links firewall.Links) {
 	for _, text := range m.addresses() {
 		if address, err := netip.ParseAddr(text); err == nil {

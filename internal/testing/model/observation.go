@@ -25,7 +25,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 	if !m.Answers() {
 		return talos.Observation{At: m.now(), Problem: "connection refused"}
 	}
-	o := talos.Observation{At: m.now(), UUID: m.UUID, Stage: m.Stage, Hostname: m.Hostname, Addresses: m.addresses(),
+	o := talos.Observation{At: m.now(), UUID: m.UUID, Stage: m.Stage, Hostname: m.Hostname, Addresses: m.reportedAddresses(),
 		AddressLinks: m.addressLinks(), TalosVersion: m.Version, Disks: m.disks()}
 	if m.Preinstalled || m.Configured() {
 		o.SystemDisk = &o.Disks[0]

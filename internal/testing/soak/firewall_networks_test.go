@@ -181,3 +181,34 @@ func TestFirewall_RebootOfItsOwnRolloutRaisesNoDoubt(t *testing.T) {
 		s.requireResult(statefile.ResultSuccess)
 	}, onTwoNetworks)
 }
+
+// lowerNetwork sorts before the endpoints, so etcd and the kubelets use it without any setting.
+const lowerNetwork = "10.0.0.0/24"
+
+func lowerAddress(m *model.Machine) string { return strings.Replace(m.IP, "10.0.1.", "10.0.0.", 1) }
+
+func TestFirewall_ChangeFailsIfItAddsANetworkThatIsClosed(t *testing.T) {
+	t.Parallel()
+	for subnet, want := range map[string]statefile.Result{"10.0.1.0/24": statefile.ResultFailure, "10.0.0.0/16": statefile.ResultSuccess} {
+		play(t, 3, 0, func(s *scenario) {
+			others := fleettest.ClusterRules(machineNetwork, fleettest.EtcdClientPort, fleettest.EtcdPeerPort)
+			s.commitFile("controlplane.yaml", fleettest.FirewallPatch("0.0.0.0/0")+others+etcdRules(subnet))
+			s.requireResult(statefile.ResultSuccess)
+			s.eachSecond(func() {
+				for _, m := range s.cluster.c.Machines {
+					m.SecondIP = ""
+					if m.Active.Has("vm.max_map_count") {
+						m.SecondIP = lowerAddress(m)
+					}
+				}
+			})
+			s.pushLive()
+			message := s.requireResult(want).Sync.Message
+			if want == statefile.ResultFailure {
+				require.Contains(s.t, message, "closes TCP ports 2379 and 2380 (etcd) to it")
+				s.sleep(10 * time.Minute)
+			}
+			s.judgeNextBoot()
+		}, unreported)
+	}
+}

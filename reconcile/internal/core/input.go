@@ -160,8 +160,8 @@ type FirewallView struct {
 	// ShutOut describes a needed port that another machine's firewall closes to all of its addresses, and
 	// SourceShutOut one that is closed to the address that it uses.
 	ShutOut, SourceShutOut string
-	// ChoosesSource is set if it has several addresses, and a machine of the cluster has a firewall.
-	ChoosesSource bool
+	// InCluster is set if any machine of the cluster has a firewall.
+	InCluster bool
 }
 
 // FieldHostname is in ConfigView.Why if the change renames the Kubernetes Node.

@@ -81,7 +81,7 @@ func needs() []need {
 		// A machine's own firewall is evaluated before it is sent, so this row fails if its address changes.
 		{name: pathPorts, title: "through the other machines' firewalls", prove: provePorts},
 		// The same holds for the address that it uses. That has its own name, because earlier releases recorded "ports" without checking it.
-		{name: pathSources, title: "from its selected addresses", prove: proveSources, waived: hasOneSource},
+		{name: pathSources, title: "from its selected addresses", prove: proveSources, waived: noFirewalls},
 		// The kubelet registers through the cluster endpoint.
 		{name: PathEndpoint, title: "to the cluster endpoint", prove: proveEndpoint, waived: endpointUnwatched},
 		// Logs, exec and metrics need both halves of the path from an API server to a kubelet.
@@ -125,7 +125,7 @@ func proveSources(in *Input, name string) Path {
 	return worksUnless(in.Seen[name].Config.Firewall.SourceShutOut)
 }
 
-func hasOneSource(in *Input, name string) bool { return !in.Seen[name].Config.Firewall.ChoosesSource }
+func noFirewalls(in *Input, name string) bool { return !in.Seen[name].Config.Firewall.InCluster }
 
 func proveEndpoint(in *Input, name string) Path {
 	seen, _ := in.Observed(name)
