@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/machineconfig/ingress"
 	"ichor.maesh.dev/internal/machineconfig/transition"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 	"ichor.maesh.dev/reconcile/internal/trial"
@@ -74,9 +75,11 @@ func (c *Comparer) firewallSources(in *core.Input, state *statefile.State) []ing
 	if !filters {
 		return nil
 	}
+	shared := addressing.SharedNetworks(xslices.Map(sources, func(m ingress.Machine) []addressing.Address { return m.Addresses }))
 	for n := range sources {
 		if len(sources[n].Addresses) == 0 {
 			c.addDeclared(in, &sources[n], endpointsAreOwn)
+			sources[n].Addresses = addressing.MayBeOn(sources[n].Addresses, shared)
 			sources[n].Returning = core.FlightOf(state, sources[n].Name) != statefile.Flight{}
 		}
 	}

@@ -60,6 +60,49 @@ func (s Settings) Declared(endpoint Endpoint) []Address {
 	return found
 }
 
+// SharedNetworks returns the networks on which each of some running machines has a link. It skips
+// a machine without addresses.
+func SharedNetworks(machines [][]Address) (shared []netip.Prefix) {
+	running := 0
+	members := map[netip.Prefix]int{}
+	for _, addresses := range machines {
+		if len(addresses) > 0 {
+			running++
+		}
+		for network := range networksOf(addresses) {
+			members[network]++
+		}
+	}
+	for network, count := range members {
+		if count == running {
+			shared = append(shared, network)
+		}
+	}
+	slices.SortFunc(shared, netip.Prefix.Compare)
+	return shared
+}
+
+func networksOf(addresses []Address) map[netip.Prefix]bool {
+	networks := map[netip.Prefix]bool{}
+	for _, a := range addresses {
+		if a.Network.IsValid() && !a.Network.IsSingleIP() {
+			networks[a.Network] = true
+		}
+	}
+	return networks
+}
+
+// MayBeOn adds an unknown address to the declared ones if they lack one of the networks, on which
+// the machine may have a lease.
+func MayBeOn(declared []Address, networks []netip.Prefix) []Address {
+	for _, network := range networks {
+		if !slices.ContainsFunc(declared, func(a Address) bool { return a.Within.Overlaps(network) }) {
+			declared = append(declared, unknownLike(network))
+		}
+	}
+	return declared
+}
+
 // isLease reports whether an endpoint that is no static address is the one from DHCP.
 func (s Settings) isLease(endpoint Endpoint) bool {
 	a := At(endpoint.IP)

@@ -212,3 +212,30 @@ func TestFirewall_ChangeFailsIfItAddsANetworkThatIsClosed(t *testing.T) {
 		}, unreported)
 	}
 }
+
+func onLowerNetwork(s *scenario) {
+	for _, m := range s.cluster.c.Machines {
+		m.SecondIP = lowerAddress(m)
+	}
+}
+
+// lowerFirewall is correct for machines that are also on lowerNetwork.
+func lowerFirewall() string {
+	return fleettest.FirewallPatch("0.0.0.0/0") + fleettest.PortRule("0.0.0.0/0", fleettest.APIServerPort) +
+		fleettest.PortRule("10.0.0.0/16", fleettest.FlannelPort) +
+		fleettest.ClusterRules(lowerNetwork, fleettest.APIServerPort, fleettest.FlannelPort)
+}
+
+func TestFirewall_MachineThatIsDownKeepsItsOtherNetwork(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.cluster.reboot++
+		s.commitFile("controlplane.yaml", lowerFirewall())
+		s.requireResult(statefile.ResultSuccess)
+		s.judgeNextBoot()
+
+		s.locked(s.machine("cp-3").PowerOff)
+		s.sleep(5 * time.Minute)
+		require.NotContains(s.t, s.problems(), "PortClosed")
+	}, onLowerNetwork, unreported)
+}
