@@ -82,6 +82,7 @@ func (c *Comparer) firewallSources(in *core.Input, state *statefile.State) []ing
 			sources[n].Addresses = addressing.MayBeOn(sources[n].Addresses, shared)
 			sources[n].Returning = core.FlightOf(state, sources[n].Name) != statefile.Flight{}
 		}
+		c.withholdEncrypted(in, &sources[n])
 	}
 	return sources
 }
@@ -103,6 +104,17 @@ func (c *Comparer) addDeclared(in *core.Input, source *ingress.Machine, endpoint
 		endpoint.IP, _ = netip.ParseAddr(m.Spec.Host())
 	}
 	source.Addresses = cmp.Or(source.Host, source.Next, &ingress.Host{}).Addressing.Declared(endpoint)
+}
+
+// withholdEncrypted keeps the addresses of a machine's encrypted patches out of printed rules, in which they would be hidden.
+func (c *Comparer) withholdEncrypted(in *core.Input, source *ingress.Machine) {
+	wanted, err := c.Desired(in.Cluster.Machine(source.Name), in.Seen[source.Name].Observation)
+	if err != nil {
+		return
+	}
+	for n, a := range source.Addresses {
+		source.Addresses[n].Withheld = wanted.HidesAddress(a.IP())
+	}
 }
 
 // desiredHost returns nil if the config cannot be rendered. The machine's view has that problem.

@@ -239,3 +239,19 @@ func TestFirewall_MachineThatIsDownKeepsItsOtherNetwork(t *testing.T) {
 		require.NotContains(s.t, s.problems(), "PortClosed")
 	}, onLowerNetwork, unreported)
 }
+
+func TestFirewall_PrintsNoPatchWithAnEncryptedAddress(t *testing.T) {
+	t.Parallel()
+	const address = "192.168.50.177" // Scenarios share their identities, so no other one may use it.
+	play(t, 3, 0, func(s *scenario) {
+		const file = "clusters/prod/cluster.yaml"
+		s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{file: all.yaml}", "{file: all.yaml}, {file: names.yaml.age}", 1)
+		s.fleet.bad["clusters/prod/names.yaml.age"] = s.keys.key.Encrypt("machine: {certSANs: [" + address + "]}\n")
+		s.fleet.bad["clusters/prod/firewall.yaml"] = firewallMisplacing(fleettest.EtcdPeerPort)
+		s.push("an encrypted address and a wrong rule")
+		message := s.requireResult(statefile.ResultFailure).Sync.Message
+		require.Contains(s.t, message, "closes TCP port 2380 (etcd)")
+		require.NotContains(s.t, message, "(hidden)")
+		require.NotContains(s.t, message, address)
+	}, onTwoNetworks, func(s *scenario) { s.machine("cp-2").SecondIP = address }, unreported)
+}
