@@ -61,6 +61,8 @@ type verdict struct {
 	access access
 	// sources has the access of each address that the machine may use.
 	sources map[netip.Prefix]access
+	// outright is set if the port is also closed to the addresses that it is not expected to use.
+	outright bool
 }
 
 // worseThan also compares two doubts or two closures, because the address that is lost may be in use.
@@ -73,7 +75,7 @@ func (v verdict) worseThan(before verdict) bool {
 			return true
 		}
 	}
-	return false
+	return v.outright && !before.outright
 }
 
 // judge evaluates the connection from a machine to one port of a need.
@@ -103,6 +105,7 @@ func (h Host) judge(from Machine, n need, port uint16) verdict {
 			v.access = max(v.access, oneOf(targets))
 		}
 	}
+	v.outright = v.access == closed && h.refusesOutright(from, n, port)
 	return v
 }
 

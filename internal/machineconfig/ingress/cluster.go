@@ -122,7 +122,7 @@ func (c *Cluster) evaluate(h Host, n need, judge func(from Machine, port int) (b
 			before, after := judge(from, i)
 			postponed := after.access == doubtful && from.Returning
 			if after.worseThan(before) && !postponed {
-				byAccess[after.access].add(from, port, h.refusesOutright(from, n, port))
+				byAccess[after.access].add(from, port, after.outright)
 			}
 		}
 	}

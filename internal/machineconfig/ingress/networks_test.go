@@ -163,6 +163,15 @@ func TestCloses_InheritedMistakeInOneFamilyExcusesNoOther(t *testing.T) {
 	require.Empty(t, s.refusals(t, neither, onlyIPv4))
 }
 
+// The source is only inferred, so a rule for another network may be the one that works.
+func TestCloses_LastOpenNetwork(t *testing.T) {
+	s := sites["a VPN for operators"]
+	none := s.firewall("tcp 2379-2380")
+	other := none + open("tcp 2379-2380", s.decoy)
+	require.Contains(t, strings.Join(s.refusals(t, other, none), "\n"), "(etcd)")
+	require.Empty(t, s.refusals(t, none, other))
+}
+
 func TestCloses_KubeSpanNeedsOneOpenEnd(t *testing.T) {
 	s := sites["KubeSpan"]
 	machines := s.machines(t, s.firewall(""), s.firewall(""))
