@@ -95,6 +95,17 @@ func TestUntested_PathThatWorksAfterTheChange(t *testing.T) {
 	}, withDefaultTiming)
 }
 
+func TestUntested_ProbeThatBeginsToFailDuringATry(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.pushLive()
+		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("config-try")) > 0 }))
+		s.refuseTimeChecks(true)
+		require.Equal(s.t, "on cp-1, "+timeRefused, s.successNote())
+		require.Len(s.t, s.calls("config-try"), 2, "the first try is not confirmed, because the change could be the cause")
+	}, withDefaultTiming)
+}
+
 func TestUntested_ServersThatOfferOnlyNTS(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
