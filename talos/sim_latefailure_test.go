@@ -25,6 +25,6 @@ func TestInstall_LateFailureChangesTheDefaultEntry(t *testing.T) {
 	// The next install keeps the broken default entry, so nothing that boots is left.
 	r.farm.SetImage(":v1.13.8", world.Image{Fault: world.Unbootable})
 	r.install(n, "v1.13.8")
-	r.reboot(n)
+	require.NoError(t, n.BootOtherEntry(false))
 	r.seen(n, "has lost v1.13.6", func(talos.Observation) bool { return n.TalosVersion() == "v1.13.7" })
 }
