@@ -3,6 +3,7 @@ package validate
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 
 	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/machineconfig/addressing"
@@ -30,6 +31,7 @@ func (c *configs) checkFirewalls(groups *findingGroups) {
 	}
 	for _, cluster := range c.fleet.Clusters {
 		name := cluster.Metadata.Name
+		withholdGuesses(sources[name])
 		evaluated := ingress.NewCluster(sources[name])
 		for _, n := range filtering[name] {
 			reportClosures(groups, c.fleet.Machines[n], &c.tries[n], evaluated)
@@ -63,5 +65,35 @@ func reportClosures(groups *findingGroups, m *schema.TalosMachine, try *renderTr
 	for _, closure := range cluster.Closed(m.Metadata.Name, try.Settings.Ingress) {
 		at := cmp.Or(try.Settings.FirewallAt, place(&try.cluster.Source, "spec.patches"))
 		groups.add(m, ruleFirewall, Warning, at, subject+closure.String())
+	}
+}
+
+// withholdGuesses keeps endpoints out of printed rules if the firewall expects all machines on another
+// network. They may then belong to NAT or a VPN, and a rule for them would leave the port closed.
+func withholdGuesses(sources []ingress.Machine) {
+	expected := map[netip.Prefix]bool{}
+	var addresses []netip.Addr
+	for _, source := range sources {
+		for _, subnet := range cmp.Or(source.Host, &ingress.Host{}).ClusterSubnets() {
+			expected[subnet] = true
+		}
+		for _, a := range source.Addresses {
+			addresses = append(addresses, a.IP())
+		}
+	}
+	if len(expected) == 0 {
+		return
+	}
+	for subnet := range expected {
+		if slices.ContainsFunc(addresses, subnet.Contains) {
+			return
+		}
+	}
+	for _, source := range sources {
+		for n, a := range source.Addresses {
+			if a.Known() && a.Link == "" { // No config has it.
+				source.Addresses[n].Withheld = true
+			}
+		}
 	}
 }

@@ -164,6 +164,23 @@ func TestFirewall_PrintsNoPatchForAGuess(t *testing.T) {
 	}
 }
 
+func TestFirewall_PrintsNoPatchForEndpointsOutsideAllRules(t *testing.T) {
+	for _, endpoint := range []string{"203.0.113.#", "10.147.17.#"} {
+		f := networkedFleet{endpoint: endpoint, rules: clusterRules("192.168.1.0/24", "192.168.1.0/24")}
+		findings := strings.Join(f.findings(t, f.firewall(""), nil), "\n")
+		require.Contains(t, findings, "admits the addresses from which they connect", endpoint)
+		require.NotContains(t, findings, "subnet:", endpoint)
+	}
+}
+
+func TestFirewall_PatchReplacesNoRule(t *testing.T) {
+	f := networkedFleet{endpoint: "192.168.1.#", rules: clusterRules("192.168.1.0/24", "192.168.1.0/24")}
+	admins := strings.Replace(networkRule("tcp 6443", "203.0.113.0/24"), "tcp-6443", "cluster-api-server", 1)
+	findings := f.findings(t, f.firewall("tcp 6443")+admins, nil)
+	require.Len(t, findings, 1)
+	require.Contains(t, findings[0], "name: cluster-api-server-2,")
+}
+
 func TestFirewall_ShowsNoAddressFromAnEncryptedPatch(t *testing.T) {
 	f := networkedFleets["a mesh VPN"]
 	findings := f.findings(t, f.firewall("tcp 2379-2380"), new(fleettest.NewKey()))

@@ -18,7 +18,7 @@ type Address struct {
 	Network netip.Prefix
 	// External is set if no link has it, like a cloud's public address behind NAT.
 	External bool
-	// Withheld is set if no message may show it, because it depends on an encrypted patch.
+	// Withheld is set if no message may show it, because it is a guess or depends on an encrypted patch.
 	Withheld bool
 
 	reach reach

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
 	"ichor.maesh.dev/internal/machineconfig/addressing"
@@ -115,4 +116,14 @@ func oneOf(ways []access) access {
 		return ways[0]
 	}
 	return doubtful
+}
+
+// ClusterSubnets returns the subnets that the rules admit to etcd and the kubelet. Only machines need those ports, so they show the cluster's network.
+func (h Host) ClusterSubnets() (subnets []netip.Prefix) {
+	for _, r := range h.rules {
+		if r.covers(nethelpers.ProtocolTCP, constants.EtcdPeerPort) || r.covers(nethelpers.ProtocolTCP, constants.KubeletPort) {
+			subnets = append(subnets, r.subnets...)
+		}
+	}
+	return subnets
 }

@@ -15,7 +15,7 @@ const mostAddresses = 8
 // advise says how to end the closure of a need. clients are all machines that have the need.
 func (c Closure) advise(h Host, n need, clients []Machine) string {
 	if !h.blocks {
-		clients = c.Sources // Entries are added to the existing rules. A patch replaces a rule, so it lists every port and client.
+		clients = c.Sources // Entries are added to the existing rules. A new rule lists every port and client.
 	}
 	entries, known := entriesFor(n, clients)
 	advice := "add"
@@ -32,9 +32,18 @@ func (c Closure) advise(h Host, n need, clients []Machine) string {
 	case !h.blocks:
 		return fmt.Sprintf("add %s to the ingress of each NetworkRuleConfig that selects it", entries)
 	}
-	name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(string(n.service), "the "), " ", "-"))
-	return fmt.Sprintf("%s the patch {apiVersion: v1alpha1, kind: NetworkRuleConfig, name: cluster-%s, portSelector: {ports: [%s], protocol: %s}, ingress: [%s]}",
-		advice, name, numbers(n.ports, ", "), n.protocol, entries)
+	return fmt.Sprintf("%s the patch {apiVersion: v1alpha1, kind: NetworkRuleConfig, name: %s, portSelector: {ports: [%s], protocol: %s}, ingress: [%s]}",
+		advice, h.newRuleName(n.service), numbers(n.ports, ", "), n.protocol, entries)
+}
+
+// newRuleName returns a name that no rule has, because a patch would replace that rule's sources.
+func (h Host) newRuleName(service Service) string {
+	first := "cluster-" + strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(string(service), "the "), " ", "-"))
+	name := first
+	for n := 2; slices.Contains(h.ruleNames, name); n++ {
+		name = fmt.Sprint(first, "-", n)
+	}
+	return name
 }
 
 // entriesFor returns ingress entries for every address that the machines may use for a need or, for many, their

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
 	"ichor.maesh.dev/internal/machineconfig/addressing"
@@ -25,6 +26,8 @@ type Host struct {
 	// blocks is set if the default action is to block.
 	blocks bool
 	rules  []rule
+	// ruleNames are the names of its NetworkRuleConfig documents.
+	ruleNames []string
 	// key is equal for hosts with the same firewall.
 	key string
 
@@ -62,6 +65,11 @@ func HostOf(c config.Provider) Host {
 	if h.controlPlane {
 		h.readControlPlane(c)
 	}
+	for _, document := range c.Documents() {
+		if named, is := document.(*network.RuleConfigV1Alpha1); is {
+			h.ruleNames = append(h.ruleNames, named.Name())
+		}
+	}
 	firewall := c.NetworkRules()
 	h.blocks = firewall.DefaultAction() == nethelpers.DefaultActionBlock
 	for _, r := range firewall.Rules() {
@@ -97,7 +105,7 @@ func (h *Host) readControlPlane(c config.Provider) {
 }
 
 func (h Host) identify() string {
-	key := fmt.Sprint(h.blocks, h.kubeSpan)
+	key := fmt.Sprint(h.blocks, h.kubeSpan, h.ruleNames)
 	for _, r := range h.rules {
 		key += fmt.Sprint(r.protocol, r.ports, r.subnets, r.except)
 	}
