@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -102,7 +103,7 @@ func namedFleet(cmd *cobra.Command, args []string) string {
 // searchFleet returns the fleet of this checkout, or else the saved one.
 func (a *app) searchFleet(cmd *cobra.Command) locate.Fleet {
 	search := locate.Search{Dir: ".", Home: userconfig.Home(a.getenv)}
-	if config := a.savedConfig(); config != nil {
+	if config := a.savedConfig(); config != nil && !a.inGitHook() {
 		search.Saved = watched.SavedCheckout(config)
 	}
 	if base := cmd.Flags().Lookup("base"); base != nil {
@@ -112,6 +113,9 @@ func (a *app) searchFleet(cmd *cobra.Command) locate.Fleet {
 	}
 	return search.Find()
 }
+
+// inGitHook reports whether Git has started the command. Its verdict must then be about that repository, and not the saved one.
+func (a *app) inGitHook() bool { return a.getenv("GIT_DIR") != "" || a.getenv("GIT_INDEX_FILE") != "" }
 
 // reportingCommands change nothing, and also work without a fleet.
 var reportingCommands = []string{"audit", "check", "discover", "history", "status"}
@@ -152,6 +156,9 @@ func (a *app) noFleet(cmd *cobra.Command, args []string) error {
 	err := locate.ErrNotFound
 	if config := a.savedConfig(); config != nil && watched.SavedCheckout(config) != "" {
 		err = fmt.Errorf("this directory has no fleet, and the saved checkout %s does not exist", watched.SavedCheckout(config))
+	}
+	if a.inGitHook() {
+		return cannot(errors.New("the working directory of this Git hook has no fleet"), "name a directory that has the fleet's files")
 	}
 	if takesPath(cmd) && namesCluster(cmd, args) {
 		err = fmt.Errorf("there is no directory or TalosCluster %s: %w", args[0], err)

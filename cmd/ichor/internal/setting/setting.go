@@ -34,7 +34,7 @@ type Parser func(values []string) ([]string, error)
 // The parsers of the settings that have a form.
 var (
 	Bool         = each(parseBool)
-	Duration     = unchanged(errorOf(duration.Parse))
+	Duration     = unchanged(checkDuration)
 	State        = each(parseState)
 	Endpoint     = each(parseEndpoint)
 	Addressing   = unchanged(errorOf(s3server.ParseAddressing))
@@ -95,6 +95,14 @@ func parseBool(text string) (string, error) {
 		return "", errors.New("it must be true or false")
 	}
 	return strconv.FormatBool(value), nil
+}
+
+func checkDuration(text string) error {
+	value, err := duration.Parse(text)
+	if err == nil && value < 0 {
+		return errors.New("it must not be negative")
+	}
+	return err
 }
 
 func parseState(text string) (string, error) {
