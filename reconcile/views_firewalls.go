@@ -35,8 +35,11 @@ func (c *Comparer) addFirewalls(in *core.Input) {
 		firewall.InCluster = filtered
 		if closed := ingress.Needed(cluster.Closed(source.Name, *source.Host)); len(closed) > 0 {
 			firewall.Closed = ingress.Describe(closed)
-			firewall.ClosesEtcd = closed[0].Service == ingress.Etcd
+			firewall.ClosesEtcd = closesEtcd(closed)
 			firewall.ClosesEtcdOutright = firewall.ClosesEtcd && closed[0].Outright(source.Name)
+		}
+		if firewall.ClosesEtcd && source.Next != nil {
+			firewall.OpensEtcd = !closesEtcd(ingress.Needed(cluster.Closed(source.Name, *source.Next)))
 		}
 		refusal := c.refuseFirewall(source, state, seen, cluster)
 		if refusal != "" && !undoesChange(state, source.Name, seen.Config) {
@@ -45,6 +48,11 @@ func (c *Comparer) addFirewalls(in *core.Input) {
 		}
 		in.Seen[source.Name] = seen
 	}
+}
+
+// closesEtcd relies on the order of closures, which has etcd first.
+func closesEtcd(closed []ingress.Closure) bool {
+	return len(closed) > 0 && closed[0].Service == ingress.Etcd
 }
 
 // firewallSources returns the machines of the cluster, or none if no config has a firewall.

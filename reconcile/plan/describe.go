@@ -325,13 +325,16 @@ func (c *clusterPlan) etcdMeanwhile(end reconcile.Input, name string) string {
 		return ""
 	}
 	_, voters, healthy, need := reconcile.Members(end)
+	if core.ViewEtcd((*core.Input)(&end)).Joined[name] {
+		healthy-- // An unhealthy member is not in the count.
+	}
 	switch {
 	case voters == 1:
 		return "it is the only etcd member, so the Kubernetes API is unavailable until it is back"
-	case healthy-1 < need:
-		return fmt.Sprintf("etcd would have %d of %d healthy voters, and quorum is %d, so the reboot is refused", healthy-1, voters, need)
+	case healthy < need:
+		return fmt.Sprintf("etcd would have %d of %d healthy voters, and quorum is %d, so the reboot is refused", healthy, voters, need)
 	}
-	return fmt.Sprintf("etcd has %d of %d members during the reboot, and quorum is %d", healthy-1, voters, need)
+	return fmt.Sprintf("etcd has %d of %d members during the reboot, and quorum is %d", healthy, voters, need)
 }
 
 // assumptions names what the plan takes for granted.

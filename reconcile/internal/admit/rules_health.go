@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -115,6 +116,27 @@ func checkBootEntry(d *steps.Decision, r Request) Verdict {
 		return stopf("Ichor does not reboot %s: %s", r.Machine, doubt)
 	}
 	return Verdict{}
+}
+
+// checkEtcdPorts keeps a healthy member running while etcd may work only through connections that are already open.
+func checkEtcdPorts(d *steps.Decision, r Request) Verdict {
+	name := r.Machine
+	healthyMember := d.Etcd.Joined[name] && !core.NeedsRepair(d.In, d.Next, name)
+	if !healthyMember || d.Etcd.Voters() == 1 || transition.LostPath.AllowedBy(d.In.Cluster.Object) {
+		return Verdict{}
+	}
+	closers := core.ClosingEtcd(d.In)
+	if len(closers) == 0 {
+		return Verdict{}
+	}
+	open := core.OpenPort
+	if slices.ContainsFunc(closers, func(closer string) bool { return d.In.Seen[closer].Config.NeedsReboot }) {
+		// A machine takes its config as a whole, so the rule would wait for this reboot too.
+		open = remedy.Edit("add that to the firewall and revert the change that needs a reboot; commit that change again once the port is open")
+	}
+	anyway := remedy.Edit("annotate the cluster with '%s: %s'", schema.AnnotationAllowChange, transition.LostPath.Name).When("to reboot it anyway")
+	return stopf("Ichor does not reboot %s, because its etcd may not reconnect: the firewall of %s %s",
+		name, closers[0], d.In.Seen[closers[0]].Config.Firewall.Closed).With(open, anyway)
 }
 
 // checkRequestedReboot also accepts a failing machine, which the reboot may repair.

@@ -50,6 +50,7 @@ const (
 	WorkersDown
 	NoAddressAtBoot
 	BootEntryInDoubt
+	EtcdPortClosed
 	UnfitToReboot
 	UnfitToInstall
 	UnfitToRestart
@@ -96,6 +97,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	WorkersDown:          checkWorkers,
 	NoAddressAtBoot:      checkBootAddresses,
 	BootEntryInDoubt:     checkBootEntry,
+	EtcdPortClosed:       checkEtcdPorts,
 	UnfitToReboot:        checkReboot,
 	UnfitToInstall:       checkInstall,
 	UnfitToRestart:       checkRestart,
@@ -129,13 +131,13 @@ var rulesOf = map[Step][]Reason{
 	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
-	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
+	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, EtcdPortClosed, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
 	LiveReturn:       returnRules,
-	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
-	OwnReboot:        {BootEntryInDoubt},
+	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, EtcdPortClosed, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
+	OwnReboot:        {BootEntryInDoubt, EtcdPortClosed},
 	RequestedReboot:  {NoAddressAtBoot, UnfitToReboot},
 	StagedConfig:     workloadRules,
-	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{ReturnFirst, NoAddressAtBoot, UnfitToInstall}, workloadRules),
+	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{ReturnFirst, EtcdPortClosed, NoAddressAtBoot, UnfitToInstall}, workloadRules),
 	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, NoAddressAtBoot, UnfitToInstall}, workloadRules, []Reason{ImageRefused}),
 	InstalledTalos:   clusterRules,
 	SecondDrain:      {Postponed},

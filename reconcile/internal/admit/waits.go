@@ -16,7 +16,7 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 	switch v.Reason {
 	case ManualReboots, Calendar, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
 		return core.Person
-	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot, BootEntryInDoubt:
+	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot, BootEntryInDoubt, EtcdPortClosed:
 		return core.Person
 	case LastManager, SignedRebootFirst, OutOfTurn, UpgradeFirst, ReturnFirst:
 		return core.OwnWork
@@ -140,6 +140,7 @@ var exitOf = map[Reason]remedy.Remedy{
 	AlarmFirst:         core.SeeStatus,
 	NoAddressAtBoot:    remedy.Edit("correct the subnets"),
 	BootEntryInDoubt:   remedy.Do("check the default boot entry"),
+	EtcdPortClosed:     core.OpenPort,
 	WorkloadsUnread:    remedy.Do("allow Ichor to reach the Kubernetes API"),
 	WorkersDown:        remedy.Edit("raise spec.rollout.maxUnavailableWorkers"),
 	EtcdUnhealthy:      core.SeeStatus,

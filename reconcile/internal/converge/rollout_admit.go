@@ -118,7 +118,7 @@ func (f *roller) hasTurn(r admit.Request) bool {
 
 // describeRebootWait returns the end of the status of a machine whose reboot is not admitted, or diag.None.
 func describeRebootWait(v admit.Verdict) diag.Message {
-	if v.Admitted() || v.Reason == admit.ManualReboots || v.Reason == admit.Calendar || v.Reason == admit.BootEntryInDoubt {
+	if v.Admitted() || slices.Contains([]admit.Reason{admit.ManualReboots, admit.Calendar, admit.BootEntryInDoubt, admit.EtcdPortClosed}, v.Reason) {
 		return v.Message
 	}
 	return diag.Newf("waiting: %s", v.Message)

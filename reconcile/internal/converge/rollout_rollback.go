@@ -112,6 +112,9 @@ func precedesNewerConfig(b *statefile.Rollback, r *statefile.RolloutState, seen 
 	if r != nil && r.Stopped != "" {
 		return false // Only a newer config can still repair the machine.
 	}
+	if seen.Config.Firewall.OpensEtcd && core.EtcdFails(seen) {
+		return false // The newer config is the repair. The previous one may have the same firewall.
+	}
 	returning := r != nil && r.Digest == b.To
 	return returning || seen.Config.Active != b.To
 }

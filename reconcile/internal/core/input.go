@@ -157,6 +157,8 @@ type FirewallView struct {
 	ClosesEtcd bool
 	// ClosesEtcdOutright is set if that port is closed to all addresses of a control plane.
 	ClosesEtcdOutright bool
+	// OpensEtcd is set if the desired config ends ClosesEtcd.
+	OpensEtcd bool
 	// ShutOut describes a needed port that another machine's firewall closes to all of its addresses, and
 	// SourceShutOut one that is closed to the address that it uses.
 	ShutOut, SourceShutOut string

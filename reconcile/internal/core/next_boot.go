@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/health"
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/nodeaddress"
 	"ichor.maesh.dev/talos"
 )
@@ -44,6 +45,17 @@ func ExplainStranded(machine, stranded string) diag.Message {
 		remedy.Edit("correct the setting").When("if it is wrong"),
 		remedy.Run("ichor node reboot %s --skip-gates", machine).When("if a boot restores the address"),
 	)
+}
+
+// ConditionPortClosed marks a machine whose firewall closes a port that another machine needs.
+const ConditionPortClosed = "PortClosed"
+
+// OpenPort is the remedy that follows FirewallView.Closed in a message.
+var OpenPort = remedy.Edit("add that to the firewall")
+
+// ClosingEtcd returns the control planes whose active firewall closes a port of etcd to another one.
+func ClosingEtcd(in *Input) []string {
+	return xslices.Filter(ControlPlaneNames(in), func(name string) bool { return in.Seen[name].Config.Firewall.ClosesEtcd })
 }
 
 // EtcdLacks describes a need of a member's etcd that is known to be unmet, or returns "".

@@ -29,7 +29,6 @@ const (
 	conditionInstallerMismatch = "InstallerMismatch"
 	conditionOtherSystemDisk   = "OtherSystemDisk"
 	conditionNoAddress         = "NoAddressAtBoot"
-	conditionPortClosed        = "PortClosed"
 	conditionStaleNode         = "StaleNode"
 	conditionReadyzUnreachable = "ReadyzUnreachable"
 )
@@ -96,7 +95,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		set(conditionKubeletUnreachable, unreachable)
 	}
 	set(conditionNoAddress, core.ExplainStranded(m.Metadata.Name, core.StrandedByBoot(seen)))
-	set(conditionPortClosed, portClosed(seen))
+	set(core.ConditionPortClosed, portClosed(seen))
 	node, endpoint, volumes := outsideConditions(d, m, seen)
 	set(conditionNodeUnchecked, diag.New(node))
 	set(conditionEndpointUnreachable, endpoint)
@@ -117,7 +116,7 @@ func portClosed(seen core.Seen) diag.Message {
 	if seen.Config.Firewall.Closed == "" {
 		return diag.None
 	}
-	return diag.New("its firewall " + seen.Config.Firewall.Closed).With(remedy.Edit("add that to the firewall"))
+	return diag.New("its firewall " + seen.Config.Firewall.Closed).With(core.OpenPort)
 }
 
 // installerMismatch warns of a hold before an upgrade is due. Other extensions alone already show as a pending upgrade.

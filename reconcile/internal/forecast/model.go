@@ -253,6 +253,10 @@ func arrive(c *core.ConfigView) {
 		c.Unsafe = ""
 	}
 	c.Networks = core.NetworkChange{}
+	if c.Firewall.OpensEtcd {
+		c.Firewall.ClosesEtcd = false
+		c.Firewall.ClosesEtcdOutright = false
+	}
 	c.OldEndpoint = ""
 	c.NodeGains = ""
 	c.NodeLoses = ""

@@ -85,6 +85,7 @@ func describe(cluster core.Cluster, state *statefile.State, op *schema.TalosOper
 	case found:
 		proc.describe(d)
 		d.bootEntries()
+		d.closedPorts()
 	case op.Spec.Resume != nil:
 		d.resume(*op.Spec.Resume)
 	case op.Spec.Pause != nil:
