@@ -16,7 +16,7 @@ func TestLong_Firewall_WithoutEtcdsPort(t *testing.T) {
 	l, etcd := newThree(t, "127.0.176")
 	etcd.put("/registry/saved")
 	l.writeFile("fleet/clusters/prod/firewall.yaml", fleettest.FirewallPatch("0.0.0.0/0")+fleettest.ClusterRules("127.0.0.0/8", fleettest.EtcdPeerPort))
-	out := l.run(0, `cd fleet; printf '  patches: {all: [{file: firewall.yaml}]}\n' >> clusters/prod/cluster.yaml; git add -A; ichor validate; git commit -qm firewall`)
+	out := l.run(0, `cd fleet; echo '    all: [{file: firewall.yaml}]' >> clusters/prod/cluster.yaml; git add -A; ichor validate; git commit -qm firewall`)
 	require.Contains(t, out, "closes TCP port 2380 (etcd)")
 	require.Contains(t, l.run(1, "cd fleet; ichor apply --yes"), "allow-change: lost-path")
 
