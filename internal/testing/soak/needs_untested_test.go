@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -104,6 +105,19 @@ func TestUntested_ProbeThatBeginsToFailDuringATry(t *testing.T) {
 		require.Equal(s.t, "on cp-1, "+timeRefused, s.successNote())
 		require.Len(s.t, s.calls("config-try"), 2, "the first try is not confirmed, because the change could be the cause")
 	}, withDefaultTiming)
+}
+
+func TestUntested_SecondTryStillNeedsWhatWorkedBeforeTheFirst(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.commit("machine: {time: {servers: [" + model.DeadTimeServer + "]}}\n")
+		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("config-try")) > 0 }))
+		s.refuseTimeChecks(true)
+		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("config-try")) > 1 }))
+		s.refuseTimeChecks(false)
+		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "its time servers")
+		require.Empty(s.t, s.calls("config-confirm"))
+	}, withDefaultTiming, unreported)
 }
 
 func TestUntested_ServersThatOfferOnlyNTS(t *testing.T) {

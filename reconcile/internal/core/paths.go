@@ -21,15 +21,13 @@ func WorkingPaths(in *Input, s *statefile.State, a Action, earlier []string) (wo
 	name := a.Machine
 	// An unhealthy machine may still suffer from an earlier change, or from its rollback.
 	healthy := Unhealthy(in, s, name) == ""
-	triesAgain := a.Kind == ActTry && in.Seen[name].Config.Active == in.Record(name).Paths.Config
 	for _, n := range needs() {
 		if n.baseline != beforeChange || n.external && a.Kind == ActStage {
 			continue
 		}
-		path := n.prove(in, name)
-		met := path.Works == talos.Yes && !n.isWaived(in, name)
-		// A probe that fails with the earlier config too would keep every try from being confirmed.
-		lostOtherwise := healthy && (path.Works == talos.No || triesAgain && path.Doubt != "")
+		works := n.prove(in, name).Works
+		met := works == talos.Yes && !n.isWaived(in, name)
+		lostOtherwise := healthy && works == talos.No
 		stillOwed := slices.Contains(earlier, n.name) && !lostOtherwise
 		if met || stillOwed {
 			working = append(working, n.name)
@@ -106,6 +104,8 @@ func LostCheck(in *Input, r *statefile.RolloutState) (why string, blame bool) {
 		case path.Works == talos.Yes:
 		case path.Problem != "":
 			why = path.Problem
+		case InDoubt(in, r.Machine, n.name):
+			// A probe that fails with the earlier config too would keep every try from being confirmed.
 		case awaitsProof && path.Doubt != "":
 			why = cmp.Or(why, "the path "+n.title+" cannot be tested ("+path.Doubt+")")
 		case awaitsProof:

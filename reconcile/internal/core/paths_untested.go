@@ -18,11 +18,11 @@ const ConditionPathUntested = "PathUntested"
 // causes of an earlier change that has not ended, unless the need is among the working ones.
 func UntestedPaths(in *Input, name string, working []string, earlier map[string]string) (untested map[string]string) {
 	for _, n := range needs() {
-		if n.baseline != beforeChange || slices.Contains(working, n.name) || n.isWaived(in, name) {
+		if n.baseline != beforeChange || n.isWaived(in, name) {
 			continue
 		}
 		cause := n.prove(in, name).Doubt
-		if cause == "" {
+		if cause == "" && !slices.Contains(working, n.name) {
 			cause = earlier[n.name]
 		}
 		untested = withCause(untested, n.name, cause)
