@@ -126,6 +126,14 @@ func TestFirewall_SignedRebootWarnsOfClosedEtcd(t *testing.T) {
 	})
 }
 
+func TestFirewall_ShutdownWarnsOfClosedEtcd(t *testing.T) {
+	t.Parallel()
+	behindClosedEtcd(t, func(s *scenario) {
+		shutdown := s.sign(s.cluster.c, shutdownBody(s.cluster), true, time.Hour)
+		require.Regexp(s.t, `closes TCP port 2380 \(etcd\)`, s.planOfOperation(shutdown).Warnings)
+	})
+}
+
 // rebootBehindClosedEtcd lets a config change reboot one control plane, whose rollback then waits. It returns that machine.
 func (s *scenario) rebootBehindClosedEtcd() string {
 	s.allowLostPath()

@@ -12,11 +12,7 @@ var endingConnections = []string{schema.ActionReboot, schema.ActionShutdown, sch
 
 // closedPorts warns of a firewall that may keep a control plane from its peers after its next boot.
 func (d *description) closedPorts() {
-	if d.state == nil || d.spec.Kind != schema.OperationNode || !slices.Contains(endingConnections, d.spec.Node.Action) {
-		return
-	}
-	target := d.cluster.Machine(d.spec.Node.MachineRef.Name)
-	if target == nil || !core.IsControlPlane(target) {
+	if d.state == nil || !d.disconnectsControlPlane() {
 		return
 	}
 	for _, m := range d.cluster.Machines {
@@ -25,8 +21,16 @@ func (d *description) closedPorts() {
 			continue
 		}
 		if closed := core.FindCondition(memory, core.ConditionPortClosed); closed != nil {
-			d.warn("connections that work now may fail after the boot of %s; %s: %s", target.Metadata.Name, m.Metadata.Name, closed.Diagnose())
+			d.warn("connections that work now may fail after the next boot; %s: %s", m.Metadata.Name, closed.Diagnose())
 			return // Control planes usually share their firewall, and the status lists the others.
 		}
 	}
+}
+
+func (d *description) disconnectsControlPlane() bool {
+	if d.spec.Kind != schema.OperationNode {
+		return d.spec.Kind == schema.OperationShutdown
+	}
+	target := d.cluster.Machine(d.spec.Node.MachineRef.Name)
+	return target != nil && core.IsControlPlane(target) && slices.Contains(endingConnections, d.spec.Node.Action)
 }
