@@ -152,6 +152,9 @@ func TestFirewall_PrintsNoPatchForAGuess(t *testing.T) {
 		"in a VPN":             {endpoint: "100.64.0.#"},
 		"behind NAT":           {endpoint: "203.0.113.#", cluster: []string{"{disk:", "{image: factory.talos.dev/aws-installer/" + strings.Repeat("a", 64) + ", disk:"}},
 		"a name":               {endpoint: "node-#.example.com"},
+		"behind a router":      {endpoint: "203.0.113.#"},
+		"far from the virtual IP": {endpoint: "10.147.17.#",
+			controlPlanePatch: "{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: 10.200.0.10, link: eth0}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -165,12 +168,10 @@ func TestFirewall_PrintsNoPatchForAGuess(t *testing.T) {
 }
 
 func TestFirewall_PrintsNoPatchForEndpointsOutsideAllRules(t *testing.T) {
-	for _, endpoint := range []string{"203.0.113.#", "10.147.17.#"} {
-		f := networkedFleet{endpoint: endpoint, rules: clusterRules("192.168.1.0/24", "192.168.1.0/24")}
-		findings := strings.Join(f.findings(t, f.firewall(""), nil), "\n")
-		require.Contains(t, findings, "admits the addresses from which they connect", endpoint)
-		require.NotContains(t, findings, "subnet:", endpoint)
-	}
+	f := networkedFleet{endpoint: "10.147.17.#", rules: clusterRules("192.168.1.0/24", "192.168.1.0/24")}
+	findings := strings.Join(f.findings(t, f.firewall(""), nil), "\n")
+	require.Contains(t, findings, "admits the addresses from which they connect")
+	require.NotContains(t, findings, "subnet:")
 }
 
 func TestFirewall_PatchReplacesNoRule(t *testing.T) {

@@ -33,6 +33,8 @@ type Endpoint struct {
 	Own bool
 	// InCloud is set on a cloud platform, where a public address usually comes with a private one.
 	InCloud bool
+	// Foreign is set if the cluster's files show that its machines meet on another network.
+	Foreign bool
 }
 
 // Declared returns what the files show of a machine's addresses. The endpoint stands for the address
@@ -109,9 +111,9 @@ func (s Settings) isLease(endpoint Endpoint) bool {
 	switch {
 	case a.scope() == mesh:
 		return false
-	case endpoint.Own || contains(s.networks(), endpoint.IP):
+	case endpoint.Own || s.Selects(endpoint.IP):
 		return true
-	case endpoint.InCloud && a.scope() == public:
+	case endpoint.Foreign, endpoint.InCloud && a.scope() == public:
 		return false
 	}
 	// Any address or subnet in the config shows a second network.

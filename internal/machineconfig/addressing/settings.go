@@ -98,6 +98,17 @@ func VirtualIPs(c config.Provider) []string {
 // IsVirtual reports whether the machine holds an address only for a time.
 func (s Settings) IsVirtual(ip netip.Addr) bool { return slices.Contains(s.virtual, ip) }
 
+// VirtualNetworks returns a generous guess at the network of each virtual IP.
+func (s Settings) VirtualNetworks() (networks []netip.Prefix) {
+	for _, ip := range s.virtual {
+		networks = append(networks, netip.PrefixFrom(ip, ip.BitLen()/2).Masked())
+	}
+	return networks
+}
+
+// Selects reports whether the config names a subnet with the address.
+func (s Settings) Selects(ip netip.Addr) bool { return contains(s.networks(), ip) }
+
 // InKubernetes reports whether an address is in the pod or service network. Talos gives those to no service.
 func (s Settings) InKubernetes(ip netip.Addr) bool {
 	return contains(s.pods, ip) || contains(s.services, ip)
