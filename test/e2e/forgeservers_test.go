@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 
 	"github.com/stretchr/testify/require"
@@ -124,9 +125,14 @@ func (g *gitea) admin(args ...string) string {
 	return string(out)
 }
 
+// giteaToken finds a token by its form, because Gitea's log lines can come before or after it.
+var giteaToken = regexp.MustCompile(`(?m)^[0-9a-f]{40}$`)
+
 func (g *gitea) newToken(scopes string) string {
-	words := strings.Fields(g.admin("generate-access-token", "--username", "ops", "--token-name", scopes, "--scopes", scopes, "--raw"))
-	return words[len(words)-1]
+	out := g.admin("generate-access-token", "--username", "ops", "--token-name", scopes, "--scopes", scopes, "--raw")
+	token := giteaToken.FindString(out)
+	require.NotEmpty(g.w.t, token, out)
+	return token
 }
 
 func (g *gitea) call(method, path string, in, out any) string {
