@@ -29,6 +29,7 @@ import (
 	"ichor.maesh.dev/internal/scrub"
 	"ichor.maesh.dev/internal/sealed"
 	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
@@ -457,9 +458,9 @@ func (a *app) logger(format, level string, scrubber *scrub.Scrubber) (*slog.Logg
 		return nil, err
 	}
 	options := &slog.HandlerOptions{Level: lowest}
-	var handler slog.Handler = slog.NewTextHandler(a.err, options)
+	var handler slog.Handler = slog.NewTextHandler(screen.Verbatim(a.err), options)
 	if format == "json" {
-		handler = slog.NewJSONHandler(a.err, options)
+		handler = slog.NewJSONHandler(screen.Verbatim(a.err), options)
 	}
 	return slog.New(scrubber.Handler(handler)), nil
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -105,14 +104,13 @@ func (a *app) printDrill(output string, answer drillAnswer) error {
 	if !answer.Drill.Passed {
 		return nil // what is wrong is said as the error
 	}
-	fmt.Fprintf(a.out, "Restore test of %s passed (revision %d, %d keys); the cluster was not changed", a.clean(answer.Name), answer.Drill.Revision, answer.Drill.Keys)
-	switch {
-	case answer.Recorded:
-		fmt.Fprintln(a.out, "; result recorded in the index")
-	default:
-		fmt.Fprintln(a.out, "; result not recorded")
+	recorded := "result not recorded"
+	if answer.Recorded {
+		recorded = "result recorded in the index"
 	}
-	table := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(a.out, "Restore test of %s passed (revision %d, %d keys); the cluster was not changed; %s\n",
+		a.clean(answer.Name), answer.Drill.Revision, answer.Drill.Keys, recorded)
+	table := a.table()
 	for _, name := range slices.Sorted(maps.Keys(answer.Drill.Resources)) {
 		fmt.Fprintf(table, "  %s\t%d\n", a.clean(name), answer.Drill.Resources[name])
 	}

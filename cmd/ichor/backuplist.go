@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -161,7 +160,7 @@ func listedOf(contents backup.Contents, now time.Time) []listedSnapshot {
 }
 
 func (a *app) printBackups(answer backupList) error {
-	table := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
+	table := a.table("REVISION", "KUBERNETES", "TALOS", "SIZE")
 	fmt.Fprintln(table, "NAME\tAGE\tSIZE\tREVISION\tTALOS\tKUBERNETES\tDRILLED\tSTATE")
 	for _, s := range answer.Snapshots {
 		size, revision := bytesize.Text(s.SealedSize), "-"

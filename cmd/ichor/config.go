@@ -91,13 +91,13 @@ func (a *app) viewConfig() error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "# %s\n", a.clean(cmp.Or(config.Path, "no config file is in use")))
+	fmt.Fprintf(a.data(), "# %s\n", a.clean(cmp.Or(config.Path, "no config file is in use")))
 	for _, key := range userconfig.Keys() {
 		if values := config.Get(key); len(values) > 0 {
 			if strings.HasSuffix(key, "-url-file") && userconfig.HasURL(values[0]) {
 				values = []string{"(hidden: a URL instead of a file)"}
 			}
-			fmt.Fprintf(a.out, "%s: %s\n", key, a.clean(strings.Join(values, ", ")))
+			fmt.Fprintf(a.data(), "%s: %s\n", key, a.clean(strings.Join(values, ", ")))
 			a.warnOfSaved(config, key)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
@@ -19,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -105,14 +105,13 @@ func (a *app) keyNeedsFile(out, what string) error {
 }
 
 func (a *app) printsToTerminal() bool {
-	file, ok := a.out.(*os.File)
-	return ok && term.IsTerminal(int(file.Fd()))
+	return screen.SizeOf(a.out) != nil
 }
 
 // writeCredential prints it, or replaces an older one of the same cluster, and no other file.
 func (a *app) writeCredential(c credential) error {
 	if c.out == "" {
-		_, err := a.out.Write(c.text)
+		_, err := a.data().Write(c.text)
 		return err
 	}
 	old, err := readAtMost(c.out, maxSecretFile) // a pipe would be waited for

@@ -227,7 +227,7 @@ func (a *app) printDiscovered(f *discoverFlags, found []discoveredMachine) error
 		if i > 0 {
 			fmt.Fprintln(a.out, "---")
 		}
-		if _, err := a.out.Write(text); err != nil {
+		if _, err := a.data().Write(text); err != nil {
 			return cannot(fmt.Errorf("printing: %w", err), "")
 		}
 	}

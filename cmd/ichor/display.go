@@ -2,21 +2,20 @@ package main
 
 import (
 	"io"
-	"os"
 	"strings"
 
-	"golang.org/x/term"
-
 	"ichor.maesh.dev/cmd/ichor/internal/progress"
+	"ichor.maesh.dev/internal/text/screen"
 )
 
 // startDisplay shows progress on out. Until stop is called, all that the command prints to standard
 // error goes through the display.
 func (a *app) startDisplay(out io.Writer) (d *progress.Display, stop func()) {
 	options := progress.Options{Clock: a.clock, Color: a.getenv("NO_COLOR") == ""}
-	if file, is := out.(*os.File); is && term.IsTerminal(int(file.Fd())) && a.getenv("TERM") != "dumb" {
+	size := screen.SizeOf(out)
+	if size != nil && a.getenv("TERM") != "dumb" {
 		options.Size = func() (int, int) {
-			if columns, lines, err := term.GetSize(int(file.Fd())); err == nil && columns > 0 {
+			if columns, lines := size(); columns > 0 {
 				return columns, lines
 			}
 			return 80, 24
@@ -24,7 +23,7 @@ func (a *app) startDisplay(out io.Writer) (d *progress.Display, stop func()) {
 	}
 	d, before := progress.Start(out, options), a.err
 	if out == a.err {
-		a.err = d
+		a.err = screen.Through(d, out)
 	}
 	return d, func() {
 		d.Close()

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/internal/text/screen"
 )
 
 // helpGroup is a heading and the names, separated by spaces, that are listed under it.
@@ -60,6 +62,11 @@ func (a *app) groupHelp(root *cobra.Command) {
 		cmd.GroupID = groupOf(commandGroups, cmd.Name())
 	}
 	root.AddCommand(sharedFlagsTopic())
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		cmd.Long = reflowed(cmd, cmd.Long)
+		help(cmd, args)
+	})
 	// A custom template would use reflection, which disables the linker's removal of unused methods.
 	standard := root.UsageFunc()
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
@@ -84,6 +91,14 @@ func (a *app) groupHelp(root *cobra.Command) {
 		cmd.Printf("\n%s", flagHelp(cmd, shared))
 		return nil
 	})
+}
+
+// reflowed removes the line breaks of a help text if a terminal will wrap it at its own width.
+func reflowed(cmd *cobra.Command, text string) string {
+	if screen.Columns(cmd.OutOrStdout()) == 0 {
+		return text
+	}
+	return screen.Unwrap(text)
 }
 
 // groupedFlags yields flags by heading, general flags first.

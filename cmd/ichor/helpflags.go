@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"ichor.maesh.dev/internal/text/screen"
 )
 
 // sharedFlags returns the flags that many commands have. An operation's command has all of them.
@@ -38,7 +41,7 @@ func flagHelp(cmd *cobra.Command, shared *pflag.FlagSet) string {
 	if common.HasFlags() {
 		var names []string
 		common.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
-		sections = append(sections, "Shared Flags, which 'ichor help flags' describes:\n"+wrapped(names))
+		sections = append(sections, "Shared Flags, which 'ichor help flags' describes:\n"+wrapped(names, screen.Columns(cmd.OutOrStdout())))
 	}
 	return strings.Join(sections, "\n")
 }
@@ -50,17 +53,10 @@ func describeFlags(all *pflag.FlagSet) (sections []string) {
 	return sections
 }
 
-// wrapped returns words as indented lines.
-func wrapped(words []string) string {
-	const width = 100
-	text, line := "", " "
-	for _, word := range words {
-		if len(line)+1+len(word) > width {
-			text, line = text+line+"\n", " "
-		}
-		line += " " + word
-	}
-	return text + line + "\n"
+// wrapped returns words as indented lines. Help has a width even in a pipe, where a pager reads it.
+func wrapped(words []string, columns int) string {
+	lines := screen.Fill(strings.Join(words, " "), cmp.Or(columns, 100)-2)
+	return "  " + strings.Join(lines, "\n  ") + "\n"
 }
 
 func sharedFlagsText(root *cobra.Command) string {
@@ -73,6 +69,8 @@ With ICHOR_HELP_ALL=true, each command's help describes them too.
 // sharedFlagsTopic is 'ichor help flags'.
 func sharedFlagsTopic() *cobra.Command {
 	topic := &cobra.Command{Use: "flags", Short: "Flags that many commands share"}
-	topic.SetHelpFunc(func(cmd *cobra.Command, _ []string) { fmt.Fprint(cmd.OutOrStdout(), sharedFlagsText(cmd.Root())) })
+	topic.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
+		fmt.Fprint(cmd.OutOrStdout(), reflowed(cmd, sharedFlagsText(cmd.Root())))
+	})
 	return topic
 }

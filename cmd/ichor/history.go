@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -92,7 +91,7 @@ func historyRows(status *reconcile.Status) []historyRow {
 }
 
 func (a *app) printHistory(rows []historyRow) error {
-	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	table := a.table("DURATION", "AUTHOR", "TYPE")
 	fmt.Fprintln(table, "STARTED\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY")
 	for _, row := range rows {
 		name, outcome, duration := row.Name, row.Outcome, "-"

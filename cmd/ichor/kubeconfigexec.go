@@ -136,6 +136,6 @@ func (a *app) printCredential(cmd *cobra.Command, f *kubeconfigFlags, cluster st
 			return cannot(err, "")
 		}
 	}
-	_, err = a.out.Write(data)
+	_, err = a.data().Write(data)
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -88,7 +87,7 @@ It needs no agent, state or Kubernetes API. The cluster's secrets are hidden.`,
 				defer cancel()
 				var failed error
 				err := n.Logs(ctx, options, func(line string) {
-					if _, err := fmt.Fprintln(a.out, line); err != nil {
+					if _, err := fmt.Fprintln(a.data(), line); err != nil {
 						failed = err
 						cancel()
 					}
@@ -126,8 +125,7 @@ It needs no agent or state. Only the Node's conditions come from the Kubernetes 
 				if output == "json" {
 					return reconcile.WriteJSON(a.out, description)
 				}
-				_, err = io.WriteString(a.out, description.Text())
-				return err
+				return description.WriteText(a.out)
 			})
 		},
 	}

@@ -94,7 +94,7 @@ func (a *app) capture(ctx context.Context, f *pcapFlags, n *diagnose.Node) error
 		return ended
 	}
 	if f.out == "-" {
-		err = write(a.out)
+		err = write(a.data())
 	} else {
 		err = wholefile.SaveStream(f.out, 0o600, false, write)
 	}

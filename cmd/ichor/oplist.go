@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
@@ -184,7 +183,7 @@ func (a *app) opList(ctx context.Context, f *opListFlags) error {
 		fmt.Fprintln(a.err, "No operations found")
 		return nil
 	}
-	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	table := a.table("SINCE", "KIND", "TARGET")
 	fmt.Fprintln(table, "CLUSTER\tOPERATION\tKIND\tTARGET\tPHASE\tSTEP\tSINCE")
 	for _, e := range entries {
 		kind, phase, step, since := e.Kind, e.Phase, stepname.Text(e.Step), e.FirstSeen

@@ -55,6 +55,9 @@ func (a *app) checkOutput(cmd *cobra.Command) error {
 	if flag == nil || explain != "" {
 		return nil
 	}
+	if asked := flag.Value.String(); asked != "text" && asked != "table" {
+		a.out = a.data()
+	}
 	switch forms, asked := flag.Annotations[formsNote], flag.Value.String(); {
 	case slices.Contains(forms, asked):
 		return nil

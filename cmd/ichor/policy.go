@@ -195,7 +195,7 @@ func expectation(e schema.ExpectedFinding) string {
 // explainRule prints a built-in rule, or one of the policies under a path.
 func (a *app) explainRule(engine *validate.Engine, rule, at string) error {
 	if text, ok := engine.Explain(rule); ok {
-		fmt.Fprint(a.out, text)
+		fmt.Fprint(a.data(), text)
 		return nil
 	}
 	known := engine.Rules()
@@ -209,7 +209,7 @@ func (a *app) explainRule(engine *validate.Engine, rule, at string) error {
 		fleet, _ = schema.Load(repo.Tree, repo.Roots)
 	}
 	if text, ok := validate.ExplainPolicy(fleet, rule); ok {
-		fmt.Fprintln(a.out, strings.TrimRight(printable.Lines(text), "\n"))
+		fmt.Fprintln(a.data(), strings.TrimRight(printable.Lines(text), "\n"))
 		return nil
 	}
 	if own := validate.PolicyRules(fleet); len(own) > 0 {

@@ -4,12 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
-	"golang.org/x/term"
-
 	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/screen"
 )
 
 // How often progress is shown: a line that is written over on a terminal, a new line elsewhere.
@@ -30,9 +28,7 @@ type progressReader struct {
 
 func (a *app) progress(name string, total int64, body io.ReadCloser) io.ReadCloser {
 	p := &progressReader{ReadCloser: body, app: a, name: name, total: total, last: a.clock.Now()}
-	if file, ok := a.err.(*os.File); ok {
-		p.terminal = term.IsTerminal(int(file.Fd())) && a.getenv("TERM") != "dumb"
-	}
+	p.terminal = screen.SizeOf(a.err) != nil && a.getenv("TERM") != "dumb"
 	return p
 }
 

@@ -45,7 +45,7 @@ config for 'talosctl apply-config'. It does not include the agent's state annota
 					return err
 				}
 			}
-			_, err = io.WriteString(a.out, text)
+			_, err = io.WriteString(a.data(), text)
 			return err
 		},
 	}

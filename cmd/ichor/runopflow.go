@@ -70,7 +70,7 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 		return err
 	}
 	if f.print {
-		if _, err := a.out.Write(r.Draft.Data); err != nil {
+		if _, err := a.data().Write(r.Draft.Data); err != nil {
 			return err
 		}
 		fmt.Fprintf(a.err, "Save this as %s, sign it with 'ichor operation sign %s', then commit both files and push them "+

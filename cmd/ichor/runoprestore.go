@@ -7,13 +7,13 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
@@ -152,7 +152,7 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 	const most = 12
 	preset := slices.IndexFunc(list, func(s backup.Snapshot) bool { return !s.PreRestore })
 	shown := list[:min(len(list), max(most, preset+1))]
-	table := tabwriter.NewWriter(r.err, 0, 0, 2, ' ', 0)
+	table := screen.NewTable(r.err, "REVISION", "SIZE")
 	fmt.Fprintln(table, "\tSNAPSHOT\tAGE\tSIZE\tREVISION\tDRILLED")
 	for n, s := range shown {
 		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%d\t%s\n", n+1, s.Name+snapshotLabel(s.PreRestore, s.PreUpgrade), shortAge(r.clock.Since(s.Time)), bytesize.Text(s.Size), s.Revision, drilledText(s.Drill))

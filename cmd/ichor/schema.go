@@ -36,7 +36,7 @@ selects its schema with a relative path:
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.out, "%s\n", text)
+			fmt.Fprintf(a.data(), "%s\n", text)
 			return nil
 		},
 	}

@@ -3,9 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"os"
-
-	"golang.org/x/term"
 
 	"ichor.maesh.dev/cmd/ichor/internal/explain"
 	"ichor.maesh.dev/internal/text/plural"
@@ -33,14 +30,11 @@ func (a *app) printProblems(c reconcile.ClusterStatus) {
 	}
 }
 
-// printer returns a printer of problems that wraps its text if out is a terminal.
+// printer returns a printer of problems and their remedies.
 func (a *app) printer(out io.Writer, indent string) explain.Printer {
 	printer := explain.Printer{Out: out, Indent: indent, Amend: a.withTypedFlags}
 	if a.branchIsProtected {
 		printer.ReviewBranch = a.reviewBranch()
-	}
-	if file, is := out.(*os.File); is {
-		printer.Columns, _, _ = term.GetSize(int(file.Fd())) // Anything but a terminal has no width.
 	}
 	return printer
 }

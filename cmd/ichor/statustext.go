@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"ichor.maesh.dev/internal/reason"
@@ -22,7 +21,7 @@ import (
 func (a *app) printCluster(c reconcile.ClusterStatus) {
 	a.printSummary(c)
 	fmt.Fprintln(a.out)
-	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	table := a.table("ADDRESS", "KUBERNETES", "ROLE")
 	fmt.Fprintln(table, "  MACHINE\tROLE\tADDRESS\tTALOS\tKUBERNETES\tHEALTHY\tREASON")
 	for _, m := range c.Machines {
 		if m.Cordoned {
@@ -140,7 +139,7 @@ func (a *app) printEtcdStatus(etcd *statefile.EtcdSummary) {
 		return bytesize.Text(bytes)
 	}
 	fmt.Fprintln(a.out)
-	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	table := a.table()
 	fmt.Fprintln(table, "  ETCD MEMBER\tLEADER\tSIZE\tIN USE\tQUOTA")
 	for _, m := range etcd.Members {
 		fmt.Fprintf(table, "  %s\t%t\t%s\t%s\t%s\n", a.clean(cmp.Or(m.Machine, m.ID)), m.Leader, size(m.DBSize), size(m.DBSizeInUse), size(m.Quota))
@@ -239,7 +238,7 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 	}
 	slices.Reverse(shown)
 	fmt.Fprintln(a.out)
-	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	table := a.table("STARTED", "TYPE")
 	fmt.Fprintln(table, "  OPERATION\tTYPE\tTARGET\tPHASE\tSTEP\tSTARTED")
 	for _, op := range shown {
 		phase, step := op.Phase, stepname.Text(op.Step)
@@ -278,7 +277,7 @@ func (a *app) printBackupStatus(backups []reconcile.BackupStatus) {
 		return
 	}
 	fmt.Fprintln(a.out)
-	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	table := a.table("READY", "LAST DRILL")
 	fmt.Fprintln(table, "  BACKUP\tREADY\tREASON\tLAST SUCCESS\tSNAPSHOTS\tLAST DRILL")
 	for _, b := range backups {
 		drilled := "(none)"

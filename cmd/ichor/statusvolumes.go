@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"text/tabwriter"
 
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
@@ -30,7 +29,7 @@ func (a *app) printVolumeStatus(machines []reconcile.MachineStatus) {
 	}
 	slices.SortStableFunc(volumes, func(a, b statefile.VolumeSummary) int { return cmp.Compare(a.ID, b.ID) })
 	fmt.Fprintln(a.out)
-	table := tabwriter.NewWriter(a.out, 0, 4, 2, ' ', 0)
+	table := a.table()
 	fmt.Fprintln(table, "  VOLUME\tPHASE\tDISK\tSIZE\tMACHINES")
 	for _, v := range volumes {
 		size := "-"

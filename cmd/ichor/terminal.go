@@ -7,6 +7,7 @@ import (
 	"golang.org/x/term"
 
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/text/screen"
 )
 
 // The rules of what is printed:
@@ -15,6 +16,7 @@ import (
 //   - progress, warnings and errors go to standard error;
 //   - what came from a repository, a node or a bucket has its control characters taken out first;
 //   - colours are for a terminal only, and NO_COLOR and TERM=dumb turn them off;
+//   - a terminal gets wrapped text and fitted tables, but data, logs and pipes are left as they are;
 //   - a secret is never printed.
 
 // terminal is where a command reads and prints.
@@ -26,9 +28,21 @@ type terminal struct {
 
 func newTerminal(in, out, err *os.File) *terminal {
 	return &terminal{
-		in: in, out: out, err: err,
+		in: in, out: screen.Open(out), err: screen.Open(err),
 		interactive: term.IsTerminal(int(in.Fd())) && term.IsTerminal(int(err.Fd())),
 	}
+}
+
+// data returns standard output for text that a program reads, or that a person copies to a file.
+func (t *terminal) data() io.Writer { return screen.Verbatim(t.out) }
+
+// table returns a table on standard output. A narrow terminal omits the optional columns, unless
+// --verbose is set.
+func (a *app) table(optional ...string) *screen.Table {
+	if a.verbose {
+		return screen.NewTable(a.out)
+	}
+	return screen.NewTable(a.out, optional...)
 }
 
 // clean takes out of a text what could do something to a terminal.

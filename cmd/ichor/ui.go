@@ -17,6 +17,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/screen"
 )
 
 type uiFlags struct {
@@ -88,7 +89,7 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 		Workspace: f.workspace.WorkspaceOptions, Branch: f.branch, AllowedSigners: f.signers.load,
 		Approver: a.userName(ctx, f.workspace.Repo), Observe: a.observeCandidate, Rules: sync.OnceValues(a.engine),
 		Foreground: uiForeground{a, f, store, scrubber}, Kubeconfig: a.downloadKubeconfig(f), Support: a.downloadSupport(f),
-		Scrubber: scrubber, Clock: a.clock, Log: slog.New(scrubber.Handler(slog.NewTextHandler(a.err, nil))), Version: readVersion().Version,
+		Scrubber: scrubber, Clock: a.clock, Log: slog.New(scrubber.Handler(slog.NewTextHandler(screen.Verbatim(a.err), nil))), Version: readVersion().Version,
 	}
 	remote := f.workspace.Repo
 	if checkout, err := gitsource.OpenCheckout(remote); err == nil && !strings.Contains(remote, "://") {

@@ -3,41 +3,54 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"ichor.maesh.dev/internal/text/bytesize"
+	"ichor.maesh.dev/internal/text/screen"
 )
 
-// Text formats the description for a terminal. Problems come first.
+// Text formats the description for a file. Problems come first.
 func (d *Description) Text() string {
-	var out strings.Builder
-	fmt.Fprintf(&out, "machine %s of %s at %s: %s, Talos %s\n", d.Name, d.Cluster, d.Address, cmp.Or(d.Stage, d.Mode), cmp.Or(d.TalosVersion, "(unknown)"))
-	fmt.Fprintf(&out, "  hostname %s, UUID %s\n", cmp.Or(d.Hostname, "(none)"), cmp.Or(d.UUID, "(unknown)"))
+	var text strings.Builder
+	d.print(&text)
+	return text.String()
+}
+
+// WriteText writes the description, fitted to the terminal if out is one.
+func (d *Description) WriteText(out io.Writer) error {
+	var text strings.Builder
+	d.print(screen.Through(&text, out))
+	_, err := io.WriteString(screen.Verbatim(out), text.String())
+	return err
+}
+
+func (d *Description) print(out io.Writer) {
+	fmt.Fprintf(out, "machine %s of %s at %s: %s, Talos %s\n", d.Name, d.Cluster, d.Address, cmp.Or(d.Stage, d.Mode), cmp.Or(d.TalosVersion, "(unknown)"))
+	fmt.Fprintf(out, "  hostname %s, UUID %s\n", cmp.Or(d.Hostname, "(none)"), cmp.Or(d.UUID, "(unknown)"))
 	if d.Cordoned {
-		out.WriteString("  its Node is cordoned\n")
+		fmt.Fprintln(out, "  its Node is cordoned")
 	}
-	section(&out, "Problems", "", d.Problems, func(p Problem) []any { return []any{p.Message + "; run '" + p.Command + "'"} })
-	section(&out, "Services", "NAME STATE HEALTH MESSAGE", d.Services, func(s Service) []any { return []any{s.Name, s.State, s.Health, s.Message} })
-	section(&out, "Static pods", "NAME STATE READY RESTARTS IMAGE", d.StaticPods, func(p StaticPod) []any {
+	section(out, "Problems", "", d.Problems, func(p Problem) []any { return []any{p.Message + "; run '" + p.Command + "'"} })
+	section(out, "Services", "NAME STATE HEALTH MESSAGE", d.Services, func(s Service) []any { return []any{s.Name, s.State, s.Health, s.Message} })
+	section(out, "Static pods", "NAME STATE READY RESTARTS IMAGE", d.StaticPods, func(p StaticPod) []any {
 		return []any{p.Name, p.State, p.Ready, p.Restarts, p.Image}
 	})
 	if e := d.Etcd; e != nil {
-		fmt.Fprintf(&out, "\netcd:\n  member %s, leader %s, database %s (%s in use)\n", e.ID, cmp.Or(e.Leader, "(none)"), bytesize.Text(e.DBSize), bytesize.Text(e.DBSizeInUse))
+		fmt.Fprintf(out, "\netcd:\n  member %s, leader %s, database %s (%s in use)\n", e.ID, cmp.Or(e.Leader, "(none)"), bytesize.Text(e.DBSize), bytesize.Text(e.DBSizeInUse))
 		for _, text := range e.Errors {
-			fmt.Fprintf(&out, "  error: %s\n", text)
+			fmt.Fprintf(out, "  error: %s\n", text)
 		}
-		section(&out, "etcd members", "ID NAME LEARNER PEERS", e.Members, func(m Member) []any { return []any{m.ID, m.Name, m.Learner, m.PeerURLs} })
+		section(out, "etcd members", "ID NAME LEARNER PEERS", e.Members, func(m Member) []any { return []any{m.ID, m.Name, m.Learner, m.PeerURLs} })
 	}
-	section(&out, "Node conditions", "TYPE STATUS REASON MESSAGE", d.Conditions, func(c Condition) []any { return []any{c.Type, c.Status, c.Reason, c.Message} })
-	section(&out, "Disks", "PATH SIZE MODEL SERIAL CONTENTS", d.Disks, func(k Disk) []any { return []any{k.Path, k.Size, k.Model, cmp.Or(k.Serial, k.WWID), k.Contents} })
-	section(&out, "Volumes", "ID PHASE LOCATION SIZE MESSAGE", d.NotableVolumes(), func(v Volume) []any { return []any{v.ID, v.Phase, v.Location, v.Size, v.Message} })
+	section(out, "Node conditions", "TYPE STATUS REASON MESSAGE", d.Conditions, func(c Condition) []any { return []any{c.Type, c.Status, c.Reason, c.Message} })
+	section(out, "Disks", "PATH SIZE MODEL SERIAL CONTENTS", d.Disks, func(k Disk) []any { return []any{k.Path, k.Size, k.Model, cmp.Or(k.Serial, k.WWID), k.Contents} })
+	section(out, "Volumes", "ID PHASE LOCATION SIZE MESSAGE", d.NotableVolumes(), func(v Volume) []any { return []any{v.ID, v.Phase, v.Location, v.Size, v.Message} })
 	interfaces := slices.DeleteFunc(slices.Clone(d.Interfaces), func(i Interface) bool { return len(i.Addresses) == 0 })
-	section(&out, "Interfaces", "NAME STATE ADDRESSES", interfaces, func(i Interface) []any { return []any{i.Name, i.State, i.Addresses} })
-	section(&out, "Extensions", "NAME VERSION", d.Extensions, func(e Extension) []any { return []any{e.Name, e.Version} })
-	section(&out, "Unavailable", "", d.Unavailable, func(text string) []any { return []any{text} })
-	return out.String()
+	section(out, "Interfaces", "NAME STATE ADDRESSES", interfaces, func(i Interface) []any { return []any{i.Name, i.State, i.Addresses} })
+	section(out, "Extensions", "NAME VERSION", d.Extensions, func(e Extension) []any { return []any{e.Name, e.Version} })
+	section(out, "Unavailable", "", d.Unavailable, func(text string) []any { return []any{text} })
 }
 
 // NotableVolumes omits Talos's dozens of directories and overlays, unless they fail.
@@ -48,12 +61,12 @@ func (d *Description) NotableVolumes() []Volume {
 }
 
 // section writes a table, unless it has no rows. A uint64 is a size.
-func section[T any](out *strings.Builder, title, header string, rows []T, cells func(T) []any) {
+func section[T any](out io.Writer, title, header string, rows []T, cells func(T) []any) {
 	if len(rows) == 0 {
 		return
 	}
 	fmt.Fprintf(out, "\n%s:\n", title)
-	table := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	table := screen.NewTable(out)
 	if header != "" {
 		fmt.Fprintln(table, "  "+strings.ReplaceAll(header, " ", "\t"))
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/reconcile"
 )
 
@@ -25,7 +26,7 @@ func TestEnding(t *testing.T) {
 		{Machine: "w-1", Component: "kubelet", Lines: []string{"no runtime"}},
 	}
 	var out strings.Builder
-	Printer{Out: &out, Columns: 40}.Ending(&Ending{Stops: []Stop{stop}})
+	Printer{Out: screen.New(&out, func() (int, int) { return 40, 24 })}.Ending(&Ending{Stops: []Stop{stop}})
 	require.Equal(t, `
 ichor: prod: the upgrade failed
   cause: w-1 is not Ready after its

@@ -5,14 +5,12 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"strings"
 	"time"
-
-	"github.com/mitchellh/go-wordwrap"
 
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 )
@@ -21,8 +19,6 @@ import (
 type Printer struct {
 	Out    io.Writer
 	Indent string
-	// Columns is where to wrap text, or zero. Commands are never wrapped, so that they can be pasted.
-	Columns int
 	// Amend, if set, adds what a command needs in order to work where the current one did.
 	Amend func(remedy.Step) remedy.Step
 	// ReviewBranch, if set, is the branch that remedies push, because the watched one is protected.
@@ -32,19 +28,14 @@ type Printer struct {
 // mostTitles is how many related problems a line names.
 const mostTitles = 5
 
-// minColumns is the narrowest terminal for which wrapping helps.
-const minColumns = 40
-
 func (p Printer) text(format string, args ...any) {
-	text := printable.Text(fmt.Sprintf(format, args...))
-	continued := p.Indent + "  "
-	if p.Columns >= minColumns {
-		text = wordwrap.WrapString(text, uint(p.Columns-len(continued)))
-	}
-	fmt.Fprintln(p.Out, p.Indent+strings.ReplaceAll(text, "\n", "\n"+continued))
+	fmt.Fprintln(p.Out, p.Indent+printable.Text(fmt.Sprintf(format, args...)))
 }
 
-func (p Printer) verbatim(line string) { fmt.Fprintln(p.Out, p.Indent+"    "+printable.Text(line)) }
+// verbatim prints a line that is never wrapped, so that a command can be pasted.
+func (p Printer) verbatim(line string) {
+	fmt.Fprintln(screen.Verbatim(p.Out), p.Indent+"    "+printable.Text(line))
+}
 
 // Cause prints why a problem exists, and names the problems that follow from it.
 func (p Printer) Cause(c *reconcile.ClusterStatus, problem reconcile.Problem) {

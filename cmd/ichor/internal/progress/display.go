@@ -13,6 +13,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/text/screen"
 )
 
 // Row is work in flight. Detail says what its step waits for.
@@ -107,6 +108,9 @@ type Display struct {
 
 // Start returns a display that refreshes itself until it is closed.
 func Start(out io.Writer, options Options) *Display {
+	if options.Size != nil {
+		out = screen.Verbatim(out) // The display wraps its own lines, because it must count them.
+	}
 	now, done := options.Clock.Now(), make(chan struct{})
 	d := &Display{out: out, options: options, stop: sync.OnceFunc(func() { close(done) }), started: now, quietSince: now}
 	go func() {
@@ -203,11 +207,14 @@ func (d *Display) line(event Event) string {
 	case d.options.Size == nil:
 		return d.options.Clock.Now().Format(time.TimeOnly) + " " + text + "\n"
 	case event.Kind == Started:
-		return "· " + text + "\n"
+		text = "· " + text
 	case event.Kind == Failed:
-		return d.paint("31", "✗") + " " + text + "\n"
+		text = d.paint("31", "✗") + " " + text
+	default:
+		text = d.paint("32", "✓") + " " + text
 	}
-	return d.paint("32", "✓") + " " + text + "\n"
+	columns, _ := d.options.Size()
+	return strings.Join(screen.Wrap(text, columns), "\n") + "\n"
 }
 
 func (d *Display) paint(color, text string) string {

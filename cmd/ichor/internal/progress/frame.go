@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/internal/text/screen"
 )
 
 const (
@@ -65,33 +66,26 @@ func (d *Display) causes(columns int) (lines []string) {
 		}
 	}
 	for _, cause := range causes[:min(len(causes), maxCauses)] {
-		for n, line := range wrap(printable.Text(cause), columns-3) {
-			if n == 0 {
-				lines = append(lines, d.paint("33", "…")+" "+line)
-			} else {
-				lines = append(lines, "  "+line)
-			}
+		first := len(lines)
+		for _, line := range screen.Wrap("… "+printable.Text(cause), columns-1) {
+			lines = append(lines, folded(line, columns-1)...)
 		}
+		lines[first] = d.paint("33", "…") + strings.TrimPrefix(lines[first], "…")
 	}
 	return lines
 }
 
-// wrap breaks text at spaces, and inside a word that is longer than a line.
-func wrap(text string, width int) (lines []string) {
-	width = max(width, 1)
-	rest := []rune(text)
-	for len(rest) > width {
-		end := width
-		for end > 0 && rest[end] != ' ' {
-			end--
-		}
-		next := end + 1
-		if end == 0 {
-			end, next = width, width
-		}
-		lines, rest = append(lines, string(rest[:end])), rest[next:]
+// folded splits a line that cannot be wrapped, as a terminal would. A frame must know its height, so it
+// cannot leave that to the terminal.
+func folded(line string, columns int) []string {
+	if screen.Width(line) <= columns {
+		return []string{line}
 	}
-	return append(lines, string(rest))
+	var lines []string
+	for part := range slices.Chunk([]rune(line), max(columns, 1)) {
+		lines = append(lines, string(part))
+	}
+	return lines
 }
 
 func fit(line string, columns int) string {

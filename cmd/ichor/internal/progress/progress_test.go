@@ -25,8 +25,8 @@ func stopped(size func() (int, int), color bool) (*Display, *strings.Builder, *c
 	return d, out, clock
 }
 
-// screen interprets the output as a terminal would, and fails on a sequence that a display must not send.
-func screen(t *testing.T, output string) (lines []string) {
+// visible interprets the output as a terminal would, and fails on a sequence that a display must not send.
+func visible(t *testing.T, output string) (lines []string) {
 	token := regexp.MustCompile(`\r\x1b\[(\d+)A\x1b\[J|\x1b\[\?7[lh]|\n|[^\x00-\x1f\x7f-\x9f]+`)
 	require.Empty(t, token.ReplaceAllString(output, ""))
 	line := ""
@@ -52,16 +52,16 @@ func TestDisplay_UpdatesInPlace(t *testing.T) {
 	d.Show(Frame{Rows: []Row{{Subject: "cp-1", Step: strings.Repeat("long ", 20)}, {Subject: "w-1", Step: "booting"}, {Subject: "w-2"}}, Done: 1, Total: 4, Label: "machines Ready"},
 		Event{Text: "cp-2 is Ready"})
 	require.Equal(t, []string{"a warning", "✓ cp-2 is Ready", "  cp-1   1m15s  long long long long long long long long lo…", "  w-1       0s  booting", "  and 1 more",
-		"  [######------------------] 1 of 4 machines Ready, 1m15s"}, screen(t, out.String()))
+		"  [######------------------] 1 of 4 machines Ready, 1m15s"}, visible(t, out.String()))
 	d.Close()
-	require.Equal(t, []string{"a warning", "✓ cp-2 is Ready"}, screen(t, out.String()))
+	require.Equal(t, []string{"a warning", "✓ cp-2 is Ready"}, visible(t, out.String()))
 }
 
 func TestDisplay_TextCannotMoveTheCursor(t *testing.T) {
 	const hostile = "a\x1b[2J\r\n\b\u009b1Ab"
 	d, out, _ := stopped(func() (int, int) { return 200, 50 }, false)
 	d.Show(Frame{Rows: []Row{{Subject: hostile, Step: "waiting", Detail: hostile}}, Total: 1, Label: hostile}, Event{hostile, Failed})
-	require.Len(t, screen(t, out.String()), 4)
+	require.Len(t, visible(t, out.String()), 4)
 }
 
 func TestDisplay_RemindsAPipeLessAndLessOften(t *testing.T) {
@@ -172,7 +172,7 @@ func TestDisplay_GivesACauseOnceAndInFull(t *testing.T) {
 	d, out, clock := stopped(func() (int, int) { return 80, 24 }, false)
 	limit := TimesOut(noon.Add(10 * time.Minute))
 	d.Show(Frame{Rows: []Row{{"cp-1", "checking its workloads", cause, limit}, {"w-1", "checking its workloads", cause, Limit{}}}})
-	require.Equal(t, []string{"  cp-1      0s  checking its workloads", "  w-1       0s  checking its workloads"}, screen(t, out.String()))
+	require.Equal(t, []string{"  cp-1      0s  checking its workloads", "  w-1       0s  checking its workloads"}, visible(t, out.String()))
 
 	clock.SetTime(noon.Add(3*time.Minute + 53*time.Second))
 	d.Refresh()
@@ -180,11 +180,11 @@ func TestDisplay_GivesACauseOnceAndInFull(t *testing.T) {
 		"… waiting for the workloads of cp-1 to recover from its change: StatefulSet",
 		"  default/db lacks 1 of its replicas; Deployment shop/web has no pod",
 		"  cp-1   3m53s  checking its workloads (times out in 6m7s)",
-		"  w-1    3m53s  checking its workloads"}, screen(t, out.String()))
+		"  w-1    3m53s  checking its workloads"}, visible(t, out.String()))
 
 	clock.SetTime(noon.Add(11 * time.Minute))
 	d.Refresh()
-	require.NotContains(t, strings.Join(screen(t, out.String()), "\n"), "times out")
+	require.NotContains(t, strings.Join(visible(t, out.String()), "\n"), "times out")
 }
 
 func TestDisplay_FitsAnyScreen(t *testing.T) {
@@ -196,7 +196,7 @@ func TestDisplay_FitsAnyScreen(t *testing.T) {
 	for _, size := range [][2]int{{1, 1}, {4, 5}, {40, 8}, {80, 24}, {200, 60}} {
 		d, out, _ := stopped(func() (int, int) { return size[0], size[1] }, false)
 		d.Show(frame)
-		lines := screen(t, out.String())
+		lines := visible(t, out.String())
 		require.Less(t, len(lines), max(size[1], 4), size)
 		for _, line := range lines {
 			require.True(t, size[0] < 40 || len([]rune(line)) < size[0], line)
