@@ -43,6 +43,8 @@ type Plan struct {
 	Target   string
 	// Lines describe what happens to each machine. Warnings describe what cannot be determined.
 	Lines, Warnings []string
+	// Erases names the machines whose wipe also erases the local data of pods.
+	Erases []string
 	// Blockers prevent the recovery from starting. Waits describe information that is still
 	// pending.
 	Blockers, Waits []string
@@ -181,6 +183,8 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 		erased := "its EPHEMERAL partition is erased, including etcd data and pods' local data"
 		if seen.Installation.EtcdHasPartition() {
 			erased = "its ETCD partition is erased, and pods' local data is kept"
+		} else {
+			p.Erases = append(p.Erases, m.Name)
 		}
 		p.Lines = append(p.Lines, where+" will be WIPED: "+erased)
 		if len(seen.Etcd.Members) > 0 {

@@ -97,7 +97,7 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 	if f.decrypt {
 		what = "UNENCRYPTED, contains every Secret of the cluster"
 	}
-	fmt.Fprintf(a.out, "%s: %s; SHA-256 of the stored object %s%s\n", a.clean(f.out), what, answer.SHA256, listedText(answer.Listed))
+	fmt.Fprintf(a.out, "%s: %s%s%s\n", a.clean(f.out), what, a.digestText("; ", answer.SHA256), listedText(answer.Listed))
 	return nil
 }
 

@@ -101,7 +101,7 @@ func (a *app) putBackup(cmd *cobra.Command, source *snapshots.Source, file *snap
 			Revision: file.Contents.Revision, Listed: file.Listed != nil, File: file.Path})
 	}
 	fmt.Fprintln(a.out, a.clean(result))
-	fmt.Fprintf(a.out, "It has %d keys at revision %d; the SHA-256 of the stored object is %s\n", file.Contents.Keys, file.Contents.Revision, file.SHA256)
+	fmt.Fprintf(a.out, "It has %d keys at revision %d%s\n", file.Contents.Keys, file.Contents.Revision, a.digestText("; ", file.SHA256))
 	if file.Listed == nil {
 		fmt.Fprintf(a.out, "To restore it, pass --snapshot %s --accept-unlisted to 'ichor restore --live'\n", file.Name)
 	}

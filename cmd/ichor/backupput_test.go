@@ -89,7 +89,7 @@ func TestBackupPut(t *testing.T) {
 	stdout, _ = succeeds(put(own, "-o", "json")...)
 	require.NoError(t, json.Unmarshal([]byte(stdout), &second))
 	require.Equal(t, first, second, "a repeated upload keeps the object")
-	stdout, _ = succeeds("verify", name)
+	stdout, _ = succeeds("verify", "--verbose", name)
 	require.Contains(t, stdout, "revision 700, SHA-256 of the stored object "+first.SHA256)
 	stdout, _ = succeeds("list")
 	require.Regexp(t, name+`.*unlisted`, stdout)

@@ -60,8 +60,16 @@ func (a *app) verifyBackup(cmd *cobra.Command, f *backupFlags, args []string, ou
 	if output == "json" {
 		return json.NewEncoder(a.out).Encode(answer)
 	}
-	fmt.Fprintf(a.out, "%s is intact: %s, revision %d, SHA-256 of the stored object %s%s\n", a.clean(answer.Name), bytesize.Text(size), revision, answer.SHA256, listedText(answer.Listed))
+	fmt.Fprintf(a.out, "%s is intact: %s, revision %d%s%s\n", a.clean(answer.Name), bytesize.Text(size), revision, a.digestText(", ", answer.SHA256), listedText(answer.Listed))
 	return nil
+}
+
+// digestText returns a snapshot's digest after a separator, or "" without --verbose.
+func (a *app) digestText(separator, sha256 string) string {
+	if !a.verbose {
+		return ""
+	}
+	return separator + "SHA-256 of the stored object " + sha256
 }
 
 func listedText(listed bool) string {

@@ -140,6 +140,7 @@ func (a *app) writeImport(ctx context.Context, f *initFlags, out, online string,
 		fmt.Fprintf(a.err, "note: %s\n", a.clean(note))
 	}
 	fmt.Fprintf(a.out, "Imported %s (%d approved) into %s.\n", plural.Count(fleet.Machines, "machine"), fleet.Approved, a.clean(place))
+	a.listFiles(written)
 	if err := a.finishSetup(ctx, f, written); err != nil {
 		return err
 	}

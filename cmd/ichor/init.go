@@ -24,6 +24,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -136,9 +137,8 @@ func (a *app) runInit(ctx context.Context, f *initFlags, dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range written {
-		fmt.Fprintln(a.out, a.clean(name))
-	}
+	fmt.Fprintf(a.out, "Wrote cluster %s with %s to %s.\n", f.cluster, plural.Count(len(machines), "machine"), a.clean(place))
+	a.listFiles(written)
 	if err := a.finishSetup(ctx, f, written); err != nil {
 		return err
 	}

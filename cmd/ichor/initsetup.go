@@ -186,7 +186,7 @@ func (a *app) finishSetup(ctx context.Context, f *initFlags, written []string) e
 		if err := s.write(); err != nil {
 			return cannot(err, "the repository is written; set your defaults with 'ichor config set'")
 		}
-		fmt.Fprintf(a.err, "\nSaved your defaults in %s.\n", a.clean(s.config.Path))
+		fmt.Fprintf(a.err, "Saved your defaults in %s.\n", a.clean(s.config.Path))
 		if s.signerLine == "" {
 			fmt.Fprintln(a.err, "No SSH key found: signed operations are refused until you set allowed-signers.")
 		} else {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 
 	"ichor.maesh.dev/cmd/ichor/internal/fleetdir"
@@ -36,6 +37,16 @@ func (a *app) addCluster(ctx context.Context, f *initFlags, dir string, build fu
 		return nil, nil, err
 	}
 	return keys, append(written, fleetdir.Coexist(ctx, dir, a.err)...), nil
+}
+
+// listFiles prints the path of each file for --verbose.
+func (a *app) listFiles(written []string) {
+	if !a.verbose {
+		return
+	}
+	for _, name := range written {
+		fmt.Fprintln(a.out, a.clean(name))
+	}
 }
 
 // commonFiles are those that a repository has once.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -50,18 +51,33 @@ func readAtMost(file string, limit int64) ([]byte, error) {
 }
 
 // describeOperation says what an operation is, in lines for a person.
-func describeOperation(op *schema.TalosOperation, now time.Time) []string {
-	lines := []string{
-		fmt.Sprintf("%s %s", op.Metadata.Name, operation.Sentence(op.Spec)),
-		fmt.Sprintf("  cluster: %s (id %s)", op.Spec.ClusterRef.Name, op.Spec.ClusterRef.ID),
-		fmt.Sprintf("  kind: %s", kindOf(op.Spec)),
-		fmt.Sprintf("  expires: %s (%s)", op.Spec.ExpiresAt.UTC().Format(time.RFC3339), untilThen(op.Spec.ExpiresAt.Sub(now))),
-		fmt.Sprintf("  digest: %s", operation.Digest(op.Raw)),
+func (a *app) describeOperation(op *schema.TalosOperation, now time.Time) []string {
+	lines := []string{op.Metadata.Name + " " + a.sentence(operation.Sentence(op.Spec))}
+	expires := fmt.Sprintf("  expires: %s (%s)", op.Spec.ExpiresAt.UTC().Format(time.RFC3339), untilThen(op.Spec.ExpiresAt.Sub(now)))
+	if a.verbose {
+		lines = append(lines,
+			fmt.Sprintf("  cluster: %s (id %s)", op.Spec.ClusterRef.Name, op.Spec.ClusterRef.ID),
+			"  kind: "+kindOf(op.Spec),
+			expires,
+			fmt.Sprintf("  digest: %s", operation.Digest(op.Raw)))
+	} else {
+		lines = append(lines, expires)
 	}
 	if op.Spec.Reason != "" {
 		lines = append(lines, "  reason: "+op.Spec.Reason)
 	}
 	return lines
+}
+
+// parenthesizedID matches the UUID or digest that follows a name in an operation's summary.
+var parenthesizedID = regexp.MustCompile(` \(((sha256|digest) [0-9a-z:]+|[0-9a-fA-F-]{36})\)`)
+
+// sentence returns an operation's summary, with its UUIDs and digests only for --verbose.
+func (a *app) sentence(summary string) string {
+	if a.verbose {
+		return summary
+	}
+	return parenthesizedID.ReplaceAllString(summary, "")
 }
 
 func kindOf(spec schema.OperationSpec) string {

@@ -68,7 +68,7 @@ func (a *app) opSign(ctx context.Context, f *opSignFlags, file string) error {
 		return answerNo(fmt.Errorf("%s already exists and may be someone else's signature", target), "inspect it with 'ichor operation verify', or "+
 			"replace it with --force")
 	}
-	for _, line := range describeOperation(op, a.clock.Now()) {
+	for _, line := range a.describeOperation(op, a.clock.Now()) {
 		fmt.Fprintln(a.out, a.clean(line))
 	}
 	signer, err := a.signer(ctx, f)

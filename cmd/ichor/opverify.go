@@ -151,7 +151,7 @@ func judgeOperation(signers *operation.AllowedSigners, file string, data, armour
 
 func (a *app) sayVerified(answer opVerifyAnswer, op *schema.TalosOperation, now time.Time) {
 	if op != nil {
-		for _, line := range describeOperation(op, now) {
+		for _, line := range a.describeOperation(op, now) {
 			fmt.Fprintln(a.out, a.clean(line))
 		}
 	}

@@ -50,6 +50,7 @@ func TestRecoverCluster_Plan(t *testing.T) {
 	t.Run("a dry run changes nothing", func(t *testing.T) {
 		code, out, said := b.runUntil(nil, append(slices.Clone(command), "--dry-run")...)
 		require.Zero(t, code, said)
+		require.Regexp(t, `\AData loss:\n  - all Kubernetes changes since the snapshot, which was taken `, out)
 		require.Contains(t, out, "raised to 1000000051")
 		require.Contains(t, out, "cp-1 will recover etcd")
 		require.Zero(t, b.accepted("cp-1", "ApplyConfiguration"))

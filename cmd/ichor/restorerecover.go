@@ -31,7 +31,7 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 		return err
 	}
 	defer proposal.Close()
-	report := &recoveryReport{Recovery: r, source: f.source, out: a.out}
+	report := &recoveryReport{Recovery: r, source: f.source, out: a.out, verbose: a.verbose}
 	unaccepted := proposal.Loss.NeedsAcceptance() && f.localDataLoss == ""
 	refusal := answerNo(errors.New(proposal.Loss.Refusal()+"; nothing was changed"), "to accept this, add --local-data-loss accepted")
 	if r.DryRun {
@@ -40,12 +40,11 @@ func (a *app) recoverCluster(cmd *cobra.Command, f *restoreFlags) error {
 		}
 		return refusal
 	}
-	if proposal.Action == disaster.Start {
+	switch proposal.Action {
+	case disaster.Start:
 		report.plan(a.err, proposal)
-	} else {
-		report.destroys(a.err, proposal.Loss)
-		report.erases(a.err, proposal.Loss)
-		report.keeps(a.err, proposal)
+	case disaster.Resume:
+		report.resumption(a.err, proposal)
 	}
 	if unaccepted && !a.interactive {
 		return refusal

@@ -20,31 +20,34 @@ type recoveryReport struct {
 	*disaster.Recovery
 	source *snapshots.Source
 	out    io.Writer
+	// verbose adds the counts of keys and the revisions.
+	verbose bool
 }
 
+// plan prints what a recovery loses, and then what it does.
 func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 	plan, ready := p.Plan, p.Snapshot
-	r.destroys(w, p.Loss)
+	r.losses(w, p, r.lostChanges(p))
 	kept := p.Replaced.Entry
 	hasNewer := kept != nil && kept.Revision > ready.Before.Revision
 	if hasNewer && !p.Replaced.Blamed() && !r.FromSurvivor {
-		fmt.Fprintf(w, "\n%s has newer data (revision %d) than this snapshot. To lose none of it, run instead:\n  %s\n",
+		fmt.Fprintf(w, "%s has newer data (revision %d) than this snapshot. To lose none of it, run instead:\n  %s\n",
 			r.clean(kept.Member), kept.Revision, r.clean(r.SurvivorCommand))
 	}
-	fmt.Fprintf(w, "\nRecover %s from %s: %d keys, revision %d", r.clean(r.Name), r.clean(ready.Name), ready.Before.Keys, ready.Before.Revision)
-	if at, ok := backup.ParseName(ready.Name); ok {
-		fmt.Fprintf(w, ", taken %s ago", r.Clock.Since(at).Round(time.Minute))
+	fmt.Fprintf(w, "Recover %s from %s", r.clean(r.Name), r.clean(ready.Name))
+	if r.verbose {
+		fmt.Fprintf(w, " (%d keys, revision %d)", ready.Before.Keys, ready.Before.Revision)
 	}
+	fmt.Fprintln(w, ":")
 	if r.FromSurvivor {
-		fmt.Fprintf(w, "\n  this is the database of %s, with every write that it has applied\n", r.clean(ready.Listed.Member))
-	} else {
-		fmt.Fprintln(w, "\n  all Kubernetes changes since the snapshot will be lost")
+		fmt.Fprintf(w, "  this is the database of %s, with every write that it has applied\n", r.clean(ready.Listed.Member))
 	}
 	r.keeps(w, p)
-	if ready.After.Revision != ready.Before.Revision {
-		fmt.Fprintf(w, "  the etcd revision will be raised to %d, so running clients reload their data\n", ready.After.Revision)
-	} else {
+	switch {
+	case ready.After.Revision == ready.Before.Revision:
 		fmt.Fprintln(w, "  the etcd revision will not be raised, so running clients may keep stale data; restart them all")
+	case r.verbose:
+		fmt.Fprintf(w, "  the etcd revision will be raised to %d, so running clients reload their data\n", ready.After.Revision)
 	}
 	if warning := ready.Before.CorruptionWarning(); warning != "" {
 		plan.Warnings = append(plan.Warnings, warning)
@@ -63,51 +66,78 @@ func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 	for _, line := range plan.Lines {
 		fmt.Fprintf(w, "  %s\n", r.clean(line))
 	}
-	r.erases(w, p.Loss)
+	r.repairs(w, p.Loss)
 	for _, line := range plan.Warnings {
 		fmt.Fprintf(w, "  WARNING: %s\n", r.clean(line))
 	}
 	fmt.Fprintln(w)
 }
 
-// keeps prints what becomes of the etcd data that is wiped.
+// keeps prints where the etcd data that is wiped is stored.
 func (r *recoveryReport) keeps(w io.Writer, p *disaster.Proposal) {
 	if kept := p.Replaced.Entry; kept != nil {
 		fmt.Fprintf(w, "  before any wipe, the etcd data of %s is stored, encrypted, as %s\n", r.clean(kept.Member), kept.Name)
 	}
+}
+
+// lostChanges describes what a new recovery loses besides the data on disks.
+func (r *recoveryReport) lostChanges(p *disaster.Proposal) []string {
+	var lost []string
+	if !r.FromSurvivor {
+		line := "all Kubernetes changes since the snapshot"
+		if at, ok := backup.ParseName(p.Snapshot.Name); ok {
+			line += ", which was taken " + shortAge(r.Clock.Since(at)) + " ago"
+		}
+		lost = append(lost, line)
+	}
+	if len(p.Plan.Erases) > 0 {
+		lost = append(lost, "pods' local data on "+strings.Join(p.Plan.Erases, ", "))
+	}
+	return lost
+}
+
+// losses prints the sections that lead a plan. first are the first lines of the data loss.
+func (r *recoveryReport) losses(w io.Writer, p *disaster.Proposal, first []string) {
+	lost := slices.Concat(first, p.Loss.Erased, p.Loss.Unknown, p.Loss.Forgotten)
 	if why := p.Replaced.Lost; why != "" {
-		fmt.Fprintf(w, "  data loss: this etcd data is wiped without a copy: %s\n", r.clean(why))
+		lost = append(lost, "this etcd data is wiped without a copy: "+why)
+	}
+	for _, line := range p.Loss.Final {
+		fmt.Fprintf(w, "DESTROYS PERMANENTLY %s\n", r.clean(line))
+	}
+	if len(lost) > 0 {
+		fmt.Fprintln(w, "Data loss:")
+	}
+	for _, line := range lost {
+		fmt.Fprintf(w, "  - %s\n", r.clean(line))
 	}
 }
 
-// destroys prints the loss that leads a plan.
-func (r *recoveryReport) destroys(w io.Writer, loss storage.Loss) {
-	for _, line := range loss.Final {
-		fmt.Fprintf(w, "\nDESTROYS PERMANENTLY %s\n", r.clean(line))
-	}
-}
-
-func (r *recoveryReport) erases(w io.Writer, loss storage.Loss) {
-	for _, line := range slices.Concat(loss.Erased, loss.Unknown, loss.Forgotten) {
-		fmt.Fprintf(w, "  data loss %s\n", r.clean(line))
-	}
+// repairs prints what the storage systems need afterwards.
+func (r *recoveryReport) repairs(w io.Writer, loss storage.Loss) {
 	for _, line := range slices.Concat(loss.Repairs, loss.Warnings) {
 		fmt.Fprintf(w, "  %s\n", r.clean(line))
 	}
 }
 
+// resumption prints the plan of a recovery that has started before.
+func (r *recoveryReport) resumption(w io.Writer, p *disaster.Proposal) {
+	m := p.Marker
+	r.losses(w, p, nil)
+	fmt.Fprintf(w, "Resume the recovery of %s from %s on %s at phase %s\n", r.Name, r.clean(m.Snapshot.Name), r.clean(m.Target), m.Phase)
+	if len(m.Wipe) > 0 {
+		fmt.Fprintf(w, "  will be WIPED if they still have the old etcd data: %s\n", r.clean(strings.Join(m.Wipe, ", ")))
+	}
+	r.keeps(w, p)
+	r.repairs(w, p.Loss)
+}
+
 func (r *recoveryReport) dryRun(p *disaster.Proposal) error {
-	switch m := p.Marker; p.Action {
+	switch p.Action {
 	case disaster.Start:
 		r.plan(r.out, p)
 	case disaster.Resume:
-		r.destroys(r.out, p.Loss)
-		fmt.Fprintf(r.out, "Resume the recovery of %s from %s on %s at phase %s\n", r.Name, r.clean(m.Snapshot.Name), r.clean(m.Target), m.Phase)
-		if len(m.Wipe) > 0 {
-			fmt.Fprintf(r.out, "  will be WIPED if they still have the old etcd data: %s\n", r.clean(strings.Join(m.Wipe, ", ")))
-		}
-		r.erases(r.out, p.Loss)
-		r.keeps(r.out, p)
+		r.resumption(r.out, p)
 	case disaster.ReleaseLock:
 		fmt.Fprintf(r.out, "The recovery of %s has already finished; only its lock would be released\n", r.Name)
 	}

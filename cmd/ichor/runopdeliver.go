@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/cmd/ichor/internal/worktree"
@@ -28,11 +29,28 @@ func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSign
 	case err != nil:
 		return submit.Signature{}, err
 	case signers != nil:
-		fmt.Fprintf(r.out, "Signed for %s by %s\n", r.Plan.Namespace, r.clean(signature.By))
+		fmt.Fprintf(r.out, "Signed for %s by %s\n", r.Plan.Namespace, r.clean(r.signedBy(signature.By)))
 	default:
 		fmt.Fprintf(r.out, "Signed for %s with %s\n", r.Plan.Namespace, r.clean(signingKey(signer)))
 	}
 	return signature, nil
+}
+
+// signedBy returns a signer's description, with the key that follows the name only for --verbose.
+func (a *app) signedBy(description string) string {
+	if a.verbose {
+		return description
+	}
+	name, _, _ := strings.Cut(description, " (")
+	return name
+}
+
+// submitted names the operation, or its files for --verbose.
+func (r *runOpRun) submitted(path string) string {
+	if r.verbose {
+		return r.clean(path) + " and its signature"
+	}
+	return "operation " + r.clean(r.Draft.Operation.Metadata.Name)
 }
 
 // printReceipt says where the operation went.
@@ -41,7 +59,7 @@ func (r *runOpRun) printReceipt(ctx context.Context, receipt submit.Receipt) {
 	case submit.Local:
 		switch {
 		case r.f.follow.follow:
-			fmt.Fprintf(r.out, "Committed %s and its signature\n", r.clean(r.Draft.Path))
+			fmt.Fprintf(r.out, "Committed %s\n", r.submitted(r.Draft.Path))
 		case (worktree.Tree{Dir: r.workspace.Dir()}).IsLocal(ctx):
 			fmt.Fprintln(r.out, committedLocally)
 		default:
@@ -56,7 +74,7 @@ func (r *runOpRun) printReceipt(ctx context.Context, receipt submit.Receipt) {
 			fmt.Fprintf(r.err, "warning: %s; the agent finds the operation within an hour, or sooner if you rerun "+
 				"this with write access there\n", receipt.NotifyErr)
 		}
-		fmt.Fprintf(r.out, "Added %s and its signature to the inbox of %s\n", receipt.Path, r.Draft.Target.Cluster.Name())
+		fmt.Fprintf(r.out, "Added %s to the inbox of %s\n", r.submitted(receipt.Path), r.Draft.Target.Cluster.Name())
 		r.printNext()
 	case submit.Git:
 		r.afterPush(ctx, receipt)
@@ -68,7 +86,7 @@ func (r *runOpRun) afterPush(ctx context.Context, receipt submit.Receipt) {
 	if receipt.Commit == "" {
 		fmt.Fprintf(r.out, "Nothing to push: %s already contains %s\n", r.clean(where), r.clean(receipt.Path))
 	} else {
-		fmt.Fprintf(r.out, "Pushed %.12s to %s: %s and its signature\n", receipt.Commit, r.clean(where), r.clean(receipt.Path))
+		fmt.Fprintf(r.out, "Pushed %.12s to %s: %s\n", receipt.Commit, r.clean(where), r.submitted(receipt.Path))
 	}
 	if r.Branch != r.workspace.Watched {
 		fmt.Fprintf(r.out, "Merge it unchanged into the watched branch %s before %s\n",

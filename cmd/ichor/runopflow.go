@@ -11,9 +11,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -147,71 +145,6 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	}
 	r.Proposal, err = submit.Prepare(ctx, sources, request)
 	return err
-}
-
-// runOpPlan is the plan in JSON.
-type runOpPlan struct {
-	Name    string                  `json:"name"`
-	Cluster string                  `json:"cluster"`
-	File    string                  `json:"file"`
-	Does    string                  `json:"does"`
-	ReadAt  string                  `json:"readAt"`
-	Expires string                  `json:"expiresAt"`
-	Plan    reconcile.OperationPlan `json:"plan"`
-}
-
-// showPlan prints the plan: to standard output, unless the file itself goes there.
-func (r *runOpRun) showPlan() error {
-	op := r.Draft.Operation
-	if r.f.output == "json" {
-		return reconcile.WriteJSON(r.out, runOpPlan{Name: op.Metadata.Name, Cluster: op.Spec.ClusterRef.Name, File: r.Draft.Path, Does: operation.Sentence(op.Spec),
-			ReadAt: r.workspace.ReadAt, Expires: op.Spec.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z07:00"), Plan: r.Plan})
-	}
-	to := r.out
-	if r.f.print {
-		to = r.err
-	}
-	for _, line := range describeOperation(r.asked(), r.clock.Now()) {
-		if !strings.HasPrefix(line, "  digest:") { // it isn't signed yet, and may never be
-			fmt.Fprintln(to, r.clean(line))
-		}
-	}
-	fmt.Fprintf(to, "  fleet: %s\n", r.clean(r.workspace.ReadAt))
-	r.list(to, "DESTROYS PERMANENTLY:", r.Plan.Destroys, false)
-	r.list(to, "Restores:", r.Plan.Restores, false)
-	r.list(to, "Steps:", r.Plan.Steps, true)
-	r.list(to, "Data loss:", r.Plan.Lost, false)
-	r.list(to, "Warnings:", r.Plan.Warnings, false)
-	if r.Plan.WayOut != "" {
-		r.list(to, "If the operation is interrupted (save this):", []string{r.Plan.WayOut}, false)
-	}
-	r.list(to, "Blocked:", r.Plan.Blockers, false)
-	return nil
-}
-
-// asked is the operation as far as a person has said what is in it: what is only supposed is not said to be accepted before it was asked.
-func (r *runOpRun) asked() *schema.TalosOperation {
-	if !r.ConfirmLocalDataLoss {
-		return r.Draft.Operation
-	}
-	op, restore := *r.Draft.Operation, *r.Draft.Operation.Spec.EtcdRestore
-	restore.LocalDataLoss = ""
-	op.Spec.EtcdRestore = &restore
-	return &op
-}
-
-func (r *runOpRun) list(to io.Writer, title string, lines []string, numbered bool) {
-	if len(lines) == 0 {
-		return
-	}
-	fmt.Fprintln(to, title)
-	for n, line := range lines {
-		mark := "-"
-		if numbered {
-			mark = fmt.Sprintf("%d.", n+1)
-		}
-		fmt.Fprintf(to, "  %s %s\n", mark, r.clean(line))
-	}
 }
 
 // goal says where the operation goes.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -354,7 +355,7 @@ func (r *restorable) restoreWithOneCommand() {
 		assert.Regexp(r.t, `\(`+step+`\)|step: `+step, got.out)
 	}
 	r.awaitState("the cluster Ready", ready)
-	name, _, _ := strings.Cut(got.out, " ")
+	name := regexp.MustCompile(`(?m)^(\S+) restores the snapshot `).FindStringSubmatch(got.out)[1]
 	shown := r.typed(pageShow, name)
 	assert.Zero(r.t, shown.code, "%s%s", shown.out, shown.err)
 	assert.Contains(r.t, shown.out, "Completed: restored etcd from "+r.newer.Name)

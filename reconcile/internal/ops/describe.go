@@ -39,6 +39,9 @@ type OperationPlan struct {
 	Restores []string `json:"restores,omitempty"`
 	Lost     []string `json:"lost,omitempty"`
 	WayOut   string   `json:"wayOut,omitempty"`
+	// A short plan prints Outline in place of Steps, if it is set, and omits the lines that are in Details.
+	Outline []string `json:"-"`
+	Details []string `json:"-"`
 
 	// Destroys names the storage that cannot be rebuilt afterwards. It is shown first.
 	Destroys []string `json:"destroys,omitempty"`
@@ -114,6 +117,18 @@ type description struct {
 
 func (d *description) step(format string, args ...any) {
 	d.plan.Steps = append(d.plan.Steps, fmt.Sprintf(format, args...))
+}
+
+// outline adds a line to the short form of the steps.
+func (d *description) outline(format string, args ...any) {
+	d.plan.Outline = append(d.plan.Outline, fmt.Sprintf(format, args...))
+}
+
+// detail adds a line to a section, and marks it as one that a short plan omits.
+func (d *description) detail(section *[]string, format string, args ...any) {
+	line := fmt.Sprintf(format, args...)
+	*section = append(*section, line)
+	d.plan.Details = append(d.plan.Details, line)
 }
 
 func (d *description) warn(format string, args ...any) {

@@ -69,6 +69,7 @@ func describeRestore(d *description) {
 	d.offerSurvivor(restore, forecast)
 	d.restores(restore)
 	d.restoreSteps(restore, forecast)
+	d.restoreOutline(restore, forecast)
 	d.restoreLoses(restore, forecast)
 	d.losesSurvivor(restore, forecast)
 	if forecast != nil && forecast.Refuse != diag.None {
@@ -90,7 +91,7 @@ func describeRestore(d *description) {
 	if len(restore.Without) > 0 {
 		d.warn("these machines are skipped as permanently down: %s; wipe them before you start them again", strings.Join(slices.Sorted(maps.Keys(restore.Without)), ", "))
 	}
-	d.warn("pods keep running, but cannot use the Kubernetes API until it is back")
+	d.detail(&d.plan.Warnings, "pods keep running, but cannot use the Kubernetes API until it is back")
 	if d.known != nil {
 		for _, inside := range d.known.Inside {
 			d.warn("%s", inside)
@@ -226,7 +227,7 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		say("it is uploaded from %s after you confirm: %s", known.File, holds(*known.Opened))
 		return
 	}
-	say("it was downloaded and decrypted: %s", holds(*known.Opened))
+	d.detail(&d.plan.Restores, "it was downloaded and decrypted: %s", holds(*known.Opened))
 }
 
 // holds summarizes a key space.
@@ -265,7 +266,7 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 		if d.known != nil && d.known.NotAsked != "" {
 			why = d.known.NotAsked
 		}
-		d.warn("Ichor chooses between the two methods when the restore starts (%s)", why)
+		d.warn("Ichor chooses which control planes to wipe when the restore starts (%s)", why)
 	case forecast.Machines == nil:
 	case forecast.Holder != "":
 		left := slices.DeleteFunc(slices.Clone(forecast.Machines), func(name string) bool { return name == forecast.Holder })
@@ -294,14 +295,35 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 	d.step("%s", lasts(len(names), forecast))
 }
 
-// lasts estimates a restore's duration from the number of boots and joins.
-func lasts(members int, forecast *restoreForecast) string {
+// restoreOutline states the steps in the terms of their consequences.
+func (d *description) restoreOutline(restore schema.RestoreOperation, forecast *restoreForecast) {
+	if restore.RequireCopy {
+		d.outline("the current etcd data is saved, so that the restore can be undone")
+	} else {
+		d.outline("if etcd responds, its data is saved, so that the restore can be undone")
+	}
+	if forecast != nil && forecast.Machines != nil {
+		d.outline("%s wiped, and %s recovers etcd from the snapshot", isOrAreList(forecast.Wiped), forecast.Target)
+	} else {
+		d.outline("the old etcd is wiped, and %s recovers it from the snapshot", cmp.Or(restore.Target, "one control plane"))
+	}
+	least, most := restoreMinutes(len(restore.ControlPlanes), forecast)
+	d.outline("the Kubernetes API is down for about %d to %d minutes; pods keep running on the machines that are not wiped or rebooted", least, most)
+}
+
+// restoreMinutes estimates a restore's duration from the number of boots and joins.
+func restoreMinutes(members int, forecast *restoreForecast) (least, most int) {
 	// A boot takes 2 to 5 minutes, a join 1, and the API servers and recovery 2.
 	boots := 1
 	if forecast == nil || forecast.Holder != "" {
 		boots = max(1, members-1)
 	}
-	least, most := boots*2+members-1+2, boots*5+members-1+2
+	return boots*2 + members - 1 + 2, boots*5 + members - 1 + 2
+}
+
+// lasts describes a restore's duration and its limits.
+func lasts(members int, forecast *restoreForecast) string {
+	least, most := restoreMinutes(members, forecast)
 	return fmt.Sprintf("expect %d to %d minutes if a machine boots in 2 to 5; the Kubernetes API is down for most of that time; "+
 		"the restore pauses if etcd has not recovered after 1 hour, or if it has not finished after 2.5 hours", least, most)
 }
@@ -370,7 +392,7 @@ func (d *description) changedSince(say func(string, ...any)) {
 	case len(nodes) == 0:
 		say("the snapshot has no Nodes: it was taken before any machine joined Kubernetes, or from an unrelated etcd")
 	case len(joined)+len(gone) == 0:
-		say("no Node is lost: the snapshot's %s the same as in Git", IsOrAre(len(nodes), "Node"))
+		d.detail(&d.plan.Lost, "no Node is lost: the snapshot's %s the same as in Git", IsOrAre(len(nodes), "Node"))
 	}
 	if len(nodes) > 0 && len(joined) > 0 {
 		say("the Nodes of machines that joined since then: %s; their kubelets register them again, without manually added labels, taints and cordons",

@@ -242,7 +242,7 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 	if why := ignoredDelivery(p.state, p.request.Destination); why != "" {
 		plan.Blockers = append(plan.Blockers, why)
 	}
-	for _, lines := range [][]string{plan.Destroys, plan.Steps, plan.Restores, plan.Lost, plan.Warnings, plan.Blockers} {
+	for _, lines := range [][]string{plan.Destroys, plan.Steps, plan.Outline, plan.Details, plan.Restores, plan.Lost, plan.Warnings, plan.Blockers} {
 		for n := range lines {
 			lines[n] = p.Scrubber.Text(lines[n])
 		}
