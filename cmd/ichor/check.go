@@ -45,13 +45,18 @@ func (a *app) checkCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Test Git, buckets, identity, signers, clock and nodes",
-		Long: `Tests what the agent depends on, and prints one line per check with a fix for each problem. Run it
-on the agent's host, with the same settings as the agent.
+		Long: `Tests what your commands need, and prints one line per check with a fix for each problem. If --repo
+or agent.repo is set, it also tests what the agent needs; run it on the agent's host for that.
 
 It writes a probe object to each bucket and does not change any machine. Exits 1 if a check fails.`,
 		Example: "  ichor check\n  ichor check --cluster prod -o json",
 		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runCheck(cmd.Context(), f) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.forgetOtherAgent(cmd, f.agent.git.URL); err != nil {
+				return err
+			}
+			return a.runCheck(cmd.Context(), f)
+		},
 	}
 	flags := cmd.Flags()
 	a.newAgentCommand(&f.agent).Flags().VisitAll(func(flag *pflag.Flag) {
@@ -59,7 +64,7 @@ It writes a probe object to each bucket and does not change any machine. Exits 1
 			flags.AddFlag(flag)
 		}
 	})
-	flags.StringVar(&f.fleet, "fleet", ".", "checkout to read if the repository is unreachable")
+	flags.StringVar(&f.fleet, "fleet", ".", "checkout to read if --repo is unset or unreachable")
 	flags.StringVar(&f.cluster, "cluster", "", "check this cluster only")
 	flags.StringVar(&f.key, "key", "", "SSH key that you sign with (default: your default SSH key)")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "time limit for each check")
@@ -87,13 +92,15 @@ func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
 		defer source.Close()
 	}
 	env.Revision = func(ctx context.Context) (*gitsource.Revision, error) {
-		if git.URL == "" {
-			return nil, cannot(errors.New("no repository is set"), "pass --repo, or run 'ichor config set agent.repo URL'")
-		}
 		if openErr != nil {
 			return nil, openErr
 		}
 		return source.Poll(ctx)
+	}
+	if env.Personal {
+		own := &ownRepository{dir: f.fleet, branch: cmp.Or(git.Branch, cmp.Or(a.defaultOf("watched")...)), prompts: a.interactive}
+		defer own.close()
+		env.Revision = own.revision
 	}
 	var results []preflight.Result
 	emit := func(r preflight.Result) {
@@ -129,6 +136,7 @@ func (a *app) checkEnvironment(f *checkFlags) (env preflight.Environment, err er
 	places := keeper.Places{Identities: settings.identities(), Scrubber: scrubber, Root: settings.backupRoot}
 	env = preflight.Environment{
 		Paths: settings.git.Paths, Cluster: f.cluster, SingleAgent: settings.single,
+		Personal: settings.git.URL == "", HasIdentity: len(settings.state.identities) > 0, HasBackupRoot: settings.backupRoot != "",
 		Timeout: f.timeout, Clock: a.clock, Scrubber: scrubber, SigningKey: publicKeyOf(cmp.Or(f.key, a.defaultSSHKey())),
 		OpenState: func(ctx context.Context) (statefile.Store, error) { return settings.state.open(ctx, scrubber, false) },
 		Backups: func(stateLocation string) keeper.Opener {

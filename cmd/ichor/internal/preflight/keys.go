@@ -16,6 +16,10 @@ import (
 
 // checkIdentity returns the cluster's secrets, or nil.
 func (c *checker) checkIdentity(cluster *schema.TalosCluster) *talos.Bundle {
+	if c.Personal && !c.HasIdentity {
+		c.report("identity", skipped("none is set; you need one only to read node logs, secrets and backups, and to restore"))
+		return nil
+	}
 	var bundle *talos.Bundle
 	identities, err := c.Identities()
 	if err == nil {
@@ -34,6 +38,9 @@ func (c *checker) checkSigners(cluster string) Result {
 	signers, err := c.Signers()
 	if err != nil {
 		return failed(err, "correct --allowed-signers")
+	}
+	if c.Personal && signers == nil {
+		return skipped("cannot tell who may sign for " + cluster + ", because the agent has that list")
 	}
 	fix := fmt.Sprintf(`add 'NAME namespaces="ichor-*@%s" PUBLIC-KEY' to the --allowed-signers file`, cluster)
 	var rights []operation.Right

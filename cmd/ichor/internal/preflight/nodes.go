@@ -53,6 +53,8 @@ func (c *checker) checkNode(m *schema.TalosMachine, seen talos.Observation, have
 		return c.checkNewNode(name, m, seen)
 	case seen.ClientCertificateRequired && !haveSecrets:
 		return skipped(name + " is configured; checking it needs the cluster's secrets")
+	case c.Personal && seen.DialProblem != "":
+		return skipped(fmt.Sprintf("cannot reach %s from this computer, so you cannot read its logs: %s", name, seen.DialProblem))
 	case seen.Mode != talos.ModeConfigured || seen.UUID == "":
 		return failed(fmt.Errorf("%s: %s", name, cmp.Or(seen.DialProblem, seen.Problem)),
 			"check that it is running, belongs to this cluster and is reachable on port 50000")
@@ -83,6 +85,8 @@ func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.O
 		return failed(errors.New(links), "correct its network patches; its first config is withheld until then")
 	case !m.Spec.Approved:
 		return warned(name+" is not approved", approve)
+	case !trusted && m.Spec.Fingerprint != seen.Fingerprint && c.Personal:
+		return warned(name+" does not match spec.fingerprint, which it must unless the agent trusts its network", approve)
 	case !trusted && m.Spec.Fingerprint != seen.Fingerprint:
 		return failed(errors.New(name+" does not match spec.fingerprint, which changes at every boot"), approve)
 	case candidate.DiskProblem != "":

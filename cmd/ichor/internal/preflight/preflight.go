@@ -1,5 +1,5 @@
-// Package preflight checks everything that an agent depends on. It neither prints nor prompts. Its
-// only writes are the probe objects that an agent also writes when it starts.
+// Package preflight checks what an agent, or a user's commands, depend on. It neither prints nor
+// prompts. Its only writes are the probe objects that an agent also writes when it starts.
 package preflight
 
 import (
@@ -48,6 +48,11 @@ type Result struct {
 
 // Environment is the setup to check. All functions are required.
 type Environment struct {
+	// Personal is set if there are no agent settings. What only an agent needs is then not required.
+	Personal bool
+	// HasIdentity and HasBackupRoot report whether those are set. A user may have neither.
+	HasIdentity, HasBackupRoot bool
+
 	// Revision returns the tip of the watched branch. Its tree must stay readable until Run returns.
 	Revision func(context.Context) (*gitsource.Revision, error)
 	// Checkout, if set, supplies the fleet when Revision fails.

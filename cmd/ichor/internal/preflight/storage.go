@@ -42,6 +42,12 @@ func (c *checker) checkState(ctx context.Context) Result {
 		c.recordSkew(probe)
 	}
 	switch {
+	case c.Personal:
+		// A user's keys may be read-only, so the probe serves only to compare the clocks.
+		if err := readState(ctx, store); err != nil {
+			return failed(err, fix)
+		}
+		return passed("%s is readable", where)
 	case errors.Is(err, statefile.ErrNoConditions) && c.SingleAgent:
 		return warned(where+" lacks conditional writes", "never run a second agent on this state")
 	case errors.Is(err, statefile.ErrNoConditions):
@@ -50,6 +56,16 @@ func (c *checker) checkState(ctx context.Context) Result {
 		return failed(err, fix)
 	}
 	return passed("%s supports conditional writes", where)
+}
+
+// readState lists the clusters and reads one, as 'ichor status' does.
+func readState(ctx context.Context, store statefile.Store) error {
+	clusters, err := statefile.Clusters(ctx, store)
+	if err != nil || len(clusters) == 0 {
+		return err
+	}
+	_, err = access.LoadState(ctx, store, clusters[0], nil)
+	return err
 }
 
 func (c *checker) checkBackups(ctx context.Context, cluster string, bundle *talos.Bundle) {
@@ -73,6 +89,12 @@ func (c *checker) checkBackups(ctx context.Context, cluster string, bundle *talo
 func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bundle *talos.Bundle) Result {
 	if bundle == nil {
 		return skipped("needs the cluster's secrets")
+	}
+	if c.Personal && b.Spec.Destination.Directory != "" && !c.HasBackupRoot {
+		return skipped("it is in a directory of the agent's host")
+	}
+	if s3 := b.Spec.Destination.S3; c.Personal && s3 != nil && s3.Credentials == nil {
+		return skipped("it uses the agent's own keys")
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
