@@ -1,6 +1,9 @@
 package main
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
@@ -17,8 +20,8 @@ func (a *app) complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluste
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		dir := f.Repo
-		if !cmd.Flags().Changed("repo") {
+		dir := namedFleet(cmd, nil)
+		if dir == "" {
 			dir = a.searchFleet(cmd).Dir
 		}
 		checkout, err := gitsource.OpenCheckout(dir)
@@ -70,4 +73,40 @@ func (a *app) completeOperations(f *workspaceFlags) completion {
 		}
 		return words
 	})
+}
+
+// completeClusters makes every --cluster and CLUSTER argument of a command tree complete.
+func (a *app) completeClusters(cmd *cobra.Command) {
+	for _, child := range cmd.Commands() {
+		a.completeClusters(child)
+	}
+	if top := topCommand(cmd); top == "init" || top == "import" { // They name a new cluster.
+		return
+	}
+	names := a.complete(&workspaceFlags{}, func(fleet *schema.Fleet, _ string) []string {
+		var words []string
+		for _, c := range fleet.Clusters {
+			words = append(words, c.Metadata.Name)
+		}
+		return words
+	})
+	if cmd.Flags().Lookup("cluster") != nil {
+		// This fails only if the flag already has a completion.
+		_ = cmd.RegisterFlagCompletionFunc("cluster", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+			return names(cmd, nil, typed)
+		})
+	}
+	if !strings.Contains(cmd.Use, "CLUSTER") || cmd.ValidArgsFunction != nil {
+		return
+	}
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 && !strings.Contains(cmd.Use, "CLUSTER...") {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		words, directive := names(cmd, nil, typed)
+		if takesPath(cmd) {
+			directive = cobra.ShellCompDirectiveDefault
+		}
+		return slices.DeleteFunc(words, func(name string) bool { return slices.Contains(args, name) }), directive
+	}
 }

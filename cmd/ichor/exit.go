@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/explain"
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
@@ -56,6 +58,21 @@ func asExit(err error) *exitError {
 		}
 	}
 	return exit
+}
+
+// interruption replaces Go's words for a cancelled context with the user's, if Ctrl-C or SIGTERM has caused an error.
+func interruption(ctx context.Context, err error) error {
+	exit := asExit(err)
+	if ctx.Err() == nil || exit.err == nil {
+		return err
+	}
+	// The text is compared, because a scrubbed error no longer wraps its cause.
+	text := diag.Of(err).Cause()
+	plain := strings.NewReplacer(context.Canceled.Error(), "interrupted", context.Cause(ctx).Error(), "interrupted").Replace(text)
+	if plain == text {
+		return err
+	}
+	return &exitError{code: exit.code, err: errors.New(plain), hint: exit.hint}
 }
 
 // fail prints an error as people should see it, and gives the exit code.

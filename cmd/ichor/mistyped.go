@@ -25,12 +25,16 @@ func (e *unknownCommandError) Error() string {
 	return fmt.Sprintf("%s has no command %q", e.holder.CommandPath(), e.name)
 }
 
-// foreignCommands says what to do instead of the commands that users know from Flux, Helm or Terraform.
+// foreignCommands says what to do instead of the commands that users know from other tools.
 var foreignCommands = map[string]string{
-	"diff":      "run 'ichor plan'",
-	"reconcile": "run 'ichor apply', or push the commit if an agent is running",
-	"rollback":  "revert the commit with 'git revert'; 'ichor history' lists the commits",
-	"suspend":   "annotate the cluster or machine with " + schema.AnnotationPaused + ", or set spec.suspend in a backup",
+	"ichor cluster list": "run 'ichor status'",
+	"ichor diff":         "run 'ichor plan'",
+	"ichor machine list": "run 'ichor status', which lists the machines",
+	"ichor node list":    "run 'ichor status', which lists the machines",
+	"ichor reconcile":    "run 'ichor apply', or push the commit if an agent is running",
+	"ichor rollback":     "revert the commit with 'git revert'; 'ichor history' lists the commits",
+	"ichor suspend":      "annotate the cluster or machine with " + schema.AnnotationPaused + ", or set spec.suspend in a backup",
+	"ichor upgrade":      "commit the new spec.talosVersion or spec.kubernetesVersion; see docs/upgrades.md",
 }
 
 // mistyped says what is wrong with a command's arguments in the words of its usage line, and which command may have been meant.
@@ -40,7 +44,7 @@ func mistyped(cmd *cobra.Command, given []string, err error) error {
 		if meant := likelyMeant(unknown.holder, unknown.name); len(meant) > 0 {
 			hint = "did you mean '" + strings.Join(meant, "', or '") + "'? " + hint
 		}
-		if advice := foreignCommands[unknown.name]; advice != "" && !unknown.holder.HasParent() {
+		if advice := foreignCommands[unknown.holder.CommandPath()+" "+unknown.name]; advice != "" {
 			hint = advice
 		}
 		return usageError(err, hint)

@@ -27,11 +27,7 @@ func (a *app) addNodeFlags(cmd *cobra.Command, f *nodeFlags) {
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	flags.StringVar(&f.cluster, "cluster", "", "the cluster, if several have a machine with this name")
 	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		var workspace workspaceFlags
-		workspace.Repo = f.fleet
-		return a.completeMachines(&workspace, false)(cmd, args, typed)
-	}
+	cmd.ValidArgsFunction = a.completeMachines(&workspaceFlags{}, false)
 }
 
 // withNode connects to a machine for the duration of use.

@@ -83,7 +83,7 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	root.SetOut(a.out)
 	root.SetErr(a.err)
 	if err := root.ExecuteContext(ctx); err != nil {
-		return a.fail(err)
+		return a.fail(interruption(ctx, err))
 	}
 	return exitOK
 }
@@ -137,6 +137,7 @@ cannot run.`,
 	})
 	root.AddCommand(a.commands()...)
 	alignCommands(root)
+	a.completeClusters(root)
 	hinted(root)
 	acceptDays(root)
 	a.groupHelp(root)

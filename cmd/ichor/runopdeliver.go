@@ -19,8 +19,8 @@ func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSign
 		return submit.Signature{}, err
 	}
 	signature, err := r.Sign(signer, signers, r.clock.Now())
-	if stopped := ctx.Err(); stopped != nil {
-		return submit.Signature{}, cannot(fmt.Errorf("interrupted; nothing was pushed: %w", stopped), "")
+	if ctx.Err() != nil {
+		return submit.Signature{}, cannot(errors.New("interrupted; nothing was pushed"), "")
 	}
 	if refused, ok := errors.AsType[*submit.RefusedError](err); ok {
 		return submit.Signature{}, answerNo(err, refusalRemedy(refused.Refusal.Reason))

@@ -56,7 +56,7 @@ secrets.`,
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
-	flags.BoolVar(&f.yes, "yes", false, "skip the confirmation prompt")
+	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt")
 	addOutput(flags, &f.output, "text", "json")
 	return cmd
 }

@@ -53,7 +53,8 @@ func (a *app) clusterCommand() *cobra.Command {
 // wholeClusterCommand takes the cluster as its argument, or from --cluster.
 func (a *app) wholeClusterCommand(name string, t schema.OperationType) *cobra.Command {
 	cmd, f := a.newOperationCommand(name, t)
-	cmd.Use, cmd.Args, cmd.ValidArgsFunction = name+" [CLUSTER]", cobra.MaximumNArgs(1), cobra.NoFileCompletions
+	cmd.Use, cmd.Args = name+" [CLUSTER]", cobra.MaximumNArgs(1)
+	cmd.ValidArgsFunction = nil // It gets the completion of clusters.
 	cmd.Flags().Lookup("cluster").Hidden = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
