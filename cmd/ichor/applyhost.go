@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
-	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/change"
@@ -64,7 +63,8 @@ func (h applyHost) Status(ctx context.Context, cluster string) (reconcile.Cluste
 
 func (h applyHost) AwaitCommit(ctx context.Context, commit string, clusters []string) error {
 	f := h.flags
-	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, paths: h.app.paths, commit: commit, wait: cmp.Or(f.timeout, 365*24*time.Hour)}
+	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, paths: h.app.paths, commit: commit, wait: cmp.Or(f.timeout, noLimit),
+		head: h.app.headOptions(f.fleet)}
 	err := h.app.waitForStatus(ctx, follow, clusters)
 	if errors.Is(err, foreground.ErrAgentGone) {
 		return &foreground.WaitError{Err: err, Hint: asExit(err).hint}

@@ -90,7 +90,11 @@ func (a *app) runOp(ctx context.Context, f *runOpFlags) error {
 	if !f.follow.follow {
 		return nil
 	}
-	return r.follow(ctx, receipt)
+	err = r.follow(ctx, receipt)
+	if err != nil && asExit(err).code == exitNo {
+		r.recordRefusal(ctx)
+	}
+	return err
 }
 
 func (r *runOpRun) close() {

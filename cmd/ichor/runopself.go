@@ -146,3 +146,14 @@ func (r *runOpRun) follow(ctx context.Context, receipt submit.Receipt) error {
 	}
 	return err
 }
+
+// recordRefusal takes an operation out of the status if it was refused, which this command reports.
+func (r *runOpRun) recordRefusal(ctx context.Context) {
+	if r.store == nil {
+		return
+	}
+	if status, err := r.look()(ctx); err == nil {
+		// A signer who cannot write to the inbox leaves the refusal in the status for a day.
+		_ = submit.RecordReported(ctx, r.store, status, operation.Digest(r.Draft.Data))
+	}
+}

@@ -199,6 +199,7 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 		return nil, cannot(scrubber.Error(err), "")
 	}
 	submit.AddQueued(ctx, status, store, f.fleet, now())
+	submit.MarkReported(ctx, status, store)
 	return status, nil
 }
 

@@ -63,3 +63,36 @@ func TestStatus_FollowPrintsEachStepOnce(t *testing.T) {
 	require.Equal(t, exitOK, <-exited)
 	require.Equal(t, steps, regexp.MustCompile(`Talos: .* w-\d`).FindAllString(out.String(), -1), out.String())
 }
+
+func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
+	b := newStateBench(t)
+	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Reason: "Upgrading"}}))
+	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`,
+		time.Now().Add(-2*time.Minute).Format(time.RFC3339))
+	_, err := b.store.Put(t.Context(), "leases/0.json", []byte(lease), statefile.IfAbsent())
+	require.NoError(t, err)
+
+	var out, stderr bytes.Buffer
+	manual := manualTicks{ticks: make(chan time.Time)}
+	a := &app{verbose: true, terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: manual, getenv: func(string) string { return "" }}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	go func() {
+		defer stop()
+		for range 3 {
+			select {
+			case manual.ticks <- time.Time{}:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	require.Equal(t, exitCannot, a.execute(ctx, []string{"status", "--wait", "1h", "--state", "file://" + b.state}))
+	require.Equal(t, 1, strings.Count(stderr.String(), "no agent is running for prod"), stderr.String())
+	require.Contains(t, stderr.String(), "ichor: stopped waiting; the work continues\n")
+}
+
+func TestWaitProgress_NoLimitHasNoDeadline(t *testing.T) {
+	a := &app{verbose: true, clock: clock.RealClock{}}
+	require.Zero(t, a.startWaitProgress(noLimit).givesUp)
+	require.NotZero(t, a.startWaitProgress(time.Hour).givesUp)
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/scrub"
@@ -58,6 +59,14 @@ func (a *app) declaredClusters(dir string) (names []string) {
 		names = append(names, c.Metadata.Name)
 	}
 	return names
+}
+
+// truthText formats a fact that may not be known.
+func truthText(fact, unknown bool) string {
+	if unknown {
+		return "unknown"
+	}
+	return strconv.FormatBool(fact)
 }
 
 // lacksState reports whether a status was made without the state.

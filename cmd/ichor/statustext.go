@@ -27,8 +27,8 @@ func (a *app) printCluster(c reconcile.ClusterStatus) {
 		if m.Cordoned {
 			m.Reason += ", cordoned"
 		}
-		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%t\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(m.TalosVersion), a.clean(m.KubernetesVersion),
-			m.Healthy, a.clean(m.Reason))
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(m.TalosVersion), a.clean(m.KubernetesVersion),
+			truthText(m.Healthy, m.HealthUnknown), a.clean(m.Reason))
 	}
 	table.Flush()
 	said := map[string]bool{}
@@ -73,10 +73,10 @@ func (a *app) printOutcome(c reconcile.ClusterStatus) {
 	a.printSummary(c)
 }
 
-// settledOperation reports whether an operation needs no attention. A refusal does for a day.
+// settledOperation reports whether an operation needs no attention. A refusal does for a day, unless its signer has seen it.
 func (a *app) settledOperation(op reconcile.OperationStatus) bool {
 	ended, err := time.Parse(time.RFC3339, op.FinishedAt)
-	return err == nil && op.WayOut == "" && (op.Phase != string(statefile.OperationRefused) || a.clock.Since(ended) > 24*time.Hour)
+	return err == nil && op.WayOut == "" && (op.Phase != string(statefile.OperationRefused) || op.Reported || a.clock.Since(ended) > 24*time.Hour)
 }
 
 func settledBackup(b reconcile.BackupStatus) bool {
@@ -159,6 +159,9 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 	}
 	sync := c.Sync.CommitOutcome
 	sync.Reason = cmp.Or(c.Sync.WaitingFor, sync.Reason)
+	if last := c.Sync.LastReported; last != "" && last != sync.Result {
+		sync.Reason = "last reported as " + string(last)
+	}
 	fmt.Fprintf(a.out, "  sync: %s for commit %s\n", a.clean(describeResult(sync)), a.clean(describeCommit(c.Sync.Attempted)))
 	if held := c.Sync.Held; held != nil {
 		fmt.Fprintf(a.out, "  held commit: %s\n", a.clean(describeCommit(*held)))
@@ -285,7 +288,7 @@ func (a *app) printBackupStatus(backups []reconcile.BackupStatus) {
 			drilled = map[bool]string{true: "passed ", false: "failed "}[b.Drill.Passed] + b.Drill.At.UTC().Format(time.RFC3339)
 		}
 		success := cmp.Or(b.LastSuccess, "(none)")
-		fmt.Fprintf(table, "  %s\t%t\t%s\t%s\t%d\t%s\n", a.clean(b.Name), b.Ready, a.clean(b.Reason), a.clean(success), b.Available(), drilled)
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%d\t%s\n", a.clean(b.Name), truthText(b.Ready, b.Reason == "Unknown"), a.clean(b.Reason), a.clean(success), b.Available(), drilled)
 	}
 	table.Flush()
 	for _, b := range backups {

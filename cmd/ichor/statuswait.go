@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/await"
@@ -32,6 +33,9 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 	defer shown.stop()
 	for {
 		status, err := f.read(ctx, clusters, a.clock.Now)
+		if ctx.Err() != nil {
+			return waitInterrupted()
+		}
 		var verdict await.Verdict
 		if err != nil {
 			verdict.Pending = "the agent: " + err.Error()
@@ -53,10 +57,17 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 		}
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return waitInterrupted()
 		case <-ticker.C():
 		}
 	}
+}
+
+// noLimit is a wait that only an outcome ends.
+const noLimit = time.Duration(math.MaxInt64)
+
+func waitInterrupted() error {
+	return cannot(errors.New("stopped waiting; the work continues"), "run 'ichor status' to see its progress")
 }
 
 // waitProgress shows what a wait is for. stop may be called twice.
@@ -66,11 +77,16 @@ type waitProgress struct {
 	tracker progress.Tracker
 	stop    func()
 	last    string
+	absence foreground.AgentAbsence
+	// givesUp is zero if the wait has no limit.
 	givesUp time.Time
 }
 
 func (a *app) startWaitProgress(limit time.Duration) *waitProgress {
-	w := &waitProgress{app: a, stop: func() {}, givesUp: a.clock.Now().Add(limit)}
+	w := &waitProgress{app: a, stop: func() {}}
+	if limit != noLimit {
+		w.givesUp = a.clock.Now().Add(limit)
+	}
 	if !a.verbose {
 		w.display, w.stop = a.startDisplay(a.err)
 	}
@@ -82,11 +98,22 @@ func (w *waitProgress) show(status *reconcile.Status, pending string, late bool)
 	if pending != "" && !late && pending != w.last && (w.display == nil || w.last == "") {
 		fmt.Fprintln(w.app.err, "Waiting for", w.app.clean(pending))
 	}
-	if w.last = cmp.Or(pending, w.last); w.display == nil {
+	w.last = cmp.Or(pending, w.last)
+	var events []progress.Event
+	if status != nil && pending != "" && !late {
+		for _, c := range status.Clusters {
+			if text := w.absence.Notice(&c); text != "" {
+				events = append(events, progress.Event{Text: text, Kind: progress.Failed})
+			}
+		}
+	}
+	if w.display == nil {
+		for _, event := range events {
+			fmt.Fprintln(w.app.err, w.app.clean(event.Text))
+		}
 		return
 	}
 	var frame progress.Frame
-	var events []progress.Event
 	if status != nil {
 		w.tracker.Named = len(status.Clusters) > 1
 		for _, c := range status.Clusters {

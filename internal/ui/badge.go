@@ -66,6 +66,8 @@ func syncBadge(c *reconcile.ClusterStatus) badge {
 		return badge{"Observed", toneIdle}
 	case statefile.ResultFailure:
 		return badge{"Failed", toneBad}
+	case "unknown":
+		return badge{"Unknown", toneWarn}
 	}
 	return badge{"Pending", toneBusy}
 }

@@ -114,7 +114,7 @@ func shutdownStatus(in *core.Input, op *statefile.OperationState) (core.Verdict,
 		case ok && seen.BootID != m.BootID:
 		case !ok && in.Record(m.Name).BootID != m.BootID: // It has run since, so the shutdown does not explain its silence.
 		case !ok && m.Off:
-			verdicts[m.Name] = core.Verdictf("ShutDown", "%s is off (%s)", m.Name, op.Name)
+			verdicts[m.Name] = core.Verdictf("ShutDown", "%s was shut down and does not respond (%s)", m.Name, op.Name)
 		case m.Sent:
 			verdicts[m.Name] = core.Verdictf("ShuttingDown", "%s was asked to shut down (%s)", m.Name, op.Name)
 		}

@@ -93,7 +93,7 @@ func cancellation(state *statefile.State, op *statefile.OperationState) (effect,
 	case beforeFirstCall(op):
 		return fmt.Sprintf("%s (%s) is cancelled before it changes a machine, and any cordon is removed", op.Name, about(op)), ""
 	case op.Phase == statefile.OperationShutDown:
-		return "", fmt.Sprintf("%s cannot be cancelled: %s is already off, and the operation completes when it is back", op.Name, op.Target)
+		return "", fmt.Sprintf("%s cannot be cancelled: %s is already shut down, and the operation completes when it is back", op.Name, op.Target)
 	}
 	return "", fmt.Sprintf("%s is running (%s), and can no longer be cancelled unless it pauses",
 		op.Name, cmp.Or(stepname.Text(op.Step), "starting"))

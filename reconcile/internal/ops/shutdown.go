@@ -143,7 +143,7 @@ func bootedSince(op *statefile.OperationState, m *statefile.MachineState) bool {
 }
 
 func nodeOffMessage(op *statefile.OperationState) diag.Message {
-	return diag.Newf("%s is off; the operation completes when it is back%s", op.Target, steps.DrainNote(op.Evacuation))
+	return diag.Newf("%s was shut down and does not respond; the operation completes when it is back%s", op.Target, steps.DrainNote(op.Evacuation))
 }
 
 // resolveShutdown waits until the machine is off. Silence alone may be a network failure.

@@ -43,6 +43,8 @@ type Freshness struct {
 	// Running means that a process renews the lease. HostsAgent means that the cluster runs its own agent.
 	Running    bool `json:"-"`
 	HostsAgent bool `json:"-"`
+	// AgentStopped means that an agent which should run continuously no longer renews its lease.
+	AgentStopped bool `json:"-"`
 	// Shared means that the state is in a bucket, so that a run may start on another host.
 	Shared bool `json:"-"`
 
@@ -87,6 +89,7 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 	f := &Freshness{ConfirmedAt: OptionalTime(confirmed), Once: h.Once && !dead, Running: h.Lease.Held && !dead, HostsAgent: s.AgentOn != ""}
 	f.ByApply = h.Runner == statefile.RunnerApply
 	f.Agentless = f.ByApply && !f.Running
+	f.AgentStopped = !f.Running && !f.ByApply && !h.Once && !h.RenewedAt.IsZero()
 	if !confirmed.IsZero() {
 		f.AgeSeconds = int64(max(0, now.Sub(confirmed)) / time.Second)
 	}
@@ -121,6 +124,7 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 		return c
 	}
 	f.Stale, c.Freshness, c.Etcd = true, &f, nil
+	c.Sync.LastReported = c.Sync.Result
 	unknown := func(ready *bool, reason, message *string) {
 		*ready, *reason, *message = false, reasonUnknown, "last reported as "+cmp.Or(*reason, reasonUnknown)
 	}
@@ -133,6 +137,7 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 		m := &c.Machines[n]
 		unknown(&m.Ready, &m.Reason, &m.Message)
 		m.Healthy, m.Volumes = false, nil
+		m.HealthUnknown = true
 		m.Conditions = append([]statefile.Condition{{Type: "Ready", Reason: m.Reason, Message: m.Message}}, m.otherConditions()...)
 	}
 	for n := range c.Backups {

@@ -36,6 +36,9 @@ func (c *ClusterStatus) Assess() {
 	c.Health, c.Sync.Attempted, c.Sync.CommitOutcome = c.health(), c.Commit(attempted), c.OutcomeOf(attempted)
 	c.Sync.Held = c.heldCommit()
 	c.Sync.WaitingFor = ""
+	if c.stale() && c.Sync.Result == statefile.ResultPending {
+		c.Sync.Result = resultUnknown
+	}
 	switch c.Sync.Result {
 	case statefile.ResultSuccess:
 		c.Sync.LastSuccessful = new(c.Sync.Attempted)

@@ -23,6 +23,8 @@ type Sync struct {
 	Held *statefile.Commit `json:"held,omitempty"`
 	// WaitingFor is the reason or condition that keeps a pending commit from succeeding.
 	WaitingFor string `json:"waitingFor,omitempty"`
+	// LastReported is the result before the status expired. It is empty while the status is current.
+	LastReported statefile.Result `json:"lastReported,omitempty"`
 }
 
 // Commit returns a commit with its subject and author, if they are known.

@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// resultUnknown is the result of every commit while the state cannot be read. It is never stored.
+// resultUnknown is the result of a commit while the state cannot be read, or has expired. It is never stored.
 const resultUnknown statefile.Result = "unknown"
 
 // WithoutState returns what the machines alone show, for a reader that cannot read the state.

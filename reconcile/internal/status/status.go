@@ -155,6 +155,8 @@ type MachineStatus struct {
 	KubernetesVersion string                `json:"kubernetesVersion,omitempty"`
 	// Healthy reports whether its components are ready, whether or not it matches Git.
 	Healthy bool `json:"healthy"`
+	// HealthUnknown means that Healthy is false only because nothing observes the machine.
+	HealthUnknown bool `json:"healthUnknown,omitempty"`
 	// EtcdMember is the hex ID of the machine's etcd member, as last recorded.
 	EtcdMember string `json:"etcdMember,omitempty"`
 	// Managed is set once Ichor has configured or adopted the machine, and Removed by a removal.
@@ -265,6 +267,9 @@ type OperationStatus struct {
 
 	// diagnosis is Message as data.
 	diagnosis diag.Message
+
+	// Reported is set by 'ichor status' if the command that signed the operation has shown its refusal.
+	Reported bool `json:"reported,omitempty"`
 }
 
 // OperationStepStatus is a step of an operation and its start time.
@@ -341,6 +346,7 @@ func machineStatus(s *statefile.State, name string, planned core.Downtime) Machi
 	status.rolledBack = flight.Rollback != nil || flight.Rollout != nil && flight.Rollout.Digest != m.ConfigDigest
 	status.excused = status.starting || planned.Explains(name)
 	status.Healthy = isHealthy(s, name)
+	status.HealthUnknown = m.Ready.Reason == "Unmanaged"
 	return status
 }
 

@@ -62,7 +62,7 @@ func (r *Runner) apply(ctx context.Context, args []string) error {
 	}
 	holder, err := r.runInTurn(ctx, target.names(), func() error { return r.planAndRun(ctx, target) })
 	if holder != "" {
-		fmt.Fprintf(r.Err, "Agent %s holds the lease, so this command only follows it. Push commit %.12s if you have not.\n", printable.Text(holder), target.head.Commit)
+		fmt.Fprintf(r.Err, "Agent %s holds the lease, so this command only follows it.\n", printable.Text(holder))
 		return r.Host.AwaitCommit(ctx, target.head.Commit, target.names())
 	}
 	return err

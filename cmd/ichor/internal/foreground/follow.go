@@ -21,12 +21,16 @@ func (c Console) Follow(ctx context.Context, look runop.Look, cluster, name, dig
 	defer giveUp(nil)
 	start := c.Clock.Now()
 	last := reconcile.ClusterStatus{Name: cluster}
+	var absence AgentAbsence
+	warn := func(text string) { fmt.Fprintln(c.Err, printable.Text(text)) }
 	watch := func(ctx context.Context) (*reconcile.ClusterStatus, error) {
 		status, err := look(ctx)
 		if err == nil {
 			last = *status
 			if gone := unattended(status, digest, c.Clock.Since(start)); gone != nil {
 				giveUp(gone)
+			} else if text := absence.Notice(status); text != "" {
+				warn(text)
 			}
 		}
 		return status, err
@@ -39,6 +43,7 @@ func (c Console) Follow(ctx context.Context, look runop.Look, cluster, name, dig
 		var display *progress.Display
 		display, stop = c.StartDisplay(c.Out)
 		d := progress.NewClusterDisplay(display, c.Clock, progress.Tracker{Only: []string{digest}})
+		warn = d.Fail
 		follower.Look, follower.Say = following(d, watch, cluster, digest)
 	}
 	op, err := follower.Follow(waiting, digest)
@@ -138,4 +143,22 @@ func AgentGone(c *reconcile.ClusterStatus, waited time.Duration) error {
 	}
 	return &WaitError{Err: fmt.Errorf("%w for %s; the last one was seen at %s", ErrAgentGone, c.Name, f.ConfirmedAt),
 		Hint: "start the agent, or run 'ichor apply' in its place"}
+}
+
+// AgentAbsence tells a waiting user that the agent has stopped. The zero value is ready to use.
+type AgentAbsence struct{ told map[string]bool }
+
+// Notice returns a message once each time that a cluster's agent stops, and otherwise "".
+func (a *AgentAbsence) Notice(c *reconcile.ClusterStatus) string {
+	f := c.Freshness
+	absent := f != nil && f.AgentStopped && c.Reason != "NoCluster"
+	if a.told == nil {
+		a.told = map[string]bool{}
+	}
+	told := a.told[c.Name]
+	a.told[c.Name] = absent
+	if !absent || told {
+		return ""
+	}
+	return fmt.Sprintf("no agent is running for %s; this command waits for one to start", c.Name)
 }

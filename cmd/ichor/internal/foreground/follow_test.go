@@ -28,3 +28,15 @@ func TestFollow_PrintsEachReadErrorAtOnce(t *testing.T) {
 	display.Close()
 	require.Equal(t, 2, strings.Count(out.String(), "status 401"), out.String())
 }
+
+func TestAgentAbsence_NoticeOncePerStop(t *testing.T) {
+	var absence AgentAbsence
+	notice := func(stopped bool) string {
+		return absence.Notice(&reconcile.ClusterStatus{Name: "prod", Freshness: &reconcile.Freshness{AgentStopped: stopped}})
+	}
+	require.Empty(t, notice(false))
+	require.Contains(t, notice(true), "no agent is running for prod")
+	require.Empty(t, notice(true))
+	require.Empty(t, notice(false))
+	require.NotEmpty(t, notice(true))
+}

@@ -1,0 +1,48 @@
+package submit
+
+import (
+	"context"
+	"slices"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// reportedKey names the empty object which records that a signer has seen a refusal. It is in the
+// inbox, because a signer may write nowhere else. A later refusal for another reason has another key.
+func reportedKey(cluster string, op reconcile.OperationStatus) string {
+	return cluster + "/inbox/" + op.Digest + "." + op.FailureReason + ".reported"
+}
+
+func isRefused(op reconcile.OperationStatus) bool {
+	return op.Phase == string(statefile.OperationRefused)
+}
+
+// RecordReported records that the signer knows of an operation's refusal. It ignores other operations.
+func RecordReported(ctx context.Context, store statefile.Store, c *reconcile.ClusterStatus, digest string) error {
+	for _, op := range c.Operations {
+		if op.Digest == digest && isRefused(op) && !op.Reported {
+			_, err := store.Put(ctx, reportedKey(c.Name, op), []byte{}, statefile.IfAbsent())
+			return err
+		}
+	}
+	return nil
+}
+
+// MarkReported sets Reported on the refusals that their signers know of.
+func MarkReported(ctx context.Context, status *reconcile.Status, store statefile.Store) {
+	for _, c := range status.Clusters {
+		if !slices.ContainsFunc(c.Operations, isRefused) {
+			continue
+		}
+		keys := map[string]bool{}
+		// If the inbox cannot be listed, the refusals stay visible.
+		_ = store.List(ctx, c.Name+"/inbox/", "", func(info statefile.ObjectInfo) error {
+			keys[info.Key] = true
+			return nil
+		})
+		for n, op := range c.Operations {
+			c.Operations[n].Reported = isRefused(op) && keys[reportedKey(c.Name, op)]
+		}
+	}
+}
