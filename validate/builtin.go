@@ -125,6 +125,7 @@ var rulesInWords = []struct{ name, text string }{
 		"# They show how many recipients there are, and which SSH keys. Finding a replaced age key needs a base.\n"},
 	{RuleGate, "# The expression of each health gate compiles, returns a bool and is within the cost limit.\n# This " +
 		"is not a CEL rule: it compiles spec.rollout.gates.\n"},
+	{RuleWorkloadAccept, "# A new spec.rollout.workloads.accept names a commit.\n# This is not a CEL rule: it needs a base and the whole history.\n"},
 	{ruleWorkloadIgnore, "# Each entry of spec.rollout.workloads.ignore has a form that can match: one name or pattern, without a kind or a final slash.\n" +
 		"# Whether the workload exists is not checked.\n"},
 	{ruleInitialManifests, "# Each file in spec.initialManifests holds Kubernetes objects, none twice, and no secret in plaintext.\n" +

@@ -102,7 +102,7 @@ func ruleSeverities(engine *Engine) map[string]map[Severity]bool {
 	add(Warning, both...)
 	add(Error, withoutCEL()...)
 	add(Warning, ruleImpossible, ruleTalosWarning, ruleEndpointPort, ruleFirewall, rulePinnedImage, ruleIssuer, ruleContractChange, ruleIdleDeletion, ruleInstaller, ruleWorkloadIgnore)
-	add(Warning, ruleSingleEndpoint, ruleAddressFamily, ruleNetworkSize, ruleRecipients)
+	add(Warning, ruleSingleEndpoint, ruleAddressFamily, ruleNetworkSize, ruleRecipients, RuleWorkloadAccept)
 	return severities
 }
 

@@ -64,6 +64,10 @@ func Propose(fork, base, branch *schema.Fleet, problems []schema.Problem) Propos
 		return &part{schema.KindPolicy, key{name: o.Metadata.Name}, &o.Source}
 	})
 	p.Findings = m.findings
+	// A conflict in a test refuses nothing, because tests are not part of the desired state.
+	merged.PolicyTests = mergeObjects(m, fork.PolicyTests, base.PolicyTests, branch.PolicyTests, func(o *schema.PolicyTest) *part {
+		return &part{schema.KindPolicyTest, key{name: o.Metadata.Name}, &o.Source}
+	})
 	return p
 }
 

@@ -14,6 +14,9 @@ import (
 // ruleWorkloadIgnore only warns, because an entry without effect makes no rollout less safe.
 const ruleWorkloadIgnore = "workload-ignore"
 
+// RuleWorkloadAccept warns of a hash that names no commit. It needs a checkout, so the engine does not check it.
+const RuleWorkloadAccept = "workload-accept"
+
 // ignoreSlips rewrite the forms that no checked name has. Other entries with several slashes can be sysctls.
 var ignoreSlips = []struct {
 	form       *regexp.Regexp

@@ -61,6 +61,7 @@ func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
 		if seen.Config.Active != a.Digest {
 			return ""
 		}
+		return "keep the running config, also after a reboot"
 	case core.ActStage:
 		if !converge.Unstages(*a) {
 			return "stage the config"
@@ -83,7 +84,7 @@ func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
 		return briefImages(*a)
 	default:
 	}
-	return sentence
+	return strings.TrimPrefix(sentence, s.Machine+" ") // The line starts with the machine's name.
 }
 
 func briefImages(a reconcile.Action) string {

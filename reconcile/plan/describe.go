@@ -266,7 +266,7 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	case reconcile.ActConfirm:
 		sentence = fmt.Sprintf("%s confirms the new config", s.Machine)
 		if in.Seen[s.Machine].Config.Active == s.Action.Digest {
-			sentence = fmt.Sprintf("%s stores the config that it runs, in place of the one for its next boot", s.Machine)
+			sentence = fmt.Sprintf("%s keeps the config that it already runs, also after a reboot", s.Machine)
 		}
 	case reconcile.ActStage:
 		sentence = fmt.Sprintf("%s stages the new config (changing %s needs a reboot)", s.Machine,
@@ -391,7 +391,7 @@ func (c *clusterPlan) overCap() {
 func (c *clusterPlan) changes() bool {
 	n := c.out.Counts
 	return len(c.out.Steps) > 0 || n.FirstConfig+n.Live+n.Reboot+n.Waiting+n.Unknown+n.Unmanaged > 0 || len(c.out.Backups) > 0 ||
-		len(c.out.Operations) > 0 || c.out.TakesControl || len(c.out.Disruptions) > 0
+		len(c.out.Operations) > 0 || c.out.TakesControl || len(c.out.Disruptions) > 0 || countOwnEffects(c.out.Edits) > 0
 }
 
 func joined(separator string, parts ...string) string {

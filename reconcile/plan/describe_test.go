@@ -15,7 +15,7 @@ func TestStep_RevertOfStagedChangeIsNotANewConfig(t *testing.T) {
 	confirm := reconcile.Step{Machine: "w-1", Action: &core.Action{Kind: core.ActConfirm, Digest: "wanted"}}
 	for active, want := range map[string]string{
 		"old":    "w-1 confirms the new config",
-		"wanted": "w-1 stores the config that it runs, in place of the one for its next boot",
+		"wanted": "w-1 keeps the config that it already runs, also after a reboot",
 	} {
 		in := reconcile.Input{Seen: map[string]core.Seen{"w-1": {Config: core.ConfigView{Active: active}}}}
 		require.Equal(t, want, c.step(confirm, in).Sentence)

@@ -32,6 +32,13 @@ func (r *Report) WriteMarkdown(w io.Writer) error {
 		}
 	}
 	m.add(escape(r.Summary) + "\n")
+	warnings := warningLines(r.Warnings)
+	for _, c := range r.Clusters {
+		warnings = append(warnings, warningLines(c.Warnings)...)
+	}
+	for _, line := range warnings {
+		m.add("\n**Warning:** " + escape(line) + "\n")
+	}
 	if r.Base != "" {
 		m.add(fmt.Sprintf("\nCompared with `%.12s`.\n", r.Base))
 	}
@@ -41,6 +48,7 @@ func (r *Report) WriteMarkdown(w io.Writer) error {
 		}
 		m.add(fmt.Sprintf("- **%s** %s %s\n", f.Severity, code(f.Rule), escape(printable.Text(f.String()))))
 	}
+	m.edits(r.Edits)
 	for _, note := range r.Notes {
 		m.add("\n> " + escape(note) + "\n")
 	}
@@ -63,13 +71,14 @@ func (r *Report) WriteMarkdown(w io.Writer) error {
 }
 
 func (c *Cluster) writeMarkdown(m *markdown, r *Report) {
-	m.add(fmt.Sprintf("\n#### cluster %s\n\n%s\n", code(c.Name), escape(c.headline())))
+	m.add(fmt.Sprintf("\n#### cluster %s\n\n%s\n", code(c.Name), escape(c.headline(r))))
 	if len(c.Refused) > 0 {
 		m.add("\n")
 	}
 	for _, refused := range c.refusals(r) {
 		m.add("- refused: " + escape(refused) + "\n")
 	}
+	m.edits(c.Edits)
 	for _, g := range c.settingGroups() {
 		m.add("\nSettings of " + escape(list(g.machines)) + ":\n\n")
 		for _, line := range g.parts {

@@ -109,6 +109,7 @@ func Of(ctx context.Context, change Change, options Options) (*Report, error) {
 		}
 		p.report.Clusters = append(p.report.Clusters, cluster)
 	}
+	p.compareShared()
 	p.conclude()
 	return p.report, nil
 }
@@ -182,6 +183,7 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 		}
 	}
 	c.documents()
+	c.compareDocuments()
 	if c.out.Change == "same" && c.changes() {
 		c.out.Change = "changed"
 	}

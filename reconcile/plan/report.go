@@ -21,6 +21,34 @@ type Report struct {
 	Notes    []string           `json:"notes"`
 	Findings []validate.Finding `json:"findings"`
 	Clusters []Cluster          `json:"clusters"`
+	// Edits and Warnings are those of the documents that belong to no cluster, such as policies.
+	Edits    []Edit    `json:"edits,omitempty"`
+	Warnings []Warning `json:"warnings,omitempty"`
+}
+
+// Edit is a document, field or file that differs from the base.
+type Edit struct {
+	// Kind and Name identify the document.
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Field is the path of a field, or of a file that the document uses. It is empty if the whole
+	// document is added or removed.
+	Field string `json:"field"`
+	// Change is added, changed or removed.
+	Change   string `json:"change"`
+	Sentence string `json:"sentence"`
+
+	// configSource is set for a patch or schematic, and sameContent for a file that is only encrypted again.
+	configSource, sameContent bool
+	// described is set if another part of the plan has the edit's effect.
+	described bool
+}
+
+// Warning says what follows from a safeguard that a change to a document lifts.
+type Warning struct {
+	Kind     string `json:"kind"`
+	Name     string `json:"name"`
+	Sentence string `json:"sentence"`
 }
 
 // Cluster is what would happen to one cluster.
@@ -45,6 +73,10 @@ type Cluster struct {
 	Operations []Operation `json:"operations"`
 	Gates      []Gate      `json:"gates,omitempty"`
 	Notes      []string    `json:"notes"`
+	// Edits lists how the cluster's documents and files differ from the base, and Warnings the
+	// safeguards that this lifts.
+	Edits    []Edit    `json:"edits,omitempty"`
+	Warnings []Warning `json:"warnings,omitempty"`
 	// EstimatedSeconds is how long the steps usually take if nothing has to wait. It is 0 if there are
 	// none, or if an operation runs.
 	EstimatedSeconds int `json:"estimatedSeconds,omitempty"`

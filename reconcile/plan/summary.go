@@ -13,7 +13,8 @@ import (
 func (p *planner) conclude() {
 	r := p.report
 	total := Counts{}
-	documents := 0
+	documents, edits, warnings := 0, countOwnEffects(r.Edits), len(warningLines(r.Warnings))
+	r.Changes = edits > 0
 	for n := range r.Clusters {
 		c := &r.Clusters[n]
 		if c.Change != "same" {
@@ -24,6 +25,8 @@ func (p *planner) conclude() {
 		}
 		total = total.plus(c.Counts)
 		documents += len(c.Backups) + len(c.Operations)
+		edits += countOwnEffects(c.Edits)
+		warnings += len(warningLines(c.Warnings))
 	}
 	errorCount := 0
 	for n := range r.Findings {
@@ -40,7 +43,7 @@ func (p *planner) conclude() {
 		r.Notes = append(r.Notes, "there is no base, so this plan assumes new clusters with all machines in maintenance mode; "+
 			"use --base REVISION to plan a change to running clusters, or --live to compare with the machines")
 	}
-	r.Summary = total.sentence(documents)
+	r.Summary = total.summary(documents, edits, warnings)
 	if slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.TakesControl }) {
 		r.Summary = "observe mode ends; " + r.Summary
 	}
@@ -52,6 +55,19 @@ func (p *planner) conclude() {
 func (c Counts) plus(o Counts) Counts {
 	return Counts{c.FirstConfig + o.FirstConfig, c.Live + o.Live, c.Reboot + o.Reboot, c.Waiting + o.Waiting, c.Unknown + o.Unknown,
 		c.Unmanaged + o.Unmanaged, c.Nothing + o.Nothing, c.Upgrade + o.Upgrade, c.Never + o.Never, c.Upgraded + o.Upgraded, c.Operated + o.Operated}
+}
+
+// summary is sentence with the edits and warnings. If only edits have an effect, it does not call the
+// machines unchanged, because an edit can release an earlier commit.
+func (c Counts) summary(documents, edits, warnings int) string {
+	text := c.sentence(documents)
+	if edits > 0 && c == (Counts{Nothing: c.Nothing}) {
+		text = plural.Count(edits, "change") + " outside the machine configs"
+	}
+	if warnings > 0 {
+		text = plural.Of(warnings, "safeguard is", "safeguards are") + " lifted; " + text
+	}
+	return text
 }
 
 // sentence says the counts in words: "2 machines change without a reboot, 1 needs a reboot, 3 stay as they are".

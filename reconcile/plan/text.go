@@ -27,7 +27,7 @@ func (r *Report) write(w io.Writer, brief bool) error {
 			fmt.Fprintln(&b, line)
 		}
 	}
-	if !brief || len(r.Clusters) != 1 || len(r.Findings)+len(r.Notes) > 0 || !strings.HasPrefix(r.Summary, r.Clusters[0].headline()) {
+	if !brief || len(r.Clusters) != 1 || len(r.Findings)+len(r.Notes)+len(r.Edits) > 0 || !strings.HasPrefix(r.Summary, r.Clusters[0].headline(r)) {
 		fmt.Fprintf(&b, "%s\n", r.Summary)
 	}
 	caused := slices.DeleteFunc(slices.Clone(r.Findings), validate.Finding.Inherited)
@@ -37,6 +37,7 @@ func (r *Report) write(w io.Writer, brief bool) error {
 	if inherited := len(r.Findings) - len(caused); inherited > 0 {
 		fmt.Fprintf(&b, "  not shown: %s that the base has too; 'ichor validate --strict' lists them\n", plural.Count(inherited, "warning"))
 	}
+	writeEdits(&b, r.Warnings, r.Edits, brief)
 	for _, note := range r.Notes {
 		fmt.Fprintf(&b, "  note: %s\n", note)
 	}
@@ -53,14 +54,18 @@ func (c *Cluster) writeText(b *strings.Builder, r *Report, brief bool) {
 	if b.Len() > 0 {
 		b.WriteString("\n")
 	}
-	fmt.Fprintf(b, "cluster %s: %s\n", c.Name, c.headline())
-	steps, lines, diffs := c.stepLines(), c.lines(), c.diffs()
+	fmt.Fprintf(b, "cluster %s: %s\n", c.Name, c.headline(r))
+	var steps, lines []string
+	var diffs []configDiff
 	if brief {
-		steps, lines, diffs = c.briefSteps(), c.briefLines(), nil
+		steps, lines = c.briefSteps(), c.briefLines()
+	} else {
+		steps, lines, diffs = c.stepLines(), c.lines(), c.diffs()
 	}
 	for _, refused := range c.refusals(r) {
 		fmt.Fprintf(b, "  refused: %s\n", refused)
 	}
+	writeEdits(b, c.Warnings, c.Edits, brief)
 	for _, g := range c.settingGroups() {
 		fmt.Fprintf(b, "  settings of %s:\n    %s\n", list(g.machines), strings.Join(g.parts, "\n    "))
 	}
@@ -103,16 +108,18 @@ func (c *Cluster) refusals(r *Report) []string {
 }
 
 // headline says how a cluster is changed.
-func (c *Cluster) headline() string {
+func (c *Cluster) headline(r *Report) string {
 	switch {
 	case len(c.Refused) > 0:
 		return c.Message
 	case c.Change == "removed":
 		return c.Message
+	case c.Change == "same" && len(r.Edits) > 0:
+		return "its machines and documents are unchanged"
 	case c.Change == "same":
 		return "nothing would change"
 	}
-	text := c.Counts.sentence(0)
+	text := c.Counts.summary(0, countOwnEffects(c.Edits), len(warningLines(c.Warnings)))
 	if c.Change == "new" {
 		text = "new cluster; " + text
 	}
@@ -189,7 +196,9 @@ func (c *Cluster) otherLines(routine bool) (lines []string) {
 		add("etcd will have %s: %s", plural.Count(len(c.Etcd.Members), "member"), list(c.Etcd.Members))
 	}
 	for _, d := range c.Backups {
-		add("backup %s is %s: %s", d.Name, d.Change, d.Sentence)
+		if routine || d.Change == "new" { // The edits have the others.
+			add("backup %s is %s: %s", d.Name, d.Change, d.Sentence)
+		}
 	}
 	for _, o := range c.Operations {
 		add("%s", c.operationLine(o))

@@ -82,5 +82,6 @@ func load(path string, saved []string, base func(*Repository) (*Base, error), op
 		return nil, failure.New(err, "check the repository with 'git status'")
 	}
 	c.Proposal.Findings = append(c.Proposal.Findings, hidden...)
+	c.Proposal.Findings = append(c.Proposal.Findings, c.unknownAccepts()...)
 	return c, nil
 }
