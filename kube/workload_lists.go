@@ -123,6 +123,9 @@ func (r *workloadReader) addOwnedPod(ctx context.Context, object *corev1.Pod) {
 		r.view.ReadySince[pod.Owner] = append(r.view.ReadySince[pod.Owner], readySince(object))
 		r.view.ReadyOn[pod.Owner] = append(r.view.ReadyOn[pod.Owner], pod.Node)
 	}
+	if r.queried[pod.Owner] && pod.Ended {
+		owner.AddEnded(pod)
+	}
 	if r.queried[pod.Owner] && pod.Rejected {
 		owner.AddRejected(pod)
 	}

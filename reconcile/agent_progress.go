@@ -37,6 +37,7 @@ func (w *worker) noteObserved(in *core.Input) {
 	w.promotion.observed = w.promotion.began
 	details := status.DetailsOf(in, w.decided.Waits)
 	w.sizes.Smooth(details.Etcd, in.Now)
+	details.Workloads = status.FailingWorkloads(in, w.decided.Next.Trial, w.agent.scrubber.Text)
 	details.Revision = w.unstored.details()
 	details.Snapshots, details.Reasons = w.keeper.Labels(), w.reasons.Update(in, w.agent.scrubber.Text)
 	w.mu.Lock()
@@ -57,6 +58,7 @@ func (w *worker) progress() statefile.Progress {
 	defer w.mu.Unlock()
 	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, Suspect: w.toRevert, ForgeProblem: forge, Starts: w.starts, Stop: w.stop}
 	p.HeldChanges = w.heldChanges
+	p.Changed = w.changed
 	p.Current = !w.agent.single && w.failure == "" && w.agent.clock.Since(w.observedAt) <= passOverdue
 	if !p.Current {
 		p.ObservedAt, p.Once, p.Problem = w.observedAt.UTC(), w.agent.single && !w.observedAt.IsZero(), w.failure

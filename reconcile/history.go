@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/teamfile"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/internal/announce"
 	"ichor.maesh.dev/reconcile/internal/core"
@@ -22,7 +23,7 @@ func (a *Agent) describeBranch(head *gitsource.Revision) {
 	if head == nil {
 		return
 	}
-	branch := &statefile.Branch{Checkout: a.config.WatchesCheckout}
+	branch := &statefile.Branch{Checkout: a.config.WatchesCheckout, Protected: teamfile.ProtectsBranch(head.Tree)}
 	if named, is := a.source.(interface{ Branch() string }); is {
 		branch.Name = named.Branch()
 	}
@@ -116,7 +117,9 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	if w.observed {
 		applied = status.Applied{Files: fmt.Sprintf("%.8x", w.good.Declared(w.name)), Versions: describeVersions(w.good.Cluster(w.name))}
 		w.traceHolds(state, next.Entries)
-		applied.Held = w.filesOfHeld(state)
+		applied.Held = w.heldCommits(state)
+		applied.Workloads = w.good.Cluster(w.name).Object.Spec.Rollout.Workloads
+		status.AddWorkloads(&c, w.details)
 		next.Reverts = status.AdvanceReverts(next.Reverts, &c, now)
 		status.AddSchedules(&c, w.good.Cluster(w.name).Backups)
 	}
@@ -128,6 +131,7 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	c.Suspect = w.suspectCommit(next.Entries)
 	c.HeldChanges = w.changesOfHeld()
 	c.Assess()
+	changed := w.changedSettings(&c)
 	if w.agent.config.Notify != nil {
 		var messages []Notification
 		next.Notices, messages = announce.Cluster(next.Notices, announce.Observation{Status: &c, State: state, Current: w.observed, Now: now})
@@ -141,5 +145,6 @@ func (w *worker) advanceHistory(state *statefile.State) {
 	w.last.History, w.last.Reverts, w.lastSuccess = w.history.Entries, w.history.Reverts, lastSuccess
 	w.toRevert = c.Suspect
 	w.heldChanges = c.HeldChanges
+	w.changed = changed
 	w.starts = status.AdvanceStarts(w.starts, &c, now)
 }

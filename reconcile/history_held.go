@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 )
@@ -92,14 +93,14 @@ func filesBefore(history []statefile.HistoryEntry, held string) (previous, good 
 	return previous, good
 }
 
-// filesOfHeld returns the digests of the files at the commits that the status shows as held.
-func (w *worker) filesOfHeld(state *statefile.State) (files []string) {
+// heldCommits returns the commits that the status shows as held, if their files are known.
+func (w *worker) heldCommits(state *statefile.State) (held []status.HeldCommit) {
 	for _, commit := range trial.HeldCommits(state) {
 		if digest := w.origins[commit].files; digest != "" {
-			files = append(files, digest)
+			held = append(held, status.HeldCommit{Hash: commit, Files: digest})
 		}
 	}
-	return files
+	return held
 }
 
 // changesOfHeld returns what the agent publishes about the origins, or nil if there are none.

@@ -72,7 +72,9 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	ops.ReportReturn(&in, observed)
 	status.DropEndedStalls(observed, plan.Waits)
 	redactMessages(observed, agent.scrubber)
-	return observed, status.DetailsOf(&in, plan.Waits), nil
+	details := status.DetailsOf(&in, plan.Waits)
+	details.Workloads = status.FailingWorkloads(&in, observed.Trial, w.agent.scrubber.Text)
+	return observed, details, nil
 }
 
 // mayFinishChange reports whether a machine's health could complete its change. A rollback has ended that change.

@@ -65,6 +65,8 @@ type worker struct {
 	suspect     suspect
 	// origins caches what brought the change of each commit that the workloads hold.
 	origins map[string]origin
+	// described caches the result of changedSettings.
+	described *statefile.ChangedSettings
 	// earlier is why the bundle was opened from an older commit that the cluster may never have had.
 	// No state is created from such a bundle.
 	earlier string
@@ -159,8 +161,10 @@ type worker struct {
 	lastSuccess *statefile.Commit
 	toRevert    string
 	heldChanges *statefile.HeldChanges
-	starts      *statefile.Starts
-	stop        *contract.Stop
+	// changed has the settings of the suspected commits, or is nil.
+	changed *statefile.ChangedSettings
+	starts  *statefile.Starts
+	stop    *contract.Stop
 	// historyErr is why the journal could not be read or written after the last pass.
 	historyErr error
 	// observedAt is the time of the last stored observation, and failure why a later pass stored none.

@@ -22,6 +22,30 @@ type Details struct {
 	Reasons map[string]string `json:"reasons,omitempty"`
 	// Deadlines are those of the steps under way.
 	Deadlines []Deadline `json:"deadlines,omitempty"`
+	// Workloads are the first few that are worse than before a change.
+	Workloads []FailingWorkload `json:"workloads,omitempty"`
+}
+
+// FailingWorkload is something that worked before a change, and does not now.
+type FailingWorkload struct {
+	// Kind and Name are those of its [Finding].
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Ready and Desired count its pods. Both are zero if they are not known, or if it has none.
+	Ready   int `json:"ready"`
+	Desired int `json:"desired"`
+	// Machines are those on which it fails. A pod without a Node adds none.
+	Machines []string `json:"machines,omitempty"`
+	// Pods are the first few of those that fail.
+	Pods []FailingPod `json:"pods,omitempty"`
+}
+
+// FailingPod is a pod of a FailingWorkload.
+type FailingPod struct {
+	Name string `json:"name"`
+	// Machine is empty if the pod has no Node. It is the Node's name if that is not in Git.
+	Machine string `json:"machine,omitempty"`
+	Cause   string `json:"cause,omitempty"`
 }
 
 // Deadline is when a step ends or times out, by the agent's clock.

@@ -32,6 +32,8 @@ type Progress struct {
 	Suspect string `json:"suspect,omitempty"`
 	// HeldChanges is nil unless the workloads hold a commit, or several have changed the files since the last success.
 	HeldChanges *HeldChanges `json:"heldChanges,omitempty"`
+	// Changed is nil unless a commit is held or has failed, and its settings are known.
+	Changed *ChangedSettings `json:"changed,omitempty"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"forgeProblem,omitempty"`
 	// Starts is nil unless the cluster has a problem whose start the state does not record.
@@ -43,6 +45,16 @@ type Progress struct {
 // HeldChanges maps a held commit to the commits that have changed machines between its last success
 // and that one, the newest first. It maps an applied commit that is not held to its suspects.
 type HeldChanges map[string][]string
+
+// ChangedSettings is what the commits that are suspected of a failure have changed for one machine.
+type ChangedSettings struct {
+	// Commits has the newest first.
+	Commits []string `json:"commits"`
+	Machine string   `json:"machine"`
+	// Settings has a line for each of the first few, without secrets. More counts the others.
+	Settings []string `json:"settings"`
+	More     int      `json:"more,omitempty"`
+}
 
 // Runner is the kind of process that holds, or last held, a lease.
 type Runner string

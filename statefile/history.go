@@ -22,6 +22,8 @@ type Branch struct {
 	Name string `json:"name,omitempty"`
 	// Checkout is set if the agent reads a working copy, so that a commit needs no push.
 	Checkout bool `json:"checkout,omitempty"`
+	// Protected is set if the repository's team settings say that the branch refuses pushes.
+	Protected bool `json:"protected,omitempty"`
 	// Commits are the head and its nearest first-parent ancestors, newest first.
 	Commits []Commit `json:"commits"`
 }
@@ -61,6 +63,32 @@ type HistoryEntry struct {
 	// [Journal.Reverts].
 	Machines string `json:"machines,omitempty"`
 	Fields   string `json:"fields,omitempty"`
+	// Hold is nil unless the workloads have held the commit. Copies of an entry share it, so it is never modified.
+	Hold *Hold `json:"hold,omitempty"`
+}
+
+// Hold is the record of a commit that was held because workloads were worse.
+type Hold struct {
+	// Commit is the hash that the status showed. It has the same files as the entry's commit.
+	Commit string `json:"commit"`
+	// Cause is what was worse when the hold was first shown.
+	Cause     string    `json:"cause"`
+	StartedAt time.Time `json:"startedAt"`
+	EndedAt   time.Time `json:"endedAt,omitzero"`
+	// Accepted is set if the hold ended because a user accepted the loss.
+	Accepted bool `json:"accepted,omitempty"`
+}
+
+// String says how long the commit was held, how that ended, and why it began.
+func (h Hold) String() string {
+	lasted := h.EndedAt.Sub(h.StartedAt).Round(time.Second)
+	switch {
+	case h.EndedAt.IsZero():
+		return fmt.Sprintf("held since %s: %s", h.StartedAt.UTC().Format(time.RFC3339), h.Cause)
+	case h.Accepted:
+		return fmt.Sprintf("held for %s, until the loss was accepted: %s", lasted, h.Cause)
+	}
+	return fmt.Sprintf("held for %s, and the loss was not accepted: %s", lasted, h.Cause)
 }
 
 // Journal is what an agent remembers about a cluster for people. No decision depends on it.

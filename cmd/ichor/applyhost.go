@@ -65,6 +65,7 @@ func (h applyHost) AwaitCommit(ctx context.Context, commit string, clusters []st
 	f := h.flags
 	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, paths: h.app.paths, commit: commit, wait: cmp.Or(f.timeout, noLimit),
 		head: h.app.headOptions(f.fleet)}
+	follow.protectedBranch = h.app.branchIsProtected
 	err := h.app.waitForStatus(ctx, follow, clusters)
 	if errors.Is(err, foreground.ErrAgentGone) {
 		return &foreground.WaitError{Err: err, Hint: asExit(err).hint}

@@ -10,7 +10,6 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/remedy"
 )
 
 // How a command ends. A script can tell "the answer is no" from "there is no answer".
@@ -87,7 +86,7 @@ func (a *app) fail(err error) int {
 	}
 	message := diag.Of(err)
 	fmt.Fprintf(a.err, "ichor: %s\n", a.clean(message.Cause()))
-	a.printer(a.err, "  ").Remedies(remedy.Renderer{}.Complete(message.Remedies()))
+	a.printer(a.err, "  ").Remedies(a.renderer().Complete(message.Remedies()))
 	if exit.hint != "" {
 		fmt.Fprintf(a.err, "  → %s\n", a.clean(exit.hint))
 	}

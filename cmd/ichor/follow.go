@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/foreground"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/statefile"
 )
@@ -28,9 +29,10 @@ func (r *runOpRun) look() runop.Look {
 	if r.f.follow.agent != "" {
 		return r.f.follow.askAgent(cluster.Name())
 	}
-	return foreground.LookInState(r.store, cluster.Name(), func(string) (*statefile.Sealer, error) {
+	reader := reconcile.StatusReader{Store: r.store, ProtectedBranch: r.branchIsProtected, Sealer: func(string) (*statefile.Sealer, error) {
 		return access.FleetSealer(r.workspace.Fleet, cluster.Object, r.f.state.identities)
-	}, r.scrubber.Error)
+	}}
+	return foreground.LookInState(reader, cluster.Name(), r.scrubber.Error)
 }
 
 func (f *followFlags) askAgent(cluster string) runop.Look {

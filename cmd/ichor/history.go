@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
 )
 
 // historyRow is one line of 'ichor history'.
@@ -30,6 +31,8 @@ type historyRow struct {
 	Message    string    `json:"message,omitempty"`
 	StartedAt  time.Time `json:"startedAt"`
 	FinishedAt time.Time `json:"finishedAt,omitzero"`
+	// Hold is nil unless the workloads have held the commit.
+	Hold *statefile.Hold `json:"hold,omitempty"`
 }
 
 func (a *app) historyCommand() *cobra.Command {
@@ -69,7 +72,7 @@ func historyRows(status *reconcile.Status) []historyRow {
 	parse := func(text string) time.Time { at, _ := time.Parse(time.RFC3339, text); return at }
 	for _, c := range status.Clusters {
 		for _, e := range c.History {
-			row := historyRow{c.Name, "commit", e.Hash, e.Subject, e.Author, string(e.Result), e.Reason, e.Message, e.StartedAt.Truncate(time.Second), e.FinishedAt.Truncate(time.Second)}
+			row := historyRow{c.Name, "commit", e.Hash, e.Subject, e.Author, string(e.Result), e.Reason, e.Message, e.StartedAt.Truncate(time.Second), e.FinishedAt.Truncate(time.Second), e.Hold}
 			if e.Upgrade != "" {
 				row.Type, row.Summary = "upgrade", e.Upgrade
 			}
@@ -82,7 +85,7 @@ func historyRows(status *reconcile.Status) []historyRow {
 		for _, op := range c.Operations {
 			summary := strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " ")
 			signer, _, _ := strings.Cut(op.Signer, " (")
-			rows = append(rows, historyRow{c.Name, "operation", op.Name, summary, signer, op.Phase, "", op.Message, parse(cmp.Or(op.StartedAt, op.FirstSeen)), parse(op.FinishedAt)})
+			rows = append(rows, historyRow{c.Name, "operation", op.Name, summary, signer, op.Phase, "", op.Message, parse(cmp.Or(op.StartedAt, op.FirstSeen)), parse(op.FinishedAt), nil})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b historyRow) int { return a.StartedAt.Compare(b.StartedAt) })
@@ -103,6 +106,8 @@ func (a *app) printHistory(rows []historyRow) error {
 		}
 		if row.Reason != "" {
 			outcome += " (" + row.Reason + ")"
+		} else if row.Hold != nil {
+			outcome += " (held)"
 		}
 		if !row.FinishedAt.IsZero() {
 			duration = row.FinishedAt.Sub(row.StartedAt).String()
@@ -110,5 +115,26 @@ func (a *app) printHistory(rows []historyRow) error {
 		cells := []string{row.StartedAt.UTC().Format(time.RFC3339), row.Cluster, row.Type, name, outcome, duration, cmp.Or(row.Author, "-"), row.Summary}
 		fmt.Fprintln(table, strings.Join(xslices.Map(cells, a.clean), "\t"))
 	}
-	return table.Flush()
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	a.printHistoryNotes(rows)
+	return nil
+}
+
+// printHistoryNotes prints the holds, and what each success has accepted or left in doubt.
+func (a *app) printHistoryNotes(rows []historyRow) {
+	gap := "\n"
+	note := func(row historyRow, text string) {
+		fmt.Fprintf(a.out, "%s%s: %s\n", gap, shortCommit(row.Name), a.clean(text))
+		gap = ""
+	}
+	for _, row := range rows {
+		if row.Hold != nil {
+			note(row, row.Hold.String())
+		}
+		if row.Type == "commit" && row.Outcome == string(statefile.ResultSuccess) && row.Message != "" {
+			note(row, row.Message)
+		}
+	}
 }

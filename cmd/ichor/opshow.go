@@ -83,7 +83,7 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 	}
 	look := f.follow.askAgent(entry.Cluster)
 	if f.follow.agent == "" {
-		look = foreground.LookInState(l.store, entry.Cluster, l.sealer(&f.state), l.scrubber.Error)
+		look = foreground.LookInState(reconcile.StatusReader{Store: l.store, Sealer: l.sealer(&f.state), ProtectedBranch: a.branchIsProtected}, entry.Cluster, l.scrubber.Error)
 	}
 	fmt.Fprintln(a.out)
 	return a.console().Follow(ctx, look, entry.Cluster, entry.Name, entry.Digest)

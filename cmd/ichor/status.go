@@ -37,6 +37,8 @@ type statusFlags struct {
 	commit string
 	// history also reads each cluster's history.
 	history bool
+	// protectedBranch is set if the user has saved that the branch refuses pushes.
+	protectedBranch bool
 	// grace is that of the reader.
 	grace time.Duration
 	// head, if set, is the checkout to compare the clusters with.
@@ -76,6 +78,7 @@ a later commit supersedes it, the outcome of that one counts.`,
 				return usageError(errors.New("--commit cannot be used with --follow"), "use --commit with --wait 15m")
 			}
 			f.head = a.headOptions(f.fleet)
+			f.protectedBranch = a.branchIsProtected
 			if f.wait > 0 {
 				f.grace = reconcile.DefaultMaxAge
 			}
@@ -185,6 +188,7 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 		return nil, answerNo(errors.New("the state contains no cluster"), f.emptyStateHint())
 	}
 	reader := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
+	reader.ProtectedBranch = f.protectedBranch
 	reader.Checkout = localhead.Read(f.head).Compare
 	if f.observer != nil {
 		reader.Observe = f.observer(store, &f.state, f.fleet, scrubber)

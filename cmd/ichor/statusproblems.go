@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"ichor.maesh.dev/cmd/ichor/internal/explain"
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 )
@@ -32,11 +33,15 @@ func (a *app) printProblems(c reconcile.ClusterStatus) {
 
 // printer returns a printer of problems and their remedies.
 func (a *app) printer(out io.Writer, indent string) explain.Printer {
-	printer := explain.Printer{Out: out, Indent: indent, Amend: a.withTypedFlags}
+	return explain.Printer{Out: out, Indent: indent, Amend: a.withTypedFlags, Verbose: a.verbose}
+}
+
+// renderer completes the remedies of an error, which belong to no status.
+func (a *app) renderer() remedy.Renderer {
 	if a.branchIsProtected {
-		printer.ReviewBranch = a.reviewBranch()
+		return remedy.Renderer{ReviewBranch: a.reviewBranch()}
 	}
-	return printer
+	return remedy.Renderer{}
 }
 
 // reviewBranch returns a new name for a branch that advice pushes instead of a protected one.

@@ -112,7 +112,7 @@ func (a *app) printSummary(c reconcile.ClusterStatus) {
 		line("%s", describeCAs(c.CAs))
 	}
 	for _, b := range c.Backups {
-		if settledBackup(b) && !a.verbose {
+		if settledBackup(b) && !a.verbose && c.Sync.Held == nil { // A hold needs the whole screen.
 			line("backup %s: %s, the last at %s%s", b.Name, plural.Count(b.Available(), "snapshot"), b.LastSuccess, undrilledNote(b))
 		}
 	}
@@ -163,7 +163,7 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 		sync.Reason = "last reported as " + string(last)
 	}
 	fmt.Fprintf(a.out, "  sync: %s for commit %s\n", a.clean(describeResult(sync)), a.clean(describeCommit(c.Sync.Attempted)))
-	if held := c.Sync.Held; held != nil {
+	if held := c.Sync.Held; held != nil && held.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  held commit: %s\n", a.clean(describeCommit(*held)))
 	}
 	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
@@ -260,7 +260,7 @@ func (a *app) printOperationStatus(c reconcile.ClusterStatus, said map[string]bo
 			fmt.Fprintf(a.out, "  %s: %s\n", a.clean(op.Name), a.clean(op.Message))
 		}
 		if op.Phase == string(statefile.OperationRefused) {
-			a.printer(a.out, "    ").Remedies(reason.Refusal.Of(op.FailureReason).Remedies)
+			a.printer(a.out, "    ").Remedies(c.Renderer("").Complete(reason.Refusal.Of(op.FailureReason).Remedies))
 		}
 		if op.WayOut != "" {
 			fmt.Fprintf(a.out, "  %s: to finish it manually, stop the agent and run: %s\n", a.clean(op.Name), a.clean(op.WayOut))

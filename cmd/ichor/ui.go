@@ -97,6 +97,7 @@ func (a *app) runUI(ctx context.Context, f *uiFlags) error {
 		config.Head = a.headOptions(f.workspace.Repo)
 	}
 	config.CommitURL = forge.Config{Remote: remote}.CommitURL()
+	config.ProtectedBranch = a.branchIsProtected || f.branch != ""
 	config.Workspace.Clock = a.clock
 	config.Workspace.Author = gitsource.Author{Name: a.getenv("GIT_AUTHOR_NAME"), Email: a.getenv("GIT_AUTHOR_EMAIL")}
 	if f.viaState {

@@ -178,7 +178,7 @@ var conditions = []Info{
 	{"DefragmentFailed", Warning, NeedsOperator, "The last scheduled defragmentation stopped at this member", either{do("fix the cause in the message, then defragment the member")}, "repair.md#defragment"},
 	{"KubeletCertificateExpiring", Warning, NeedsOperator, "The kubelet has run for 330 days, and its self-signed certificate lasts a year", either{run("ichor node restart-service MACHINE kubelet --cluster CLUSTER")}, "machines.md#reboot-or-shut-down-a-machine"},
 	{"WorkloadsRegressed", Fault, NeedsOperator | FailsCommit | Degrades, "Workloads are worse than before the change", either{do("follow the message")}, "rollouts.md#end-a-hold"},
-	{"WorkloadsWorse", Warning, 0, "Workloads are worse, and the change is held", either{do("follow the message")}, "rollouts.md#end-a-hold"},
+	{"WorkloadsWorse", Warning, Degrades, "Workloads are worse, and the change is held", either{do("follow the message")}, "rollouts.md#end-a-hold"},
 	{"WorkloadLossAccepted", Notice, 0, "Workloads were worse when their hold was accepted", either{do("check that the loss is the one that you expected")}, "rollouts.md#accept-a-hold"},
 	{"FailingPodExcused", Notice, 0, "A pod began to fail during the last change, which the workload check did not count", either{do("check whether the change has caused that")}, "limits.md#what-the-workload-check-misses"},
 	{"FailingPodsVanished", Notice, 0, "Pods failed on the machine after its change, and were removed before they recovered", either{do("check that new pods of the workload work on the machine")}, "limits.md#what-the-workload-check-misses"},

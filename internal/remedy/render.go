@@ -32,6 +32,8 @@ type Renderer struct {
 	// Suspects are named instead, if only a person can tell which of them to revert.
 	Suspects []string
 	Runner   Runner
+	// ReviewBranch, if set, is the branch to push, because the watched one is protected.
+	ReviewBranch string
 }
 
 // Complete returns remedies whose commands work as printed, with every step up to the cluster's change.
@@ -47,6 +49,9 @@ func (c Renderer) Complete(remedies []Remedy) (complete []Remedy) {
 			steps = append(steps, c.delivery(step).Steps...)
 		}
 		r.Steps = steps
+		if c.ReviewBranch != "" {
+			r = r.throughReview(c.ReviewBranch)
+		}
 		complete = append(complete, r)
 	}
 	return Merge(complete)

@@ -2,9 +2,9 @@ package remedy
 
 import "slices"
 
-// ThroughReview returns a remedy for a fleet whose branch refuses pushes. One that pushes does so
+// throughReview returns a remedy for a fleet whose branch refuses pushes. One that pushes does so
 // on a new branch, and ends with its merge.
-func (r Remedy) ThroughReview(branch string) Remedy {
+func (r Remedy) throughReview(branch string) Remedy {
 	if !slices.ContainsFunc(r.Steps, Step.pushes) {
 		return r
 	}

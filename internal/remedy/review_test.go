@@ -20,7 +20,7 @@ func TestThroughReview(t *testing.T) {
 		"an approval":  {Run("ichor approve w-1 --push").Then(Do("wait")), []string{start, "ichor approve w-1 --push", "merge the branch", "wait"}},
 		"an operation": {Run("ichor node reboot w-1"), []string{"ichor node reboot w-1"}},
 	} {
-		got := xslices.Map(c.remedy.ThroughReview("fix").Steps, func(s Step) string {
+		got := xslices.Map(c.remedy.throughReview("fix").Steps, func(s Step) string {
 			if s.Kind == KindCommand {
 				return s.Line()
 			}

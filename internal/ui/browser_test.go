@@ -56,7 +56,7 @@ func refreshNow(tab *browser.Page, selector, text string) {
 var signer = &Signer{Key: "SHA256:uNiVztksCsDhcc0u9e8BujQXVUpKZIDTMczCvj3tD2s", Destination: "Git"}
 
 func testLayout(t *testing.T, tab *browser.Page) {
-	f := newFixture(healthy("prod", 4), failing("edge"), upgrading("staging"), stale("lab"), restoring("test"), drifted("observed"))
+	f := newFixture(healthy("prod", 4), failing("edge"), upgrading("staging"), stale("lab"), restoring("test"), drifted("observed"), holding("shop"))
 	f.Signer, f.Inspect = signer, true
 	base := serve(t, f)
 	agent := newFixture(healthy("prod", 4), healthy("staging", 1), drifted("observed"))
@@ -70,6 +70,7 @@ func testLayout(t *testing.T, tab *browser.Page) {
 		"history": base + "/clusters/prod/history", "cluster-restoring": base + "/clusters/test", "node-quorum": base + "/clusters/edge/machines/cp-1",
 		"operations": base + "/clusters/prod/operations", "operations-failing": base + "/clusters/edge/operations",
 		"operation": base + "/clusters/prod/operations/restore-1", "operation-failing": base + "/clusters/edge/operations/reboot-2",
+		"cluster-held": base + "/clusters/shop", "node-held": base + "/clusters/shop/machines/w-1",
 		"cluster-drifted": base + "/clusters/observed", "node-drifted": base + "/clusters/observed/machines/w-1",
 		"cluster-read-only": readOnly + "/clusters/observed", "node-read-only": readOnly + "/clusters/observed/machines/w-1", "backups-read-only": readOnly + "/clusters/prod/backups",
 		"restore": base + "/clusters/edge/actions/etcd-restore", "command": readOnly + "/clusters/prod/actions/remove?target=w-1",
@@ -79,7 +80,8 @@ func testLayout(t *testing.T, tab *browser.Page) {
 			tab.Resize(width, 900)
 			require.EqualValues(t, width, tab.Eval("document.documentElement.scrollWidth"), "%s scrolls sideways", name)
 			require.Empty(t, tab.Eval("[...document.querySelectorAll('.badge, .tag')].filter(e => e.offsetHeight > 26).map(e => e.textContent)"), "wrapped in %s", name)
-			require.Equal(t, true, tab.Eval("(document.querySelector('#machines tbody')?.getBoundingClientRect().top ?? 0) < 850"), "machines are out of view in %s", name)
+			require.Equal(t, true, tab.Eval("(document.querySelector('.evidence section:last-child li, #machines tbody')?.getBoundingClientRect().top ?? 0) < 850"),
+				"the machines, or the evidence of a failure, are out of view in %s", name)
 			tab.Screenshot(fmt.Sprint(name, "-", width))
 		}
 	}

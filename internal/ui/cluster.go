@@ -108,7 +108,8 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 	}
 	var conditions, held []string
 	for _, group := range c.ConditionGroups() {
-		if !reason.Condition.Of(group.Label).Is(reason.Degrades) {
+		if !reason.Condition.Of(group.Label).Is(reason.Degrades) && !hasProblem(c, group.Label) {
+			group.Label = inWords(group.Label)
 			conditions = append(conditions, group.String())
 		}
 	}
@@ -116,7 +117,7 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 		if m.Reason == "ControlPlaneOverCap" {
 			held = append(held, m.Message)
 		}
-		if row := newMachineRow(c, &c.Machines[n]); v.Filter.matches(m.Name, m.Role, row.Role, m.Address, m.Reason, m.TalosVersion, m.KubernetesVersion) {
+		if row := newMachineRow(c, &c.Machines[n]); v.Filter.matches(m.Name, m.Role, row.Role, m.Address, m.Reason, inWords(row.Status.Text), m.TalosVersion, m.KubernetesVersion) {
 			if c.Explains(m) {
 				row.Message = ""
 			}
@@ -159,13 +160,19 @@ func newMachineRow(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) machi
 		row.Role = "Worker"
 	}
 	if !m.Ready {
-		row.Message = m.Message
+		row.Message = m.Diagnose().Cause() // Its own page has the remedies.
+	} else if awaitsUpgrade(m) {
+		row.Status = badge{"UpgradePending", toneIdle}
 	}
 	row.Differs = ValidName(m.Name) && differs(m)
 	if awaitsApproval(*m) {
 		row.Approve = offeredByID(subject{cluster: c, machine: m}, approveID)
 	}
 	return row
+}
+
+func awaitsUpgrade(m *reconcile.MachineStatus) bool {
+	return slices.ContainsFunc(m.Conditions, func(c statefile.Condition) bool { return c.Status && c.Type == "UpgradePending" })
 }
 
 func differs(m *reconcile.MachineStatus) bool {

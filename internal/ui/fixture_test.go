@@ -238,6 +238,10 @@ func upgrading(name string) reconcile.ClusterStatus {
 		c.Machines[n].TalosVersion = "v1.13.7"
 	}
 	setStatus(&c.Machines[4], "Upgrading", "draining w-2: 3 pods remain")
+	for n := 5; n < len(c.Machines); n++ {
+		m := &c.Machines[n]
+		m.Conditions = append(m.Conditions, statefile.Condition{Type: "UpgradePending", Status: true, Message: "Talos v1.13.7 is desired"})
+	}
 	running := finished("backup-2", "etcd-backup", "", "hourly", 12*time.Second, "snapshot")
 	running.Phase, running.FinishedAt, running.Message, running.Pausable = "Running", "", "taking a snapshot", true
 	c.Operations = append(c.Operations, running)

@@ -73,7 +73,7 @@ func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 		v.tally(&data.Clusters[n], row)
 		fields := []string{row.Name, data.Clusters[n].Reason, row.Health.Text, row.Sync.Text, row.Talos, row.Kubernetes}
 		for _, f := range row.Flags {
-			fields = append(fields, f.Text)
+			fields = append(fields, f.Text, inWords(f.Text))
 		}
 		if v.Filter.matches(fields...) {
 			v.Rows = append(v.Rows, row)
@@ -122,7 +122,9 @@ func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 		HasBackup: len(c.Backups) > 0, Heartbeat: heartbeat(c, now), Stale: c.Freshness != nil && c.Freshness.Stale,
 	}
 	row.Talos, row.Kubernetes = versions(c)
-	if len(c.Problems) > 0 {
+	if leadsWithHold(c) {
+		row.Message = c.Health.Message
+	} else if len(c.Problems) > 0 {
 		row.Message = c.Problems[0].Cause
 	} else if !c.Ready {
 		row.Message = c.Message

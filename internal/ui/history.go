@@ -24,6 +24,8 @@ type changeRow struct {
 	Status   badge
 	At       instant
 	Duration string
+	// Note describes the hold, or else the outcome.
+	Note string
 }
 
 var resultBadges = map[statefile.Result]badge{
@@ -54,6 +56,13 @@ func newChangeRow(e statefile.HistoryEntry, now time.Time) changeRow {
 	}
 	if e.Reason == "RevisionRefused" {
 		row.Status.Text = "Refused"
+	}
+	row.Note = e.Message
+	if e.Hold != nil {
+		row.Note = capitalize(e.Hold.String()) // The message of a failure has remedies, which may no longer apply.
+	}
+	if e.Hold != nil && (e.Result == statefile.ResultPending || e.Result == statefile.ResultSuperseded) {
+		row.Status = badge{"Held", toneWarn}
 	}
 	if !e.FinishedAt.IsZero() {
 		row.Duration = duration(e.FinishedAt.Sub(e.StartedAt))

@@ -74,11 +74,10 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 		return
 	}
 	v := nodeView{nodeHeader: s.newNodeHeader(c, m, ""), Withheld: withheld(c, m), Machine: *m, Cause: m.Diagnose().Cause()}
-	v.Remedies = remediesFor(c, name, reason.Status.Of(m.Reason), m.Diagnose())
-	for _, p := range c.Problems {
-		if p.Subject.Name == name && p.Reason == m.Reason && ValidName(name) {
-			v.Remedies = slices.Clone(p.Remedies)
-		}
+	v.Remedies = machineRemedies(c, name, reason.Status.Of(m.Reason), m.Diagnose())
+	var shown []remedy.Remedy
+	if !m.Ready && !p.Cluster.Stale {
+		shown = slices.Clone(v.Remedies)
 	}
 	if v.Inspect {
 		v.Remedies = slices.DeleteFunc(v.Remedies, onlyInspects)
@@ -90,7 +89,7 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 		row := conditionRow{Type: condition.Type, Message: condition.Message, Since: instantOf(condition.Since, p.now)}
 		switch {
 		case n == 0:
-			row.Status = v.Status
+			row.Status = badgeOf(reason.Status, m.Ready, m.Reason)
 			if !m.Ready && !p.Cluster.Stale {
 				row.Message = "" // The alert has it.
 			}
@@ -100,7 +99,8 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 			if condition.Type == "Down" && c.Explains(*m) {
 				row.Message = ""
 			} else {
-				row.Remedies = remediesFor(c, name, reason.Condition.Of(condition.Type), condition.Diagnose())
+				row.Remedies = notAmong(shown, machineRemedies(c, name, reason.Condition.Of(condition.Type), condition.Diagnose()))
+				shown = append(shown, row.Remedies...)
 			}
 		default:
 			continue

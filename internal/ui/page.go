@@ -104,6 +104,9 @@ func (p *page) enter(c *reconcile.ClusterStatus) {
 	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
 	p.Cluster.Summary = c.Detail()
 	p.Cluster.Checkout = c.Checkout
+	if leadsWithHold(c) {
+		p.Cluster.Summary = c.Health.Message
+	}
 	if c.Checkout != nil && c.Ready {
 		p.Cluster.Summary = c.Health.Message // The cluster's message would claim that it is in sync with Git.
 	}

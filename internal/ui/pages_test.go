@@ -20,11 +20,11 @@ func TestPages_Content(t *testing.T) {
 	f := newFixture(healthy("prod", 2), failing("edge"), upgrading("staging"), stale("lab"), rotating("keys"), restoring("backup"))
 	for url, wanted := range map[string][]string{
 		"/": {
-			"3 clusters need attention", "The status of 1 cluster is stale", "Unreachable RevisionRefused OperationPaused", "Degraded Failed", "Approval pending",
+			"3 clusters need attention", "The status of 1 cluster is stale", "Unreachable Commit refused Operation paused", "Degraded Failed", "Approval pending",
 			"prod Healthy Synced 5 / 5 v1.13.6 v1.36.2 20 min ago just now", "v1.13.6 – v1.13.7",
 		},
 		"/clusters/prod":                           {"cp-2 etcd leader Ready", "3 of 3 healthy, quorum 2", "cp-2 Leader Healthy 96.0 MiB of 2.0 GiB, 52.0 MiB in use", "Health Healthy 5 of 5 machines are healthy Sync Synced Commit 7d1e5ca0c0ff", "Actions on the whole cluster Restore from backup", "Talos: 2036-03-02"},
-		"/clusters/keys":                           {"Talos CA rotation phase issue on cp-2 1 of 4 machines", "Rotate the Talos CA"},
+		"/clusters/keys":                           {"Talos CA rotation Issue certificates from the new CA on cp-2 1 of 4 machines", "Rotate the Talos CA"},
 		"/clusters/keys/actions/ca-rotation":       {"Rotate the Talos CA of keys"},
 		"/clusters/backup":                         {"Restore Recover etcd from the snapshot 3 of 7 steps", "cp-1 cp-1 is not Ready while etcd is restored Restoring"},
 		"/clusters/backup/machines/cp-1":           {"No other operation can run until the restore has ended"},
@@ -40,10 +40,10 @@ func TestPages_Content(t *testing.T) {
 		"/clusters/lab":     {"This status is stale An agent last confirmed it 60 min ago : no agent is running", "The leader is not known"},
 		"/clusters/edge": {
 			"to finish the replacement Health Degraded Sync Failed", "cp-3 is unreachable Unreachable, 3 h ago", "What to do: check its power", "Held approvals cp-5 is held", "Refused: commit b4dc0de5a1b2 Add a control plane by Bob", "The cluster stays on 7d1e5ca0c0ff Add two workers by Alice", "count must be odd",
-			"Config rollout stopped at w-2 Stopped: w-2 did not become Ready", "2 of 3 healthy", "UpgradePending (w-1): Talos v1.13.7 is desired",
+			"Config rollout stopped at w-2 Stopped: w-2 did not become Ready", "2 of 3 healthy", "Upgrade pending (w-1): Talos v1.13.7 is desired",
 		},
 		"/clusters/edge/machines/w-1": {
-			"UpgradePending Talos v1.13.7 is desired", "Reboot w-1 cannot drain w-1", "Ready u-data on /dev/nvme0n1 500.0 GiB", "Not ready u-fast : no disks matched",
+			"Upgrade pending Talos v1.13.7 is desired", "Reboot w-1 cannot drain w-1", "Ready u-data on /dev/nvme0n1 500.0 GiB", "Not ready u-fast : no disks matched",
 		},
 		"/clusters/prod/backups": {
 			"s3://talos-backups/prod", "Hourly at :00 0 * * * *", "Next snapshot in 40 min", "Last 24, daily for 7 days", "Last success 2026-11-30 12:00:00 UTC",
@@ -53,7 +53,7 @@ func TestPages_Content(t *testing.T) {
 		"/clusters/edge/backups":                   {"Last error access denied", "Pending request Running", "Pre-restore", "Drill failed", "Unavailable"},
 		"/clusters/prod/operations/restore-1":      {"Restore prod from backup Completed", "Snapshot taken 2026-11-27 10:20:00 UTC", "Signed by ops@example.com SHA256:"},
 		"/clusters/edge/operations/reboot-2":       {"The operation is paused cannot drain w-1", "Cordon and drain"},
-		"/clusters/edge/operations/remove-1":       {"The agent refused the operation (KeyUnknown) the key is not in"},
+		"/clusters/edge/operations/remove-1":       {"The agent refused the operation (Key unknown) the key is not in"},
 		"/clusters/staging/operations/backup-2":    {"Take a snapshot 12 s taking a snapshot"},
 		"/clusters/edge/actions/etcd-restore":      {"--snapshot etcd-20261130T110000Z.snapshot.age", "Restore without cp-3", "Pre-restore", "51.0 MiB", "Talos v1.13.6 · Kubernetes v1.36.2 Not drilled Pre-upgrade"},
 		"/clusters/prod/actions/reboot?target=w-1": {"ichor node reboot w-1 --cluster prod Copy", "This page is read-only"},
@@ -67,7 +67,7 @@ func TestPages_Content(t *testing.T) {
 			require.Contains(t, page.text(), want, url)
 		}
 	}
-	require.NotContains(t, f.get(t, "/clusters/backup/machines/cp-1").text(), "NotReady")
+	require.NotContains(t, f.get(t, "/clusters/backup/machines/cp-1").text(), "Not ready")
 	for _, url := range []string{"/clusters/none", "/clusters/prod/machines/none", "/clusters/prod/operations/none", "/clusters/prod/actions/none"} {
 		require.Equal(t, http.StatusNotFound, f.get(t, url).code, url)
 	}
@@ -222,8 +222,8 @@ func TestPages_UnappliedCommitWithoutAgent(t *testing.T) {
 	c.Freshness = &reconcile.Freshness{ConfirmedAt: ago(time.Hour), AgeSeconds: 3600, Once: true, Agentless: true, Observed: true}
 	c.Checkout = &reconcile.CheckoutStatus{Message: "HEAD (abc) is not applied to prod", Command: "ichor apply"}
 	f := newFixture(c)
-	require.Regexp(t, "is not applied to prod.*OutOfSync.*No agent", f.get(t, "/").text())
+	require.Regexp(t, "is not applied to prod.*Out of sync.*No agent", f.get(t, "/").text())
 	text := f.get(t, "/clusters/prod").text()
-	require.Regexp(t, "OutOfSync.*is not applied to prod.*ichor apply.*Agent None Last run 60 min ago", text)
+	require.Regexp(t, "Out of sync.*is not applied to prod.*ichor apply.*Agent None Last run 60 min ago", text)
 	require.NotRegexp(t, "Synced|in sync with Git|Heartbeat", text)
 }

@@ -36,6 +36,35 @@ func hasOwnAlert(c *reconcile.ClusterStatus, p reconcile.Problem) bool {
 	return p.Reason == "ControlPlaneOverCap"
 }
 
+// leadsWithHold reports whether the worst problem is that workloads fail. The health then says which.
+func leadsWithHold(c *reconcile.ClusterStatus) bool {
+	return len(c.Problems) > 0 && len(c.Problems[0].Workloads) > 0
+}
+
+// hasProblem reports whether a problem has a reason, and so already shows its remedies.
+func hasProblem(c *reconcile.ClusterStatus, name string) bool {
+	return slices.ContainsFunc(c.Problems, func(p reconcile.Problem) bool { return p.Reason == name })
+}
+
+// machineRemedies returns what to do about a reason or condition of a machine. Those of its problem
+// come first, because only they name the commits to revert.
+func machineRemedies(c *reconcile.ClusterStatus, machine string, info reason.Info, message diag.Message) []remedy.Remedy {
+	for _, p := range c.Problems {
+		concerns := p.Subject.Name == machine || len(p.Workloads) > 0
+		if concerns && p.Reason == info.Name && ValidName(machine) {
+			return slices.Clone(p.Remedies)
+		}
+	}
+	return remediesFor(c, machine, info, message)
+}
+
+// notAmong returns the remedies that a page has yet to show.
+func notAmong(shown, remedies []remedy.Remedy) []remedy.Remedy {
+	return xslices.Filter(remedies, func(r remedy.Remedy) bool {
+		return !slices.ContainsFunc(shown, func(earlier remedy.Remedy) bool { return remedy.Same(earlier, r) })
+	})
+}
+
 // problemRows returns the worst problems, and how many more there are.
 func problemRows(c *reconcile.ClusterStatus, now time.Time) (rows []problemRow, more int) {
 	for _, p := range c.Roots() {
@@ -58,7 +87,7 @@ func problemRows(c *reconcile.ClusterStatus, now time.Time) (rows []problemRow, 
 // remediesFor returns what to do about the message of a machine or a backup. A name that Git could
 // not declare stays a placeholder.
 func remediesFor(c *reconcile.ClusterStatus, name string, info reason.Info, message diag.Message) []remedy.Remedy {
-	renderer := remedy.Renderer{Runner: c.Runner}
+	renderer := remedy.Renderer{Runner: c.Runner, ReviewBranch: c.Renderer("").ReviewBranch}
 	if ValidName(c.Name) {
 		renderer.Cluster = c.Name
 	}

@@ -27,7 +27,7 @@ func progressOf(c *reconcile.ClusterStatus, now time.Time) (all []progress) {
 		all = append(all, upgradeProgress(c, now))
 	}
 	if r := c.Rotation; r != nil {
-		p := progress{Title: capitalize(r.Authority) + " CA rotation", Detail: "phase " + r.Phase, Done: r.Done, Total: countMachines(c).Total, Unit: "machines"}
+		p := progress{Title: capitalize(r.Authority) + " CA rotation", Detail: stepName(r.Phase), Done: r.Done, Total: countMachines(c).Total, Unit: "machines"}
 		if r.Machine != "" {
 			p.Detail += " on " + r.Machine
 		}
@@ -53,7 +53,7 @@ func upgradeProgress(c *reconcile.ClusterStatus, now time.Time) progress {
 		p.Detail = "Waiting to continue"
 	}
 	if p.Stopped == "" && u.Reason != "" && u.Reason != "Upgrading" {
-		p.Stopped = u.Reason
+		p.Stopped = inWords(u.Reason)
 	}
 	return p
 }

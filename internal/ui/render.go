@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 )
@@ -38,8 +39,8 @@ func serveAsset(w http.ResponseWriter, r *http.Request) {
 // do not pay for them.
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	shared := template.Must(template.New("").Funcs(template.FuncMap{
-		"clip": clip, "shorten": shorten,
-		"abbreviate": abbreviate, "plural": plural.Of, "bytes": bytesize.Text[int64], "choiceLabel": choiceLabel, "choices": choicesOf,
+		"clip": clip, "words": inWords, "list": plural.List, "capitalize": capitalize, "shorten": shorten,
+		"abbreviate": abbreviate, "plural": plural.Of, "bytes": bytesize.Text[int64], "choiceLabel": choiceLabel, "choices": remedy.ChoicesOf,
 	}).ParseFS(files, "templates/shared/*.html"))
 	names, _ := fs.Glob(files, "templates/*.html")
 	sets := map[string]*template.Template{}

@@ -39,3 +39,38 @@ func (p Plan) forDialog() *Plan {
 	p.Warnings, p.Blockers, p.Steps = inDialogTerms(p.Warnings), inDialogTerms(p.Blockers), inDialogTerms(p.Steps)
 	return &p
 }
+
+// reasonWords has the reasons that are not plain once their words are separated.
+var reasonWords = map[string]string{
+	"ControlPlaneOverCap": "Too many control planes",
+	"Transitioning":       "Replacing a control plane",
+	"RevisionRefused":     "Commit refused",
+	"RevisionRewound":     "Branch was force-pushed",
+	"WorkloadsWorse":      "Workloads failing",
+	"WorkloadsRegressed":  "Workloads failed",
+	"MendFailed":          "Repair failed",
+	"Ahead":               "Newer than Git",
+}
+
+var (
+	reasonName = regexp.MustCompile(`^[A-Z][A-Za-z]*$`)
+	reasonWord = regexp.MustCompile(`CAs?|API|DNS|IP|[A-Z][a-z]*`)
+)
+
+// inWords spells a reason as a phrase. Any other text stays as it is.
+func inWords(name string) string {
+	if phrase, known := reasonWords[name]; known {
+		return phrase
+	}
+	if !reasonName.MatchString(name) {
+		return name
+	}
+	words := reasonWord.FindAllString(name, -1)
+	for n, word := range words {
+		keepsCase := n == 0 || slices.Contains([]string{"CA", "CAs", "API", "DNS", "IP", "Git", "Talos", "Kubernetes"}, word)
+		if !keepsCase || word == "Etcd" {
+			words[n] = strings.ToLower(word)
+		}
+	}
+	return strings.Join(words, " ")
+}

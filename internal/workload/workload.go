@@ -156,6 +156,19 @@ type Owner struct {
 	// Rejected has, by Node, the two newest pods that its kubelet has rejected, the older one first. It
 	// is read only for Query.Owners.
 	Rejected map[string][]Pod
+	// Ended has the newest few pods that have stopped although nobody deleted them. It is read only
+	// for Query.Owners, and only displayed.
+	Ended []Pod
+}
+
+// maxEnded bounds Owner.Ended.
+const maxEnded = 10
+
+// AddEnded adds a pod to Ended.
+func (o *Owner) AddEnded(pod Pod) {
+	pods := append(o.Ended, pod)
+	slices.SortStableFunc(pods, func(a, b Pod) int { return a.Created.Compare(b.Created) })
+	o.Ended = pods[max(len(pods)-maxEnded, 0):]
 }
 
 // AddRejected adds a pod to Rejected.

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/settingtext"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -27,8 +28,8 @@ func (c *clusterPlan) schematicChanges(seen reconcile.Seen) (lines []string) {
 			"], and its kernel arguments [" + c.clean(strings.Join(after.KernelArgs, ", ")) + "]"}
 	}
 	lines = []string{
-		printable.Text(itemChanges("extensions", without(after.Extensions, before.Extensions), without(before.Extensions, after.Extensions))),
-		c.clean(itemChanges("kernel arguments", without(after.KernelArgs, before.KernelArgs), without(before.KernelArgs, after.KernelArgs))),
+		printable.Text(settingtext.ItemChanges("extensions", settingtext.Without(after.Extensions, before.Extensions), settingtext.Without(before.Extensions, after.Extensions))),
+		c.clean(settingtext.ItemChanges("kernel arguments", settingtext.Without(after.KernelArgs, before.KernelArgs), settingtext.Without(before.KernelArgs, after.KernelArgs))),
 	}
 	if lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" }); known && before.Rest != after.Rest {
 		return append(lines, "image: other settings of the schematic change")

@@ -15,11 +15,10 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/talos"
 
-	"ichor.maesh.dev/internal/text/plural"
-
 	"ichor.maesh.dev/internal/xslices"
 
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/settingtext"
 )
 
 // maxSettings bounds the settings that are listed for a group of machines. The diff has all.
@@ -46,13 +45,12 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 	lines := append(xslices.Map(bootChanges(seen), c.clean), c.schematicChanges(seen)...)
 	explained := len(lines) > 0
 	wantedLines := slices.Clone(lines)
-	shown := readDiff(diff, whole)
-	onlyWanted := shown
-	onlyWanted.removed = diffSide{}
+	shown := settingtext.ReadDiff(diff, whole)
+	onlyWanted := shown.OnlyWanted()
 	for _, change := range meaning.AsWritten(seen.Active, wanted.Config) {
 		if !explained || change.Setting != "machine.install.image" && change.Setting != "UnattendedInstallConfig.installer.image" {
-			lines = append(lines, printable.Text(shown.describe(change)))
-			wantedLines = append(wantedLines, printable.Text(onlyWanted.describe(change)))
+			lines = append(lines, printable.Text(shown.Describe(change)))
+			wantedLines = append(wantedLines, printable.Text(onlyWanted.Describe(change)))
 		}
 	}
 	return settingLines{lines, wantedLines}
@@ -72,25 +70,6 @@ func (c *clusterPlan) noteUnknown(diff string, active config.Provider, wanted, b
 	if shown, err := talos.DiffShowingUnknown(active, wanted, before); err == nil && shown != diff {
 		c.note(note)
 	}
-}
-
-func without(items, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(items), func(item string) bool { return slices.Contains(others, item) })
-}
-
-// itemChanges describes a list by the items that it gains and loses, or returns "".
-func itemChanges(name string, added, removed []string) string {
-	var parts []string
-	if len(added) > 0 {
-		parts = append(parts, "adds "+plural.List(added, maxSettings))
-	}
-	if len(removed) > 0 {
-		parts = append(parts, "removes "+plural.List(removed, maxSettings))
-	}
-	if parts == nil {
-		return ""
-	}
-	return name + ": " + strings.Join(parts, "; ")
 }
 
 // shared groups the parts of each machine by the machines that have them.

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/settingtext"
 	"ichor.maesh.dev/talos"
 )
 
@@ -89,7 +90,7 @@ func (u *unchecked) addNodeUpdate(in *core.Input, update *core.Action) {
 	}
 	added := update.Set
 	if node := in.Record(update.Machine).Node; node != nil {
-		added = without(added, node.Owned)
+		added = settingtext.Without(added, node.Owned)
 	}
 	if slices.ContainsFunc(added, isNoSchedule) {
 		u.topics = append(u.topics, newTaints)

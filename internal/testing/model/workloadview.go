@@ -138,6 +138,9 @@ func (b *viewBuilder) addWorkload(c *Cluster, w *Workload) {
 		}
 	}
 	for _, pod := range w.ended {
+		if listed {
+			owner.AddEnded(pod)
+		}
 		if listed && pod.Rejected {
 			owner.AddRejected(pod)
 		}
@@ -147,7 +150,7 @@ func (b *viewBuilder) addWorkload(c *Cluster, w *Workload) {
 		}
 	}
 	if w.Operator {
-		owner = workload.Owner{Desired: pods, Ready: owner.Ready, Unready: owner.Unready, Rejected: owner.Rejected}
+		owner = workload.Owner{Desired: pods, Ready: owner.Ready, Unready: owner.Unready, Rejected: owner.Rejected, Ended: owner.Ended}
 		selected = selected && pods+len(w.ended) > 0
 	}
 	owner.Missing = owner.Desired - owner.Ready

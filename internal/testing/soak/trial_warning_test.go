@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,7 +52,8 @@ func TestTrial_WarnsWhileItWaits(t *testing.T) {
 		left := warning.TimeLeft(time.Now())
 		require.InDelta(s.t, 8, left.Minutes(), 0.5)
 		s.sleep(left - 10*time.Second)
-		require.Equal(s.t, "Healthy", s.read().Health.Status)
+		require.Equal(s.t, "Degraded", s.read().Health.Status)
+		require.Equal(s.t, statefile.ResultPending, s.read().Sync.Result)
 		titles, _ := s.notices(0)
 		require.Empty(s.t, titles)
 		s.awaitProblem("WorkloadsRegressed", 40*time.Second)
@@ -69,8 +71,10 @@ func TestTrial_UnrelatedCommitsDoNotRestartTheTimer(t *testing.T) {
 				s.commitToWorkers(sysctl(model.SettingCrashesPods))
 				held := s.w.git.Tip()
 				began := s.awaitHarm()
-				degraded := func() bool { return s.read().Health.Status == "Degraded" }
-				for !s.until(interval, degraded) && time.Since(began) < time.Hour {
+				timedOut := func() bool {
+					return slices.ContainsFunc(s.read().Problems, func(p reconcile.Problem) bool { return p.Reason == "WorkloadsRegressed" })
+				}
+				for !s.until(interval, timedOut) && time.Since(began) < time.Hour {
 					s.pushLive()
 				}
 				require.Less(s.t, time.Since(began), 13*time.Minute, "the timeout is ten minutes")

@@ -69,6 +69,9 @@ func findings(o Observation) (list []finding) {
 			continue // The pods may only be slow. Their failure is announced at the timeout.
 		case p.Kind == status.KindChange:
 			blameCommit(&f, c)
+			if len(p.Workloads) > 0 {
+				f.context = append([]string{"Health: " + c.Health.Message}, f.context...)
+			}
 		case p.Kind == status.KindOperation:
 			f.wait = 0
 			if op := operationOf(p.ID, c); op != nil {

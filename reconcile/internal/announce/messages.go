@@ -49,8 +49,8 @@ func alarmMessage(cluster string, opened []finding) notice.Message {
 	}
 	root := cmp.Or(xslices.Find(opened, func(f finding) bool { return f.ID == worst.FollowsFrom }), &worst)
 	m.Lines = append(m.Lines, "Cause: "+printable.Shorten(root.Cause, maxCause))
-	if root.Remedy != "" {
-		m.Lines = append(m.Lines, "Remedy: "+root.Remedy)
+	if advice := adviceFor(root.Problem); advice != "" {
+		m.Lines = append(m.Lines, "Remedy: "+advice)
 	}
 	var others []string
 	for _, f := range opened[1:] {
@@ -61,6 +61,14 @@ func alarmMessage(cluster string, opened []finding) notice.Message {
 	}
 	m.Lines = appendList(slices.Compact(m.Lines), "Also", others)
 	return m
+}
+
+// adviceFor lays out the remedies of a problem as the status does. Those of the agent itself are only complete as text.
+func adviceFor(p status.Problem) string {
+	if p.Kind == status.KindAgent || len(p.Remedies) == 0 {
+		return p.Remedy
+	}
+	return remedy.ChoicesOf(p.Remedies).Sentence()
 }
 
 // recoveryMessage describes the end of some problems. end is the zero value unless an event ended them.

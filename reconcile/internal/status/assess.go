@@ -66,6 +66,9 @@ func (c *ClusterStatus) problems() []Problem {
 	c.noteReturns(list)
 	c.describeHolds(list)
 	slices.SortStableFunc(list, CompareProblems)
+	if p := xslices.Find(list, blamesCommit); p != nil {
+		p.Changed = c.changed
+	}
 	c.linkProblems(list)
 	c.offerDowngrades(list)
 	c.deferToEtcd(list)
@@ -120,8 +123,12 @@ func (c *ClusterStatus) health() Health {
 	switch {
 	case (c.Reason == "ShutDown" || c.Reason == "ShuttingDown") && (worst < 0 || !c.poweredOn()):
 		return Health{reason.HealthSuspended, c.Message}
+	case worst < 0 && c.allShutDown():
+		return Health{reason.HealthSuspended, "no machine runs, because of a signed shutdown"}
 	case c.Reason == "Restoring", !ofCluster && c.beingCreated():
 		return Health{reason.HealthProgressing, c.Message}
+	case ofCluster && isHold(c.Problems[worst]):
+		return Health{reason.HealthDegraded, c.holdHealth(c.Problems[worst])}
 	case ofCluster:
 		return Health{reason.HealthDegraded, c.Problems[worst].Title + "; " + c.countMachines()}
 	case worst >= 0:
@@ -135,6 +142,12 @@ func (c *ClusterStatus) poweredOn() bool {
 	return slices.ContainsFunc(c.Operations, func(op OperationStatus) bool {
 		return op.Phase == string(statefile.OperationShutDown) && op.Step == statefile.ShutdownReturning
 	})
+}
+
+// allShutDown reports whether a shutdown has left no machine, whatever reason the cluster shows.
+func (c *ClusterStatus) allShutDown() bool {
+	off := slices.ContainsFunc(c.Operations, func(op OperationStatus) bool { return op.Phase == string(statefile.OperationShutDown) })
+	return off && !c.poweredOn() && !c.anyMember(func(m MachineStatus) bool { return m.Healthy })
 }
 
 // beingCreated reports whether no etcd member is known, or no machine has worked yet.

@@ -124,6 +124,7 @@ func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	c.Runner = RunnerOf(h.Runner, h.Branch)
 	c.Suspect = h.Suspect
 	c.HeldChanges = h.HeldChanges
+	c.changed = h.Changed
 	c.renderMessages()
 	c.Assess()
 }
@@ -134,6 +135,7 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 	}
 	c.Etcd, c.NextCA = details.Etcd, details.NextCA
 	c.deadlines = details.Deadlines
+	AddWorkloads(c, details)
 	if r := details.Revision; r != nil && r.Stored == c.Revision.Applied && c.Revision.Refused == nil {
 		c.Revision.Applied, c.Revision.Observed = r.Applied, r.Applied
 	}
@@ -154,6 +156,13 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 		if s, known := details.Backups[b.Name]; known {
 			b.Schedule, b.DrillSchedule, b.Retention, b.Suspended = s.Schedule, s.DrillSchedule, &s.Retention, s.Suspended
 		}
+	}
+}
+
+// AddWorkloads adds only the details that describe a hold. details may be nil. Call Assess afterwards.
+func AddWorkloads(c *ClusterStatus, details *statefile.Details) {
+	if details != nil {
+		c.workloads = details.Workloads
 	}
 }
 

@@ -66,6 +66,9 @@ func (c ClusterStatus) Detail() string {
 	if c.Reason == "MachinesNotReady" && len(c.Problems) > 0 {
 		return ""
 	}
+	if c.Reason == core.ReasonCheckingWorkloads && slices.ContainsFunc(c.Problems, isHold) {
+		return ""
+	}
 	if c.stale() && c.Freshness.Problem != "" {
 		return c.Message // The problem has the reason for the expiry instead.
 	}
@@ -143,7 +146,7 @@ func (g *grouper) add(label, machine, message string) {
 
 // Explains reports whether a problem already says why a machine is not Ready.
 func (c ClusterStatus) Explains(m MachineStatus) bool {
-	return c.reports(m.Name, m.Reason, m.Diagnose())
+	return c.waitsForHold(m) || c.reports(m.Name, m.Reason, m.Diagnose())
 }
 
 // reports reports whether a problem stands for a machine's reason or condition. A problem that several

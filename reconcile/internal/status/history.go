@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -18,8 +19,10 @@ const (
 type Applied struct {
 	// Files is a digest of the cluster's files, and Versions names its Talos and Kubernetes versions.
 	Files, Versions string
-	// Held has the digests of the files at the commits that the workloads hold.
-	Held []string
+	// Held are the commits that the workloads hold.
+	Held []HeldCommit
+	// Workloads are the settings of the workload check, or nil.
+	Workloads *schema.WorkloadsSpec
 }
 
 // AdvanceHistory returns the history after an observation. It does not modify its argument. A
@@ -37,6 +40,8 @@ func AdvanceHistory(history []statefile.HistoryEntry, c *ClusterStatus, applied 
 		}
 		h.settle(h.last(isApplied), c.OutcomeOf(c.Revision.Applied))
 		h.failHeld(c, applied.Held)
+		h.endHolds(c, applied.Workloads)
+		h.startHolds(c, applied.Held)
 		h.followUpgrade(c, applied.Versions)
 	}
 	if refused != nil {

@@ -1,9 +1,12 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"time"
 
-	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/statefile"
@@ -39,34 +42,78 @@ func (c *ClusterStatus) heldChanges() (longest []string) {
 	return longest
 }
 
-// describeHolds gives the problems of a hold their commit and their deadline.
+// describeHolds gives the problems of a hold their commit, their workloads and their deadline.
 func (c *ClusterStatus) describeHolds(list []Problem) {
-	for n, p := range list {
-		if !isHold(p) {
-			continue
-		}
-		if len(c.held) > 0 {
-			list[n].Title = fmt.Sprintf("%s: workloads are worse, and commit %.12s is held", plural.List(p.Machines, 3), c.held[0])
-		}
-		for _, name := range p.Machines {
-			at := OptionalTime(c.deadlineOf(name, core.ReasonCheckingWorkloads))
-			if at != "" && (list[n].Deadline == "" || at < list[n].Deadline) {
-				list[n].Deadline = at
-			}
+	for n := range list {
+		if isHold(list[n]) {
+			c.describeHold(&list[n])
 		}
 	}
 }
 
-// failHeld records the failure of the commits that are held beyond the timeout, although newer ones have followed.
-func (h *recorder) failHeld(c *ClusterStatus, files []string) {
-	p := xslices.Find(c.reportedProblems(), func(p Problem) bool { return p.Reason == core.WorkloadsRegressed })
-	if p == nil {
-		return
+func (c *ClusterStatus) describeHold(p *Problem) {
+	workloads := c.failingWorkloads()
+	p.Workloads = workloads[:min(len(workloads), maxWorkloads)]
+	p.Title = reason.Condition.Of(core.WorkloadsRegressed).Summary()
+	if len(c.held) > 0 {
+		p.Title = fmt.Sprintf("commit %.12s is held", c.held[0])
 	}
-	for _, digest := range files {
-		e := h.last(func(e statefile.HistoryEntry) bool { return e.Files == digest })
-		if e != nil && e.Result == statefile.ResultSuperseded {
-			h.settle(e, c.failureBy(*p))
+	p.Since = earlier(p.Since, OptionalTime(c.worseSince())) // The condition is raised minutes later.
+	for _, name := range p.Machines {
+		p.Deadline = earlier(p.Deadline, OptionalTime(c.deadlineOf(name, core.ReasonCheckingWorkloads)))
+	}
+	switch {
+	case p.Deadline == "":
+	case len(c.held) > 0:
+		p.AtDeadline = "the commit then fails and stays held; Ichor rolls nothing back"
+	default:
+		p.AtDeadline = "this is then reported as a fault; Ichor changes nothing"
+	}
+}
+
+// earlier returns the earlier of two results of OptionalTime that is set.
+func earlier(a, b string) string {
+	if a == "" || b != "" && b < a {
+		return b
+	}
+	return a
+}
+
+// worseSince returns the start of the oldest finding that the status shows, or the zero time.
+func (c *ClusterStatus) worseSince() (since time.Time) {
+	for _, f := range c.findings {
+		if since.IsZero() || f.Since.Before(since) {
+			since = f.Since
 		}
 	}
+	return since
+}
+
+// holdHealth returns the health message of a cluster whose worst problem is a hold. It leads with the loss.
+func (c *ClusterStatus) holdHealth(p Problem) string {
+	text := cmp.Or(c.describeLoss(p.Since), p.Title)
+	if slices.ContainsFunc(c.Problems, func(p Problem) bool { return p.Kind == KindMachine }) {
+		text += "; " + c.countMachines()
+	}
+	return text
+}
+
+// waitsForHold reports whether a hold is why a machine is not Ready. The hold's cause names any other wait that keeps it from ending.
+func (c ClusterStatus) waitsForHold(m MachineStatus) bool {
+	waits := m.Reason == core.ReasonCheckingWorkloads || m.Reason == core.WorkloadsRegressed || m.Reason == "ChangePending" && len(c.held) > 0
+	return waits && slices.ContainsFunc(c.Problems, isHold)
+}
+
+// blamesCommit reports whether a problem is the failure of a machine or of its workloads after a change.
+func blamesCommit(p Problem) bool {
+	return len(p.Machines) > 0 && (isHold(p) || p.Kind == KindChange)
+}
+
+// FailingMachine returns a machine that fails with the suspected commits, or "".
+func FailingMachine(c *ClusterStatus) string {
+	p := xslices.Find(c.Problems, blamesCommit)
+	if p == nil {
+		return ""
+	}
+	return p.Machines[0]
 }

@@ -35,6 +35,12 @@ type Problem struct {
 	Machines []string `json:"machines,omitempty"`
 	// Deadline is when the wait that the problem describes times out, or "".
 	Deadline string `json:"deadline,omitempty"`
+	// AtDeadline says what happens then, or is "".
+	AtDeadline string `json:"atDeadline,omitempty"`
+	// Workloads are the first few that a hold is about, the one with the most failing pods first.
+	Workloads []statefile.FailingWorkload `json:"workloads,omitempty"`
+	// Changed has the settings of the suspected commits, or is nil.
+	Changed *statefile.ChangedSettings `json:"changed,omitempty"`
 	// Occurrence changes if the problem happens again before it has been resolved.
 	Occurrence string `json:"-"`
 

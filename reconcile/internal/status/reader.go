@@ -32,6 +32,8 @@ type StatusReader struct {
 	// Grace is for a reader that follows another process. For this long, it relies on an agent that
 	// may be restarting, and on a finished run if the machines cannot be observed.
 	Grace time.Duration
+	// ProtectedBranch is the value of ClusterStatus.ProtectedBranch.
+	ProtectedBranch bool
 	// Checkout, if set, returns ClusterStatus.Checkout.
 	Checkout func(*ClusterStatus) *CheckoutStatus
 }
@@ -89,6 +91,7 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 	}
 	one := StatusOf(state, &heartbeat.Lease)
 	one.Seal, one.Freshness = seal, freshness
+	one.ProtectedBranch = r.ProtectedBranch
 	if r.History {
 		journal, err := handle.LoadJournal(ctx)
 		if err != nil {

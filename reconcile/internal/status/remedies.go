@@ -26,7 +26,17 @@ func RunnerOf(runner statefile.Runner, branch *statefile.Branch) remedy.Runner {
 
 // Renderer completes remedies for the cluster, and for its machine or backup if name is not empty.
 func (c *ClusterStatus) Renderer(name string) remedy.Renderer {
-	return remedy.Renderer{Cluster: c.Name, Machine: name, Backup: name, Runner: c.Runner}
+	return remedy.Renderer{Cluster: c.Name, Machine: name, Backup: name, Runner: c.Runner, ReviewBranch: c.reviewBranch()}
+}
+
+// reviewBranch returns the branch that remedies push if the watched one is protected, or else "". It is
+// named after the newest commit, so that every reader prints the same, and the next fix gets another.
+func (c *ClusterStatus) reviewBranch() string {
+	published := c.Branch != nil && c.Branch.Protected
+	if !c.ProtectedBranch && !published {
+		return ""
+	}
+	return fmt.Sprintf("fix-%.7s", c.Revision.Observed)
 }
 
 // Diagnose returns the cause and the remedies in Message.

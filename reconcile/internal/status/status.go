@@ -45,6 +45,8 @@ type ClusterStatus struct {
 	WaitsOn *Problem `json:"waitsOn,omitempty"`
 	// Runner is what applies the commits, which decides the commands in remedies. Call Assess after changing it.
 	Runner remedy.Runner `json:"-"`
+	// ProtectedBranch is set if the reader knows that the branch refuses pushes. Call Assess after changing it.
+	ProtectedBranch bool `json:"-"`
 	// Suspect is the commit that a remedy reverts, or "".
 	Suspect string `json:"-"`
 	// HeldChanges has the commits that the remedy of a hold reverts. It may be nil.
@@ -93,6 +95,12 @@ type ClusterStatus struct {
 	since time.Time
 	// held are the commits that the workloads hold.
 	held []string
+	// findings are those that the status shows, and suspects the commits that any finding holds.
+	findings []statefile.Finding
+	suspects []string
+	// workloads and changed are published by the agent.
+	workloads []statefile.FailingWorkload
+	changed   *statefile.ChangedSettings
 	// starts are published by the agent, and may be nil.
 	starts *statefile.Starts
 	// deadlines are published too. skew is how far the reader's clock is ahead of the agent's.
@@ -320,6 +328,8 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	sortMachines(status.Machines)
 	status.diagnosis = s.Ready.Diagnosis
 	status.held = trial.HeldCommits(s)
+	status.findings = trial.ShownFindings(s)
+	status.suspects = trial.SuspectCommits(s.Trial)
 	status.renderMessages()
 	status.Assess()
 	return status

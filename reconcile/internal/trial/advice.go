@@ -25,15 +25,20 @@ func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Fin
 		return adviceAfterRevert(d, name, findings)
 	}
 	held := fmt.Sprintf("commit %.12s", commitHeldBy(t, holding[0]))
+	stops := "goes no further"
+	if !anyAwaits(t, commitHeldBy(t, holding[0])) {
+		stops = "stays held"
+		held += ", which all of its machines already have,"
+	}
 	if _, responds := d.In.Observed(name); !responds {
-		return diag.Newf("%s is unreachable, so %s goes no further", name, held).
+		return diag.Newf("%s is unreachable, so %s %s", name, held, stops).
 			With(remedy.Do("start it"), remedy.Revert, acceptRemedy(d, holding))
 	}
 	until := "that recovers"
 	if f := holding[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
 		until = "such a pod works on " + name
 	}
-	hold := diag.Newf("%s goes no further until %s", held, until)
+	hold := diag.Newf("%s %s until %s", held, stops, until)
 	// The revert precedes the exits of a wait, because the change that waits may be no repair.
 	message := diag.Join(hold, unusedAccept(d), hiddenBy(d, holding)).With(remedy.Revert, remedy.Correct)
 	return diag.Join(message, possibleRepair(d, name, holding)).With(choices(d, holding)...)

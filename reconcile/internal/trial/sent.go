@@ -155,6 +155,23 @@ func awaits(t *statefile.Trial, commit, name string, part statefile.Part) bool {
 	return part.Kind == statefile.PartTalos && awaits(t, commit, name, ConfigPart)
 }
 
+// anyAwaits reports whether a machine has yet to be sent a part of a commit. Without a list, that is assumed.
+func anyAwaits(t *statefile.Trial, commit string) bool {
+	sent := sentCommit(t, commit)
+	if sent == nil || len(sent.Awaiting[nameOf(manifestsPart)]) > 0 && t.Sync == statefile.SyncNone {
+		return true
+	}
+	for _, part := range machineParts {
+		for _, name := range sent.Awaiting[nameOf(part)] {
+			p := sentPart(t, name, part)
+			if p == nil || p.Commit != commit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Reverts reports whether Git declares the config that a machine had before the changes that are on trial.
 func Reverts(d *steps.Decision, name string) bool {
 	return HadSettings(d.Next.Trial, name, d.In.Seen[name].Config.WantedSettings)

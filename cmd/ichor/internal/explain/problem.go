@@ -21,8 +21,8 @@ type Printer struct {
 	Indent string
 	// Amend, if set, adds what a command needs in order to work where the current one did.
 	Amend func(remedy.Step) remedy.Step
-	// ReviewBranch, if set, is the branch that remedies push, because the watched one is protected.
-	ReviewBranch string
+	// Verbose adds the pods that fail, and the settings that have changed.
+	Verbose bool
 }
 
 // mostTitles is how many related problems a line names.
@@ -49,8 +49,15 @@ func (p Printer) Cause(c *reconcile.ClusterStatus, problem reconcile.Problem) {
 	for _, cause := range causes {
 		p.text("cause: %s", cause)
 	}
-	if left := problem.TimeLeft(time.Now()); left > 0 {
+	if p.Verbose {
+		p.details(problem)
+	}
+	switch left := problem.TimeLeft(time.Now()); {
+	case left == 0:
+	case problem.AtDeadline == "":
 		p.text("times out in %s", left)
+	default:
+		p.text("times out in %s: %s", left, problem.AtDeadline)
 	}
 	if problem.ID != "" {
 		p.titles("also", c.Consequences(problem.ID))
@@ -63,26 +70,49 @@ func (p Printer) titles(label string, problems []reconcile.Problem) {
 	}
 }
 
-// Remedies prints alternatives, with each command on a line of its own.
+func (p Printer) details(problem reconcile.Problem) {
+	for _, w := range problem.Workloads {
+		for _, pod := range w.Pods {
+			p.text("pod %s on %s: %s", pod.Name, cmp.Or(pod.Machine, "no machine"), cmp.Or(pod.Cause, "not ready"))
+		}
+	}
+	if changed := problem.Changed; changed != nil {
+		for _, setting := range changed.Settings {
+			p.text("changed on %s: %s", changed.Machine, setting)
+		}
+		if changed.More > 0 {
+			p.text("changed on %s: %d more", changed.Machine, changed.More)
+		}
+	}
+}
+
+// Remedies prints complete alternatives, with each command on a line of its own.
 func (p Printer) Remedies(remedies []remedy.Remedy) {
+	choices := remedy.ChoicesOf(remedies)
+	p.remedy("", choices.Before)
 	label := "remedy: "
-	for _, r := range remedies {
-		if p.ReviewBranch != "" {
-			r = r.ThroughReview(p.ReviewBranch)
-		}
-		if p.Amend != nil {
-			r.Steps = xslices.Map(r.Steps, p.Amend)
-		}
-		for _, part := range r.Parts() {
-			if len(part.Commands) > 0 {
-				part.Text += ":"
-			}
-			p.text("%s%s", label, part.Text)
-			for _, command := range part.Commands {
-				p.verbatim(command)
-			}
-			label = "  "
-		}
+	for _, r := range choices.Remedies {
+		p.remedy(label, r)
 		label = "or: "
+	}
+	p.remedy("", choices.After)
+}
+
+func (p Printer) remedy(label string, r remedy.Remedy) {
+	if len(r.Steps) == 0 {
+		return
+	}
+	if p.Amend != nil {
+		r.Steps = xslices.Map(r.Steps, p.Amend)
+	}
+	for _, part := range r.Parts() {
+		if len(part.Commands) > 0 {
+			part.Text += ":"
+		}
+		p.text("%s%s", label, part.Text)
+		for _, command := range part.Commands {
+			p.verbatim(command)
+		}
+		label = "  "
 	}
 }

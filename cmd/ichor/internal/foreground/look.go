@@ -27,8 +27,7 @@ const (
 )
 
 // LookInState reads a cluster's status from a state.
-func LookInState(store statefile.Store, cluster string, sealer func(string) (*statefile.Sealer, error), scrubbed func(error) error) runop.Look {
-	reader := reconcile.StatusReader{Store: store, Sealer: sealer}
+func LookInState(reader reconcile.StatusReader, cluster string, scrubbed func(error) error) runop.Look {
 	return func(ctx context.Context) (*reconcile.ClusterStatus, error) {
 		status, err := reader.Read(ctx, []string{cluster})
 		if errors.Is(err, statefile.ErrNotFound) {

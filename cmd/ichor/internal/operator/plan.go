@@ -167,9 +167,9 @@ func (s *Server) afterDelivery(ctx context.Context, p *prepared, branch string, 
 	case p.route.Destination == submit.Local:
 		return "Committed in the checkout."
 	case receipt.NotifyErr != nil:
-		return fmt.Sprintf("Written to the state's inbox. The agent may take an hour to find it: %s.", receipt.NotifyErr)
+		return fmt.Sprintf("Submitted without a commit. The agent may take an hour to find it: %s.", receipt.NotifyErr)
 	case p.route.Destination == submit.Inbox:
-		return "Written to the state's inbox."
+		return "Submitted without a commit."
 	}
 	text := fmt.Sprintf("Pushed %.12s to %s.", receipt.Commit, branch)
 	if receipt.Commit == "" {

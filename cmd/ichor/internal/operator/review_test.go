@@ -60,7 +60,7 @@ func TestSubmit_Destinations(t *testing.T) {
 	f = newFixture(t, func(c *Config) { c.Destination = submit.Inbox })
 	require.NoError(t, os.RemoveAll(f.repo.Dir))
 	review = f.review("reboot", "w-1")
-	require.Contains(t, f.post(review.submitURL, "", http.StatusOK), "Written to the state's inbox")
+	require.Contains(t, f.post(review.submitURL, "", http.StatusOK), "Submitted without a commit")
 	inbox, _, err := statefile.ReadInbox(t.Context(), f.store, "prod")
 	require.NoError(t, err)
 	require.Len(t, inbox, 1)

@@ -62,6 +62,8 @@ type Config struct {
 	Version  string
 	// CommitURL is as in [ui.Site].
 	CommitURL string
+	// ProtectedBranch is as in [reconcile.StatusReader].
+	ProtectedBranch bool
 }
 
 // Server serves the pages to one operator.
@@ -158,7 +160,7 @@ func fingerprint(key ssh.Signer) string {
 func describeDestination(destination submit.Destination, branch string) string {
 	switch {
 	case destination == submit.Inbox:
-		return "the state's inbox"
+		return "the agent, without a commit"
 	case destination == submit.Local:
 		return "the checkout"
 	case branch == "":

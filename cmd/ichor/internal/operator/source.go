@@ -133,6 +133,7 @@ func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatu
 	reader := reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards, Sealer: func(name string) (*statefile.Sealer, error) {
 		return s.sealers.get(ctx, name)
 	}}
+	reader.ProtectedBranch = s.config.ProtectedBranch
 	if s.config.Foreground != nil {
 		reader.Observe = s.config.Foreground.Observe
 	}

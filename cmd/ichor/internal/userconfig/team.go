@@ -11,11 +11,12 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"ichor.maesh.dev/internal/teamfile"
 	"ichor.maesh.dev/internal/text/plural"
 )
 
 // TeamFile is the name of the file, at the root of a repository, that says where its shared state is.
-const TeamFile = ".ichorteam"
+const TeamFile = teamfile.Name
 
 // teamKeys are the same for everyone who works on a fleet. None of them names a key, a CA or a signer.
 var teamKeys = []string{"state", "state-endpoint", "state-region", "state-addressing", "path", "via-state"}

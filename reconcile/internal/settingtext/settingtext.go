@@ -1,4 +1,5 @@
-package plan
+// Package settingtext describes a changed setting on one line, and shows no value that its redacted diff hides.
+package settingtext
 
 import (
 	"cmp"
@@ -8,19 +9,22 @@ import (
 
 	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
 const (
 	// maxValue bounds a value in the list of settings. The diff has all of it.
 	maxValue = 80
+	// maxItems bounds the items that are named of one list.
+	maxItems = 25
 	// maxKey bounds the search for the end of a key.
 	maxKey = 1024
 )
 
-// shownDiff is an index of a redacted diff. The list of settings takes from a config only what the
+// Diff is an index of a redacted diff. The list of settings takes from a config only what the
 // diff shows, so that one rule decides what is hidden.
-type shownDiff struct {
+type Diff struct {
 	text           string
 	added, removed diffSide
 	// keys records whether a part of a name is shown. It starts with the keys of all lines.
@@ -38,9 +42,10 @@ type diffSide struct {
 	hidden  map[string]bool
 }
 
-func readDiff(diff string, whole func() string) shownDiff {
+// ReadDiff indexes a redacted diff. whole returns the redacted desired config.
+func ReadDiff(diff string, whole func() string) Diff {
 	newSide := func() diffSide { return diffSide{map[string]bool{}, map[[2]string]bool{}, map[string]bool{}} }
-	d := shownDiff{text: diff, added: newSide(), removed: newSide(), keys: map[string]bool{}, whole: whole}
+	d := Diff{text: diff, added: newSide(), removed: newSide(), keys: map[string]bool{}, whole: whole}
 	for line := range strings.Lines(diff) {
 		text := strings.TrimSpace(line[1:])
 		text, isItem := strings.CutPrefix(text, "- ")
@@ -99,7 +104,7 @@ func (s diffSide) hides(key, value string) bool {
 }
 
 // name hides the parts of a setting's name that are hidden values, such as a document's name.
-func (d shownDiff) name(change meaning.Change) string {
+func (d Diff) name(change meaning.Change) string {
 	name := change.Setting
 	for _, key := range change.Keys {
 		if !change.Inherent() && !d.showsKey(key) {
@@ -109,7 +114,7 @@ func (d shownDiff) name(change meaning.Change) string {
 	return name
 }
 
-func (d shownDiff) showsKey(key string) bool {
+func (d Diff) showsKey(key string) bool {
 	if _, known := d.keys[key]; !known {
 		d.keys[key] = strings.Contains(d.text, key) || strings.Contains(d.whole(), key)
 	}
@@ -124,12 +129,19 @@ func keyOf(change meaning.Change) string {
 	return change.Setting[strings.LastIndex(change.Setting, ".")+1:]
 }
 
-func (d shownDiff) describe(change meaning.Change) string {
+// OnlyWanted returns a Diff that shows no earlier value.
+func (d Diff) OnlyWanted() Diff {
+	d.removed = diffSide{}
+	return d
+}
+
+// Describe returns the name of a setting, with those of its values that the diff shows.
+func (d Diff) Describe(change meaning.Change) string {
 	name, key := d.name(change), keyOf(change)
 	wasItems, isItems := meaning.Items(change.Before), meaning.Items(change.After)
 	if added, removed := listChanges(wasItems, isItems); len(added)+len(removed) > 0 {
 		if d.added.shows(key, added) && d.removed.shows(key, removed) {
-			return itemChanges(name, added, removed)
+			return ItemChanges(name, added, removed)
 		}
 	}
 	showsWas, showsIs := d.removed.shows(key, wasItems), d.added.shows(key, isItems)
@@ -152,7 +164,7 @@ func listChanges(was, is []string) (added, removed []string) {
 	if len(was) == 0 || len(is) == 0 || max(len(was), len(is)) == 1 {
 		return nil, nil
 	}
-	return without(is, was), without(was, is)
+	return Without(is, was), Without(was, is)
 }
 
 // describeValues shortens long values to the part that differs.
@@ -162,7 +174,7 @@ func describeValues(name, was, is string) string {
 		wasItems, isItems := strings.Split(was, ","), strings.Split(is, ",")
 		added, removed := listChanges(wasItems, isItems)
 		if len(added)+len(removed) > 0 && len(added) < len(isItems) {
-			return itemChanges(name, added, removed)
+			return ItemChanges(name, added, removed)
 		}
 		was, is = fromDifference(was, is)
 	}
@@ -181,4 +193,24 @@ func fromDifference(a, b string) (string, string) {
 		return a, b
 	}
 	return "…" + string(left[same-context:]), "…" + string(right[same-context:])
+}
+
+// Without returns the items that are not among the others.
+func Without(items, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(items), func(item string) bool { return slices.Contains(others, item) })
+}
+
+// ItemChanges describes a list by the items that it gains and loses, or returns "".
+func ItemChanges(name string, added, removed []string) string {
+	var parts []string
+	if len(added) > 0 {
+		parts = append(parts, "adds "+plural.List(added, maxItems))
+	}
+	if len(removed) > 0 {
+		parts = append(parts, "removes "+plural.List(removed, maxItems))
+	}
+	if parts == nil {
+		return ""
+	}
+	return name + ": " + strings.Join(parts, "; ")
 }

@@ -1,0 +1,102 @@
+package soak
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/statefile"
+)
+
+// holdInHistory returns the hold of a commit as the stored history has it.
+func (s *scenario) holdInHistory(commit string) statefile.Hold {
+	s.t.Helper()
+	entry := xslices.Find(s.read().History, func(e statefile.HistoryEntry) bool { return e.Hash == commit })
+	require.NotNil(s.t, entry)
+	require.NotNil(s.t, entry.Hold)
+	return *entry.Hold
+}
+
+func TestHold_SaysWhatIsDown(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 2, func(s *scenario) {
+		s.startWeb(4)
+		s.locked(func() { s.cluster.c.LateAfter = 0 })
+		s.commitToWorkers(sysctl(model.SettingFailsLate))
+		held := s.w.git.Tip()
+		began := s.awaitHarm()
+		s.awaitProblem("WorkloadsWorse", 4*time.Minute)
+		s.sleep(10 * time.Second)
+
+		c := s.read()
+		hold := c.Problems[0]
+		require.Equal(s.t, "Degraded", c.Health.Status)
+		require.Regexp(s.t, `^Deployment \S*web has 2 of 4 pods down on w-1 since `+hold.Since, c.Health.Message)
+		since, err := time.Parse(time.RFC3339, hold.Since)
+		require.NoError(s.t, err)
+		require.WithinDuration(s.t, began, since, time.Minute, "the warning comes two minutes later")
+		require.Len(s.t, hold.Workloads[0].Pods, 2)
+		require.Equal(s.t, "w-1", hold.Workloads[0].Pods[0].Machine)
+		require.Contains(s.t, hold.Cause, "goes no further")
+		require.Contains(s.t, hold.AtDeadline, "rolls nothing back")
+		require.Equal(s.t, &statefile.ChangedSettings{Commits: []string{held}, Machine: "w-1", Settings: []string{"machine.sysctls.soak.fails-late: 1"}}, hold.Changed)
+		require.Empty(s.t, c.Remarks(), "the hold explains why the workers wait")
+		require.Empty(s.t, c.Detail())
+
+		s.commit("")
+		s.requireVerdict(statefile.ResultSuccess, "")
+		recorded := s.holdInHistory(held)
+		require.Regexp(s.t, `web has 2 of 4 pods down on w-1`, recorded.Cause)
+		require.NotZero(s.t, recorded.EndedAt)
+		require.False(s.t, recorded.Accepted)
+	}, withPlugins, unreported)
+}
+
+func TestHold_OnTheLastMachineIsAccepted(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		held := s.w.git.Tip()
+		hold := s.awaitProblem("WorkloadsWorse", 10*time.Minute)
+		require.NotContains(s.t, hold.Cause, "no further")
+		require.Contains(s.t, hold.Cause, "which all of its machines already have")
+
+		s.acceptDamage(s.cluster, held[:12])
+		s.requireVerdict(statefile.ResultSuccess, "")
+		require.True(s.t, s.holdInHistory(held).Accepted)
+	}, withPlugins, unreported)
+}
+
+func TestHold_TeamFileMakesRemediesUseABranch(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.notices(time.Minute)
+		s.patchOnly(sysctl(model.SettingCrashesPods), s.workerNames()...)
+		s.fleet.bad[".ichorteam"] = "state: s3://ichor/prod\nvia-state: true\n"
+		s.push("a sysctl")
+		s.requireRegressed()
+		branch := "git switch -c fix-" + s.w.git.Tip()[:7]
+		for _, r := range s.read().Problems[0].Remedies {
+			require.Equal(s.t, branch, r.Steps[0].Line())
+		}
+		_, text := s.notices(0)
+		require.Equal(s.t, 1, strings.Count(text, branch), text)
+		require.Equal(s.t, 1, strings.Count(text, "git push -u origin HEAD"), text)
+	}, unreported)
+}
+
+// The pods fail on a worker that has passed, while the next one is being checked.
+func TestHold_NamesTheMachineOfThePods(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.startWorkload(model.Workload{Name: "db", Pinned: "w-1"}, 2)
+		s.locked(func() { s.cluster.c.LateAfter = 80 * time.Second })
+		s.commitToWorkers(sysctl(model.SettingFailsLate))
+		s.requireRegressed()
+		c := s.read()
+		require.Regexp(s.t, `db has 2 of 2 pods down on w-1 since`, c.Health.Message)
+		require.NotContains(s.t, c.Health.Message+c.Problems[0].Title, "w-2")
+	}, unreported)
+}

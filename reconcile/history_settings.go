@@ -1,0 +1,99 @@
+package reconcile
+
+import (
+	"slices"
+	"sync"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/machineconfig/noderestriction"
+	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/reconcile/internal/settingtext"
+	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// The bounds of statefile.ChangedSettings.
+const (
+	maxChangedSettings = 20
+	maxSettingLength   = 300
+)
+
+// changedSettings returns what the suspected commits have changed for the machine that shows their
+// failure, or nil. It renders two configs for each failure, and none while there is no failure.
+func (w *worker) changedSettings(c *status.ClusterStatus) *statefile.ChangedSettings {
+	machine := status.FailingMachine(c)
+	commits := w.suspect.commits
+	if c.Sync.Held != nil {
+		commits = w.origins[c.Sync.Held.Hash].changes
+	}
+	if machine == "" || len(commits) == 0 || w.compare == nil {
+		return nil
+	}
+	if w.described == nil || w.described.Machine != machine || !slices.Equal(w.described.Commits, commits) {
+		lines := w.describeSettings(commits, machine)
+		shown := lines[:min(len(lines), maxChangedSettings)]
+		for n, line := range shown {
+			shown[n] = printable.Truncate(printable.Text(w.agent.scrubber.Text(line)), maxSettingLength)
+		}
+		w.described = &statefile.ChangedSettings{Commits: commits, Machine: machine, Settings: shown, More: len(lines) - len(shown)}
+	}
+	if len(w.described.Settings) == 0 {
+		return nil
+	}
+	return w.described
+}
+
+// describeSettings compares a machine's config before some commits and after them. It returns nil
+// if the clone lacks a commit, or if either config cannot be rendered.
+func (w *worker) describeSettings(commits []string, machine string) (lines []string) {
+	newest, err := w.agent.source.At(commits[0])
+	if err != nil {
+		return nil
+	}
+	oldest, err := w.agent.source.At(commits[len(commits)-1])
+	if err != nil {
+		return nil
+	}
+	parent, err := w.agent.source.At(oldest.Parents[0])
+	if err != nil {
+		return nil
+	}
+	before, had := w.declaredAt(parent, machine)
+	after, has := w.declaredAt(newest, machine)
+	if before == nil || after == nil {
+		return nil
+	}
+	diff, err := talos.DiffSince(before.Config, after, before)
+	if err != nil {
+		return nil
+	}
+	shown := settingtext.ReadDiff(diff, sync.OnceValue(func() string {
+		whole, _ := talos.DiffSince(nil, after, before) // Without it, more names are hidden.
+		return whole
+	}))
+	for _, change := range meaning.AsWritten(before.Config, after.Config) {
+		lines = append(lines, shown.Describe(change))
+	}
+	onNode := settingtext.ItemChanges("labels and taints", settingtext.Without(has, had), settingtext.Without(had, has))
+	if onNode != "" {
+		lines = append(lines, onNode)
+	}
+	return lines
+}
+
+// declaredAt returns a machine's config at a commit, or nil, and the labels and taints that no config can set.
+func (w *worker) declaredAt(commit *gitsource.Revision, machine string) (*talos.Rendered, []string) {
+	contents := w.agent.history.LoadToCompare(commit)
+	cluster := contents.Cluster(w.name)
+	m := cluster.Machine(machine)
+	if cluster.Object == nil || m == nil {
+		return nil, nil
+	}
+	rendered, err := NewComparer(contents.Fleet, cluster.Object, w.bundle, w.compare.identities, "").Render(m, nil, false)
+	if err != nil {
+		return nil, nil
+	}
+	return rendered, noderestriction.Forbidden(&m.Spec)
+}
