@@ -21,3 +21,16 @@ func TestFailedAdoptionOffersNoRevert(t *testing.T) {
 	c.Sync.LastSuccessful = &statefile.Commit{}
 	require.Equal(t, remedies, FailedCommit(c).Problem.Remedies)
 }
+
+func TestFailedCommit_ShowsTheConsoleStepOfItsMachine(t *testing.T) {
+	console := remedy.Do("check the console of w-1")
+	c := reconcile.ClusterStatus{Problems: []reconcile.Problem{
+		{Reason: "UpgradeStopped", Machines: []string{"w-1"}, Remedies: []remedy.Remedy{remedy.Correct}},
+		{Reason: "Unreachable", Remedies: []remedy.Remedy{console, remedy.Do("remove it")}},
+		{Reason: "Unreachable", Remedies: []remedy.Remedy{remedy.Do("check the power of w-2")}},
+	}}
+	c.Sync.Reason = "UpgradeStopped"
+	c.Problems[1].Subject.Name = "w-1"
+	c.Problems[2].Subject.Name = "w-2"
+	require.Equal(t, []remedy.Remedy{remedy.Correct, console}, FailedCommit(c).Problem.Remedies)
+}

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/reason"
@@ -27,7 +28,19 @@ func FailedCommit(c reconcile.ClusterStatus) Stop {
 			return len(r.Steps) == 0 || !strings.HasPrefix(r.Steps[0].Text, remedy.Revert.Steps[0].Text)
 		})
 	}
+	stop.Problem.Remedies = remedy.Merge(stop.Problem.Remedies, reachRemedies(c, stop.Problem.Machines))
 	return stop
+}
+
+// reachRemedies returns the likeliest remedy for each of the machines that is unreachable, such as
+// a step at its console. An ending shows only the titles of other problems, and no commit reaches such a machine.
+func reachRemedies(c reconcile.ClusterStatus, machines []string) (remedies []remedy.Remedy) {
+	for _, p := range c.Problems {
+		if p.Reason == "Unreachable" && len(p.Remedies) > 0 && slices.Contains(machines, p.Subject.Name) {
+			remedies = append(remedies, p.Remedies[0])
+		}
+	}
+	return remedies
 }
 
 // failedSinceAdoption reports whether an adopted cluster has no successful commit to return to.
