@@ -126,7 +126,7 @@ func (a *app) printOperation(d runop.Detail) {
 		title += ": " + kind + " " + d.Target
 	}
 	fmt.Fprintln(a.out, a.clean(title))
-	line("action", d.Does)
+	line("action", a.sentence(d.Does))
 	line("reason", d.Reason)
 	if d.Seen {
 		line("status", runop.Sentence(d.OperationStatus))
@@ -140,8 +140,10 @@ func (a *app) printOperation(d runop.Detail) {
 		line("manual", "stop the agent and run: "+d.WayOut)
 	}
 	line("file", strings.TrimSpace(d.Source+" "+d.File))
-	line("digest", d.Digest)
-	line("signer", d.Signer)
+	if a.verbose {
+		line("digest", d.Digest)
+	}
+	line("signer", a.signedBy(d.Signer))
 	line("expires", d.ExpiresAt)
 	line("seen", d.FirstSeen)
 	line("started", d.StartedAt)

@@ -30,8 +30,10 @@ func (r *runOpRun) signDraft(ctx context.Context, signers *operation.AllowedSign
 		return submit.Signature{}, err
 	case signers != nil:
 		fmt.Fprintf(r.out, "Signed for %s by %s\n", r.Plan.Namespace, r.clean(r.signedBy(signature.By)))
-	default:
+	case r.verbose:
 		fmt.Fprintf(r.out, "Signed for %s with %s\n", r.Plan.Namespace, r.clean(signingKey(signer)))
+	default:
+		fmt.Fprintf(r.out, "Signed for %s\n", r.Plan.Namespace)
 	}
 	return signature, nil
 }
