@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	"ichor.maesh.dev/gitsource"
@@ -69,10 +70,11 @@ func (w *worker) describeSettings(commits []string, machine string) (lines []str
 	if err != nil {
 		return nil
 	}
-	shown := settingtext.ReadDiff(diff, sync.OnceValue(func() string {
+	whole := sync.OnceValue(func() string {
 		whole, _ := talos.DiffSince(nil, after, before) // Without it, more names are hidden.
 		return whole
-	}))
+	})
+	shown := settingtext.ReadDiff(diff, func(key string) bool { return strings.Contains(whole(), key) })
 	for _, change := range meaning.AsWritten(before.Config, after.Config) {
 		lines = append(lines, shown.Describe(change))
 	}

@@ -45,6 +45,9 @@ type Comparer struct {
 	assumedTalos *string
 	// files identifies the cluster's files in fleet. Only the worker uses it.
 	files revisions.Digest
+	// shared and batch are set by ShareWork.
+	shared *sharedWork
+	batch  *talos.Batch
 
 	mu       sync.Mutex
 	rendered map[renderKey]renderResult
@@ -223,7 +226,7 @@ func (c *Comparer) render(m *schema.TalosMachine, key renderKey) (*talos.Rendere
 		if key.keepsStage {
 			bundle = bundle.At(key.stage)
 		}
-		result.config, result.err = talos.Render(c.cluster, m, bundle, options)
+		result.config, result.err = c.renderConfig(m, bundle, options)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -287,7 +290,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	known, ok := c.views[key]
 	c.mu.Unlock()
 	if !ok {
-		c.compare(&v, m, o, wanted)
+		c.compareOnce(&v, m, o, wanted)
 		c.mu.Lock()
 		c.views[key], known = v, v
 		c.mu.Unlock()
@@ -409,6 +412,9 @@ func pendingUpgrade(wanted *talos.Rendered, on talos.Installation) string {
 func (c *Comparer) digest(provider config.Provider) string {
 	if provider == nil {
 		return ""
+	}
+	if rendered := c.shared.origin(provider); rendered != nil {
+		return rendered.Digest
 	}
 	text, err := provider.Bytes()
 	if err != nil {

@@ -29,7 +29,9 @@ func (c *Comparer) settingsDigest(digest string, provider config.Provider) strin
 	if known {
 		return settings
 	}
-	if settings == "" {
+	if rendered := c.shared.origin(provider); rendered != nil {
+		settings = rendered.SettingsDigest()
+	} else if settings == "" {
 		settings = meaning.Of(provider).Digest()
 	}
 	c.mu.Lock()

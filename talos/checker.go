@@ -168,11 +168,15 @@ func (c *Checker) ownProblem(machine *schema.TalosMachine) error {
 	if err := labels.ValidateTaints(alone.MachineConfig.MachineNodeTaints); err != nil {
 		return err
 	}
-	if machine.Spec.Hostname == "" {
+	return c.checkHostname(machine.Spec.Hostname)
+}
+
+func (c *Checker) checkHostname(hostname string) error {
+	if hostname == "" {
 		return nil
 	}
 	named := network.NewHostnameConfigV1Alpha1()
-	named.ConfigHostname = machine.Spec.Hostname
+	named.ConfigHostname = hostname
 	mode, err := platformMode(c.options.Platform)
 	if err != nil {
 		return err

@@ -247,7 +247,9 @@ func (m *masker) withoutCredentials(value string) string {
 	if !strings.ContainsAny(value, "@=") {
 		return value
 	}
-	value = cleartext.Userinfo.ReplaceAllString(value, "${1}(hidden)@")
+	if strings.Contains(value, "@") { // The expression is slow on a certificate, which may end in "=".
+		value = cleartext.Userinfo.ReplaceAllString(value, "${1}(hidden)@")
+	}
 	return cleartext.CredentialParameter.ReplaceAllStringFunc(value, func(parameter string) string {
 		name, secret, _ := strings.Cut(parameter, "=")
 		return name + "=" + m.placeholder(secret)

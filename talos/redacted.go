@@ -11,6 +11,9 @@ func (r *Rendered) Redacted() (string, error) {
 	return newMasker().fromGit(r)
 }
 
+// HasEncryptedPatches reports whether any part of the config comes from an encrypted patch.
+func (r *Rendered) HasEncryptedPatches() bool { return r.plain != nil }
+
 // HidesAddress reports whether only an encrypted patch of the config has an address.
 func (r *Rendered) HidesAddress(ip netip.Addr) bool {
 	text := ip.String()

@@ -87,6 +87,8 @@ type Rendered struct {
 	hostname string
 	// host is that of the machine's spec.endpoint.
 	host string
+	// template is set if a Batch has filled the config in.
+	template *configTemplate
 }
 
 // RenderError describes why a config cannot be rendered, with the source position of the cause.

@@ -149,6 +149,7 @@ func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, sc
 		return nil, cannot(err, "")
 	}
 	options := plan.Options{Now: a.clock.Now(), Identities: identities, Scrubber: scrubber, Cluster: f.only, ShowUnknown: f.showUnknown}
+	options.ShareDiffs = f.output == "text" || f.output == "markdown"
 	if options.TrustedNetworks, err = parseNetworks(f.trusted); err != nil {
 		return nil, err
 	}

@@ -34,6 +34,16 @@ func (s Settings) Get(name string) string {
 	return s[name].text
 }
 
+// Replace returns a copy with replacements in the values.
+func (s Settings) Replace(replacer *strings.Replacer) Settings {
+	replaced := maps.Clone(s)
+	for name, v := range s {
+		v.text = replacer.Replace(v.text)
+		replaced[name] = v
+	}
+	return replaced
+}
+
 // List returns the items of a value.
 func (s Settings) List(name string) []string { return Items(s.Get(name)) }
 

@@ -146,10 +146,10 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		}
 	}
 	if seen.Mode == talos.ModeConfigured && view.Active != "" && view.Active != view.Wanted && view.Problem == "" && declared.Spec.Approved {
-		var settings settingLines
-		m.Diff, settings = c.diff(declared, seen)
-		m.Settings = strings.Join(settings.full, "\n")
-		m.wantedSettings = strings.Join(settings.wanted, "\n")
+		change := c.describeConfig(declared, seen)
+		m.Diff = change.diff
+		m.Settings = strings.Join(change.settings.full, "\n")
+		m.wantedSettings = strings.Join(change.settings.wanted, "\n")
 		m.RebootBecause = c.clean(view.Why)
 	}
 	if declared.Spec.Approved && seen.Mode != talos.ModeMaintenance {
@@ -182,32 +182,6 @@ func outcome(did []reconcile.ActionKind, reason string, view reconcile.ConfigVie
 		return OutcomeNothing
 	}
 	return OutcomeWaiting
-}
-
-// diff is how the config of a machine changes, with what came from a sealed patch of either side hidden.
-func (c *clusterPlan) diff(m *schema.TalosMachine, seen reconcile.Seen) (text string, settings settingLines) {
-	wanted, err := c.after.compare.Desired(m, seen.Observation)
-	if err != nil {
-		return "", settingLines{}
-	}
-	var before *talos.Rendered
-	if c.hasBase {
-		for _, was := range c.before.cluster.Machines {
-			if strings.EqualFold(was.Spec.UUID, m.Spec.UUID) {
-				before, _ = c.before.compare.Render(was, nil, true)
-			}
-		}
-	}
-	diff := talos.DiffSince
-	if c.options.ShowUnknown {
-		diff = talos.DiffShowingUnknown
-	}
-	if text, err = diff(seen.Active, wanted, before); err != nil {
-		return "", settingLines{}
-	}
-	c.noteUnknown(text, seen.Active, wanted, before)
-	text = c.cleanDiff(text)
-	return text, c.settings(m.Spec.Host(), seen, wanted, before, text)
 }
 
 func (c *clusterPlan) count(m Machine) {

@@ -153,9 +153,9 @@ func editGroups(edits []Edit, brief bool) (groups []editGroup) {
 }
 
 // writeEdits writes the warnings first, because they are the consequences.
-func writeEdits(b *strings.Builder, warnings []Warning, edits []Edit, brief bool) {
+func writeEdits(b *strings.Builder, cluster string, warnings []Warning, edits []Edit, brief bool) {
 	for _, line := range warningLines(warnings) {
-		fmt.Fprintf(b, "  warning: %s\n", line)
+		fmt.Fprintf(b, "  warning: %s\n", strings.TrimPrefix(line, "cluster "+cluster+": "))
 	}
 	for _, g := range editGroups(edits, brief) {
 		fmt.Fprintf(b, "  %s\n", g.heading)

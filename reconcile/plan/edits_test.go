@@ -164,7 +164,7 @@ func TestPlan_SaysWhatFollowsFromLiftedSafeguards(t *testing.T) {
 		{rollout("{storage: {longhorn: {}}}"), nothing, "without waiting for Longhorn"},
 		{rollout("{gates: [{name: db, resource: {apiVersion: v1, kind: Pod}, expr: 'true'}]}"), nothing, "without waiting for gate db"},
 		{annotate("paused: repairs"), nothing, "the pause ends"},
-		{nothing, annotate("allow-delete: prod"), "cluster prod: a later commit may delete it"},
+		{nothing, annotate("allow-delete: prod"), "a later commit may delete it"},
 		{file(backupFile, backupText), file(backupFile, backupText+"  suspend: true\n"), "backup hourly: it is suspended"},
 		{file(backupFile, backupText), file(backupFile, backupText+"  retention: {keepLast: 2}\n"), "deletes all snapshots but the last 2"},
 		{file(backupFile, backupText), nothing, "backup hourly: it is removed"},

@@ -61,6 +61,9 @@ type Options struct {
 	// ShowUnknown shows the running values that are not known to be public. The report can then
 	// contain secrets.
 	ShowUnknown bool
+	// ShareDiffs gives a machine the diff of the first one whose configs differ from its own only in
+	// the address and hostname. That saves time, and changes neither the text nor the Markdown.
+	ShareDiffs bool
 }
 
 // Look provides read-only access to a cluster's machines and state for a live plan.
@@ -213,6 +216,10 @@ type clusterPlan struct {
 	schematics map[string]schematic.Contents
 	// unchecked grows as each machine is described.
 	unchecked unchecked
+	// plainKeys has the keys that a config without encrypted patches has shown.
+	plainKeys map[string]bool
+	// sharedChanges has the description of each change that several machines get.
+	sharedChanges map[talos.SharedChange]configChange
 }
 
 // side is a cluster in one of the two fleets, with what renders its configs.
@@ -221,6 +228,8 @@ type side struct {
 	compare *reconcile.Comparer
 	// closed are the sealed patches of each machine that can't be opened here: their names and digests.
 	closed map[string][]string
+	// byUUID has the machines by their UUID in lower case.
+	byUUID map[string]*schema.TalosMachine
 }
 
 func (c *clusterPlan) refusals() {
@@ -248,6 +257,7 @@ func (c *clusterPlan) removed() {
 // plan puts together what the agent would look at, and follows its decisions.
 func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) error {
 	c.hasBase = before != nil
+	c.plainKeys = map[string]bool{}
 	oldBundle, newBundle, real, blocked, err := c.bundles(before)
 	if err != nil || blocked {
 		return err
@@ -258,10 +268,14 @@ func (c *clusterPlan) plan(ctx context.Context, before *schema.TalosCluster) err
 		mark = look.Mark
 	}
 	c.after = c.side(c.change.Proposed, c.change.BaseCommit+"+", newBundle, mark)
-	c.after.cluster.RenderedEndpoint = c.after.compare.Endpoint()
 	if c.hasBase {
 		c.before = c.side(c.change.Base, c.change.BaseCommit, oldBundle, mark)
 	}
+	if c.options.Look == nil {
+		reconcile.ShareWork(c.before.compare, c.after.compare)
+		c.sharedChanges = map[talos.SharedChange]configChange{}
+	}
+	c.after.cluster.RenderedEndpoint = c.after.compare.Endpoint()
 	c.noteClosed()
 	in := reconcile.Input{Cluster: c.after.cluster, Now: c.options.Now, Timing: reconcile.DefaultTiming(), Mark: mark,
 		TrustedNetworks: c.options.TrustedNetworks, Backups: &reconcile.Listing{}}
@@ -374,6 +388,10 @@ func (c *clusterPlan) side(fleet *schema.Fleet, commit string, bundle *talos.Bun
 	s := side{cluster: reconcile.ClusterOf(fleet, c.name, commit), closed: map[string][]string{}}
 	if c.options.Look == nil {
 		c.leaveOutSealed(fleet, &s)
+	}
+	s.byUUID = map[string]*schema.TalosMachine{}
+	for _, m := range s.cluster.Machines {
+		s.byUUID[strings.ToLower(m.Spec.UUID)] = m
 	}
 	s.compare = reconcile.NewComparer(fleet, s.cluster.Object, bundle, c.options.Identities, mark)
 	return s

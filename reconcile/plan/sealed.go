@@ -87,10 +87,8 @@ func assumeDisk(cluster *schema.TalosCluster, m *schema.TalosMachine) {
 // closedDiffer says why a machine that ran the base can't be compared: a sealed patch of it changed. Empty when none did.
 func (c *clusterPlan) closedDiffer(name, uuid string) string {
 	var before []string
-	for _, m := range c.before.cluster.Machines {
-		if strings.EqualFold(m.Spec.UUID, uuid) {
-			before = c.before.closed[m.Metadata.Name]
-		}
+	if m := c.before.byUUID[strings.ToLower(uuid)]; m != nil {
+		before = c.before.closed[m.Metadata.Name]
 	}
 	after := c.after.closed[name]
 	if slices.Equal(before, after) {

@@ -42,10 +42,17 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 		text, _ := talos.DiffSince(nil, wanted, before)
 		return text
 	})
+	inConfig := func(key string) bool {
+		if wanted.HasEncryptedPatches() {
+			return strings.Contains(whole(), key)
+		}
+		c.plainKeys[key] = c.plainKeys[key] || strings.Contains(whole(), key)
+		return c.plainKeys[key]
+	}
 	lines := append(xslices.Map(bootChanges(seen), c.clean), c.schematicChanges(seen)...)
 	explained := len(lines) > 0
 	wantedLines := slices.Clone(lines)
-	shown := settingtext.ReadDiff(diff, whole)
+	shown := settingtext.ReadDiff(diff, inConfig)
 	onlyWanted := shown.OnlyWanted()
 	for _, change := range meaning.AsWritten(seen.Active, wanted.Config) {
 		if !explained || change.Setting != "machine.install.image" && change.Setting != "UnattendedInstallConfig.installer.image" {

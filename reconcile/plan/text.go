@@ -37,7 +37,7 @@ func (r *Report) write(w io.Writer, brief bool) error {
 	if inherited := len(r.Findings) - len(caused); inherited > 0 {
 		fmt.Fprintf(&b, "  not shown: %s that the base has too; 'ichor validate --strict' lists them\n", plural.Count(inherited, "warning"))
 	}
-	writeEdits(&b, r.Warnings, r.Edits, brief)
+	writeEdits(&b, "", r.Warnings, r.Edits, brief)
 	for _, note := range r.Notes {
 		fmt.Fprintf(&b, "  note: %s\n", note)
 	}
@@ -65,7 +65,7 @@ func (c *Cluster) writeText(b *strings.Builder, r *Report, brief bool) {
 	for _, refused := range c.refusals(r) {
 		fmt.Fprintf(b, "  refused: %s\n", refused)
 	}
-	writeEdits(b, c.Warnings, c.Edits, brief)
+	writeEdits(b, c.Name, c.Warnings, c.Edits, brief)
 	for _, g := range c.settingGroups() {
 		fmt.Fprintf(b, "  settings of %s:\n    %s\n", list(g.machines), strings.Join(g.parts, "\n    "))
 	}

@@ -32,7 +32,6 @@ const (
 	here         = "ichor.maesh.dev/internal/dev/bench"
 	e2ePkg       = "ichor.maesh.dev/test/e2e"
 	reconcilePkg = "ichor.maesh.dev/reconcile"
-	forecastPkg  = reconcilePkg + "/internal/forecast"
 
 	oneAgent   = "Load/1000_clusters_of_10_machines"
 	fourAgents = oneAgent + "_4_agents"
@@ -71,9 +70,9 @@ var rows = []row{
 	{title: "That commit on four shards together", jobs: once(reconcilePkg, oneAgent, fourAgents),
 		time: figure{fourAgents, "cpu-s-commit"}, memory: "kept-MiB",
 		peer: figure{oneAgent, "cpu-s-idle"}, peerTitle: "An idle pass", target: 2},
-	{title: "Plan for 1,000 machines", jobs: []job{{forecastPkg, "^BenchmarkForecast$/^live_change_of_1000?_machines$", "5x"}},
-		time: figure{"Forecast/live_change_of_1000_machines", cpu},
-		peer: figure{"Forecast/live_change_of_100_machines", cpu}, peerTitle: "100 machines", target: 12},
+	{title: "Plan for 1,000 machines", jobs: once(here, "PlanCommand"),
+		time: figure{"PlanCommand/1000_machines", cpu}, memory: anonymous,
+		peer: figure{"PlanCommand/100_machines", cpu}, peerTitle: "100 machines", target: 12},
 	{title: "Plan with 1,000 encrypted values", jobs: once(here, "PlanEncrypted"),
 		time: figure{"PlanEncrypted/1000_values", cpu},
 		peer: figure{"PlanEncrypted/100_values", cpu}, peerTitle: "100 values", target: 2},

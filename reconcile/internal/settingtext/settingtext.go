@@ -29,8 +29,8 @@ type Diff struct {
 	added, removed diffSide
 	// keys records whether a part of a name is shown. It starts with the keys of all lines.
 	keys map[string]bool
-	// whole returns the redacted desired config.
-	whole func() string
+	// inConfig reports whether the redacted desired config shows a key.
+	inConfig func(key string) bool
 }
 
 // diffSide has the added or the removed lines of a diff.
@@ -42,10 +42,10 @@ type diffSide struct {
 	hidden  map[string]bool
 }
 
-// ReadDiff indexes a redacted diff. whole returns the redacted desired config.
-func ReadDiff(diff string, whole func() string) Diff {
+// ReadDiff indexes a redacted diff. inConfig reports whether the redacted desired config shows a key.
+func ReadDiff(diff string, inConfig func(key string) bool) Diff {
 	newSide := func() diffSide { return diffSide{map[string]bool{}, map[[2]string]bool{}, map[string]bool{}} }
-	d := Diff{text: diff, added: newSide(), removed: newSide(), keys: map[string]bool{}, whole: whole}
+	d := Diff{text: diff, added: newSide(), removed: newSide(), keys: map[string]bool{}, inConfig: inConfig}
 	for line := range strings.Lines(diff) {
 		text := strings.TrimSpace(line[1:])
 		text, isItem := strings.CutPrefix(text, "- ")
@@ -116,7 +116,7 @@ func (d Diff) name(change meaning.Change) string {
 
 func (d Diff) showsKey(key string) bool {
 	if _, known := d.keys[key]; !known {
-		d.keys[key] = strings.Contains(d.text, key) || strings.Contains(d.whole(), key)
+		d.keys[key] = strings.Contains(d.text, key) || d.inConfig(key)
 	}
 	return d.keys[key]
 }

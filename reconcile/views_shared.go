@@ -1,0 +1,88 @@
+package reconcile
+
+import (
+	"sync"
+
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// sharedWork is what the comparers of an offline plan know of each other's configs. Its methods accept nil.
+type sharedWork struct {
+	mu       sync.Mutex
+	rendered map[config.Provider]*talos.Rendered
+	views    map[sharedViewKey]ConfigView
+}
+
+// sharedViewKey has the inputs of Comparer.compare.
+type sharedViewKey struct {
+	change       talos.SharedChange
+	talosVersion string
+	installation talos.Installation
+	renames      bool
+}
+
+// ShareWork makes comparers render and compare once for all machines that differ only in their
+// address and hostname. It is for a plan without a state, whose machines run what base renders, and
+// must precede their other methods. The context lines of a view's diff can then be those of another
+// machine. base may be nil.
+func ShareWork(base, proposed *Comparer) {
+	shared := &sharedWork{rendered: map[config.Provider]*talos.Rendered{}, views: map[sharedViewKey]ConfigView{}}
+	for _, c := range []*Comparer{base, proposed} {
+		if c != nil {
+			c.shared = shared
+			c.batch = talos.NewBatch(c.cluster, talos.RenderOptions{Read: c.fleet.ReadRef, Identities: c.identities, LargePatches: c.largePatches})
+		}
+	}
+}
+
+func (c *Comparer) renderConfig(m *schema.TalosMachine, bundle *talos.Bundle, options talos.RenderOptions) (*talos.Rendered, error) {
+	if c.shared == nil {
+		return talos.Render(c.cluster, m, bundle, options)
+	}
+	rendered, err := c.batch.Render(m, bundle, options)
+	if err != nil {
+		return nil, err
+	}
+	c.shared.mu.Lock()
+	defer c.shared.mu.Unlock()
+	c.shared.rendered[rendered.Config] = rendered
+	return rendered, nil
+}
+
+// origin returns the rendering that a config comes from, or nil.
+func (s *sharedWork) origin(provider config.Provider) *talos.Rendered {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.rendered[provider]
+}
+
+// compareOnce is compare, unless a machine with the same change has been compared.
+func (c *Comparer) compareOnce(v *ConfigView, m *schema.TalosMachine, o talos.Observation, wanted *talos.Rendered) {
+	change, isShared := wanted.ChangeFrom(c.shared.origin(o.Active))
+	if !isShared {
+		c.compare(v, m, o, wanted)
+		return
+	}
+	key := sharedViewKey{change, o.TalosVersion, o.Installation, o.RenamesNode(wanted.Config)}
+	c.shared.mu.Lock()
+	alike, known := c.shared.views[key]
+	c.shared.mu.Unlock()
+	if known {
+		alike.Active, alike.Persistent, alike.Wanted = v.Active, v.Persistent, v.Wanted
+		alike.ActiveSettings, alike.WantedSettings = v.ActiveSettings, v.WantedSettings
+		*v = alike
+		return
+	}
+	c.compare(v, m, o, wanted)
+	if !wanted.NamedIn(v.Diff) && !wanted.NamedIn(v.Unsafe+v.Problem+v.Networks.Refusal) {
+		c.shared.mu.Lock()
+		defer c.shared.mu.Unlock()
+		c.shared.views[key] = *v
+	}
+}
