@@ -7,6 +7,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/plan/internal/fleetdiff"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // compare returns the edits and warnings of the clusters that include selects. Without a base there are none.
@@ -35,7 +36,7 @@ func (p *planner) compareShared() {
 // compareDocuments compares the cluster's own documents, and notes what such a comparison cannot show.
 func (c *clusterPlan) compareDocuments() {
 	c.out.Edits, c.out.Warnings = c.compare(func(cluster string) bool { return cluster == c.name })
-	c.out.markDescribed()
+	c.out.markDescribed(c.forecastsOperations, c.state)
 	switch look := c.options.Look; {
 	case look == nil && c.hasBase && len(c.out.Steps)+len(c.out.Warnings) > 0:
 		c.note("this plan compares two commits, as if every machine ran the base; --live shows what each machine still needs")
@@ -45,7 +46,7 @@ func (c *clusterPlan) compareDocuments() {
 }
 
 // markDescribed marks the edits whose effect another part of the plan describes.
-func (c *Cluster) markDescribed() {
+func (c *Cluster) markDescribed(forecastsOperations bool, state *statefile.State) {
 	described := map[[2]string]bool{{schema.KindCluster, c.Name}: c.Change == "new" || c.Change == "removed"}
 	configsDiffer := false
 	for _, m := range c.Machines {
@@ -58,9 +59,21 @@ func (c *Cluster) markDescribed() {
 	for _, o := range c.Operations {
 		described[[2]string{schema.KindOperation, o.Name}] = true
 	}
+	if state != nil { // An operation can run before its commit is applied.
+		for _, o := range state.Operations {
+			described[[2]string{schema.KindOperation, o.Name}] = true
+		}
+	}
 	for n := range c.Edits {
 		e := &c.Edits[n]
-		e.described = e.configSource && configsDiffer || e.Field == "" && described[[2]string{e.Kind, e.Name}]
+		switch {
+		case e.Field != "":
+			e.described = e.configSource && configsDiffer
+		case e.Kind == schema.KindOperation && e.Change == string(fleetdiff.Added):
+			e.described = forecastsOperations || described[[2]string{e.Kind, e.Name}]
+		default:
+			e.described = e.Kind != schema.KindOperation && described[[2]string{e.Kind, e.Name}]
+		}
 	}
 }
 
