@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/reason"
 	"ichor.maesh.dev/internal/remedy"
 	"ichor.maesh.dev/internal/xslices"
@@ -111,7 +112,7 @@ func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatu
 	v.SignerKey = strings.TrimSuffix(key, ")")
 	if paused(*op) || op.Phase == string(statefile.OperationRefused) {
 		v.Failure = v.Detail
-		v.Remedies = reason.Refusal.Of(op.FailureReason).Remedies
+		v.Remedies = remediesFor(c, "", reason.Refusal.Of(op.FailureReason), diag.None)
 	}
 	if op.StartedAt == "" && !ended(*op) {
 		v.Expires = parseInstant(op.ExpiresAt, p.now)
