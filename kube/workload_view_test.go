@@ -124,7 +124,8 @@ func TestWorkloads_CountsAllPodsOfAnOperator(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 2, podLists)
 	unready := []workload.Pod{{Owner: db, Name: "db-4", Cause: "it is pending"}}
-	require.Equal(t, map[workload.Ref]workload.Owner{db: {Desired: 3, Ready: 2, Missing: 1, Unready: unready}}, view.Owners)
+	ended := []workload.Pod{{Owner: db, Name: "db-2", Leaving: true, Ended: true, Cause: "it is failed"}}
+	require.Equal(t, map[workload.Ref]workload.Owner{db: {Desired: 3, Ready: 2, Missing: 1, Unready: unready, Ended: ended}}, view.Owners)
 
 	for path := range lists {
 		_, _, err := lists.read(t, q, path)

@@ -36,6 +36,9 @@ func (l laptop) paste(commands []string) {
 func firstRemedyIn(block string) (commands []string) {
 	_, first, _ := strings.Cut(block, "  remedy: ")
 	first, _, _ = strings.Cut(first, "  or: ")
+	if _, shared, found := strings.Cut(block, "  after a change in Git"); found && strings.Contains(first, " revert ") {
+		first += "\n" + shared
+	}
 	for _, match := range regexp.MustCompile(`(?m)^ {6}(.*)`).FindAllStringSubmatch(first, -1) {
 		commands = append(commands, match[1])
 	}

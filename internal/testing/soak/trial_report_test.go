@@ -100,3 +100,19 @@ func TestHold_NamesTheMachineOfThePods(t *testing.T) {
 		require.NotContains(s.t, c.Health.Message+c.Problems[0].Title, "w-2")
 	}, unreported)
 }
+
+func TestHold_ChangedSettingsHideSecrets(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		const secret, file = "n0t-for-the-status", "clusters/prod/machines/w-1.yaml"
+		s.fleet.bad["clusters/prod/private.yaml.age"] = s.keys.key.Encrypt("machine: {nodeAnnotations: {example.com/licence: " + secret + "}}\n")
+		s.fleet.bad["clusters/prod/pool.yaml"] = sysctl(model.SettingCrashesPods)
+		s.fleet.bad[file] = s.fleet.files()[file] + "  patches: [{file: ../pool.yaml}, {file: ../private.yaml.age}]\n"
+		s.push("a sysctl and a licence")
+		s.requireRegressed()
+		changed := s.read().Problems[0].Changed
+		require.NotNil(s.t, changed)
+		require.Len(s.t, changed.Settings, 2)
+		require.Contains(s.t, changed.Settings, "machine.sysctls.soak.crashes-pods: 1")
+		require.NotContains(s.t, strings.Join(changed.Settings, "\n"), secret)
+	}, unreported)
+}
