@@ -353,7 +353,7 @@ func TestStatus_ShowsAgeAndConditions(t *testing.T) {
 	}
 	b.agent.report = working(report)
 	require.Contains(t, b.get("/").Body.String(), "50 s ago")
-	require.Contains(t, b.get("/clusters/prod").Body.String(), "UpgradePending (cp-1, cp-2): Talos v1.13.7 is desired")
+	require.Contains(t, b.get("/clusters/prod").Body.String(), "Upgrade pending (cp-1, cp-2): Talos v1.13.7 is desired")
 	require.Contains(t, b.get("/metrics").Body.String(), `ichor_machine_condition{cluster="prod",condition="UpgradePending",machine="cp-1"} 1`)
 	require.Contains(t, b.get("/metrics").Body.String(), `ichor_cluster_ready{cluster="prod"} 1`)
 
