@@ -101,10 +101,17 @@ func anonymousOf(pid int) int64 {
 	for _, list := range lists {
 		children, _ := os.ReadFile(list)
 		for _, child := range strings.Fields(string(children)) {
-			if n, err := strconv.Atoi(child); err == nil {
+			if n, err := strconv.Atoi(child); err == nil && !sharesMemory(pid, n) {
 				sum += anonymousOf(n)
 			}
 		}
 	}
 	return sum
+}
+
+// sharesMemory reports whether a child has not yet called exec, and so reports its parent's memory.
+func sharesMemory(parent, child int) bool {
+	own, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", parent)) // Either may have ended.
+	other, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child))
+	return bytes.Equal(own, other)
 }
