@@ -88,7 +88,7 @@ func (a *app) groupHelp(root *cobra.Command) {
 		if cmd.HasExample() {
 			cmd.Printf("\nExamples:\n%s\n", cmd.Example)
 		}
-		cmd.Printf("\n%s", flagHelp(cmd, shared))
+		cmd.Printf("\n%s", flagHelp(cmd, shared, screen.Columns(a.out)))
 		return nil
 	})
 }

@@ -26,7 +26,7 @@ func sharedFlags(root *cobra.Command) *pflag.FlagSet {
 
 // flagHelp describes a command's own flags, and only names the shared ones. A flag with a shared
 // name and another meaning is the command's own.
-func flagHelp(cmd *cobra.Command, shared *pflag.FlagSet) string {
+func flagHelp(cmd *cobra.Command, shared *pflag.FlagSet, columns int) string {
 	own, common := pflag.NewFlagSet("own", pflag.ContinueOnError), pflag.NewFlagSet("common", pflag.ContinueOnError)
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		switch same := shared.Lookup(flag.Name); {
@@ -41,7 +41,7 @@ func flagHelp(cmd *cobra.Command, shared *pflag.FlagSet) string {
 	if common.HasFlags() {
 		var names []string
 		common.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
-		sections = append(sections, "Shared Flags, which 'ichor help flags' describes:\n"+wrapped(names, screen.Columns(cmd.OutOrStdout())))
+		sections = append(sections, "Shared Flags, which 'ichor help flags' describes:\n"+wrapped(names, columns))
 	}
 	return strings.Join(sections, "\n")
 }

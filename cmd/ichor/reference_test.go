@@ -55,7 +55,7 @@ type reference struct{ strings.Builder }
 
 func (r *reference) add(cmd *cobra.Command) {
 	fmt.Fprintf(r, "\n## %s\n\n%s.\n", cmd.CommandPath(), cmd.Short)
-	parts := []string{cmd.UseLine(), cmd.Long, cmd.Example, strings.TrimSpace(flagHelp(cmd, sharedFlags(cmd.Root())))}
+	parts := []string{cmd.UseLine(), cmd.Long, cmd.Example, strings.TrimSpace(flagHelp(cmd, sharedFlags(cmd.Root()), 0))}
 	switch {
 	case cmd.IsAdditionalHelpTopicCommand():
 		parts = []string{strings.TrimSpace(sharedFlagsText(cmd.Root()))}
@@ -111,7 +111,7 @@ func TestVocabulary_OneSpellingInMessages(t *testing.T) {
 
 func TestHelp_NamesSharedFlagsWithoutDescribingThem(t *testing.T) {
 	reboot := parsed(t, "node reboot")
-	own, shared, _ := strings.Cut(flagHelp(reboot, sharedFlags(reboot.Root())), "Shared Flags")
+	own, shared, _ := strings.Cut(flagHelp(reboot, sharedFlags(reboot.Root()), 0), "Shared Flags")
 	require.Contains(t, own, "--skip-drain")
 	require.NotContains(t, own, "--state-region")
 	require.Contains(t, shared, "--state-region")
@@ -119,6 +119,6 @@ func TestHelp_NamesSharedFlagsWithoutDescribingThem(t *testing.T) {
 	require.Contains(t, sharedFlagsText(reboot.Root()), "region of the bucket")
 
 	agent := parsed(t, "agent")
-	own, _, _ = strings.Cut(flagHelp(agent, sharedFlags(agent.Root())), "Shared Flags")
+	own, _, _ = strings.Cut(flagHelp(agent, sharedFlags(agent.Root()), 0), "Shared Flags")
 	require.Contains(t, own, "--repo", "it has another meaning there")
 }

@@ -7,7 +7,7 @@ import (
 
 var (
 	// commandStart matches the start of a command line of a program that Ichor's messages name.
-	commandStart = regexp.MustCompile(`^(\$ )?([A-Z_]+=\S* )*(ichor|git|talosctl|kubectl|age|age-keygen|ssh-keygen|sops|helm|cd|export|mv|rm|chmod|sudo) \S`)
+	commandStart = regexp.MustCompile(`^(\$ )?([A-Z_]+=\S* )*((ichor|git|talosctl|kubectl|age-keygen|ssh-keygen|sops|helm|cd|mv|rm|chmod|sudo) \S|age -|export \w+=)`)
 	// quotation matches quoted text, with the punctuation around it. An apostrophe does not end it.
 	quotation = regexp.MustCompile("^[(\\[]?(?:'(.+?)'|\"(.+?)\"|`(.+?)`)[)\\].,;:?]*(?: +|$)")
 	quoted    = regexp.MustCompile(`'[^']*'|"[^"]*"`)

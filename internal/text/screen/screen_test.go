@@ -38,11 +38,12 @@ func TestWrap(t *testing.T) {
 			"to open it, run:\n  age -d -i key.txt -o support.zip support.zip.age"},
 		"a sentence about a program": {
 			"ichor: git push failed: the remote has refused the branch", "ichor: git push failed: the remote has\n  refused the branch"},
-		"an excerpt":         {"    12 |   schedule: 30 4 * * * and much more text", "    12 |   schedule: 30 4 * * * and much more text"},
-		"a prompt":           {"Apply this commit to the cluster production? [y/N] ", "Apply this commit to the cluster\nproduction? [y/N] "},
-		"colors":             {"\x1b[31merror\x1b[0m: this line has forty columns of it", "\x1b[31merror\x1b[0m: this line has forty columns of it"},
-		"wide characters":    {"by 漢字漢字漢字漢字漢字 漢字漢字漢字漢字漢字", "by 漢字漢字漢字漢字漢字\n  漢字漢字漢字漢字漢字"},
-		"a line in progress": {"\r\x1b[Kreading a snapshot with a long name: 1 MiB of 9 MiB", "\r\x1b[Kreading a snapshot with a long name: 1 MiB of 9 MiB"},
+		"an excerpt":          {"    12 |   schedule: 30 4 * * * and much more text", "    12 |   schedule: 30 4 * * * and much more text"},
+		"a continued command": {"ichor init \\\n  --control-plane cp-1=10.0.0.11 --worker w-1=10.0.0.21", "ichor init \\\n  --control-plane cp-1=10.0.0.11 --worker w-1=10.0.0.21"},
+		"a prompt":            {"Apply this commit to the cluster production? [y/N] ", "Apply this commit to the cluster\nproduction? [y/N] "},
+		"colors":              {"\x1b[31merror\x1b[0m: this line has forty columns of it", "\x1b[31merror\x1b[0m: this line has forty columns of it"},
+		"wide characters":     {"by 漢字漢字漢字漢字漢字 漢字漢字漢字漢字漢字", "by 漢字漢字漢字漢字漢字\n  漢字漢字漢字漢字漢字"},
+		"a line in progress":  {"\r\x1b[Kreading a snapshot with a long name: 1 MiB of 9 MiB", "\r\x1b[Kreading a snapshot with a long name: 1 MiB of 9 MiB"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out strings.Builder

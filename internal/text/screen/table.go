@@ -9,6 +9,9 @@ import (
 // gap separates the columns of a table.
 const gap = "  "
 
+// roomyText is the width at which wrapping the last column is better than omitting another one.
+const roomyText = 40
+
 // Table aligns lines whose cells are separated by tabs. The first line is the header, and its
 // indentation applies to the whole table.
 //
@@ -62,7 +65,7 @@ type grid [][]string
 func (g grid) fit(columns int, optional []string) []string {
 	narrowed := g
 	for _, header := range optional {
-		if fits(narrowed.aligned(0), columns) {
+		if fits(narrowed.aligned(0), columns) || columns-narrowed.lastColumn() >= roomyText {
 			break
 		}
 		narrowed = narrowed.without(header)
@@ -95,17 +98,32 @@ func (g grid) without(header string) grid {
 	return narrowed
 }
 
-// aligned returns the rows with padded cells. Unless columns is zero, it wraps the last cell of each row.
-func (g grid) aligned(columns int) []string {
-	var cellWidths []int
+// cellWidths returns the width of each column but the last.
+func (g grid) cellWidths() []int {
+	var found []int
 	for _, row := range g {
 		for n, cell := range row[:max(len(row)-1, 0)] {
-			if n == len(cellWidths) {
-				cellWidths = append(cellWidths, 0)
+			if n == len(found) {
+				found = append(found, 0)
 			}
-			cellWidths[n] = max(cellWidths[n], Width(cell))
+			found[n] = max(found[n], Width(cell))
 		}
 	}
+	return found
+}
+
+// lastColumn returns the position at which the last column begins.
+func (g grid) lastColumn() int {
+	position := 0
+	for _, width := range g.cellWidths() {
+		position += width + len(gap)
+	}
+	return position
+}
+
+// aligned returns the rows with padded cells. Unless columns is zero, it wraps the last cell of each row.
+func (g grid) aligned(columns int) []string {
+	cellWidths := g.cellWidths()
 	var lines []string
 	for _, row := range g {
 		if len(row) == 0 {

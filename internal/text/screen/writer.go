@@ -81,8 +81,16 @@ func (w *writer) Write(data []byte) (int, error) {
 		return w.out.Write(data)
 	}
 	var lines []string
+	continued := false
 	for line := range strings.SplitSeq(string(data), "\n") {
-		lines = append(lines, Wrap(line, columns)...)
+		// A backslash continues a command on the next line.
+		continues := strings.HasSuffix(line, ` \`)
+		if continued || continues {
+			lines = append(lines, line)
+		} else {
+			lines = append(lines, Wrap(line, columns)...)
+		}
+		continued = continues
 	}
 	if _, err := io.WriteString(w.out, strings.Join(lines, "\n")); err != nil {
 		return 0, err
