@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -47,7 +48,7 @@ type Config struct {
 	// drained before a reboot.
 	OpenKubernetes func(bundle *talos.Bundle, servers []string) (Kubernetes, error)
 	// Identities returns the identities that decrypt files. It is called on every use, so changes
-	// take effect without a restart.
+	// take effect without a restart. [LoadIdentities] makes such a function.
 	Identities func() (*sealed.Identities, error)
 	// Backups enables backups. If it is nil, the agent rejects backup documents.
 	Backups *Backups
@@ -96,7 +97,8 @@ type Config struct {
 	Clock           clock.WithTickerAndDelayedExecution
 	Clocks          statefile.Clocks
 	Log             *slog.Logger
-	Scrubber        *scrub.Scrubber
+	// Scrubber hides secrets in the state and the status. If it is nil, the agent uses its own, and also applies it to Log.
+	Scrubber *scrub.Scrubber
 }
 
 // ShardLease is the lease of one shard. [*statefile.Lease] implements it.
@@ -176,6 +178,10 @@ func New(config Config) *Agent {
 	}
 	if config.PollInterval <= 0 {
 		config.PollInterval = time.Minute
+	}
+	if config.Scrubber == nil {
+		config.Scrubber = scrub.New()
+		config.Log = slog.New(config.Scrubber.Handler(cmp.Or(config.Log, slog.Default()).Handler()))
 	}
 	a := &Agent{runner: statefile.RunnerAgent, config: config, source: config.Source, leases: config.Leases, backups: config.Backups, mark: config.Mark,
 		trusted: config.TrustedNetworks, timing: config.Timing, clock: config.Clock, clocks: config.Clocks, log: config.Log,

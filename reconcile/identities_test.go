@@ -1,0 +1,38 @@
+package reconcile
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
+)
+
+// No outside program can make a scrubber.
+func TestNew_HidesSecretsWithoutAScrubber(t *testing.T) {
+	key, bundle := fleettest.NewKey(), fleettest.Bundle()
+	var logged strings.Builder
+	w := newWorker(New(Config{Log: slog.New(slog.NewTextHandler(&logged, nil)),
+		Identities: func() (*sealed.Identities, error) { return key.Identities, nil },
+		OpenState:  func(string, *talos.Bundle) (StateStore, error) { return nil, nil },
+	}), "prod")
+	fleet, problems := schema.Load(fstest.MapFS{
+		"cluster.yaml": {Data: []byte(fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.1", 1))},
+		"secrets.age":  {Data: []byte(key.EncryptBundle(bundle))},
+	}, []string{"."})
+	require.Empty(t, problems)
+	require.NoError(t, w.openBundle(revisions.NewContents(&gitsource.Revision{}, fleet, nil)))
+
+	secret := bundle.SealingMaterial().ClusterSecret
+	w.log.Warn("call failed", "problem", "the node said "+secret)
+	require.Contains(t, logged.String(), "the node said")
+	require.NotContains(t, logged.String(), secret)
+}
