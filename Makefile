@@ -22,6 +22,8 @@ export GOFLAGS := $(filter-out -gcflags=%,$(shell go env GOFLAGS)) -gcflags=all=
 bench test-dist test-talos: GOGC := 100
 # The linters analyze every dependency.
 BOUNDED := GOMEMLIMIT=3GiB
+# By default, Git gives up on finding renames among many files, and the linter would take moved code for new.
+FIND_RENAMES := GIT_CONFIG_PARAMETERS="'diff.renames=true' 'diff.renameLimit=0'"
 GOTEST := $(GOTESTSUM) --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped --no-color
 # These flags of gotestsum keep the log in bin/TARGET.json, and name the tests that lacked a program.
 REPORT = --jsonfile bin/$@.json --post-run-command "go run ./internal/dev/skipped bin/$@.json"
@@ -193,8 +195,8 @@ lint: ## formatting, vet, staticcheck
 	$(BOUNDED) go run $(STATICCHECK) ./...
 
 lint-new: $(filter bin/%,$(GOLANGCI_LINT)) ## golangci-lint on new code, installed with micromamba (or GOLANGCI_LINT=golangci-lint)
-	$(BOUNDED) $(GOLANGCI_LINT) run ./...
-	$(BOUNDED) $(GOLANGCI_LINT) run --tests --new-from-rev b8146345 ./...
+	$(BOUNDED) $(FIND_RENAMES) $(GOLANGCI_LINT) run ./...
+	$(BOUNDED) $(FIND_RENAMES) $(GOLANGCI_LINT) run --tests --new-from-rev b8146345 ./...
 
 bin/.golangci-lint-%/bin/golangci-lint:
 	micromamba create -y -q -p $(CURDIR)/bin/.golangci-lint-$* -c conda-forge golangci-lint=$*

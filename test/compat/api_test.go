@@ -140,3 +140,14 @@ func TestAPI_InternalParameter(t *testing.T) {
 	require.Empty(t, incompatibleChanges(tree("internal/q", "private"), tree("internal/q", "q.T")))
 	require.NotEmpty(t, incompatibleChanges(tree("internal/q", "Public"), tree("internal/q", "q.T")))
 }
+
+func TestAPI_InternalTypeMayMove(t *testing.T) {
+	tree := func(dir, result string) *source {
+		return newSource(t, fstest.MapFS{
+			"p/p.go":      {Data: []byte(`package p; import "` + module + "/" + dir + `"; func F() *q.` + result + ` { return nil }`)},
+			dir + "/q.go": {Data: []byte("package q; type T struct{}; type U struct{}")},
+		}, nil)
+	}
+	require.Empty(t, incompatibleChanges(tree("internal/q", "T"), tree("internal/group/q", "T")))
+	require.NotEmpty(t, incompatibleChanges(tree("internal/q", "T"), tree("internal/group/q", "U")))
+}

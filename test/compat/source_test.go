@@ -100,9 +100,19 @@ func (s *source) load(dir string) *types.Package {
 	if s.packages[dir] == nil {
 		syntax := s.parse(dir)
 		config := types.Config{Importer: s, Error: func(err error) { s.errors = append(s.errors, err) }}
-		s.packages[dir], _ = config.Check(path.Join(module, dir), s.fset, syntax, s.info)
+		s.packages[dir], _ = config.Check(path.Join(module, withoutGroups(dir)), s.fset, syntax, s.info)
 	}
 	return s.packages[dir]
+}
+
+// withoutGroups names an internal package by its internal directory and its last element. No outside
+// program can import it, so it may move within that directory.
+func withoutGroups(dir string) string {
+	owner, _, internal := strings.Cut("/"+dir, "/internal/")
+	if !internal {
+		return dir
+	}
+	return path.Join(owner, "internal", path.Base(dir))
 }
 
 func (s *source) parse(dir string) (syntax []*ast.File) {
