@@ -32,24 +32,11 @@ func pages(t *testing.T, patterns ...string) map[string]string {
 	return found
 }
 
-// movedPages are named by the messages of released programs, so they remain as links.
-var movedPages = []string{
-	"deploy.md", "gates.md", "git.md", "migrate.md", "notifications.md", "recovery.md", "web.md", "guides/disaster.md",
-	"kinds/policy.md", "kinds/policytest.md", "kinds/talosetcdbackup.md",
-	"operations/bootstrap.md", "operations/ca-rotation.md", "operations/signing.md",
-}
-
-func TestMovedPages_LeadSomewhere(t *testing.T) {
-	for page, text := range pages(t, movedPages...) {
-		assert.Regexp(t, `^This page has moved to \[.+\]\(.+\)`, text, page)
-	}
-}
-
 func TestIndex_NamesEveryPage(t *testing.T) {
 	for index, pattern := range map[string]string{"README.md": "*.md", "dev/README.md": "dev/*.md"} {
 		all := pages(t, pattern)
 		for page := range all {
-			if page != index && !slices.Contains(movedPages, page) {
+			if page != index {
 				assert.Contains(t, all[index], "]("+path.Base(page)+")", index)
 			}
 		}
@@ -134,7 +121,6 @@ func TestSource_NamesExistingPages(t *testing.T) {
 			if assert.FileExists(t, match[1], file) && match[2] != "" {
 				assert.Contains(t, anchors(pages(t, match[1])[match[1]]), match[2], file)
 			}
-			assert.NotContains(t, movedPages, match[1], file)
 		}
 		return err
 	}))
