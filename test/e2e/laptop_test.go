@@ -190,7 +190,7 @@ ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519`)
 	require.Regexp(t, removal, l.run(2, "cd fleet; ichor cluster adopt prod --follow=false"))
 
 	replace("second")
-	l.shown("docs/join.md#Recover a lost repository", l.brief().run(0, fromBackup+"ichor cluster adopt prod --yes --follow"))
+	l.shown("docs/lost-repository.md#Import the files", l.brief().run(0, fromBackup+"ichor cluster adopt prod --yes --follow"))
 	require.Regexp(t, `(?s)swappiness.*Healthy: 2 of 2.*sync: success`, l.run(0, "cd fleet; cat clusters/prod/cluster.yaml; ichor apply --yes"))
 
 	replace("third")

@@ -23,7 +23,7 @@ func newTerraformGuide(t *testing.T, first string, workers int) terraformGuide {
 	tier.Program(t, "tofu")
 	tier.Program(t, "ssh-keygen")
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/import.md")
+	text, err := os.ReadFile("../../docs/terraform.md")
 	require.NoError(t, err)
 	vms := []talossim.NodeSpec{{Name: "cp-1", Role: talossim.ControlPlane, Installed: true}} // They boot a disk image.
 	for n := range workers {
@@ -38,7 +38,7 @@ func newTerraformGuide(t *testing.T, first string, workers int) terraformGuide {
 // follow runs the commands below a heading, with each old text replaced by the next argument.
 func (g terraformGuide) follow(heading string, oldNew ...string) string {
 	g.t.Helper()
-	_, section, found := strings.Cut(g.text, "## Terraform: "+heading+"\n")
+	_, section, found := strings.Cut(g.text, "## "+heading+"\n")
 	require.True(g.t, found, heading)
 	commands := strings.NewReplacer(oldNew...).Replace(regexp.MustCompile(`\n\n(    .*\n)+`).FindString(section))
 	require.NotContains(g.t, commands, "10.0.0.", "the commands would contact some other host")
@@ -60,11 +60,11 @@ locals {
 `
 	g.writeFile("outputs.tf", regexp.MustCompile("(?s)```hcl\n(.*?)```").FindStringSubmatch(g.text)[1])
 	g.writeFile("main.tf", fmt.Sprintf(vms, 2))
-	g.shown("docs/import.md#Terraform: create a new cluster", g.follow("create a new cluster"))
+	g.shown("docs/terraform.md#Create a cluster", g.follow("Create a cluster"))
 	g.run(0, "grep nocloud-installer ~/fleet/clusters/prod/cluster.yaml")
 
 	g.writeFile("main.tf", fmt.Sprintf(vms, 3))
-	require.Contains(t, g.follow("add a VM", "10.0.0.22", "127.0.182.3"), "Healthy: 3 of 3")
+	require.Contains(t, g.follow("Add a VM", "10.0.0.22", "127.0.182.3"), "Healthy: 3 of 3")
 }
 
 func TestTerraformGuide_ExistingCluster(t *testing.T) {
@@ -84,12 +84,12 @@ output "talosconfig" {
 	g.run(0, "tofu apply")
 	boot := g.farm.Node("w-1").BootID()
 
-	require.Regexp(t, `(?s)nocloud-installer.*sync: observed.*DiffersFromGit`, g.follow("import the cluster"))
-	g.follow("forget the Talos resources",
+	require.Regexp(t, `(?s)nocloud-installer.*sync: observed.*DiffersFromGit`, g.follow("Import a cluster"))
+	g.follow("Forget the Talos resources",
 		"talos_machine_configuration_apply", "terraform_data", "talos_machine_bootstrap", "terraform_data", "talos_machine_secrets", "terraform_data")
 	g.run(0, "rm talos.tf")
-	g.follow("delete their blocks")
+	g.follow("Delete their blocks")
 	g.run(0, "sed -i '/mode: observe/d' ~/fleet/clusters/prod/cluster.yaml")
-	require.Regexp(t, `(?s)Healthy: 2 of 2.*sync: success`, g.follow("take control"))
+	require.Regexp(t, `(?s)Healthy: 2 of 2.*sync: success`, g.follow("Take control"))
 	require.Equal(t, boot, g.farm.Node("w-1").BootID())
 }
