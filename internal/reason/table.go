@@ -10,7 +10,7 @@ var statuses = []Info{
 	{"Starting", Progress, 0, "The agent has not reconciled the cluster yet", nil, ""},
 	{"Standby", None, 0, "Another agent holds the lease or serves the shard", nil, ""},
 	{"NoCluster", None, 0, "The cluster is not in Git, so its machines run unmanaged", nil, ""},
-	{"Paused", Notice, NeedsOperator | BlocksRotation, "The cluster or machine is paused in Git", either{edit("remove the annotation ichor.maesh.dev/paused to continue")}, "fields.md#metadata"},
+	{"Paused", Notice, NeedsOperator | BlocksRotation, "The cluster or machine is paused in Git", either{edit("remove the annotation ichor.maesh.dev/paused to continue")}, "rollouts.md#pause-a-cluster-or-machine"},
 	{"Locked", Notice, 0, "Another process, such as a recovery, holds the cluster lock", either{do("let that process finish, or run it again if it was interrupted")}, "restore.md#if-a-recovery-stops"},
 	{"GitUnavailable", Fault, StopsAgent, "The agent cannot read the repository", either{run("ichor check")}, "team.md#git-access"},
 	{"RevisionRefused", Fault, NeedsOperator | StopsAgent, "The newest commit is refused, and no earlier one is usable", either{edit("correct the findings"), remedy.Revert, run("ichor validate").When("to test a correction")}, "security.md#a-commit-was-refused"},
