@@ -61,10 +61,10 @@ func (a *app) groupHelp(root *cobra.Command) {
 	for _, cmd := range root.Commands() {
 		cmd.GroupID = groupOf(commandGroups, cmd.Name())
 	}
-	root.AddCommand(sharedFlagsTopic())
+	root.AddCommand(a.sharedFlagsTopic())
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		cmd.Long = reflowed(cmd, cmd.Long)
+		cmd.Long = a.reflowHelp(cmd, cmd.Long)
 		help(cmd, args)
 	})
 	// A custom template would use reflection, which disables the linker's removal of unused methods.
@@ -93,11 +93,12 @@ func (a *app) groupHelp(root *cobra.Command) {
 	})
 }
 
-// reflowed removes the line breaks of a help text if a terminal will wrap it at its own width.
-func reflowed(cmd *cobra.Command, text string) string {
-	if screen.Columns(cmd.OutOrStdout()) == 0 {
+// reflowHelp has a terminal wrap a command's help at its own width, and returns text without its line breaks.
+func (a *app) reflowHelp(cmd *cobra.Command, text string) string {
+	if screen.Columns(a.out) == 0 {
 		return text
 	}
+	cmd.SetOut(a.out)
 	return screen.Unwrap(text)
 }
 

@@ -67,10 +67,11 @@ With ICHOR_HELP_ALL=true, each command's help describes them too.
 }
 
 // sharedFlagsTopic is 'ichor help flags'.
-func sharedFlagsTopic() *cobra.Command {
+func (a *app) sharedFlagsTopic() *cobra.Command {
 	topic := &cobra.Command{Use: "flags", Short: "Flags that many commands share"}
 	topic.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
-		fmt.Fprint(cmd.OutOrStdout(), reflowed(cmd, sharedFlagsText(cmd.Root())))
+		text := a.reflowHelp(cmd, sharedFlagsText(cmd.Root()))
+		fmt.Fprint(cmd.OutOrStdout(), text)
 	})
 	return topic
 }

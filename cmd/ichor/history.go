@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -94,8 +95,16 @@ func historyRows(status *reconcile.Status) []historyRow {
 }
 
 func (a *app) printHistory(rows []historyRow) error {
-	table := a.table("DURATION", "AUTHOR", "TYPE")
-	fmt.Fprintln(table, "STARTED\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY")
+	started, layout := "STARTED", time.RFC3339
+	if screen.Columns(a.out) > 0 && !a.verbose {
+		started, layout = "STARTED (UTC)", "Jan 02 15:04"
+	}
+	optional := []string{"DURATION", "TYPE", "AUTHOR", started}
+	if !slices.ContainsFunc(rows, func(row historyRow) bool { return row.Cluster != rows[0].Cluster }) {
+		optional = slices.Insert(optional, 0, "CLUSTER")
+	}
+	table := a.table(optional...)
+	fmt.Fprintln(table, started+"\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY")
 	for _, row := range rows {
 		name, outcome, duration := row.Name, row.Outcome, "-"
 		switch row.Type {
@@ -112,7 +121,7 @@ func (a *app) printHistory(rows []historyRow) error {
 		if !row.FinishedAt.IsZero() {
 			duration = row.FinishedAt.Sub(row.StartedAt).String()
 		}
-		cells := []string{row.StartedAt.UTC().Format(time.RFC3339), row.Cluster, row.Type, name, outcome, duration, cmp.Or(row.Author, "-"), row.Summary}
+		cells := []string{row.StartedAt.UTC().Format(layout), row.Cluster, row.Type, name, outcome, duration, cmp.Or(row.Author, "-"), row.Summary}
 		fmt.Fprintln(table, strings.Join(xslices.Map(cells, a.clean), "\t"))
 	}
 	if err := table.Flush(); err != nil {

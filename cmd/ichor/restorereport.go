@@ -34,11 +34,11 @@ func (r *recoveryReport) plan(w io.Writer, p *disaster.Proposal) {
 		fmt.Fprintf(w, "%s has newer data (revision %d) than this snapshot. To lose none of it, run instead:\n  %s\n",
 			r.clean(kept.Member), kept.Revision, r.clean(r.SurvivorCommand))
 	}
-	fmt.Fprintf(w, "Recover %s from %s", r.clean(r.Name), r.clean(ready.Name))
+	counts := ""
 	if r.verbose {
-		fmt.Fprintf(w, " (%d keys, revision %d)", ready.Before.Keys, ready.Before.Revision)
+		counts = fmt.Sprintf(" (%d keys, revision %d)", ready.Before.Keys, ready.Before.Revision)
 	}
-	fmt.Fprintln(w, ":")
+	fmt.Fprintf(w, "Recover %s from %s%s:\n", r.clean(r.Name), r.clean(ready.Name), counts)
 	if r.FromSurvivor {
 		fmt.Fprintf(w, "  this is the database of %s, with every write that it has applied\n", r.clean(ready.Listed.Member))
 	}

@@ -80,7 +80,7 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	}
 	root.SetArgs(args)
 	root.SetIn(a.in)
-	root.SetOut(a.out)
+	root.SetOut(a.data()) // Cobra prints completion scripts there.
 	root.SetErr(a.err)
 	if err := root.ExecuteContext(ctx); err != nil {
 		return a.fail(interruption(ctx, err))

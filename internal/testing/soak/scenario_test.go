@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -43,19 +41,8 @@ func play(t *testing.T, controlPlanes, workers int, script func(*scenario), setu
 	t.Helper()
 	keys := sharedKeys(t)
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(epoch))
-		r := newRun(1, keys)
-		s := &scenario{run: r, t: t, cluster: &wantedCluster{c: r.w.addCluster("prod", 1, keys.Clusters[0]),
-			endpoint: "10.0.1.10", count: controlPlanes, reboots: "automatic", machines: map[string]*wantedMachine{}}}
-		for n := range controlPlanes {
-			r.want(s.cluster, fmt.Sprintf("cp-%d", n+1), schema.RoleControlPlane, true)
-		}
-		for n := range workers {
-			r.want(s.cluster, fmt.Sprintf("w-%d", n+1), schema.RoleWorker, true)
-		}
-		r.fleet.clusters = []*wantedCluster{s.cluster}
-		r.hosts = []*host{{w: r.w, name: "agent", number: 1, links: map[string]*link{}}}
-		r.w.hosts = r.hosts
+		r, cluster := newScriptedRun(keys, controlPlanes, workers)
+		s := &scenario{run: r, t: t, cluster: cluster}
 		for _, f := range setup {
 			f(s)
 		}

@@ -5,9 +5,12 @@ import (
 	"strings"
 )
 
+// programs are those that Ichor's messages name.
+const programs = "ichor|git|talosctl|kubectl|age-keygen|ssh-keygen|gpg|sops|scp|tcpdump|talm|topf|cd"
+
 var (
-	// commandStart matches the start of a command line of a program that Ichor's messages name.
-	commandStart = regexp.MustCompile(`^(\$ )?([A-Z_]+=\S* )*((ichor|git|talosctl|kubectl|age-keygen|ssh-keygen|sops|helm|cd|mv|rm|chmod|sudo) \S|age -|export \w+=)`)
+	// commandStart matches the start of a command line, or of a variable's assignment.
+	commandStart = regexp.MustCompile(`^(\$ )?((` + programs + `) \S|age -|(export )?[A-Z_]+=\S)`)
 	// quotation matches quoted text, with the punctuation around it. An apostrophe does not end it.
 	quotation = regexp.MustCompile("^[(\\[]?(?:'(.+?)'|\"(.+?)\"|`(.+?)`)[)\\].,;:?]*(?: +|$)")
 	quoted    = regexp.MustCompile(`'[^']*'|"[^"]*"`)

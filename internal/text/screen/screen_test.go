@@ -101,7 +101,7 @@ func TestTable(t *testing.T) {
 	}{
 		"a pipe":          {0, []string{"ADDRESS"}, whole},
 		"a wide terminal": {100, []string{"ADDRESS"}, whole},
-		"omits only what it must": {70, []string{"ADDRESS", "ROLE"}, `  NAME  ROLE          REASON
+		"omits only what it must": {66, []string{"ADDRESS", "ROLE"}, `  NAME  ROLE          REASON
   cp-1  controlplane  Ready
   w-1   worker        waiting for the pods of two workloads
 `},

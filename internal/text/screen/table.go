@@ -9,9 +9,6 @@ import (
 // gap separates the columns of a table.
 const gap = "  "
 
-// roomyText is the width at which wrapping the last column is better than omitting another one.
-const roomyText = 40
-
 // Table aligns lines whose cells are separated by tabs. The first line is the header, and its
 // indentation applies to the whole table.
 //
@@ -65,7 +62,8 @@ type grid [][]string
 func (g grid) fit(columns int, optional []string) []string {
 	narrowed := g
 	for _, header := range optional {
-		if fits(narrowed.aligned(0), columns) || columns-narrowed.lastColumn() >= roomyText {
+		// With a third of the width, wrapping the last column is better than omitting another one.
+		if fits(narrowed.aligned(0), columns) || columns-narrowed.lastColumn() >= max(columns/3, minText) {
 			break
 		}
 		narrowed = narrowed.without(header)

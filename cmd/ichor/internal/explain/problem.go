@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"time"
 
 	"ichor.maesh.dev/internal/remedy"
@@ -21,9 +22,12 @@ type Printer struct {
 	Indent string
 	// Amend, if set, adds what a command needs in order to work where the current one did.
 	Amend func(remedy.Step) remedy.Step
-	// Verbose adds the pods that fail, and the settings that have changed.
+	// Verbose adds the pods that fail, the settings that have changed, and the digests of images.
 	Verbose bool
 }
+
+// imageDigest matches the digest that follows the name of an image.
+var imageDigest = regexp.MustCompile(` \(sha256:[0-9a-f]{64}\)`)
 
 // mostTitles is how many related problems a line names.
 const mostTitles = 5
@@ -47,6 +51,9 @@ func (p Printer) Cause(c *reconcile.ClusterStatus, problem reconcile.Problem) {
 		}
 	}
 	for _, cause := range causes {
+		if !p.Verbose {
+			cause = imageDigest.ReplaceAllString(cause, "")
+		}
 		p.text("cause: %s", cause)
 	}
 	if p.Verbose {
