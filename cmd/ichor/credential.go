@@ -13,12 +13,12 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/access"
 	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/bundles"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/nodeproxy"
 	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

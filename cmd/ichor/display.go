@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/cmd/ichor/internal/progress"
-	"ichor.maesh.dev/internal/text/screen"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 )
 
 // startDisplay shows progress on out. Until stop is called, all that the command prints to standard

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/internal/text/screen"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 )
 
 // helpGroup is a heading and the names, separated by spaces, that are listed under it.

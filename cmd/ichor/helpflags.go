@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/internal/text/screen"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 )
 
 // sharedFlags returns the flags that many commands have. An operation's command has all of them.

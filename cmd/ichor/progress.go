@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/text/bytesize"
-	"ichor.maesh.dev/internal/text/screen"
 )
 
 // How often progress is shown: a line that is written over on a terminal, a new line elsewhere.

@@ -20,8 +20,8 @@ import (
 	"k8s.io/utils/clock"
 	testingclock "k8s.io/utils/clock/testing"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/testing/soak"
-	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/reconcile"
 )
 

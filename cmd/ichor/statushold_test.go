@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/testing/holdfixture"
-	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

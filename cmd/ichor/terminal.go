@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/term"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/internal/text/screen"
 )
 
 // The rules of what is printed:

@@ -14,10 +14,10 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/forge"
 	"ichor.maesh.dev/cmd/ichor/internal/operator"
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/text/screen"
 )
 
 type uiFlags struct {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/text/bytesize"
-	"ichor.maesh.dev/internal/text/screen"
 )
 
 // Text formats the description for a file. Problems come first.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/text/screen"
 	"ichor.maesh.dev/reconcile"
 )
 

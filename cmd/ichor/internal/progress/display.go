@@ -11,9 +11,9 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/internal/text/screen"
 )
 
 // Row is work in flight. Detail says what its step waits for.

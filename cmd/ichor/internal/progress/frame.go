@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/internal/text/screen"
 )
 
 const (
