@@ -308,8 +308,8 @@ func (a *Agent) beginSingle(ctx context.Context) (end func(completed bool), err 
 	}
 	end = func(completed bool) {
 		for _, w := range a.current() {
-			w.jobs.stop()
-			w.detached.Wait()
+			w.calls.stopJobs()
+			w.calls.waitForDetached()
 		}
 		a.aborted.Store(!completed)
 		stopLeasing()
@@ -344,7 +344,7 @@ func (a *Agent) quietLeft() time.Duration {
 	for _, w := range a.current() {
 		r := w.report()
 		if s := r.State; s != nil && !r.Blocked && slices.ContainsFunc(s.Intents(), func(i *statefile.Intent) bool { return i.Writer.Epoch != s.Writer.Epoch }) {
-			longest = max(longest, a.timing.WriterQuiet-w.writerAge())
+			longest = max(longest, a.timing.WriterQuiet-w.writer.age())
 		}
 	}
 	return longest
@@ -398,7 +398,7 @@ func (a *Agent) upgrading() bool {
 		if r.State == nil || r.Blocked || r.State.Upgrade == nil && !r.State.Manifests.Pending() {
 			return false
 		}
-		return w.jobs.awaited || r.State.Lock != nil && core.OwnLock(r.State.Lock)
+		return w.calls.awaitsJobs() || r.State.Lock != nil && core.OwnLock(r.State.Lock)
 	})
 }
 

@@ -1,12 +1,8 @@
 package reconcile
 
 import (
-	"fmt"
 	"time"
 
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/decide"
-	"ichor.maesh.dev/reconcile/internal/status"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -26,42 +22,8 @@ func (a *Agent) shardProgress(shard int) statefile.ShardProgress {
 		Announced: a.announced(), Runner: a.runner}
 	for _, w := range a.current() {
 		if a.shard(w.name) == shard {
-			report.Clusters[w.name] = w.progress()
+			report.Clusters[w.name] = w.reports.progress()
 		}
 	}
 	return report
-}
-
-// noteObserved records that the stored state reflects the observations in the input.
-func (w *worker) noteObserved(in *core.Input) {
-	w.promotion.observed = w.promotion.began
-	details := status.DetailsOf(in, w.decided.Waits)
-	w.sizes.Smooth(details.Etcd, in.Now)
-	details.Workloads = status.FailingWorkloads(in, w.decided.Next.Trial, w.agent.scrubber.Text)
-	details.Revision = w.unstored.details()
-	details.Snapshots, details.Reasons = w.keeper.Labels(), w.reasons.Update(in, w.agent.scrubber.Text)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.observed, w.observedAt, w.failure, w.details = true, in.Now, "", details
-}
-
-// noteFailure records why a pass ended before it stored an observation. The caller holds w.mu.
-func (w *worker) noteFailure(why statefile.Condition) {
-	if !w.observed && why.Reason != "Standby" {
-		w.failure = fmt.Sprintf("%s: %.300s", why.Reason, decide.Stable(why.Message))
-	}
-}
-
-func (w *worker) progress() statefile.Progress {
-	forge := w.agent.forgeProblem()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	p := statefile.Progress{Details: w.details, LastSuccess: w.lastSuccess, Suspect: w.toRevert, ForgeProblem: forge, Starts: w.starts, Stop: w.stop}
-	p.HeldChanges = w.heldChanges
-	p.Changed = w.changed
-	p.Current = !w.agent.single && w.failure == "" && w.agent.clock.Since(w.observedAt) <= passOverdue
-	if !p.Current {
-		p.ObservedAt, p.Once, p.Problem = w.observedAt.UTC(), w.agent.single && !w.observedAt.IsZero(), w.failure
-	}
-	return p
 }

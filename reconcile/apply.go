@@ -53,7 +53,9 @@ func (a *Agent) ApplyRun(ctx context.Context, run Run) (Report, error) {
 	}
 	a.mu.Lock()
 	for name, w := range a.workers {
-		if w.contract, w.onlyOperations = run.Contracts[name], len(run.Operations) > 0; !slices.Contains(run.Clusters, name) {
+		w.contract = run.Contracts[name]
+		w.onlyOperations = len(run.Operations) > 0
+		if !slices.Contains(run.Clusters, name) {
 			delete(a.workers, name)
 		}
 	}
@@ -90,7 +92,7 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 			return
 		}
 		report := a.reportOf(w)
-		w.publishRefusals(run.Commit)
+		w.reports.publishRefusals(run.Commit)
 		timer.NoteProgress(w.decided)
 		timer.Enter(w.restOf(report, run), a.clock.Now())
 		report.GivesUpAt = timer.GivesUpAt()
@@ -110,22 +112,13 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 	}
 }
 
-// publishRefusals lets the next run's plan list the calls that this run's contract has refused.
-func (w *worker) publishRefusals(commit string) {
-	if refused := w.contract.Refused(); len(refused) > 0 {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.stop = &contract.Stop{Commit: commit, Refused: refused}
-	}
-}
-
 // restOf returns what the run waits for in this cluster.
 func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
 	limits := status.LimitsOf(w.agent.timing, w.decided.Waits)
 	if refused := w.contract.Refused(); len(refused) > 0 {
 		return restAfterRefusal(report, refused, limits)
 	}
-	if w.pin != nil && w.pin.outdated {
+	if w.revision.pinOutdated() {
 		return status.Rest{}
 	}
 	if report.Blocked {
@@ -135,7 +128,7 @@ func (w *worker) restOf(report ClusterReport, run Run) status.Rest {
 		return status.Rest{}
 	}
 	waits := w.decided.Waits
-	waits.Preparing = waits.Preparing || w.jobs.awaited
+	waits.Preparing = waits.Preparing || w.calls.awaitsJobs()
 	return status.RestOf(report.Status(w.agent.clock.Now()), report.State, waits, limits)
 }
 

@@ -18,7 +18,7 @@ func (b *backgroundBackups) running() bool { return b.done != nil }
 func (b *backgroundBackups) advance(ctx context.Context) {
 	w := b.worker
 	switch {
-	case !w.owned:
+	case !w.writer.owns():
 		b.stop()
 	case b.running():
 		select {
@@ -26,7 +26,7 @@ func (b *backgroundBackups) advance(ctx context.Context) {
 			b.stop()
 		default:
 		}
-	case w.due != nil:
+	case w.backups.dueRound() != nil:
 		b.start(ctx)
 	}
 }
@@ -39,7 +39,7 @@ func (b *backgroundBackups) start(ctx context.Context) {
 	go func(due func(context.Context), done chan struct{}) {
 		defer close(done)
 		due(ctx)
-	}(w.due, b.done)
+	}(w.backups.dueRound(), b.done)
 	timer := w.agent.clock.NewTimer(w.agent.timing.Busy)
 	defer timer.Stop()
 	select {
@@ -57,5 +57,5 @@ func (b *backgroundBackups) stop() {
 	b.cancel()
 	<-b.done
 	b.done = nil
-	b.worker.refresh()
+	b.worker.reports.refresh()
 }

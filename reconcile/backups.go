@@ -72,48 +72,86 @@ func (b *Backups) contents(ctx context.Context, fleet *schema.Fleet, document *s
 	return place.Look(ctx)
 }
 
-// owner is whose the cluster's snapshots are, as its bundle says.
-func (w *worker) owner() (backup.Owner, error) {
-	material := w.bundle.SealingMaterial()
-	return backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
+// backupRunner runs a cluster's backups, independently of the passes.
+type backupRunner struct {
+	*scope
+	secrets  *secretsBundle
+	revision *selectedRevision
+	restores *restoreDriver
+	reports  *reportBoard
+
+	// keeper is nil until the first pass with backups.
+	keeper *keeper.Keeper
+	// due runs the backups that are due, for an agent that makes a single pass.
+	due func(context.Context)
+}
+
+// dueRound returns the function that runs the due backups, or nil.
+func (br *backupRunner) dueRound() func(context.Context) { return br.due }
+
+func (br *backupRunner) addLabels(details *statefile.Details) { details.Snapshots = br.keeper.Labels() }
+
+// stop ends the backups that run. A later pass can start them again.
+func (br *backupRunner) stop() {
+	if br.keeper != nil {
+		br.keeper.Stop()
+	}
+}
+
+func (br *backupRunner) close() {
+	if br.keeper != nil {
+		br.keeper.Close()
+	}
+}
+
+func (br *backupRunner) list(ctx context.Context, desired Cluster, state *statefile.State) Listing {
+	if br.agent.backups == nil {
+		return Listing{}
+	}
+	owner, err := br.secrets.owner()
+	listing := br.agent.backups.list(ctx, br.revision.contents().Fleet, desired.Backups, owner, err, state)
+	for name, problem := range listing.Problem {
+		listing.Problem[name] = br.agent.scrubber.Text(problem)
+	}
+	return listing
 }
 
 // tend tells the keeper of the cluster's backups what this pass knows.
-func (w *worker) tend(ctx context.Context, desired Cluster, plan Plan, in core.Input) {
-	if w.agent.backups == nil {
+func (br *backupRunner) tend(ctx context.Context, desired Cluster, plan Plan, in core.Input) {
+	if br.agent.backups == nil {
 		return
 	}
-	owner, err := w.owner()
+	owner, err := br.secrets.owner()
 	if err != nil {
-		w.logOnce("backups", err.Error(), func() { w.log.Error("cannot take backups", "problem", err) })
+		br.logOnce("backups", err.Error(), func() { br.log.Error("cannot take backups", "problem", err) })
 		return
 	}
-	if w.keeper == nil {
-		w.agent.scrubber.Add(owner.Passphrase.Secret())
-		w.keeper = keeper.New(keeper.Options{State: w.state, Opener: w.agent.backups.Opener, Spool: w.agent.backups.Spool, Limits: w.agent.backups.Limits,
-			Identities: w.agent.identities, History: commitHistory{w}, Clock: w.agent.clock, Log: w.log, Scrubber: w.agent.scrubber})
+	if br.keeper == nil {
+		br.agent.scrubber.Add(owner.Passphrase.Secret())
+		br.keeper = keeper.New(keeper.Options{State: br.secrets.state(), Opener: br.agent.backups.Opener, Spool: br.agent.backups.Spool, Limits: br.agent.backups.Limits,
+			Identities: br.agent.identities, History: commitHistory{br.agent, br.reports}, Clock: br.agent.clock, Log: br.log, Scrubber: br.agent.scrubber})
 	}
-	w.endSupersededRestores(ctx, desired, plan.Next)
-	want := keeper.Want{Fleet: w.good.Fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(plan.Next, in), Named: toRestore(plan.Next),
-		CAs: plan.Next.Authorities.ForSnapshot(), Commit: w.good.Revision.Commit, Committed: w.good.Revision.Committed, Manages: managesAnyMachine(&in, plan.Next)}
+	br.restores.endSuperseded(ctx, desired, plan.Next)
+	want := keeper.Want{Fleet: br.revision.contents().Fleet, Backups: desired.Backups, Owner: owner, Hold: steps.BackupHold(plan.Next, in), Named: toRestore(plan.Next),
+		CAs: plan.Next.Authorities.ForSnapshot(), Commit: br.revision.contents().Revision.Commit, Committed: br.revision.contents().Revision.Committed, Manages: managesAnyMachine(&in, plan.Next)}
 	// The call follows this pass's hold, and the etcd that it starts is empty.
 	if slices.ContainsFunc(plan.Actions, func(a core.Action) bool { return a.Kind == core.ActBootstrap }) {
 		want.Hold = steps.AwaitsBootstrap
 	}
 	for _, name := range steps.WantedControlPlanes(&in, steps.Hold(&in, core.ViewEtcd(&in))) {
-		node := w.nodes.Member(talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name), ControlPlane: true})
+		node := br.secrets.nodes().Member(talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name), ControlPlane: true})
 		if exclusion.Recorded(plan.Next.Machines[name]) {
 			want.Excluded = append(want.Excluded, node)
 		} else {
 			want.Nodes = append(want.Nodes, node)
 		}
 	}
-	if w.agent.single {
-		w.keeper.Update(want) // A hold must reach the backups that still run.
-		w.due = func(ctx context.Context) { w.keeper.Once(ctx, want) }
+	if br.agent.single {
+		br.keeper.Update(want) // A hold must reach the backups that still run.
+		br.due = func(ctx context.Context) { br.keeper.Once(ctx, want) }
 		return
 	}
-	w.keeper.Tend(ctx, want)
+	br.keeper.Tend(ctx, want)
 }
 
 // toRestore are the snapshots that accepted restores name, by backup, and what the restores are called. Until its marker a restore has no copy of
@@ -137,24 +175,14 @@ func toRestore(state *statefile.State) map[string]map[string]string {
 	return named
 }
 
-// refresh takes the state that was written since the pass into the report.
-func (w *worker) refresh() {
-	state, _ := w.state.Known()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if state != nil {
-		w.last.State = state
-	}
-}
-
 // backupsOnce does what is due for the backups of each cluster, for an agent that makes one pass.
 func (a *Agent) backupsOnce(ctx context.Context) {
 	var group sync.WaitGroup
 	for _, w := range a.current() {
-		if w.due != nil && w.owned {
+		if due := w.backups.dueRound(); due != nil && w.writer.owns() {
 			group.Go(func() {
-				w.due(ctx)
-				w.refresh()
+				due(ctx)
+				w.reports.refresh()
 			})
 		}
 	}

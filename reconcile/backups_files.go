@@ -10,27 +10,23 @@ import (
 )
 
 // commitHistory implements keeper.History for a worker's cluster.
-type commitHistory struct{ w *worker }
+type commitHistory struct {
+	agent   *Agent
+	reports *reportBoard
+}
 
 func (h commitHistory) Descends(ctx context.Context, tip, ancestor string) (bool, error) {
-	return h.w.agent.source.Descends(ctx, tip, ancestor)
+	return h.agent.source.Descends(ctx, tip, ancestor)
 }
 
-func (h commitHistory) LastSuccess() string {
-	h.w.mu.Lock()
-	defer h.w.mu.Unlock()
-	if h.w.lastSuccess == nil {
-		return ""
-	}
-	return h.w.lastSuccess.Hash
-}
+func (h commitHistory) LastSuccess() string { return h.reports.lastSuccessfulCommit() }
 
 func (h commitHistory) Load(commit string) (*schema.Fleet, time.Time, error) {
-	revision, err := h.w.agent.source.At(commit)
+	revision, err := h.agent.source.At(commit)
 	if err != nil {
 		return nil, time.Time{}, err
 	}
-	return h.w.agent.history.Load(revision).Fleet, revision.Committed, nil
+	return h.agent.history.Load(revision).Fleet, revision.Committed, nil
 }
 
 // managesAnyMachine reports whether a machine has shown in this pass that no other state has taken it over.

@@ -60,91 +60,102 @@ type historyLog struct {
 	unstored bool
 }
 
-// recordHistory updates the journal after a pass, and sends the notifications that follow from it.
+// historyKeeper keeps a cluster's journal, and finds the commits that its problems point to.
+type historyKeeper struct {
+	*scope
+	secrets  *secretsBundle
+	writer   *stateWriter
+	revision *selectedRevision
+	machines *machineObserver
+	reports  *reportBoard
+
+	journal historyLog
+	suspect suspect
+	// origins caches what brought the change of each commit that the workloads hold.
+	origins map[string]origin
+	// described caches the result of changedSettings.
+	described *statefile.ChangedSettings
+}
+
+func (hk *historyKeeper) entries() statefile.Journal { return hk.journal.Journal }
+
+// record updates the journal after a pass, and sends the notifications that follow from it.
 // They are sent first, so that a crash repeats a message instead of losing it. A failure is retried
 // after the next pass, and holds nothing up.
-func (w *worker) recordHistory(ctx context.Context) {
-	redacting, _ := w.state.(redactingStore)
+func (hk *historyKeeper) record(ctx context.Context) {
+	redacting, _ := hk.secrets.state().(redactingStore)
 	store, keeps := redacting.StateStore.(journalStore) // The journal is built from redacted text.
-	state := w.report().State
-	if !keeps || !w.owned || state == nil || !w.observed && state.Revision.Refused == nil && state.Ready.Reason != "NoCluster" {
+	state := hk.reports.report().State
+	if !keeps || !hk.writer.owns() || state == nil || !hk.reports.hasObserved() && state.Revision.Refused == nil && state.Ready.Reason != "NoCluster" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, exitWriteTimeout)
 	defer cancel()
-	err := w.loadHistory(ctx, store)
+	err := hk.load(ctx, store)
 	if err == nil {
-		w.advanceHistory(state)
-		if w.history.unstored {
-			err = store.StoreJournal(ctx, w.history.Journal)
-			w.history.unstored = err != nil
+		hk.advance(state)
+		if hk.journal.unstored {
+			err = store.StoreJournal(ctx, hk.journal.Journal)
+			hk.journal.unstored = err != nil
 		}
 	}
-	w.mu.Lock()
-	w.historyErr = err
-	w.mu.Unlock()
+	hk.reports.noteHistoryError(err)
 	if err == nil {
-		delete(w.logKeys, "history")
+		hk.resetLog("history")
 		return
 	}
-	w.logOnce("history", "failed", func() { w.log.Warn("cannot update the history; retrying", "error", w.agent.scrubber.Error(err)) })
+	hk.logOnce("history", "failed", func() { hk.log.Warn("cannot update the history; retrying", "error", hk.agent.scrubber.Error(err)) })
 }
 
-func (w *worker) loadHistory(ctx context.Context, store journalStore) error {
-	if w.history.epoch == w.epoch {
+func (hk *historyKeeper) load(ctx context.Context, store journalStore) error {
+	if hk.journal.epoch == hk.writer.writerEpoch() {
 		return nil
 	}
 	journal, err := store.LoadJournal(ctx)
 	if _, forged := errors.AsType[*statefile.StateForgedError](err); forged {
-		w.log.Warn("the history failed authentication, so a new one replaces it", "error", err)
+		hk.log.Warn("the history failed authentication, so a new one replaces it", "error", err)
 	} else if err != nil {
 		return err
 	}
 	// If no other agent came in between, this process knows more than it could store.
-	if w.history.unstored && w.history.epoch+1 == w.epoch {
-		w.history.epoch = w.epoch
+	if hk.journal.unstored && hk.journal.epoch+1 == hk.writer.writerEpoch() {
+		hk.journal.epoch = hk.writer.writerEpoch()
 		return nil
 	}
-	w.history = historyLog{Journal: journal, epoch: w.epoch}
+	hk.journal = historyLog{Journal: journal, epoch: hk.writer.writerEpoch()}
 	return nil
 }
 
-func (w *worker) advanceHistory(state *statefile.State) {
-	now, next := core.Stamp(w.agent.clock.Now()), w.history.Journal
+func (hk *historyKeeper) advance(state *statefile.State) {
+	now, next := core.Stamp(hk.agent.clock.Now()), hk.journal.Journal
 	c := status.StatusOf(state, nil)
-	c.Branch = w.agent.branch.Load()
+	c.Branch = hk.agent.branch.Load()
 	var applied status.Applied
-	if w.observed {
-		applied = status.Applied{Files: fmt.Sprintf("%.8x", w.good.Declared(w.name)), Versions: describeVersions(w.good.Cluster(w.name))}
-		w.traceHolds(state, next.Entries)
-		applied.Held = w.heldCommits(state)
-		applied.Workloads = w.good.Cluster(w.name).Object.Spec.Rollout.Workloads
-		status.AddWorkloads(&c, w.details)
+	if hk.reports.hasObserved() {
+		applied = status.Applied{Files: fmt.Sprintf("%.8x", hk.revision.contents().Declared(hk.name)), Versions: describeVersions(hk.revision.contents().Cluster(hk.name))}
+		hk.traceHolds(state, next.Entries)
+		applied.Held = hk.heldCommits(state)
+		applied.Workloads = hk.revision.contents().Cluster(hk.name).Object.Spec.Rollout.Workloads
+		status.AddWorkloads(&c, hk.reports.lastDetails())
 		next.Reverts = status.AdvanceReverts(next.Reverts, &c, now)
-		status.AddSchedules(&c, w.good.Cluster(w.name).Backups)
+		status.AddSchedules(&c, hk.revision.contents().Cluster(hk.name).Backups)
 	}
 	next.Entries = status.AdvanceHistory(next.Entries, &c, applied, now)
 	lastSuccess := status.LastSuccess(next.Entries, c.Commit(state.Revision.Applied), applied.Files)
 	c.History, c.Reverts, c.Sync.LastSuccessful = next.Entries, next.Reverts, lastSuccess
-	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, w.agent.forgeProblem()
-	c.Runner = status.RunnerOf(w.agent.runner, c.Branch)
-	c.Suspect = w.suspectCommit(next.Entries)
-	c.HeldChanges = w.changesOfHeld()
+	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, hk.agent.forgeProblem()
+	c.Runner = status.RunnerOf(hk.agent.runner, c.Branch)
+	c.Suspect = hk.suspectCommit(next.Entries)
+	c.HeldChanges = hk.changesOfHeld()
 	c.Assess()
-	changed := w.changedSettings(&c)
-	if w.agent.config.Notify != nil {
+	changed := hk.changedSettings(&c)
+	if hk.agent.config.Notify != nil {
 		var messages []Notification
-		next.Notices, messages = announce.Cluster(next.Notices, announce.Observation{Status: &c, State: state, Current: w.observed, Now: now})
-		w.agent.notify(messages)
+		next.Notices, messages = announce.Cluster(next.Notices, announce.Observation{Status: &c, State: state, Current: hk.reports.hasObserved(), Now: now})
+		hk.agent.notify(messages)
 	}
-	if !reflect.DeepEqual(next, w.history.Journal) {
-		w.history.Journal, w.history.unstored = next, true
+	if !reflect.DeepEqual(next, hk.journal.Journal) {
+		hk.journal.Journal, hk.journal.unstored = next, true
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.last.History, w.last.Reverts, w.lastSuccess = w.history.Entries, w.history.Reverts, lastSuccess
-	w.toRevert = c.Suspect
-	w.heldChanges = c.HeldChanges
-	w.changed = changed
-	w.starts = status.AdvanceStarts(w.starts, &c, now)
+	hk.reports.noteHistory(&c, hk.journal.Journal, lastSuccess, changed, now)
 }

@@ -22,37 +22,37 @@ type origin struct {
 
 // traceHolds finds the origin of each commit that has a finding. It does so before the status shows
 // the hold, because a reader sees the state sooner than the heartbeat.
-func (w *worker) traceHolds(state *statefile.State, history []statefile.HistoryEntry) {
-	known := w.origins
-	w.origins = map[string]origin{}
+func (hk *historyKeeper) traceHolds(state *statefile.State, history []statefile.HistoryEntry) {
+	known := hk.origins
+	hk.origins = map[string]origin{}
 	for _, commit := range trial.SuspectCommits(state.Trial) {
 		found, traced := known[commit]
 		if !traced {
-			found = w.originOf(commit, history)
+			found = hk.originOf(commit, history)
 		}
-		w.origins[commit] = w.withRevert(found)
+		hk.origins[commit] = hk.withRevert(found)
 	}
 }
 
 // originOf returns the zero origin if the clone or the history no longer has the commit.
-func (w *worker) originOf(hash string, history []statefile.HistoryEntry) origin {
-	commit, err := w.agent.source.At(hash)
+func (hk *historyKeeper) originOf(hash string, history []statefile.HistoryEntry) origin {
+	commit, err := hk.agent.source.At(hash)
 	if err != nil {
 		return origin{}
 	}
-	found := origin{files: w.filesOf(commit)}
+	found := origin{files: hk.filesOf(commit)}
 	previous, good := filesBefore(history, found.files)
 	if previous == "" {
 		return found
 	}
-	pushed := w.changesSince(previous, commit)
-	candidates := w.changesSince(good, commit)
+	pushed := hk.changesSince(previous, commit)
+	candidates := hk.changesSince(good, commit)
 	if candidates == nil {
 		candidates = pushed
 	}
 	for _, candidate := range candidates {
 		// A revert must not undo a pause, a retention or a CA rotation that was committed in the meantime.
-		change := w.changeOf(candidate)
+		change := hk.changeOf(candidate)
 		if len(change.Machines) > 0 && (!change.Management || slices.Contains(pushed, candidate)) {
 			found.changes = append(found.changes, candidate)
 		}
@@ -61,16 +61,16 @@ func (w *worker) originOf(hash string, history []statefile.HistoryEntry) origin 
 }
 
 // changeOf compares a commit, which has a parent, with the first one. It returns the zero Change if either is missing.
-func (w *worker) changeOf(hash string) revisions.Change {
-	commit, err := w.agent.source.At(hash)
+func (hk *historyKeeper) changeOf(hash string) revisions.Change {
+	commit, err := hk.agent.source.At(hash)
 	if err != nil {
 		return revisions.Change{}
 	}
-	parent, err := w.agent.source.At(commit.Parents[0])
+	parent, err := hk.agent.source.At(commit.Parents[0])
 	if err != nil {
 		return revisions.Change{}
 	}
-	return w.agent.history.Load(commit).ChangeSince(w.agent.history.LoadToCompare(parent), w.name)
+	return hk.agent.history.Load(commit).ChangeSince(hk.agent.history.LoadToCompare(parent), hk.name)
 }
 
 // filesBefore returns the files that were applied just before the held ones, and those that had last succeeded
@@ -94,9 +94,9 @@ func filesBefore(history []statefile.HistoryEntry, held string) (previous, good 
 }
 
 // heldCommits returns the commits that the status shows as held, if their files are known.
-func (w *worker) heldCommits(state *statefile.State) (held []status.HeldCommit) {
+func (hk *historyKeeper) heldCommits(state *statefile.State) (held []status.HeldCommit) {
 	for _, commit := range trial.HeldCommits(state) {
-		if digest := w.origins[commit].files; digest != "" {
+		if digest := hk.origins[commit].files; digest != "" {
 			held = append(held, status.HeldCommit{Hash: commit, Files: digest})
 		}
 	}
@@ -104,13 +104,13 @@ func (w *worker) heldCommits(state *statefile.State) (held []status.HeldCommit) 
 }
 
 // changesOfHeld returns what the agent publishes about the origins, or nil if there are none.
-func (w *worker) changesOfHeld() *statefile.HeldChanges {
+func (hk *historyKeeper) changesOfHeld() *statefile.HeldChanges {
 	changes := statefile.HeldChanges{}
-	_, held := w.origins[w.suspect.applied]
-	if len(w.suspect.commits) > 1 && !held {
-		changes[w.suspect.applied] = w.suspect.commits
+	_, held := hk.origins[hk.suspect.applied]
+	if len(hk.suspect.commits) > 1 && !held {
+		changes[hk.suspect.applied] = hk.suspect.commits
 	}
-	for commit, found := range w.origins {
+	for commit, found := range hk.origins {
 		if len(found.revert.commits) > 0 {
 			changes[commit] = found.revert.commits
 		}

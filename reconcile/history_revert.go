@@ -18,20 +18,20 @@ type revert struct {
 }
 
 // withRevert returns an origin whose revert is for the applied commit.
-func (w *worker) withRevert(o origin) origin {
-	head := w.good.Revision
+func (hk *historyKeeper) withRevert(o origin) origin {
+	head := hk.revision.contents().Revision
 	if len(o.changes) == 0 || o.revert.at == head.Commit {
 		return o
 	}
 	o.revert = revert{at: head.Commit, commits: o.changes}
 	var files []string
 	for _, commit := range o.changes {
-		files = append(files, w.changeOf(commit).Machines...)
+		files = append(files, hk.changeOf(commit).Machines...)
 	}
 	// A later commit that edits the same files, such as a failed correction, would make the revert conflict.
 	separable := true
-	for _, commit := range slices.Backward(w.commitsAfter(o.changes[0])) {
-		change := w.changeOf(commit)
+	for _, commit := range slices.Backward(hk.commitsAfter(o.changes[0])) {
+		change := hk.changeOf(commit)
 		if core.ContainsAny(change.Machines, files) {
 			o.revert.commits = append([]string{commit}, o.revert.commits...)
 			files = append(files, change.Machines...)
@@ -41,13 +41,13 @@ func (w *worker) withRevert(o origin) origin {
 	if !separable {
 		o.revert.commits = nil
 	}
-	o.revert.done = w.hasRestored(files, o.changes[len(o.changes)-1])
+	o.revert.done = hk.hasRestored(files, o.changes[len(o.changes)-1])
 	return o
 }
 
 // commitsAfter returns the applied commit and those before it, back to but without the given one. It returns nil if that is too old.
-func (w *worker) commitsAfter(hash string) (later []string) {
-	commit := w.good.Revision
+func (hk *historyKeeper) commitsAfter(hash string) (later []string) {
+	commit := hk.revision.contents().Revision
 	for range maxSuspectSearch {
 		if commit.Commit == hash {
 			return later
@@ -56,7 +56,7 @@ func (w *worker) commitsAfter(hash string) (later []string) {
 			return nil
 		}
 		later = append(later, commit.Commit)
-		parent, err := w.agent.source.At(commit.Parents[0])
+		parent, err := hk.agent.source.At(commit.Parents[0])
 		if err != nil {
 			return nil
 		}
@@ -66,24 +66,24 @@ func (w *worker) commitsAfter(hash string) (later []string) {
 }
 
 // hasRestored reports whether the applied commit gives the machines the same from some files as the parent of an earlier one.
-func (w *worker) hasRestored(files []string, hash string) bool {
-	commit, err := w.agent.source.At(hash)
+func (hk *historyKeeper) hasRestored(files []string, hash string) bool {
+	commit, err := hk.agent.source.At(hash)
 	if err != nil {
 		return false
 	}
-	before, err := w.agent.source.At(commit.Parents[0])
+	before, err := hk.agent.source.At(commit.Parents[0])
 	if err != nil {
 		return false
 	}
-	since := w.agent.history.Load(w.good.Revision).ChangeSince(w.agent.history.LoadToCompare(before), w.name)
+	since := hk.agent.history.Load(hk.revision.contents().Revision).ChangeSince(hk.agent.history.LoadToCompare(before), hk.name)
 	return !core.ContainsAny(since.Machines, files)
 }
 
 // revertedSuspects returns the commits with a finding whose changes the applied commit has undone.
-func (w *worker) revertedSuspects() (commits []string) {
-	for commit, found := range w.origins {
-		w.origins[commit] = w.withRevert(found)
-		if w.origins[commit].revert.done {
+func (hk *historyKeeper) revertedSuspects() (commits []string) {
+	for commit, found := range hk.origins {
+		hk.origins[commit] = hk.withRevert(found)
+		if hk.origins[commit].revert.done {
 			commits = append(commits, commit)
 		}
 	}

@@ -23,46 +23,46 @@ const (
 
 // changedSettings returns what the suspected commits have changed for the machine that shows their
 // failure, or nil. It renders two configs for each failure, and none while there is no failure.
-func (w *worker) changedSettings(c *status.ClusterStatus) *statefile.ChangedSettings {
+func (hk *historyKeeper) changedSettings(c *status.ClusterStatus) *statefile.ChangedSettings {
 	machine := status.FailingMachine(c)
-	commits := w.suspect.commits
+	commits := hk.suspect.commits
 	if c.Sync.Held != nil {
-		commits = w.origins[c.Sync.Held.Hash].changes
+		commits = hk.origins[c.Sync.Held.Hash].changes
 	}
-	if machine == "" || len(commits) == 0 || w.compare == nil {
+	if machine == "" || len(commits) == 0 || hk.machines.comparer() == nil {
 		return nil
 	}
-	if w.described == nil || w.described.Machine != machine || !slices.Equal(w.described.Commits, commits) {
-		lines := w.describeSettings(commits, machine)
+	if hk.described == nil || hk.described.Machine != machine || !slices.Equal(hk.described.Commits, commits) {
+		lines := hk.describeSettings(commits, machine)
 		shown := lines[:min(len(lines), maxChangedSettings)]
 		for n, line := range shown {
-			shown[n] = printable.Truncate(printable.Text(w.agent.scrubber.Text(line)), maxSettingLength)
+			shown[n] = printable.Truncate(printable.Text(hk.agent.scrubber.Text(line)), maxSettingLength)
 		}
-		w.described = &statefile.ChangedSettings{Commits: commits, Machine: machine, Settings: shown, More: len(lines) - len(shown)}
+		hk.described = &statefile.ChangedSettings{Commits: commits, Machine: machine, Settings: shown, More: len(lines) - len(shown)}
 	}
-	if len(w.described.Settings) == 0 {
+	if len(hk.described.Settings) == 0 {
 		return nil
 	}
-	return w.described
+	return hk.described
 }
 
 // describeSettings compares a machine's config before some commits and after them. It returns nil
 // if the clone lacks a commit, or if either config cannot be rendered.
-func (w *worker) describeSettings(commits []string, machine string) (lines []string) {
-	newest, err := w.agent.source.At(commits[0])
+func (hk *historyKeeper) describeSettings(commits []string, machine string) (lines []string) {
+	newest, err := hk.agent.source.At(commits[0])
 	if err != nil {
 		return nil
 	}
-	oldest, err := w.agent.source.At(commits[len(commits)-1])
+	oldest, err := hk.agent.source.At(commits[len(commits)-1])
 	if err != nil {
 		return nil
 	}
-	parent, err := w.agent.source.At(oldest.Parents[0])
+	parent, err := hk.agent.source.At(oldest.Parents[0])
 	if err != nil {
 		return nil
 	}
-	before, had := w.declaredAt(parent, machine)
-	after, has := w.declaredAt(newest, machine)
+	before, had := hk.declaredAt(parent, machine)
+	after, has := hk.declaredAt(newest, machine)
 	if before == nil || after == nil {
 		return nil
 	}
@@ -86,14 +86,14 @@ func (w *worker) describeSettings(commits []string, machine string) (lines []str
 }
 
 // declaredAt returns a machine's config at a commit, or nil, and the labels and taints that no config can set.
-func (w *worker) declaredAt(commit *gitsource.Revision, machine string) (*talos.Rendered, []string) {
-	contents := w.agent.history.LoadToCompare(commit)
-	cluster := contents.Cluster(w.name)
+func (hk *historyKeeper) declaredAt(commit *gitsource.Revision, machine string) (*talos.Rendered, []string) {
+	contents := hk.agent.history.LoadToCompare(commit)
+	cluster := contents.Cluster(hk.name)
 	m := cluster.Machine(machine)
 	if cluster.Object == nil || m == nil {
 		return nil, nil
 	}
-	rendered, err := NewComparer(contents.Fleet, cluster.Object, w.bundle, w.compare.identities, "").Render(m, nil, false)
+	rendered, err := NewComparer(contents.Fleet, cluster.Object, hk.secrets.bundle(), hk.machines.comparer().identities, "").Render(m, nil, false)
 	if err != nil {
 		return nil, nil
 	}

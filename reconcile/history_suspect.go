@@ -22,24 +22,24 @@ type suspect struct {
 // suspectCommit finds the suspects, if the applied files have not succeeded. It returns the commit if there
 // is exactly one, and else "". They are published before any failure, because a reader sees the state
 // sooner than the heartbeat.
-func (w *worker) suspectCommit(history []statefile.HistoryEntry) string {
+func (hk *historyKeeper) suspectCommit(history []statefile.HistoryEntry) string {
 	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
-	if w.good == nil || len(applied) < 2 || applied[len(applied)-1].Result == statefile.ResultSuccess {
-		w.suspect = suspect{}
+	if hk.revision.contents() == nil || len(applied) < 2 || applied[len(applied)-1].Result == statefile.ResultSuccess {
+		hk.suspect = suspect{}
 		return ""
 	}
-	head, bad := w.good.Revision, applied[len(applied)-1]
-	if w.suspect.applied != head.Commit {
-		w.suspect = suspect{applied: head.Commit}
+	head, bad := hk.revision.contents().Revision, applied[len(applied)-1]
+	if hk.suspect.applied != head.Commit {
+		hk.suspect = suspect{applied: head.Commit}
 		good := lastGoodFiles(applied)
-		if good != "" && good != bad.Files && w.filesOf(head) == bad.Files {
-			w.suspect.commits = w.changesSince(good, head)
+		if good != "" && good != bad.Files && hk.filesOf(head) == bad.Files {
+			hk.suspect.commits = hk.changesSince(good, head)
 		}
 	}
-	if len(w.suspect.commits) != 1 {
+	if len(hk.suspect.commits) != 1 {
 		return ""
 	}
-	return w.suspect.commits[0]
+	return hk.suspect.commits[0]
 }
 
 // lastGoodFiles returns the files that last succeeded, or "".
@@ -54,17 +54,17 @@ func lastGoodFiles(history []statefile.HistoryEntry) string {
 
 // changesSince returns the commits that have changed the cluster's files since they were good, from
 // commit backwards. It returns nil if it does not find those files.
-func (w *worker) changesSince(good string, commit *gitsource.Revision) (changes []string) {
+func (hk *historyKeeper) changesSince(good string, commit *gitsource.Revision) (changes []string) {
 	for range maxSuspectSearch {
 		if len(commit.Parents) == 0 {
 			return nil
 		}
-		parent, err := w.agent.source.At(commit.Parents[0])
+		parent, err := hk.agent.source.At(commit.Parents[0])
 		if err != nil {
 			return nil
 		}
-		before := w.filesOf(parent)
-		if before != w.filesOf(commit) {
+		before := hk.filesOf(parent)
+		if before != hk.filesOf(commit) {
 			changes = append(changes, commit.Commit)
 		}
 		if before == good {
@@ -76,10 +76,10 @@ func (w *worker) changesSince(good string, commit *gitsource.Revision) (changes 
 }
 
 // filesOf identifies the cluster's files as its history does. It returns "" if the commit lacks the cluster.
-func (w *worker) filesOf(commit *gitsource.Revision) string {
-	contents := w.agent.history.Load(commit)
-	if contents.Fleet.Cluster(w.name) == nil {
+func (hk *historyKeeper) filesOf(commit *gitsource.Revision) string {
+	contents := hk.agent.history.Load(commit)
+	if contents.Fleet.Cluster(hk.name) == nil {
 		return ""
 	}
-	return fmt.Sprintf("%.8x", contents.Declared(w.name))
+	return fmt.Sprintf("%.8x", contents.Declared(hk.name))
 }

@@ -29,7 +29,7 @@ func TestNew_HidesSecretsWithoutAScrubber(t *testing.T) {
 		"secrets.age":  {Data: []byte(key.EncryptBundle(bundle))},
 	}, []string{"."})
 	require.Empty(t, problems)
-	require.NoError(t, w.openBundle(revisions.NewContents(&gitsource.Revision{}, fleet, nil)))
+	require.NoError(t, w.secrets.open(revisions.NewContents(&gitsource.Revision{}, fleet, nil)))
 
 	secret := bundle.SealingMaterial().ClusterSecret
 	w.log.Warn("call failed", "problem", "the node said "+secret)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"slices"
 	"time"
 
@@ -13,6 +14,31 @@ import (
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/talos"
 )
+
+// kubeClient is a cluster's Kubernetes client, and the progress of its drains.
+type kubeClient struct {
+	*scope
+	secrets *secretsBundle
+
+	// api was opened for servers, with bundle.
+	api     gate.KubernetesAPI
+	servers []string
+	bundle  *talos.Bundle
+	// drains has the last eviction round of each current drain, by DrainKey.
+	drains map[string]*kube.Drain
+}
+
+// lastClient returns the client that was last opened, or nil.
+func (kc *kubeClient) lastClient() gate.KubernetesAPI { return kc.api }
+
+func (kc *kubeClient) drain(key string) *kube.Drain { return kc.drains[key] }
+
+func (kc *kubeClient) noteDrain(key string, drain kube.Drain) {
+	if kc.drains == nil {
+		kc.drains = map[string]*kube.Drain{}
+	}
+	kc.drains[key] = &drain
+}
 
 // certificateLife is how long a certificate for the Kubernetes API lives: it is made anew for each connection.
 const certificateLife = 10 * time.Minute
@@ -35,9 +61,9 @@ func OpenKubernetes(now func() time.Time) func(*talos.Bundle, []string) (Kuberne
 // kubernetesLook bounds one look at the Kubernetes API.
 const kubernetesLook = 20 * time.Second
 
-// openKubernetes creates a client that is bound to the cluster's node proxy.
-func (w *worker) openKubernetes(ctx context.Context, servers []string) (gate.KubernetesAPI, error) {
-	api, err := w.agent.config.OpenKubernetes(w.bundle, servers)
+// open creates a client that is bound to the cluster's node proxy.
+func (kc *kubeClient) open(ctx context.Context, servers []string) (gate.KubernetesAPI, error) {
+	api, err := kc.agent.config.OpenKubernetes(kc.secrets.bundle(), servers)
 	if err != nil {
 		return nil, err
 	}
@@ -45,52 +71,65 @@ func (w *worker) openKubernetes(ctx context.Context, servers []string) (gate.Kub
 	return gate.AdaptKubernetes(api), nil
 }
 
-// kubernetes gives the way to the cluster's Kubernetes API, made anew when its addresses changed; nil and why where there is none.
-func (w *worker) kubernetes(ctx context.Context, desired Cluster) (gate.KubernetesAPI, string) {
-	if w.agent.config.OpenKubernetes == nil {
+// client gives the way to the cluster's Kubernetes API, made anew when its addresses changed; nil and why where there is none.
+func (kc *kubeClient) client(ctx context.Context, desired Cluster) (gate.KubernetesAPI, string) {
+	if kc.agent.config.OpenKubernetes == nil {
 		return nil, gate.ErrNoKubernetes.Error()
 	}
 	servers := core.KubernetesServers(desired)
-	if w.kube.api == nil || !slices.Equal(w.kube.servers, servers) || w.kube.bundle != w.bundle {
-		api, err := w.openKubernetes(ctx, servers)
+	if kc.api == nil || !slices.Equal(kc.servers, servers) || kc.bundle != kc.secrets.bundle() {
+		api, err := kc.open(ctx, servers)
 		if err != nil {
-			return nil, w.agent.scrubber.Text(err.Error())
+			return nil, kc.agent.scrubber.Text(err.Error())
 		}
-		w.kube.api, w.kube.servers, w.kube.bundle = api, servers, w.bundle
+		kc.api, kc.servers, kc.bundle = api, servers, kc.secrets.bundle()
 	}
-	return w.kube.api, ""
+	return kc.api, ""
 }
 
-// lookAtKubernetes asks the Kubernetes API what it says of the cluster's machines.
-func (w *worker) lookAtKubernetes(ctx context.Context, desired Cluster, in *core.Input) *KubernetesView {
-	api, problem := w.kubernetes(ctx, desired)
+// look asks the Kubernetes API what it says of the cluster's machines.
+func (kc *kubeClient) look(ctx context.Context, desired Cluster, in *core.Input) *KubernetesView {
+	api, problem := kc.client(ctx, desired)
 	view := &KubernetesView{Nodes: map[string]kube.Node{}, Problem: problem}
 	if problem == "" {
-		view = w.readNodes(ctx, api, in)
+		view = kc.readNodes(ctx, api, in)
 	}
 	if in.State.Lock == nil {
-		w.kube.drains = nil // Every drain holds the lock.
+		kc.drains = nil // Every drain holds the lock.
 	}
-	view.Drains = w.kube.drains
+	view.Drains = kc.drains
 	return view
 }
 
 // readNodes reads the Nodes and matches them to the machines.
-func (w *worker) readNodes(ctx context.Context, api gate.KubernetesAPI, in *core.Input) *KubernetesView {
+func (kc *kubeClient) readNodes(ctx context.Context, api gate.KubernetesAPI, in *core.Input) *KubernetesView {
 	view := &KubernetesView{Nodes: map[string]kube.Node{}}
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
 	if err != nil {
-		view.Problem = w.agent.scrubber.Text(err.Error())
+		view.Problem = kc.agent.scrubber.Text(err.Error())
 		return view
 	}
 	core.MatchNodes(view, in, nodes)
 	if s := in.State; s.KubeProxy != nil || s.Intent != nil && s.Intent.Action == string(core.ActDeleteKubeProxy) {
 		view.KubeProxy = &core.KubeProxyView{}
 		if view.KubeProxy.KubeProxy, err = api.KubeProxy(ctx); err != nil {
-			view.KubeProxy.Problem = w.agent.scrubber.Text(err.Error())
+			view.KubeProxy.Problem = kc.agent.scrubber.Text(err.Error())
 		}
 	}
 	return view
+}
+
+func (kc *kubeClient) readWorkloads(ctx context.Context, desired Cluster, into *core.Workloads) {
+	api, problem := kc.client(ctx, desired)
+	if into.Problem = problem; problem != "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
+	defer cancel()
+	var err error
+	if into.View, err = api.Workloads(ctx, into.Query); err != nil {
+		into.Problem, into.Readable = kc.agent.scrubber.Text(err.Error()), !errors.Is(err, errors.ErrUnsupported)
+	}
 }

@@ -55,16 +55,17 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	if err != nil {
 		return nil, nil, fmt.Errorf("the checkout lacks the applied commit %.12s", stored.Revision.Applied)
 	}
-	w.good = agent.history.Load(revision)
-	if err := w.openBundle(w.good); err != nil {
+	desired, err := w.readOnly(revision, stored)
+	if err != nil {
 		return nil, nil, err
 	}
-	if err := w.selectBundle(stored); err != nil {
-		return nil, nil, err
-	}
-	desired, next := w.good.Cluster(w.name), core.CloneState(stored)
+	next := core.CloneState(stored)
 	steps.SetAside(next, desired)
-	plan, in, err := w.decide(ctx, desired, stored, next, nil)
+	in, err := w.observe(ctx, desired, stored, next, nil)
+	if err != nil {
+		return nil, nil, agent.scrubber.Error(err)
+	}
+	plan, err := w.decide(ctx, stored, &in)
 	if err != nil {
 		return nil, nil, agent.scrubber.Error(err)
 	}

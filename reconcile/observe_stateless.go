@@ -19,16 +19,13 @@ func ObserveWithoutState(ctx context.Context, config Config, revision *gitsource
 	agent := New(config)
 	w := newWorker(agent, cluster)
 	defer w.close()
-	w.good = agent.history.Load(revision)
-	if err := w.openBundle(w.good); err != nil {
-		return ClusterStatus{}, err
-	}
 	empty := &statefile.State{Machines: map[string]*statefile.MachineState{}}
-	if err := w.selectBundle(empty); err != nil {
+	desired, err := w.readOnly(revision, empty)
+	if err != nil {
 		return ClusterStatus{}, err
 	}
-	in := core.Input{Cluster: w.good.Cluster(cluster), State: empty, Timing: agent.timing, Now: agent.clock.Now(), Seen: map[string]core.Seen{}}
-	for name, o := range Observe(nodeproxy.Select(ctx, cluster), w.nodes, core.Targets(in.Cluster, empty), agent.timing) {
+	in := core.Input{Cluster: desired, State: empty, Timing: agent.timing, Now: agent.clock.Now(), Seen: map[string]core.Seen{}}
+	for name, o := range Observe(nodeproxy.Select(ctx, cluster), w.secrets.nodes(), core.Targets(in.Cluster, empty), agent.timing) {
 		in.Seen[name] = core.Seen{Observation: o}
 	}
 	if err := ctx.Err(); err != nil {

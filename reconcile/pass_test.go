@@ -108,14 +108,14 @@ func TestAnInboxIsListedWhenSomebodyRang(t *testing.T) {
 	f.clock.Step(time.Minute)
 	f.passes(ctx)
 	require.Equal(t, listed+1, f.listed)
-	require.Len(t, f.worker().inbox.files, 1)
+	require.Len(t, f.worker().operations.inbox.files, 1)
 
 	_, err := f.store.Put(ctx, statefile.InboxKey("c-0", "by-hand"), []byte("no operation"), statefile.IfAbsent())
 	require.NoError(t, err)
 	f.clock.Step(time.Hour)
 	f.passes(ctx)
 	require.Equal(t, listed+2, f.listed, "files that are put there by hand are found within the hour")
-	require.Len(t, f.worker().inbox.files, 2)
+	require.Len(t, f.worker().operations.inbox.files, 2)
 }
 
 func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T) {
@@ -126,11 +126,11 @@ func TestAFileOfAFullInboxThatWasNotReadIsNotTakenForOneThatIsGone(t *testing.T)
 	head, _ := w.agent.head()
 	op := &statefile.OperationState{Name: "reboot", Phase: statefile.OperationPending, Source: core.SourceInbox, File: statefile.InboxKey("c-0", "reboot")}
 	state := &statefile.State{Operations: []*statefile.OperationState{op}}
-	known := w.operations(t.Context(), w.good.Cluster("c-0"), state, head, "")
+	known := w.operations.gather(t.Context(), w.revision.good.Cluster("c-0"), state, head, "")
 	require.False(t, known.Gone[core.FileLocation(op.Source, op.File)])
 	require.Contains(t, known.Stale, "the inbox has too many files", "what a lost state is to skip is not known either")
 	full = false
-	known = w.operations(t.Context(), w.good.Cluster("c-0"), state, head, "")
+	known = w.operations.gather(t.Context(), w.revision.good.Cluster("c-0"), state, head, "")
 	require.True(t, known.Gone[core.FileLocation(op.Source, op.File)])
 	require.Empty(t, known.Stale)
 }
@@ -194,7 +194,7 @@ func TestWhatCanNotBeginIsTriedAgainAfterAPause(t *testing.T) {
 			return
 		}
 	}
-	state, _ := w.state.Known()
+	state, _ := w.secrets.state().Known()
 	require.Fail(t, "it begins", "%+v", decidetest.OperationNamed(state, "reboot-w-3"))
 }
 
@@ -204,7 +204,7 @@ func TestWhatMayNotBeginIsPausedAndKeepsNothingElseWaiting(t *testing.T) {
 		_, err := w.pass(ctx)
 		require.NoError(t, err)
 	}
-	state, _ := w.state.Known()
+	state, _ := w.secrets.state().Known()
 	op := decidetest.OperationNamed(state, "reboot-w-3")
 	require.Equal(t, statefile.OperationPaused, op.Phase, op.Message)
 	require.Contains(t, op.FailureReason, "nothing was done")

@@ -88,7 +88,7 @@ func (a *Agent) reportOf(w *worker) ClusterReport {
 	cluster := w.report()
 	cluster.Lease = a.leases[a.shard(w.name)].Status()
 	if lease, is := a.leaseOf(w.name).(progressLease); is {
-		cluster.Heartbeat = &statefile.Heartbeat{Progress: w.progress(), Lease: cluster.Lease, RenewedAt: lease.RenewedAt(), Branch: a.branch.Load(), Runner: a.runner}
+		cluster.Heartbeat = &statefile.Heartbeat{Progress: w.reports.progress(), Lease: cluster.Lease, RenewedAt: lease.RenewedAt(), Branch: a.branch.Load(), Runner: a.runner}
 	}
 	return cluster
 }

@@ -27,6 +27,17 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+// restoreDriver makes the steps of a signed restore.
+type restoreDriver struct {
+	*scope
+	secrets  *secretsBundle
+	revision *selectedRevision
+	kube     *kubeClient
+
+	// current is the restore that this process drives, if any.
+	current *restoration
+}
+
 // restoration is a restore that this process drives.
 type restoration struct {
 	order RestoreOrder
@@ -50,41 +61,41 @@ func (r *restoration) close() {
 	r.ready, r.place, r.run = nil, nil, nil
 }
 
-// restoreView is what the last step of a restore left; nil where this process made none.
-func (w *worker) restoreView() *RestoreView {
-	if w.restoration == nil {
+// view is what the last step of a restore left; nil where this process made none.
+func (rd *restoreDriver) view() *RestoreView {
+	if rd.current == nil {
 		return nil
 	}
-	return w.restoration.view
+	return rd.current.view
 }
 
-// dropRestore forgets the restore that this process drove: another one may have driven it since, and only the marker says how far it is.
-func (w *worker) dropRestore() {
-	if w.restoration != nil {
-		w.restoration.close()
+// drop forgets the restore that this process drove: another one may have driven it since, and only the marker says how far it is.
+func (rd *restoreDriver) drop() {
+	if rd.current != nil {
+		rd.current.close()
 	}
-	w.restoration = nil
+	rd.current = nil
 }
 
-// restore makes the next step of a restore. What came of it is decided on in the next pass.
-func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrder, in core.Input) {
-	r := w.restoration
+// step makes the next step of a restore. What came of it is decided on in the next pass.
+func (rd *restoreDriver) step(ctx context.Context, desired Cluster, order *RestoreOrder, in core.Input) {
+	r := rd.current
 	if order == nil || r == nil || r.order.Digest != order.Digest || r.order.Pause != order.Pause || r.order.Watch != order.Watch {
-		w.dropRestore()
+		rd.drop()
 		if order == nil {
 			return
 		}
 		r = &restoration{order: *order}
-		w.restoration = r
+		rd.current = r
 	}
 	r.state = in.State
 	if order.Watch {
-		w.watchRestore(ctx, desired, r, in)
+		rd.watch(ctx, desired, r, in)
 		return
 	}
 	if r.run == nil {
 		view := RestoreView{Digest: order.Digest, Pause: order.Pause, Marked: order.Marked}
-		err := w.beginRestore(ctx, desired, r, &view)
+		err := rd.begin(ctx, desired, r, &view)
 		var away *awayError
 		var fenced *recovery.FenceError
 		switch {
@@ -95,15 +106,15 @@ func (w *worker) restore(ctx context.Context, desired Cluster, order *RestoreOrd
 		case err != nil:
 			view.Problem, view.Diagnosis = diag.Store(diag.Of(err))
 		}
-		w.keepRestore(r, view)
+		rd.keep(r, view)
 		return
 	}
 	r.order.Cancel = order.Cancel
-	w.advanceRestore(ctx, r)
+	rd.advance(ctx, r)
 }
 
-// advanceRestore makes one step of a restore whose marker is written.
-func (w *worker) advanceRestore(ctx context.Context, r *restoration) {
+// advance makes one step of a restore whose marker is written.
+func (rd *restoreDriver) advance(ctx context.Context, r *restoration) {
 	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause, Marked: true}
 	r.run.Cancel = r.order.Cancel
 	marker, said, err := r.run.Advance(ctx)
@@ -123,23 +134,23 @@ func (w *worker) advanceRestore(ctx context.Context, r *restoration) {
 	case err != nil:
 		view.Say = err.Error()
 	case marker.Phase == recovery.PhaseDone:
-		w.endRestore(ctx, r, &view, marker)
+		rd.end(ctx, r, &view, marker)
 	}
-	w.keepRestore(r, view)
+	rd.keep(r, view)
 }
 
-// keepRestore keeps a view. A restore that cannot continue is closed, because a resume starts from the marker.
-func (w *worker) keepRestore(r *restoration, view RestoreView) {
-	view.Say, view.Problem = w.agent.scrubber.Text(view.Say), w.agent.scrubber.Text(view.Problem)
-	view.Diagnosis = view.Diagnosis.Redact(w.agent.scrubber.Text)
+// keep keeps a view. A restore that cannot continue is closed, because a resume starts from the marker.
+func (rd *restoreDriver) keep(r *restoration, view RestoreView) {
+	view.Say, view.Problem = rd.agent.scrubber.Text(view.Say), rd.agent.scrubber.Text(view.Problem)
+	view.Diagnosis = view.Diagnosis.Redact(rd.agent.scrubber.Text)
 	if view.Problem != "" || view.Done {
 		r.close()
 	}
 	r.view = &view
 }
 
-// endRestore says how a restore ended. The copy that it rested on is kept for a day, unless the old etcd lives on.
-func (w *worker) endRestore(ctx context.Context, r *restoration, v *RestoreView, m *recovery.Marker) {
+// end says how a restore ended. The copy that it rested on is kept for a day, unless the old etcd lives on.
+func (rd *restoreDriver) end(ctx context.Context, r *restoration, v *RestoreView, m *recovery.Marker) {
 	v.Marked, v.Done, v.Step, v.Say = true, true, string(m.Phase), restored(m)
 	v.Cancelled, v.Cordons = m.Cancelled, m.LeftCordons()
 	r.noteMachines(v, m)
@@ -198,8 +209,8 @@ type awayError struct{ err error }
 func (e *awayError) Error() string { return e.err.Error() }
 func (e *awayError) Unwrap() error { return e.err }
 
-// beginRestore reads the marker and makes the snapshot ready; a new restore pins its copy and writes its marker last.
-func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restoration, view *RestoreView) (err error) {
+// begin reads the marker and makes the snapshot ready; a new restore pins its copy and writes its marker last.
+func (rd *restoreDriver) begin(ctx context.Context, desired Cluster, r *restoration, view *RestoreView) (err error) {
 	defer func() {
 		if err == nil {
 			return
@@ -209,7 +220,7 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 			err = &awayError{fmt.Errorf("waiting: %w", err)}
 		}
 	}()
-	if r.place, err = w.openBackup(ctx, desired, r.order.Spec.BackupRef.Name); err != nil {
+	if r.place, err = rd.openBackup(ctx, desired, r.order.Spec.BackupRef.Name); err != nil {
 		return err
 	}
 	file := r.place.Marker()
@@ -219,14 +230,14 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 	}
 	switch mine := found != nil && found.Operation == r.order.Digest; {
 	case mine && found.Phase == recovery.PhaseDone:
-		w.endRestore(ctx, r, view, found)
+		rd.end(ctx, r, view, found)
 		return nil
-	case mine && w.agent.clock.Since(found.Began) > followed && !r.order.Cancel:
+	case mine && rd.agent.clock.Since(found.Began) > followed && !r.order.Cancel:
 		view.Marked, view.Step, view.Undo = true, string(found.Phase), found.Undo()
 		return fmt.Errorf("%w: it was written at %s, and the machines may have changed since", errRestoreOld, found.Began.Format(time.RFC3339))
 	case mine:
 		view.Marked = true
-		return w.goOnRestore(ctx, desired, r, file, found, view)
+		return rd.resume(ctx, desired, r, file, found, view)
 	case r.order.Marked && (found == nil || found.Phase == recovery.PhaseDone) && r.order.Cancel:
 		view.Done, view.Cancelled, view.Say = true, true, "its marker is gone or was replaced by a finished restore, so there is nothing to resume"
 		return nil
@@ -246,48 +257,50 @@ func (w *worker) beginRestore(ctx context.Context, desired Cluster, r *restorati
 	if view.RestoredSince != nil {
 		return errRestoredSince
 	}
-	return w.newRestore(ctx, desired, r, file, found, view)
+	return rd.start(ctx, desired, r, file, found, view)
 }
 
 // openBackup opens the destination of a TalosEtcdBackup.
-func (w *worker) openBackup(ctx context.Context, desired Cluster, name string) (*keeper.Place, error) {
+func (rd *restoreDriver) openBackup(ctx context.Context, desired Cluster, name string) (*keeper.Place, error) {
 	at := slices.IndexFunc(desired.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Metadata.Name == name })
 	if at < 0 {
 		return nil, fmt.Errorf("TalosEtcdBackup %s is not in the applied revision (%.12s)", name, desired.Commit)
 	}
-	owner, err := w.owner()
+	owner, err := rd.secrets.owner()
 	if err != nil {
 		return nil, err
 	}
-	state, _ := w.state.Known()
-	return keeper.Reopen(ctx, w.agent.backups.Opener, w.good.Fleet, desired.Backups[at], owner, cmp.Or(state, &statefile.State{}).Backups[name])
+	state, _ := rd.secrets.state().Known()
+	return keeper.Reopen(ctx, rd.agent.backups.Opener, rd.revision.contents().Fleet, desired.Backups[at], owner, cmp.Or(state, &statefile.State{}).Backups[name])
 }
 
-// watchRestore reads the marker of a paused restore, and leaves a view only if the restore is over.
-func (w *worker) watchRestore(ctx context.Context, desired Cluster, r *restoration, in core.Input) {
-	now := w.agent.clocks.Now()
-	if r.watched != nil && now.Since(*r.watched) < w.agent.timing.Steady {
+// watch reads the marker of a paused restore, and leaves a view only if the restore is over.
+func (rd *restoreDriver) watch(ctx context.Context, desired Cluster, r *restoration, in core.Input) {
+	now := rd.agent.clocks.Now()
+	if r.watched != nil && now.Since(*r.watched) < rd.agent.timing.Steady {
 		return
 	}
 	r.watched = &now
 	defer r.close()
 	var found *recovery.Marker
 	var err error
-	if r.place, err = w.openBackup(ctx, desired, r.order.Spec.BackupRef.Name); err == nil {
+	if r.place, err = rd.openBackup(ctx, desired, r.order.Spec.BackupRef.Name); err == nil {
 		found, err = readMarker(ctx, r.place.Marker())
 	}
 	view := RestoreView{Digest: r.order.Digest, Pause: r.order.Pause}
 	switch op := core.AcceptedOperation(in.State, r.order.Digest); {
 	case err != nil:
-		w.logOnce("marker", decide.Stable(err.Error()), func() { w.log.Warn("cannot read the marker of a paused restore", "error", w.agent.scrubber.Error(err)) })
+		rd.logOnce("marker", decide.Stable(err.Error()), func() {
+			rd.log.Warn("cannot read the marker of a paused restore", "error", rd.agent.scrubber.Error(err))
+		})
 	case found == nil || found.Phase != recovery.PhaseDone:
 	case found.Operation == r.order.Digest:
-		w.endRestore(ctx, r, &view, found)
+		rd.end(ctx, r, &view, found)
 	case op != nil && found.Began.After(op.StartedAt): // --start-over, and not an old marker that was put back
 		view.Done, view.Cancelled, view.Say = true, true, "it was superseded by a recovery from "+found.Snapshot.Name
 	}
 	if view.Done {
-		w.keepRestore(r, view)
+		rd.keep(r, view)
 	}
 }
 
@@ -308,31 +321,31 @@ func readMarker(ctx context.Context, file *backup.Marker) (*recovery.Marker, err
 	return recovery.DecodeMarker(content)
 }
 
-// goOnRestore makes this process the driver of the restore that a marker speaks of.
-func (w *worker) goOnRestore(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, found *recovery.Marker, view *RestoreView) (err error) {
+// resume makes this process the driver of the restore that a marker speaks of.
+func (rd *restoreDriver) resume(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, found *recovery.Marker, view *RestoreView) (err error) {
 	if !r.order.Cancel || found.Undo() != recovery.UndoRejoin { // a cancel must not fail for want of a snapshot
 		if err := found.RaiseAbove(r.state.RaisedRevision); err != nil {
 			return err
 		}
 		if found.Snapshot.Highest() > r.state.RaisedRevision {
-			if err := (restoreFence{w, r.order.Digest}).reserve(ctx, found.Snapshot.Highest()); err != nil {
+			if err := rd.fence(r).reserve(ctx, found.Snapshot.Highest()); err != nil {
 				return err
 			}
 		}
 		raised := func(int64) (int64, error) { return found.Snapshot.Raised, nil }
-		if r.ready, err = w.readyFor(ctx, r.place, found.Pinned, found.Snapshot.SHA256, 0, raised); err != nil {
+		if r.ready, err = rd.readyFor(ctx, r.place, found.Pinned, found.Snapshot.SHA256, 0, raised); err != nil {
 			return err
 		}
 	}
 	view.Step, view.Say, view.Undo = string(found.Phase), "resuming from the restore marker", found.Undo()
 	if found.Pause != r.order.Pause {
-		found.Resume(w.agent.clock.Now(), r.order.Pause)
+		found.Resume(rd.agent.clock.Now(), r.order.Pause)
 	}
-	return w.drive(ctx, desired, r, file, found)
+	return rd.drive(ctx, desired, r, file, found)
 }
 
-// newRestore checks the snapshot, pins it, makes it ready, and writes the marker: from then on the restore is under way.
-func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, before *recovery.Marker, view *RestoreView) error {
+// start checks the snapshot, pins it, makes it ready, and writes the marker: from then on the restore is under way.
+func (rd *restoreDriver) start(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, before *recovery.Marker, view *RestoreView) error {
 	spec := r.order.Spec
 	contents, err := r.place.Contents(ctx)
 	if err != nil {
@@ -347,15 +360,15 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 		return diag.Wrap(fmt.Errorf("the index lists %s with SHA-256 %s, but the operation was signed for %s", listed.Name, listed.SHA256, spec.Snapshot.SHA256),
 			remedy.Cancel.Then(remedy.Do("sign a new operation for the intended snapshot")))
 	}
-	if err := restorecheck.CheckRotation(cainfo.Of(w.bundle), spec.Snapshot.Name, &listed, spec.AcceptOlder); err != nil {
+	if err := restorecheck.CheckRotation(cainfo.Of(rd.secrets.bundle()), spec.Snapshot.Name, &listed, spec.AcceptOlder); err != nil {
 		return err
 	}
-	known := w.revisionsElsewhere(ctx, desired, r)
+	known := rd.revisionsElsewhere(ctx, desired, r)
 	for _, s := range contents.Snapshots {
 		known.NewestListed = max(known.NewestListed, s.Revision)
 	}
-	known.APIServer = w.revisionOfAPI(ctx, desired)
-	m := &recovery.Marker{ID: recovery.NewID(), Operation: r.order.Digest, Cluster: recovery.Cluster{Name: w.name, ID: schema.ClusterID(w.bundle.ClusterID())},
+	known.APIServer = rd.revisionOfAPI(ctx, desired)
+	m := &recovery.Marker{ID: recovery.NewID(), Operation: r.order.Digest, Cluster: recovery.Cluster{Name: rd.name, ID: schema.ClusterID(rd.secrets.bundle().ClusterID())},
 		Machines: r.order.Machines, Target: r.order.Target, Holder: r.order.Holder, Own: r.order.Own, Pinned: backup.PinnedName(r.order.Digest), Pause: r.order.Pause,
 		Workers: r.order.Workers}
 	for _, machine := range m.Machines {
@@ -367,10 +380,10 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 	if err := ops.SettleTarget(m, spec.Target, recovery.LastTarget(before, r.state.LastRestore), r.order.Releases); err != nil {
 		return err
 	}
-	if err := r.place.Pin(ctx, w.agent.backups.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
+	if err := r.place.Pin(ctx, rd.agent.backups.Spool, spec.Snapshot.Name, spec.Snapshot.SHA256, m.Pinned); err != nil {
 		return err
 	}
-	r.ready, err = w.readyFor(ctx, r.place, m.Pinned, spec.Snapshot.SHA256, listed.Size, func(own int64) (int64, error) {
+	r.ready, err = rd.readyFor(ctx, r.place, m.Pinned, spec.Snapshot.SHA256, listed.Size, func(own int64) (int64, error) {
 		if spec.RevisionBump != nil && !*spec.RevisionBump {
 			return 0, nil
 		}
@@ -381,17 +394,17 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 		err = r.order.Releases.Check(restorecheck.SnapshotOf(r.ready.Before, &listed), spec.AcceptOlder)
 	}
 	if err != nil {
-		if (restoreFence{w, r.order.Digest}).lease() != nil {
+		if rd.fence(r).lease() != nil {
 			return err // whoever holds the cluster now may rest on the same copy
 		}
 		return errors.Join(err, r.place.Unpin(ctx, m.Pinned))
 	}
 	m.Snapshot = recovery.Snapshot{Name: spec.Snapshot.Name, SHA256: spec.Snapshot.SHA256, Revision: r.ready.Before.Revision, Keys: r.ready.Before.Keys}
 	m.Snapshot.Raise(r.ready.After.Revision, known.LastRestore)
-	if err := (restoreFence{w, r.order.Digest}).reserve(ctx, m.Snapshot.Highest()); err != nil {
+	if err := rd.fence(r).reserve(ctx, m.Snapshot.Highest()); err != nil {
 		return err
 	}
-	if err := w.drive(ctx, desired, r, file, m); errors.Is(err, statefile.ErrUnacknowledged) {
+	if err := rd.drive(ctx, desired, r, file, m); errors.Is(err, statefile.ErrUnacknowledged) {
 		return &awayError{err} // it may stand there: it is read again
 	} else if err != nil {
 		return err
@@ -401,13 +414,13 @@ func (w *worker) newRestore(ctx context.Context, desired Cluster, r *restoration
 }
 
 // readyFor opens a snapshot in the bucket and makes it ready to be uploaded. Size is its plaintext's, zero where that isn't known.
-func (w *worker) readyFor(ctx context.Context, place *keeper.Place, name, digest string, size int64, choose func(int64) (int64, error)) (*revision.Prepared, error) {
+func (rd *restoreDriver) readyFor(ctx context.Context, place *keeper.Place, name, digest string, size int64, choose func(int64) (int64, error)) (*revision.Prepared, error) {
 	plain, err := place.Destination.Open(ctx, name, digest)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = plain.Close() }()
-	ready, err := revision.Prepare(ctx, plain, size, w.agent.backups.Spool, choose)
+	ready, err := revision.Prepare(ctx, plain, size, rd.agent.backups.Spool, choose)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -415,14 +428,14 @@ func (w *worker) readyFor(ctx context.Context, place *keeper.Place, name, digest
 }
 
 // drive makes this process the driver of a restore.
-func (w *worker) drive(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, m *recovery.Marker) error {
+func (rd *restoreDriver) drive(ctx context.Context, desired Cluster, r *restoration, file *backup.Marker, m *recovery.Marker) error {
 	drain := desired.Object.Spec.Rollout.Drain
-	state, _ := w.state.Known()
-	nodes := talos.WithFallbacks(w.nodes.Recovery(), core.Targets(desired, cmp.Or(state, &statefile.State{})))
-	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: nodes, Marker: file, Fence: restoreFence{w, r.order.Digest}, Prepared: r.ready,
-		Excluded: r.excluded(), StopIfUnhealthy: true, Kubernetes: w.restoreKubernetes(ctx, desired), Count: recovery.CountIn(w.agent.backups.Spool),
-		Say:   func(line string) { w.log.Info("restore", "says", w.agent.scrubber.Text(line)) },
-		Clock: w.agent.clock, Clocks: w.agent.clocks, Timing: w.agent.config.RecoveryTiming, Scrubber: w.agent.scrubber}
+	state, _ := rd.secrets.state().Known()
+	nodes := talos.WithFallbacks(rd.secrets.nodes().Recovery(), core.Targets(desired, cmp.Or(state, &statefile.State{})))
+	run := &recovery.Run{DrainLimit: drain.Limit(), DrainForce: drain.Force, Cancel: r.order.Cancel, Nodes: nodes, Marker: file, Fence: rd.fence(r), Prepared: r.ready,
+		Excluded: r.excluded(), StopIfUnhealthy: true, Kubernetes: rd.kubernetes(ctx, desired), Count: recovery.CountIn(rd.agent.backups.Spool),
+		Say:   func(line string) { rd.log.Info("restore", "says", rd.agent.scrubber.Text(line)) },
+		Clock: rd.agent.clock, Clocks: rd.agent.clocks, Timing: rd.agent.config.RecoveryTiming, Scrubber: rd.agent.scrubber}
 	if err := run.Begin(ctx, m); err != nil {
 		return err
 	}
@@ -430,38 +443,38 @@ func (w *worker) drive(ctx context.Context, desired Cluster, r *restoration, fil
 	return nil
 }
 
-// restoreKubernetes gives a restore the way to the Kubernetes API; nil where there is none.
-func (w *worker) restoreKubernetes(ctx context.Context, desired Cluster) recovery.Kubernetes {
-	api, problem := w.kubernetes(ctx, desired)
+// kubernetes gives a restore the way to the Kubernetes API; nil where there is none.
+func (rd *restoreDriver) kubernetes(ctx context.Context, desired Cluster) recovery.Kubernetes {
+	api, problem := rd.kube.client(ctx, desired)
 	if problem != "" {
-		w.log.Warn("restoring without the Kubernetes API", "problem", problem)
+		rd.log.Warn("restoring without the Kubernetes API", "problem", problem)
 		return nil
 	}
 	return api
 }
 
 // revisionsElsewhere collects revisions from the state and from the cluster's other destinations.
-func (w *worker) revisionsElsewhere(ctx context.Context, desired Cluster, r *restoration) (known recovery.Revisions) {
+func (rd *restoreDriver) revisionsElsewhere(ctx context.Context, desired Cluster, r *restoration) (known recovery.Revisions) {
 	known.AddState(r.state)
 	for _, b := range desired.Backups {
 		name := b.Metadata.Name
 		if name == r.order.Spec.BackupRef.Name {
 			continue
 		}
-		place, err := w.openBackup(ctx, desired, name)
+		place, err := rd.openBackup(ctx, desired, name)
 		if err == nil {
 			err = errors.Join(known.AddDestination(ctx, place.Destination), place.Close())
 		}
 		if err != nil {
-			w.log.Warn("cannot read the revisions of another backup; restoring without them", "backup", name, "error", w.agent.scrubber.Error(err))
+			rd.log.Warn("cannot read the revisions of another backup; restoring without them", "backup", name, "error", rd.agent.scrubber.Error(err))
 		}
 	}
 	return known
 }
 
 // revisionOfAPI is the revision that the Kubernetes API has reached; zero where it doesn't answer.
-func (w *worker) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
-	api := w.restoreKubernetes(ctx, desired)
+func (rd *restoreDriver) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
+	api := rd.kubernetes(ctx, desired)
 	if api == nil {
 		return 0
 	}
@@ -469,7 +482,7 @@ func (w *worker) revisionOfAPI(ctx context.Context, desired Cluster) int64 {
 	defer cancel()
 	at, err := api.Revision(ctx)
 	if err != nil {
-		w.log.Warn("cannot read the current revision from the Kubernetes API", "problem", w.agent.scrubber.Text(err.Error()))
+		rd.log.Warn("cannot read the current revision from the Kubernetes API", "problem", rd.agent.scrubber.Text(err.Error()))
 		return 0
 	}
 	return at

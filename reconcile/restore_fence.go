@@ -17,8 +17,13 @@ import (
 // restoreFence lets a restore do something only while its operation runs, holds the cluster lock, and this process is the state's writer with
 // a young lease. The state is swapped for each effect, before the marker is.
 type restoreFence struct {
-	w      *worker
-	digest string
+	*scope
+	secrets *secretsBundle
+	digest  string
+}
+
+func (rd *restoreDriver) fence(r *restoration) restoreFence {
+	return restoreFence{scope: rd.scope, secrets: rd.secrets, digest: r.order.Digest}
 }
 
 // Hold is for what only the marker changes by: the phases.
@@ -53,7 +58,7 @@ func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *
 	if err := f.lease(); err != nil {
 		return err
 	}
-	err := f.w.state.Swap(ctx, func(s *statefile.State) error {
+	err := f.secrets.state().Swap(ctx, func(s *statefile.State) error {
 		op := core.AcceptedOperation(s, f.digest)
 		switch {
 		case op == nil || op.Phase != statefile.OperationRunning || op.JudgedEpoch != s.Writer.Epoch:
@@ -77,16 +82,16 @@ func (f restoreFence) write(ctx context.Context, change func(*statefile.State, *
 func (f restoreFence) Check(context.Context) error { return f.lease() }
 
 func (f restoreFence) lease() error {
-	if age, held := f.w.agent.leaseOf(f.w.name).Age(); !held || age >= gate.FreshLease {
+	if age, held := f.agent.leaseOf(f.name).Age(); !held || age >= gate.FreshLease {
 		return &recovery.FenceError{Why: fmt.Sprintf("the lease is not held or is too old (%s)", age)}
 	}
 	return nil
 }
 
-// permitRestore applies the run's contract to a restore, whose calls do not pass the gate.
-func (w *worker) permitRestore(order *RestoreOrder) error {
+// permit applies the run's contract to a restore, whose calls do not pass the gate.
+func (rd *restoreDriver) permit(order *RestoreOrder) error {
 	if order == nil || order.Watch || order.Cancel {
 		return nil
 	}
-	return w.contract.Permit(contract.Call{Disruption: contract.Disruption{Kind: contract.Restore, Operation: order.Digest}})
+	return rd.contract.Permit(contract.Call{Disruption: contract.Disruption{Kind: contract.Restore, Operation: order.Digest}})
 }

@@ -14,9 +14,9 @@ import (
 // markerTimeout bounds the attempt to end one marker.
 const markerTimeout = 30 * time.Second
 
-// endSupersededRestores ends the unfinished restores that another state began before a signed
+// endSuperseded ends the unfinished restores that another state began before a signed
 // bootstrap. Their markers would suspend the new cluster's backups, and could be resumed over its data.
-func (w *worker) endSupersededRestores(ctx context.Context, desired Cluster, state *statefile.State) {
+func (rd *restoreDriver) endSuperseded(ctx context.Context, desired Cluster, state *statefile.State) {
 	if state.RebuiltAt().IsZero() || core.Restoring(state) != nil {
 		return
 	}
@@ -25,17 +25,19 @@ func (w *worker) endSupersededRestores(ctx context.Context, desired Cluster, sta
 		if memory := state.Backups[name]; memory == nil || memory.Ready.Reason != "RestoreInProgress" {
 			continue
 		}
-		if err := w.endMarker(ctx, desired, name, state.RebuiltAt()); err != nil {
-			problem := w.agent.scrubber.Text(err.Error())
-			w.logOnce("marker "+name, problem, func() { w.log.Warn("cannot end a restore of the previous cluster", "backup", name, "problem", problem) })
+		if err := rd.endMarker(ctx, desired, name, state.RebuiltAt()); err != nil {
+			problem := rd.agent.scrubber.Text(err.Error())
+			rd.logOnce("marker "+name, problem, func() {
+				rd.log.Warn("cannot end a restore of the previous cluster", "backup", name, "problem", problem)
+			})
 		}
 	}
 }
 
-func (w *worker) endMarker(ctx context.Context, desired Cluster, backup string, rebuilt time.Time) error {
+func (rd *restoreDriver) endMarker(ctx context.Context, desired Cluster, backup string, rebuilt time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 	defer cancel()
-	place, err := w.openBackup(ctx, desired, backup)
+	place, err := rd.openBackup(ctx, desired, backup)
 	if err != nil {
 		return err
 	}
@@ -49,7 +51,7 @@ func (w *worker) endMarker(ctx context.Context, desired Cluster, backup string, 
 	}
 	marker.Phase = recovery.PhaseDone
 	marker.Cancelled = true
-	marker.Ended = core.Stamp(w.agent.clock.Now())
+	marker.Ended = core.Stamp(rd.agent.clock.Now())
 	marker.Recovered = nil // That etcd is gone.
 	marker.Notes = []string{"a signed bootstrap started an empty etcd at " + rebuilt.UTC().Format(time.RFC3339) + ", so this restore was ended"}
 	content, err := json.Marshal(marker)

@@ -22,13 +22,13 @@ func TestEveryFailurePastTheMarkerEndsWithTheCommandThatEndsItByHand(t *testing.
 		"the recovery on cp-1 came to nothing 3 times", "it can't be cancelled any more", errRestoreLost.Error(), errRestoreOld.Error(),
 		"another process drives this restore, and this one has stopped",
 	} {
-		w, r := &worker{agent: &Agent{scrubber: scrub.New()}}, &restoration{order: RestoreOrder{Spec: *s.Spec.EtcdRestore}}
-		w.keepRestore(r, RestoreView{Problem: why, Marked: true})
+		w, r := &restoreDriver{scope: &scope{agent: &Agent{scrubber: scrub.New()}}}, &restoration{order: RestoreOrder{Spec: *s.Spec.EtcdRestore}}
+		w.keep(r, RestoreView{Problem: why, Marked: true})
 		r.view.Digest = s.Op.Digest
 		s.In.Restore = r.view
 		require.Equal(t, why+"; fix the cause, then resume this operation; or stop this agent, then finish it with '"+command+"'", ops.NextRestore(s).Pause.String())
 
-		w.keepRestore(r, RestoreView{Problem: why})
+		w.keep(r, RestoreView{Problem: why})
 		s.Op.Marked, r.view.Digest = false, s.Op.Digest
 		s.In.Restore = r.view
 		require.Equal(t, ops.NothingChanged+why, ops.NextRestore(s).Pause.String(), "before the marker")

@@ -15,13 +15,13 @@ import (
 func TestAnAgentThatWasOustedByOneWithoutALeaseComesBack(t *testing.T) {
 	w := newMortals(t).newWorld(t, threeMachines)
 	holder, frozen := w.mortal(nil), w.mortal(nil)
-	_, err := holder.own(t.Context())
+	_, err := holder.readState(t.Context(), false)
 	require.NoError(t, err)
-	_, err = frozen.own(t.Context())
+	_, err = frozen.readState(t.Context(), false)
 	require.NoError(t, err)
 
 	reason := func() string {
-		_, err := holder.own(t.Context())
+		_, err := holder.readState(t.Context(), false)
 		if err == nil {
 			return ""
 		}
@@ -30,21 +30,21 @@ func TestAnAgentThatWasOustedByOneWithoutALeaseComesBack(t *testing.T) {
 	require.Equal(t, "OtherWriter", reason())
 	for range 3 { // the other one is not idle
 		w.model.Advance(10 * time.Second)
-		require.NoError(t, frozen.state.Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }))
+		require.NoError(t, frozen.secrets.state().Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }))
 		require.Equal(t, "OtherWriter", reason())
 	}
 	w.model.Advance(statefile.LeaseTTL - time.Second)
 	require.Equal(t, "OtherWriter", reason())
 	w.model.Advance(time.Second)
 	require.Empty(t, reason())
-	require.ErrorIs(t, frozen.state.Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
+	require.ErrorIs(t, frozen.secrets.state().Swap(t.Context(), func(s *statefile.State) error { s.RefusedMore++; return nil }), statefile.ErrOtherWriter)
 }
 
 // TestAnAgentThatARecoveryOustedWaitsForTheLock keeps it out for as long as the recovery holds the cluster lock, however little that writes.
 func TestAnAgentThatARecoveryOustedWaitsForTheLock(t *testing.T) {
 	w := newMortals(t).newWorld(t, threeMachines)
 	holder := w.mortal(nil)
-	_, err := holder.own(t.Context())
+	_, err := holder.readState(t.Context(), false)
 	require.NoError(t, err)
 	recovery := w.handle("recovery")
 	_, err = recovery.TakeOver(t.Context())
@@ -53,18 +53,18 @@ func TestAnAgentThatARecoveryOustedWaitsForTheLock(t *testing.T) {
 		require.NoError(t, recovery.Swap(t.Context(), func(s *statefile.State) error { s.Lock = l; return nil }))
 	}
 	lock(&statefile.Lock{Holder: "recover:1", Reason: "the cluster is recovered from a snapshot"})
-	_, err = holder.own(t.Context())
+	_, err = holder.readState(t.Context(), false)
 	require.ErrorIs(t, err, statefile.ErrOtherWriter)
 	for range 5 {
 		w.model.Advance(time.Minute)
-		_, err = holder.own(t.Context())
+		_, err = holder.readState(t.Context(), false)
 		require.ErrorContains(t, err, "recover:1")
 	}
 	lock(nil)
-	_, err = holder.own(t.Context())
+	_, err = holder.readState(t.Context(), false)
 	require.Error(t, err)
 	w.model.Advance(statefile.LeaseTTL)
-	_, err = holder.own(t.Context())
+	_, err = holder.readState(t.Context(), false)
 	require.NoError(t, err, "and goes on by itself once it is given back")
 }
 
@@ -73,23 +73,23 @@ func TestAnAgentThatARecoveryOustedWaitsForTheLock(t *testing.T) {
 func TestAnAgentThatComesBackToARestoreBeginsWithItsMarker(t *testing.T) {
 	w := newMortals(t).newWorld(t, threeMachines)
 	holder, other := w.mortal(nil), w.mortal(nil)
-	_, err := holder.own(t.Context())
+	_, err := holder.readState(t.Context(), false)
 	require.NoError(t, err)
 	view := &RestoreView{Digest: "d1", Marked: true, Step: "configuring"}
-	holder.restoration = &restoration{order: RestoreOrder{Digest: "d1", Marked: true}, run: &recovery.Run{}, view: view}
-	_, err = holder.own(t.Context())
+	holder.restores.current = &restoration{order: RestoreOrder{Digest: "d1", Marked: true}, run: &recovery.Run{}, view: view}
+	_, err = holder.readState(t.Context(), false)
 	require.NoError(t, err)
-	require.Equal(t, view, holder.restoreView(), "as long as nobody else had the cluster it goes on")
+	require.Equal(t, view, holder.restores.view(), "as long as nobody else had the cluster it goes on")
 
-	_, err = other.own(t.Context())
+	_, err = other.readState(t.Context(), false)
 	require.NoError(t, err)
-	_, err = holder.own(t.Context())
+	_, err = holder.readState(t.Context(), false)
 	require.ErrorIs(t, err, statefile.ErrOtherWriter)
-	_, err = holder.own(t.Context())
+	_, err = holder.readState(t.Context(), false)
 	require.Error(t, err)
 	w.model.Advance(statefile.LeaseTTL)
-	_, err = holder.own(t.Context())
+	_, err = holder.readState(t.Context(), false)
 	require.NoError(t, err)
-	require.Nil(t, holder.restoreView())
-	require.Nil(t, holder.restoration)
+	require.Nil(t, holder.restores.view())
+	require.Nil(t, holder.restores.current)
 }

@@ -237,7 +237,8 @@ func TestAPatchThatCouldNotBeOpenedIsReadOnceTheIdentityIsThere(t *testing.T) {
 	fleet, problems := schema.Load(files, []string{"."})
 	require.Empty(t, problems)
 	desired := forecast.ClusterOf(fleet, "prod", "c1")
-	w := &worker{agent: &Agent{mark: "mark"}, bundle: bundle, good: revisions.NewContents(&gitsource.Revision{}, fleet, nil)}
+	w := &machineObserver{scope: &scope{agent: &Agent{mark: "mark"}}, secrets: &secretsBundle{inUse: bundle},
+		revision: &selectedRevision{good: revisions.NewContents(&gitsource.Revision{}, fleet, nil)}}
 	look := talos.Observation{Mode: talos.ModeMaintenance}
 
 	w.renewComparer(desired, wrong)
@@ -266,8 +267,8 @@ func TestOpenBundle_DecryptsAgainWhenAnInputChanges(t *testing.T) {
 		fleet, problems := schema.Load(tree, []string{"."})
 		require.Empty(t, problems)
 		f := revisions.NewContents(&gitsource.Revision{}, fleet, nil)
-		err := w.openBundle(f)
-		require.Equal(t, err == nil, w.opened == f)
+		err := w.secrets.open(f)
+		require.Equal(t, err == nil, w.secrets.opened == f)
 		return err
 	}
 	cluster, encrypted := fleettest.Cluster("prod", fleettest.ID(bundle), "10.0.0.1", 1), key.EncryptBundle(bundle)
@@ -293,10 +294,10 @@ func TestOpenBundle_DecryptsAgainWhenAnInputChanges(t *testing.T) {
 	next, err := bundle.GenerateNext(talos.AuthorityTalos, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, commit("secrets.next.age", key.EncryptBundle(next)))
-	require.Equal(t, talos.AuthorityTalos, w.declared.Rotation().Authority)
+	require.Equal(t, talos.AuthorityTalos, w.secrets.declared.Rotation().Authority)
 	require.NoError(t, commit("secrets.next.age", "damaged"))
-	require.Error(t, w.nextErr)
+	require.Error(t, w.secrets.nextErr)
 	require.NoError(t, commit("secrets.next.age", ""))
-	require.NoError(t, w.nextErr)
-	require.Zero(t, w.declared.Rotation())
+	require.NoError(t, w.secrets.nextErr)
+	require.Zero(t, w.secrets.declared.Rotation())
 }

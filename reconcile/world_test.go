@@ -127,50 +127,50 @@ func (w *world) mortal(dies func(string) bool) *mortal {
 		}})
 	m := &mortal{worker: newWorker(agent, "prod"), world: w, tap: p}
 	p.unheard = w.unheard
-	m.declared, m.bundle, m.nodes = w.bundle, w.bundle, gate.AdaptNodes(tappedNodes{tap: p, inner: nodesOn(w.model.Client())})
-	m.state = tappedState{tap: p, inner: w.handle(fmt.Sprintf("agent-%d", w.agents))}
+	m.secrets.declared, m.secrets.inUse, m.secrets.client = w.bundle, w.bundle, gate.AdaptNodes(tappedNodes{tap: p, inner: nodesOn(w.model.Client())})
+	m.secrets.store = tappedState{tap: p, inner: w.handle(fmt.Sprintf("agent-%d", w.agents))}
 	return m
 }
 
 // once is one pass: all of an agent's own, but that Git and the comparison of configs are the story's.
 func (m *mortal) once(ctx context.Context) error {
-	state, err := m.own(ctx)
+	state, err := m.readState(ctx, false)
 	if err != nil {
 		return err
 	}
-	age := m.writerAge()
+	age := m.writer.age()
 	in := m.world.story.Drive.Input()
 	in.State, in.WriterAge = core.CloneState(state), &age
-	m.settleUnsent(in.State)
+	m.calls.settleUnsent(in.State)
 	in.Operations = &Operations{Commit: "c1", Nonce: statefile.NewNonce(), Gone: map[string]bool{}, RunExisting: map[string]bool{}, Signers: m.world.signers,
-		Refused: map[string]*operation.Refusal{}, Files: m.world.files, Begun: m.begun, Taken: m.taken, Judged: m.judged}
+		Refused: map[string]*operation.Refusal{}, Files: m.world.files, Begun: m.operations.begun, Taken: m.operations.taken, Judged: m.operations.judged}
 	plan := decide.Decide(in)
 	if plan.NeedKubernetes {
-		in.Kubernetes = m.lookAtKubernetes(ctx, in.Cluster, &in)
+		in.Kubernetes = m.kube.look(ctx, in.Cluster, &in)
 		plan = decide.Decide(in)
 	}
 	if plan.NeedGates {
-		in.Gates.View = m.observeGates(ctx, in.Cluster, plan.Next)
+		in.Gates.View = m.kube.observeGates(ctx, in.Cluster, plan.Next)
 		plan = decide.Decide(in)
 	}
 	if plan.NeedBackups {
 		in.Backups = m.world.story.Drive.Listing
 		plan = decide.Decide(in)
 	}
-	if err := m.store(ctx, state, plan); err != nil {
+	if err := m.writer.store(ctx, state, plan); err != nil {
 		return err
 	}
 	for _, digest := range plan.Judged {
-		m.judged[digest] = true
+		m.operations.judged[digest] = true
 	}
-	if settled, err := m.beginOperations(ctx, plan); err != nil || settled {
+	if settled, err := m.operations.begin(ctx, plan); err != nil || settled {
 		return err
 	}
 	if !m.world.configs { // whether one is due is not what is tried there
 		plan.Actions = slices.DeleteFunc(plan.Actions, func(a Action) bool { return a.Kind == ActTry || a.Kind == ActStage || a.Kind == ActFirstConfig })
 	}
-	m.compare = m.world.rendered()
-	if _, err := m.act(ctx, in.Cluster, plan, in); err != nil {
+	m.machines.compare = m.world.rendered()
+	if _, err := m.calls.act(ctx, in.Cluster, plan, in); err != nil {
 		return err
 	}
 	return m.keep(ctx)
@@ -188,14 +188,14 @@ func (w *world) rendered() *Comparer {
 
 // keep is what the keeper of the backups does about a request, in the writes in which it does it.
 func (m *mortal) keep(ctx context.Context) error {
-	state, _ := m.state.Known()
+	state, _ := m.secrets.store.Known()
 	for name, memory := range state.Backups {
 		r := memory.Request
 		if r == nil || !r.Done.IsZero() {
 			continue
 		}
 		change := func(what string, f func(*statefile.BackupRequest)) error {
-			return m.state.Swap(ctx, func(s *statefile.State) error { f(s.Backups[name].Request); return nil }, statefile.Event{Action: what})
+			return m.secrets.store.Swap(ctx, func(s *statefile.State) error { f(s.Backups[name].Request); return nil }, statefile.Event{Action: what})
 		}
 		at := core.Stamp(m.world.model.Now)
 		switch {
@@ -233,7 +233,7 @@ func (w *world) live(dies func(string) bool, done func(*statefile.State) bool) (
 			turn = aTurn
 		}
 		w.model.Advance(turn)
-		if state, _ := m.state.Known(); state != nil && done(state) {
+		if state, _ := m.secrets.store.Known(); state != nil && done(state) {
 			return false, ""
 		}
 	}

@@ -4,83 +4,107 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/events"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
-// own is ownOr with the state as it is in the store.
-func (w *worker) own(ctx context.Context) (*statefile.State, error) { return w.ownOr(ctx, false) }
+// stateWriter is this process's claim to write a cluster's state.
+type stateWriter struct {
+	*scope
+	secrets *secretsBundle
 
-// ownOr makes this process the writer of the cluster's state, once for each time it takes the lease, and reads the state, unless what is
-// remembered of it is to do.
-func (w *worker) ownOr(ctx context.Context, remembered bool) (*statefile.State, error) {
-	token, held := w.agent.lease(w.name)
+	// owned means that this process is the writer. token is the lease under which it took over,
+	// lostTo the lease under which it was displaced, and epoch its writer epoch.
+	owned  bool
+	token  uint64
+	lostTo uint64
+	epoch  uint64
+	// quietSince is when the writer that displaced this process last wrote, and quietAt the state's
+	// generation then, or 0 if it has not been read yet.
+	quietSince statefile.Instant
+	quietAt    uint64
+	// ownedAt is when this process became the writer, and readAt when its last state read started.
+	ownedAt statefile.Instant
+	readAt  time.Time
+}
+
+func (sw *stateWriter) owns() bool          { return sw.owned }
+func (sw *stateWriter) writerEpoch() uint64 { return sw.epoch }
+
+// readRecently reports whether the cached state is still fresh.
+func (sw *stateWriter) readRecently() bool {
+	age := sw.agent.clock.Since(sw.readAt)
+	return age >= 0 && age < sw.agent.timing.Reread
+}
+
+// checkLease returns the token of the agent's lease, or why this process may not write. A new lease
+// ends the ownership, which must then be taken again.
+func (sw *stateWriter) checkLease(ctx context.Context) (token uint64, err error) {
+	token, held := sw.agent.lease(sw.name)
 	if !held {
-		w.owned = false
-		return nil, w.agent.standby(w.name)
+		sw.owned = false
+		return 0, sw.agent.standby(sw.name)
 	}
-	if w.owned && w.token != token {
-		w.owned = false
+	if sw.token != token {
+		sw.owned = false
 	}
-	if !w.owned {
-		if w.lostTo == token && token != 0 {
-			if err := w.ousted(ctx); err != nil {
-				return nil, err
-			}
-		}
-		if err := w.takeOver(ctx); err != nil {
-			if why := new(problem); errors.As(err, &why) {
-				return nil, err
-			}
-			if errors.Is(err, statefile.ErrOtherBundle) {
-				w.closeBundle()
-			}
-			return nil, stateTrouble(w.name, err)
-		}
-		w.dropRestore()
-		w.owned, w.token, w.lostTo, w.quietAt, w.ownedAt = true, token, 0, 0, w.agent.clocks.Now()
-		known, _ := w.state.Known()
-		w.epoch = known.Writer.Epoch
+	if !sw.owned && sw.lostTo == token && token != 0 {
+		return token, sw.ousted(ctx)
 	}
-	state, err := w.read(ctx, remembered)
+	return token, nil
+}
+
+// acquire makes this process the writer under a lease. If provisional is set, it creates no state, and gives that as the reason.
+func (sw *stateWriter) acquire(ctx context.Context, token uint64, provisional string) error {
+	if err := sw.claim(ctx, provisional); err != nil {
+		return err
+	}
+	known, _ := sw.secrets.state().Known()
+	sw.owned = true
+	sw.token = token
+	sw.lostTo = 0
+	sw.quietAt = 0
+	sw.ownedAt = sw.agent.clocks.Now()
+	sw.epoch = known.Writer.Epoch
+	return nil
+}
+
+// readOwn reads the state, and checks that this process is still its writer.
+func (sw *stateWriter) readOwn(ctx context.Context, cached bool) (*statefile.State, error) {
+	state, err := sw.read(ctx, cached)
 	if err != nil {
 		return nil, err
 	}
-	if state.Writer.Epoch != w.epoch {
-		return nil, w.fenced(fmt.Errorf("the state of %s: %w (%.64q, writer epoch %d); this process had epoch %d", w.name, statefile.ErrOtherWriter,
-			state.Writer.ID, state.Writer.Epoch, w.epoch))
-	}
-	if state.Cluster.BundleFingerprint != "" && state.Cluster.BundleFingerprint != w.declared.Fingerprint() {
-		return nil, trouble("WrongBundle", "the state of %s belongs to a different secrets bundle, and using this one would orphan every backup; "+
-			"restore the previous bundle", w.name)
-	}
-	if err := w.selectBundle(state); err != nil {
-		return nil, err
+	if state.Writer.Epoch != sw.epoch {
+		return nil, sw.fenced(fmt.Errorf("the state of %s: %w (%.64q, writer epoch %d); this process had epoch %d", sw.name, statefile.ErrOtherWriter,
+			state.Writer.ID, state.Writer.Epoch, sw.epoch))
 	}
 	return state, nil
 }
 
 // read gives the state, as it is in the store or as it is remembered.
-func (w *worker) read(ctx context.Context, remembered bool) (*statefile.State, error) {
+func (sw *stateWriter) read(ctx context.Context, remembered bool) (*statefile.State, error) {
 	if remembered {
-		if state, _ := w.state.Known(); state != nil {
+		if state, _ := sw.secrets.state().Known(); state != nil {
 			return state, nil
 		}
 	}
-	w.readAt = w.agent.clock.Now()
-	state, err := w.state.Load(ctx)
+	sw.readAt = sw.agent.clock.Now()
+	state, err := sw.secrets.state().Load(ctx)
 	if errors.Is(err, statefile.ErrNotFound) {
 		// The next pass makes it anew, as one that was lost.
-		w.owned = false
+		sw.owned = false
 		return nil, trouble("StateUnavailable", "the state of %s disappeared from the state backend; recreating it and adopting the machines as they are",
-			w.name)
+			sw.name)
 	}
 	if err != nil {
-		return nil, w.fenced(err)
+		return nil, sw.fenced(err)
 	}
 	return state, nil
 }
@@ -89,69 +113,69 @@ func (w *worker) read(ctx context.Context, remembered bool) (*statefile.State, e
 // The other may be a process that was frozen in the middle of its take-over and went on with it long after it had lost the lease: it does
 // nothing more, and if this one did nothing either nobody would, for ever. So this one comes back once the other has written nothing for as long as
 // a lease lives. Who recovers the cluster by hand holds the cluster lock meanwhile, and is left alone.
-func (w *worker) ousted(ctx context.Context) error {
-	state, err := w.state.Load(ctx)
+func (sw *stateWriter) ousted(ctx context.Context) error {
+	state, err := sw.secrets.state().Load(ctx)
 	if err != nil {
-		return stateTrouble(w.name, err)
+		return stateTrouble(sw.name, err)
 	}
-	now := w.agent.clocks.Now()
-	if _, generation := w.state.Known(); generation != w.quietAt {
-		w.quietAt, w.quietSince = generation, now
+	now := sw.agent.clocks.Now()
+	if _, generation := sw.secrets.state().Known(); generation != sw.quietAt {
+		sw.quietAt, sw.quietSince = generation, now
 	}
 	switch {
 	case state.Lock != nil && !core.OwnLock(state.Lock):
-		w.quietSince = now
+		sw.quietSince = now
 		return trouble("OtherWriter", "another process took over the state of %s and holds the cluster lock (%s: %s); waiting for its release",
-			w.name, state.Lock.Holder, state.Lock.Reason)
-	case now.Monotonic-w.quietSince.Monotonic < statefile.LeaseTTL:
+			sw.name, state.Lock.Holder, state.Lock.Reason)
+	case now.Monotonic-sw.quietSince.Monotonic < statefile.LeaseTTL:
 		return trouble("OtherWriter", "another agent took over the state of %s although this agent holds the lease; "+
-			"resuming once it has written nothing for %s; if this repeats, check for an agent with a different --shards", w.name, statefile.LeaseTTL)
+			"resuming once it has written nothing for %s; if this repeats, check for an agent with a different --shards", sw.name, statefile.LeaseTTL)
 	}
 	return nil
 }
 
-// writerAge is how long this process has been the writer, by the clock that nobody can set.
-func (w *worker) writerAge() time.Duration {
-	return w.agent.clocks.Now().Monotonic - w.ownedAt.Monotonic
+// age is how long this process has been the writer, by the clock that nobody can set.
+func (sw *stateWriter) age() time.Duration {
+	return sw.agent.clocks.Now().Monotonic - sw.ownedAt.Monotonic
 }
 
-// takeOver swaps this process in as the writer, and makes the state where there is none.
-func (w *worker) takeOver(ctx context.Context) error {
-	_, err := w.state.TakeOver(ctx)
+// claim swaps this process in as the writer, and makes the state where there is none.
+func (sw *stateWriter) claim(ctx context.Context, provisional string) error {
+	_, err := sw.secrets.state().TakeOver(ctx)
 	if !errors.Is(err, statefile.ErrNotFound) {
 		return err
 	}
-	if w.earlier != "" {
-		return trouble("RevisionRefused", "%s", w.earlier)
+	if provisional != "" {
+		return trouble("RevisionRefused", "%s", provisional)
 	}
-	traces, err := w.state.Traces(ctx)
+	traces, err := sw.secrets.state().Traces(ctx)
 	if err != nil {
 		return err
 	}
 	state := &statefile.State{
 		SchemaVersion: statefile.SchemaVersion,
-		Cluster: statefile.ClusterIdentity{Name: w.name, ID: schema.ClusterID(w.declared.ClusterID()),
-			BundleFingerprint: w.declared.Fingerprint(), CAs: w.declared.CAs()},
+		Cluster: statefile.ClusterIdentity{Name: sw.name, ID: schema.ClusterID(sw.secrets.declaredBundle().ClusterID()),
+			BundleFingerprint: sw.secrets.declaredBundle().Fingerprint(), CAs: sw.secrets.declaredBundle().CAs()},
 	}
 	message := "the state backend had no data for this cluster"
-	if known, _ := w.state.Known(); known != nil {
+	if known, _ := sw.secrets.state().Known(); known != nil {
 		traces = append(traces, "this agent's cached state")
 	}
 	if len(traces) > 0 {
 		// Something of a past is there without its state: what it knew is lost.
 		state.Origin = statefile.OriginLost
 		message = "the state was lost; traces of an earlier state: " + strings.Join(traces, ", ")
-		w.log.Warn("the cluster's state was lost", "traces", strings.Join(traces, ", "))
+		sw.log.Warn("the cluster's state was lost", "traces", strings.Join(traces, ", "))
 	}
-	return w.state.Create(ctx, state, statefile.Event{Action: "StateCreated", Message: message})
+	return sw.secrets.state().Create(ctx, state, statefile.Event{Action: "StateCreated", Message: message})
 }
 
 // fenced notes that another writer was found; this process then stops for the cluster until it takes the lease again.
-func (w *worker) fenced(err error) error {
+func (sw *stateWriter) fenced(err error) error {
 	if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {
-		w.owned, w.lostTo = false, w.token
+		sw.owned, sw.lostTo = false, sw.token
 	}
-	return stateTrouble(w.name, err)
+	return stateTrouble(sw.name, err)
 }
 
 func stateTrouble(cluster string, err error) error {
@@ -171,4 +195,43 @@ func stateTrouble(cluster string, err error) error {
 		reason = "OtherWriter"
 	}
 	return trouble(reason, "cannot manage %s: %w", cluster, err)
+}
+
+// store writes the decided state if it differs from the one that was read. Its audit events are
+// part of the same write, so a crash keeps both or neither.
+func (sw *stateWriter) store(ctx context.Context, state *statefile.State, plan Plan) error {
+	if core.SameState(state, plan.Next) {
+		return nil
+	}
+	next := core.CloneState(plan.Next)
+	stampReconciled(state, next, core.Stamp(sw.agent.clock.Now()))
+	err := sw.secrets.state().Swap(ctx, func(s *statefile.State) error {
+		if !core.SameState(s, state) {
+			return core.ErrStale
+		}
+		audit, latest, writer, backups := s.Audit, s.Latest, s.Writer, s.Backups
+		keep := core.CloneState(next)
+		*s = *keep
+		s.Audit, s.Latest, s.Writer, s.Backups = audit, latest, writer, backups
+		for _, order := range plan.Backups {
+			if err := core.RecordBackupOrder(order, s); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, events.Audit(events.Between(state, plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))...)
+	if err != nil {
+		return sw.fenced(err)
+	}
+	return nil
+}
+
+// stampReconciled sets LastReconciled of Ready machines whose entry changes anyway, so that the
+// timestamp causes no write of its own.
+func stampReconciled(before, next *statefile.State, now time.Time) {
+	for name, m := range next.Machines {
+		if m.Ready.Status && (before.Machines[name] == nil || !reflect.DeepEqual(before.Machines[name], m)) {
+			m.LastReconciled = now
+		}
+	}
 }

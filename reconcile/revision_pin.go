@@ -37,40 +37,55 @@ func (a *Agent) selectCommits(run Run) error {
 		if a.workers[name] == nil { // The newest commit may have broken or deleted the cluster.
 			a.workers[name] = newWorker(a, name)
 		}
-		a.workers[name].pin = &pin{applied: applied, operations: operations}
+		a.workers[name].revision.pinTo(applied, operations)
 	}
 	return nil
 }
 
 // head returns the newest revision that the cluster may move to, and any problem with the repository.
-func (w *worker) head() (*gitsource.Revision, string) {
-	if w.pin != nil {
-		return w.pin.applied, ""
+func (sr *selectedRevision) head() (*gitsource.Revision, string) {
+	if sr.pin != nil {
+		return sr.pin.applied, ""
 	}
-	return w.agent.head()
+	return sr.agent.head()
 }
 
 // selectPinned selects the applied commit. It fails if another process has moved the cluster since the run's plan.
-func (w *worker) selectPinned(current statefile.RevisionState) error {
-	if current.Applied != w.pin.applied.Commit && !w.movePin(current.Applied) {
-		w.pin.outdated = true
-		return trouble("NotDone", "the run was planned for commit %.12s, and the cluster is now on %.12s", w.pin.applied.Commit, current.Applied)
+func (sr *selectedRevision) selectPinned(current statefile.RevisionState) error {
+	if current.Applied != sr.pin.applied.Commit && !sr.movePin(current.Applied) {
+		sr.pin.outdated = true
+		return trouble("NotDone", "the run was planned for commit %.12s, and the cluster is now on %.12s", sr.pin.applied.Commit, current.Applied)
 	}
-	w.good = w.agent.history.Load(w.pin.applied)
-	w.selection = revisions.Selection{Good: w.good, Ignored: current.NotYet, Verified: current.Verified}
+	sr.good = sr.agent.history.Load(sr.pin.applied)
+	sr.selection = revisions.Selection{Good: sr.good, Ignored: current.NotYet, Verified: current.Verified}
 	return nil
 }
 
 // movePin pins the stored commit if it has the planned files. An agent that dies may not have stored its last commit.
-func (w *worker) movePin(commit string) bool {
-	stored, err := w.agent.source.At(commit)
+func (sr *selectedRevision) movePin(commit string) bool {
+	stored, err := sr.agent.source.At(commit)
 	if err != nil {
 		return false
 	}
-	history := w.agent.history
-	if !SameDeclaration(history.Load(stored).Fleet, history.Load(w.pin.applied).Fleet, w.name) {
+	history := sr.agent.history
+	if !SameDeclaration(history.Load(stored).Fleet, history.Load(sr.pin.applied).Fleet, sr.name) {
 		return false
 	}
-	w.pin.applied = stored
+	sr.pin.applied = stored
 	return true
+}
+
+func (sr *selectedRevision) pinTo(applied, operations *gitsource.Revision) {
+	sr.pin = &pin{applied: applied, operations: operations}
+}
+
+// pinOutdated reports whether a pinned cluster was found on other files.
+func (sr *selectedRevision) pinOutdated() bool { return sr.pin != nil && sr.pin.outdated }
+
+// operationsAt returns the revision that supplies the operation files.
+func (sr *selectedRevision) operationsAt(head *gitsource.Revision) *gitsource.Revision {
+	if sr.pin != nil {
+		return sr.pin.operations
+	}
+	return head
 }

@@ -22,8 +22,8 @@ type storageSurvey struct {
 }
 
 // observeStorage returns the cluster's storage systems, or nil if they are not known.
-func (w *worker) observeStorage(ctx context.Context, api live.API) *live.Systems {
-	survey, now := &w.kube.storage, w.agent.clocks.Now()
+func (pp *pathProbes) observeStorage(ctx context.Context, api live.API) *live.Systems {
+	survey, now := &pp.storage, pp.agent.clocks.Now()
 	if survey.tried != nil && now.Passed(*survey.tried) < storageInterval {
 		return survey.systems
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // observeGates evaluates the cluster's health gates and reads what the next state needs of its storage.
-func (w *worker) observeGates(ctx context.Context, desired Cluster, next *statefile.State) *healthgate.View {
+func (kc *kubeClient) observeGates(ctx context.Context, desired Cluster, next *statefile.State) *healthgate.View {
 	request := healthgate.Request{Spec: desired.Object.Spec.Rollout}
 	request.OSDs = slices.ContainsFunc(next.Operations, func(op *statefile.OperationState) bool {
 		return (op.Action == schema.ActionRemove || op.Kind == string(schema.OperationShutdown)) && !op.Phase.Over()
@@ -21,24 +21,8 @@ func (w *worker) observeGates(ctx context.Context, desired Cluster, next *statef
 	for _, e := range next.Evictions {
 		request.LonghornNamespaces = append(request.LonghornNamespaces, e.Namespace)
 	}
-	api, _ := w.kubernetes(ctx, desired) // Without a client, every gate reports an error.
+	api, _ := kc.client(ctx, desired) // Without a client, every gate reports an error.
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()
 	return healthgate.Observe(ctx, api, request)
-}
-
-// holdingGate reports whether an open gate must stay open for longer. A single run waits for that,
-// because the next process would start counting again.
-func (a *Agent) holdingGate() bool {
-	for _, c := range a.Report().Clusters {
-		if c.State == nil || c.Blocked {
-			continue
-		}
-		for _, w := range c.State.GateWaits {
-			if slices.ContainsFunc(w.Gates, func(g statefile.GateStatus) bool { return g.Message != "" && !g.OpenSince.IsZero() }) {
-				return true
-			}
-		}
-	}
-	return false
 }

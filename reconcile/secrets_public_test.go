@@ -33,7 +33,7 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 			"cp-1.yaml": {Data: []byte(benchMachine("prod", "cp-1", "192.0.2.1", 1))}, "plain.yaml": {Data: []byte(plain)},
 		}, []string{"."})
 		require.Empty(t, problems)
-		require.NoError(t, w.openBundle(revisions.NewContents(&gitsource.Revision{}, fleet, nil)))
+		require.NoError(t, w.secrets.open(revisions.NewContents(&gitsource.Revision{}, fleet, nil)))
 	}
 	token := bundle.SealingMaterial().ClusterSecret
 	stored := func(host string) string {
@@ -52,6 +52,6 @@ func TestWorker_HidesByOrigin(t *testing.T) {
 	require.Contains(t, stored("192.0.2.1"), "cannot reach (hidden) or (hidden)", "only an encrypted patch has it now")
 
 	require.NotContains(t, stored("192.0.2.2"), "192.0.2.2")
-	w.publishMachines(&statefile.State{Machines: map[string]*statefile.MachineState{"cp-2": {Address: "192.0.2.2:50000"}}})
+	w.secrets.publishMachines(&statefile.State{Machines: map[string]*statefile.MachineState{"cp-2": {Address: "192.0.2.2:50000"}}})
 	require.Contains(t, stored("192.0.2.2"), "talosctl -n 192.0.2.2 rollback", "the machine has left Git")
 }

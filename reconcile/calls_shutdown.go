@@ -11,14 +11,14 @@ import (
 // settleShutdown ends the intent of a cluster shutdown's call that the machine accepted, and
 // reports whether it did. It does not wait for the next pass, which would be slow and, on the
 // agent's own machine, would never come.
-func (w *worker) settleShutdown(ctx context.Context) (accepted bool, err error) {
-	state, _ := w.state.Known()
+func (cs *callSender) settleShutdown(ctx context.Context) (accepted bool, err error) {
+	state, _ := cs.secrets.state().Known()
 	if state == nil || state.Intent == nil || state.Intent.Outcome != statefile.OutcomeOK {
 		return false, nil
 	}
 	next := core.CloneState(state)
 	next.Intent = nil
 	ops.ShutdownSent(next, *state.Intent)
-	err = w.store(ctx, state, Plan{Next: next, Resolved: &core.ResolvedIntent{Intent: *state.Intent, Outcome: "the machine accepted the request"}})
+	err = cs.writer.store(ctx, state, Plan{Next: next, Resolved: &core.ResolvedIntent{Intent: *state.Intent, Outcome: "the machine accepted the request"}})
 	return err == nil, err
 }

@@ -68,12 +68,12 @@ func kubeletInstance(in *core.Input, outside *core.Outside, name string) string 
 }
 
 // observeKubelets checks the paths that are due, and adds the last results to outside.
-func (w *worker) observeKubelets(ctx context.Context, in *core.Input, outside *core.Outside) {
-	now := w.agent.clocks.Now()
-	maps.DeleteFunc(w.kube.kubelets, func(name string, check kubeletCheck) bool { return check.of != kubeletInstance(in, outside, name) })
+func (pp *pathProbes) observeKubelets(ctx context.Context, in *core.Input, outside *core.Outside) {
+	now := pp.agent.clocks.Now()
+	maps.DeleteFunc(pp.kubelets, func(name string, check kubeletCheck) bool { return check.of != kubeletInstance(in, outside, name) })
 	var changing, routine []string
 	for _, name := range slices.Sorted(maps.Keys(outside.Nodes.Nodes)) {
-		last, checked := w.kube.kubelets[name]
+		last, checked := pp.kubelets[name]
 		switch {
 		case kubeletInstance(in, outside, name) == "":
 		case core.MustKeep(in, name, core.PathKubelet):
@@ -83,19 +83,19 @@ func (w *worker) observeKubelets(ctx context.Context, in *core.Input, outside *c
 		}
 	}
 	slices.SortStableFunc(routine, func(a, b string) int {
-		return cmp.Compare(w.kube.kubelets[a].at.Monotonic, w.kube.kubelets[b].at.Monotonic)
+		return cmp.Compare(pp.kubelets[a].at.Monotonic, pp.kubelets[b].at.Monotonic)
 	})
-	w.checkKubelets(ctx, in, outside, changing, routine[:min(len(routine), routineChecks)])
+	pp.checkKubelets(ctx, in, outside, changing, routine[:min(len(routine), routineChecks)])
 }
 
 // checkKubelets asks every ready API server about a machine that is changing, and one about the others.
-func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *core.Outside, changing, routine []string) {
+func (pp *pathProbes) checkKubelets(ctx context.Context, in *core.Input, outside *core.Outside, changing, routine []string) {
 	names := slices.Concat(changing, routine)
 	var servers []apiServer
 	if len(names) > 0 {
-		servers = w.readyAPIServers(ctx, in)
+		servers = pp.readyAPIServers(ctx, in)
 	}
-	began := w.agent.clocks.Now()
+	began := pp.agent.clocks.Now()
 	paths := make([]core.Path, len(names))
 	var group sync.WaitGroup
 	for n, name := range names {
@@ -105,19 +105,19 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 		}
 		group.Go(func() {
 			node := outside.Nodes.Nodes[name].Name
-			paths[n] = w.reachKubelet(ctx, asked, node)
-			if paths[n].Works == talos.No && w.kube.kubelets[name].path.Works == talos.Unknown {
-				paths[n] = w.reachKubelet(ctx, asked, node) // A run without an agent may have no later check.
+			paths[n] = pp.reachKubelet(ctx, asked, node)
+			if paths[n].Works == talos.No && pp.kubelets[name].path.Works == talos.Unknown {
+				paths[n] = pp.reachKubelet(ctx, asked, node) // A run without an agent may have no later check.
 			}
 		})
 	}
 	group.Wait()
-	if w.kube.kubelets == nil {
-		w.kube.kubelets = map[string]kubeletCheck{}
+	if pp.kubelets == nil {
+		pp.kubelets = map[string]kubeletCheck{}
 	}
 	for n, name := range names {
-		last := w.kube.kubelets[name]
-		check := kubeletCheck{path: paths[n], at: w.agent.clocks.Now(), since: began, of: kubeletInstance(in, outside, name)}
+		last := pp.kubelets[name]
+		check := kubeletCheck{path: paths[n], at: pp.agent.clocks.Now(), since: began, of: kubeletInstance(in, outside, name)}
 		if check.path.Works == talos.Unknown && last.path.Works != talos.Unknown && !core.MustKeep(in, name, core.PathKubelet) {
 			check.path = last.path // Otherwise one lost reply would leave the next change unchecked.
 		}
@@ -125,10 +125,10 @@ func (w *worker) checkKubelets(ctx context.Context, in *core.Input, outside *cor
 			check.since = last.since
 		}
 		check.path.New = check.at.Passed(check.since) < kubeletLasting
-		w.kube.kubelets[name] = check
+		pp.kubelets[name] = check
 	}
-	outside.Kubelets = make(map[string]core.Path, len(w.kube.kubelets))
-	for name, check := range w.kube.kubelets {
+	outside.Kubelets = make(map[string]core.Path, len(pp.kubelets))
+	for name, check := range pp.kubelets {
 		outside.Kubelets[name] = check.path
 	}
 }
@@ -142,35 +142,35 @@ func oneFor(name string, servers []apiServer) []apiServer {
 }
 
 // readyAPIServers returns the API servers that have answered in this pass, or else the endpoint.
-func (w *worker) readyAPIServers(ctx context.Context, in *core.Input) (servers []apiServer) {
+func (pp *pathProbes) readyAPIServers(ctx context.Context, in *core.Input) (servers []apiServer) {
 	for _, m := range in.Cluster.Machines {
-		if server, ready := w.apiServerOf(ctx, in, m); ready {
+		if server, ready := pp.apiServerOf(ctx, in, m); ready {
 			servers = append(servers, server)
 		}
 	}
-	if endpoint := w.kube.endpoints[in.Cluster.Endpoint()]; len(servers) == 0 && endpoint.problem == "" {
+	if endpoint := pp.endpoints[in.Cluster.Endpoint()]; len(servers) == 0 && endpoint.problem == "" {
 		return []apiServer{{api: endpoint.api}}
 	}
 	return servers
 }
 
-func (w *worker) apiServerOf(ctx context.Context, in *core.Input, m *schema.TalosMachine) (server apiServer, ready bool) {
+func (pp *pathProbes) apiServerOf(ctx context.Context, in *core.Input, m *schema.TalosMachine) (server apiServer, ready bool) {
 	seen, _ := in.Observed(m.Metadata.Name)
 	if seen.APIServer.Ready != talos.Yes || seen.Active == nil {
 		return server, false
 	}
 	address := net.JoinHostPort(m.Spec.Host(), strconv.Itoa(seen.Active.K8sAPIServerConfig().APIPort()))
-	api, err := w.openKubernetes(ctx, []string{"https://" + address})
+	api, err := pp.kube.open(ctx, []string{"https://" + address})
 	return apiServer{m.Metadata.Name, api}, err == nil
 }
 
 // reachOtherKubelet asks a control plane's API server for the kubelets of other machines, until one answers.
-func (w *worker) reachOtherKubelet(ctx context.Context, in *core.Input, outside *core.Outside, name string) (path core.Path) {
+func (pp *pathProbes) reachOtherKubelet(ctx context.Context, in *core.Input, outside *core.Outside, name string) (path core.Path) {
 	m := in.Cluster.Machine(name)
 	if m == nil {
 		return path
 	}
-	server, ready := w.apiServerOf(ctx, in, m)
+	server, ready := pp.apiServerOf(ctx, in, m)
 	blocked := in.Seen[name].APIServer.Blocked
 	if len(in.Cluster.Machines) > 1 && (blocked || ready && outside.Nodes.Problem != "") {
 		return core.Path{Doubt: "Ichor cannot use its API server"}
@@ -185,7 +185,7 @@ func (w *worker) reachOtherKubelet(ctx context.Context, in *core.Input, outside 
 		return core.Path{Works: talos.Yes} // The others have gone down, which must not hold this change.
 	}
 	for _, other := range others[:min(len(others), otherKubelets)] {
-		path = w.reachKubelet(ctx, []apiServer{server}, outside.Nodes.Nodes[other].Name)
+		path = pp.reachKubelet(ctx, []apiServer{server}, outside.Nodes.Nodes[other].Name)
 		if path.Works == talos.Yes {
 			break
 		}
@@ -195,7 +195,7 @@ func (w *worker) reachOtherKubelet(ctx context.Context, in *core.Input, outside 
 
 // reachKubelet asks the servers together, and returns the first one's failure. The path works if one
 // server reaches the kubelet and none fails to.
-func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node string) core.Path {
+func (pp *pathProbes) reachKubelet(ctx context.Context, servers []apiServer, node string) core.Path {
 	ctx, cancel := context.WithTimeout(ctx, kubeletTimeout)
 	defer cancel()
 	problems, errs := make([]string, len(servers)), make([]error, len(servers))
@@ -205,7 +205,7 @@ func (w *worker) reachKubelet(ctx context.Context, servers []apiServer, node str
 	}
 	group.Wait()
 	if problem := cmp.Or(problems...); problem != "" {
-		return core.Path{Works: talos.No, Problem: w.agent.scrubber.Text(problem)}
+		return core.Path{Works: talos.No, Problem: pp.agent.scrubber.Text(problem)}
 	}
 	if !slices.Contains(errs, nil) {
 		return core.Path{Doubt: core.ProbeFailed}

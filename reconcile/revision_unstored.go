@@ -56,15 +56,15 @@ func (u *unstoredCommit) details() *statefile.RevisionDetails {
 	return &u.RevisionDetails
 }
 
-// skipRevisionWrite takes the new commit out of a plan that changes nothing else, and remembers it.
+// skipWrite takes the new commit out of a plan that changes nothing else, and remembers it.
 // A verified commit is always stored: after a crash, its key may have expired or been removed.
-func (w *worker) skipRevisionWrite(state *statefile.State, plan Plan) {
-	stored, next, now := state.Revision, plan.Next.Revision, w.agent.clock.Now()
-	if w.agent.single || w.agent.config.CommitSigners != nil || next.Applied == stored.Applied || next.Refused != nil || !w.filesUnchanged(state) {
+func (sr *selectedRevision) skipWrite(state *statefile.State, plan Plan) {
+	stored, next, now := state.Revision, plan.Next.Revision, sr.agent.clock.Now()
+	if sr.agent.single || sr.agent.config.CommitSigners != nil || next.Applied == stored.Applied || next.Refused != nil || !sr.filesUnchanged(state) {
 		return
 	}
 	unstored := unstoredCommit{statefile.RevisionDetails{Stored: stored.Applied, Applied: next.Applied}, now}
-	if u := w.unstored; u != nil && u.Stored == stored.Applied {
+	if u := sr.unstored; u != nil && u.Stored == stored.Applied {
 		if now.Sub(u.since).Abs() >= maxUnstored {
 			return
 		}
@@ -76,24 +76,24 @@ func (w *worker) skipRevisionWrite(state *statefile.State, plan Plan) {
 		plan.Next.Revision = next
 		return
 	}
-	w.unstored = &unstored
+	sr.unstored = &unstored
 }
 
 // filesUnchanged reports whether the cluster's files are the same in the selected revision and in
 // the one that the state names.
-func (w *worker) filesUnchanged(state *statefile.State) bool {
+func (sr *selectedRevision) filesUnchanged(state *statefile.State) bool {
 	commit := state.Revision.Applied
-	if commit == w.good.Revision.Commit {
+	if commit == sr.good.Revision.Commit {
 		return true
 	}
-	if w.storedFiles.commit != commit {
-		revision, err := w.agent.source.At(commit)
+	if sr.storedFiles.commit != commit {
+		revision, err := sr.agent.source.At(commit)
 		if err != nil {
 			return false
 		}
-		w.storedFiles = clusterFiles{commit, w.agent.history.Load(revision).Digest(w.name)}
+		sr.storedFiles = clusterFiles{commit, sr.agent.history.Load(revision).Digest(sr.name)}
 	}
-	return w.storedFiles.digest == w.good.Digest(w.name)
+	return sr.storedFiles.digest == sr.good.Digest(sr.name)
 }
 
 // clusterFiles identifies a cluster's files at a commit.
@@ -103,20 +103,36 @@ type clusterFiles struct {
 }
 
 // storeUnstored writes the cluster's commit to the state. It is called when the agent stops.
-func (w *worker) storeUnstored() {
-	if w.unstored == nil || !w.owned {
+func (sr *selectedRevision) storeUnstored() {
+	if sr.unstored == nil || !sr.writer.owns() {
 		return
 	}
-	if state, _ := w.state.Known(); state == nil || state.Revision.Applied != w.unstored.Stored {
+	if state, _ := sr.secrets.state().Known(); state == nil || state.Revision.Applied != sr.unstored.Stored {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), exitWriteTimeout)
 	defer cancel()
-	err := w.state.Swap(ctx, func(s *statefile.State) error {
-		s.Revision = w.unstored.apply(s.Revision)
+	err := sr.secrets.state().Swap(ctx, func(s *statefile.State) error {
+		s.Revision = sr.unstored.apply(s.Revision)
 		return nil
 	})
 	if err != nil {
-		w.log.Warn("cannot store the applied commit; the next agent validates it again", "error", err)
+		sr.log.Warn("cannot store the applied commit; the next agent validates it again", "error", err)
 	}
+}
+
+// noteStored forgets the unstored commit once the state has moved on.
+func (sr *selectedRevision) noteStored(state *statefile.State) {
+	if sr.unstored != nil && sr.unstored.Stored != state.Revision.Applied {
+		sr.unstored = nil
+	}
+}
+
+// withCommit returns a stored state, which may be nil, with the commit that the cluster is on.
+func (sr *selectedRevision) withCommit(stored *statefile.State) *statefile.State {
+	return sr.unstored.applyToState(stored)
+}
+
+func (sr *selectedRevision) unstoredDetails() *statefile.RevisionDetails {
+	return sr.unstored.details()
 }

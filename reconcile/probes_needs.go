@@ -22,8 +22,8 @@ const probeTimeout = 20 * time.Second
 // prober tests one need of a machine. The result has a Doubt if it cannot ask.
 type prober func(ctx context.Context, in *core.Input, outside *core.Outside, name string) core.Path
 
-func (w *worker) probers() map[string]prober {
-	return map[string]prober{core.PathTime: w.reachTimeServer, core.PathRegistry: w.reachRegistry, core.PathOtherKubelets: w.reachOtherKubelet}
+func (pp *pathProbes) probers() map[string]prober {
+	return map[string]prober{core.PathTime: pp.reachTimeServer, core.PathRegistry: pp.reachRegistry, core.PathOtherKubelets: pp.reachOtherKubelet}
 }
 
 // proof is the last probe of a need.
@@ -46,31 +46,31 @@ func (p proof) due(now statefile.Instant, quiet time.Duration, trying bool) bool
 }
 
 // observeNeeds adds to the outside view what the changed machines show of the needs that they must keep.
-func (w *worker) observeNeeds(ctx context.Context, in *core.Input, outside *core.Outside) {
+func (pp *pathProbes) observeNeeds(ctx context.Context, in *core.Input, outside *core.Outside) {
 	if outside == nil {
 		return
 	}
-	now := w.agent.clocks.Now()
+	now := pp.agent.clocks.Now()
 	proofs := map[core.Probe]proof{}
 	var due []core.Probe
-	for need := range w.probers() {
+	for need := range pp.probers() {
 		for name := range in.Seen {
 			if !core.MustKeep(in, name, need) && !core.InDoubt(in, name, need) {
 				continue
 			}
 			probe := core.Probe{Machine: name, Need: need}
-			last := w.proofs[probe]
+			last := pp.proofs[probe]
 			if last.of != instanceOf(in, probe) {
 				last = proof{of: instanceOf(in, probe), at: now}
 			}
 			proofs[probe] = last
-			if last.due(now, w.agent.timing.Quiet, core.Trying(in.State, name)) {
+			if last.due(now, pp.agent.timing.Quiet, core.Trying(in.State, name)) {
 				due = append(due, probe)
 			}
 		}
 	}
-	maps.Copy(proofs, w.probe(ctx, in, outside, due))
-	w.proofs = proofs
+	maps.Copy(proofs, pp.probe(ctx, in, outside, due))
+	pp.proofs = proofs
 	outside.Probed = map[core.Probe]core.Path{}
 	for probe, last := range proofs {
 		outside.Probed[probe] = last.path
@@ -79,7 +79,7 @@ func (w *worker) observeNeeds(ctx context.Context, in *core.Input, outside *core
 
 // checkBeforeChange checks the needs of the machines that a plan is about to change, because an older
 // result could blame the change for an earlier fault. It reports whether there were any.
-func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Plan) bool {
+func (pp *pathProbes) checkBeforeChange(ctx context.Context, in *core.Input, plan Plan) bool {
 	outside := in.Outside()
 	if outside == nil {
 		return false
@@ -93,40 +93,40 @@ func (w *worker) checkBeforeChange(ctx context.Context, in *core.Input, plan Pla
 		if kubeletInstance(in, outside, a.Machine) != "" {
 			kubelets = append(kubelets, a.Machine)
 		}
-		for need := range w.probers() {
+		for need := range pp.probers() {
 			probes = append(probes, core.Probe{Machine: a.Machine, Need: need})
 		}
 	}
 	var group sync.WaitGroup
 	if len(kubelets) > 0 {
-		group.Go(func() { w.checkKubelets(ctx, in, outside, kubelets, nil) })
+		group.Go(func() { pp.checkKubelets(ctx, in, outside, kubelets, nil) })
 	}
-	w.renewBaselines(ctx, in, outside, probes)
+	pp.renewBaselines(ctx, in, outside, probes)
 	group.Wait()
 	for _, probe := range probes {
-		outside.Probed[probe] = w.baselines[probe].path
+		outside.Probed[probe] = pp.baselines[probe].path
 	}
 	return len(probes) > 0
 }
 
 // renewBaselines repeats no probe of the last moments, because several passes can plan the same change.
-func (w *worker) renewBaselines(ctx context.Context, in *core.Input, outside *core.Outside, probes []core.Probe) {
-	now := w.agent.clocks.Now()
+func (pp *pathProbes) renewBaselines(ctx context.Context, in *core.Input, outside *core.Outside, probes []core.Probe) {
+	now := pp.agent.clocks.Now()
 	fresh := map[core.Probe]proof{}
 	var due []core.Probe
 	for _, probe := range probes {
-		last := w.baselines[probe]
-		if last.of == instanceOf(in, probe) && now.Passed(last.at) < w.agent.timing.Quiet/2 {
+		last := pp.baselines[probe]
+		if last.of == instanceOf(in, probe) && now.Passed(last.at) < pp.agent.timing.Quiet/2 {
 			fresh[probe] = last
 		} else {
 			due = append(due, probe)
 		}
 	}
-	maps.Copy(fresh, w.probe(ctx, in, outside, due))
+	maps.Copy(fresh, pp.probe(ctx, in, outside, due))
 	// Nothing resends a lost time query, and its failure would leave the whole change unchecked.
 	again := xslices.Filter(due, func(p core.Probe) bool { return p.Need == core.PathTime && fresh[p].path.Works != talos.Yes })
-	maps.Copy(fresh, w.probe(ctx, in, outside, again))
-	w.baselines = fresh
+	maps.Copy(fresh, pp.probe(ctx, in, outside, again))
+	pp.baselines = fresh
 }
 
 // instanceOf returns proof.of.
@@ -136,7 +136,7 @@ func instanceOf(in *core.Input, probe core.Probe) string {
 }
 
 // probe runs the probes together.
-func (w *worker) probe(ctx context.Context, in *core.Input, outside *core.Outside, probes []core.Probe) map[core.Probe]proof {
+func (pp *pathProbes) probe(ctx context.Context, in *core.Input, outside *core.Outside, probes []core.Probe) map[core.Probe]proof {
 	if len(probes) == 0 {
 		return nil
 	}
@@ -145,17 +145,17 @@ func (w *worker) probe(ctx context.Context, in *core.Input, outside *core.Outsid
 	paths := make([]core.Path, len(probes))
 	var group sync.WaitGroup
 	for n, probe := range probes {
-		group.Go(func() { paths[n] = w.probers()[probe.Need](ctx, in, outside, probe.Machine) })
+		group.Go(func() { paths[n] = pp.probers()[probe.Need](ctx, in, outside, probe.Machine) })
 	}
 	group.Wait()
 	found := make(map[core.Probe]proof, len(probes))
 	for n, probe := range probes {
-		found[probe] = proof{path: paths[n], of: instanceOf(in, probe), at: w.agent.clocks.Now(), asked: true}
+		found[probe] = proof{path: paths[n], of: instanceOf(in, probe), at: pp.agent.clocks.Now(), asked: true}
 	}
 	return found
 }
 
-func (w *worker) reachTimeServer(ctx context.Context, in *core.Input, _ *core.Outside, name string) core.Path {
+func (pp *pathProbes) reachTimeServer(ctx context.Context, in *core.Input, _ *core.Outside, name string) core.Path {
 	seen, _ := in.Observed(name)
 	if seen.Active == nil {
 		return core.Path{}
@@ -163,23 +163,23 @@ func (w *worker) reachTimeServer(ctx context.Context, in *core.Input, _ *core.Ou
 	if c := seen.Active.NetworkTimeSyncConfig(); c != nil && (c.Disabled() || c.BootTimeout() > 0) {
 		return core.Path{Works: talos.Yes} // A boot does not depend on the time.
 	}
-	problem, err := w.nodes.CheckTimeServers(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)})
-	return w.pathOf(core.Probe{Machine: name, Need: core.PathTime}, problem, err)
+	problem, err := pp.secrets.nodes().CheckTimeServers(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)})
+	return pp.pathOf(core.Probe{Machine: name, Need: core.PathTime}, problem, err)
 }
 
-func (w *worker) reachRegistry(ctx context.Context, in *core.Input, _ *core.Outside, name string) core.Path {
+func (pp *pathProbes) reachRegistry(ctx context.Context, in *core.Input, _ *core.Outside, name string) core.Path {
 	seen, _ := in.Observed(name)
 	if seen.Config.Images.Kubelet == "" {
 		return core.Path{}
 	}
-	problem, err := w.nodes.CheckRegistry(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, seen.Config.Images.Kubelet)
-	return w.pathOf(core.Probe{Machine: name, Need: core.PathRegistry}, problem, err)
+	problem, err := pp.secrets.nodes().CheckRegistry(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, seen.Config.Images.Kubelet)
+	return pp.pathOf(core.Probe{Machine: name, Need: core.PathRegistry}, problem, err)
 }
 
 // pathOf returns the result of a probe. Its texts are fixed, so only the log has an error's own words.
-func (w *worker) pathOf(probe core.Probe, problem string, err error) core.Path {
+func (pp *pathProbes) pathOf(probe core.Probe, problem string, err error) core.Path {
 	if err != nil {
-		w.log.Warn("a path cannot be tested", "machine", probe.Machine, "path", probe.Need, "error", err)
+		pp.log.Warn("a path cannot be tested", "machine", probe.Machine, "path", probe.Need, "error", err)
 	}
 	switch {
 	case errors.Is(err, talos.ErrNoConnection): // The observation uses an older connection, which a firewall passes.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"ichor.maesh.dev/internal/health"
@@ -33,6 +34,25 @@ type ComponentLog struct {
 	Lines              []string
 }
 
+// failureLogs reads the logs of components that fail during a change.
+type failureLogs struct {
+	*scope
+	secrets *secretsBundle
+
+	// known are the failures of the machines that are being changed.
+	known map[string]knownFailure
+
+	mu   sync.Mutex
+	logs []ComponentLog
+}
+
+// excerpts is safe to call from any goroutine.
+func (fl *failureLogs) excerpts() []ComponentLog {
+	fl.mu.Lock()
+	defer fl.mu.Unlock()
+	return fl.logs
+}
+
 // knownFailure is a failure whose log has been read.
 type knownFailure struct {
 	core.Failure
@@ -41,11 +61,11 @@ type knownFailure struct {
 	cause    string
 }
 
-// explainFailures reads the log of what fails on the machines that are being changed. It must
+// explain reads the log of what fails on the machines that are being changed. It must
 // precede the decision: a rollback replaces a static pod, and the kubelet deletes its log.
-func (w *worker) explainFailures(ctx context.Context, in *core.Input) {
-	before := w.failures
-	w.failures = map[string]knownFailure{}
+func (fl *failureLogs) explain(ctx context.Context, in *core.Input, compare *Comparer) {
+	before := fl.known
+	fl.known = map[string]knownFailure{}
 	for _, name := range changingMachines(in) {
 		seen, _ := in.Observed(name)
 		known := before[name]
@@ -53,16 +73,16 @@ func (w *worker) explainFailures(ctx context.Context, in *core.Input) {
 			if instance := seen.BootID + seen.ActiveDigest; known.instance != instance {
 				known = knownFailure{instance: instance}
 			}
-			known = w.readFailure(ctx, in, name, known)
+			known = fl.read(ctx, in, compare, name, known)
 			in.SetFailure(name, known.Failure)
 		}
-		w.failures[name] = known
+		fl.known[name] = known
 	}
 }
 
-// readFailure logs the last lines of a machine's first failing component, unless it already has.
+// read logs the last lines of a machine's first failing component, unless it already has.
 // It reads the log again at each exit, because the first may have had another cause.
-func (w *worker) readFailure(ctx context.Context, in *core.Input, name string, known knownFailure) knownFailure {
+func (fl *failureLogs) read(ctx context.Context, in *core.Input, compare *Comparer, name string, known knownFailure) knownFailure {
 	seen, _ := in.Observed(name)
 	problems := core.Problems(seen)
 	m := in.Cluster.Machine(name)
@@ -78,13 +98,13 @@ func (w *worker) readFailure(ctx context.Context, in *core.Input, name string, k
 	}
 	ctx, cancel := context.WithTimeout(ctx, failureLogTimeout)
 	defer cancel()
-	lines, err := w.nodes.LastLines(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, log, searchedLines)
+	lines, err := fl.secrets.nodes().LastLines(ctx, talos.Target{Name: name, Endpoint: in.CurrentEndpoint(name)}, log, searchedLines)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return known
 	}
 	if err != nil {
-		w.logOnce("failure log", name+known.instance+problem.Key(), func() {
-			w.log.Warn("cannot read the log of a failing component", "machine", name, "log", log.Name, "why", err)
+		fl.logOnce("failure log", name+known.instance+problem.Key(), func() {
+			fl.log.Warn("cannot read the log of a failing component", "machine", name, "log", log.Name, "why", err)
 		})
 		return known
 	}
@@ -95,26 +115,26 @@ func (w *worker) readFailure(ctx context.Context, in *core.Input, name string, k
 	if repeated && (cause == "" || cause == known.cause) {
 		return known
 	}
-	w.log.Warn(componentFailed, "machine", name, "problem", problem.Message, "log", log.Name, "cause", cmp.Or(cause, "not recognized"))
+	fl.log.Warn(componentFailed, "machine", name, "problem", problem.Message, "log", log.Name, "cause", cmp.Or(cause, "not recognized"))
 	excerpt := ComponentLog{Machine: name, Component: log.Name}
-	unknown := w.agent.scrubber.ForPrivate(w.compare.unknownValues(m, seen.Observation)...)
+	unknown := fl.agent.scrubber.ForPrivate(compare.unknownValues(m, seen.Observation)...)
 	for _, line := range lines[max(0, len(lines)-failureLines):] {
-		line = printable.Truncate(unknown.String(w.agent.scrubber.Text(line)), failureLineLength)
-		w.log.Warn("component log", "machine", name, "log", log.Name, "line", line)
+		line = printable.Truncate(unknown.String(fl.agent.scrubber.Text(line)), failureLineLength)
+		fl.log.Warn("component log", "machine", name, "log", log.Name, "line", line)
 		excerpt.Lines = append(excerpt.Lines, line)
 	}
-	w.keepLog(excerpt)
+	fl.keep(excerpt)
 	known.Problem, known.cause = problem.Key(), cause
 	known.Detail = cause
 	return known
 }
 
-// keepLog remembers the newest excerpt of a machine beyond its rollback.
-func (w *worker) keepLog(excerpt ComponentLog) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	others := xslices.Filter(w.logs, func(l ComponentLog) bool { return l.Machine != excerpt.Machine })
-	w.logs = append(others[max(0, len(others)+1-keptLogs):], excerpt)
+// keep remembers the newest excerpt of a machine beyond its rollback.
+func (fl *failureLogs) keep(excerpt ComponentLog) {
+	fl.mu.Lock()
+	defer fl.mu.Unlock()
+	others := xslices.Filter(fl.logs, func(l ComponentLog) bool { return l.Machine != excerpt.Machine })
+	fl.logs = append(others[max(0, len(others)+1-keptLogs):], excerpt)
 }
 
 func (n talosNodes) LastLines(ctx context.Context, target talos.Target, log health.Log, count int) (lines []string, err error) {

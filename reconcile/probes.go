@@ -14,6 +14,20 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+// pathProbes tests the paths that clients and machines depend on, and keeps the last results.
+type pathProbes struct {
+	*scope
+	secrets *secretsBundle
+	kube    *kubeClient
+
+	endpoints map[string]*endpointProbe
+	kubelets  map[string]kubeletCheck
+	leases    nodeLeases
+	storage   storageSurvey
+	// baselines has the last probes before a change, and proofs those after it.
+	baselines, proofs map[core.Probe]proof
+}
+
 const (
 	// endpointTimeout bounds a probe of the cluster endpoint.
 	endpointTimeout = 5 * time.Second
@@ -37,12 +51,12 @@ type endpointProbe struct {
 
 // observeOutside reads the Nodes and probes the paths of clients. It returns nil before the bootstrap,
 // and for an agent without a Kubernetes client.
-func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.Input) *core.Outside {
-	if w.agent.config.OpenKubernetes == nil || in.State.Bootstrap == nil {
+func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *core.Input) *core.Outside {
+	if pp.agent.config.OpenKubernetes == nil || in.State.Bootstrap == nil {
 		return nil
 	}
-	w.followEndpoints(in)
-	e := w.kube.endpoints[in.Cluster.Endpoint()]
+	pp.followEndpoints(in)
+	e := pp.endpoints[in.Cluster.Endpoint()]
 	// Servers that are known to be down or blocked are not asked, so that they delay no correction.
 	direct, blocked := false, false
 	for _, seen := range in.Seen {
@@ -52,28 +66,28 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 	if !direct && !blocked {
 		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem, EndpointAnswered: e.answered}
 	}
-	began := w.agent.clocks.Now()
+	began := pp.agent.clocks.Now()
 	var probes sync.WaitGroup
-	for url, endpoint := range w.kube.endpoints {
-		probes.Go(func() { w.probeEndpoint(ctx, url, endpoint) })
+	for url, endpoint := range pp.endpoints {
+		probes.Go(func() { pp.probeEndpoint(ctx, url, endpoint) })
 	}
 	if direct {
-		nodes = w.lookAtKubernetes(ctx, desired, in)
+		nodes = pp.kube.look(ctx, desired, in)
 		in.Kubernetes = nodes
 	}
 	probes.Wait()
-	api := w.kube.api
+	api := pp.kube.lastClient()
 	if !direct && e.problem == "" {
 		api = e.api
-		nodes = w.readNodes(ctx, api, in)
+		nodes = pp.kube.readNodes(ctx, api, in)
 	}
-	now := w.agent.clocks.Now()
+	now := pp.agent.clocks.Now()
 	outside := &core.Outside{
-		Nodes: nodes, Renewed: w.kube.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered,
-		EndpointDown: e.problem != "" && e.answered && now.Passed(e.failing) >= w.agent.timing.Quiet,
+		Nodes: nodes, Renewed: pp.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered,
+		EndpointDown: e.problem != "" && e.answered && now.Passed(e.failing) >= pp.agent.timing.Quiet,
 		Endpoints:    map[string]talos.Fact{},
 	}
-	for url, endpoint := range w.kube.endpoints {
+	for url, endpoint := range pp.endpoints {
 		switch {
 		case endpoint.problem == "":
 			outside.Endpoints[url] = talos.Yes
@@ -84,42 +98,42 @@ func (w *worker) observeOutside(ctx context.Context, desired Cluster, in *core.I
 		}
 	}
 	if nodes.Problem == "" {
-		outside.Storage = w.observeStorage(ctx, api)
-		w.observeKubelets(ctx, in, outside)
+		outside.Storage = pp.observeStorage(ctx, api)
+		pp.observeKubelets(ctx, in, outside)
 	}
 	return outside
 }
 
 // followEndpoints keeps a probe for the cluster endpoint, and for each other endpoint that a machine still uses.
-func (w *worker) followEndpoints(in *core.Input) {
+func (pp *pathProbes) followEndpoints(in *core.Input) {
 	probes := map[string]*endpointProbe{}
-	keep := func(url string) { probes[url] = cmp.Or(probes[url], w.kube.endpoints[url], &endpointProbe{}) }
+	keep := func(url string) { probes[url] = cmp.Or(probes[url], pp.endpoints[url], &endpointProbe{}) }
 	keep(in.Cluster.Endpoint())
 	for _, seen := range in.Seen {
 		if seen.Config.Wanted != "" {
 			keep(core.ActiveEndpoint(in, seen))
 		}
 	}
-	w.kube.endpoints = probes
+	pp.endpoints = probes
 }
 
 // probeEndpoint makes a read through the endpoint that only a working API server can answer.
-func (w *worker) probeEndpoint(ctx context.Context, url string, e *endpointProbe) {
-	began := w.agent.clocks.Now()
+func (pp *pathProbes) probeEndpoint(ctx context.Context, url string, e *endpointProbe) {
+	began := pp.agent.clocks.Now()
 	if !e.answered && e.slow && began.Passed(e.probed) < unroutedRetry {
 		return
 	}
 	var err error
-	if e.api == nil || e.bundle != w.bundle {
-		e.api, err = w.openKubernetes(ctx, []string{url})
-		e.bundle = w.bundle
+	if e.api == nil || e.bundle != pp.secrets.bundle() {
+		e.api, err = pp.kube.open(ctx, []string{url})
+		e.bundle = pp.secrets.bundle()
 	}
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, endpointTimeout)
 		defer cancel()
 		_, err = e.api.Revision(ctx)
 	}
-	e.probed = w.agent.clocks.Now()
+	e.probed = pp.agent.clocks.Now()
 	// During a move, only the changed API servers have the new name in their certificates.
 	if err == nil || errors.Is(err, kube.ErrOtherName) {
 		e.problem, e.answered = "", true
@@ -128,5 +142,5 @@ func (w *worker) probeEndpoint(ctx context.Context, url string, e *endpointProbe
 	if e.problem == "" {
 		e.failing = began
 	}
-	e.problem, e.slow = w.agent.scrubber.Text(err.Error()), e.probed.Passed(began) > slowFailure
+	e.problem, e.slow = pp.agent.scrubber.Text(err.Error()), e.probed.Passed(began) > slowFailure
 }

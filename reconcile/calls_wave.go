@@ -12,46 +12,46 @@ import (
 
 // detach finishes a call in the background. An outcome that it stores during a pass makes that
 // pass's decision stale, so no decision takes the call for lost.
-func (w *worker) detach(nonce string, send func() error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.sending[nonce] = true
-	w.detached.Go(func() {
+func (cs *callSender) detach(nonce string, send func() error) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.sending[nonce] = true
+	cs.detached.Go(func() {
 		defer func() {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			delete(w.sending, nonce)
-			w.poke()
+			cs.mu.Lock()
+			defer cs.mu.Unlock()
+			delete(cs.sending, nonce)
+			cs.poke()
 		}()
-		defer w.agent.scrubber.Recover(func(text string) { w.log.Error("call failed", "problem", text) })
+		defer cs.agent.scrubber.Recover(func(text string) { cs.log.Error("call failed", "problem", text) })
 		if err := send(); err != nil {
-			w.log.Warn("call failed", "problem", err)
+			cs.log.Warn("call failed", "problem", err)
 		}
 	})
 }
 
 // stillSending returns the value of Input.Sending.
-func (w *worker) stillSending() map[string]bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return maps.Clone(w.sending)
+func (cs *callSender) stillSending() map[string]bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return maps.Clone(cs.sending)
 }
 
 // actOnWave makes the calls to the workers of a wave. One that fails does not hold up the others.
-func (w *worker) actOnWave(ctx context.Context, desired Cluster, actions []Action, in core.Input) (acted bool, err error) {
-	base, _ := w.state.Known()
+func (cs *callSender) actOnWave(ctx context.Context, desired Cluster, actions []Action, in core.Input) (acted bool, err error) {
+	base, _ := cs.secrets.state().Known()
 	if base == nil {
-		return false, trouble("StateUnavailable", "the state of %s was not read", w.name)
+		return false, trouble("StateUnavailable", "the state of %s was not read", cs.name)
 	}
 	var together []gate.Call
 	var failures []error
 	for _, action := range actions {
-		c, err := w.call(desired, action, in, base)
+		c, err := cs.call(desired, action, in, base)
 		switch {
 		case err != nil:
 		case core.Idempotent(action.Kind):
-			if err = w.gate().Do(ctx, c); err == nil {
-				acted = w.pacer.skipPause(action, w.kube.drains[action.Drain]) || acted
+			if err = cs.gate().Do(ctx, c); err == nil {
+				acted = cs.pacer.skipPause(action, cs.kube.drain(action.Drain)) || acted
 			}
 		default:
 			together = append(together, c)
@@ -59,19 +59,21 @@ func (w *worker) actOnWave(ctx context.Context, desired Cluster, actions []Actio
 		failures = append(failures, err)
 	}
 	// A backlog of audit events would delay the write of the intents until they are too old to send.
-	if redacting, _ := w.state.(redactingStore); len(together) > 0 {
+	if redacting, _ := cs.secrets.state().(redactingStore); len(together) > 0 {
 		if cluster, ok := redacting.StateStore.(interface{ FlushAudit(context.Context) error }); ok {
 			_ = cluster.FlushAudit(ctx) // The write reports a backlog that blocks it.
 		}
 	}
-	for n, err := range gate.DoTogether(ctx, w.gate(), together) {
+	for n, err := range gate.DoTogether(ctx, cs.gate(), together) {
 		if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {
-			return false, w.fenced(err)
+			return false, cs.writer.fenced(err)
 		}
-		acted, failures = acted || err == nil, append(failures, err, w.blameTry(ctx, together[n].Action, err))
+		acted, failures = acted || err == nil, append(failures, err, cs.blameTry(ctx, together[n].Action, err))
 	}
 	if err := errors.Join(failures...); err != nil {
 		return acted, trouble("NotDone", "%w", err)
 	}
 	return acted, nil
 }
+
+func (cs *callSender) waitForDetached() { cs.detached.Wait() }

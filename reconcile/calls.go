@@ -6,10 +6,11 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
+	"time"
 
 	"ichor.maesh.dev/internal/initialmanifest"
 	"ichor.maesh.dev/internal/xslices"
-	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/converge"
 	"ichor.maesh.dev/reconcile/internal/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
@@ -18,52 +19,75 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
+// callSender makes the calls of stored plans, and follows those that outlast a pass.
+type callSender struct {
+	*scope
+	secrets  *secretsBundle
+	writer   *stateWriter
+	revision *selectedRevision
+	kube     *kubeClient
+	machines *machineObserver
+
+	// deferred are machines whose first config, uncordon or Node update has just failed.
+	deferred map[string]deferral
+	pacer    pacer
+	jobs     jobs
+	// detached are the installs that run in the background.
+	detached sync.WaitGroup
+
+	mu sync.Mutex
+	// unsent are the nonces of the last intents whose calls this process did not make, and sending
+	// those of the detached calls.
+	unsent  []string
+	sending map[string]bool
+}
+
 // act does what the plan asks for, one call at a time; after a call that isn't a first config everything is looked at anew.
-func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.Input) (acted bool, err error) {
+func (cs *callSender) act(ctx context.Context, desired Cluster, plan Plan, in core.Input) (acted bool, err error) {
 	if len(plan.Actions) > 0 && plan.Actions[0].InWave {
-		return w.actOnWave(ctx, desired, plan.Actions, in)
+		return cs.actOnWave(ctx, desired, plan.Actions, in)
 	}
 	for _, action := range plan.Actions {
-		base, _ := w.state.Known()
+		base, _ := cs.secrets.state().Known()
 		if base == nil {
-			return false, trouble("StateUnavailable", "the state of %s was not read", w.name)
+			return false, trouble("StateUnavailable", "the state of %s was not read", cs.name)
 		}
 		if base.Intent != nil {
 			// Only a first config that the machine took lets the next one follow in the same pass.
-			if base, err = w.settled(ctx, base); err != nil || base == nil {
+			if base, err = cs.settled(ctx, base); err != nil || base == nil {
 				return true, err
 			}
 		}
-		c, err := w.call(desired, action, in, base)
+		c, err := cs.call(desired, action, in, base)
 		if err != nil {
 			return false, err
 		}
-		if err := w.gate().Do(ctx, c); err != nil {
+		if err := cs.gate().Do(ctx, c); err != nil {
 			if errors.Is(err, statefile.ErrOtherWriter) || errors.Is(err, statefile.ErrNotWriter) {
-				return false, w.fenced(err)
+				return false, cs.writer.fenced(err)
 			}
 			if action.Kind == ActFirstConfig && errors.Is(err, gate.ErrUntouched) || action.Kind == ActUpdateNode && !errors.Is(err, gate.ErrRefused) {
-				w.deferMachine(action.Machine, err)
-				w.log.Warn("cannot configure machine", "machine", action.Machine, "why", err)
+				cs.deferMachine(action.Machine, err)
+				cs.log.Warn("cannot configure machine", "machine", action.Machine, "why", err)
 				continue
 			}
 			if action.Kind == ActUncordon {
-				w.deferMachine(action.Machine, err)
+				cs.deferMachine(action.Machine, err)
 			}
-			return acted, cmp.Or(w.blameTry(ctx, action, err), trouble("NotDone", "%w", err))
+			return acted, cmp.Or(cs.blameTry(ctx, action, err), trouble("NotDone", "%w", err))
 		}
 		if action.Kind == ActUncordon {
-			delete(w.deferred, action.Machine)
+			delete(cs.deferred, action.Machine)
 		}
 		if action.Kind == ActUpdateNode {
 			continue
 		}
 		if core.Idempotent(action.Kind) {
-			return w.pacer.skipPause(action, w.kube.drains[action.Drain]), nil
+			return cs.pacer.skipPause(action, cs.kube.drain(action.Drain)), nil
 		}
 		acted = true
 		if core.StopsCluster(base, action.Kind, action.Operation) {
-			if accepted, err := w.settleShutdown(ctx); err != nil || !accepted {
+			if accepted, err := cs.settleShutdown(ctx); err != nil || !accepted {
 				return true, err
 			}
 			continue
@@ -75,34 +99,52 @@ func (w *worker) act(ctx context.Context, desired Cluster, plan Plan, in core.In
 	return acted, nil
 }
 
+// deferral postpones a machine after a failed call, so that the others continue.
+type deferral struct {
+	why   string
+	until time.Time
+}
+
+func (cs *callSender) stillDeferred() map[string]string {
+	left := map[string]string{}
+	for name, d := range cs.deferred {
+		if cs.agent.clock.Now().Before(d.until) {
+			left[name] = d.why
+		} else {
+			delete(cs.deferred, name)
+		}
+	}
+	return left
+}
+
 // deferMachine lets other machines go first for a while, after a call for this one has failed.
-func (w *worker) deferMachine(name string, failure error) {
-	w.deferred[name] = deferral{w.agent.scrubber.Text(failure.Error()), w.agent.clock.Now().Add(12 * w.agent.timing.Retry)}
+func (cs *callSender) deferMachine(name string, failure error) {
+	cs.deferred[name] = deferral{cs.agent.scrubber.Text(failure.Error()), cs.agent.clock.Now().Add(12 * cs.agent.timing.Retry)}
 }
 
 // blameTry stores that a confirmation could not connect. No observation would show it, because
 // observations keep their connection.
-func (w *worker) blameTry(ctx context.Context, action Action, failure error) error {
+func (cs *callSender) blameTry(ctx context.Context, action Action, failure error) error {
 	if action.Kind != ActConfirm || !errors.As(failure, new(gate.DialError)) {
 		return nil
 	}
-	base, _ := w.state.Known()
+	base, _ := cs.secrets.state().Known()
 	if base == nil {
 		return nil
 	}
 	next := core.CloneState(base)
 	converge.BlameTry(next, action.Machine)
-	return w.store(ctx, base, Plan{Next: next})
+	return cs.writer.store(ctx, base, Plan{Next: next})
 }
 
 // settled ends the intent of a first config that the machine took: its answer is all the proof there is, and enough. Nil: the
 // intent stands, and the next look at the machines settles it.
-func (w *worker) settled(ctx context.Context, base *statefile.State) (*statefile.State, error) {
+func (cs *callSender) settled(ctx context.Context, base *statefile.State) (*statefile.State, error) {
 	intent := *base.Intent
 	if intent.Action != string(ActFirstConfig) || intent.Outcome != statefile.OutcomeOK {
 		return nil, nil
 	}
-	err := w.state.Swap(ctx, func(s *statefile.State) error {
+	err := cs.secrets.state().Swap(ctx, func(s *statefile.State) error {
 		if s.Intent == nil || s.Intent.Nonce != intent.Nonce {
 			return core.ErrStale
 		}
@@ -111,14 +153,14 @@ func (w *worker) settled(ctx context.Context, base *statefile.State) (*statefile
 	}, statefile.Event{Action: "Resolved", Machine: intent.Machine, Message: "the machine accepted its config",
 		Details: map[string]string{"call": intent.Action, "nonce": intent.Nonce}})
 	if err != nil {
-		return nil, w.fenced(err)
+		return nil, cs.writer.fenced(err)
 	}
-	next, _ := w.state.Known()
+	next, _ := cs.secrets.state().Known()
 	return next, nil
 }
 
 // call puts together what an action is sent with.
-func (w *worker) call(desired Cluster, action Action, in core.Input, base *statefile.State) (gate.Call, error) {
+func (cs *callSender) call(desired Cluster, action Action, in core.Input, base *statefile.State) (gate.Call, error) {
 	carrier, found := reached(desired, base, core.Recipient(action))
 	if !found && !core.Idempotent(action.Kind) { // what is asked of Kubernetes is carried by no machine
 		return gate.Call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git or in the state", action.Kind, action.Machine)
@@ -126,25 +168,20 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 	c := gate.Call{Action: action, Cluster: desired.Object, Machines: desired.Machines, Declared: carrier.uuid, Base: base, Target: carrier.Target}
 	c.Target.Endpoint = cmp.Or(in.Seen[carrier.Name].FoundAt, carrier.Endpoint)
 	c.Etcd = core.ViewEtcd(&in)
-	c.Drained = func(key string, drain kube.Drain) {
-		if w.kube.drains == nil {
-			w.kube.drains = map[string]*kube.Drain{}
-		}
-		w.kube.drains[key] = &drain
-	}
+	c.Drained = cs.kube.noteDrain
 	if m, found := reached(desired, base, action.Machine); found {
 		c.Worker = !m.ControlPlane
 	}
 	spec := gate.CallSpecs[action.Kind]
 	if spec.Quorum != gate.LeavesEtcdAlone && base.Bootstrap != nil && !c.Worker && !core.StopsCluster(base, action.Kind, action.Operation) {
-		c.ReadEtcd = func(ctx context.Context) core.EtcdView { return w.etcdNow(ctx, desired, in) }
+		c.ReadEtcd = func(ctx context.Context) core.EtcdView { return cs.etcdNow(ctx, desired, in) }
 	}
 	switch {
 	case action.Kind == ActBootstrap:
 		c.Objection = converge.BootstrapObjection(in, base, action.Operation != "").String()
 	case action.Kind == core.ActCreateManifests:
-		c.Manifests = initialmanifest.Load(w.good.Fleet, desired.Object, w.compare.identities)
-		w.agent.hideOpened(w.compare.identities)
+		c.Manifests = initialmanifest.Load(cs.revision.contents().Fleet, desired.Object, cs.machines.comparer().identities)
+		cs.agent.hideOpened(cs.machines.comparer().identities)
 	case action.Kind == core.ActSetImage:
 		// Editing the active config keeps other changes from skipping try mode.
 		edited := &talos.Rendered{Config: in.Seen[action.Machine].Active}
@@ -156,7 +193,7 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 		}
 		c.Config = edited.Bytes
 	case action.Kind == core.ActTryCAs || action.Kind == core.ActSetCAs:
-		edited, err := w.bundle.At(action.Stage).SetCAs(in.Seen[action.Machine].Active)
+		edited, err := cs.secrets.bundle().At(action.Stage).SetCAs(in.Seen[action.Machine].Active)
 		if err != nil {
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}
@@ -172,7 +209,7 @@ func (w *worker) call(desired Cluster, action Action, in core.Input, base *state
 		if target == nil {
 			return gate.Call{}, trouble("NotDone", "%s on %s: the machine is no longer in Git", action.Kind, action.Machine)
 		}
-		rendered, err := w.configFor(target, action, in.Seen[action.Machine])
+		rendered, err := cs.machines.configFor(target, action, in.Seen[action.Machine])
 		if err != nil {
 			return gate.Call{}, trouble("RenderFailed", "%w", err)
 		}
@@ -203,40 +240,40 @@ func reached(desired Cluster, s *statefile.State, name string) (reachable, bool)
 }
 
 // etcdNow asks every control plane for its etcd.
-func (w *worker) etcdNow(ctx context.Context, desired Cluster, in core.Input) core.EtcdView {
+func (cs *callSender) etcdNow(ctx context.Context, desired Cluster, in core.Input) core.EtcdView {
 	now := in
 	now.Seen = maps.Clone(in.Seen)
 	targets := xslices.Filter(core.Targets(desired, in.State), func(target talos.Target) bool { return target.ControlPlane })
-	for name, o := range Observe(ctx, w.nodes, targets, w.agent.timing) {
+	for name, o := range Observe(ctx, cs.secrets.nodes(), targets, cs.agent.timing) {
 		now.Seen[name] = Seen{Observation: o, Config: in.Seen[name].Config}
 	}
 	return core.ViewEtcd(&now)
 }
 
-func (w *worker) gate() *Gate {
-	return &Gate{Nodes: w.nodes, Kubernetes: w.kube.api, State: w.state, Lease: w.agent.leaseOf(w.name), Clock: w.agent.clock, Clocks: w.agent.clocks,
-		Timing: w.agent.timing, Log: w.log, Scrubber: w.agent.scrubber, BundleID: schema.ClusterID(w.bundle.ClusterID()), Open: &w.agent.open,
-		NotSent: w.notSent, Detach: w.detach, Contract: w.contract}
+func (cs *callSender) gate() *Gate {
+	return &Gate{Nodes: cs.secrets.nodes(), Kubernetes: cs.kube.lastClient(), State: cs.secrets.state(), Lease: cs.agent.leaseOf(cs.name), Clock: cs.agent.clock, Clocks: cs.agent.clocks,
+		Timing: cs.agent.timing, Log: cs.log, Scrubber: cs.agent.scrubber, BundleID: schema.ClusterID(cs.secrets.bundle().ClusterID()), Open: &cs.agent.open,
+		NotSent: cs.notSent, Detach: cs.detach, Contract: cs.contract}
 }
 
 // mostNotSent is how many of the calls that were not made are remembered: each is the last one or, where writes arrive late, one shortly before.
 const mostNotSent = 256
 
-func (w *worker) notSent(nonce string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.unsent = append(w.unsent, nonce)
-	w.unsent = w.unsent[max(0, len(w.unsent)-mostNotSent):]
+func (cs *callSender) notSent(nonce string) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.unsent = append(cs.unsent, nonce)
+	cs.unsent = cs.unsent[max(0, len(cs.unsent)-mostNotSent):]
 }
 
 // settleUnsent says of an intent that stands without an outcome that its call was not made, where this process knows that: its write was not
 // acknowledged and arrived all the same. Nobody could say so later, and a machine that loses its power meanwhile would seem to have done it.
-func (w *worker) settleUnsent(s *statefile.State) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (cs *callSender) settleUnsent(s *statefile.State) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
 	for _, i := range s.Intents() {
-		if i.Outcome == "" && slices.Contains(w.unsent, i.Nonce) {
-			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(w.agent.clock.Now())
+		if i.Outcome == "" && slices.Contains(cs.unsent, i.Nonce) {
+			i.Outcome, i.Message, i.OutcomeAt = statefile.OutcomeRefused, statefile.WithdrawnMessage("writing its intent was not acknowledged in time"), core.Stamp(cs.agent.clock.Now())
 		}
 	}
 }

@@ -74,8 +74,8 @@ func (j *jobs) stop() {
 }
 
 // startJobs starts the jobs of a stored plan, except those that run or failed a moment ago.
-func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error {
-	j := &w.jobs
+func (cs *callSender) startJobs(ctx context.Context, plan Plan, in core.Input) error {
+	j := &cs.jobs
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.awaited = false
@@ -90,19 +90,19 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 	for _, action := range plan.Jobs {
 		one := cmp.Or(j.byKey[jobKeyOf(action)], &job{})
 		ended := one.result.Done || one.result.Failure != ""
-		pause, life := 12*w.agent.timing.Retry, jobResultLife
+		pause, life := 12*cs.agent.timing.Retry, jobResultLife
 		switch {
 		case core.Polled(action):
-			pause = core.PollInterval(w.agent.timing)
+			pause = core.PollInterval(cs.agent.timing)
 			life = 2 * pause
 		case one.result.Output == core.JobWaiting:
-			pause = w.agent.timing.Retry
+			pause = cs.agent.timing.Retry
 		}
 		j.awaited = j.awaited || !ended
-		if one.cancel != nil || ended && w.agent.clocks.Now().Passed(one.ended) < pause {
+		if one.cancel != nil || ended && cs.agent.clocks.Now().Passed(one.ended) < pause {
 			continue
 		}
-		call, err := w.call(in.Cluster, action, in, plan.Next)
+		call, err := cs.call(in.Cluster, action, in, plan.Next)
 		if err != nil {
 			return err
 		}
@@ -111,8 +111,8 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 		}
 		running, cancel := context.WithCancel(ctx)
 		j.byKey[jobKeyOf(action)], one.cancel = one, cancel
-		g := w.gate()
-		g.Kubernetes, _ = w.kubernetes(ctx, in.Cluster) // The gate reports a missing client.
+		g := cs.gate()
+		g.Kubernetes, _ = cs.kube.client(ctx, in.Cluster) // The gate reports a missing client.
 		j.group.Go(func() {
 			defer cancel()
 			result := runJob(running, g, call)
@@ -120,7 +120,7 @@ func (w *worker) startJobs(ctx context.Context, plan Plan, in core.Input) error 
 			defer j.mu.Unlock()
 			*one = job{result: result, ended: g.Clocks.Now(), life: life}
 			if result.Done {
-				w.poke()
+				cs.poke()
 			}
 		})
 	}
@@ -138,3 +138,12 @@ func runJob(ctx context.Context, g *Gate, call gate.Call) (result core.JobResult
 	}
 	return result
 }
+
+// awaitsJobs reports whether the last decision lacked the result of a job.
+func (cs *callSender) awaitsJobs() bool { return cs.jobs.awaited }
+
+func (cs *callSender) jobResults() func(Action) core.JobResult {
+	return cs.jobs.results(cs.agent.clocks.Now())
+}
+
+func (cs *callSender) stopJobs() { cs.jobs.stop() }

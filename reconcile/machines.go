@@ -1,0 +1,119 @@
+package reconcile
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// machineObserver observes a cluster's machines, and compares their configs with Git.
+type machineObserver struct {
+	*scope
+	secrets  *secretsBundle
+	revision *selectedRevision
+	probes   *pathProbes
+	failures *failureLogs
+
+	compare *Comparer
+	// compared is when each machine was last compared. It is replaced, never changed: reports share it.
+	compared map[string]time.Time
+	// stored is compared as of the last stored decision.
+	stored map[string]time.Time
+}
+
+func (mo *machineObserver) comparer() *Comparer              { return mo.compare }
+func (mo *machineObserver) comparedAt() map[string]time.Time { return mo.compared }
+
+// forgetComparer drops the configs that were rendered with another bundle.
+func (mo *machineObserver) forgetComparer() { mo.compare = nil }
+
+// noteStored records that the state reflects the last comparison.
+func (mo *machineObserver) noteStored() { mo.stored = mo.compared }
+
+// look observes the machines, and compares each with what it should run.
+func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
+	seen := Observe(ctx, mo.secrets.nodes(), targets, mo.agent.timing)
+	in.Seen = mo.compare.Compare(desired, in.State, seen, mo.revision.earlierFleets)
+	if again := needLinks(targets, in.Seen); len(again) > 0 {
+		maps.Copy(seen, Observe(ctx, mo.secrets.nodes(), again, mo.agent.timing))
+		in.Seen = mo.compare.Compare(desired, in.State, seen, mo.revision.earlierFleets)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	in.Now = mo.agent.clock.Now()
+	for name, s := range in.Seen {
+		if s.Config.Problem != "" {
+			s.Config.Problem = mo.agent.scrubber.Text(s.Config.Problem)
+			in.Seen[name] = s
+		}
+	}
+	outside := mo.probes.observeOutside(ctx, desired, in)
+	mo.probes.observeNeeds(ctx, in, outside)
+	in.SetOutside(outside)
+	// What sealed patches held is known now; nothing of it may reach a log or the state.
+	mo.agent.hideOpened(mo.compare.identities)
+	mo.failures.explain(ctx, in, mo.compare)
+	mo.noteCompared(desired, in)
+	return nil
+}
+
+// noteCompared keeps when each machine was last compared with what it should run.
+func (mo *machineObserver) noteCompared(desired Cluster, in *core.Input) {
+	compared := make(map[string]time.Time, len(desired.Machines))
+	for _, m := range desired.Machines {
+		name := m.Metadata.Name
+		if in.Seen[name].Config.Wanted != "" {
+			compared[name] = in.Now
+		} else if before, ok := mo.compared[name]; ok {
+			compared[name] = before
+		}
+	}
+	mo.compared = compared
+}
+
+// renewComparer replaces the comparer when the cluster's files or the identities have changed.
+func (mo *machineObserver) renewComparer(desired Cluster, identities *sealed.Identities) {
+	files := mo.revision.contents().Digest(mo.name)
+	if mo.compare != nil && mo.compare.files == files && mo.compare.identities == identities {
+		mo.compare.fleet = mo.revision.contents().Fleet // releases the older revision
+		return
+	}
+	compare := NewComparer(mo.revision.contents().Fleet, desired.Object, mo.secrets.bundle(), identities, mo.agent.mark)
+	compare.files = files
+	if mo.compare != nil {
+		compare.follow(mo.compare)
+	}
+	mo.compare = compare
+}
+
+// previous returns the cluster at the applied commit if a newer one changes it, or nil. Without
+// that commit, as after a force-push, no upgrade starts.
+func (mo *machineObserver) previous(state *statefile.State) *core.Previous {
+	if state.Revision.Applied == "" || mo.revision.filesUnchanged(state) {
+		return nil
+	}
+	revision, err := mo.agent.source.At(state.Revision.Applied)
+	if err != nil {
+		return nil
+	}
+	cluster := mo.agent.history.LoadToCompare(revision).Cluster(mo.name)
+	if cluster.Object == nil {
+		return nil
+	}
+	return &core.Previous{Cluster: cluster, Compared: func(name string) bool { return !mo.stored[name].IsZero() }}
+}
+
+// configFor renders the config that an action sends.
+func (mo *machineObserver) configFor(m *schema.TalosMachine, action Action, seen Seen) (*talos.Rendered, error) {
+	if p := mo.compare.previous[action.Machine]; seen.Previous != nil && p.digest == action.Digest {
+		return p.compare.Desired(p.machine, seen.Observation)
+	}
+	return mo.compare.Desired(m, seen.Observation)
+}

@@ -1,0 +1,80 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// promotionWatch follows the cluster that spec.rollout.after names.
+type promotionWatch struct {
+	*scope
+	revision *selectedRevision
+
+	// began is when the current pass started to observe, and observed that of the last stored one.
+	began, observed statefile.Instant
+	// upstream was read at readAt from state, which belongs to the cluster named in of.
+	upstream *core.Upstream
+	readAt   statefile.Instant
+	state    StateStore
+	of       string
+}
+
+// observe finds out whether a cluster waits for this one, and reads the cluster that this
+// one waits for. That may be another agent's, so its record always comes from the store.
+func (pw *promotionWatch) observe(ctx context.Context, in *core.Input, identities *sealed.Identities) {
+	facts, fleet := in.Promotion(), pw.revision.contents().Fleet
+	pw.began = pw.agent.clocks.Now()
+	facts.SincePass = pw.began.Since(pw.observed)
+	// A mistake in the follower's document must not erase the record.
+	facts.Followed = in.State.Soaks != nil && len(fleet.Broken) > 0 || slices.ContainsFunc(fleet.Clusters, func(c *schema.TalosCluster) bool {
+		return c.Spec.Rollout.After != nil && c.Spec.Rollout.After.Cluster == pw.name
+	})
+	after := in.Cluster.Object.Spec.Rollout.After
+	if after == nil {
+		return
+	}
+	if pw.of != after.Cluster {
+		pw.of, pw.state, pw.upstream = after.Cluster, nil, nil
+	}
+	if pw.upstream == nil || pw.began.Since(pw.readAt) >= pw.agent.timing.Reread {
+		pw.upstream, pw.readAt = &core.Upstream{}, pw.began
+		if state, err := pw.readUpstream(ctx, identities); err == nil {
+			pw.upstream.Soaks, pw.upstream.Problem = state.Soaks, status.CommitFailure(state)
+		} else if pw.state = nil; !errors.Is(err, statefile.ErrNotFound) {
+			pw.upstream.Problem = "cannot read its state: " + decide.Stable(err.Error())
+		}
+	}
+	pw.upstream.Object = fleet.Cluster(after.Cluster)
+	facts.Upstream = pw.upstream
+}
+
+// readUpstream authenticates the other cluster's state with that cluster's secrets bundle.
+func (pw *promotionWatch) readUpstream(ctx context.Context, identities *sealed.Identities) (*statefile.State, error) {
+	if pw.state == nil {
+		cluster := pw.revision.contents().Cluster(pw.of).Object
+		if cluster == nil {
+			return nil, fmt.Errorf("commit %.12s has no valid TalosCluster %s", pw.revision.contents().Revision.Commit, pw.of)
+		}
+		bundle, err := bundles.Open(pw.revision.contents().Fleet, cluster, identities)
+		if err != nil {
+			return nil, err
+		}
+		if pw.state, err = pw.agent.openState(pw.of, bundle); err != nil {
+			return nil, err
+		}
+	}
+	return pw.state.Load(ctx)
+}
+
+// noteStored records that the current pass has stored its observation.
+func (pw *promotionWatch) noteStored() { pw.observed = pw.began }

@@ -1,0 +1,204 @@
+package reconcile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/events"
+	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/statefile"
+)
+
+// reportBoard has what other goroutines read about a cluster: its report and its progress.
+type reportBoard struct {
+	*scope
+	secrets *secretsBundle
+
+	// The fields above mu belong to the goroutine that runs the cluster.
+	passes PassCount
+	// observed means that the current pass has stored its observation.
+	observed bool
+	sizes    status.Sizes
+	reasons  status.Reasons
+	// logged is the state that the log last described.
+	logged *statefile.State
+
+	mu   sync.Mutex
+	last ClusterReport
+	// details are published with the progress.
+	details     *statefile.Details
+	lastSuccess *statefile.Commit
+	toRevert    string
+	heldChanges *statefile.HeldChanges
+	changed     *statefile.ChangedSettings
+	starts      *statefile.Starts
+	stop        *contract.Stop
+	// historyErr is why the journal could not be read or written after the last pass.
+	historyErr error
+	// observedAt is the time of the last stored observation, and failure why a later pass stored none.
+	observedAt time.Time
+	failure    string
+}
+
+func (rb *reportBoard) beginPass() { rb.observed = false }
+
+// hasObserved reports whether the current pass has stored its observation.
+func (rb *reportBoard) hasObserved() bool { return rb.observed }
+
+// countPass adds a pass that has ended with err.
+func (rb *reportBoard) countPass(started time.Time, err error) {
+	rb.passes.Count++
+	rb.passes.Spent += rb.agent.clock.Since(started)
+	if err == nil {
+		rb.passes.LastWhole = rb.agent.clock.Now()
+	}
+}
+
+// noteObserved records that the stored state reflects the observations in the input, and publishes their details.
+func (rb *reportBoard) noteObserved(in *core.Input, details *statefile.Details) {
+	rb.sizes.Smooth(details.Etcd, in.Now)
+	details.Reasons = rb.reasons.Update(in, rb.agent.scrubber.Text)
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.observed = true
+	rb.observedAt = in.Now
+	rb.failure = ""
+	rb.details = details
+}
+
+func (rb *reportBoard) lastDetails() *statefile.Details {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	return rb.details
+}
+
+// notePass publishes the report of a pass that has ended with err.
+func (rb *reportBoard) notePass(report ClusterReport, err error) {
+	report.Passes = rb.passes
+	var why *problem
+	switch {
+	case errors.Is(err, core.ErrStale):
+		return
+	case errors.As(err, &why):
+		report.Blocked = true
+		report.Ready = statefile.Condition{Reason: why.Reason}
+		report.Ready.SetMessage(diag.Of(why).Redact(rb.agent.scrubber.Text))
+	case err != nil:
+		report.Blocked = true
+		report.Ready = statefile.Condition{Reason: "Failed", Message: rb.agent.scrubber.Text(err.Error())}
+	case report.State != nil:
+		report.Ready = report.State.Ready
+	}
+	if report.Blocked {
+		rb.logOnce("pass", logKey(report.Ready, err), func() {
+			events.LogStatus(rb.log, "reconciliation blocked", rb.name, "", report.Ready)
+		})
+	} else if rb.resetLog("pass") {
+		rb.log.Info("reconciliation resumed")
+	}
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.last = report
+	rb.noteFailure(report.Ready)
+}
+
+// logKey identifies a failure so that it is logged once. All requests to an unreachable store share a key.
+func logKey(c statefile.Condition, err error) string {
+	if c.Reason == "StateUnavailable" && errors.Is(err, statefile.ErrUnavailable) {
+		return c.Reason
+	}
+	return c.Reason + ": " + c.Message
+}
+
+// noteFailure records why a pass ended before it stored an observation. The caller holds rb.mu.
+func (rb *reportBoard) noteFailure(why statefile.Condition) {
+	if !rb.observed && why.Reason != "Standby" {
+		rb.failure = fmt.Sprintf("%s: %.300s", why.Reason, decide.Stable(why.Message))
+	}
+}
+
+// noteHistory publishes the journal, and what the status derives from it.
+func (rb *reportBoard) noteHistory(c *ClusterStatus, journal statefile.Journal, lastSuccess *statefile.Commit, changed *statefile.ChangedSettings, now time.Time) {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.last.History = journal.Entries
+	rb.last.Reverts = journal.Reverts
+	rb.lastSuccess = lastSuccess
+	rb.toRevert = c.Suspect
+	rb.heldChanges = c.HeldChanges
+	rb.changed = changed
+	rb.starts = status.AdvanceStarts(rb.starts, c, now)
+}
+
+func (rb *reportBoard) noteHistoryError(err error) {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.historyErr = err
+}
+
+// lastSuccessfulCommit returns "" if no commit has succeeded.
+func (rb *reportBoard) lastSuccessfulCommit() string {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	if rb.lastSuccess == nil {
+		return ""
+	}
+	return rb.lastSuccess.Hash
+}
+
+// refresh takes the state that was written since the pass into the report.
+func (rb *reportBoard) refresh() {
+	state, _ := rb.secrets.state().Known()
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	if state != nil {
+		rb.last.State = state
+	}
+}
+
+// publishRefusals lets the next run's plan list the calls that this run's contract has refused.
+func (rb *reportBoard) publishRefusals(commit string) {
+	if refused := rb.contract.Refused(); len(refused) > 0 {
+		rb.mu.Lock()
+		defer rb.mu.Unlock()
+		rb.stop = &contract.Stop{Commit: commit, Refused: refused}
+	}
+}
+
+// logChanges logs how the stored decision differs from the last logged one. It does not compare
+// with the state that was read, which would miss the gate's writes and the status at startup.
+func (rb *reportBoard) logChanges(plan Plan) {
+	events.Log(rb.log, rb.name, events.Between(cmp.Or(rb.logged, &statefile.State{}), plan.Next, append(plan.ResolvedInWave, plan.Resolved)...))
+	rb.logged = plan.Next
+}
+
+func (rb *reportBoard) report() ClusterReport {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	report := rb.last
+	if rb.historyErr != nil && !report.Blocked {
+		report.historyProblem = rb.agent.scrubber.Text(rb.historyErr.Error())
+	}
+	return report
+}
+
+func (rb *reportBoard) progress() statefile.Progress {
+	forge := rb.agent.forgeProblem()
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	p := statefile.Progress{Details: rb.details, LastSuccess: rb.lastSuccess, Suspect: rb.toRevert, ForgeProblem: forge, Starts: rb.starts, Stop: rb.stop}
+	p.HeldChanges = rb.heldChanges
+	p.Changed = rb.changed
+	p.Current = !rb.agent.single && rb.failure == "" && rb.agent.clock.Since(rb.observedAt) <= passOverdue
+	if !p.Current {
+		p.ObservedAt, p.Once, p.Problem = rb.observedAt.UTC(), rb.agent.single && !rb.observedAt.IsZero(), rb.failure
+	}
+	return p
+}

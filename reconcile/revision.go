@@ -1,0 +1,219 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// selectedRevision is the commit that a cluster is on.
+type selectedRevision struct {
+	*scope
+	secrets *secretsBundle
+	writer  *stateWriter
+
+	// good is the newest valid revision, or nil if it must be selected again.
+	good *revisions.Contents
+	// selection is the last result of selecting a revision, for the applied and newest commits in selectedFor.
+	selection   revisions.Selection
+	selectedFor [2]string
+	// storedFiles are the cluster's files at the commit that the state names.
+	storedFiles clusterFiles
+	unstored    *unstoredCommit
+	// earlier is why the bundle was opened from an older commit that the cluster may never have had.
+	// No state is created from such a bundle.
+	earlier string
+	// pin is nil unless the run must leave the cluster on its commit.
+	pin *pin
+}
+
+func (sr *selectedRevision) contents() *revisions.Contents { return sr.good }
+
+// forget makes the next pass select a revision again, so that a newer commit can correct this one.
+func (sr *selectedRevision) forget() { sr.good = nil }
+
+// assume selects a revision without validating it.
+func (sr *selectedRevision) assume(contents *revisions.Contents) { sr.good = contents }
+
+// whyProvisional returns why no state may be created from the opened bundle, or "".
+func (sr *selectedRevision) whyProvisional() string { return sr.earlier }
+
+// outdatedBy reports whether a commit was validated against stored versions, and the nodes now report others.
+func (sr *selectedRevision) outdatedBy(state, next *statefile.State) bool {
+	return sr.selection.OutdatedBy(state, next)
+}
+
+// choose validates the commits up to head and selects the newest valid one. Latest is
+// the state with the newest evidence.
+func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile.State, head *gitsource.Revision, gitProblem string) error {
+	current := sr.unstored.apply(state.Revision)
+	if sr.good != nil && sr.good.Revision.Commit != current.Applied {
+		sr.good = nil
+	}
+	if _, err := sr.agent.identities(); err != nil { // encrypted patches would pass unchecked
+		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
+	}
+	if sr.pin != nil {
+		return sr.selectPinned(current)
+	}
+	if sr.selection.OutdatedBy(state, latest) {
+		sr.selection = revisions.Selection{}
+	}
+	span, now := [2]string{current.Applied, head.Commit}, state.Time(sr.agent.clock.Now())
+	if sr.selectedFor != span || !sr.agent.history.Settled(sr.selection, now) {
+		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(state, latest)}
+		selection, err := sr.agent.history.Select(ctx, sr.name, at, head, sr.selection)
+		switch {
+		case errors.Is(err, revisions.ErrRewound) && gitProblem != "" && sr.agent.forcePush() == nil:
+			// Another agent has applied a commit that this one could not fetch.
+			return trouble("GitUnavailable", "the agent's copy of the repository lacks the applied commit %.12s: %s", current.Applied, gitProblem)
+		case errors.Is(err, revisions.ErrRewound):
+			return sr.refuse(ctx, state, head, []string{ForcePushed}, &problem{Reason: "RevisionRewound", Err: err})
+		case err != nil:
+			return &problem{Reason: "GitUnavailable", Err: err}
+		}
+		sr.selection, sr.selectedFor = selection, span
+	}
+	if sr.selection.Good == nil {
+		return sr.refuse(ctx, state, head, sr.selection.Refused, &problem{Reason: "RevisionRefused",
+			Err: fmt.Errorf("commit %.12s is refused, and there is no earlier applied commit: %s", head.Commit, strings.Join(sr.selection.Refused, "; "))})
+	}
+	sr.good = sr.selection.Good
+	return nil
+}
+
+// ForcePushed is the finding in the state about the tip of a rewritten branch.
+const ForcePushed = "the branch was force-pushed"
+
+// refuse records in the state that the cluster has no usable revision, and returns why.
+func (sr *selectedRevision) refuse(ctx context.Context, state *statefile.State, head *gitsource.Revision, findings []string, why *problem) error {
+	next := core.CloneState(sr.unstored.applyToState(state))
+	next.Revision.Observed, next.Revision.Refused = head.Commit, &statefile.RefusedRevision{Commit: head.Commit, Findings: findings, Diagnosis: sr.selection.Diagnosis}
+	if !core.WasSplit(next) { // which suspends backups
+		next.Ready = sr.notReady(state, why.Reason, why.Error())
+	}
+	if err := sr.writer.store(ctx, state, Plan{Next: next}); err != nil {
+		return err
+	}
+	return why
+}
+
+// forcePush returns what the latest poll found about a rewritten branch, or nil.
+func (a *Agent) forcePush() *gitsource.RewoundError {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.rewound
+}
+
+// reportForcePush marks a cluster whose branch was rewritten. The agent keeps managing it at the
+// last revision that it saw, but it no longer follows Git.
+func (sr *selectedRevision) reportForcePush(state, next *statefile.State) {
+	rewound := sr.agent.forcePush()
+	if rewound == nil {
+		return
+	}
+	next.Revision.Refused = &statefile.RefusedRevision{Commit: rewound.Tip, Findings: []string{ForcePushed}}
+	if core.WasSplit(next) {
+		return // more urgent, and it suspends backups
+	}
+	next.Ready = sr.notReady(state, "RevisionRewound", fmt.Sprintf("%s, so new commits are not applied; at the applied revision: %s", ForcePushed, next.Ready.Message))
+}
+
+// notReady returns a Ready condition that is false, and keeps its time while the reason stays.
+func (sr *selectedRevision) notReady(state *statefile.State, reason, message string) statefile.Condition {
+	since := state.Ready.Since
+	if state.Ready.Reason != reason {
+		since = core.Stamp(sr.agent.clock.Now())
+	}
+	return statefile.Condition{Type: "Ready", Reason: reason, Message: message, Since: since}
+}
+
+// desired returns the cluster at the selected revision, and the next state with its revision and
+// approval times.
+func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State, head *gitsource.Revision, gitProblem string) (Cluster, *statefile.State, error) {
+	result := sr.selection
+	desired := sr.good.Cluster(sr.name)
+	if desired.Object == nil {
+		return Cluster{}, nil, sr.gone(ctx, state, head)
+	}
+	next := core.CloneState(state)
+	steps.SetAside(next, desired) // before the approval times are read
+	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.Ignored
+	next.Revision.Refused, next.Revision.Verified = nil, result.Verified
+	if len(result.Refused) > 0 {
+		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.Refused, Diagnosis: result.Diagnosis}
+	}
+	next.SingleAgent, next.Authorities = sr.agent.config.SingleAgent, maps.Clone(sr.secrets.describeCAs())
+	next.Cluster = statefile.ClusterIdentity{Name: sr.name, ID: schema.ClusterID(sr.secrets.bundle().ClusterID()),
+		BundleFingerprint: sr.secrets.bundle().Fingerprint(), CAs: sr.secrets.bundle().CAs()}
+	if sr.agent.backups == nil {
+		// An agent without backups ignores their documents.
+		desired.Backups = nil
+	}
+	if err := sr.approvals(ctx, desired, next); err != nil {
+		return Cluster{}, nil, trouble("GitUnavailable", "cannot read the machines' approval times from Git history: %w", err)
+	}
+	return desired, next, nil
+}
+
+// gone records that a cluster was removed from Git, and returns that as a problem.
+func (sr *selectedRevision) gone(ctx context.Context, state *statefile.State, head *gitsource.Revision) error {
+	commit := sr.good.Revision.Commit
+	why := trouble("NoCluster", "TalosCluster %s is no longer in Git (commit %.12s); its machines keep running unmanaged",
+		sr.name, commit)
+	next := core.CloneState(state)
+	next.Revision = statefile.RevisionState{Observed: commit, Applied: commit, Verified: sr.selection.Verified}
+	// The refused commit may be the one that declares the cluster again, or that moves it into the path.
+	if len(sr.selection.Refused) > 0 {
+		next.Revision.Observed = head.Commit
+		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: sr.selection.Refused, Diagnosis: sr.selection.Diagnosis}
+	}
+	if next.Ready.Reason != "NoCluster" {
+		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(sr.agent.clock.Now())}
+	}
+	if err := sr.writer.store(ctx, state, Plan{Next: next}); err != nil {
+		return err
+	}
+	return why
+}
+
+// approvals takes the approval time of machines that declare none from the commit that approved them.
+func (sr *selectedRevision) approvals(ctx context.Context, desired Cluster, next *statefile.State) error {
+	for _, m := range desired.Machines {
+		name := m.Metadata.Name
+		if !m.Spec.Approved || m.Spec.ApprovalDecision != nil && !m.Spec.ApprovalDecision.At.IsZero() {
+			continue
+		}
+		memory := next.Machines[name]
+		if memory != nil && !memory.FirstApproved.IsZero() {
+			continue
+		}
+		found, err := sr.agent.source.Approved(ctx, sr.good.Revision, m.Source.File, func(r *gitsource.Revision) (bool, error) {
+			fleet, _ := schema.Load(r.Tree, []string{"."})
+			for _, then := range fleet.MachinesOf(sr.name) {
+				if then.Metadata.Name == name {
+					return then.Spec.Approved, nil
+				}
+			}
+			return false, nil
+		})
+		if err != nil {
+			return err
+		}
+		if memory == nil {
+			memory = &statefile.MachineState{}
+			next.Machines[name] = memory
+		}
+		memory.FirstApproved = core.Stamp(found.Committed)
+	}
+	return nil
+}

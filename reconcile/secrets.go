@@ -1,0 +1,200 @@
+package reconcile
+
+import (
+	"errors"
+
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/cainfo"
+	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/gate"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// secretsBundle is a cluster's decrypted secrets, and the clients of the state and the nodes that they open.
+type secretsBundle struct {
+	*scope
+	// opened is the revision that the bundle was last opened from, and openedWith decrypted it.
+	opened     *revisions.Contents
+	openedWith *sealed.Identities
+	// published identifies the files whose public values the scrubber has.
+	published *revisions.Digest
+	// searchedFrom is a commit whose history has no readable bundle.
+	searchedFrom string
+	// declared has the bundles of opened, and nextErr is why its next bundle is unusable.
+	declared *talos.Bundle
+	nextErr  error
+	// inUse is the form of declared that the machines use, and authorities describes its CAs.
+	inUse       *talos.Bundle
+	authorities statefile.Authorities
+	store       StateStore
+	client      gate.TalosNodes
+}
+
+func (sb *secretsBundle) declaredBundle() *talos.Bundle      { return sb.declared }
+func (sb *secretsBundle) bundle() *talos.Bundle              { return sb.inUse }
+func (sb *secretsBundle) describeCAs() statefile.Authorities { return sb.authorities }
+
+// state is nil until a bundle has been opened, and nodes until one is in use.
+func (sb *secretsBundle) state() StateStore      { return sb.store }
+func (sb *secretsBundle) nodes() gate.TalosNodes { return sb.client }
+
+// OpenBundle reads and decrypts a cluster's secrets bundle from the fleet's revision. If the
+// revision has a usable next bundle, the result also reaches machines that use its CA.
+func OpenBundle(fleet *schema.Fleet, cluster *schema.TalosCluster, identities *sealed.Identities) (*talos.Bundle, error) {
+	bundle, err := bundles.Open(fleet, cluster, identities)
+	if err != nil {
+		return nil, err
+	}
+	bundle, _ = bundles.WithNext(bundle, fleet, cluster, identities) // Only a rotation needs it.
+	return bundle, nil
+}
+
+// open decrypts the bundles of a revision, and opens the state with them.
+func (sb *secretsBundle) open(f *revisions.Contents) error {
+	if sb.declared != nil && sb.opened == f {
+		return nil
+	}
+	sb.publishFiles(f)
+	cluster := f.Cluster(sb.name).Object
+	switch {
+	case cluster == nil && sb.declared != nil:
+		return nil // The state of a cluster that left Git is still written with its last bundle.
+	case cluster == nil:
+		return trouble("NoCluster", "commit %.12s has no TalosCluster %s", f.Revision.Commit, sb.name)
+	}
+	identities, err := sb.agent.identities()
+	if err != nil {
+		return trouble("IdentityUnusable", "cannot use the age identity: %w", err)
+	}
+	// Decrypting and validating a bundle costs more than a pass.
+	if sb.declared != nil && sb.nextErr == nil && sb.openedWith == identities && sb.opened.Digest(sb.name) == f.Digest(sb.name) {
+		sb.opened = f
+		return nil
+	}
+	bundle, err := bundles.Open(f.Fleet, cluster, identities)
+	if err != nil {
+		reason := "SecretsUnreadable"
+		if sealed.LacksIdentity(err) {
+			reason = "WrongIdentity"
+		}
+		return trouble(reason, "cannot manage %s: cannot decrypt its secrets bundle: %w", sb.name, err)
+	}
+	bundle, nextErr := bundles.WithNext(bundle, f.Fleet, cluster, identities)
+	sb.agent.scrubber.Add(bundle.Scalars()...)
+	sb.agent.hideOpened(identities)
+	if sb.declared != nil && sb.declared.Fingerprint() != bundle.Fingerprint() {
+		return trouble("WrongBundle", "the secrets bundle of %s has a different cluster ID or cluster secret, which would orphan every backup; "+
+			"restore the previous bundle", sb.name)
+	}
+	if sb.store == nil {
+		if sb.store, err = sb.agent.openState(sb.name, bundle); err != nil {
+			return trouble("StateUnavailable", "cannot use the state of %s: %w", sb.name, err)
+		}
+	}
+	if sb.declared == nil || !sb.declared.Same(bundle) {
+		sb.declared = bundle
+	}
+	sb.opened, sb.openedWith, sb.nextErr = f, identities, nextErr
+	return nil
+}
+
+// close drops a bundle that is not the state's, so that a later commit can bring the right one back.
+func (sb *secretsBundle) close() {
+	sb.declared = nil
+	sb.store = nil
+}
+
+// bundleSearchDepth bounds the search for a readable bundle, which loads a fleet for each commit.
+const bundleSearchDepth = 200
+
+// openEarlier opens the state with the bundle of an earlier commit, because that of head cannot
+// be decrypted. The state then names the commit to use. Standby and sharded agents, and those with a
+// new cache, know no last good revision, so they search the history.
+func (sb *secretsBundle) openEarlier(head *gitsource.Revision) bool {
+	history := sb.agent.history
+	if last, err := sb.agent.source.LastGood(); err == nil && sb.open(history.Load(last)) == nil {
+		return true
+	}
+	if sb.declared != nil || sb.searchedFrom == head.Commit {
+		return sb.declared != nil
+	}
+	depth, failure := 0, error(nil)
+	// An error means that the history ended without a match.
+	_, _ = history.Find(head, func(r *gitsource.Revision) bool {
+		if depth++; depth > bundleSearchDepth {
+			return true
+		}
+		if history.Unsigned(r, sb.agent.clock.Now()) != "" {
+			return false
+		}
+		failure = sb.open(history.Load(r))
+		return !unreadableBundle(failure)
+	})
+	if why := new(problem); errors.As(failure, &why) && why.Reason != "StateUnavailable" {
+		sb.searchedFrom = head.Commit
+	}
+	return sb.declared != nil
+}
+
+func unreadableBundle(err error) bool {
+	why := new(problem)
+	return errors.As(err, &why) && why.Reason == "SecretsUnreadable"
+}
+
+// use selects the CAs that the machines use according to the state, and reports whether they have changed.
+func (sb *secretsBundle) use(state *statefile.State) (changed bool, err error) {
+	bundle, err := bundles.Select(sb.declared, state)
+	if err != nil && state.Revision.Applied != "" {
+		// After a restart the bundles come from the newest commit, which may be refused for them.
+		if applied, missing := sb.agent.source.At(state.Revision.Applied); missing == nil && sb.open(sb.agent.history.Load(applied)) == nil {
+			bundle, err = bundles.Select(sb.declared, state)
+		}
+	}
+	if err != nil {
+		return false, trouble("WrongBundle", "cannot manage %s: %w", sb.name, err)
+	}
+	if sb.inUse == bundle || sb.inUse != nil && sb.inUse.Same(bundle) {
+		return false, nil
+	}
+	sb.closeNodes()
+	sb.inUse = bundle
+	sb.client = gate.AdaptNodes(sb.agent.config.OpenNodes(bundle))
+	sb.authorities = cainfo.Of(bundle)
+	return true, nil
+}
+
+// next describes the bundle of a CA rotation, for a decision at the selected revision.
+func (sb *secretsBundle) next(selected *revisions.Contents) core.NextBundle {
+	next := core.NextBundle{Rotation: sb.declared.Rotation(), Stale: sb.opened.Digest(sb.name) != selected.Digest(sb.name)}
+	if sb.nextErr != nil {
+		next.Problem = sb.agent.scrubber.Text(sb.nextErr.Error())
+	}
+	return next
+}
+
+func (sb *secretsBundle) closeNodes() {
+	if sb.client != nil {
+		sb.client.Close()
+	}
+}
+
+// checkOwnerOf refuses a state that was made with another bundle.
+func (sb *secretsBundle) checkOwnerOf(state *statefile.State) error {
+	if state.Cluster.BundleFingerprint != "" && state.Cluster.BundleFingerprint != sb.declared.Fingerprint() {
+		return trouble("WrongBundle", "the state of %s belongs to a different secrets bundle, and using this one would orphan every backup; "+
+			"restore the previous bundle", sb.name)
+	}
+	return nil
+}
+
+// owner is whose the cluster's snapshots are, as its bundle says.
+func (sb *secretsBundle) owner() (backup.Owner, error) {
+	material := sb.inUse.SealingMaterial()
+	return backup.NewOwner(material.ClusterID, material.ClusterSecret, material.EncryptionSecret)
+}
