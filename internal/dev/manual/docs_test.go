@@ -1,5 +1,4 @@
-// Package docs_test checks the index, the links and the size of the manual.
-package docs_test
+package manual
 
 import (
 	"io/fs"

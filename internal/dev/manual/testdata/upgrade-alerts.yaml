@@ -1,5 +1,5 @@
 # Unit tests for 'promtool test rules'.
-rule_files: [../../examples/agent-rules.yaml]
+rule_files: [../../../../examples/agent-rules.yaml]
 evaluation_interval: 1m
 tests:
 - interval: 1m

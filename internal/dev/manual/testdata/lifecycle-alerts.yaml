@@ -1,5 +1,5 @@
 # Unit tests for 'promtool test rules'. The clock starts at 0.
-rule_files: [../../examples/agent-rules.yaml, ../../examples/backup-rules.yaml]
+rule_files: [../../../../examples/agent-rules.yaml, ../../../../examples/backup-rules.yaml]
 evaluation_interval: 5m
 tests:
 - name: a shutdown raises no alert unless it is paused or does not complete

@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"flag"
@@ -74,7 +74,7 @@ func TestDurations_MatchTheCode(t *testing.T) {
 		require.NoError(t, os.WriteFile("limits.md", []byte(want), 0o644))
 		return
 	}
-	require.Equal(t, want, page, "limits.md is stale; run: go test ./docs -run TestDurations -update")
+	require.Equal(t, want, page, "limits.md is stale; run: go test ./internal/dev/manual -run TestDurations -update")
 }
 
 func formatDurationRows(rows []durationRow) string {

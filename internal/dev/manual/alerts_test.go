@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"os"
@@ -19,7 +19,7 @@ var metrics = []string{
 }
 
 // plannedDowntimeRules is the rule that docs/monitoring.md shows, as a file that promtool can read.
-const plannedDowntimeRules = "testdata/planned-downtime-rules.yaml"
+const plannedDowntimeRules = testdata + "planned-downtime-rules.yaml"
 
 func TestTheAlertRulesAskForMetricsThatThereAre(t *testing.T) {
 	text, err := os.ReadFile("../examples/backup-rules.yaml")
@@ -53,8 +53,8 @@ func TestPrometheusReadsTheAlertRules(t *testing.T) {
 
 func TestAlertRules(t *testing.T) {
 	tier.Program(t, "promtool")
-	out, err := exec.Command("promtool", "test", "rules", "testdata/upgrade-alerts.yaml", "testdata/lifecycle-alerts.yaml",
-		"testdata/etcd-alerts.yaml", "testdata/planned-downtime-alerts.yaml").CombinedOutput()
+	out, err := exec.Command("promtool", "test", "rules", testdata+"upgrade-alerts.yaml", testdata+"lifecycle-alerts.yaml",
+		testdata+"etcd-alerts.yaml", testdata+"planned-downtime-alerts.yaml").CombinedOutput()
 	require.NoError(t, err, string(out))
 }
 
