@@ -158,7 +158,7 @@ RENOVATE ?= renovate
 
 .PHONY: test-renovate
 test-renovate: ## the real Renovate on a generated fleet, offline (RENOVATE=/path/to/renovate)
-	ICHOR_RENOVATE=$(RENOVATE) go test -count=1 -ldflags=-w -v -run '^TestRenovate$$' ./cmd/ichor/internal/scaffold
+	ICHOR_RENOVATE=$(RENOVATE) go test -count=1 -ldflags=-w -v -run '^TestRenovate$$' ./cmd/ichor/internal/author/scaffold
 
 .PHONY: test-radosgw
 test-radosgw: ## the state, backups and a restore on Ceph's gateway, started on loopback (Debian: radosgw ceph-mon ceph-osd)

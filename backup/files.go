@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"path"
 
-	"ichor.maesh.dev/internal/clustercopy"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/statefile"
 )
 

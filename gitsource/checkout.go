@@ -12,8 +12,8 @@ import (
 	"github.com/go-git/go-git/v5/config"
 	"github.com/go-git/go-git/v5/plumbing"
 
-	"ichor.maesh.dev/internal/boundedexec"
-	"ichor.maesh.dev/internal/gitexec"
+	"ichor.maesh.dev/internal/git/gitexec"
+	"ichor.maesh.dev/internal/limit/boundedexec"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

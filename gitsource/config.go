@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ichor.maesh.dev/internal/gitlocation"
+	"ichor.maesh.dev/internal/git/gitlocation"
 )
 
 // Config specifies the fleet repository and how to access it. The files that it names are read on

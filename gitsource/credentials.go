@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/gitlocation"
+	"ichor.maesh.dev/internal/git/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

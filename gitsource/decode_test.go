@@ -18,7 +18,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp/sideband"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/gitlocation"
+	"ichor.maesh.dev/internal/git/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

@@ -25,7 +25,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	sshknownhosts "golang.org/x/crypto/ssh/knownhosts"
 
-	"ichor.maesh.dev/internal/gitlocation"
+	"ichor.maesh.dev/internal/git/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/boundedexec"
-	"ichor.maesh.dev/internal/gitexec"
+	"ichor.maesh.dev/internal/git/gitexec"
+	"ichor.maesh.dev/internal/limit/boundedexec"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

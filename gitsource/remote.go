@@ -12,7 +12,7 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 
-	"ichor.maesh.dev/internal/signedcommit"
+	"ichor.maesh.dev/internal/git/signedcommit"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

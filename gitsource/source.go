@@ -15,7 +15,7 @@ import (
 	"github.com/gofrs/flock"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/gitlocation"
+	"ichor.maesh.dev/internal/git/gitlocation"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/internal/file/fileurl"
-	"ichor.maesh.dev/internal/gitexec"
-	"ichor.maesh.dev/internal/gitlocation"
+	"ichor.maesh.dev/internal/git/gitexec"
+	"ichor.maesh.dev/internal/git/gitlocation"
 )
 
 const (

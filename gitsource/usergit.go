@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 
-	"ichor.maesh.dev/internal/gitexec"
+	"ichor.maesh.dev/internal/git/gitexec"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

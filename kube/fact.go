@@ -1,6 +1,6 @@
 package kube
 
-import "ichor.maesh.dev/internal/fact"
+import "ichor.maesh.dev/internal/rule/fact"
 
 // Fact is yes, no or unknown. The zero value is unknown.
 type Fact = fact.Fact

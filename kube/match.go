@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Identity describes a machine for [Match].

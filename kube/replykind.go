@@ -5,7 +5,7 @@ import (
 	"mime"
 	"net/http"
 
-	"ichor.maesh.dev/internal/wirecount"
+	"ichor.maesh.dev/internal/limit/wirecount"
 )
 
 // The kinds of replies that are decoded.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/network/nodeproxy"
 )
 
 // maxReply bounds one reply of an API server, in bytes. Lists are asked for in pages, whose objects are at most 1.5 MiB

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/rule/workload"
 )
 
 // Workloads answers a query completely, or fails. It keeps only a summary of each page that it reads.

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/internal/notice"
-	"ichor.maesh.dev/internal/sleep"
-	"ichor.maesh.dev/reconcile/internal/announce"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/internal/problem/notice"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/announce"
 	"ichor.maesh.dev/statefile"
 )
 

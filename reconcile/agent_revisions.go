@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/reconcile/internal/engine/decide"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

@@ -6,13 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"ichor.maesh.dev/internal/drain"
-	"ichor.maesh.dev/reconcile/internal/activity"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/internal/rule/drain"
+	"ichor.maesh.dev/reconcile/internal/engine/activity"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 )
 
 // Apply reconciles the named clusters at commit, which must be the source's newest, until each has

@@ -32,7 +32,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/s3gateway"
@@ -41,7 +41,7 @@ import (
 	simworld "ichor.maesh.dev/internal/testing/talossim/world"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

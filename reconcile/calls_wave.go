@@ -5,7 +5,7 @@ import (
 	"errors"
 	"maps"
 
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/statefile"
 )

@@ -23,7 +23,7 @@ import (
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
-	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

@@ -11,7 +11,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
 	"ichor.maesh.dev/internal/testing/fleettest"
-	"ichor.maesh.dev/reconcile/internal/decidetest"
+	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 

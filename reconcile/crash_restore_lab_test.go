@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/crashmatrix"
-	"ichor.maesh.dev/reconcile/internal/decidetest"
+	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )

@@ -11,11 +11,11 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/placement"
-	"ichor.maesh.dev/reconcile/internal/reclaim"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/placement"
+	"ichor.maesh.dev/reconcile/internal/engine/reclaim"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/internal/xslices"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/exitcause"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/exitcause"
 	"ichor.maesh.dev/talos"
 )
 

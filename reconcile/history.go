@@ -7,11 +7,11 @@ import (
 	"reflect"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/teamfile"
+	"ichor.maesh.dev/internal/fleet/teamfile"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/reconcile/internal/announce"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/announce"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 )
 

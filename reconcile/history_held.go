@@ -3,9 +3,9 @@ package reconcile
 import (
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/engine/trial"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/reconcile/internal/revisions"
-	"ichor.maesh.dev/reconcile/internal/status"
-	"ichor.maesh.dev/reconcile/internal/trial"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"slices"
 
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 )
 
 // revert is what undoes the changes of a held commit, although others have followed.

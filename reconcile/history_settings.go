@@ -6,11 +6,11 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/noderestriction"
-	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/reconcile/internal/settingtext"
-	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/reconcile/internal/report/settingtext"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/statefile"
 )
 

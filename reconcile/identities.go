@@ -1,6 +1,6 @@
 package reconcile
 
-import "ichor.maesh.dev/internal/sealed"
+import "ichor.maesh.dev/internal/secret/sealed"
 
 // LoadIdentities reads age identities or SSH private keys from files, and returns them as a value
 // for [Config.Identities]. It reads each file once.

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"time"
 
-	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

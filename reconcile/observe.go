@@ -6,12 +6,12 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/decide"
-	"ichor.maesh.dev/reconcile/internal/ops"
-	"ichor.maesh.dev/reconcile/internal/status"
-	"ichor.maesh.dev/reconcile/internal/steps"
+	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/decide"
+	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/ops"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/decide"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/decide"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/internal/health"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

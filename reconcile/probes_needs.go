@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
-	"ichor.maesh.dev/internal/xslices"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ichor.maesh.dev/internal/storage/live"
+	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/statefile"
 )
 

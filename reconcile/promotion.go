@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/bundles"
-	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/decide"
-	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/decide"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

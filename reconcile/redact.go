@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/statefile"
 )
 

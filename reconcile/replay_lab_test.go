@@ -14,7 +14,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/internal/decidetest"
+	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/statefile"
 )
 

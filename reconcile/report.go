@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 )
 

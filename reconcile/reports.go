@@ -7,12 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"ichor.maesh.dev/internal/contract"
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/decide"
-	"ichor.maesh.dev/reconcile/internal/events"
-	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/decide"
+	"ichor.maesh.dev/reconcile/internal/report/events"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 )
 

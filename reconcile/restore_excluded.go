@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/recovery"
 )
 

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strconv"
 
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/ops"
 	"ichor.maesh.dev/reconcile/internal/gate"
-	"ichor.maesh.dev/reconcile/internal/ops"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 )
 
 // restoreFence lets a restore do something only while its operation runs, holds the cluster lock, and this process is the state's writer with

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/reconcile/internal/decidetest"
+	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

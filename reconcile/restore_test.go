@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/reconcile/internal/decidetest"
-	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
+	"ichor.maesh.dev/reconcile/internal/engine/ops"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

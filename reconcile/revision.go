@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/revisions"
-	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

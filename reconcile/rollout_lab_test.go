@@ -18,7 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/internal/testing/talossim"

@@ -3,8 +3,8 @@ package reconcile
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/plainvalues"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/secret/plainvalues"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 )

@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 )
 

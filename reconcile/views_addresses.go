@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/transition"
-	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/talos"
 )
 

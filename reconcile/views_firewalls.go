@@ -6,13 +6,13 @@ import (
 	"net/netip"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/machineconfig/ingress"
 	"ichor.maesh.dev/internal/machineconfig/transition"
-	"ichor.maesh.dev/internal/xslices"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/nodeaddress"
-	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/nodeaddress"
+	"ichor.maesh.dev/reconcile/internal/engine/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

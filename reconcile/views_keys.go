@@ -10,10 +10,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
-	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/machineconfig/diskkeys"
-	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

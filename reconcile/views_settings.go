@@ -5,7 +5,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/talos"
 )
 

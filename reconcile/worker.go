@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/status"
+	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -3,7 +3,7 @@ package reconcile
 import (
 	"log/slog"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 )
 
 // scope is what all parts of a worker share.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/events"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/events"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/intent"
+	"ichor.maesh.dev/internal/rule/intent"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

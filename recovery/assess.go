@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )

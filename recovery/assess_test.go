@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/talos"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/restorecheck"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/drain"
+	"ichor.maesh.dev/internal/rule/drain"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/statefile"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"ichor.maesh.dev/internal/health"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/health"
 )
 
 // healthKey changes whenever a machine's quiet period starts again.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/talos"
 )
 

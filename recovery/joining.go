@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"path"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Fleet is the desired state in one revision of a repository: all objects under the roots, in file

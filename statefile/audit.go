@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"time"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // maxPending bounds the events that wait in the state while their objects can't be written. One write may bring more, if none waits.

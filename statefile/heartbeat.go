@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 )
 
 // Progress is how recently an agent observed a cluster. An idle pass writes nothing, so the state

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"ichor.maesh.dev/internal/diag"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
 )
 
 // StateRolledBackError reports a state that is older than one seen before.

@@ -12,7 +12,7 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/helper/sleep"
 )
 
 // Lease timing. A lease is held for LeaseTTL from the start of its last successful renewal.

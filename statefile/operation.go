@@ -3,7 +3,7 @@ package statefile
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/problem/diag"
 )
 
 // OperationPhase is the lifecycle phase of an operation.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // ErrNoConditions means that the store ignores or rejects If-Match or If-None-Match, so two agents

@@ -20,8 +20,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/s3server"
-	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/internal/network/s3server"
 	"ichor.maesh.dev/statefile/internal/s3http"
 )
 

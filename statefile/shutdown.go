@@ -3,7 +3,7 @@ package statefile
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // ClusterShutdown is the progress of a whole-cluster shutdown.

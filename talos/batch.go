@@ -14,7 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/schema"
 )
 

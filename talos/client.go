@@ -10,7 +10,7 @@ import (
 	siderox509 "github.com/siderolabs/crypto/x509"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 )
 
 // ClientOptions configures a [Client]. The zero value is valid.

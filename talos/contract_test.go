@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/cleartext"
+	"ichor.maesh.dev/internal/secret/cleartext"
 	"ichor.maesh.dev/schema"
 )
 

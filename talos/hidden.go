@@ -9,10 +9,10 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/plainvalues"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/secret/plainvalues"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/internal/secret/sealed"
 )
 
 // setting is a value with the nearest key above it. Most settings keep that key when they move

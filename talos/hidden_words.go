@@ -9,8 +9,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 )
 

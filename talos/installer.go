@@ -8,7 +8,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
 	"ichor.maesh.dev/schema"
 )
 

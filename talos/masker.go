@@ -12,8 +12,8 @@ import (
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config/config"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/cleartext"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/cleartext"
+	"ichor.maesh.dev/internal/secret/sealed"
 )
 
 // redactedMark is what the machinery puts in the place of a secret; no config holds it by chance.

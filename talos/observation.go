@@ -5,7 +5,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"ichor.maesh.dev/internal/fact"
+	"ichor.maesh.dev/internal/rule/fact"
 )
 
 // Fact is yes, no or unknown. The zero value is unknown, and unknown never permits a destructive

@@ -12,7 +12,7 @@ import (
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/talos/internal/links"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // maintenance reads what a machine in maintenance mode shows to anyone.

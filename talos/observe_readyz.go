@@ -19,7 +19,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/network/nodeproxy"
 )
 
 // Readyz is the result of asking one control plane's API server for /readyz.

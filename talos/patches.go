@@ -15,8 +15,8 @@ import (
 
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/schema"
 )

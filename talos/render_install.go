@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"ichor.maesh.dev/internal/machineconfig/installs"
-	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/schema"
 )
 

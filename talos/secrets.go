@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/internal/cleartext"
+	"ichor.maesh.dev/internal/secret/cleartext"
 )
 
 // A value of a config is a secret if the machinery redacts it, or if it is an environment variable,

@@ -15,8 +15,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"ichor.maesh.dev/internal/cleartext"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/cleartext"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

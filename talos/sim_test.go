@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"

@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"path"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/google/cel-go/common/operators"
 	"github.com/google/cel-go/common/types"
 
-	"ichor.maesh.dev/internal/celbound"
+	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"ichor.maesh.dev/internal/bundles"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"

@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"ichor.maesh.dev/internal/installation/imagename"
 	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/machineconfig/ingress"
+	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
 	"ichor.maesh.dev/schema"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/google/cel-go/common/types/traits"
 	"github.com/robfig/cron/v3"
 
-	"ichor.maesh.dev/internal/controlplanes"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/controlplanes"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common/types"
 
-	"ichor.maesh.dev/internal/celbound"
+	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/schema"
 )
 

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 )
 

@@ -3,7 +3,7 @@ package validate
 import (
 	"github.com/google/cel-go/cel"
 
-	"ichor.maesh.dev/internal/celbound"
+	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/schema"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/installation"
-	"ichor.maesh.dev/internal/installation/imagename"
+	"ichor.maesh.dev/internal/machineconfig/installation"
+	"ichor.maesh.dev/internal/machineconfig/installation/imagename"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/initialmanifest"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/fleet/initialmanifest"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 )
 

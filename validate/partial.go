@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 )
 

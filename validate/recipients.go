@@ -7,10 +7,10 @@ import (
 	"path"
 	"slices"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 

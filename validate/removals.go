@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/celbound"
+	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/schema"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"ichor.maesh.dev/internal/cleartext"
 	"ichor.maesh.dev/internal/file/filecache"
+	"ichor.maesh.dev/internal/secret/cleartext"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 )

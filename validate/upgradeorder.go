@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/machineconfig/transition"
-	"ichor.maesh.dev/internal/meaning"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -16,7 +16,7 @@ import (
 const ruleUpgradeOrder = "upgrade-order"
 
 // upgradeOrder finds a config change that does not arrive with the image that the same commit declares.
-// The agent decides that order in reconcile/internal/upgrade.
+// The agent decides that order in reconcile/internal/engine/upgrade.
 func upgradeOrder(old, proposed *schema.TalosCluster, from, to *talos.Settings) []transition.Danger {
 	if from.Images.Installer == to.Images.Installer {
 		return nil

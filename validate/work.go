@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/cel-go/common/types/ref"
 
-	"ichor.maesh.dev/internal/celbound"
+	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/schema"
 )
 

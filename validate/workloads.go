@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 )
 

@@ -11,7 +11,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/web/internal/login"

@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 	testclock "k8s.io/utils/clock/testing"
 
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 )
 
 func TestWhatIsReachableFromElsewhereMustBeProtectedOrMeant(t *testing.T) {

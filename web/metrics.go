@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/internal/text/printable"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/helper/sleep"
 )
 
 const (

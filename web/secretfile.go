@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 )
 
 const (

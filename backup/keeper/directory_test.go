@@ -18,9 +18,9 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/internal/clustercopy"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/clustercopy"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
+	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

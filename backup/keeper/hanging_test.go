@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/testing/etcdfile"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/tier"

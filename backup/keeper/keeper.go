@@ -15,11 +15,11 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 )
 
 // State is the writer's handle to a cluster's state. [*statefile.Cluster] implements it.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

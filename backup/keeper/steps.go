@@ -10,7 +10,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
-	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/helper/sleep"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/cmd/ichor/internal/setting"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/setting"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/web"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
 )
 
 func TestApprove_NeedsAnExplicitYes(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"ichor.maesh.dev/cmd/ichor/internal/approval"
-	"ichor.maesh.dev/cmd/ichor/internal/discovery"
-	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/author/discovery"
+	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

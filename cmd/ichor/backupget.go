@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/internal/file/diskspace"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/text/bytesize"

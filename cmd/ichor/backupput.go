@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 )
 
 const customEncryptionHelp = "accept a file whose Secrets the bundle cannot decrypt, if a patch sets other encryption keys"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 )
 
 // printBase prints what the change was compared with.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"ichor.maesh.dev/cmd/ichor/internal/notify"
-	"ichor.maesh.dev/cmd/ichor/internal/preflight"
-	"ichor.maesh.dev/internal/notice"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/cmd/ichor/internal/agent/notify"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/preflight"
+	"ichor.maesh.dev/internal/problem/notice"
+	"ichor.maesh.dev/internal/secret/scrub"
 )
 
 // checkReporting checks the forge, the heartbeat file and the receivers, if they are configured.

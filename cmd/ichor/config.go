@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
-	"ichor.maesh.dev/cmd/ichor/internal/watched"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
 )
 
 func (a *app) configCommand() *cobra.Command {

@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"

@@ -11,13 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/addresses"
-	"ichor.maesh.dev/cmd/ichor/internal/approval"
-	"ichor.maesh.dev/cmd/ichor/internal/discovery"
-	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/author/addresses"
+	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/author/discovery"
+	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/cmd/ichor/internal/approval"
-	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -4,7 +4,7 @@ import (
 	"io"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/progress"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
 )
 

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/explain"
-	"ichor.maesh.dev/cmd/ichor/internal/foreground"
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/failure"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/failure"
 )
 
 // How a command ends. A script can tell "the answer is no" from "there is no answer".

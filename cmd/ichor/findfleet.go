@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/cmd/ichor/internal/change"
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
-	"ichor.maesh.dev/cmd/ichor/internal/locate"
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
-	"ichor.maesh.dev/cmd/ichor/internal/watched"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/schema"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/cmd/ichor/internal/locate"
-	"ichor.maesh.dev/internal/gitexec"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
+	"ichor.maesh.dev/internal/git/gitexec"
 )
 
 // withoutFleet lists the commands that read no fleet, or only the files that their arguments name.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/cmd/ichor/internal/setting"
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/setting"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 )
 
 // A flag takes its value from the command line, else from its variable, else from the config file.

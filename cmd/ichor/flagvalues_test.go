@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 )
 
 // settingSamples has a valid value, its normal form if that differs, and an invalid value for every key with a form.

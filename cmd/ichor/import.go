@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/importer"
-	"ichor.maesh.dev/cmd/ichor/internal/importer/talhelper"
+	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
+	"ichor.maesh.dev/cmd/ichor/internal/author/importer/talhelper"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )

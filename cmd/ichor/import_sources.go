@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/importer"
-	"ichor.maesh.dev/cmd/ichor/internal/importer/topf"
+	"ichor.maesh.dev/cmd/ichor/internal/author/importer"
+	"ichor.maesh.dev/cmd/ichor/internal/author/importer/topf"
 )
 
 func readImportFile(name string) ([]byte, error) { return readAtMost(name, maxImportFile) }

@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/fleetdir"
-	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
-	"ichor.maesh.dev/internal/clustercopy"
+	"ichor.maesh.dev/cmd/ichor/internal/author/fleetdir"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/statefile"
 )
 

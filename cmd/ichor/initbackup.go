@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
-	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
-	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
 	"ichor.maesh.dev/internal/file/boundedfile"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/sealed"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -3,8 +3,8 @@ package main
 import (
 	"path/filepath"
 
-	"ichor.maesh.dev/cmd/ichor/internal/change"
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/internal/file/boundedfile"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"slices"
 
-	"ichor.maesh.dev/cmd/ichor/internal/approval"
+	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
 	"ichor.maesh.dev/schema"
 )
 

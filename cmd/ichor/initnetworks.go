@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/schema"
 )
 

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // printStart prints the last steps of init and import.

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
-	"ichor.maesh.dev/cmd/ichor/internal/worktree"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/fileurl"
 	"ichor.maesh.dev/operation"

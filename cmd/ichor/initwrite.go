@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"ichor.maesh.dev/cmd/ichor/internal/fleetdir"
-	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/author/fleetdir"
+	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 )
 
 // addCluster is what init and import share: it writes the files that build returns, with the

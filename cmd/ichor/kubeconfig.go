@@ -12,8 +12,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/talos"
 )

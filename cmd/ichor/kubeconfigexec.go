@@ -16,7 +16,7 @@ import (
 	clientauth "k8s.io/client-go/pkg/apis/clientauthentication/v1"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/internal/file/userfile"
 	"ichor.maesh.dev/internal/file/wholefile"
 )

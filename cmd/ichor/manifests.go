@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
-	"ichor.maesh.dev/cmd/ichor/internal/manifests"
-	"ichor.maesh.dev/internal/initialmanifest"
+	"ichor.maesh.dev/cmd/ichor/internal/author/manifests"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/internal/fleet/initialmanifest"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 )

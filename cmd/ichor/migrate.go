@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/migrate"
+	"ichor.maesh.dev/cmd/ichor/internal/author/migrate"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/machineconfig/moves"
 	"ichor.maesh.dev/internal/text/plural"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/cmd/ichor/internal/locate"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
+	"ichor.maesh.dev/internal/problem/remedy"
 )
 
 // typedFlags returns the values on the command line that say where the fleet, its state and its keys are.

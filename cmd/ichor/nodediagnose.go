@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/talos"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"

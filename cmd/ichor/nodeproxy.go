@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/network/nodeproxy"
 )
 
 // offlineCommands contact no machine.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )

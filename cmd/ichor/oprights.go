@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/locate"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 )
 
 var errNoTerminal = errors.New("cannot prompt without a terminal")

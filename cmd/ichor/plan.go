@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/change"
-	"ichor.maesh.dev/cmd/ichor/internal/foreground"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/statefile"

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/cmd/ichor/internal/forge"
+	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/plan"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/problem/remedy"
 )
 
 // remedyPart matches a quoted command, or else a flag outside of quotes.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/change"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/text/plural"

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/cmd/ichor/internal/disaster"
-	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
+	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/problem/remedy"
 )
 
 // restoreFlags are the command line of restore.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/cmd/ichor/internal/disaster"
-	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
 	"ichor.maesh.dev/recovery"
 )
 

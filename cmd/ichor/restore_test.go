@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/etcdfile"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/talossim"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/disaster"
-	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
+	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/cmd/ichor/internal/disaster"
-	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
-	"ichor.maesh.dev/internal/storage"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/disaster"
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/recovery"
 )

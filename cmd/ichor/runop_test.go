@@ -22,8 +22,8 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/operation"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/cmd/ichor/internal/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/reconcile/plan"
 	"ichor.maesh.dev/schema"
 )

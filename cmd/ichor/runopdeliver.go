@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/submit"
-	"ichor.maesh.dev/cmd/ichor/internal/worktree"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/operation"
 )
 

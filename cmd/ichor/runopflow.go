@@ -7,10 +7,10 @@ import (
 	"io"
 	"strings"
 
-	"ichor.maesh.dev/cmd/ichor/internal/foreground"
-	"ichor.maesh.dev/cmd/ichor/internal/snapshots"
-	"ichor.maesh.dev/cmd/ichor/internal/submit"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
-	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"

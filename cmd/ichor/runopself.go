@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/foreground"
-	"ichor.maesh.dev/cmd/ichor/internal/submit"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/schema"
 )

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/fleetdir"
-	"ichor.maesh.dev/cmd/ichor/internal/scaffold"
+	"ichor.maesh.dev/cmd/ichor/internal/author/fleetdir"
+	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/schema"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/factory"
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/author/factory"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/schema"
 )

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"ichor.maesh.dev/cmd/ichor/internal/change"
-	"ichor.maesh.dev/cmd/ichor/internal/factory"
+	"ichor.maesh.dev/cmd/ichor/internal/author/factory"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
 )
 
 // pushFleet registers the schematics of the fleet in dir, and checks the versions that differ from its base.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
-	"ichor.maesh.dev/cmd/ichor/internal/rekey"
-	"ichor.maesh.dev/cmd/ichor/internal/sealfile"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/cmd/ichor/internal/author/rekey"
+	"ichor.maesh.dev/cmd/ichor/internal/author/sealfile"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

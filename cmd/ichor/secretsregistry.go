@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v4"
 
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
-	"ichor.maesh.dev/cmd/ichor/internal/sealfile"
-	"ichor.maesh.dev/cmd/ichor/internal/yamledit"
+	"ichor.maesh.dev/cmd/ichor/internal/author/sealfile"
+	"ichor.maesh.dev/cmd/ichor/internal/author/yamledit"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/change"
-	"ichor.maesh.dev/cmd/ichor/internal/rekey"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/cmd/ichor/internal/author/rekey"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 )

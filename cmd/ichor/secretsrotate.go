@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/change"
-	"ichor.maesh.dev/internal/bundles"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

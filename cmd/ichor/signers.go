@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"ichor.maesh.dev/cmd/ichor/internal/fileloader"
+	"ichor.maesh.dev/cmd/ichor/internal/agent/fileloader"
 	"ichor.maesh.dev/internal/file/boundedfile"
-	"ichor.maesh.dev/internal/signedcommit"
+	"ichor.maesh.dev/internal/git/signedcommit"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/cmd/ichor/internal/userconfig"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 )
 
 // sshFile returns the first of the named files that exists in ~/.ssh, or "".

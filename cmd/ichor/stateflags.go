@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/fileloader"
+	"ichor.maesh.dev/cmd/ichor/internal/agent/fileloader"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/file/boundedfile"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/statefile"
 )
 

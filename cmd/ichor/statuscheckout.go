@@ -3,9 +3,9 @@ package main
 import (
 	"os"
 
-	"ichor.maesh.dev/cmd/ichor/internal/localhead"
-	"ichor.maesh.dev/cmd/ichor/internal/localpath"
-	"ichor.maesh.dev/cmd/ichor/internal/watched"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/schema"
 )

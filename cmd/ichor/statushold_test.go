@@ -10,7 +10,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
-	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/testing/holdfixture"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 
-	"ichor.maesh.dev/cmd/ichor/internal/explain"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 )

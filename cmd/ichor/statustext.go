@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"

@@ -8,11 +8,11 @@ import (
 	"math"
 	"time"
 
-	"ichor.maesh.dev/cmd/ichor/internal/await"
-	"ichor.maesh.dev/cmd/ichor/internal/explain"
-	"ichor.maesh.dev/cmd/ichor/internal/foreground"
-	"ichor.maesh.dev/cmd/ichor/internal/progress"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/await"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

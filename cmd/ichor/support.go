@@ -14,13 +14,13 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/access"
-	"ichor.maesh.dev/cmd/ichor/internal/diagnose"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
 	"ichor.maesh.dev/internal/file/wholefile"
-	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )

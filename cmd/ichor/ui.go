@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 
-	"ichor.maesh.dev/cmd/ichor/internal/forge"
-	"ichor.maesh.dev/cmd/ichor/internal/operator"
+	"ichor.maesh.dev/cmd/ichor/internal/agent/forge"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/operator"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
-	"ichor.maesh.dev/cmd/ichor/internal/submit"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 )
 
 type uiFlags struct {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"ichor.maesh.dev/cmd/ichor/internal/foreground"
-	"ichor.maesh.dev/cmd/ichor/internal/submit"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

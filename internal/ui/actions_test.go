@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )

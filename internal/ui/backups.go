@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"

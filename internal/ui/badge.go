@@ -3,7 +3,7 @@ package ui
 import (
 	"cmp"
 
-	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

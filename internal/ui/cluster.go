@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/reason"
+	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

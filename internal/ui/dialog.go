@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/failure"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )

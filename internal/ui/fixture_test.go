@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/html"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"slices"
 
-	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

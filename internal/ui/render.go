@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/plural"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )

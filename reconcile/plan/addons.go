@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/initialmanifest"
+	"ichor.maesh.dev/internal/fleet/initialmanifest"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 )
 

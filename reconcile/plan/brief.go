@@ -11,9 +11,9 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/converge"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/forecast"
+	"ichor.maesh.dev/reconcile/internal/engine/converge"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/forecast"
 	"ichor.maesh.dev/talos"
 )
 

@@ -3,10 +3,10 @@ package plan
 import (
 	"reflect"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/trial"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

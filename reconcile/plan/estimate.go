@@ -8,9 +8,9 @@ import (
 
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/forecast"
-	"ichor.maesh.dev/reconcile/internal/trial"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/forecast"
+	"ichor.maesh.dev/reconcile/internal/engine/trial"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/status"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
+	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/schema"
 )
 

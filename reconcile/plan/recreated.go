@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/installation"
+	"ichor.maesh.dev/internal/machineconfig/installation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )

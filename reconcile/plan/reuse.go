@@ -3,7 +3,7 @@ package plan
 import (
 	"time"
 
-	"ichor.maesh.dev/internal/reuse"
+	"ichor.maesh.dev/internal/rule/reuse"
 	"ichor.maesh.dev/schema"
 )
 

@@ -3,9 +3,9 @@ package plan
 import (
 	"maps"
 
-	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

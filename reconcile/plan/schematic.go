@@ -8,7 +8,7 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/settingtext"
+	"ichor.maesh.dev/reconcile/internal/report/settingtext"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )

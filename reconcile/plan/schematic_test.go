@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 )
 
 func TestPlan_NamesExtensionsBesideEncryptedConfig(t *testing.T) {

@@ -3,12 +3,12 @@ package plan
 import (
 	"context"
 
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/nodeproxy"
-	"ichor.maesh.dev/internal/storage"
-	"ichor.maesh.dev/internal/storage/live"
+	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/gate"
 )
 

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/ops"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/ops"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

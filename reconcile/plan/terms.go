@@ -10,13 +10,13 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/contract"
-	"ichor.maesh.dev/internal/sleep"
+	"ichor.maesh.dev/internal/helper/sleep"
+	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/admit"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/admit"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/gate"
-	"ichor.maesh.dev/reconcile/internal/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

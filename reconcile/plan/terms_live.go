@@ -3,9 +3,9 @@ package plan
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/talos"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"

@@ -13,7 +13,7 @@ import (
 
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

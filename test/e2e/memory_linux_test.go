@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"ichor.maesh.dev/internal/initialmanifest"
+	"ichor.maesh.dev/internal/fleet/initialmanifest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/internal/yaml/yamllimit"
 	"ichor.maesh.dev/statefile"

@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	applyv1 "k8s.io/client-go/applyconfigurations/core/v1"
 
-	"ichor.maesh.dev/internal/initialmanifest"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/fleet/initialmanifest"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/helmtest"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/tier"

@@ -24,8 +24,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"

@@ -28,7 +28,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/scrub"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/recovery"

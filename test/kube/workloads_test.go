@@ -17,8 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/rule/workload"
 	"ichor.maesh.dev/internal/testing/talossim"
-	"ichor.maesh.dev/internal/workload"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/test/kube/harness"
 )

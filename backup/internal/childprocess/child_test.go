@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/boundedexec"
+	"ichor.maesh.dev/internal/limit/boundedexec"
 )
 
 // deed is what a child of these tests does.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"ichor.maesh.dev/internal/boundedexec"
+	"ichor.maesh.dev/internal/limit/boundedexec"
 )
 
 // FailedError: the work came to a bad end that its order is to blame for, and which. Any other error of [Run] says that nobody knows.

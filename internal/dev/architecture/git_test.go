@@ -17,9 +17,9 @@ import (
 
 // starters lists the product's functions that may start a program, and which one each starts.
 var starters = map[string]string{
-	"internal/gitexec.Command":         `"git"`,
-	"cmd/ichor/internal/importer.SOPS": `"sops"`,
-	"backup/internal/childprocess.Run": "self",
+	"internal/git/gitexec.Command":            `"git"`,
+	"cmd/ichor/internal/author/importer.SOPS": `"sops"`,
+	"backup/internal/childprocess.Run":        "self",
 }
 
 // A git command that is built elsewhere inherits GIT_DIR from a hook, and reads the wrong repository.

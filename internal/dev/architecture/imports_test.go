@@ -28,7 +28,7 @@ var allowed = map[string][]string{
 }
 
 // development lists the directories that must stay out of the ichor binary.
-var development = []string{"internal/testing", "internal/dev", "cmd/talossim", "test", "reconcile/internal/decidetest"}
+var development = []string{"internal/testing", "internal/dev", "cmd/talossim", "test", "reconcile/internal/engine/decidetest"}
 
 func TestImports(t *testing.T) {
 	out, err := exec.Command("go", "list", "-e", "-f", `{{.ImportPath}} {{join .Deps " "}}`, module+"...").Output()
@@ -96,12 +96,12 @@ func TestForbidden(t *testing.T) {
 		{"reconcile", "statefile", true},
 		{"schema", "talos", false},
 		{"statefile", "reconcile", false},
-		{"talos", "internal/scrub", true},
-		{"cmd/ichor/internal/submit", "reconcile/runop", true},
-		{"internal/scrub", "reconcile/runop", false},
+		{"talos", "internal/secret/scrub", true},
+		{"cmd/ichor/internal/operate/submit", "reconcile/runop", true},
+		{"internal/secret/scrub", "reconcile/runop", false},
 		{"internal/ui", "reconcile", true},
 		{"internal/ui", "web", false},
-		{"internal/scrub", "internal/testing/talossim", false},
+		{"internal/secret/scrub", "internal/testing/talossim", false},
 		{"cmd/ichor", "internal/testing/s3gateway", false},
 		{"internal/dev/demo", "internal/testing/s3gateway", true},
 		{"plugins", "schema", false},

@@ -18,7 +18,7 @@ func TestInternalPackagesAreShared(t *testing.T) {
 		paths := strings.Fields(line)
 		imports[paths[0]] = paths[1:]
 	}
-	require.Contains(t, imports, "internal/scrub")
+	require.Contains(t, imports, "internal/secret/scrub")
 	for path, users := range unshared(imports) {
 		t.Errorf("%s is used only by %v: move it into the internal directory of its user", path, users)
 	}
@@ -58,14 +58,14 @@ func unshared(imports map[string][]string) map[string][]string {
 }
 
 func TestUnshared(t *testing.T) {
-	require.Equal(t, map[string][]string{"internal/drain": {"reconcile"}, "internal/unused": nil}, unshared(map[string][]string{
-		"cmd/ichor":                {"internal/scrub", "reconcile"},
-		"reconcile":                {"internal/scrub", "internal/drain"},
-		"reconcile/internal/steps": {"internal/drain"},
-		"internal/testing/model":   {"internal/drain"},
-		"internal/scrub":           {"internal/text/printable"},
-		"internal/text/printable":  nil,
-		"internal/drain":           nil,
-		"internal/unused":          nil,
+	require.Equal(t, map[string][]string{"internal/rule/drain": {"reconcile"}, "internal/unused": nil}, unshared(map[string][]string{
+		"cmd/ichor":                       {"internal/secret/scrub", "reconcile"},
+		"reconcile":                       {"internal/secret/scrub", "internal/rule/drain"},
+		"reconcile/internal/engine/steps": {"internal/rule/drain"},
+		"internal/testing/model":          {"internal/rule/drain"},
+		"internal/secret/scrub":           {"internal/text/printable"},
+		"internal/text/printable":         nil,
+		"internal/rule/drain":             nil,
+		"internal/unused":                 nil,
 	}))
 }

@@ -14,7 +14,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/drill"
-	"ichor.maesh.dev/internal/survivor"
+	"ichor.maesh.dev/internal/snapshot/survivor"
 )
 
 // copyEnv makes this program copy, encrypt and drill a database file, and end: "FILE\nBUNDLE\nFOLDER".

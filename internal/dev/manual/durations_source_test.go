@@ -13,13 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const engineTiming = "reconcile/internal/core/timing.go:"
+const engineTiming = "reconcile/internal/engine/core/timing.go:"
 
 var timeUnits = map[string]time.Duration{"time.Second": time.Second, "time.Minute": time.Minute, "time.Hour": time.Hour}
 
 // durationReferences has the place of each expression from which another duration is derived.
 var durationReferences = map[string]string{
-	"health.QuietPeriod": "internal/health/health.go:QuietPeriod",
+	"health.QuietPeriod": "internal/rule/health/health.go:QuietPeriod",
 	"timing.Quiet":       engineTiming + "Quiet",
 	"InstallTimeout(t)":  engineTiming + "Install",
 }

@@ -32,7 +32,7 @@ func durationRows(t *testing.T) []durationRow {
 		{"The agent polls Git every", at("cmd/ichor/agent.go:--interval"), "--interval"},
 		{"The agent observes an idle cluster every", at(engineTiming + "Steady"), ""},
 		{"A standby agent takes over after", at("statefile/lease.go:LeaseTTL"), ""},
-		{"A stored status becomes `Unknown` after", at("reconcile/internal/status/age.go:DefaultMaxAge"), "--max-age"},
+		{"A stored status becomes `Unknown` after", at("reconcile/internal/report/status/age.go:DefaultMaxAge"), "--max-age"},
 
 		{"A machine is healthy once ready for", at(engineTiming + "Quiet"), ""},
 		{"A worker rolls back an unconfirmed config after", at(engineTiming + "TryTimeout"), ""},
@@ -43,24 +43,24 @@ func durationRows(t *testing.T) []durationRow {
 		{"A health gate must hold for", schema.HealthGate{}.Hold(), "rollout.gates[].for"},
 		{"A closed gate is reported after", schema.HealthGate{}.Limit(), "rollout.gates[].timeout"},
 		{"A wait for storage is reported after", schema.StorageSpec{}.Limit(), "rollout.storage.timeout"},
-		{"Workloads are watched after the last change for", at("reconcile/internal/trial/waits.go:SettlingTime()"), "rollout.workloads.settle"},
+		{"Workloads are watched after the last change for", at("reconcile/internal/engine/trial/waits.go:SettlingTime()"), "rollout.workloads.settle"},
 		{"Worse workloads fail the commit after", new(schema.WorkloadsSpec).Limit(), "rollout.workloads.timeout"},
 		{"An image pull may take", at(engineTiming + "PullTimeout()"), ""},
 		{"An install may take", at(engineTiming + "Install"), ""},
-		{"A wait without progress is `Stalled` after", at("internal/reason/waits.go:WaitLimit"), ""},
+		{"A wait without progress is `Stalled` after", at("internal/problem/reason/waits.go:WaitLimit"), ""},
 
 		{"An operation must start within", at("reconcile/runop/draft.go:DefaultLife"), "--expires"},
 		{"An operation pauses on an unmet precondition after", at(engineTiming + "Patience"), ""},
 		{"A shut-down machine counts as off after", at(engineTiming + "Silent"), ""},
-		{"The state keeps an expired operation for", at("reconcile/internal/ops/admit.go:keptFor"), ""},
+		{"The state keeps an expired operation for", at("reconcile/internal/engine/ops/admit.go:keptFor"), ""},
 
 		{"A failed backup is retried after", at("backup/schedule.go:retryAfter"), ""},
 		{"Pre-upgrade and pre-restore snapshots are kept for", at("backup/retention.go:undoLife"), ""},
 		{"A restore must recover etcd within", at("recovery/timing.go:Recover"), ""},
 		{"An agent continues an interrupted restore for", at("reconcile/restore.go:followed"), ""},
 
-		{"An outage is announced after", at("reconcile/internal/announce/incidents.go:grace"), ""},
-		{"The agent sends a heartbeat every", at("cmd/ichor/internal/reporter/heartbeat.go:heartbeatInterval"), ""},
+		{"An outage is announced after", at("reconcile/internal/report/announce/incidents.go:grace"), ""},
+		{"The agent sends a heartbeat every", at("cmd/ichor/internal/agent/reporter/heartbeat.go:heartbeatInterval"), ""},
 		{"A kubeconfig is valid for", at("cmd/ichor/kubeconfig.go:--ttl"), "--ttl"},
 		{"A web session lasts", at("web/internal/login/login.go:sessionLife"), ""},
 	}

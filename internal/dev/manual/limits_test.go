@@ -20,22 +20,22 @@ import (
 var limitConstants = map[string][]string{
 	"The agent's token, URL and web secret files; an `.ichorignore`; a prompt's answer; a UI form": {
 		"web/secretfile.go:largestSecrets", "schema/limits.go:maxIgnoreSize", "cmd/ichor/state.go:maxPromptAnswer",
-		"cmd/ichor/internal/operator/access.go:maxBody"},
+		"cmd/ichor/internal/operate/operator/access.go:maxBody"},
 	"A schematic": {"internal/machineconfig/schematic/schematic.go:MaxSize"},
 	"An age identity, Git credential, SSH key or signature; Ichor's config; an OIDC reply": {
-		"internal/sealed/identities.go:maxIdentity", "gitsource/credentials.go:maxCredential", "cmd/ichor/op.go:maxOperation",
-		"cmd/ichor/internal/userconfig/userconfig.go:maxSize", "web/internal/login/provider.go:maxReply"},
-	"A schematic from the Image Factory": {"cmd/ichor/internal/factory/factory.go:maxReply"},
+		"internal/secret/sealed/identities.go:maxIdentity", "gitsource/credentials.go:maxCredential", "cmd/ichor/op.go:maxOperation",
+		"cmd/ichor/internal/checkout/userconfig/userconfig.go:maxSize", "web/internal/login/provider.go:maxReply"},
+	"A schematic from the Image Factory": {"cmd/ichor/internal/author/factory/factory.go:maxReply"},
 	"A file to seal; a keyring or list of signers; the factory's extension list; an S3 listing": {
-		"cmd/ichor/internal/rekey/rekey.go:MaxFileSize", "internal/signedcommit/keyring.go:maxKeyring", "operation/signers.go:maxSignersSize",
-		"cmd/ichor/internal/factory/extensions.go:maxList", "statefile/internal/s3http/answers.go:maxAnswer"},
+		"cmd/ichor/internal/author/rekey/rekey.go:MaxFileSize", "internal/git/signedcommit/keyring.go:maxKeyring", "operation/signers.go:maxSignersSize",
+		"cmd/ichor/internal/author/factory/extensions.go:maxList", "statefile/internal/s3http/answers.go:maxAnswer"},
 	"A decrypted input of `ichor import`; a Talos API message": {"internal/yaml/yamllimit/yamllimit.go:MaxSize", "talos/internal/connection/dial.go:maxReply"},
 	"A CA, TLS key, list of recipients, encrypted import, CI event or state object": {
-		"internal/file/boundedfile/boundedfile.go:MaxSize", "cmd/ichor/import.go:maxImportFile", "cmd/ichor/internal/change/ci.go:limit",
+		"internal/file/boundedfile/boundedfile.go:MaxSize", "cmd/ichor/import.go:maxImportFile", "cmd/ichor/internal/checkout/change/ci.go:limit",
 		"statefile/store.go:MaxObject"},
 	"A webhook's request":                                   {"web/hook.go:largestHook"},
-	"A forge's reply; the agent's status":                   {"cmd/ichor/internal/forge/client.go:maxResponse", "cmd/ichor/internal/foreground/look.go:maxAnswer"},
-	"A Kubernetes API reply; the output of `git` or `sops`": {"kube/transport.go:maxReply", "internal/boundedexec/boundedexec.go:MaxOutput"},
+	"A forge's reply; the agent's status":                   {"cmd/ichor/internal/agent/forge/client.go:maxResponse", "cmd/ichor/internal/operate/foreground/look.go:maxAnswer"},
+	"A Kubernetes API reply; the output of `git` or `sops`": {"kube/transport.go:maxReply", "internal/limit/boundedexec/boundedexec.go:MaxOutput"},
 }
 
 func TestLimits_MatchTheCode(t *testing.T) {

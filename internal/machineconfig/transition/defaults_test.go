@@ -6,8 +6,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/transition"
-	"ichor.maesh.dev/internal/meaning"
 )
 
 func TestOfUpgrade_NamesNTS(t *testing.T) {

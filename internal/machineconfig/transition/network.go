@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/meaning"
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 )
 
 const (

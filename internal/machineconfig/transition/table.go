@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
+	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
-	"ichor.maesh.dev/internal/meaning"
 )
 
 // EncryptionKeys is the name of the transition that locks Talos out of a volume.

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 )
 
 // Dir returns a directory with recipients.txt, a.age and b.age, and the identity file for them.

@@ -6,7 +6,7 @@ import (
 	"filippo.io/age"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

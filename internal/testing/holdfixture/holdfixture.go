@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/rule/workload"
 )
 
 // FlagStopsManager makes a controller manager exit once it leads. It also works in [Cluster.HurtingImages].

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/rule/workload"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/rule/workload"
 	"ichor.maesh.dev/kube"
 )
 

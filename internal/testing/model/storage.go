@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"ichor.maesh.dev/internal/storage"
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/kube"
 )
 

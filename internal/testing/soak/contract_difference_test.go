@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

@@ -8,7 +8,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 
 	"ichor.maesh.dev/reconcile/plan"
 

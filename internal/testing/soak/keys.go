@@ -8,7 +8,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"

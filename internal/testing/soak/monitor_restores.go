@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/backup"
-	"ichor.maesh.dev/internal/clustercopy"
+	"ichor.maesh.dev/internal/snapshot/clustercopy"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"

@@ -15,9 +15,9 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keeper"
-	"ichor.maesh.dev/internal/notice"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/problem/notice"
+	"ichor.maesh.dev/internal/secret/scrub"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/operation"

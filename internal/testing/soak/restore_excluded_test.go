@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/exclusion"
+	"ichor.maesh.dev/internal/rule/exclusion"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )

@@ -11,11 +11,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/talos"
 
-	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/rule/workload"
 )
 
 // adaptSession completes a released Session. A call that it lacks fails with errors.ErrUnsupported,

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"ichor.maesh.dev/internal/initialmanifest"
+	"ichor.maesh.dev/internal/fleet/initialmanifest"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 )
 
 // sendCreateManifests tries every object, so that one mistake does not keep the CNI from starting.

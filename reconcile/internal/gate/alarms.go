@@ -3,7 +3,7 @@ package gate
 import (
 	"fmt"
 
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 )
 
 // refuseDisarm requires the signer's consent to clear any alarm other than NOSPACE.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/talos"
 )
 

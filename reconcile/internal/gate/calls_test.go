@@ -8,16 +8,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/reconcile/internal/converge"
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/ops"
-	"ichor.maesh.dev/reconcile/internal/upgrade"
+	"ichor.maesh.dev/reconcile/internal/engine/converge"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/ops"
+	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 func TestCallSpecs_DeclareEveryKind(t *testing.T) {
-	source, err := os.ReadFile("../core/action.go")
+	source, err := os.ReadFile("../engine/core/action.go")
 	require.NoError(t, err)
 	kinds := regexp.MustCompile(`ActionKind = "(.*)"`).FindAllSubmatch(source, -1)
 	require.Len(t, CallSpecs, len(kinds))

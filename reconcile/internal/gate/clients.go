@@ -6,12 +6,12 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/health"
+	"ichor.maesh.dev/internal/rule/health"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/talos"
 
-	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/rule/workload"
 )
 
 // The released interfaces Session, Nodes and Kubernetes cannot gain methods. The agent uses the

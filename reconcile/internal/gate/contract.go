@@ -3,8 +3,8 @@ package gate
 import (
 	"fmt"
 
-	"ichor.maesh.dev/internal/contract"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/rule/contract"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/talos"
 )
 

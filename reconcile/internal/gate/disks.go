@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"ichor.maesh.dev/reconcile/internal/core"
-	"ichor.maesh.dev/reconcile/internal/reclaim"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/reclaim"
 )
 
 // resolveDevices finds the pinned disks on the connection that will send the wipe, because device

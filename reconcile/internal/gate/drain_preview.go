@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 )
 
 // sendPreviewDrain finds the Node itself, so that the passes between two dry runs need not read the Nodes.

@@ -12,17 +12,17 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/initialmanifest"
-	"ichor.maesh.dev/internal/intent"
-	"ichor.maesh.dev/internal/scrub"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/fleet/initialmanifest"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/rule/intent"
+	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 
-	"ichor.maesh.dev/internal/contract"
+	"ichor.maesh.dev/internal/rule/contract"
 )
 
 // Gate makes a cluster's mutating calls. It checks the machine's identity and boot

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"sync"
 
-	"ichor.maesh.dev/reconcile/internal/converge"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/converge"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/manifests"
 	"ichor.maesh.dev/talos"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"ichor.maesh.dev/internal/reason"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"

@@ -3,9 +3,9 @@ package gate
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/drain"
-	"ichor.maesh.dev/reconcile/internal/admit"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/rule/drain"
+	"ichor.maesh.dev/reconcile/internal/engine/admit"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 )
 
 // sendProbeCAs polls, because a server needs a moment to load its new certificates.

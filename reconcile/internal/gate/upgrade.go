@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/intent"
-	"ichor.maesh.dev/reconcile/internal/core"
+	"ichor.maesh.dev/internal/rule/intent"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )

@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"ichor.maesh.dev/internal/storage"
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"

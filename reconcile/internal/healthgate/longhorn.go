@@ -11,7 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"ichor.maesh.dev/internal/storage"
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 )

@@ -3,8 +3,8 @@ package healthgate
 import (
 	"slices"
 
-	"ichor.maesh.dev/internal/fact"
-	"ichor.maesh.dev/internal/storage"
+	"ichor.maesh.dev/internal/rule/fact"
+	"ichor.maesh.dev/internal/rule/storage"
 )
 
 // LonghornRejoin returns the result of the Longhorn gate for a node that is repaired by a wipe. A

@@ -19,9 +19,9 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/storage"
-	"ichor.maesh.dev/internal/storage/live"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"

@@ -11,8 +11,8 @@ import (
 	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
 	"k8s.io/client-go/rest"
 
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/bundles"
+	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"slices"
 
-	"ichor.maesh.dev/internal/reuse"
+	"ichor.maesh.dev/internal/rule/reuse"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"

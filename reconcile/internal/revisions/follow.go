@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/relocation"
-	"ichor.maesh.dev/internal/xslices"
+	"ichor.maesh.dev/internal/fleet/relocation"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

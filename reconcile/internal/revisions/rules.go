@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/reconcile/internal/forecast"
+	"ichor.maesh.dev/reconcile/internal/engine/forecast"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

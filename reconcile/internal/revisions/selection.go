@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/diag"
+	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )

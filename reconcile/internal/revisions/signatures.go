@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/diag"
-	"ichor.maesh.dev/internal/remedy"
-	"ichor.maesh.dev/internal/signedcommit"
+	"ichor.maesh.dev/internal/git/signedcommit"
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/operation"
 )
 

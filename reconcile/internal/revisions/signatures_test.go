@@ -21,7 +21,7 @@ import (
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/gittest"
 	"ichor.maesh.dev/internal/testing/tier"
-	"ichor.maesh.dev/reconcile/internal/decidetest"
+	"ichor.maesh.dev/reconcile/internal/engine/decidetest"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/validate"
 )

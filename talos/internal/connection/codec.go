@@ -9,7 +9,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 
-	"ichor.maesh.dev/internal/wirecount"
+	"ichor.maesh.dev/internal/limit/wirecount"
 )
 
 // maxReplyValues bounds what one message may hold: the longest that Talos sends, the list of its services with their events, has some

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
-	"ichor.maesh.dev/internal/nodeproxy"
+	"ichor.maesh.dev/internal/network/nodeproxy"
 )
 
 // maxReply bounds one message from a node: a config is at most a few MiB, Talos itself sends up to 32.

@@ -15,7 +15,7 @@ import (
 	"github.com/google/cel-go/interpreter"
 	"k8s.io/utils/lru"
 
-	"ichor.maesh.dev/internal/celbound"
+	"ichor.maesh.dev/internal/limit/celbound"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"ichor.maesh.dev/internal/oidcconfig"
+	"ichor.maesh.dev/internal/network/oidcconfig"
 	"ichor.maesh.dev/internal/text/printable"
 )
 

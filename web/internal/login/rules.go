@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ichor.maesh.dev/internal/oidcconfig"
+	"ichor.maesh.dev/internal/network/oidcconfig"
 )
 
 // claims are what a provider says about a user.

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 
-	"ichor.maesh.dev/internal/workload"
+	"ichor.maesh.dev/internal/rule/workload"
 	"ichor.maesh.dev/kube"
 )
 

@@ -8,9 +8,9 @@ import (
 	"reflect"
 	"slices"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/xslices"
 	"ichor.maesh.dev/schema"
 )
 

@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"slices"
 
-	"ichor.maesh.dev/internal/sealed"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 )
 

@@ -1,0 +1,30 @@
+package disaster
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/recovery"
+	"ichor.maesh.dev/talos"
+)
+
+func TestWipes_CountsLostMachinesAsGone(t *testing.T) {
+	configured := func(data talos.Fact, dedicated string) recovery.Seen {
+		return recovery.Seen{Observation: talos.Observation{
+			Mode: talos.ModeConfigured, Etcd: talos.EtcdObservation{Data: data}, Installation: talos.Installation{Dedicated: dedicated},
+		}}
+	}
+	r := &Recovery{Options: Options{Without: []string{"off"}}}
+	extents := map[string]storage.Extent{}
+	for _, wipe := range r.wipes(map[string]recovery.Seen{
+		"survivor": configured(talos.Yes, ""), "partition": configured(talos.Yes, "ETCD"), "unnamed": configured(talos.Yes, ""),
+		"empty": configured(talos.No, ""), "new": {Observation: talos.Observation{Mode: talos.ModeMaintenance}},
+	}, []string{"survivor", "partition", "empty"}) {
+		extents[wipe.Hostname] = wipe.Extent
+	}
+	require.Equal(t, map[string]storage.Extent{
+		"survivor": storage.Ephemeral, "partition": storage.EtcdOnly, "empty": storage.Gone, "new": storage.Gone, "off": storage.Gone,
+	}, extents)
+}

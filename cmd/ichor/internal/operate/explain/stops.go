@@ -1,0 +1,129 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// FailedCommit returns the stop of a cluster whose newest commit has failed.
+func FailedCommit(c reconcile.ClusterStatus) Stop {
+	stop := Stop{Cluster: c, Headline: fmt.Sprintf("commit %.12s failed on cluster %s: %s", c.Sync.Attempted.Hash, c.Name, c.Sync.Reason)}
+	if held := c.Sync.Held; held != nil && held.Hash != c.Sync.Attempted.Hash && c.Sync.Reason == "WorkloadsRegressed" {
+		stop.Headline = fmt.Sprintf("commit %.12s is held on cluster %s, so commit %.12s failed too: %s", held.Hash, c.Name, c.Sync.Attempted.Hash, c.Sync.Reason)
+	}
+	stop.Problem = reconcile.Problem{Cause: c.Sync.Message}
+	if p := xslices.Find(c.Problems, func(p reconcile.Problem) bool { return p.Reason == c.Sync.Reason }); p != nil {
+		stop.Problem = *p
+	}
+	if failedSinceAdoption(c) && len(stop.Problem.Remedies) > 1 {
+		stop.Problem.Remedies = xslices.Filter(stop.Problem.Remedies, func(r remedy.Remedy) bool {
+			return len(r.Steps) == 0 || !strings.HasPrefix(r.Steps[0].Text, remedy.Revert.Steps[0].Text)
+		})
+	}
+	stop.Problem.Remedies = remedy.Merge(stop.Problem.Remedies, reachRemedies(c, stop.Problem.Machines))
+	return stop
+}
+
+// reachRemedies returns the likeliest remedy for each of the machines that is unreachable, such as
+// a step at its console. An ending shows only the titles of other problems, and no commit reaches such a machine.
+func reachRemedies(c reconcile.ClusterStatus, machines []string) (remedies []remedy.Remedy) {
+	for _, p := range c.Problems {
+		if p.Reason == "Unreachable" && len(p.Remedies) > 0 && slices.Contains(machines, p.Subject.Name) {
+			remedies = append(remedies, p.Remedies[0])
+		}
+	}
+	return remedies
+}
+
+// failedSinceAdoption reports whether an adopted cluster has no successful commit to return to.
+// Its newest commit may add only the adoption, so reverting that would change no setting.
+func failedSinceAdoption(c reconcile.ClusterStatus) bool {
+	adoption := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool {
+		return schema.OperationKind(op.Kind).IsAdoption()
+	})
+	return adoption != nil && c.Sync.LastSuccessful == nil && c.Suspect == ""
+}
+
+// PendingCommit returns the stop of a cluster whose newest commit waits.
+func PendingCommit(c reconcile.ClusterStatus) Stop {
+	stop := Stop{Cluster: c, Headline: fmt.Sprintf("%s waits (%s)", c.Name, c.Sync.WaitingFor)}
+	stop.Problem = reconcile.Problem{Cause: c.Sync.Message}
+	if c.WaitsOn != nil {
+		stop.Problem = *c.WaitsOn
+	}
+	stop.Problem.Remedies = thenApply(c, stop.Problem.Remedies)
+	return stop
+}
+
+// Blocked returns the stop of a run that could not reconcile a cluster.
+func Blocked(report reconcile.ClusterReport) Stop {
+	c := reconcile.ClusterStatus{Name: report.Name, Runner: remedy.NoAgent}
+	remedies := c.Renderer("").Complete(reason.Status.Of(report.Ready.Reason).Remedies)
+	return Stop{
+		Headline: report.Name + ": " + report.Ready.Reason,
+		Problem:  reconcile.Problem{Cause: report.Ready.Diagnose().Cause(), Remedies: thenApply(c, remedies)},
+	}
+}
+
+// Unfinished returns the stop of a run that could not undo all that it did to the machines.
+func Unfinished(c reconcile.ClusterStatus, left []string) Stop {
+	return OfProblem(c, reconcile.Problem{Title: "an uncordon is pending", Cause: strings.Join(left, "; "), Remedies: thenApply(c, nil)})
+}
+
+// Locked returns the stop of a run that found another process holding the cluster lock.
+func Locked(c reconcile.ClusterStatus) Stop {
+	return OfProblem(c, reconcile.Problem{Title: "the cluster is locked", Cause: c.Message, Remedies: thenApply(c, reason.Status.Of(c.Reason).Remedies)})
+}
+
+// OfProblem returns the stop for one of a cluster's problems.
+func OfProblem(c reconcile.ClusterStatus, p reconcile.Problem) Stop {
+	return Stop{Cluster: c, Headline: c.Name + ": " + p.Title, Problem: p}
+}
+
+// Operation returns the stop of an operation that has not succeeded.
+func Operation(c reconcile.ClusterStatus, op reconcile.OperationStatus) Stop {
+	for _, p := range c.Problems {
+		if p.Kind == "operation" && p.Subject.Name == op.Name {
+			return OfProblem(c, p)
+		}
+	}
+	message := op.Diagnose()
+	p := reconcile.Problem{Title: fmt.Sprintf("operation %s is %s", op.Name, strings.ToLower(op.Phase)), Cause: message.Cause()}
+	switch statefile.OperationPhase(op.Phase) {
+	case statefile.OperationRefused:
+		p.Remedies = c.Renderer("").Complete(reason.Refusal.Of(op.FailureReason).Remedies)
+	case statefile.OperationPaused: // A status that has expired lists no problem for it.
+		p.Remedies = c.Renderer("").Complete(op.PauseRemedies())
+	case statefile.OperationCancelled:
+		p.Title = op.Name + " was cancelled"
+	case statefile.OperationPending, statefile.OperationRunning:
+		p.Title = op.Name + " waits"
+		p.Remedies = thenApply(c, c.Renderer("").Complete(message.Remedies()))
+	}
+	return OfProblem(c, p)
+}
+
+// thenApply continues the work after each remedy that does not, because without an agent nothing else would.
+func thenApply(c reconcile.ClusterStatus, remedies []remedy.Remedy) []remedy.Remedy {
+	if c.Runner != remedy.NoAgent {
+		return remedies
+	}
+	apply := remedy.Apply.Bind(remedy.Cluster, c.Name)
+	if len(remedies) == 0 {
+		return []remedy.Remedy{apply.When("to continue from here")}
+	}
+	return xslices.Map(remedies, func(r remedy.Remedy) remedy.Remedy {
+		if r.Steps[len(r.Steps)-1].Kind == remedy.KindAction {
+			return r.Then(apply)
+		}
+		return r
+	})
+}

@@ -1,0 +1,220 @@
+package foreground
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// result is how a run of the reconciler ended.
+type result struct {
+	target  applyTarget
+	agreed  agreement
+	report  reconcile.Report
+	err     error
+	started time.Time
+	// installed is set if a machine received its first config.
+	installed bool
+	// logPath is the file with the run's log, or "" if it could not be written.
+	logPath string
+}
+
+// outcome prints the final status of a run, and returns the error with which the command ends.
+func (r *Runner) outcome(ctx context.Context, run result) error {
+	report, agreed, started, err := run.report, run.agreed, run.started, run.err
+	if err != nil && ctx.Err() == nil {
+		return failure.New(err, "run 'ichor apply' again")
+	}
+	if len(report.Clusters) == 0 && err == nil {
+		return failure.Refuse(errors.New(report.Git), "see docs/security.md#signed-commits for how to sign commits")
+	}
+	if stopped := r.unlisted(report, agreed); stopped != nil && err == nil {
+		return stopped
+	}
+	if err != nil {
+		return r.interrupted(ctx, report)
+	}
+	if r.operations != nil && !report.Clusters[0].Blocked {
+		if err := r.operationOutcome(run); err != nil || agreed.only != nil {
+			return err
+		}
+	}
+	var failed, waiting []explain.Stop
+	next := "status"
+	for _, cluster := range report.Clusters {
+		if cluster.Blocked {
+			failed = append(failed, explain.Blocked(cluster))
+		}
+		if cluster.Blocked || cluster.State == nil {
+			continue
+		}
+		c := cluster.Status(r.Clock.Now())
+		stop := applyFailure(c, started)
+		wait := applyWait(c, cluster.State)
+		if stop != nil {
+			stop.Logs = cluster.Logs
+			failed = append(failed, *stop)
+		} else if wait != nil {
+			waiting = append(waiting, *wait)
+		}
+		if r.Verbose || stop == nil && wait == nil {
+			r.printStatus(c)
+		}
+		if b := cluster.State.Bootstrap; b != nil && !b.Done.Before(started) {
+			next = fmt.Sprintf("kubeconfig %s --out ~/%[1]s.kubeconfig", c.Name)
+		}
+	}
+	if len(failed) > 0 {
+		return failure.Refuse(&explain.Ending{Stops: append(waiting, failed...), LogPath: run.logPath}, "")
+	}
+	if len(waiting) > 0 {
+		return &WaitError{Err: &explain.Ending{Stops: waiting}}
+	}
+	if run.installed {
+		fmt.Fprintln(r.Err, "If you installed from an ISO, detach it: Talos halts if the firmware boots it again.")
+	}
+	fmt.Fprintf(r.Err, "Done in %s. Next: %s\n", r.Clock.Since(started).Truncate(time.Second), printable.Text(r.Host.NextCommand(next)))
+	return nil
+}
+
+func (r *Runner) printStatus(c reconcile.ClusterStatus) {
+	c.Seal = "checked"
+	c.Freshness = nil
+	fmt.Fprintln(r.Out)
+	r.Host.PrintStatus(c)
+}
+
+// interrupted ends a run after Ctrl-C or its timeout.
+func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error {
+	var known []reconcile.OperationStatus
+	settling := 0
+	for _, cluster := range report.Clusters {
+		if cluster.Blocked || cluster.State == nil {
+			continue
+		}
+		c := cluster.Status(r.Clock.Now())
+		r.printStatus(c)
+		r.warnUnfinished(cluster.State)
+		known = append(known, c.Operations...)
+		if !c.SettlesAt().IsZero() {
+			settling++
+		}
+	}
+	cause := r.whyStopped(ctx)
+	if open := openOperations(known, r.operations); len(open) > 0 {
+		return interruptedOperations(cause, open)
+	}
+	if settling > 0 && settling == len(report.Clusters) {
+		return &WaitError{Err: fmt.Errorf("%s after the last machine; only the workload check is left", cause), Hint: "'ichor apply' or an agent finishes it"}
+	}
+	return &WaitError{Err: fmt.Errorf("%s before the work had an outcome", cause), Hint: "'ichor apply' or an agent continues from here"}
+}
+
+// unlistedError ends a run that needs more than its plan listed.
+type unlistedError struct{ needed []string }
+
+func (e *unlistedError) Error() string {
+	return "the confirmed plan did not list " + plural.List(e.needed, 5)
+}
+
+// unlisted returns what the contracts of a run refused, or nil.
+func (r *Runner) unlisted(report reconcile.Report, agreed agreement) *unlistedError {
+	var needed []string
+	for _, cluster := range report.Clusters {
+		refused := agreed.contracts[cluster.Name].Refused()
+		for _, d := range refused {
+			needed = append(needed, fmt.Sprintf("the %s in %s", d, cluster.Name))
+		}
+		if len(refused) > 0 {
+			r.warnUnfinished(cluster.State)
+		}
+	}
+	if needed == nil {
+		return nil
+	}
+	return &unlistedError{needed}
+}
+
+// applyFailure returns the failure of the commit, of a backup, or of an operation, or nil.
+func applyFailure(c reconcile.ClusterStatus, started time.Time) *explain.Stop {
+	if c.Sync.Result == statefile.ResultFailure {
+		return new(explain.FailedCommit(c))
+	}
+	for _, p := range c.Problems {
+		if p.Kind == "backup" || p.Kind == "operation" {
+			return new(explain.OfProblem(c, p))
+		}
+	}
+	for _, op := range c.Operations {
+		if ended, _ := time.Parse(time.RFC3339, op.FinishedAt); op.Phase == string(statefile.OperationRefused) && !ended.Before(started) {
+			return new(explain.Operation(c, op))
+		}
+	}
+	return nil
+}
+
+// applyWait returns the wait of the commit, of an operation, for the lock or for an uncordon, or nil.
+func applyWait(c reconcile.ClusterStatus, s *statefile.State) *explain.Stop {
+	if c.Sync.Result == statefile.ResultPending {
+		return new(explain.PendingCommit(c))
+	}
+	for _, op := range c.Operations {
+		if op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning) {
+			return new(explain.Operation(c, op))
+		}
+	}
+	if c.Reason == "Locked" {
+		return new(explain.Locked(c))
+	}
+	if len(s.Cordons) > 0 {
+		return new(explain.Unfinished(c, reconcile.Unfinished(s)))
+	}
+	return nil
+}
+
+// warnUnfinished names what an interrupted run leaves on the machines.
+func (r *Runner) warnUnfinished(s *statefile.State) {
+	for _, line := range reconcile.Unfinished(s) {
+		fmt.Fprintf(r.Err, "warning: %s\n", printable.Text(line))
+	}
+}
+
+// operationOutcome ends a foreground run as following its operation would.
+func (r *Runner) operationOutcome(run result) error {
+	cluster := run.report.Clusters[0]
+	c := cluster.Status(r.Clock.Now())
+	for n, signed := range r.operations {
+		op := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == signed.digest })
+		if op == nil {
+			return &WaitError{Err: fmt.Errorf("%s has not started: %s", signed.name, c.Message), Hint: "resolve that, and run 'ichor apply'"}
+		}
+		if err := endOfOperation(c, *op, cluster.Logs, run.logPath); err != nil || n == 0 && op.Kind != string(schema.OperationResume) {
+			return err
+		}
+	}
+	return nil
+}
+
+// endOfOperation returns nil if an operation has succeeded.
+func endOfOperation(c reconcile.ClusterStatus, op reconcile.OperationStatus, logs []reconcile.ComponentLog, logPath string) error {
+	stop := explain.Operation(c, op)
+	stop.Logs = logs
+	ending := &explain.Ending{Stops: []explain.Stop{stop}, LogPath: logPath}
+	switch statefile.OperationPhase(op.Phase) {
+	case statefile.OperationCompleted, statefile.OperationShutDown:
+		return nil
+	case statefile.OperationPending, statefile.OperationRunning:
+		return &WaitError{Err: ending}
+	}
+	return failure.Refuse(ending, "")
+}

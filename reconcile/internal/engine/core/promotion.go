@@ -1,0 +1,36 @@
+package core
+
+import (
+	"time"
+
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// Promotion is what a decision knows about spec.rollout.after, in both directions.
+type Promotion struct {
+	// Followed is set if another cluster waits for this one's versions.
+	Followed bool
+	// SincePass is the longest time, on any clock, since this process last stored an observation.
+	SincePass time.Duration
+	// Upstream is the cluster that this one waits for. It is nil without one, and in forecasts.
+	Upstream *Upstream
+	// TalosWait and KubernetesWait are why the decision holds back that stage of the upgrade, or "".
+	// KubernetesFirst is set if Talos waits for the Kubernetes version.
+	TalosWait, KubernetesWait diag.Message
+	KubernetesFirst           bool
+}
+
+// Upstream is what is known about the cluster that another one waits for.
+type Upstream struct {
+	// Soaks is the record in its state. Problem is why the state cannot be read, or why its newest
+	// commit has failed.
+	Soaks   *statefile.Soaks
+	Problem string
+	// Object is its document in the follower's commit, or nil. Its own agent may not have that yet.
+	Object *schema.TalosCluster
+}
+
+// Promotion returns the facts about spec.rollout.after, for the caller to read or set.
+func (in *Input) Promotion() *Promotion { return &in.promotion }

@@ -1,0 +1,197 @@
+package trial
+
+import (
+	"cmp"
+	"slices"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// A machine always gets all that Git declares for it, so a newer commit carries a held change along.
+// This file remembers which machines have yet to get what a commit declared.
+
+// The parts that have no component. The manifests belong to the machine "".
+var (
+	ConfigPart    = statefile.Part{Kind: statefile.PartConfig}
+	TalosPart     = statefile.Part{Kind: statefile.PartTalos}
+	nodePart      = statefile.Part{Kind: statefile.PartNode}
+	manifestsPart = statefile.Part{Kind: statefile.PartManifests}
+)
+
+// kubernetesParts returns the components, in the order of an upgrade.
+func kubernetesParts() (parts []statefile.Part) {
+	for _, c := range core.KubernetesComponents {
+		parts = append(parts, statefile.Part{Kind: statefile.PartKubernetes, Component: string(c)})
+	}
+	return parts
+}
+
+// machineParts are the parts that Git declares for each machine.
+var machineParts = append([]statefile.Part{ConfigPart, nodePart, TalosPart}, kubernetesParts()...)
+
+// nameOf returns a key of SentCommit.Awaiting.
+func nameOf(p statefile.Part) string { return cmp.Or(p.Component, string(p.Kind)) }
+
+func isVersion(p statefile.Part) bool {
+	return p.Kind == statefile.PartTalos || p.Kind == statefile.PartKubernetes
+}
+
+// recordCommit notes what the machines lack when Ichor begins to send the applied commit.
+func recordCommit(d *steps.Decision, t *statefile.Trial) {
+	if t.Commit != d.In.Cluster.Commit {
+		for n, f := range t.Findings {
+			t.Findings[n].Commit = commitHeldBy(t, f)
+			t.Findings[n].Worsened = false
+		}
+	}
+	t.Commit = d.In.Cluster.Commit
+	if sentCommit(t, t.Commit) == nil {
+		t.Sent = append(t.Sent, surveyCommit(d))
+	}
+}
+
+// commitHeldBy returns the commit that a finding holds now.
+func commitHeldBy(t *statefile.Trial, f statefile.Finding) string {
+	if f.Worsened {
+		return t.Commit
+	}
+	return f.Commit
+}
+
+func sentCommit(t *statefile.Trial, commit string) *statefile.SentCommit {
+	return xslices.Find(t.Sent, func(c statefile.SentCommit) bool { return c.Commit == commit })
+}
+
+// surveyCommit records what the machines lack.
+func surveyCommit(d *steps.Decision) statefile.SentCommit {
+	awaiting := map[string][]string{}
+	var unseen []string
+	changesManifests := d.Next.Manifests.Pending()
+	for _, m := range d.In.Cluster.Machines {
+		name := m.Metadata.Name
+		view := d.In.Seen[name].Config
+		if view.Wanted == "" || view.Active == "" {
+			unseen = append(unseen, name)
+			continue
+		}
+		for _, part := range machineParts {
+			// An operation can install a newer release that no commit has requested.
+			behind := part == TalosPart && older(d.In.Seen[name].TalosVersion, view.Installer.Version)
+			if behind || lacks(d, m, part) {
+				awaiting[nameOf(part)] = append(awaiting[nameOf(part)], name)
+			}
+			changesManifests = changesManifests || isVersion(part) && lacks(d, m, part)
+		}
+		changesManifests = changesManifests || view.Synced != ""
+	}
+	for part := range awaiting { // A machine that cannot be seen may lack whatever another one does.
+		awaiting[part] = append(awaiting[part], unseen...)
+	}
+	if changesManifests {
+		awaiting[nameOf(manifestsPart)] = []string{""}
+	}
+	sent := statefile.SentCommit{Commit: d.In.Cluster.Commit}
+	if len(awaiting) > 0 {
+		sent.Awaiting = awaiting
+	}
+	return sent
+}
+
+// crossOff takes the machines off the lists that are seen to run what they were sent.
+func crossOff(d *steps.Decision, t *statefile.Trial) {
+	for _, sent := range t.Sent {
+		for _, part := range machineParts {
+			if names, listed := sent.Awaiting[nameOf(part)]; listed {
+				sent.Awaiting[nameOf(part)] = xslices.Filter(names, func(name string) bool {
+					p := sentPart(t, name, part)
+					wasSent := p != nil && (p.Commit == sent.Commit || p.Commit == t.Commit)
+					return !wasSent || !runs(d, name, *p)
+				})
+			}
+		}
+	}
+}
+
+func runs(d *steps.Decision, name string, p statefile.Part) bool {
+	if !d.Eligible(name) || steps.BeingChanged(d.Next, name) {
+		return false
+	}
+	return p.To == d.In.Seen[name].Config.ActiveSettings || !lacks(d, d.In.Cluster.Machine(name), p)
+}
+
+// forgetCommits drops the commits that no present or future hold can name.
+func forgetCommits(t *statefile.Trial) {
+	t.Sent = xslices.Filter(t.Sent, func(sent statefile.SentCommit) bool {
+		if sent.Commit == t.Commit || t.Unread != nil && sent.Commit == t.Unread.Commit {
+			return true
+		}
+		return slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool { return f.Commit == sent.Commit })
+	})
+}
+
+// HasReached reports whether the change has reached a machine, which then has its baseline. t may be nil.
+func HasReached(t *statefile.Trial, name string) bool { return t != nil && t.Machines[name] != nil }
+
+// sentPart returns the record of a part that a machine was sent, or nil.
+func sentPart(t *statefile.Trial, name string, part statefile.Part) *statefile.Part {
+	m := t.Machines[name]
+	if m == nil {
+		return nil
+	}
+	return xslices.Find(m.Parts, func(p statefile.Part) bool { return nameOf(p) == nameOf(part) })
+}
+
+// awaits reports whether a machine has yet to get a part of a commit. Without a list, every machine has.
+func awaits(t *statefile.Trial, commit, name string, part statefile.Part) bool {
+	sent := sentCommit(t, commit)
+	if sent == nil || slices.Contains(sent.Awaiting[nameOf(part)], name) {
+		return true
+	}
+	// An image boots with the config in Git.
+	return part.Kind == statefile.PartTalos && awaits(t, commit, name, ConfigPart)
+}
+
+// anyAwaits reports whether a machine has yet to be sent a part of a commit. Without a list, that is assumed.
+func anyAwaits(t *statefile.Trial, commit string) bool {
+	sent := sentCommit(t, commit)
+	if sent == nil || len(sent.Awaiting[nameOf(manifestsPart)]) > 0 && t.Sync == statefile.SyncNone {
+		return true
+	}
+	for _, part := range machineParts {
+		for _, name := range sent.Awaiting[nameOf(part)] {
+			p := sentPart(t, name, part)
+			if p == nil || p.Commit != commit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Reverts reports whether Git declares the config that a machine had before the changes that are on trial.
+func Reverts(d *steps.Decision, name string) bool {
+	return HadSettings(d.Next.Trial, name, d.In.Seen[name].Config.WantedSettings)
+}
+
+// HadSettings reports whether a machine had the settings with a digest before the changes that are on trial. t may be nil.
+func HadSettings(t *statefile.Trial, name, digest string) bool {
+	if t == nil {
+		return false
+	}
+	p := sentPart(t, name, ConfigPart)
+	return p != nil && p.From == digest
+}
+
+// SentImage reports whether the changes that are on trial include a machine's Talos image.
+func SentImage(t *statefile.Trial, name string) bool { return sentPart(t, name, TalosPart) != nil }
+
+// anyLacks reports whether a machine that responds has yet to get a part.
+func anyLacks(d *steps.Decision, part statefile.Part) bool {
+	return slices.ContainsFunc(d.In.Cluster.Machines, func(m *schema.TalosMachine) bool {
+		return d.Eligible(m.Metadata.Name) && lacks(d, m, part)
+	})
+}

@@ -1,0 +1,62 @@
+package upgrade
+
+import (
+	"regexp"
+
+	"golang.org/x/mod/semver"
+
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// This file keeps the record on which core.BootEntryInDoubt relies if the boot entries cannot be read.
+
+// earlyFailure matches the installer's errors that precede its boot loader step, in Talos 1.13 and 1.14. Any other
+// failure may follow the change of the default entry. The one-call upgrade reports only an exit code, which proves nothing.
+var earlyFailure = regexp.MustCompile(`^the installer exited with code \d+: (Error: )?(error loading machine configuration|machine configuration is invalid|` +
+	`pre-flight checks failed|failed to (detect bootloader|get bootloader partitions|get blockdevice data|perform disk operations)):`)
+
+// trackBootEntry notices a return to an older system, and forgets an entry that is no longer in doubt.
+func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
+	memory, n := d.Next.Machines[name], core.FlightOf(d.Next, name).Node
+	switch read := seen.RunsDefaultEntry(); {
+	case seen.BootID == "", seen.BootID == memory.InstalledOn: // The record says how the install of this boot has ended.
+	case read == talos.Yes:
+		memory.DefaultEntry = nil
+	case read == talos.No:
+		if memory.DefaultEntry == nil { // A later read that fails must not end the doubt.
+			memory.DefaultEntry = &statefile.BootEntry{}
+		}
+	case n != nil:
+		if memory.DefaultEntry == nil && phaseOf(n) == fellBack { // It stopped under an earlier Ichor.
+			memory.DefaultEntry = entryOf(n)
+		}
+	case seen.TalosVersion == "" || seen.Installing() || !memory.Managed:
+	case memory.DefaultEntry != nil:
+		if core.RunsEntry(seen, memory.DefaultEntry) && core.RunsReady(seen) {
+			memory.DefaultEntry = nil
+		}
+	case seen.BootID != memory.BootID && semver.Compare(seen.TalosVersion, memory.TalosVersion) < 0:
+		memory.DefaultEntry = &statefile.BootEntry{Version: memory.TalosVersion}
+	}
+}
+
+// entryOf returns the entry that an upgrade installs.
+func entryOf(n *statefile.NodeUpgrade) *statefile.BootEntry {
+	if n.Reinstall {
+		return &statefile.BootEntry{}
+	}
+	return &statefile.BootEntry{Version: n.Version, Schematic: n.Schematic}
+}
+
+// bootEntryObjection refuses an install that could overwrite the running system.
+func bootEntryObjection(d *steps.Decision, name string, seen core.Seen) core.Verdict {
+	doubt := core.BootEntryDoubt(d.In, name, d.Next.Machines[name], seen)
+	if doubt == diag.None {
+		return core.Verdict{}
+	}
+	return core.Verdictf("UpgradeRefused", "an install could overwrite the running Talos %s on %s: %s", seen.TalosVersion, name, doubt)
+}

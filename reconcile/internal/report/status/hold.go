@@ -1,0 +1,119 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// isHold reports whether a problem is that workloads are worse, before or after the timeout.
+func isHold(p Problem) bool {
+	return p.Reason == core.WorkloadsWorse || p.Reason == core.WorkloadsRegressed
+}
+
+// heldCommit returns the first commit that the workloads hold, or nil.
+func (c *ClusterStatus) heldCommit() *statefile.Commit {
+	if len(c.held) == 0 {
+		return nil
+	}
+	return new(c.Commit(c.held[0]))
+}
+
+// heldChanges returns the commits whose revert undoes the held ones, or nil if the agent has not published them.
+func (c *ClusterStatus) heldChanges() (longest []string) {
+	if c.HeldChanges == nil {
+		return nil
+	}
+	for _, held := range c.held {
+		changes := (*c.HeldChanges)[held]
+		if len(changes) == 0 {
+			return nil // A part of the revert would leave the hold in place.
+		}
+		if len(changes) > len(longest) {
+			longest = changes // It includes those of the earlier commits.
+		}
+	}
+	return longest
+}
+
+// describeHolds gives the problems of a hold their commit, their workloads and their deadline.
+func (c *ClusterStatus) describeHolds(list []Problem) {
+	for n := range list {
+		if isHold(list[n]) {
+			c.describeHold(&list[n])
+		}
+	}
+}
+
+func (c *ClusterStatus) describeHold(p *Problem) {
+	workloads := c.failingWorkloads()
+	p.Workloads = workloads[:min(len(workloads), maxWorkloads)]
+	p.Title = reason.Condition.Of(core.WorkloadsRegressed).Summary()
+	if len(c.held) > 0 {
+		p.Title = fmt.Sprintf("commit %.12s is held", c.held[0])
+	}
+	p.Since = earlier(p.Since, OptionalTime(c.worseSince())) // The condition is raised minutes later.
+	for _, name := range p.Machines {
+		p.Deadline = earlier(p.Deadline, OptionalTime(c.deadlineOf(name, core.ReasonCheckingWorkloads)))
+	}
+	switch {
+	case p.Deadline == "":
+	case len(c.held) > 0:
+		p.AtDeadline = "the commit then fails and stays held; Ichor rolls nothing back"
+	default:
+		p.AtDeadline = "this is then reported as a fault; Ichor changes nothing"
+	}
+}
+
+// earlier returns the earlier of two results of OptionalTime that is set.
+func earlier(a, b string) string {
+	if a == "" || b != "" && b < a {
+		return b
+	}
+	return a
+}
+
+// worseSince returns the start of the oldest finding that the status shows, or the zero time.
+func (c *ClusterStatus) worseSince() (since time.Time) {
+	for _, f := range c.findings {
+		if since.IsZero() || f.Since.Before(since) {
+			since = f.Since
+		}
+	}
+	return since
+}
+
+// holdHealth returns the health message of a cluster whose worst problem is a hold. It leads with the loss.
+func (c *ClusterStatus) holdHealth(p Problem) string {
+	text := cmp.Or(c.describeLoss(p.Since), p.Title)
+	if slices.ContainsFunc(c.Problems, func(p Problem) bool { return p.Kind == KindMachine }) {
+		text += "; " + c.countMachines()
+	}
+	return text
+}
+
+// waitsForHold reports whether a hold is why a machine is not Ready. The hold's cause names any other wait that keeps it from ending.
+func (c ClusterStatus) waitsForHold(m MachineStatus) bool {
+	waits := m.Reason == core.ReasonCheckingWorkloads || m.Reason == core.WorkloadsRegressed || m.Reason == "ChangePending" && len(c.held) > 0
+	return waits && slices.ContainsFunc(c.Problems, isHold)
+}
+
+// blamesCommit reports whether a problem is the failure of a machine or of its workloads after a change.
+func blamesCommit(p Problem) bool {
+	return len(p.Machines) > 0 && (isHold(p) || p.Kind == KindChange)
+}
+
+// FailingMachine returns a machine that fails with the suspected commits, or "".
+func FailingMachine(c *ClusterStatus) string {
+	p := xslices.Find(c.Problems, blamesCommit)
+	if p == nil {
+		return ""
+	}
+	return p.Machines[0]
+}

@@ -1,0 +1,132 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/statefile"
+)
+
+// StatusReader reads cluster status from a state backend. It writes nothing and needs no agent.
+type StatusReader struct {
+	Store statefile.Store
+	// Sealer returns the verifier of a cluster's state. Its error is why integrity is not checked.
+	Sealer func(cluster string) (*statefile.Sealer, error)
+	// Now is the reader's clock; nil means time.Now.
+	Now func() time.Time
+	// MaxAge is passed to [ClusterStatus.Expire].
+	MaxAge time.Duration
+	// Shards lets several calls of Read share their reads of each shard. It may be nil.
+	Shards *ShardCache
+	// History also reads ClusterStatus.History, at the cost of one request per cluster.
+	History bool
+	// Observe, if set, updates the state of a cluster from its machines if no agent or run is doing so.
+	Observe func(ctx context.Context, stored *statefile.State) (*statefile.State, *statefile.Details, error)
+	// Grace is for a reader that follows another process. For this long, it relies on an agent that
+	// may be restarting, and on a finished run if the machines cannot be observed.
+	Grace time.Duration
+	// ProtectedBranch is the value of ClusterStatus.ProtectedBranch.
+	ProtectedBranch bool
+	// Checkout, if set, returns ClusterStatus.Checkout.
+	Checkout func(*ClusterStatus) *CheckoutStatus
+}
+
+// Read reads the status of the named clusters.
+func (r StatusReader) Read(ctx context.Context, clusters []string) (*Status, error) {
+	if r.Shards == nil {
+		r.Shards = &ShardCache{}
+	}
+	if r.Now == nil {
+		r.Now = time.Now
+	}
+	status := &Status{Clusters: []ClusterStatus{}}
+	for _, name := range clusters {
+		one, err := r.cluster(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		status.Clusters = append(status.Clusters, one)
+	}
+	return status, nil
+}
+
+func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, error) {
+	seal := "checked"
+	sealer, err := r.Sealer(name)
+	if err != nil {
+		seal = "not checked: " + err.Error()
+	}
+	handle, err := statefile.OpenCluster(r.Store, statefile.Options{Name: name, Sealer: sealer})
+	if err != nil {
+		return ClusterStatus{}, err
+	}
+	state, err := handle.Load(ctx)
+	if err != nil {
+		return ClusterStatus{}, err
+	}
+	heartbeat := r.Shards.heartbeat(ctx, r.Store, name, r.Now)
+	freshness := FreshnessOf(state, heartbeat, r.Now())
+	freshness.Shared = strings.HasPrefix(r.Store.Location(), "s3://")
+	if r.shouldObserve(freshness) && state.Ready.Reason != "NoCluster" {
+		if observed, details, err := r.Observe(ctx, state); err != nil {
+			freshness.NotObserved = err.Error()
+		} else {
+			if stored := heartbeat.Details; stored != nil {
+				details.Snapshots, details.Reasons = stored.Snapshots, stored.Reasons
+				details.Revision = stored.Revision
+			}
+			if observed.Ready.Reason == core.ReasonCheckingWorkloads {
+				observed.Ready.SetMessage(diag.New("the workload check of the last change has not finished, and nothing is running it"))
+			}
+			state, heartbeat.Details, freshness.Observed = observed, details, true
+			freshness.AgentDown = !freshness.Agentless && freshness.tooOld(r.MaxAge)
+		}
+	}
+	one := StatusOf(state, &heartbeat.Lease)
+	one.Seal, one.Freshness = seal, freshness
+	one.ProtectedBranch = r.ProtectedBranch
+	if r.History {
+		journal, err := handle.LoadJournal(ctx)
+		if err != nil {
+			return ClusterStatus{}, err
+		}
+		one.History, one.Reverts = journal.Entries, journal.Reverts
+	}
+	AddHeartbeat(&one, heartbeat)
+	if r.shouldObserve(freshness) {
+		one.markOverdueBackups(r.Now())
+		one.Assess()
+	}
+	if r.Checkout != nil {
+		one.Checkout = r.Checkout(&one)
+	}
+	if freshness.Agentless {
+		return one.Expire(cmp.Or(r.MaxAge, r.Grace)), nil
+	}
+	return one.Expire(r.MaxAge), nil
+}
+
+// shouldObserve reports whether the reader must stand in for an agent.
+func (r StatusReader) shouldObserve(f *Freshness) bool {
+	if r.Observe == nil || f.Running {
+		return false
+	}
+	if f.Agentless || f.Once {
+		return true
+	}
+	return r.Grace == 0 || f.tooOld(r.Grace)
+}
+
+// WriteJSON writes any part of a status as `ichor status -o json` does.
+func WriteJSON(w io.Writer, part any) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(part)
+}
