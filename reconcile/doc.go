@@ -1,8 +1,10 @@
 // Package reconcile is the agent. It fetches revisions, holds leases, and runs one loop per
 // cluster: observe the machines, decide, store the next state, make at most one disruptive call.
 //
-// This package has the loop and its I/O. The rest is in internal packages, each of which imports
-// only those before it:
+// Another program can run the agent; see the example of [LoadIdentities].
+//
+// This package has the loop and its I/O. The rest is in internal packages, most of them in the groups
+// engine and report. Each imports only those before it:
 //
 //	core       the input and result of a decision, and views of etcd and health
 //	reclaim    which disks and partitions a signed wipe covers
