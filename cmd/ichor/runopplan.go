@@ -65,7 +65,7 @@ func (r *runOpRun) printHeading(to io.Writer) {
 			fmt.Fprintln(to, r.clean(line))
 		}
 	}
-	if r.verbose || r.workspace.LeavesChanges() {
+	if r.verbose || r.LeavesChanges() {
 		fmt.Fprintf(to, "  fleet: %s\n", r.clean(r.workspace.ReadAt))
 	}
 }

@@ -169,6 +169,3 @@ func (d declaration) nextSecrets() []byte {
 	_, data, _ := d.fleet.ReadRef(cluster.Source.File, cluster.Spec.NextSecrets())
 	return data
 }
-
-// LeavesChanges reports whether the operation runs against the applied commit, although Git has later changes to its cluster.
-func (w *Workspace) LeavesChanges() bool { return w.leavesChanges }
