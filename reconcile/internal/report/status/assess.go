@@ -36,14 +36,14 @@ func (c *ClusterStatus) Assess() {
 	c.Health, c.Sync.Attempted, c.Sync.CommitOutcome = c.health(), c.Commit(attempted), c.OutcomeOf(attempted)
 	c.Sync.Held = c.heldCommit()
 	c.Sync.WaitingFor = ""
-	if c.stale() && c.Sync.Result == statefile.ResultPending {
-		c.Sync.Result = resultUnknown
-	}
 	switch c.Sync.Result {
 	case statefile.ResultSuccess:
 		c.Sync.LastSuccessful = new(c.Sync.Attempted)
 	case statefile.ResultPending:
 		c.Sync.WaitingFor = c.wait().Reason
+		if c.stale() {
+			c.Sync.Result = resultUnknown
+		}
 	}
 	c.WaitsOn = c.waitsOn()
 }

@@ -27,6 +27,11 @@ type Sync struct {
 	LastReported statefile.Result `json:"lastReported,omitempty"`
 }
 
+// Undecided reports whether the commit is pending, or its result is unknown because the status has expired.
+func (s Sync) Undecided() bool {
+	return s.Result == statefile.ResultPending || s.Result == resultUnknown
+}
+
 // Commit returns a commit with its subject and author, if they are known.
 func (c *ClusterStatus) Commit(hash string) statefile.Commit {
 	if n := c.position(hash); n >= 0 {

@@ -70,7 +70,7 @@ func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Li
 		}
 		return limits.ForRecovery()
 	}
-	if c.Sync.Result == statefile.ResultPending {
+	if c.Sync.Undecided() {
 		return restOfPending(c, s, waits, limits)
 	}
 	if c.Ready || c.onlyLacksExcluded() {

@@ -165,7 +165,7 @@ func applyFailure(c reconcile.ClusterStatus, started time.Time) *explain.Stop {
 
 // applyWait returns the wait of the commit, of an operation, for the lock or for an uncordon, or nil.
 func applyWait(c reconcile.ClusterStatus, s *statefile.State) *explain.Stop {
-	if c.Sync.Result == statefile.ResultPending {
+	if c.Sync.Undecided() {
 		return new(explain.PendingCommit(c))
 	}
 	for _, op := range c.Operations {

@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
 )
 
 func TestApply_ProgressOmitsAdvice(t *testing.T) {
@@ -30,4 +31,20 @@ func TestApply_FailsForBackupsAndOperations(t *testing.T) {
 	backup := reconcile.ClusterStatus{Problems: []reconcile.Problem{{Kind: "backup", Title: "backup hourly is failing"}}}
 	require.Contains(t, applyFailure(backup, started).Headline, "backup hourly is failing")
 	require.Nil(t, applyFailure(reconcile.ClusterStatus{Problems: []reconcile.Problem{{Kind: "machine"}}}, started))
+}
+
+// The report is that old after a slow last pass, or if the computer has slept.
+func TestApply_WaitsIfItsLastReportHasExpired(t *testing.T) {
+	observed := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
+	now := observed.Add(2 * time.Minute)
+	state := &statefile.State{Ready: statefile.Condition{Reason: "MachinesNotReady"}}
+	state.Cluster.Name = "prod"
+	state.Revision.Applied = "7d1e5ca0c0ffee"
+	report := reconcile.ClusterReport{State: state, Heartbeat: &statefile.Heartbeat{
+		Progress: statefile.Progress{ObservedAt: observed, Once: true},
+		Lease:    statefile.LeaseStatus{Held: true}, RenewedAt: now, Runner: statefile.RunnerApply,
+	}}
+	wait := applyWait(report.Status(now), state)
+	require.NotNil(t, wait, "without a wait, the command reports success")
+	require.Equal(t, "prod waits (Unknown)", wait.Headline)
 }
