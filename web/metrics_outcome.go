@@ -19,8 +19,12 @@ func collectOutcomes(out output, c reconcile.ClusterStatus) {
 	for _, status := range []string{reason.HealthHealthy, reason.HealthDegraded, reason.HealthProgressing, reason.HealthSuspended, reason.HealthUnknown} {
 		out.truth(healthMetric, c.Health.Status == status, c.Name, status)
 	}
+	current := c.Sync.Result
+	if c.Sync.Undecided() {
+		current = statefile.ResultPending // Queries rely on exactly one series being 1.
+	}
 	for _, result := range []statefile.Result{statefile.ResultPending, statefile.ResultSuccess, statefile.ResultFailure, statefile.ResultObserved} {
-		out.truth(syncMetric, c.Sync.Result == result, c.Name, string(result))
+		out.truth(syncMetric, current == result, c.Name, string(result))
 	}
 	for _, p := range c.Problems {
 		out.gauge(problemMetric, 1, c.Name, p.ID, string(p.Kind), p.Reason, p.Severity.String())

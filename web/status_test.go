@@ -362,6 +362,7 @@ func TestStatus_ShowsAgeAndConditions(t *testing.T) {
 	require.Contains(t, b.get("/api/v1/status").Body.String(), `"stale": true`)
 	require.NotContains(t, b.get("/api/v1/status").Body.String(), `"ready": true`)
 	require.Contains(t, b.get("/metrics").Body.String(), `ichor_cluster_ready{cluster="prod"} 0`)
+	require.Contains(t, b.get("/metrics").Body.String(), `ichor_cluster_sync{cluster="prod",result="pending"} 1`)
 }
 
 func TestMetrics_ForcePushIsNoOutage(t *testing.T) {
