@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"context"
 	"net/netip"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/statefile/storetest"
 	"ichor.maesh.dev/talos"
 )
 
@@ -56,4 +58,21 @@ func TestCheckNode(t *testing.T) {
 		require.Equal(t, test.status, got.Status, got.Message)
 		require.Equal(t, test.status == OK, got.Fix == "", got.Message)
 	}
+}
+
+// ignoresConditions is a store that makes every write.
+type ignoresConditions struct{ statefile.Store }
+
+func (s ignoresConditions) Put(ctx context.Context, key string, data []byte, _ statefile.If) (string, error) {
+	return s.Store.Put(ctx, key, data, statefile.If{})
+}
+
+func TestCheckState_WarnsAUserWithoutConditionalWrites(t *testing.T) {
+	c := &checker{}
+	c.Personal = true
+	c.Timeout = time.Minute
+	c.OpenState = func(context.Context) (statefile.Store, error) { return ignoresConditions{storetest.NewMemory()}, nil }
+	got := c.checkState(t.Context())
+	require.Equal(t, Warn, got.Status, got.Message)
+	require.Contains(t, got.Message, "lacks conditional writes")
 }

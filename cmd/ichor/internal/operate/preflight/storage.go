@@ -43,9 +43,12 @@ func (c *checker) checkState(ctx context.Context) Result {
 	}
 	switch {
 	case c.Personal:
-		// A user's keys may be read-only, so the probe serves only to compare the clocks.
+		// A user's keys may be read-only, so a refused probe is no failure.
 		if err := readState(ctx, store); err != nil {
 			return failed(err, fix)
+		}
+		if errors.Is(err, statefile.ErrNoConditions) {
+			return warned(where+" is readable, but lacks conditional writes", NoConditionsFix)
 		}
 		return passed("%s is readable", where)
 	case errors.Is(err, statefile.ErrNoConditions) && c.SingleAgent:
