@@ -156,3 +156,15 @@ func FuzzWrap(f *testing.F) {
 		}
 	})
 }
+
+func TestWriter_KeepsTheLinesOfADiff(t *testing.T) {
+	const diff = "    @@ -1,2 +1,2 @@\n" +
+		"         motd: a line of context that is wider than the terminal\n" +
+		"    -    args: one two three four five six seven eight\n" +
+		"    +    args: one two three four five six seven eight nine\n"
+	var out strings.Builder
+	fmt.Fprint(terminal(&out, 40), diff+"  note: the text that follows a diff is wrapped again\n")
+	if want := diff + "  note: the text that follows a diff is\n    wrapped again\n"; out.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
+	}
+}

@@ -81,11 +81,12 @@ func (w *writer) Write(data []byte) (int, error) {
 		return w.out.Write(data)
 	}
 	var lines []string
+	var diff diffTracker
 	continued := false
 	for line := range strings.SplitSeq(string(data), "\n") {
 		// A backslash continues a command on the next line.
 		continues := strings.HasSuffix(line, ` \`)
-		if continued || continues {
+		if diff.next(line) || continued || continues {
 			lines = append(lines, line)
 		} else {
 			lines = append(lines, Wrap(line, columns)...)
