@@ -74,7 +74,8 @@ func (hk *historyKeeper) describeSettings(commits []string, machine string) (lin
 		whole, _ := talos.DiffSince(nil, after, before) // Without it, more names are hidden.
 		return whole
 	})
-	shown := settingtext.ReadDiff(diff, func(key string) bool { return strings.Contains(whole(), key) })
+	// Values are shortened below, and the scrubber would not recognize the start of a secret.
+	shown := settingtext.ReadDiff(hk.agent.scrubber.YAML(diff), func(key string) bool { return strings.Contains(whole(), key) })
 	for _, change := range meaning.AsWritten(before.Config, after.Config) {
 		lines = append(lines, shown.Describe(change))
 	}
