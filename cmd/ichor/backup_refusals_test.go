@@ -392,7 +392,7 @@ func TestCtrlCLeavesNothing(t *testing.T) {
 			line = append(line, "--spool", out)
 		}
 		require.Equal(t, exitCannot, app.execute(ctx, line), b.String())
-		require.Contains(t, b.String(), "context canceled")
+		require.Contains(t, b.String(), ".snapshot.age: interrupted\n")
 		left, err := os.ReadDir(out)
 		require.NoError(t, err)
 		require.Empty(t, left)

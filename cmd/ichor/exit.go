@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/statefile"
 )
 
 // How a command ends. A script can tell "the answer is no" from "there is no answer".
@@ -68,6 +69,8 @@ func interruption(ctx context.Context, err error) error {
 	// The text is compared, because a scrubbed error no longer wraps its cause.
 	text := diag.Of(err).Cause()
 	plain := strings.NewReplacer(context.Canceled.Error(), "interrupted", context.Cause(ctx).Error(), "interrupted").Replace(text)
+	// A request that was cut short says nothing about its server.
+	plain = strings.ReplaceAll(plain, statefile.ErrUnavailable.Error()+": interrupted", "interrupted")
 	if plain == text {
 		return err
 	}
