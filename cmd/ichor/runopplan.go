@@ -40,7 +40,7 @@ func (r *runOpRun) showPlan() error {
 	}
 	r.list(to, "DESTROYS PERMANENTLY:", r.Plan.Destroys, false)
 	r.list(to, "Data loss:", r.Plan.Lost, false)
-	if isRestore && r.verbose {
+	if isRestore {
 		r.printHeading(to)
 	}
 	r.list(to, "Restores:", r.Plan.Restores, false)

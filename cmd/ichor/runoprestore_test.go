@@ -18,7 +18,7 @@ func TestTheLossOfLocalVolumesIsSaidToBeAcceptedOnlyOnceItWasAsked(t *testing.T)
 			var out bytes.Buffer
 			spec := schema.OperationSpec{ClusterRef: schema.ClusterRef{Name: "prod"}, Kind: schema.OperationEtcdRestore,
 				EtcdRestore: &schema.RestoreOperation{LocalDataLoss: localLoss}}
-			r := &runOpRun{app: &app{terminal: &terminal{out: &out, err: &out}, clock: clock.RealClock{}}, f: &runOpFlags{}, workspace: &submit.Workspace{},
+			r := &runOpRun{app: &app{verbose: true, terminal: &terminal{out: &out, err: &out}, clock: clock.RealClock{}}, f: &runOpFlags{}, workspace: &submit.Workspace{},
 				Proposal: &submit.Proposal{ConfirmLocalDataLoss: supposed, Draft: &runop.Draft{Operation: &schema.TalosOperation{Metadata: schema.ObjectMeta{Name: "restore-1"}, Spec: spec}}}}
 			require.NoError(t, r.showPlan())
 			require.Contains(t, out.String(), "restore-1 restores the snapshot ")
