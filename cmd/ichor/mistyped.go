@@ -29,7 +29,6 @@ func (e *unknownCommandError) Error() string {
 var foreignCommands = map[string]string{
 	"ichor cluster list": "run 'ichor status'",
 	"ichor diff":         "run 'ichor plan'",
-	"ichor machine list": "run 'ichor status', which lists the machines",
 	"ichor node list":    "run 'ichor status', which lists the machines",
 	"ichor reconcile":    "run 'ichor apply', or push the commit if an agent is running",
 	"ichor rollback":     "revert the commit with 'git revert'; 'ichor history' lists the commits",
