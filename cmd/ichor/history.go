@@ -96,7 +96,8 @@ func historyRows(status *reconcile.Status) []historyRow {
 
 func (a *app) printHistory(rows []historyRow) error {
 	started, layout := "STARTED", time.RFC3339
-	if screen.Columns(a.out) > 0 && !a.verbose {
+	compact := screen.Columns(a.out) > 0 && !a.verbose
+	if compact {
 		started, layout = "STARTED (UTC)", "Jan 02 15:04"
 	}
 	optional := []string{"DURATION", "TYPE", "AUTHOR", started}
@@ -113,10 +114,16 @@ func (a *app) printHistory(rows []historyRow) error {
 		case "revert":
 			name = plural.List(strings.Split(name, ", "), 3)
 		}
-		if row.Reason != "" {
-			outcome += " (" + row.Reason + ")"
-		} else if row.Hold != nil {
-			outcome += " (held)"
+		reason := row.Reason
+		if reason == "" && row.Hold != nil {
+			reason = "held"
+		}
+		switch {
+		case reason == "":
+		case compact: // Only the last column can wrap.
+			row.Summary = "(" + reason + ") " + row.Summary
+		default:
+			outcome += " (" + reason + ")"
 		}
 		if !row.FinishedAt.IsZero() {
 			duration = row.FinishedAt.Sub(row.StartedAt).String()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -31,4 +32,19 @@ func TestHistory(t *testing.T) {
 	code, _, errText = b.run("status", "--state", "file://"+b.state, "--commit", commit.Hash)
 	require.Equal(t, exitNo, code)
 	require.Contains(t, errText, "commit abababababab failed on cluster prod: RolledBack")
+}
+
+func TestHistory_StaysATableWithLongNamesAndReasons(t *testing.T) {
+	var out strings.Builder
+	a := &app{terminal: &terminal{out: screen.New(&out, func() (int, int) { return 80, 24 })}}
+	at := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
+	require.NoError(t, a.printHistory([]historyRow{
+		{Cluster: "prod", Type: "operation", Name: "20261130-etcd-restore-prod-2", Outcome: "Completed", Summary: "etcd-restore prod", StartedAt: at},
+		{Cluster: "prod", Type: "commit", Name: strings.Repeat("ab", 20), Outcome: "failure", Reason: "WorkloadsRegressed", Summary: "tune", StartedAt: at},
+	}))
+	require.Equal(t, `STARTED (UTC)  NAME                          OUTCOME    SUMMARY
+Nov 30 12:00   20261130-etcd-restore-prod-2  Completed  etcd-restore prod
+Nov 30 12:00   abababababab                  failure    (WorkloadsRegressed)
+                                                        tune
+`, out.String())
 }

@@ -14,7 +14,8 @@ var (
 	// quotation matches quoted text, with the punctuation around it. An apostrophe does not end it.
 	quotation = regexp.MustCompile("^[(\\[]?(?:'(.+?)'|\"(.+?)\"|`(.+?)`)[)\\].,;:?]*(?: +|$)")
 	quoted    = regexp.MustCompile(`'[^']*'|"[^"]*"`)
-	word      = regexp.MustCompile(`^ *[^ ]* *`)
+	// word keeps a size together with its unit.
+	word = regexp.MustCompile(`^ *(?:\(?[\d.]+ [KMGT]i?B)?[^ ]* *`)
 )
 
 // isCommand reports whether all of the text is a command. A sentence can begin with a program's name

@@ -40,6 +40,7 @@ func TestWrap(t *testing.T) {
 			"ichor: git push failed: the remote has refused the branch", "ichor: git push failed: the remote has\n  refused the branch"},
 		"an excerpt":          {"    12 |   schedule: 30 4 * * * and much more text", "    12 |   schedule: 30 4 * * * and much more text"},
 		"a continued command": {"ichor init \\\n  --control-plane cp-1=10.0.0.11 --worker w-1=10.0.0.21", "ichor init \\\n  --control-plane cp-1=10.0.0.11 --worker w-1=10.0.0.21"},
+		"a size":              {"the newest snapshot of production: 80.0 KiB;", "the newest snapshot of production:\n  80.0 KiB;"},
 		"a prompt":            {"Apply this commit to the cluster production? [y/N] ", "Apply this commit to the cluster\nproduction? [y/N] "},
 		"colors":              {"\x1b[31merror\x1b[0m: this line has forty columns of it", "\x1b[31merror\x1b[0m: this line has forty columns of it"},
 		"wide characters":     {"by 漢字漢字漢字漢字漢字 漢字漢字漢字漢字漢字", "by 漢字漢字漢字漢字漢字\n  漢字漢字漢字漢字漢字"},

@@ -61,7 +61,10 @@ type grid [][]string
 // fit returns the lines of the first layout that is narrow enough.
 func (g grid) fit(columns int, optional []string) []string {
 	narrowed := g
-	for _, header := range optional {
+	for n, header := range optional {
+		if n == len(optional)-1 && fits(narrowed.aligned(columns), columns) {
+			break // The most useful one is omitted only if the table would otherwise become a list.
+		}
 		// With a third of the width, wrapping the last column is better than omitting another one.
 		if fits(narrowed.aligned(0), columns) || columns-narrowed.lastColumn() >= max(columns/3, minText) {
 			break

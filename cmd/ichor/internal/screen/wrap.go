@@ -13,7 +13,7 @@ const (
 	// minColumns is the narrowest terminal for which wrapping helps.
 	minColumns = 40
 	// minText is the narrowest column in which wrapped text is still easy to read.
-	minText = 24
+	minText = 20
 )
 
 var (
