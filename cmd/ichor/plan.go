@@ -40,6 +40,8 @@ type planFlags struct {
 	signers signerFlags
 	// bases, if not nil, has the clusters that are known to be on another commit than the base.
 	bases map[string]plan.RefusedBase
+	// unfinished says, by cluster, why the applied commit has not succeeded. It is nil in a live plan.
+	unfinished map[string]string
 	// run is set if the plan precedes a foreground run.
 	run *foreground.PlanRequest
 }
@@ -168,7 +170,7 @@ func (a *app) planChange(ctx context.Context, f *planFlags, c *change.Change, sc
 		defer closeState()
 		options.Look = look
 	}
-	asked := plan.Change{Base: c.Old, Proposed: c.Proposal.Fleet, Problems: c.Proposal.Problems}
+	asked := plan.Change{Base: c.Old, Proposed: c.Proposal.Fleet, Problems: c.Proposal.Problems, Unfinished: f.unfinished}
 	if c.Base != nil {
 		asked.BaseCommit = c.Base.Tip.Commit
 	}

@@ -91,6 +91,10 @@ func (a *app) followState(ctx context.Context, f *planFlags, c *change.Change) (
 		if len(commits) > 0 && !f.live {
 			fmt.Fprintf(a.err, "warning: no identity decrypts %s, so this plan assumes that all machines run the applied commit; "+
 				"set --age-identity, or name one cluster\n", a.clean(plural.List(locked, 5)))
+			f.unfinished = map[string]string{}
+			for _, applied := range commits {
+				f.unfinished[applied.cluster] = a.clean(applied.unfinished)
+			}
 		}
 		return commits, nil
 	}
@@ -136,7 +140,11 @@ func (f *planFlags) lockedClusters(c *change.Change) (names []string, err error)
 	return names, nil
 }
 
-type appliedAt struct{ cluster, commit string }
+type appliedAt struct {
+	cluster, commit string
+	// unfinished is the result of whyUnfinished.
+	unfinished string
+}
 
 // checkKnownTo refuses a checkout that lacks the commit or is behind it, as apply does. Its plan
 // would create the cluster again, or revert the work of others.
@@ -181,7 +189,35 @@ func (f *planFlags) appliedCommits(ctx context.Context, c *change.Change) (commi
 		if found.ID != cluster.Spec.ID || found.Revision.Applied == "" {
 			continue // The state belongs to another fleet's cluster of that name.
 		}
-		commits = append(commits, appliedAt{name, found.Revision.Applied})
+		commits = append(commits, appliedAt{name, found.Revision.Applied, whyUnfinished(&found)})
 	}
 	return commits, nil
+}
+
+// whyUnfinished says what keeps a cluster's applied commit from succeeding, or returns "" if nothing does.
+func whyUnfinished(c *reconcile.ClusterStatus) string {
+	applied, last := c.Revision.Applied, c.Sync.LastSuccessful
+	outcome := c.OutcomeOf(applied)
+	succeededBefore := last != nil && last.Hash == applied
+	var text string
+	switch {
+	case c.Sync.Held != nil:
+		text = fmt.Sprintf("commit %.12s is held", c.Sync.Held.Hash)
+	case outcome.Result == statefile.ResultFailure:
+		text = fmt.Sprintf("commit %.12s has failed (%s)", applied, outcome.Reason)
+	case outcome.Result == statefile.ResultSuccess, succeededBefore, c.Observing:
+		return ""
+	default:
+		text = fmt.Sprintf("commit %.12s has not succeeded yet", applied)
+	}
+	var waiting []string
+	for _, m := range c.Machines {
+		if !m.Ready && !m.Removed && m.Reason != "NotApproved" {
+			waiting = append(waiting, fmt.Sprintf("%s (%s)", m.Name, m.Reason))
+		}
+	}
+	if len(waiting) > 0 {
+		text += ", and waits for " + plural.List(waiting, 5)
+	}
+	return text
 }

@@ -35,6 +35,9 @@ type Change struct {
 	Problems []schema.Problem
 	// RefusedBase has the clusters, by name, for which the agent refuses Base.
 	RefusedBase map[string]RefusedBase
+	// Unfinished says, by cluster, why its base has not succeeded. A plan that does not look at the
+	// machines cannot find that out.
+	Unfinished map[string]string
 }
 
 // RefusedBase describes a base that the agent does not apply to a cluster.
@@ -189,6 +192,10 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	c.compareDocuments()
 	if c.out.Change == "same" && c.changes() {
 		c.out.Change = "changed"
+	}
+	if why := p.change.Unfinished[name]; why != "" {
+		c.out.Unfinished = true
+		c.note("%s; this plan omits that work, so see 'ichor status'", why)
 	}
 	return c.out, nil
 }

@@ -58,6 +58,8 @@ type Cluster struct {
 	Change string `json:"change"`
 	// TakesControl is set if the change ends observe mode.
 	TakesControl bool `json:"takesControl,omitempty"`
+	// Unfinished is set if the applied commit has not succeeded, and the plan omits its remaining work.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// Refused are the rules that keep the cluster on its former revision; then nothing is planned.
 	Refused []string `json:"refused"`
 	// Reason and Message are the cluster's predicted final status.

@@ -9,6 +9,9 @@ import (
 	"ichor.maesh.dev/validate"
 )
 
+// unfinished leads the summary of a plan that omits the remaining work of the applied commit.
+const unfinished = "the applied commit is unfinished"
+
 // conclude fills what is said of the plan as a whole.
 func (p *planner) conclude() {
 	r := p.report
@@ -44,6 +47,14 @@ func (p *planner) conclude() {
 			"use --base REVISION to plan a change to running clusters, or --live to compare with the machines")
 	}
 	r.Summary = total.summary(documents, edits, warnings)
+	if slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.Unfinished }) {
+		if r.Changes {
+			r.Summary = unfinished + "; " + r.Summary
+		} else {
+			r.Summary = unfinished
+		}
+		r.Changes = true // A live plan would show the remaining work as changes.
+	}
 	if slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.TakesControl }) {
 		r.Summary = "observe mode ends; " + r.Summary
 	}

@@ -114,6 +114,8 @@ func (c *Cluster) headline(r *Report) string {
 		return c.Message
 	case c.Change == "removed":
 		return c.Message
+	case c.Change == "same" && c.Unfinished:
+		return unfinished
 	case c.Change == "same" && len(r.Edits) > 0:
 		return "its machines and documents are unchanged"
 	case c.Change == "same":
@@ -122,6 +124,9 @@ func (c *Cluster) headline(r *Report) string {
 	text := c.Counts.summary(0, countOwnEffects(c.Edits), len(warningLines(c.Warnings)))
 	if c.Change == "new" {
 		text = "new cluster; " + text
+	}
+	if c.Unfinished {
+		text = unfinished + "; " + text
 	}
 	if c.TakesControl {
 		text = "observe mode ends, and Ichor takes control; " + text
