@@ -76,7 +76,7 @@ func (a *app) followState(ctx context.Context, f *planFlags, c *change.Change) (
 	commits, err := f.appliedCommits(ctx, c)
 	if err != nil {
 		neverApplied := errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(f.state.url, "file:")
-		if len(locked) == 0 && !neverApplied {
+		if !neverApplied { // The plan would show a running cluster as new.
 			return nil, cannot(err, planOfflineHint)
 		}
 		fmt.Fprintf(a.err, "warning: cannot compare with the applied commit: %s\n", a.clean(err.Error()))
