@@ -74,6 +74,9 @@ func Compare(base, proposed *schema.Fleet, identities *sealed.Identities, includ
 			c.removed(was)
 		}
 	}
+	if include("") {
+		c.compareTeam()
+	}
 	return c.Result
 }
 
