@@ -157,6 +157,8 @@ func TestPlan_SaysWhatFollowsFromLiftedSafeguards(t *testing.T) {
 		{nothing, rollout("{workloads: {accept: abcdef012345}}"), "if commit abcdef012345 is held, it continues to the remaining machines"},
 		{nothing, rollout("{workloads: {enabled: false}}"), "the workload check is off"},
 		{nothing, rollout("{workloads: {ignore: [shop/db]}}"), "a change that breaks shop/db is not held"},
+		{nothing, rollout("{workloads: {settle: 10s}}"), "workloads are watched for only 10s"},
+		{rollout("{workloads: {settle: 1h}}"), nothing, "workloads are watched for only 1m30s"},
 		{nothing, rollout("{drain: {force: true}}"), "a drain deletes pods"},
 		{nothing, rollout("{maxUnavailableWorkers: 2}"), "up to 2 of the workers"},
 		{rollout("{reboots: manual}"), nothing, "reboots and upgrades start at any time"},
@@ -167,6 +169,7 @@ func TestPlan_SaysWhatFollowsFromLiftedSafeguards(t *testing.T) {
 		{nothing, annotate("allow-delete: prod"), "a later commit may delete it"},
 		{file(backupFile, backupText), file(backupFile, backupText+"  suspend: true\n"), "backup hourly: it is suspended"},
 		{file(backupFile, backupText), file(backupFile, backupText+"  retention: {keepLast: 2}\n"), "deletes all snapshots but the last 2"},
+		{file(backupFile, strings.Replace(backupText, "directory: prod", "directory: prod, mustExist: true", 1)), file(backupFile, backupText), "permit a bootstrap"},
 		{file(backupFile, backupText), nothing, "backup hourly: it is removed"},
 		{file("policy.yaml", policyText), nothing, "policy house: it is removed"},
 		{recipients(2), recipients(1), "1 recipient can no longer decrypt"},
@@ -186,6 +189,46 @@ func TestPlan_SaysWhatFollowsFromLiftedSafeguards(t *testing.T) {
 			require.NotContains(t, text(t, base.planned(r, r.identities).WriteBrief), test.want, "the opposite change")
 		})
 	}
+}
+
+func TestPlan_WarnsOfAChangedRule(t *testing.T) {
+	base := newRepository(t)
+	base.write("policy.yaml", policyText)
+	for _, test := range []struct {
+		old, text string
+		warnings  int
+	}{
+		{`expr: "true"`, `expr: "1 == 1"`, 1},
+		{"scope: cluster", "scope: backup", 1},
+		{"scope: cluster", `scope: cluster, when: "false"`, 1},
+		{"'no'", "'never'", 0},
+	} {
+		r := base.copy()
+		r.edit("policy.yaml", test.old, test.text)
+		require.Len(t, r.planned(base, nil).Warnings, test.warnings, test.text)
+	}
+}
+
+func TestPlan_WarnsOfWhoCanDecrypt(t *testing.T) {
+	one := newRepository(t)
+	one.seal("clusters/prod/private.age", "machine: {}")
+	one.spec("  patches: {all: [{file: private.age}]}\n")
+	one.write("recipients.txt", one.recipients[0].Text)
+	bundle, err := one.bundle.Marshal()
+	require.NoError(t, err)
+	warned := func(base, r *repository) string { return fmt.Sprint(r.planned(base, nil).Clusters[0].Warnings) }
+
+	two := one.copy()
+	two.recipients = append(newRepository(t).recipients, one.recipients...)
+	two.seal("clusters/prod/secrets.age", string(bundle))
+	require.Contains(t, warned(one, two), "secrets.age can be decrypted by 1 new recipient that this change does not add")
+
+	two.write("recipients.txt", two.recipients[0].Text+"\n"+two.recipients[1].Text)
+	require.Contains(t, warned(one, two), "once 'ichor secrets rekey' has run", "one file is not rekeyed")
+
+	two.seal("clusters/prod/private.age", "machine: {}")
+	require.Equal(t, "[{TalosCluster prod 1 new recipient can decrypt the secrets}]", warned(one, two))
+	require.Contains(t, warned(two, one), "1 recipient can no longer decrypt the secrets, but")
 }
 
 func TestPlan_EditsShowNoSecrets(t *testing.T) {

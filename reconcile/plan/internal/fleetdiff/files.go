@@ -2,13 +2,11 @@ package fleetdiff
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"path"
 	"reflect"
 	"slices"
 
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
@@ -73,7 +71,7 @@ func (c *comparison) compareFiles(was, is document) {
 				Text: current.name + text, ConfigSource: ref.configSource, SameContent: text == encryptedAgain})
 		}
 		if sealed.IsSealed(old.data) && sealed.IsSealed(current.data) {
-			c.compareRecipients(is.Object, old.name, current.name)
+			c.compareRecipients(is.Object, old, current)
 		}
 	}
 }
@@ -110,45 +108,4 @@ func (c *comparison) describeContent(was, is file) string {
 		return fmt.Sprintf(" is encrypted for %s (was %d)", plural.Count(has, "recipient"), had)
 	}
 	return encryptedAgain
-}
-
-// compareRecipients compares the recipients.txt that applies to an encrypted file in each revision.
-func (c *comparison) compareRecipients(object Object, wasFile, isFile string) {
-	wasList, wasText, _ := sealed.NearestRecipients(c.base.Tree, wasFile) // The list is optional.
-	isList, isText, _ := sealed.NearestRecipients(c.proposed.Tree, isFile)
-	pair := [2]string{wasList, isList}
-	if bytes.Equal(wasText, isText) || c.compared[pair] {
-		return
-	}
-	c.compared[pair] = true
-	list := cmp.Or(isList, wasList)
-	add := func(action Action, text string) {
-		c.Edits = append(c.Edits, Edit{Object: object, Field: list, Action: action, Text: list + text})
-	}
-	before, errBefore := sealed.ParseRecipients(wasList, wasText)
-	after, errAfter := sealed.ParseRecipients(isList, isText)
-	if errBefore != nil || errAfter != nil {
-		action := actionOf(wasList != "", isList != "")
-		add(action, phrases[action])
-		return
-	}
-	added, removed := keysOnlyIn(after, before), keysOnlyIn(before, after)
-	for _, key := range added {
-		add(Added, ": adds "+key)
-	}
-	for _, key := range removed {
-		add(Removed, ": removes "+key)
-	}
-	if len(added) > 0 {
-		c.warn(object, fmt.Sprintf("%s can decrypt the secrets once 'ichor secrets rekey' has run", plural.Count(len(added), "new recipient")))
-	}
-	if len(removed) > 0 {
-		c.warn(object, fmt.Sprintf("%s can no longer decrypt the secrets once 'ichor secrets rekey' has run, but can still decrypt their versions in Git's history",
-			plural.Count(len(removed), "recipient")))
-	}
-}
-
-func keysOnlyIn(recipients, others []sealed.Recipient) []string {
-	otherKeys := xslices.Map(others, sealed.Recipient.Key)
-	return slices.DeleteFunc(xslices.Map(recipients, sealed.Recipient.Key), func(key string) bool { return slices.Contains(otherKeys, key) })
 }

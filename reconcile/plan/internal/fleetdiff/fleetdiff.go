@@ -74,6 +74,9 @@ func Compare(base, proposed *schema.Fleet, identities *sealed.Identities, includ
 			c.removed(was)
 		}
 	}
+	for _, list := range c.lists {
+		c.warn(list.object, list.warnings()...)
+	}
 	if include("") {
 		c.compareTeam()
 	}
@@ -86,6 +89,8 @@ type comparison struct {
 	identities     *sealed.Identities
 	// compared has the pairs of files that are done, because many documents can share one.
 	compared map[[2]string]bool
+	// lists has the recipients of the encrypted files that are done.
+	lists []*recipientList
 }
 
 func (c *comparison) changed(was, is document) {

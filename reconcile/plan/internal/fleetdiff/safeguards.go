@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/engine/trial"
 	"ichor.maesh.dev/schema"
 )
 
@@ -68,6 +70,9 @@ func (w *warnings) workloads(was, is *schema.WorkloadsSpec) {
 	w.when(was.On() && !is.On(), "the workload check is off, so a change that breaks workloads continues to every machine, and so does a held commit")
 	ignored := onlyIn(is.Ignore, was.Ignore)
 	w.when(is.On() && len(ignored) > 0, "a change that breaks %s is not held, and a hold for that alone ends", strings.Join(ignored, ", "))
+	timing := reconcile.DefaultTiming()
+	before, after := trial.SettlingTime(was, timing), trial.SettlingTime(is, timing)
+	w.when(is.On() && after < before, "workloads are watched for only %s after the last change, so a later fault does not hold the commit", after)
 }
 
 // permissions has what each annotation allows when it is set or gets another value.
@@ -147,6 +152,8 @@ func (w *warnings) backup(was, is schema.BackupSpec) {
 		"retention is shorter, so pruning deletes all snapshots but the last %d, %d daily and %d weekly ones", last, daily, weekly)
 	w.when(was.Drill != nil && is.Drill == nil, "no drill tests whether its snapshots can be restored")
 	w.when(was.IncludeFiles && !is.IncludeFiles, "it no longer copies the cluster's files, so a restore needs the repository")
+	w.when(was.Destination.MustExist && !is.Destination.MustExist && is.Destination.Directory != "",
+		"its directory may be missing, so after a lost state, an unmounted volume can make the cluster look new and permit a bootstrap")
 	w.when(locationOf(was.Destination) != locationOf(is.Destination), "its destination changes, and existing snapshots are not moved there")
 }
 
@@ -163,6 +170,8 @@ func (w *warnings) rules(was, is []schema.Rule) {
 			w.add("rule %s is removed, so no commit is checked against it", old.Name)
 		case old.SeverityOrError() == "error" && is[n].SeverityOrError() != "error":
 			w.add("rule %s only warns, and no longer refuses a commit", old.Name)
+		case old.Expr != is[n].Expr, old.Scope != is[n].Scope, old.When != is[n].When && is[n].When != "":
+			w.add("rule %s changes, so it may pass a commit that it did not pass before", old.Name)
 		}
 	}
 }
