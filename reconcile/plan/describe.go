@@ -164,6 +164,9 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 	if (m.Upgrade != "" || m.Diff != "") && m.Outcome == OutcomeNothing {
 		m.Outcome = OutcomeWaiting
 	}
+	if m.Outcome == OutcomeWaiting && m.Reason == "Removed" {
+		m.Outcome = OutcomeNothing // Its YAML stays only so that Ichor notices if it runs again.
+	}
 	return m
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/plan"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 	"ichor.maesh.dev/validate"
 )
@@ -80,4 +81,20 @@ func TestAdoptedSettings_OmitRunningValues(t *testing.T) {
 	outdated.spec("  patches: {worker: [{inline: {machine: {nodeAnnotations: {replaced: plain}}}}]}\n")
 	require.Equal(t, []string{"w-1, w-2: machine.nodeAnnotations.lost: unset", "w-1, w-2: machine.nodeAnnotations.replaced: plain"},
 		outdated.plannedWithoutState(applied.running()).Clusters[0].AdoptedSettings())
+}
+
+func TestPlan_RemovedMachineIsNoPendingWork(t *testing.T) {
+	r := newRepository(t)
+	fleet, _ := r.fleet()
+	nodes := r.running()
+	state := &statefile.State{SchemaVersion: statefile.SchemaVersion, Origin: statefile.OriginNew, Machines: map[string]*statefile.MachineState{}}
+	for name, seen := range nodes {
+		state.Machines[name] = &statefile.MachineState{UUID: seen.UUID, Managed: true, Removed: name == "w-2"}
+	}
+	delete(nodes, "w-2")
+	look := &plan.Look{Mark: "lost", Nodes: func(*talos.Bundle) plan.Nodes { return nodes },
+		State: func(context.Context, string, *talos.Bundle) (*statefile.State, error) { return state, nil }}
+	report, err := plan.Of(t.Context(), plan.Change{Proposed: fleet}, plan.Options{Now: time.Now(), Identities: r.identities, Look: look})
+	require.NoError(t, err)
+	require.Equal(t, "nothing Removed", outcomes(report)["w-2"])
 }
