@@ -75,8 +75,10 @@ type Hold struct {
 	Cause     string    `json:"cause"`
 	StartedAt time.Time `json:"startedAt"`
 	EndedAt   time.Time `json:"endedAt,omitzero"`
-	// Accepted is set if the hold ended because a user accepted the loss.
+	// Accepted is set if a user has accepted the loss.
 	Accepted bool `json:"accepted,omitempty"`
+	// AcceptedAt is set only if that happened after the hold had ended, for example with a revert.
+	AcceptedAt time.Time `json:"acceptedAt,omitzero"`
 }
 
 // String says how long the commit was held, how that ended, and why it began.
@@ -85,6 +87,8 @@ func (h Hold) String() string {
 	switch {
 	case h.EndedAt.IsZero():
 		return fmt.Sprintf("held since %s: %s", h.StartedAt.UTC().Format(time.RFC3339), h.Cause)
+	case !h.AcceptedAt.IsZero():
+		return fmt.Sprintf("held for %s, and the loss was accepted later: %s", lasted, h.Cause)
 	case h.Accepted:
 		return fmt.Sprintf("held for %s, until the loss was accepted: %s", lasted, h.Cause)
 	}

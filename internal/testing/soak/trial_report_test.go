@@ -71,6 +71,29 @@ func TestHold_OnTheLastMachineIsAccepted(t *testing.T) {
 	}, withPlugins, unreported)
 }
 
+func TestHold_IsAcceptedAfterItsRevert(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		db := s.startWorkload(model.Workload{Name: "db", Pinned: "w-1"}, 2)
+		s.eachSecond(func() {
+			if s.machine("w-1").Active.Has("vm.swappiness") { // The revert does not repair the pods.
+				db.FailWhere(func(int, *model.Machine, time.Duration) bool { return true })
+			}
+		})
+		s.commitToWorkers(sysctl("vm.swappiness"))
+		held := s.w.git.Tip()
+		s.awaitProblem("WorkloadsWorse", 10*time.Minute)
+		s.commit("")
+		s.sleep(3 * time.Minute)
+		require.Contains(s.t, s.holdInHistory(held).String(), "the loss was not accepted")
+
+		s.acceptDamage(s.cluster, held[:12])
+		s.requireVerdict(statefile.ResultSuccess, "")
+		require.True(s.t, s.holdInHistory(held).Accepted)
+		require.Contains(s.t, s.holdInHistory(held).String(), "the loss was accepted later")
+	}, withPlugins, unreported)
+}
+
 func TestHold_TeamFileMakesRemediesUseABranch(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.notices(time.Minute)

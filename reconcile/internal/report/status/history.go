@@ -41,6 +41,7 @@ func AdvanceHistory(history []statefile.HistoryEntry, c *ClusterStatus, applied 
 		h.settle(h.last(isApplied), c.OutcomeOf(c.Revision.Applied))
 		h.failHeld(c, applied.Held)
 		h.endHolds(c, applied.Workloads)
+		h.acceptEndedHolds(c, applied.Workloads)
 		h.startHolds(c, applied.Held)
 		h.followUpgrade(c, applied.Versions)
 	}

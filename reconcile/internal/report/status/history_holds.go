@@ -1,7 +1,9 @@
 package status
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/printable"
@@ -60,5 +62,28 @@ func (h *recorder) endHolds(c *ClusterStatus, spec *schema.WorkloadsSpec) {
 			return accepted != nil && (spec.Accepts(ended.Commit) || accepted.Since.After(ended.StartedAt))
 		})
 		h.entries[n].Hold = &ended
+	}
+}
+
+// acceptEndedHolds records the acceptance of a loss that has outlasted its hold. spec may be nil.
+func (h *recorder) acceptEndedHolds(c *ClusterStatus, spec *schema.WorkloadsSpec) {
+	for _, m := range c.Machines {
+		accepted := m.condition(core.WorkloadLossAccepted)
+		if accepted == nil {
+			continue
+		}
+		for n, e := range h.entries {
+			if e.Hold == nil || e.Hold.EndedAt.IsZero() || e.Hold.Accepted {
+				continue
+			}
+			// The setting may name a later commit, which stands for this one too.
+			named := strings.Contains(accepted.Message, fmt.Sprintf("commit %.12s", e.Hold.Commit))
+			if named || spec.Accepts(e.Hold.Commit) {
+				later := *e.Hold
+				later.Accepted = true
+				later.AcceptedAt = h.now
+				h.entries[n].Hold = &later
+			}
+		}
 	}
 }
