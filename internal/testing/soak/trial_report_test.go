@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	remedytext "ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -92,6 +94,25 @@ func TestHold_IsAcceptedAfterItsRevert(t *testing.T) {
 		require.True(s.t, s.holdInHistory(held).Accepted)
 		require.Contains(s.t, s.holdInHistory(held).String(), "the loss was accepted later")
 	}, withPlugins, unreported)
+}
+
+func TestHold_WithADeadMachine(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		s.requireRegressed()
+		s.locked(func() { s.machine("w-1").PowerOff() })
+		for range 24 {
+			s.sleep(15 * time.Second)
+			c := s.read()
+			hold := xslices.Find(c.Problems, func(p reconcile.Problem) bool { return strings.HasPrefix(p.Reason, "Workloads") })
+			require.NotNil(s.t, hold)
+			if c.Sync.Result == statefile.ResultFailure {
+				require.Empty(s.t, hold.Deadline, "the commit has already failed")
+			}
+			text := remedytext.ChoicesOf(hold.Remedies).Sentence()
+			require.Equal(s.t, 1, strings.Count(text, "git push"), text)
+		}
+	}, unreported)
 }
 
 func TestHold_TeamFileMakesRemediesUseABranch(t *testing.T) {

@@ -32,7 +32,7 @@ func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Fin
 	}
 	if _, responds := d.In.Observed(name); !responds {
 		return diag.Newf("%s is unreachable, so %s %s", name, held, stops).
-			With(remedy.Do("start it"), remedy.Revert, acceptRemedy(d, holding))
+			With(remedy.Do("start it"), remedy.Revert, remedy.Correct, acceptRemedy(d, holding))
 	}
 	until := "that recovers"
 	if f := holding[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {

@@ -59,6 +59,9 @@ func (c *ClusterStatus) describeHold(p *Problem) {
 		p.Title = fmt.Sprintf("commit %.12s is held", c.held[0])
 	}
 	p.Since = earlier(p.Since, OptionalTime(c.worseSince())) // The condition is raised minutes later.
+	if len(c.held) > 0 && c.appliedOutcome().Result == statefile.ResultFailure {
+		return // A machine that goes down is timed again, but the commit has already failed.
+	}
 	for _, name := range p.Machines {
 		p.Deadline = earlier(p.Deadline, OptionalTime(c.deadlineOf(name, core.ReasonCheckingWorkloads)))
 	}
