@@ -189,7 +189,10 @@ func (f *statusFlags) read(ctx context.Context, clusters []string, now func() ti
 	}
 	reader := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
 	reader.ProtectedBranch = f.protectedBranch
-	reader.Checkout = localhead.Read(f.head).Compare
+	head := localhead.Read(f.head)
+	reader.Checkout = func(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
+		return cmp.Or(head.Compare(c), head.Behind(c))
+	}
 	if f.observer != nil {
 		reader.Observe = f.observer(store, &f.state, f.fleet, scrubber)
 	}

@@ -30,10 +30,12 @@ func (a *app) headOptions(dir string) localhead.Options {
 		push += " origin HEAD:refs/heads/" + a.reviewBranch()
 	}
 	options := localhead.Options{Dir: dir, Watched: watched.AgentWatches(a.getenv, dir), Apply: a.nextCommand("apply"), Push: "git " + push}
+	options.Pull = "git pull"
 	if here, err := os.Getwd(); err == nil && localpath.Resolved(here) == localpath.Resolved(checkout.Dir) {
 		return options
 	}
 	options.Push = "git -C " + quoted(checkout.Dir) + " " + push
+	options.Pull = "git -C " + quoted(checkout.Dir) + " pull"
 	if a.typed["fleet"] == nil && dir != "." {
 		options.Apply += " --fleet " + quoted(dir)
 	}

@@ -87,7 +87,8 @@ func problemRows(c *reconcile.ClusterStatus, now time.Time) (rows []problemRow, 
 // remediesFor returns what to do about the message of a machine or a backup. A name that Git could
 // not declare stays a placeholder.
 func remediesFor(c *reconcile.ClusterStatus, name string, info reason.Info, message diag.Message) []remedy.Remedy {
-	renderer := remedy.Renderer{Runner: c.Runner, ReviewBranch: c.Renderer("").ReviewBranch}
+	renderer := c.Renderer("")
+	renderer.Cluster = ""
 	if ValidName(c.Name) {
 		renderer.Cluster = c.Name
 	}

@@ -137,7 +137,7 @@ sed -i 's/^  patches:$/&\n    all: [{file: inotify.yaml}]/' clusters/prod/cluste
 	out = second.run(1, "cd fleet\n"+change[1])
 	remedy := regexp.MustCompile(`remedy: start a branch:\n(.*\n).*correct the findings.*\n(.*\n) *then merge the branch`).FindStringSubmatch(out)
 	require.NotNil(t, remedy, out)
-	second.run(0, "cd fleet\n"+remedy[1]+"sed -i /typo/d clusters/prod/cluster.yaml; git commit -qam Correct\n"+remedy[2])
+	second.run(0, "cd fleet; git switch -q --detach HEAD~1\n"+remedy[1]+"sed -i /typo/d clusters/prod/cluster.yaml; git commit -qam Correct\n"+remedy[2])
 	m.merge(second)
 	require.Contains(t, second.run(0, "cd fleet\n"+change[1]), "sync: success")
 

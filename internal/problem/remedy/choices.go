@@ -52,8 +52,8 @@ type delivered struct {
 
 func splitDelivery(r Remedy) (d delivered, is bool) {
 	steps := r.Steps
-	if len(steps) > 0 && steps[0].Runs("git", "switch") {
-		d.before.Steps = steps[:1]
+	for len(steps) > 0 && steps[0].startsBranch() {
+		d.before.Steps = append(d.before.Steps, steps[0])
 		steps = steps[1:]
 	}
 	end := slices.IndexFunc(steps, func(s Step) bool { return !s.ChangesFiles() })
@@ -63,7 +63,7 @@ func splitDelivery(r Remedy) (d delivered, is bool) {
 	d.change = steps[:end]
 	d.after.Steps = steps[end:]
 	delivers := steps[end].Runs("git", "push") || steps[end].Runs("ichor", "apply")
-	merges := len(d.before.Steps) // A new branch ends with its merge.
+	merges := min(len(d.before.Steps), 1) // A new branch ends with its merge.
 	return d, delivers && len(d.after.Steps) == 1+merges
 }
 

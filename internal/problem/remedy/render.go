@@ -34,6 +34,8 @@ type Renderer struct {
 	Runner   Runner
 	// ReviewBranch, if set, is the branch to push, because the watched one is protected.
 	ReviewBranch string
+	// WatchedBranch is where ReviewBranch starts.
+	WatchedBranch string
 }
 
 // Complete returns remedies whose commands work as printed, with every step up to the cluster's change.
@@ -50,7 +52,7 @@ func (c Renderer) Complete(remedies []Remedy) (complete []Remedy) {
 		}
 		r.Steps = steps
 		if c.ReviewBranch != "" {
-			r = r.throughReview(c.ReviewBranch)
+			r = r.throughReview(c.ReviewBranch, c.WatchedBranch)
 		}
 		complete = append(complete, r)
 	}

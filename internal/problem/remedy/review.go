@@ -4,13 +4,13 @@ import "slices"
 
 // throughReview returns a remedy for a fleet whose branch refuses pushes. One that pushes does so
 // on a new branch, and ends with its merge.
-func (r Remedy) throughReview(branch string) Remedy {
+func (r Remedy) throughReview(branch, base string) Remedy {
 	if !slices.ContainsFunc(r.Steps, Step.pushes) {
 		return r
 	}
 	// The branch starts before the first step that edits or commits.
 	first := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Kind == KindEdit || s.Runs("git") || s.pushes() })
-	steps := slices.Concat(r.Steps[:first], Run("git switch -c %s", branch).As("start a branch").Steps)
+	steps := slices.Concat(r.Steps[:first], startBranch(branch, base).Steps)
 	for _, step := range r.Steps[first:] {
 		if step.Runs("git", "push") {
 			step.Command = []string{"git", "push", "-u", "origin", "HEAD"}
@@ -23,6 +23,18 @@ func (r Remedy) throughReview(branch string) Remedy {
 	r.Steps = steps
 	return r
 }
+
+// startBranch starts at the remote's base, because the checkout may be behind or on another branch.
+// If base is not known, it starts at HEAD.
+func startBranch(branch, base string) Remedy {
+	if base == "" {
+		return Run("git switch -c %s", branch).As("start a branch")
+	}
+	// An earlier attempt may have left the branch. It must not track base, which refuses pushes.
+	return Run("git fetch origin").As("start a branch").Then(Run("git switch --no-track -C %s %s", branch, "origin/"+base))
+}
+
+func (s Step) startsBranch() bool { return s.Runs("git", "fetch") || s.Runs("git", "switch") }
 
 func (s Step) pushes() bool {
 	return s.Runs("git", "push") || s.Runs("ichor") && slices.Contains(s.Command, "--push")

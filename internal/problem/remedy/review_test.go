@@ -20,7 +20,7 @@ func TestThroughReview(t *testing.T) {
 		"an approval":  {Run("ichor approve w-1 --push").Then(Do("wait")), []string{start, "ichor approve w-1 --push", "merge the branch", "wait"}},
 		"an operation": {Run("ichor node reboot w-1"), []string{"ichor node reboot w-1"}},
 	} {
-		got := xslices.Map(c.remedy.throughReview("fix").Steps, func(s Step) string {
+		got := xslices.Map(c.remedy.throughReview("fix", "").Steps, func(s Step) string {
 			if s.Kind == KindCommand {
 				return s.Line()
 			}
@@ -28,4 +28,13 @@ func TestThroughReview(t *testing.T) {
 		})
 		require.Equal(t, c.want, got, name)
 	}
+}
+
+func TestThroughReview_StartsAtTheRemoteBranch(t *testing.T) {
+	t.Parallel()
+	renderer := Renderer{Runner: Agent, ReviewBranch: "fix", WatchedBranch: "prod", Commits: []string{"abc"}}
+	choices := ChoicesOf(renderer.Complete([]Remedy{Revert, Correct, Edit("accept it")}))
+	start := Part{"before a change in Git, start a branch", []string{"git fetch origin && git switch --no-track -C fix origin/prod"}}
+	require.Equal(t, []Part{start}, choices.Before.Parts())
+	require.Equal(t, []Part{{"revert the commit", []string{"git revert --no-edit -m 1 abc"}}}, choices.Remedies[0].Parts())
 }

@@ -96,7 +96,11 @@ func (r Remedy) Parts() []Part {
 		default:
 			last.Text += ", " + text
 		}
-		if step.Kind == KindCommand {
+		switch {
+		case step.Kind != KindCommand:
+		case step.Text == "" && n > 0 && r.Steps[n-1].Runs("git", "fetch"): // It must not run if the fetch fails.
+			last.Commands[len(last.Commands)-1] += " && " + step.Line()
+		default:
 			last.Commands = append(last.Commands, step.Line())
 		}
 	}

@@ -62,7 +62,7 @@ func Heartbeat(now time.Time) statefile.Heartbeat {
 	const cause = "container db is in CrashLoopBackOff"
 	return statefile.Heartbeat{
 		Lease: statefile.LeaseStatus{Held: true, Holder: "9b1deb4d3b7d4bad"}, RenewedAt: now,
-		Runner: statefile.RunnerAgent, Branch: &statefile.Branch{Commits: []statefile.Commit{Held, Good}},
+		Runner: statefile.RunnerAgent, Branch: &statefile.Branch{Name: "main", Commits: []statefile.Commit{Held, Good}},
 		Progress: statefile.Progress{
 			Current: true, LastSuccess: &Good, HeldChanges: &statefile.HeldChanges{Held.Hash: {Held.Hash}},
 			Changed: &statefile.ChangedSettings{Commits: []string{Held.Hash}, Machine: "w-1", Settings: []string{"machine.sysctls.vm.max_map_count: 1024 (was 262144)"}},

@@ -26,7 +26,11 @@ func RunnerOf(runner statefile.Runner, branch *statefile.Branch) remedy.Runner {
 
 // Renderer completes remedies for the cluster, and for its machine or backup if name is not empty.
 func (c *ClusterStatus) Renderer(name string) remedy.Renderer {
-	return remedy.Renderer{Cluster: c.Name, Machine: name, Backup: name, Runner: c.Runner, ReviewBranch: c.reviewBranch()}
+	renderer := remedy.Renderer{Cluster: c.Name, Machine: name, Backup: name, Runner: c.Runner, ReviewBranch: c.reviewBranch()}
+	if c.Branch != nil {
+		renderer.WatchedBranch = c.Branch.Name
+	}
+	return renderer
 }
 
 // reviewBranch returns the branch that remedies push if the watched one is protected, or else "". It is

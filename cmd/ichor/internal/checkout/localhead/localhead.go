@@ -3,9 +3,11 @@ package localhead
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -16,8 +18,8 @@ type Options struct {
 	Dir string
 	// Watched is set if the agent reads this checkout instead of its remote.
 	Watched bool
-	// Apply and Push are the shell commands that apply and push HEAD.
-	Apply, Push string
+	// Apply, Push and Pull are the shell commands that apply, push and update HEAD.
+	Apply, Push, Pull string
 }
 
 // Head is a checkout's HEAD at one moment. It uses no network, and is safe for concurrent use.
@@ -77,6 +79,25 @@ func (h *Head) Compare(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
 		return nil // The cluster may have a later commit that was not fetched.
 	}
 	return h.report("is not applied to "+c.Name+" yet", "")
+}
+
+// Behind returns nil unless a remedy would revert a commit on top of a HEAD that lacks the cluster's
+// newest one. h may be nil.
+func (h *Head) Behind(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
+	if h == nil || c.Runner != remedy.Agent || !slices.ContainsFunc(c.Problems, revertsOnHead) {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	attempted := h.relationOf(c.Sync.Attempted.Hash)
+	if attempted != unknown && attempted != followsHead || !h.declares(c) {
+		return nil
+	}
+	return h.report("is behind the branch that the agent watches", h.options.Pull)
+}
+
+func revertsOnHead(p reconcile.Problem) bool {
+	return slices.ContainsFunc(p.Remedies, func(r remedy.Remedy) bool { return r.Runs("git", "revert") && !r.Runs("git", "fetch") })
 }
 
 // compareWithBranch returns nil unless the branch that the agent watches is known to lack HEAD.

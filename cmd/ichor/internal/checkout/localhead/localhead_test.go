@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/reconcile"
@@ -70,6 +71,16 @@ func TestCompare(t *testing.T) {
 	require.Equal(t, "is not merged into main, which the agent watches", compare(first))
 	git("switch", "main")
 	require.Empty(t, compare(later), "the checkout is only behind")
+	options.Pull = "git pull"
+	c.Runner = remedy.Agent
+	require.Nil(t, Read(options).Behind(c), "no remedy needs the commit")
+	c.Problems = []reconcile.Problem{{Remedies: []remedy.Remedy{remedy.Revert}}}
+	for _, attempted := range []string{later, unfetched} {
+		c.Sync.Attempted.Hash = attempted
+		require.Contains(t, Read(options).Behind(c).String(), "is behind the branch that the agent watches; run: git pull")
+	}
+	c.Sync.Attempted.Hash = first
+	require.Nil(t, Read(options).Behind(c))
 
 	c.Freshness.ByApply = true
 	git("switch", "topic")
