@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/stepname"
 	"ichor.maesh.dev/operation"
@@ -86,7 +87,24 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 		look = foreground.LookInState(reconcile.StatusReader{Store: l.store, Sealer: l.sealer(&f.state), ProtectedBranch: a.branchIsProtected}, entry.Cluster, l.scrubber.Error)
 	}
 	fmt.Fprintln(a.out)
-	return a.console().Follow(ctx, look, entry.Cluster, entry.Name, entry.Digest)
+	err = a.console().Follow(ctx, look, entry.Cluster, entry.Name, entry.Digest)
+	if err != nil && asExit(err).code == exitNo && l.store != nil {
+		a.recordFollowedRefusal(ctx, l.store, look, entry.Digest)
+	}
+	return err
+}
+
+// recordFollowedRefusal takes a refused operation out of the status, unless someone else has signed it.
+func (a *app) recordFollowedRefusal(ctx context.Context, store statefile.Store, look runop.Look, digest string) {
+	status, err := look(ctx)
+	if err != nil {
+		return
+	}
+	op := xslices.Find(status.Operations, func(op reconcile.OperationStatus) bool { return op.Digest == digest })
+	if op != nil && a.mayBeSigner(op.Signer) {
+		// A user who cannot write to the inbox leaves the refusal in the status for a day.
+		_ = submit.RecordReported(ctx, store, status, digest)
+	}
 }
 
 // find gives the operation of a name: the accepted one where several files bore it.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -25,6 +26,16 @@ func (a *app) sshFile(names ...string) string {
 }
 
 func (a *app) defaultSSHKey() string { return a.sshFile("id_ed25519", "id_ecdsa", "id_rsa") }
+
+// mayBeSigner is false only if the description of a signer names another key than the user's default one.
+func (a *app) mayBeSigner(description string) bool {
+	file := a.defaultSSHKey()
+	if description == "" || file == "" {
+		return true
+	}
+	key := publicKeyOf(file)
+	return key == nil || strings.Contains(description, ssh.FingerprintSHA256(key))
+}
 
 // publicKeyOf returns the public half of a key file without asking for a passphrase, or nil.
 func publicKeyOf(file string) ssh.PublicKey {
