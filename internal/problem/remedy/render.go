@@ -29,6 +29,8 @@ type Renderer struct {
 	Backup  string
 	// Commits are those to revert, the newest first.
 	Commits []string
+	// RevertText, if set, replaces the text of [Revert].
+	RevertText string
 	// Suspects are named instead, if only a person can tell which of them to revert.
 	Suspects []string
 	Runner   Runner
@@ -72,6 +74,9 @@ func (c Renderer) Text(remedies ...Remedy) string {
 func (c Renderer) name(r Remedy) Remedy {
 	if len(c.Commits) > 1 && Same(r, Revert) {
 		r = r.As("revert the commits that have changed machines since the last success")
+	}
+	if c.RevertText != "" && Same(r, Revert) {
+		r = r.As("%s", c.RevertText)
 	}
 	r = r.Bind(Cluster, c.Cluster).Bind(Machine, c.Machine).Bind(Backup, c.Backup).Bind(Commit, c.Commits...)
 	r.Steps = slices.Clone(r.Steps)

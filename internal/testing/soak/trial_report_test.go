@@ -115,6 +115,20 @@ func TestHold_WithADeadMachine(t *testing.T) {
 	}, unreported)
 }
 
+func TestHold_ExplainsTheRevertOfAnEarlierCommit(t *testing.T) {
+	tryChange(t, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		harmful := s.w.git.Tip()
+		s.push("no change to the cluster")
+		s.requireRegressed()
+		c := s.read()
+		require.Equal(s.t, s.w.git.Tip(), c.Sync.Held.Hash)
+		require.Contains(s.t, c.Problems[0].Remedy, `revert the earlier commit "`)
+		require.Contains(s.t, c.Problems[0].Remedy, "which made the change with 'git revert --no-edit -m 1 "+harmful[:12]+"'")
+		require.NotNil(s.t, c.Roots()[0].Changed)
+	}, unreported)
+}
+
 func TestHold_TeamFileMakesRemediesUseABranch(t *testing.T) {
 	tryChange(t, 2, func(s *scenario) {
 		s.notices(time.Minute)

@@ -8,9 +8,13 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 )
+
+// maxSubject bounds the subject of a commit in a remedy.
+const maxSubject = 50
 
 // isHold reports whether a problem is that workloads are worse, before or after the timeout.
 func isHold(p Problem) bool {
@@ -40,6 +44,19 @@ func (c *ClusterStatus) heldChanges() (longest []string) {
 		}
 	}
 	return longest
+}
+
+// explainRevert returns "" unless the one commit to revert is not the held one, which came later in the same push.
+func (c *ClusterStatus) explainRevert() string {
+	changes := c.heldChanges()
+	if len(changes) != 1 || slices.Contains(c.held, changes[0]) {
+		return ""
+	}
+	commit := c.Commit(changes[0])
+	if commit.Subject == "" {
+		return "revert the earlier commit that made the change"
+	}
+	return fmt.Sprintf(`revert the earlier commit "%s", which made the change`, printable.Truncate(commit.Subject, maxSubject))
 }
 
 // describeHolds gives the problems of a hold their commit, their workloads and their deadline.

@@ -129,6 +129,9 @@ func (c *ClusterStatus) complete(p Problem) Problem {
 		p.Remedies = core.ObserveElsewhere
 	}
 	renderer.Commits = c.commitsToRevert(p)
+	if isHold(p) {
+		renderer.RevertText = c.explainRevert()
+	}
 	if c.HeldChanges != nil && !isHold(p) && p.ID != RefusedID {
 		renderer.Suspects = shortHashes((*c.HeldChanges)[c.Revision.Applied])
 	}
