@@ -135,7 +135,8 @@ sed -i 's/^  patches:$/&\n    all: [{file: inotify.yaml}]/' clusters/prod/cluste
 	second.run(0, "cd fleet; git switch -qc typo; echo '  typo: true' >> clusters/prod/cluster.yaml; git commit -qam Typo; git push -qu origin HEAD")
 	m.merge(second)
 	out = second.run(1, "cd fleet\n"+change[1])
-	remedy := regexp.MustCompile(`remedy: start a branch:\n(.*\n).*correct the findings.*\n(.*\n) *then merge the branch`).FindStringSubmatch(out)
+	// The layout depends on whether the agent has published the commit to revert yet.
+	remedy := regexp.MustCompile(`start a branch:\n(.*\n).*correct the findings(?s:.*?)\n( *git push .*\n) *then merge the branch`).FindStringSubmatch(out)
 	require.NotNil(t, remedy, out)
 	second.run(0, "cd fleet; git switch -q --detach HEAD~1\n"+remedy[1]+"sed -i /typo/d clusters/prod/cluster.yaml; git commit -qam Correct\n"+remedy[2])
 	m.merge(second)
