@@ -53,7 +53,7 @@ func TestStatus_HoldFitsOneScreen(t *testing.T) {
 		require.Contains(t, text, " git revert --no-edit -m 1 711570397f71\n")
 		require.Contains(t, text, push)
 		require.Equal(t, 1, strings.Count(text, "git push"))
-		require.Equal(t, protected, strings.Count(text, " git fetch origin && git switch --no-track -C fix-7115703 origin/main\n") == 1)
+		require.Equal(t, protected, strings.Count(text, " git fetch origin && git switch --no-track -c fix-7115703 origin/main\n") == 1)
 	}
 	text := holdScreen(false, true)
 	require.Contains(t, text, "pod db-2 on w-1: container db is in CrashLoopBackOff")

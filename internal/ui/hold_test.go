@@ -35,7 +35,7 @@ func TestPages_Hold(t *testing.T) {
 	}
 	for _, url := range []string{"/clusters/prod", "/clusters/prod/machines/w-1"} {
 		text := f.get(t, url).text()
-		for _, step := range []string{"git fetch origin", "git switch --no-track -C fix-7115703 origin/main", "git revert --no-edit -m 1 711570397f71", "workloads.accept", "git push -u origin HEAD"} {
+		for _, step := range []string{"git fetch origin", "git switch --no-track -c fix-7115703 origin/main", "git revert --no-edit -m 1 711570397f71", "workloads.accept", "git push -u origin HEAD"} {
 			require.Equal(t, 1, strings.Count(text, step), "%s in %s", step, url)
 		}
 	}

@@ -30,8 +30,9 @@ func startBranch(branch, base string) Remedy {
 	if base == "" {
 		return Run("git switch -c %s", branch).As("start a branch")
 	}
-	// An earlier attempt may have left the branch. It must not track base, which refuses pushes.
-	return Run("git fetch origin").As("start a branch").Then(Run("git switch --no-track -C %s %s", branch, "origin/"+base))
+	// The branch may have commits of an earlier remedy, so it is never reset. It must not track base,
+	// which refuses pushes.
+	return Run("git fetch origin").As("start a branch").Then(Run("git switch --no-track -c %s %s", branch, "origin/"+base))
 }
 
 func (s Step) startsBranch() bool { return s.Runs("git", "fetch") || s.Runs("git", "switch") }

@@ -1,11 +1,14 @@
 package remedy
 
 import (
+	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestThroughReview(t *testing.T) {
@@ -34,7 +37,25 @@ func TestThroughReview_StartsAtTheRemoteBranch(t *testing.T) {
 	t.Parallel()
 	renderer := Renderer{Runner: Agent, ReviewBranch: "fix", WatchedBranch: "prod", Commits: []string{"abc"}}
 	choices := ChoicesOf(renderer.Complete([]Remedy{Revert, Correct, Edit("accept it")}))
-	start := Part{"before a change in Git, start a branch", []string{"git fetch origin && git switch --no-track -C fix origin/prod"}}
+	start := Part{"before a change in Git, start a branch", []string{"git fetch origin && git switch --no-track -c fix origin/prod"}}
 	require.Equal(t, []Part{start}, choices.Before.Parts())
 	require.Equal(t, []Part{{"revert the commit", []string{"git revert --no-edit -m 1 abc"}}}, choices.Remedies[0].Parts())
+}
+
+func TestThroughReview_KeepsTheCommitsOfAnEarlierAttempt(t *testing.T) {
+	t.Parallel()
+	tier.Need(t, "git")
+	start := startBranch("fix", "main").Parts()[0].Commands[0]
+	script := exec.Command("sh", "-c", `
+git init -q -b main remote && git -C remote commit -q --allow-empty -m first && git clone -q remote checkout && cd checkout || exit
+`+start+`
+git commit -q --allow-empty -m correction
+`+start+`
+git log -1 --format=%s fix`)
+	script.Dir = t.TempDir()
+	script.Env = []string{"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_NOSYSTEM=1",
+		"GIT_AUTHOR_NAME=a", "GIT_AUTHOR_EMAIL=a@example.com", "GIT_COMMITTER_NAME=a", "GIT_COMMITTER_EMAIL=a@example.com"}
+	out, err := script.Output()
+	require.NoError(t, err)
+	require.Equal(t, "correction\n", string(out))
 }
