@@ -54,11 +54,20 @@ func (c Renderer) Complete(remedies []Remedy) (complete []Remedy) {
 		}
 		r.Steps = steps
 		if c.ReviewBranch != "" {
-			r = r.throughReview(c.ReviewBranch, c.WatchedBranch)
+			r = r.throughReview(c.ReviewBranch, c.remoteBase())
 		}
 		complete = append(complete, r)
 	}
 	return Merge(complete)
+}
+
+// remoteBase returns "" unless an agent pulls the watched branch. A checkout that is applied directly
+// may have commits, or a branch, that its remote lacks.
+func (c Renderer) remoteBase() string {
+	if c.Runner != Agent {
+		return ""
+	}
+	return c.WatchedBranch
 }
 
 // Text returns remedies as part of a sentence. It leaves out how a commit reaches the cluster.

@@ -59,3 +59,12 @@ git log -1 --format=%s fix`)
 	require.NoError(t, err)
 	require.Equal(t, "correction\n", string(out))
 }
+
+func TestThroughReview_StartsAtHeadUnlessAnAgentPulls(t *testing.T) {
+	t.Parallel()
+	for _, runner := range []Runner{LocalAgent, NoAgent} {
+		renderer := Renderer{Runner: runner, ReviewBranch: "fix", WatchedBranch: "topic"}
+		approve := renderer.Complete([]Remedy{Run("ichor approve w-1 --push")})[0]
+		require.Equal(t, "git switch -c fix", approve.Steps[0].Line())
+	}
+}
