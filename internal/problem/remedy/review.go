@@ -37,6 +37,14 @@ func startBranch(branch, base string) Remedy {
 
 func (s Step) startsBranch() bool { return s.Runs("git", "fetch") || s.Runs("git", "switch") }
 
+// fetches also recognizes a command to which the terminal has added the checkout's directory.
+func (s Step) fetches() bool {
+	if s.Runs("git", "-C") {
+		return len(s.Command) > 3 && s.Command[3] == "fetch"
+	}
+	return s.Runs("git", "fetch")
+}
+
 func (s Step) pushes() bool {
 	return s.Runs("git", "push") || s.Runs("ichor") && slices.Contains(s.Command, "--push")
 }

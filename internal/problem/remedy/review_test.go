@@ -3,6 +3,7 @@ package remedy
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -67,4 +68,13 @@ func TestThroughReview_StartsAtHeadUnlessAnAgentPulls(t *testing.T) {
 		approve := renderer.Complete([]Remedy{Run("ichor approve w-1 --push")})[0]
 		require.Equal(t, "git switch -c fix", approve.Steps[0].Line())
 	}
+}
+
+func TestThroughReview_SwitchesOnlyAfterTheFetchInAnotherDirectory(t *testing.T) {
+	t.Parallel()
+	start := startBranch("fix", "main")
+	for n, step := range start.Steps {
+		start.Steps[n].Command = slices.Insert(step.Command, 1, "-C", "fleet")
+	}
+	require.Equal(t, []string{"git -C fleet fetch origin && git -C fleet switch --no-track -c fix origin/main"}, start.Parts()[0].Commands)
 }

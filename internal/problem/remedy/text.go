@@ -98,7 +98,7 @@ func (r Remedy) Parts() []Part {
 		}
 		switch {
 		case step.Kind != KindCommand:
-		case step.Text == "" && n > 0 && r.Steps[n-1].Runs("git", "fetch"): // It must not run if the fetch fails.
+		case step.Text == "" && n > 0 && r.Steps[n-1].fetches(): // It must not run if the fetch fails.
 			last.Commands[len(last.Commands)-1] += " && " + step.Line()
 		default:
 			last.Commands = append(last.Commands, step.Line())
