@@ -2,6 +2,8 @@ package fleetdiff
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"reflect"
 
 	"go.yaml.in/yaml/v4"
@@ -21,8 +23,9 @@ func (c *comparison) compareTeam() {
 	if bytes.Equal(was.data, is.data) {
 		return
 	}
-	var before, after map[string]any
-	if yaml.Unmarshal(was.data, &before) != nil || yaml.Unmarshal(is.data, &after) != nil {
+	before, validBefore := teamSettings(was.data)
+	after, validAfter := teamSettings(is.data)
+	if !validBefore || !validAfter {
 		action := actionOf(was.exists, is.exists)
 		c.Edits = append(c.Edits, Edit{Object: teamObject, Action: action, Text: teamfile.Name + phrases[action]})
 		return
@@ -36,4 +39,23 @@ func (c *comparison) compareTeam() {
 
 func readTeam(fleet *schema.Fleet) file {
 	return read(fleet, document{file: teamfile.Name}, reference{file: teamfile.Name})
+}
+
+// teamSettings merges all documents of a team file, as the commands that read it do.
+func teamSettings(data []byte) (settings map[string]any, valid bool) {
+	settings = map[string]any{}
+	decoder := yaml.NewDecoder(bytes.NewReader(data))
+	for {
+		var document map[string]any
+		err := decoder.Decode(&document)
+		if err != nil {
+			return settings, errors.Is(err, io.EOF)
+		}
+		for key, value := range document {
+			if _, repeated := settings[key]; repeated {
+				return nil, false
+			}
+			settings[key] = value
+		}
+	}
 }

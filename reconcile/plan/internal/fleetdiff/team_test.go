@@ -1,0 +1,28 @@
+package fleetdiff
+
+import (
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/fleet/teamfile"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/schema"
+)
+
+func teamEdits(was, is string) []string {
+	fleet := func(text string) *schema.Fleet {
+		return &schema.Fleet{Tree: fstest.MapFS{teamfile.Name: {Data: []byte(text)}}}
+	}
+	result := Compare(fleet(was), fleet(is), nil, func(string) bool { return true })
+	return xslices.Map(result.Edits, func(e Edit) string { return e.Text })
+}
+
+func TestCompareTeam_ReadsEveryDocument(t *testing.T) {
+	t.Parallel()
+	const state = "state: s3://state/fleet\n"
+	require.Equal(t, []string{"state-endpoint: https://other.example"}, teamEdits(state, state+"---\nstate-endpoint: https://other.example\n"))
+	require.Equal(t, []string{".ichorteam changes"}, teamEdits(state, state+"---\n"+state))
+	require.Empty(t, teamEdits(state, "---\n# A comment.\n---\n"+state))
+}
