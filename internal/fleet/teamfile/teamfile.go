@@ -9,6 +9,9 @@ import (
 // Name is that of the file, at the root of the repository.
 const Name = ".ichorteam"
 
+// Keys are the same for everyone who works on a fleet. None of them names a key, a CA or a signer.
+var Keys = []string{"state", "state-endpoint", "state-region", "state-addressing", "path", "via-state"}
+
 var viaState = regexp.MustCompile(`(?m)^via-state: +["']?true["']?\s*(#.*)?$`)
 
 // ProtectsBranch reports whether the team delivers operations through the state, which it does

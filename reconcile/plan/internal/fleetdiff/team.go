@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"reflect"
+	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -32,6 +34,10 @@ func (c *comparison) compareTeam() {
 	}
 	for _, edit := range compareFields(reflect.ValueOf(before), reflect.ValueOf(after)) {
 		edit.Object = teamObject
+		// Plans are posted, and a URL's user or a key from a personal config file may be a credential.
+		if !slices.Contains(teamfile.Keys, edit.Field) || strings.Contains(edit.Text, "@") {
+			edit.Text = edit.Field + phrases[edit.Action]
+		}
 		edit.Text = printable.Text(edit.Text)
 		c.Edits = append(c.Edits, edit)
 	}

@@ -26,3 +26,16 @@ func TestCompareTeam_ReadsEveryDocument(t *testing.T) {
 	require.Equal(t, []string{".ichorteam changes"}, teamEdits(state, state+"---\n"+state))
 	require.Empty(t, teamEdits(state, "---\n# A comment.\n---\n"+state))
 }
+
+func TestCompareTeam_HidesCredentials(t *testing.T) {
+	t.Parallel()
+	for line, field := range map[string]string{
+		"state-endpoint: https://token0123456789@s3.example":      "state-endpoint",
+		"state-endpoint: https://ci:short@s3.example":             "state-endpoint",
+		"age-identity: AGE-SECRET-KEY-1QQQQ":                      "age-identity",
+		"agent: {notify: ['https://chat.example/hooks/T0/B0/X']}": "agent.notify",
+	} {
+		require.Equal(t, []string{field + " is added"}, teamEdits("", line))
+		require.Equal(t, []string{field + " is removed"}, teamEdits(line, ""))
+	}
+}

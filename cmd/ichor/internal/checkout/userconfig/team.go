@@ -18,9 +18,6 @@ import (
 // TeamFile is the name of the file, at the root of a repository, that says where its shared state is.
 const TeamFile = teamfile.Name
 
-// teamKeys are the same for everyone who works on a fleet. None of them names a key, a CA or a signer.
-var teamKeys = []string{"state", "state-endpoint", "state-region", "state-addressing", "path", "via-state"}
-
 // Team is what a repository suggests as its users' settings. Anyone who can push can change it, and
 // the endpoint receives the user's credentials, so it is only ever shown for the user to save.
 type Team struct {
@@ -63,9 +60,9 @@ func (f *File) team() *Team {
 	valid := true
 	for pair := range slices.Chunk(f.root().Content, 2) {
 		key := pair[0]
-		if !slices.Contains(teamKeys, key.Value) {
+		if !slices.Contains(teamfile.Keys, key.Value) {
 			team.Warnings = append(team.Warnings, fmt.Sprintf("%s:%d: ignoring the key %.60q; this file can set %s",
-				f.Path, key.Line, key.Value, plural.Join(teamKeys, "and")))
+				f.Path, key.Line, key.Value, plural.Join(teamfile.Keys, "and")))
 		} else if err := f.Check(key.Value); err != nil {
 			team.Warnings = append(team.Warnings, err.Error())
 			valid = false
@@ -74,7 +71,7 @@ func (f *File) team() *Team {
 	if !valid {
 		return team
 	}
-	for _, key := range teamKeys {
+	for _, key := range teamfile.Keys {
 		for _, value := range f.Get(key) {
 			team.Settings = append(team.Settings, key+"="+value)
 		}
@@ -92,7 +89,7 @@ func (f *File) MarshalTeam() ([]byte, error) {
 		return nil, err
 	}
 	team.document.HeadComment = "Where this fleet's state is. Ichor shows these settings to a new user, who checks and saves them."
-	for _, key := range teamKeys {
+	for _, key := range teamfile.Keys {
 		if err := team.Set(key, f.Get(key)...); err != nil {
 			return nil, err
 		}
