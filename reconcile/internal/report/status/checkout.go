@@ -2,13 +2,14 @@ package status
 
 import "ichor.maesh.dev/statefile"
 
-// CheckoutStatus describes a commit in the reader's checkout that has not reached the cluster.
+// CheckoutStatus describes a commit in the reader's checkout that has not reached the cluster, or one
+// that is too old for a remedy.
 type CheckoutStatus struct {
 	Head statefile.Commit `json:"head"`
 	// Unpushed means that the commit is not on the branch that the agent watches.
 	Unpushed bool   `json:"unpushed"`
 	Message  string `json:"message"`
-	// Command is the shell command that sends the commit to the cluster, if there is one.
+	// Command is the shell command that removes the difference, if there is one.
 	Command string `json:"command,omitempty"`
 }
 
