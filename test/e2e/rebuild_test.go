@@ -34,7 +34,7 @@ func TestLong_RebuildAWipedCluster(t *testing.T) {
 	require.False(t, etcd.has("/registry/previous"))
 
 	last := previous[len(previous)-1]
-	plan := l.run(0, "cd fleet; "+restoreNow+" --dry-run")
+	plan := l.run(0, "cd fleet; "+restoreNow+" --dry-run --verbose")
 	require.NotContains(t, plan, last, "the default is a snapshot of the new cluster")
 	require.Regexp(t, `keys, including .*\d namespaces?`, plan, "Kubernetes had written to it")
 	require.Contains(t, l.run(0, "cd fleet; "+restoreNow+" --snapshot "+last), "the snapshot is of the previous cluster")
