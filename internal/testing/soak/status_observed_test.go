@@ -30,10 +30,15 @@ func (n observingNodes) Recovery() recovery.Nodes {
 // readObserving returns the status as 'ichor status' shows it when no agent runs.
 func (s *scenario) readObserving() (reconcile.ClusterStatus, *statefile.State) {
 	s.t.Helper()
+	return s.readObservingWith(reconcile.DefaultTiming())
+}
+
+func (s *scenario) readObservingWith(timing reconcile.Timing) (reconcile.ClusterStatus, *statefile.State) {
+	s.t.Helper()
 	c := s.cluster.c
 	state, _, err := reconcile.ObserveState(s.t.Context(), reconcile.Config{
 		Identities: func() (*sealed.Identities, error) { return s.keys.Identities, nil }, Mark: s.w.planAccess(c).Mark,
-		Clock: clock.RealClock{}, Clocks: hostClocks{s.hosts[0]}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
+		Timing: timing, Clock: clock.RealClock{}, Clocks: hostClocks{s.hosts[0]}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
 			return observingNodes{model.Nodes[reconcile.Session]{Client: s.w.reader(c, bundle)}}
 		},
@@ -201,4 +206,18 @@ func TestObserve_KeepsARevertThatWasNotSent(t *testing.T) {
 		s.awaitReady()
 		require.Equal(t, "v1.36.2 v1.36.2 v1.36.2", s.each(releasesOf(talos.APIServer)))
 	})
+}
+
+// The reader's clock, or its time scale, may make the finding look younger than the warning allows.
+func TestStatus_ReaderKeepsAStoredHold(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		s.awaitProblem("WorkloadsWorse", 10*time.Minute)
+		slower := reconcile.DefaultTiming()
+		slower.Patience *= 10
+		c, _ := s.readObservingWith(slower)
+		require.Equal(t, "Degraded", c.Health.Status, c.Health.Message)
+		require.NotNil(t, c.Sync.Held)
+	}, withPlugins)
 }

@@ -58,6 +58,9 @@ func reportWarning(d *steps.Decision, name string, memory *statefile.MachineStat
 		findings = findingsOf(t, name)
 	}
 	lasting := xslices.Filter(findings, func(f statefile.Finding) bool { return warrantsWarning(d, f) })
+	if len(lasting) == 0 {
+		lasting = alreadyWarned(memory, findings)
+	}
 	if len(lasting) == 0 || slices.ContainsFunc(findings, isReported) {
 		core.DropCondition(memory, core.WorkloadsWorse)
 		return
@@ -87,6 +90,16 @@ func regressionOf(d *steps.Decision, name string) core.Verdict {
 
 func warrantsWarning(d *steps.Decision, f statefile.Finding) bool {
 	return f.Phase == statefile.FindingOpen && Age(d, f.Since) >= d.In.Timing.Patience
+}
+
+// alreadyWarned returns the open findings that are older than a machine's warning. Another process may
+// measure their age differently, and must not end a warning whose cause remains.
+func alreadyWarned(memory *statefile.MachineState, findings []statefile.Finding) []statefile.Finding {
+	warning := core.FindCondition(memory, core.WorkloadsWorse)
+	if warning == nil {
+		return nil
+	}
+	return xslices.Filter(findings, func(f statefile.Finding) bool { return f.Phase == statefile.FindingOpen && f.Since.Before(warning.Since) })
 }
 
 func isReported(f statefile.Finding) bool { return f.Phase.Reported() }
