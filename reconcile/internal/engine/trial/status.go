@@ -99,7 +99,9 @@ func alreadyWarned(memory *statefile.MachineState, findings []statefile.Finding)
 	if warning == nil {
 		return nil
 	}
-	return xslices.Filter(findings, func(f statefile.Finding) bool { return f.Phase == statefile.FindingOpen && f.Since.Before(warning.Since) })
+	return xslices.Filter(findings, func(f statefile.Finding) bool {
+		return f.Phase == statefile.FindingOpen && f.Since.Before(warning.Since)
+	})
 }
 
 func isReported(f statefile.Finding) bool { return f.Phase.Reported() }
