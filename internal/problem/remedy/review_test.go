@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/testing/tier"
 )
 
 func TestThroughReview(t *testing.T) {
@@ -45,7 +44,6 @@ func TestThroughReview_StartsAtTheRemoteBranch(t *testing.T) {
 
 func TestThroughReview_KeepsTheCommitsOfAnEarlierAttempt(t *testing.T) {
 	t.Parallel()
-	tier.Need(t, "git")
 	start := startBranch("fix", "main").Parts()[0].Commands[0]
 	script := exec.Command("sh", "-c", `
 git init -q -b main remote && git -C remote commit -q --allow-empty -m first && git clone -q remote checkout && cd checkout || exit
