@@ -13,7 +13,7 @@ events:
     with: {machine: cp-1}
   - do: freeze agent
     after: 45.96394699s
-    with: {calls: "31", for: 1m2s}
+    with: {calls: "33", for: 1m2s}
   - do: freeze agent
     after: 14.366882708s
     with: {calls: "25", for: 14s}
