@@ -12,7 +12,7 @@ var statuses = []Info{
 	{"NoCluster", None, 0, "The cluster is not in Git, so its machines run unmanaged", nil, ""},
 	{"Paused", Notice, NeedsOperator | BlocksRotation, "The cluster or machine is paused in Git", either{edit("remove the annotation ichor.maesh.dev/paused to continue")}, "rollouts.md#pause-a-cluster-or-machine"},
 	{"Locked", Notice, 0, "Another process, such as a recovery, holds the cluster lock", either{do("let that process finish, or run it again if it was interrupted")}, "restore.md#if-a-recovery-stops"},
-	{"GitUnavailable", Fault, StopsAgent, "The agent cannot read the repository", either{run("ichor check").When("on the agent's host")}, "team.md#git-access"},
+	{"GitUnavailable", Fault, StopsAgent, "The agent cannot read the repository", either{run("ichor check").As("test that on the agent's host")}, "team.md#git-access"},
 	{"RevisionRefused", Fault, NeedsOperator | StopsAgent, "The newest commit is refused, and no earlier one is usable", either{edit("correct the findings"), remedy.Revert, run("ichor validate").When("to test a correction")}, "security.md#a-commit-was-refused"},
 	{"RevisionRewound", Fault, NeedsOperator | StopsAgent, "The branch was force-pushed, so new commits are not applied", either{do("restore the history, or start the agent once with --allow-rewind"), do("merge the applied commit").When("if 'ichor apply' ran on another branch")}, "team.md#force-pushes"},
 	{"IdentityUnusable", Fault, NeedsOperator | StopsAgent, "Ichor cannot load its age identity", either{do("correct the file given as --age-identity; no restart is needed")}, ""},
