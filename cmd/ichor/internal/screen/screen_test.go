@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"unicode/utf8"
 )
 
 func terminal(out io.Writer, columns int) io.Writer {
@@ -141,9 +140,7 @@ func FuzzWrap(f *testing.F) {
 	f.Add("  cause: run 'ichor node reboot 'a b' --follow', or \"wait for it\"  then: git push origin main", uint8(0))
 	f.Add(strings.Repeat(" ", 90)+"deep\tcell\n"+strings.Repeat("x ", 90), uint8(20))
 	f.Fuzz(func(t *testing.T, text string, extra uint8) {
-		if !utf8.ValidString(text) {
-			t.Skip("callers print only valid text")
-		}
+		text = strings.ToValidUTF8(text, "?") // Callers print only valid text.
 		var out strings.Builder
 		w := terminal(&out, minColumns+int(extra))
 		fmt.Fprint(w, text)
