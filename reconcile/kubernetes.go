@@ -71,7 +71,7 @@ func (kc *kubeClient) open(ctx context.Context, servers []string) (gate.Kubernet
 	return gate.AdaptKubernetes(api), nil
 }
 
-// client gives the way to the cluster's Kubernetes API, made anew when its addresses changed; nil and why where there is none.
+// client returns a client for the cluster's current API servers, or nil and the reason why there is none.
 func (kc *kubeClient) client(ctx context.Context, desired Cluster) (gate.KubernetesAPI, string) {
 	if kc.agent.config.OpenKubernetes == nil {
 		return nil, gate.ErrNoKubernetes.Error()
