@@ -2,10 +2,7 @@ package soak
 
 import (
 	"context"
-	"os"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,20 +11,16 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 )
 
-func TestClasses_MatchTheManual(t *testing.T) {
+func TestClasses_EverySeriousHarmFailsAHistory(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/dev/reliability.md")
-	require.NoError(t, err)
-	listed := map[rule]class{}
-	guarded := map[rule]seriousHarm{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (safety|liveness|quality) \\|([^|]*)\\|").FindAllStringSubmatch(string(page), -1) {
-		listed[rule(row[1])] = class(row[2])
-		if harm := strings.TrimSpace(row[3]); harm != "" {
-			guarded[rule(row[1])] = seriousHarm(harm)
-		}
+	guarded := map[seriousHarm]bool{}
+	for name, harm := range guardsAgainst {
+		require.Equal(t, classSafety, classes[name], "rule %s", name)
+		guarded[harm] = true
 	}
-	require.Equal(t, classes, listed)
-	require.Equal(t, guardsAgainst, guarded)
+	for _, harm := range []seriousHarm{lostData, lostQuorum, leakedSecret, repeatedCall, spreadHarm, falseSuccess} {
+		require.True(t, guarded[harm], "no rule guards against %s", harm)
+	}
 }
 
 func TestClasses_DecideWhetherAHistoryFails(t *testing.T) {
