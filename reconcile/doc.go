@@ -4,7 +4,7 @@
 // Another program can run the agent; see the example of [LoadIdentities].
 //
 // This package has the loop and its I/O. The rest is in internal packages, most of them in the groups
-// engine and report. Each imports only those before it:
+// engine and report. These are the main ones, and each imports only those before it:
 //
 //	core       the input and result of a decision, and views of etcd and health
 //	reclaim    which disks and partitions a signed wipe covers
