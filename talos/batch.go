@@ -184,7 +184,10 @@ type SharedChange struct{ from, to *configTemplate }
 
 // ChangeFrom returns false unless a [Batch] has filled in both configs, with the same address and hostname.
 func (r *Rendered) ChangeFrom(before *Rendered) (SharedChange, bool) {
-	if before == nil || before.template == nil || r.template == nil || before.host != r.host || before.hostname != r.hostname {
+	if before == nil || before.template == nil || r.template == nil {
+		return SharedChange{}, false
+	}
+	if before.host != r.host || before.hostname != r.hostname {
 		return SharedChange{}, false
 	}
 	return SharedChange{before.template, r.template}, true

@@ -76,7 +76,13 @@ func (a *app) printOutcome(c reconcile.ClusterStatus) {
 // settledOperation reports whether an operation needs no attention. A refusal does for a day, unless its signer has seen it.
 func (a *app) settledOperation(op reconcile.OperationStatus) bool {
 	ended, err := time.Parse(time.RFC3339, op.FinishedAt)
-	return err == nil && op.WayOut == "" && (op.Phase != string(statefile.OperationRefused) || op.Reported || a.clock.Since(ended) > 24*time.Hour)
+	if err != nil || op.WayOut != "" {
+		return false
+	}
+	if op.Phase != string(statefile.OperationRefused) {
+		return true
+	}
+	return op.Reported || a.clock.Since(ended) > 24*time.Hour
 }
 
 func settledBackup(b reconcile.BackupStatus) bool {

@@ -29,7 +29,11 @@ func (p *planner) compare(include func(cluster string) bool) (edits []Edit, warn
 // compareShared compares the documents that belong to no cluster, such as policies.
 func (p *planner) compareShared() {
 	p.report.Edits, p.report.Warnings = p.compare(func(cluster string) bool {
-		return cluster == "" || p.options.Cluster == "" && p.change.Proposed.Cluster(cluster) == nil && p.change.Base.Cluster(cluster) == nil
+		if cluster == "" {
+			return true
+		}
+		undeclared := p.change.Proposed.Cluster(cluster) == nil && p.change.Base.Cluster(cluster) == nil
+		return undeclared && p.options.Cluster == ""
 	})
 }
 

@@ -20,6 +20,14 @@ func (r *Report) WriteText(w io.Writer) error { return r.write(w, false) }
 // WriteBrief writes the plan as text with a line for each machine or wave, and without the config diffs.
 func (r *Report) WriteBrief(w io.Writer) error { return r.write(w, true) }
 
+// summaryRepeatsHeadline reports whether the headline of the only cluster would follow the summary, and say the same.
+func (r *Report) summaryRepeatsHeadline() bool {
+	if len(r.Clusters) != 1 || len(r.Findings)+len(r.Notes)+len(r.Edits) > 0 {
+		return false
+	}
+	return strings.HasPrefix(r.Summary, r.Clusters[0].headline(r))
+}
+
 func (r *Report) write(w io.Writer, brief bool) error {
 	var b strings.Builder
 	for _, c := range r.Clusters {
@@ -27,7 +35,7 @@ func (r *Report) write(w io.Writer, brief bool) error {
 			fmt.Fprintln(&b, line)
 		}
 	}
-	if !brief || len(r.Clusters) != 1 || len(r.Findings)+len(r.Notes)+len(r.Edits) > 0 || !strings.HasPrefix(r.Summary, r.Clusters[0].headline(r)) {
+	if !brief || !r.summaryRepeatsHeadline() {
 		fmt.Fprintf(&b, "%s\n", r.Summary)
 	}
 	caused := slices.DeleteFunc(slices.Clone(r.Findings), validate.Finding.Inherited)

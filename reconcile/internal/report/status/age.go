@@ -89,7 +89,8 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 	f := &Freshness{ConfirmedAt: OptionalTime(confirmed), Once: h.Once && !dead, Running: h.Lease.Held && !dead, HostsAgent: s.AgentOn != ""}
 	f.ByApply = h.Runner == statefile.RunnerApply
 	f.Agentless = f.ByApply && !f.Running
-	f.AgentStopped = !f.Running && !f.ByApply && !h.Once && !h.RenewedAt.IsZero()
+	byLastingAgent := !f.ByApply && !h.Once && !h.RenewedAt.IsZero()
+	f.AgentStopped = byLastingAgent && !f.Running
 	if !confirmed.IsZero() {
 		f.AgeSeconds = int64(max(0, now.Sub(confirmed)) / time.Second)
 	}

@@ -120,8 +120,16 @@ func (c *ClusterStatus) holdHealth(p Problem) string {
 
 // waitsForHold reports whether a hold is why a machine is not Ready. The hold's cause names any other wait that keeps it from ending.
 func (c ClusterStatus) waitsForHold(m MachineStatus) bool {
-	waits := m.Reason == core.ReasonCheckingWorkloads || m.Reason == core.WorkloadsRegressed || m.Reason == "ChangePending" && len(c.held) > 0
-	return waits && slices.ContainsFunc(c.Problems, isHold)
+	if !slices.ContainsFunc(c.Problems, isHold) {
+		return false
+	}
+	switch m.Reason {
+	case core.ReasonCheckingWorkloads, core.WorkloadsRegressed:
+		return true
+	case "ChangePending":
+		return len(c.held) > 0
+	}
+	return false
 }
 
 // blamesCommit reports whether a problem is the failure of a machine or of its workloads after a change.
