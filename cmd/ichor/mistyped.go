@@ -25,15 +25,20 @@ func (e *unknownCommandError) Error() string {
 	return fmt.Sprintf("%s has no command %q", e.holder.CommandPath(), e.name)
 }
 
+const pauseAdvice = "annotate the cluster or machine with " + schema.AnnotationPaused + ", and commit that"
+
 // foreignCommands says what to do instead of the commands that users know from other tools.
 var foreignCommands = map[string]string{
-	"ichor cluster list": "run 'ichor status'",
-	"ichor diff":         "run 'ichor plan'",
-	"ichor node list":    "run 'ichor status', which lists the machines",
-	"ichor reconcile":    "run 'ichor apply', or push the commit if an agent is running",
-	"ichor rollback":     "revert the commit with 'git revert'; 'ichor history' lists the commits",
-	"ichor suspend":      "annotate the cluster or machine with " + schema.AnnotationPaused + ", or set spec.suspend in a backup",
-	"ichor upgrade":      "commit the new spec.talosVersion or spec.kubernetesVersion; see docs/upgrades.md",
+	"ichor cluster list":  "run 'ichor status'",
+	"ichor cluster pause": pauseAdvice,
+	"ichor diff":          "run 'ichor plan'",
+	"ichor node list":     "run 'ichor status', which lists the machines",
+	"ichor node pause":    pauseAdvice,
+	"ichor pause":         pauseAdvice + "; to pause a running operation, use 'ichor operation pause'",
+	"ichor reconcile":     "run 'ichor apply', or push the commit if an agent is running",
+	"ichor rollback":      "revert the commit with 'git revert'; 'ichor history' lists the commits",
+	"ichor suspend":       "annotate the cluster or machine with " + schema.AnnotationPaused + ", or set spec.suspend in a backup",
+	"ichor upgrade":       "commit the new spec.talosVersion or spec.kubernetesVersion; see docs/upgrades.md",
 }
 
 // mistyped says what is wrong with a command's arguments in the words of its usage line, and which command may have been meant.

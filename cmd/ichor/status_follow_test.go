@@ -87,8 +87,24 @@ func TestStatus_WaitReportsStoppedAgentAndInterruption(t *testing.T) {
 		}
 	}()
 	require.Equal(t, exitCannot, a.execute(ctx, []string{"status", "--wait", "1h", "--state", "file://" + b.state}))
-	require.Equal(t, 1, strings.Count(stderr.String(), "no agent is running for prod"), stderr.String())
+	require.Equal(t, 1, strings.Count(stderr.String(), "no agent is active for prod"), stderr.String())
 	require.Contains(t, stderr.String(), "ichor: stopped waiting; the work continues\n")
+}
+
+func TestStatus_WaitSaysHowToEndAPause(t *testing.T) {
+	b := newStateBench(t)
+	paused := &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Reason: "Paused"}}
+	paused.Revision.Observed = "4f2d0b8"
+	paused.Revision.Applied = "4f2d0b8"
+	require.NoError(t, b.agent().Create(t.Context(), paused))
+	lease := fmt.Sprintf(`{"schemaVersion":1,"shard":0,"holder":"a","token":1,"generation":1,"nonce":"n","renewedAt":%q}`, time.Now().Format(time.RFC3339))
+	_, err := b.store.Put(t.Context(), "leases/0.json", []byte(lease), statefile.IfAbsent())
+	require.NoError(t, err)
+
+	var out, stderr bytes.Buffer
+	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+	require.Equal(t, exitNo, a.execute(t.Context(), []string{"status", "--wait", "1s", "--state", "file://" + b.state}))
+	require.Contains(t, stderr.String(), "prod is paused; to continue, remove the annotation ichor.maesh.dev/paused")
 }
 
 func TestWaitProgress_NoLimitHasNoDeadline(t *testing.T) {

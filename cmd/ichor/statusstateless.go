@@ -40,7 +40,7 @@ func (a *app) observeWithoutState(ctx context.Context, f *statusFlags, clusters 
 		clusters = a.declaredClusters(f.fleet)
 	}
 	if len(clusters) == 0 {
-		return nil, fmt.Errorf("%s contains no TalosCluster; set --fleet to a checkout", f.fleet)
+		return nil, fmt.Errorf("%s contains no valid TalosCluster; set --fleet to a checkout, or run 'ichor validate' to find errors", f.fleet)
 	}
 	status := &reconcile.Status{}
 	for _, name := range clusters {

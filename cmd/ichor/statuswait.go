@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -149,6 +150,9 @@ func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Ve
 	case verdict.Pending != "":
 		hint := "wait longer or follow that message; if the agent has not seen the commit, run 'ichor check'"
 		for _, c := range cmp.Or(status, &reconcile.Status{}).Clusters {
+			if c.Sync.Reason == "Paused" {
+				hint = fmt.Sprintf("%s is paused; to continue, remove the annotation %s, and commit that", c.Name, schema.AnnotationPaused)
+			}
 			if c.Freshness != nil {
 				hint = cmp.Or(c.Freshness.Problem, hint)
 			}

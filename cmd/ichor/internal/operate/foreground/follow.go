@@ -160,5 +160,6 @@ func (a *AgentAbsence) Notice(c *reconcile.ClusterStatus) string {
 	if !absent || told {
 		return ""
 	}
-	return fmt.Sprintf("no agent is running for %s; this command waits for one to start", c.Name)
+	// A standby or a restarted agent does not show in the state before it has the lease.
+	return fmt.Sprintf("no agent is active for %s; this command waits for one to start or take over", c.Name)
 }

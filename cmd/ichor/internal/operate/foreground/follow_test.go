@@ -35,7 +35,7 @@ func TestAgentAbsence_NoticeOncePerStop(t *testing.T) {
 		return absence.Notice(&reconcile.ClusterStatus{Name: "prod", Freshness: &reconcile.Freshness{AgentStopped: stopped}})
 	}
 	require.Empty(t, notice(false))
-	require.Contains(t, notice(true), "no agent is running for prod")
+	require.Contains(t, notice(true), "no agent is active for prod")
 	require.Empty(t, notice(true))
 	require.Empty(t, notice(false))
 	require.NotEmpty(t, notice(true))
