@@ -182,6 +182,7 @@ func New(config Config) *Agent {
 	if config.Scrubber == nil {
 		config.Scrubber = scrub.New()
 		config.Log = slog.New(config.Scrubber.Handler(cmp.Or(config.Log, slog.Default()).Handler()))
+		config.Backups = config.Backups.withScrubber(config.Scrubber)
 	}
 	a := &Agent{runner: statefile.RunnerAgent, config: config, source: config.Source, leases: config.Leases, backups: config.Backups, mark: config.Mark,
 		trusted: config.TrustedNetworks, timing: config.Timing, clock: config.Clock, clocks: config.Clocks, log: config.Log,
