@@ -36,10 +36,14 @@ func TestGroups(t *testing.T) {
 			group := path.Join(parent, entry.Name())
 			sources, err := filepath.Glob(filepath.Join("../../..", group, "*.go"))
 			require.NoError(t, err)
-			if len(sources) > 0 || within(group, development...) {
+			if within(group, development...) {
 				continue
 			}
 			text, err := os.ReadFile(filepath.Join("../../..", group, "README.md"))
+			if len(sources) > 0 {
+				require.False(t, importRule.Match(text), "%s is a group, so put its Go files into a package", group)
+				continue
+			}
 			require.NoError(t, err, "a group says what belongs in it")
 			rule := importRule.FindSubmatch(text)
 			require.NotNil(t, rule, "%s/README.md does not say what the group may import", group)
