@@ -56,7 +56,7 @@ func TestNew_HidesTheBackupKeysWithoutAScrubber(t *testing.T) {
 	document.Spec.Destination.S3 = &schema.S3Destination{Endpoint: "https://127.0.0.1:1", Region: "r", Bucket: "backups", Prefix: "prod"}
 	place, err := a.backups.Opener.Open(t.Context(), &schema.Fleet{}, document, owner)
 	require.NoError(t, err)
-	defer place.Close()
+	defer func() { require.NoError(t, place.Close()) }()
 
 	a.log.Warn("backup failed", "problem", "the server said "+secret)
 	require.Contains(t, logged.String(), "the server said")
