@@ -262,16 +262,13 @@ func bundleFromCheckout(folder, name string, identities *sealed.Identities, save
 	if folder == "" {
 		return nil, fmt.Errorf("%w; set --fleet to a checkout", locate.ErrNotFound)
 	}
-	fleet, problems := loadTree(folder, saved...)
+	fleet, _ := loadTree(folder, saved...)
 	if fleet.Cluster(name) == nil && len(saved) > 0 {
 		fleet, _ = loadTree(folder) // Another fleet of the repository may share the state.
 	}
 	cluster := fleet.Cluster(name)
-	if cluster == nil && len(problems) > 0 {
-		return nil, fmt.Errorf("%s contains no valid TalosCluster %s; run 'ichor validate' to find the errors", folder, name)
-	}
 	if cluster == nil {
-		return nil, fmt.Errorf("%s contains no TalosCluster %s; set --fleet to a checkout", folder, name)
+		return nil, fmt.Errorf("%s contains no valid TalosCluster %s; set --fleet to a checkout, or run 'ichor validate' to find errors", folder, name)
 	}
 	file, data, err := fleet.ReadRef(cluster.Source.File, cluster.Spec.Secrets)
 	if err != nil {

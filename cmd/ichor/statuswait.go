@@ -149,10 +149,10 @@ func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Ve
 		result = answerNo(errors.New("still waiting for "+verdict.Pending), "add --wait 30m")
 	case verdict.Pending != "":
 		hint := "wait longer or follow that message; if the agent has not seen the commit, run 'ichor check'"
+		if verdict.Paused {
+			hint = "to end the pause, remove the annotation " + schema.AnnotationPaused + ", and commit that"
+		}
 		for _, c := range cmp.Or(status, &reconcile.Status{}).Clusters {
-			if c.Sync.Reason == "Paused" {
-				hint = fmt.Sprintf("%s is paused; to continue, remove the annotation %s, and commit that", c.Name, schema.AnnotationPaused)
-			}
 			if c.Freshness != nil {
 				hint = cmp.Or(c.Freshness.Problem, hint)
 			}

@@ -27,7 +27,9 @@ type Verdict struct {
 	Pending, Failure string
 	// Current names the cluster of Failure, if that is of its newest commit.
 	Current string
-	Notes   []string
+	// Paused is set if Pending waits for a pause to end.
+	Paused bool
+	Notes  []string
 }
 
 var fullHash = regexp.MustCompile(`^[0-9a-f]{40}$`)
@@ -93,7 +95,10 @@ func (g *Goal) Check(status *reconcile.Status) (v Verdict) {
 			}
 			v.Pending = cmp.Or(v.Pending, pendingBackup(&c))
 		default:
-			v.Pending = cmp.Or(v.Pending, fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message))
+			if v.Pending == "" {
+				v.Pending = fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message)
+				v.Paused = outcome.Reason == "Paused"
+			}
 		}
 	}
 	return v
@@ -140,7 +145,7 @@ func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutc
 	case head != c.Revision.Applied:
 		return head, statefile.CommitOutcome{Message: fmt.Sprintf("it is at commit %.12s, and the branch at %.12s", c.Revision.Applied, head)}
 	case !c.Ready:
-		return head, statefile.CommitOutcome{Message: c.Message}
+		return head, statefile.CommitOutcome{Reason: c.Reason, Message: c.Message}
 	}
 	return head, statefile.CommitOutcome{Result: statefile.ResultSuccess}
 }
