@@ -11,16 +11,35 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 )
 
-func TestClasses_EverySeriousHarmFailsAHistory(t *testing.T) {
+// Demoting a rule would let failing histories pass, so every rule's class and harm is stated here too.
+func TestClasses_NoRuleIsDemoted(t *testing.T) {
 	t.Parallel()
-	guarded := map[seriousHarm]bool{}
-	for name, harm := range guardsAgainst {
-		require.Equal(t, classSafety, classes[name], "rule %s", name)
-		guarded[harm] = true
+	wantClasses := map[rule]class{}
+	wantHarms := map[rule]seriousHarm{}
+	for _, group := range []struct {
+		class class
+		harm  seriousHarm
+		rules []rule
+	}{
+		{classSafety, lostData, []rule{"one-etcd", "etcd-data", "only-copy", "restore", "backups", "state", "signature", "install", "version-skew", "read-only"}},
+		{classSafety, lostQuorum, []rule{"quorum", "lock", "rotation"}},
+		{classSafety, leakedSecret, []rule{"secrets"}},
+		{classSafety, repeatedCall, []rule{"intent", "once", "shutdown", "drain"}},
+		{classSafety, spreadHarm, []rule{"canary", "failed-config", "spread", "waves", "promotion"}},
+		{classSafety, falseSuccess, []rule{"false-ready", "false-success", "next-boot"}},
+		{classSafety, "", []rule{"calendar", "contract", "false-alarm", "missing-report", "printed-command"}},
+		{classLiveness, "", []rule{"convergence", "repair", "cordon", "endless-wait", "single-fault-remedy"}},
+		{classQuality, "", []rule{"needless-stop", "second-run", "remedy", "last-resort"}},
+	} {
+		for _, name := range group.rules {
+			wantClasses[name] = group.class
+			if group.harm != "" {
+				wantHarms[name] = group.harm
+			}
+		}
 	}
-	for _, harm := range []seriousHarm{lostData, lostQuorum, leakedSecret, repeatedCall, spreadHarm, falseSuccess} {
-		require.True(t, guarded[harm], "no rule guards against %s", harm)
-	}
+	require.Equal(t, wantClasses, classes)
+	require.Equal(t, wantHarms, guardsAgainst)
 }
 
 func TestClasses_DecideWhetherAHistoryFails(t *testing.T) {
