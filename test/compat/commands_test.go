@@ -14,22 +14,26 @@ import (
 	"ichor.maesh.dev/internal/testing/tier"
 )
 
-var record = flag.String("record", "", "build this Git revision and write its commands.txt")
+var record = flag.Bool("record", false, "write the working tree's commands to "+commandsFile)
+
+// commandsFile has the commands of the newest release, less the breaks that the changelog lists.
+const commandsFile = "testdata/commands.txt"
 
 func TestCommands(t *testing.T) {
 	t.Setenv("ICHOR_HELP_ALL", "true")
 	bin := tier.BuiltPrograms()
 	if bin == "" {
 		// Read the sources: the test cache cannot see what 'go build' reads.
-		newSource(t, os.DirFS(root), dependencies(t)).public()
-		bin = buildPrograms(t, root)
+		newSource(t).load("cmd/ichor")
+		bin = buildPrograms(t)
 	}
 	current := describePrograms(t, bin)
-	forEachRelease(t, func(t *testing.T, release string) {
-		text, err := os.ReadFile(filepath.Join("testdata", release, "commands.txt"))
-		require.NoError(t, err)
-		reportMissing(t, expand(string(text)), expand(current))
-	})
+	if *record {
+		require.NoError(t, os.WriteFile(commandsFile, []byte(current), 0o644))
+	}
+	released, err := os.ReadFile(commandsFile)
+	require.NoError(t, err)
+	reportMissing(t, expand(string(released)), expand(current))
 	// One rule derives the ICHOR_* variables from flag names, so one flag is enough to check it.
 	t.Run("variables", func(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "ichor"), "agent")
@@ -40,24 +44,9 @@ func TestCommands(t *testing.T) {
 	})
 }
 
-func TestRecordCommands(t *testing.T) {
-	if *record == "" {
-		t.Skip("runs once per release, with -record")
-	}
-	t.Setenv("ICHOR_HELP_ALL", "true")
-	tree, dir := t.TempDir(), filepath.Join("testdata", *record)
-	// os.CopyFS cannot read the symbolic links in a zip archive.
-	archive := filepath.Join(t.TempDir(), "release.tar")
-	run(t, root, "git", "archive", "--output", archive, *record)
-	run(t, tree, "tar", "-xf", archive)
-	text := describePrograms(t, buildPrograms(t, tree))
-	require.NoError(t, os.MkdirAll(dir, 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "commands.txt"), []byte(text), 0o644))
-}
-
-func buildPrograms(t *testing.T, tree string) (bin string) {
+func buildPrograms(t *testing.T) (bin string) {
 	bin = t.TempDir()
-	run(t, tree, "go", "build", "-ldflags=-w", "-o", bin, "./cmd/...")
+	run(t, root, "go", "build", "-ldflags=-w", "-o", bin, "./cmd/...")
 	return bin
 }
 

@@ -1,2 +1,2 @@
-// Package compat checks that the working tree is compatible with every release. See README.md.
+// Package compat checks that the working tree keeps the commands and names of the newest release. See README.md.
 package compat

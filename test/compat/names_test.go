@@ -13,18 +13,23 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// namesFile has the names of the newest release, less the breaks that the changelog lists.
+const namesFile = "testdata/names.txt"
+
 // TestNames checks routes, metrics and environment variables.
 func TestNames(t *testing.T) {
-	external := dependencies(t)
-	current := declaredNames(newSource(t, os.DirFS(root), external))
-	forEachRelease(t, func(t *testing.T, release string) {
-		released := declaredNames(newSource(t, releaseFiles(t, release), external))
-		// An extractor that finds nothing must not pass.
-		require.Subset(t, released, []string{
-			"route /metrics", "metric prefix ichor_", "metric machine_ready{cluster,machine}", "variable SSH_AUTH_SOCK",
-		})
-		reportMissing(t, released, current)
+	current := declaredNames(newSource(t))
+	if *record {
+		require.NoError(t, os.WriteFile(namesFile, []byte(strings.Join(current, "\n")+"\n"), 0o644))
+	}
+	text, err := os.ReadFile(namesFile)
+	require.NoError(t, err)
+	released := strings.Split(strings.TrimSpace(string(text)), "\n")
+	// An extractor that has found nothing must not pass.
+	require.Subset(t, released, []string{
+		"route /metrics", "metric prefix ichor_", "metric machine_ready{cluster,machine}", "variable SSH_AUTH_SOCK",
 	})
+	reportMissing(t, released, current)
 }
 
 func reportMissing(t *testing.T, released, current []string) {

@@ -29,14 +29,14 @@ import (
 // TestLong_UpgradeFromRelease starts the current agent at each checkpoint of each release.
 func TestLong_UpgradeFromRelease(t *testing.T) {
 	t.Parallel()
-	releases, err := filepath.Glob("../../../test/compat/testdata/*")
+	releases, err := filepath.Glob("../../../test/compat/testdata/*/fixture.json.zst")
 	require.NoError(t, err)
 	require.NotEmpty(t, releases)
-	for _, dir := range releases {
-		f, keys := readReleaseFixture(t, filepath.Join(dir, "fixture.json.zst"))
+	for _, file := range releases {
+		f, keys := readReleaseFixture(t, file)
 		require.NotEmpty(t, f.Checkpoints)
 		for _, p := range f.Checkpoints {
-			t.Run(filepath.Base(dir)+"/"+p.Name, func(t *testing.T) {
+			t.Run(filepath.Base(filepath.Dir(file))+"/"+p.Name, func(t *testing.T) {
 				t.Parallel()
 				test := testUpgrade
 				if p.Outcome != nil {
