@@ -24,7 +24,6 @@ import (
 	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/talossim"
 	"ichor.maesh.dev/internal/testing/talossim/apid"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -215,21 +214,5 @@ func testContract114(t *testing.T) {
 				require.FileExists(t, marker(l.farm.Node(name), volume), "a restore wipes only ETCD")
 			}
 		}
-	}
-}
-
-func TestInstallDisk_Contract114(t *testing.T) {
-	cluster := &schema.TalosCluster{Metadata: schema.ObjectMeta{Name: "prod"}, Spec: schema.ClusterSpec{
-		Endpoint: "https://10.0.0.1:6443", TalosVersion: "v1.14.1", KubernetesVersion: "v1.36.2", Contract: "v1.14",
-	}}
-	disks := []talos.Disk{{Path: "/dev/sda", Contents: []string{"ext4"}}, {Path: "/dev/sdb", Symlinks: []string{"/dev/disk/by-id/b"}}}
-	for disk, want := range map[string]string{
-		"/dev/sda": "^/dev/sda: .* contains ext4", "/dev/disk/by-id/b": "^/dev/sdb: $", "/dev/sdc": "^: none of its disks matches .*/dev/sdc",
-	} {
-		m := &schema.TalosMachine{Spec: schema.MachineSpec{Role: schema.RoleWorker, Endpoint: "10.0.0.2", Install: &schema.MachineInstall{Disk: disk}}}
-		rendered, err := talos.Render(cluster, m, fleettest.Bundle(), talos.RenderOptions{})
-		require.NoError(t, err)
-		path, problem := installDisk(m, rendered.Config, disks)
-		require.Regexp(t, want, path+": "+problem.String())
 	}
 }

@@ -171,7 +171,7 @@ func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*t
 	key := c.keyFor(m, o.Active, true)
 	switch {
 	case o.Active == nil:
-		key.pin = c.join.Pin(c.cluster, m)
+		key.pin = c.join.OrOwn(c.state, m, o).Pin(c.cluster, m)
 	case c.assumedTalos != nil:
 		key.talosVersion = *c.assumedTalos
 	default:
@@ -266,9 +266,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 	if o.Mode == talos.ModeMaintenance {
 		v.Targets = talos.ImagesOf(wanted.Config)
 		v.Installer.Version = cmp.Or(talos.ReleaseOf(v.Targets.Installer), v.Installer.Version)
-		disk, problem := installDisk(m, wanted.Config, o.Disks)
-		v.Disk = disk
-		v.DiskProblem, v.Diagnosis = diag.Store(problem)
+		c.viewDisks(&v, m, wanted, o.Disks)
 		v.Problem = talos.FilesProblem(wanted.Config)
 		if install := wanted.Config.UnattendedInstallConfig(); install != nil && o.Installation.Platform != imagename.Container {
 			v.InstallReboots = *cmp.Or(install.RebootAfterInstall(), new(install.InstallerImage() != ""))

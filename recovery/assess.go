@@ -164,7 +164,11 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 			block("%s", seen.ConfigProblem)
 			return
 		}
-		p.Lines = append(p.Lines, where+" is in maintenance mode and will receive its config")
+		line := where + " is in maintenance mode and will receive its config"
+		if seen.InstallDisk != "" {
+			line += ", with Talos on " + seen.InstallDisk
+		}
+		p.Lines = append(p.Lines, line)
 		return
 	}
 	ours := slices.Contains([]string{"", a.Mark, a.TakenFrom[m.Name]}, seen.Owner)

@@ -53,6 +53,8 @@ type Seen struct {
 	// ConfigProblem is why it cannot receive a config. ConfigDigest identifies the one it would
 	// receive.
 	ConfigProblem, ConfigDigest string
+	// InstallDisk is where that config puts Talos.
+	InstallDisk string
 	// Owner is the location hash of the state that manages the machine, if any.
 	Owner string
 	// APIServer reports whether kube-apiserver is running. It is read only from machines that left

@@ -34,6 +34,8 @@ type MarkerFile interface {
 type Config struct {
 	Bytes  []byte
 	Digest string
+	// Disk is where it puts Talos.
+	Disk string
 	// Releases are what the machine runs once it has the config.
 	Releases restorecheck.Node
 }
@@ -497,6 +499,7 @@ func lookAt(ctx context.Context, nodes Nodes, machines []Machine, target func(Ma
 					var rendered Config
 					rendered, seen.ConfigProblem = config(m.Name, seen.Observation)
 					seen.ConfigDigest, seen.Releases = rendered.Digest, rendered.Releases
+					seen.InstallDisk = rendered.Disk
 				}
 			}
 			if seen.Active != nil {

@@ -29,6 +29,8 @@ type Settings struct {
 	Images                     Images
 	Installer                  Installer
 	Tokens                     TokenIssuer
+	// PatchedDisk is nil unless a patch selects the install disk. Use its For method for each machine.
+	PatchedDisk *InstallDisk
 	// WrongSizes has a control plane's pod and service networks that are too small or too large, and why.
 	WrongSizes map[string]string
 	// SelectsNodeIP is set if the service networks do not decide the family of the kubelet's address.
@@ -75,6 +77,9 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	provider := rendered.Config
 	s := &Settings{TalosVersion: rendered.Installer.Version, Images: rendered.Desired, Patched: map[string]schema.Position{}, hidden: r.hidden}
 	s.Installer = rendered.Installer
+	if disk := rendered.InstallDisk(r.cluster, r.machine); disk.Patched() {
+		s.PatchedDisk = &disk
+	}
 	s.RepeatedFiles = r.repeatedFiles(provider)
 	s.Tokens = TokenIssuerOf(provider)
 	s.Ingress = ingress.HostOf(provider)

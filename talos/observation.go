@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"strings"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -218,6 +219,14 @@ type Disk struct {
 	Contents []string
 	// Layout is nil unless Target.Layouts is set and Talos has probed the disk.
 	Layout *Layout
+}
+
+// PartitionOf returns the partition label in an entry of Disk.Contents, or "", and whether it has data.
+func PartitionOf(content string) (label string, holds bool) {
+	if words := strings.Fields(content); len(words) > 1 && words[0] == "partition" {
+		return words[1], len(words) > 2
+	}
+	return "", false
 }
 
 // DiscoveredMember is a machine that cluster discovery knows.

@@ -87,6 +87,8 @@ type Rendered struct {
 	hostname string
 	// host is that of the machine's spec.endpoint.
 	host string
+	// diskPatch is InstallDisk.Patch.
+	diskPatch schema.Position
 	// template is set if a Batch has filled the config in.
 	template *configTemplate
 }
@@ -242,6 +244,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	rendered.Bytes = text
 	rendered.plain = r.bare().withoutEncrypted(patches)
 	rendered.declaredInstaller = r.target().Image
+	rendered.diskPatch = r.diskPatch()
 	rendered.Warnings = r.redact(warnings, base, mode)
 	return rendered, nil
 }

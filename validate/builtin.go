@@ -57,6 +57,9 @@ var rulesInWords = []struct{ name, text string }{
 		"machine.\n# This is not a CEL rule: it compares the rendered configs with those of the base.\n" +
 		"# Reinstall one machine at a time, with the setting in its own patches. For a machine that is wiped or was never installed, set a new\n" +
 		"# spec.approvalDecision.at in the same change. The agent accepts the commit, but does not send the config.\n"},
+	{RuleInstallDisk, "# No patch selects another install disk than spec.install.\n# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# It is a warning if the machine may be installed already, or if the base has the same conflict. The agent accepts the commit, but does\n" +
+		"# not install the machine.\n"},
 	{ruleFileFormat, "# No encoding, repeated key or YAML tag changes the meaning of a document or patch.\n" +
 		"# Machines keep what was read until you correct it.\n"},
 	{ruleImpossible, "# No condition in a patch or policy compares with an unknown role or a value of another type.\n"},

@@ -52,6 +52,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 			}
 		}
 	}
+	result.Findings = append(result.Findings, diskConflicts(after, bases)...)
 	result.Findings = withoutRepeats(result.Findings, ruleInstaller)
 	result.Findings = resolveDoubts(result.Findings, proposed, bases)
 	return result, nil

@@ -95,7 +95,7 @@ func ruleSeverities(engine *Engine) map[string]map[Severity]bool {
 	for _, r := range engine.rules {
 		add(r.severity, r.Name)
 	}
-	both := []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, ruleUnquotedValue, ruleUnfilledVariable,
+	both := []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, RuleInstallDisk, ruleUnquotedValue, ruleUnfilledVariable,
 		ruleDocumentVersion, ruleComponentImage, ruleDangerousChange, ruleRemoval, ruleFileFormat, ruleInitialManifests,
 		ruleReservedFlag, ruleComponentSettings, ruleExtensionConfig, ruleUpgradeOrder}
 	add(Error, both...)

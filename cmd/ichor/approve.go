@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,7 @@ import (
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/network/nodeproxy"
+	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -43,8 +45,8 @@ func (a *app) approveCommand() *cobra.Command {
 spec.fingerprint, spec.approved and spec.approvalDecision, and changes no other line.
 
 The machines must be in maintenance mode. Compare each fingerprint with the machine's console: an
-approved machine receives the cluster's secrets. Approve a machine again if it was wiped, or if it
-rebooted before it was installed. --all lists such machines, but you must approve them by name.`,
+approved machine receives the cluster's secrets. Approve a machine again if it was wiped, lost its
+config, or rebooted before it was installed. --all lists such machines, but you must name them.`,
 		Example: "  ichor approve cp-1 cp-2 cp-3\n  ichor approve --all --push",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.runApprove(cmd.Context(), f, args) },
 	}
@@ -166,12 +168,13 @@ func (a *app) inspectMachines(ctx context.Context, fleet *schema.Fleet, cluster 
 	if err := access.CheckProxy(ctx, fleet); err != nil {
 		return nil, err
 	}
+	identities := sync.OnceValues(func() (*sealed.Identities, error) { return access.LoadIdentities(a.defaultOf("age-identity")) })
 	candidates := make([]approval.Candidate, len(machines))
 	for n, m := range machines {
 		seen := approval.Locate(m, func(address string) talos.Observation {
 			return a.observeCandidate(nodeproxy.Select(ctx, m.Spec.ClusterRef.Name), address)
 		})
-		if candidates[n], err = approval.Inspect(fleet, m, seen); err != nil {
+		if candidates[n], err = approval.Inspect(fleet, m, seen, identities); err != nil {
 			return nil, err
 		}
 	}

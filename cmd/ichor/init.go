@@ -357,6 +357,10 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	if err != nil {
 		return nil, err
 	}
+	disks, err := f.chooseDisks(patches, files)
+	if err != nil {
+		return nil, err
+	}
 	networks, err := a.chooseNetworks(f.endpoint, vip, machines)
 	if err != nil {
 		return nil, err
@@ -365,7 +369,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 		CNI: f.shape.cni, Networks: networks, Upkeep: presets[f.shape.preset].Upkeep, Patches: patches,
 		Name: f.cluster, ID: schema.ClusterID(bundle.ClusterID()), Endpoint: f.endpoint, VIP: vip, VIPLink: f.vipLink,
 		TalosVersion: f.talosVersion, KubernetesVersion: f.kubernetesVersion, Contract: contract, AllowUntested: f.untested(),
-		ControlPlanes: f.count, Schedulable: f.schedulable, InstallImage: f.installImage, InstallDisk: f.installDisk,
+		ControlPlanes: f.count, Schedulable: f.schedulable, InstallImage: f.installImage, InstallDisk: disks.cluster,
 		// Control planes without workloads get workers later, and those serve the load balancers.
 		ServeLoadBalancers: len(f.workers) == 0 && f.schedulable,
 	}.YAML()
@@ -374,6 +378,7 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	}
 	for _, m := range machines {
 		document := scaffold.Machine{Name: m.name, Cluster: f.cluster, Role: m.role, Endpoint: m.endpoint, UUID: m.uuid, Fingerprint: m.fingerprint, Hostname: m.name, InstallImage: m.image}
+		document.InstallDisk = disks.machines[m.role]
 		if f.approve {
 			document.Approval = &schema.ApprovalDecision{At: a.clock.Now().UTC().Truncate(time.Second), By: f.approvedBy}
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
@@ -22,11 +23,33 @@ const maxAlike = 3
 
 // Machines take these steps at the same time without being a wave.
 const (
-	firstConfig        = "install Talos with the first config"
+	firstInstall       = "install Talos on "
 	firstConfigOnImage = "apply the first config to the Talos on its disk"
+	configAgain        = "apply its config again, and keep its data"
 )
 
-func isFirstConfig(steps string) bool { return steps == firstConfig || steps == firstConfigOnImage }
+func isFirstConfig(steps string) bool {
+	return strings.HasPrefix(steps, firstInstall) || steps == firstConfigOnImage || steps == configAgain
+}
+
+// installTarget names the disk of a first install.
+func installTarget(view core.ConfigView) string {
+	disk := cmp.Or(view.DiskText, "its disk")
+	if view.DiskOutcome == installdisk.Erases {
+		return disk + " (ERASES its data)"
+	}
+	return disk
+}
+
+func firstConfigSentence(machine string, seen core.Seen) string {
+	if seen.Config.DiskOutcome == installdisk.ReusesData {
+		return machine + " gets its config again, and keeps its data"
+	}
+	if seen.Preinstalled == talos.Yes {
+		return machine + " gets its first config, and keeps the Talos on its disk"
+	}
+	return fmt.Sprintf("%s gets its first config, installs Talos on %s and boots from it", machine, installTarget(seen.Config))
+}
 
 // briefOf returns Step.brief. A step that it does not know keeps its sentence.
 func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
@@ -51,10 +74,13 @@ func briefOf(s reconcile.Step, in reconcile.Input, sentence string) string {
 	case core.ActCordon, core.ActUncordon, core.ActForfeit, core.ActRestartService, core.ActReleaseLease:
 		return ""
 	case core.ActFirstConfig:
+		if seen.Config.DiskOutcome == installdisk.ReusesData {
+			return configAgain
+		}
 		if seen.Preinstalled == talos.Yes {
 			return firstConfigOnImage
 		}
-		return firstConfig
+		return firstInstall + installTarget(seen.Config) + " with the first config"
 	case core.ActTry:
 		return "apply the config in try mode"
 	case core.ActConfirm:

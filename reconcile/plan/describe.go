@@ -234,10 +234,7 @@ func (c *clusterPlan) step(s reconcile.Step, in reconcile.Input) Step {
 	sentence := c.clean(s.Action.Why)
 	switch s.Action.Kind {
 	case reconcile.ActFirstConfig:
-		sentence = fmt.Sprintf("%s gets its first config, installs Talos and boots from disk", s.Machine)
-		if in.Seen[s.Machine].Preinstalled == talos.Yes {
-			sentence = fmt.Sprintf("%s gets its first config, and keeps the Talos on its disk", s.Machine)
-		}
+		sentence = c.clean(firstConfigSentence(s.Machine, in.Seen[s.Machine]))
 	case reconcile.ActTry:
 		sentence = fmt.Sprintf("%s applies the new config in try mode (rolls back unless it stays healthy)", s.Machine)
 	case reconcile.ActConfirm:

@@ -145,11 +145,22 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State
 		if m.Spec.Approved && in.Seen[name].Mode == talos.ModeUnknown {
 			c.describeUnreachable(in, end, name)
 		}
-		joinsAt := in.Seen[name].Config.Installer.Version
-		if in.Seen[name].Mode == talos.ModeMaintenance && m.Spec.Approved && joinsAt != "" && joinsAt != in.Cluster.Object.Spec.Target(m.Spec).Version {
+		if m.Spec.Approved && joinsOutdated(in.Seen[name], in.Cluster.Object.Spec.Target(m.Spec).Version) {
 			c.permit("to upgrade it after it has joined", name, contract.Install, contract.Reboot)
 		}
 	}
+}
+
+// joinsOutdated reports whether a first config starts another Talos than Git declares.
+func joinsOutdated(seen core.Seen, declared string) bool {
+	installer := seen.Config.Installer
+	if seen.Mode != talos.ModeMaintenance || installer.Version == "" {
+		return false
+	}
+	if seen.Preinstalled == talos.Yes { // No installer runs.
+		return seen.TalosVersion != declared || installer.SameSchematic(seen.Installation) == talos.No
+	}
+	return installer.Version != declared
 }
 
 // describeRollbacksFirst lists the machines that may be rolled back before they take the config in Git. A plan

@@ -26,7 +26,9 @@ func (c *clusterPlan) describeLiveChanges(in reconcile.Input, f reconcile.Foreca
 		if _, paused := core.Paused(m.Metadata); paused || !m.Spec.Approved {
 			continue
 		}
-		if in.Seen[name].Mode == talos.ModeMaintenance && len(c.out.Terms.Steps) > 0 {
+		joinsAt := talos.ReleaseOf(in.Seen[name].Config.Targets.Kubelet)
+		joinsBehind := joinsAt != "" && joinsAt != in.Cluster.Object.Spec.KubernetesVersion
+		if in.Seen[name].Mode == talos.ModeMaintenance && (len(c.out.Terms.Steps) > 0 || joinsBehind) {
 			c.mayUpgrade("after it has joined", name, componentsOf(core.IsControlPlane(m)))
 		}
 		if isCancelled(in.State.Rotation, f.End.Next) {

@@ -15,7 +15,7 @@ import (
 
 // refusesCommit is false for the rules that the agent applies to each machine instead.
 func refusesCommit(f validate.Finding) bool {
-	return f.Rule != transition.Rule && f.Rule != validate.RuleVolumeEncryption
+	return f.Rule != transition.Rule && f.Rule != validate.RuleVolumeEncryption && f.Rule != validate.RuleInstallDisk
 }
 
 // acceptUninstalled turns the errors about installed machines into warnings if a live plan shows that they

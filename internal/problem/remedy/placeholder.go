@@ -75,3 +75,12 @@ func (r Remedy) Without(p Placeholder) Remedy {
 	r.Steps = slices.DeleteFunc(slices.Clone(r.Steps), func(s Step) bool { return s.needs(p) })
 	return r
 }
+
+// Reclaim erases the old data of a machine, or the named disks.
+func Reclaim(machine string, disks ...string) Remedy {
+	command := Run("ichor node reclaim %s --cluster CLUSTER", machine)
+	for _, disk := range disks {
+		command = command.Flag("--disk %s", disk)
+	}
+	return command
+}

@@ -32,6 +32,25 @@ func (m *Machine) LeaveInstallation() {
 	m.Leftovers = []talos.BlockDevice{{Label: "EPHEMERAL", Format: "xfs", UUID: "old-var", Size: 40 << 30}, {Label: "u-old", Format: "xfs", UUID: "old-user", Size: 10 << 30}}
 }
 
+// LoseConfig starts the machine without its stored config. Its other partitions stay as they are.
+func (m *Machine) LoseConfig() {
+	m.PowerOff()
+	m.LostConfig = m.Persistent
+	m.ConfigLostAt = m.now()
+	m.Persistent = nil
+	m.Preinstalled = true
+	m.Leftovers = append(slices.Clip(m.Leftovers), talos.BlockDevice{Label: "EPHEMERAL", Format: "xfs", UUID: ownData, Size: 1 << 30})
+	m.PowerOn()
+}
+
+// ownData is the UUID of the EPHEMERAL partition that has the machine's etcd data and volumes.
+const ownData = "part-ephemeral"
+
+// HasOwnData reports whether a machine that has lost its config still has its data.
+func (m *Machine) HasOwnData() bool { return slices.ContainsFunc(m.Leftovers, isOwnData) }
+
+func isOwnData(p talos.BlockDevice) bool { return p.UUID == ownData && p.Format != "" }
+
 // disks returns the disks with their layouts. The first is the system disk.
 func (m *Machine) disks() []talos.Disk {
 	system := DataDisk{Serial: m.Name + "-0"}
@@ -137,6 +156,10 @@ func (m *Machine) wipeDevice(at int, device talos.BlockDevice, drop bool) {
 	}
 	if at == 0 {
 		m.Leftovers = wiped(m.Leftovers)
+		if isOwnData(device) {
+			m.WipeEtcd()
+			m.Cluster.Storage.wipe(m.Name)
+		}
 		return
 	}
 	m.DataDisks = slices.Clone(m.DataDisks)

@@ -3,6 +3,7 @@ package model
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"ichor.maesh.dev/talos"
@@ -50,6 +51,7 @@ func (m *Machine) install(c *Config) {
 			m.Enter(StageInstalling, 2*time.Second, func() { m.away(m.BootUp) })
 		case m.Preinstalled: // Talos takes any disk with META for an installation.
 			m.Persistent = c
+			m.Leftovers = slices.DeleteFunc(slices.Clone(m.Leftovers), isOwnData) // It is mounted again.
 			m.restart(talos.RebootDefault)
 		default:
 			m.writeDisk(image, c)

@@ -130,6 +130,9 @@ type Machine struct {
 	// Leftovers are the partitions of an earlier installation on the system disk.
 	Leftovers []talos.BlockDevice
 	DataDisks []DataDisk
+	// LostConfig is the stored config that the machine last lost, at ConfigLostAt.
+	LostConfig   *Config
+	ConfigLostAt time.Time
 	// OnlyTimeServer, if set, is the only time server that the machine can reach.
 	OnlyTimeServer string
 	// syncedBoot is the last boot in which one has answered.

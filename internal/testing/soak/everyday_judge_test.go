@@ -52,15 +52,18 @@ func (d *day) failed() (failed bool) {
 
 var wipeCommand = regexp.MustCompile(`^ichor (restore|etcd rejoin|node reclaim|cluster bootstrap)|^talosctl .*reset`)
 
-// judgeAdvice requires that nothing printed about a bad change erases a machine.
+// judgeAdvice requires that nothing printed about a bad change or a lost config erases a machine.
 func (d *day) judgeAdvice(status jsonStatus) {
-	if d.trouble.harm == harmless {
+	if d.trouble.harm == harmless && d.trouble.name != troubleConfig {
 		return
 	}
 	for _, p := range status.Problems {
 		for _, x := range p.Remedies {
 			if x.When == "if they are lost" && d.trouble.harm == doesNotBoot {
 				continue // No revert reaches such a machine, and only its console tells it from a dead one.
+			}
+			if x.When == "if no control plane has etcd data" && d.trouble.name == troubleConfig {
+				continue // The user knows that they have.
 			}
 			for _, step := range x.Steps {
 				if p.FollowsFrom == "" && wipeCommand.MatchString(step.String()) {

@@ -67,7 +67,7 @@ func (d *day) holds(condition string, p jsonProblem) bool {
 		return len(d.machinesThat(func(m *model.Machine) bool { return !m.Configured() })) > 0
 	case condition == "if the menu preselected the other system":
 		return d.otherDefault() != nil
-	case condition == "if the pull needs the new config":
+	case condition == "if the pull needs the new config", condition == "if no control plane has etcd data":
 		return false
 	case condition == "to install both now":
 		return true
@@ -181,6 +181,9 @@ func (d *day) otherDefault() *model.Machine {
 // consoleAbilities returns what the user can do at the machines' consoles.
 func (d *day) consoleAbilities() map[string]func() {
 	able := map[string]func(){"detach any boot media": func() {}}
+	if d.trouble.name == troubleConfig {
+		able["check its console"] = func() {}
+	}
 	at := func(m *model.Machine, act func(*model.Machine)) func() {
 		return func() { d.atConsole(m.Name, act) }
 	}

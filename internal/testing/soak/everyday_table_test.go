@@ -95,6 +95,7 @@ const (
 	troubleMachine  = "machine-down"
 	troublePaused   = "machine-paused"
 	troublePowerCut = "power-cut"
+	troubleConfig   = "config-lost"
 )
 
 // powerCutLength is how long all machines are without power. The agent has a battery.
@@ -113,6 +114,7 @@ func dayTroubles() []dayTrouble {
 		{name: troubleStore, set: func(d *day, on bool) { d.locked(func() { d.w.bucketDown = on }) }},
 		{name: troubleGit, set: (*day).setGitDown, midway: true},
 		{name: troubleMachine, set: func(d *day, on bool) { d.power(!on, d.shape.spare) }},
+		{name: troubleConfig, set: (*day).setConfigLost},
 		{name: troublePaused, set: (*day).setSparePaused},
 		{name: troublePowerCut, set: (*day).setPowerCut, midway: true},
 	}

@@ -186,7 +186,7 @@ func (d *day) startAfterShutdown() bool {
 	}
 	var running []string
 	off := d.until(max(time.Second, time.Until(d.signedAt.Add(batteryLife))), func() bool {
-		running = d.machinesThat(func(m *model.Machine) bool { return m.Powered && m.Name != d.edits.paused })
+		running = d.machinesThat(func(m *model.Machine) bool { return m.Powered && m.Configured() && m.Name != d.edits.paused })
 		return len(running) == 0
 	})
 	if !off && d.trouble.name != troublePowerCut {

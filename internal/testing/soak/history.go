@@ -362,6 +362,10 @@ func (r *run) stateOf(c *cluster) (s *statefile.State) {
 }
 
 func (r *run) powerCycle() bool {
+	// It shares its draw with a lost config, so that other seeds keep their events.
+	if r.choose.flag("config lost instead", r.events == nil && r.w.draw("lost config", r.steps)%4 == 0) {
+		return r.loseConfig()
+	}
 	_, m := r.aMachine("")
 	if m == nil || !m.Powered {
 		return false

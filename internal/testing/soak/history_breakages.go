@@ -23,6 +23,22 @@ func (r *run) workerDies() bool {
 	return true
 }
 
+// loseConfig leaves the operator to approve the machine again.
+func (r *run) loseConfig() bool {
+	_, m := r.aMachine("")
+	if m == nil || m.Stage != model.StageRunning || m.Node == nil {
+		return false
+	}
+	r.w.say("%s/%s starts without its config", m.Cluster.Name, m.Name)
+	r.w.befell("lost config")
+	r.locked(func() {
+		m.LoseConfig()
+		m.TouchedAt = time.Now()
+		m.DownBy = ""
+	})
+	return true
+}
+
 func (r *run) serviceHangs() bool {
 	_, m := r.aMachine("")
 	if m == nil || m.Stage != model.StageRunning || m.Node == nil {

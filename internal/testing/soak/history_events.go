@@ -36,6 +36,7 @@ func actions() map[string]func(*run) bool {
 		"shut down cluster":       (*run).shutDownCluster,
 		"pause operation":         (*run).signPause,
 		"power cycle":             (*run).powerCycle,
+		"lose config":             (*run).loseConfig,
 		"power off":               (*run).powerOff,
 		"power on":                (*run).powerOn,
 		"network fault":           (*run).network,

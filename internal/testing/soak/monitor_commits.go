@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
@@ -22,8 +23,9 @@ type declaration struct {
 	opaque   bool
 	versions versions
 	// lines must be in the config of every machine.
-	lines    []string
-	machines []*model.Machine
+	lines      []string
+	machines   []*model.Machine
+	approvedAt map[*model.Machine]time.Time
 	// overCap is set if more control planes are approved than the cluster may have.
 	overCap bool
 	// ran is set once all machines have run it together.
@@ -46,6 +48,7 @@ func (o *reports) pushed(commit string, f *fleet) {
 		d := &declaration{commit: commit, versions: c.declared(), overCap: len(c.approved(schema.RoleControlPlane)) > c.count}
 		d.policy, d.spoiled = policyOf(c.c.Name, files), c.spoiled != ""
 		d.harmful = c.harmful
+		d.approvedAt = map[*model.Machine]time.Time{}
 		for name := range f.bad {
 			d.invalid = d.invalid || strings.HasPrefix(name, "clusters/"+c.c.Name+"/")
 		}
@@ -59,6 +62,7 @@ func (o *reports) pushed(commit string, f *fleet) {
 		}
 		for _, name := range slices.Concat(c.approved(schema.RoleControlPlane), c.approved(schema.RoleWorker)) {
 			d.machines = append(d.machines, c.machines[name].m)
+			d.approvedAt[c.machines[name].m] = c.machines[name].at
 		}
 		o.clusters[n].commits = append(o.clusters[n].commits, d)
 	}
@@ -77,28 +81,38 @@ func (v *clusterReports) difference(d *declaration) string {
 		return "it has a broken file"
 	}
 	for _, m := range d.machines {
+		active, persistent := d.configsOf(m)
 		switch {
 		case v.retired(m): // Its file stays until the removal has completed.
 			continue
-		case m.Active == nil && m.ControlPlane() && d.overCap: // The count asks that it be held.
+		case active == nil && m.ControlPlane() && d.overCap: // The count asks that it be held.
 			continue
-		case m.Active == nil || m.Persistent == nil:
+		case active == nil || persistent == nil:
 			return m.Name + " has no config"
 		case m.Version != d.versions.talos:
 			return m.Name + " runs Talos " + m.Version
-		case !strings.HasSuffix(m.Active.Images.Kubelet, ":"+d.versions.kubernetes):
-			return m.Name + " runs " + m.Active.Images.Kubelet
-		case m.ControlPlane() && !strings.HasSuffix(m.Active.Images.APIServer, ":"+d.versions.kubernetes):
-			return m.Name + " runs " + m.Active.Images.APIServer
+		case !strings.HasSuffix(active.Images.Kubelet, ":"+d.versions.kubernetes):
+			return m.Name + " runs " + active.Images.Kubelet
+		case m.ControlPlane() && !strings.HasSuffix(active.Images.APIServer, ":"+d.versions.kubernetes):
+			return m.Name + " runs " + active.Images.APIServer
 		}
 		for _, line := range d.lines {
 			// A config that is only being tried is not stored.
-			if !bytes.Contains(m.Active.Bytes, []byte(line)) || !bytes.Contains(m.Persistent.Bytes, []byte(line)) {
+			if !bytes.Contains(active.Bytes, []byte(line)) || !bytes.Contains(persistent.Bytes, []byte(line)) {
 				return m.Name + " does not run with " + line
 			}
 		}
 	}
 	return ""
+}
+
+// configsOf counts the config that a machine has lost, like that of a machine that is off. Only a newer
+// approval asks for it to be sent again.
+func (d *declaration) configsOf(m *model.Machine) (active, persistent *model.Config) {
+	if m.HasOwnData() && !d.approvedAt[m].After(m.ConfigLostAt) {
+		return m.LostConfig, m.LostConfig
+	}
+	return m.Active, m.Persistent
 }
 
 // trackCommits notes the commits that the machines run now.

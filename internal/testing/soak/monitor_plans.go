@@ -22,7 +22,7 @@ var planWords = map[string]string{
 	"Shutdown":        `may shut down (\S+, )*MACHINE`,
 	"Install":         `\d\. MACHINE installs|may install Talos on (\S+, )*MACHINE`,
 	"Upgrade":         `\d\. MACHINE installs|may install Talos on (\S+, )*MACHINE`,
-	"first-config":    `\d\. MACHINE gets its first config|may install Talos on MACHINE`,
+	"first-config":    `\d\. MACHINE gets its (first config|config again)|may install Talos on MACHINE`,
 	"Reset":           `^DATA LOSS .* wipe (\S+, )*MACHINE`,
 	"BlockDeviceWipe": `^DATA LOSS .* wipe (\S+, )*MACHINE`,
 	"EtcdRecover":     `^DATA LOSS .* restore etcd`,

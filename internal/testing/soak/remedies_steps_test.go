@@ -62,7 +62,9 @@ func (r *reader) take(step jsonStep) error {
 		r.deliver()
 		r.apply(nil)
 	case "ichor approve":
-		r.approveNow(r.machine(words[2]))
+		for _, name := range words[2:slices.Index(words, "--cluster")] {
+			r.approveNow(r.machine(name))
+		}
 	case "kubectl uncordon":
 		r.setCordon(words[2], false, "")
 	case "ichor status":

@@ -3,6 +3,7 @@ package converge
 import (
 	"cmp"
 
+	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -37,8 +38,7 @@ func EnrollMachines(d *steps.Decision) {
 func enroll(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 	name := m.Metadata.Name
 	memory := d.Next.Machines[name]
-	facts := enrollment{memory: memory, seen: seen, approval: approvalKey(d.In, m), deferred: d.In.Deferred[name] != ""}
-	switch facts.phase() {
+	switch enrollmentOf(d, m, seen).phase() {
 	case awaitingConfig:
 		d.Verdicts[name] = queueFirstConfig(d, m, seen)
 	case sendDeferred:
@@ -46,7 +46,7 @@ func enroll(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 	case configSent:
 		d.Verdicts[name] = awaitConfigured(name, memory)
 	case approvalUsed:
-		d.Verdicts[name] = awaitNewApproval(d.In, m, memory)
+		d.Verdicts[name] = awaitNewApproval(d, m, seen)
 	case installInterrupted:
 		d.Verdicts[name] = refuseInterruptedInstall(d.In, name, memory)
 	case installing:
@@ -62,6 +62,23 @@ func enroll(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) {
 	case configured:
 		manage(d, m, seen)
 	}
+}
+
+func enrollmentOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) enrollment {
+	name := m.Metadata.Name
+	return enrollment{memory: d.Next.Machines[name], seen: seen, approval: approvalKey(d.In, m), deferred: d.In.Deferred[name] != ""}
+}
+
+// NeedsNewApproval reports whether only an approval lets a machine in maintenance mode get its config.
+func NeedsNewApproval(d *steps.Decision, name string) bool {
+	m := d.In.Cluster.Machine(name)
+	seen, _ := d.In.Observed(name)
+	if m == nil || seen.Mode != talos.ModeMaintenance {
+		return false
+	}
+	phase := enrollmentOf(d, m, seen).phase()
+	untrusted := Untrusted(m, seen.Observation, d.In.TrustedNetworks) != diag.None
+	return phase == approvalUsed || phase == awaitingConfig && untrusted
 }
 
 // queueFirstConfig adds a machine's first config to those that are due, unless a guard objects.
@@ -81,13 +98,20 @@ func awaitConfigured(name string, memory *statefile.MachineState) core.Verdict {
 	return refusalOr(memory, memory.ConfigDigest, core.Verdictf("Configuring", "%s received its config and has not left maintenance mode yet", name))
 }
 
-func awaitNewApproval(in *core.Input, m *schema.TalosMachine, memory *statefile.MachineState) core.Verdict {
+func awaitNewApproval(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
-	recordInstallFailure(in, memory, in.LastJobResult(awaitInstall(name, memory)).Output)
+	memory := d.Next.Machines[name]
+	recordInstallFailure(d.In, memory, d.In.LastJobResult(awaitInstall(name, memory)).Output)
+	approve := remedy.Do("check its console").Then(steps.Approve(name))
+	if core.LostOnlyConfig(d.Next, name, seen) {
+		return core.Verdictf("NeedsApproval", "%s (%s) has started in maintenance mode without its config; "+
+			"its data is still on the disk, and a new approval keeps it", name, m.Spec.Endpoint).
+			With(approve, remedy.Do("reboot it from its disk").When("if it has booted another medium"))
+	}
 	return core.Verdictf("NeedsApproval", "%s%s (%s) is in maintenance mode, but its approval of %s was already used to send a config; "+
 		"its address and UUID do not prove that it is the same machine",
 		installNote(name, memory), name, m.Spec.Endpoint, memory.ConfigSentFor).
-		With(remedy.Do("check its console").Then(steps.Approve(name)))
+		With(approve)
 }
 
 // manage adopts a machine that runs an installed system, or reports why it is left alone.

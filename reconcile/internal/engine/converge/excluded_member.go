@@ -6,7 +6,6 @@ import (
 	"ichor.maesh.dev/internal/rule/exclusion"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/reclaim"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 )
 
@@ -35,7 +34,7 @@ func StaleSideRemedies(d *steps.Decision) []remedy.Remedy {
 		var wipe remedy.Remedy
 		switch {
 		case d.In.Record(name).Removed:
-			wipe = reclaim.Remedy(name).As("wipe %s", name)
+			wipe = remedy.Reclaim(name).As("wipe %s", name)
 		case d.Eligible(name) && rejoining(d.Next, name) == nil && RefuseRejoin(d, name) == diag.None:
 			wipe = remedy.Run("ichor etcd rejoin %s", name).As("wipe the %s partition of %s", d.In.Seen[name].Installation.EtcdPartition(), name)
 		default:

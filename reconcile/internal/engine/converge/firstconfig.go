@@ -43,7 +43,7 @@ func sendFirstConfigs(d *steps.Decision) steps.Result {
 // checkFirstConfig returns why a machine must not get its config. Maintenance mode is unauthenticated
 // and a control plane's config contains every key, so it is sent only to a trusted fingerprint or
 // network, and only if installing loses no data and nothing that the machine booted with.
-func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) core.Verdict {
+func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, seen core.Seen) core.Verdict {
 	name := m.Metadata.Name
 	// The state forgets a removal with the machine's record, which a revert can bring back.
 	if removal := reuse.RemovalSince(in.Cluster.Operations, m, steps.ApprovedAt(in, m)); removal != nil {
@@ -59,7 +59,7 @@ func checkFirstConfig(in *core.Input, m *schema.TalosMachine, seen core.Seen) co
 	if seen.Preinstalled == talos.Unknown && seen.Problem != "" {
 		return core.Verdictf("Waiting", "cannot read the disks of %s: %s", name, seen.Problem)
 	}
-	if seen.Config.DiskProblem != "" {
+	if seen.Config.DiskProblem != "" && !core.LostOnlyConfig(next, name, seen) {
 		return core.Verdictf("DiskRefused", "cannot install %s: %s", name, diag.Load(seen.Config.DiskProblem, seen.Config.Diagnosis))
 	}
 	if seen.Config.LinkHarm {
@@ -87,7 +87,7 @@ func firstConfig(in *core.Input, next *statefile.State, m *schema.TalosMachine, 
 	name := m.Metadata.Name
 	memory := next.Machines[name]
 	key := approvalKey(in, m)
-	if v := checkFirstConfig(in, m, seen); !v.None() {
+	if v := checkFirstConfig(in, next, m, seen); !v.None() {
 		return nil, v
 	}
 	attempt := 1

@@ -21,14 +21,6 @@ func FormatDuration(d time.Duration) string {
 	return text
 }
 
-// PartitionOf returns the partition label in a disk content entry, or "", and whether it has data.
-func PartitionOf(content string) (label string, holds bool) {
-	if words := strings.Fields(content); len(words) > 1 && words[0] == "partition" {
-		return words[1], len(words) > 2
-	}
-	return "", false
-}
-
 func Short(digest string) string {
 	if len(digest) > 12 {
 		return digest[:12]

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -96,8 +97,11 @@ type ConfigView struct {
 	Owner string
 	// Upgrade describes a pending version change: "Kubernetes v1.36.1 to v1.36.2".
 	Upgrade string
-	// Disk is the install disk. DiskProblem is set if it is missing or not empty.
+	// DiskOutcome, Disk and DiskProblem are the installdisk.Prediction for a machine in maintenance mode.
+	DiskOutcome       installdisk.Outcome
 	Disk, DiskProblem string
+	// DiskText names the install disk in a plan, also if the machine's disks were not read.
+	DiskText string
 	// Diagnosis is DiskProblem or Unsafe as data, if that has remedies.
 	Diagnosis diag.Message
 	// LinkProblem names the links that the desired config needs and the machine lacks, if its links were

@@ -32,7 +32,7 @@ func MajorityLostData(in *Input) bool {
 			continue
 		}
 		members++
-		if seen, _ := in.Observed(name); seen.Mode == talos.ModeMaintenance || seen.Etcd.Data == talos.No {
+		if seen, _ := in.Observed(name); LostEtcdData(in.State, name, seen) {
 			empty++
 		}
 	}

@@ -77,6 +77,9 @@ func downVerdict(d *steps.Decision, m *schema.TalosMachine, seen core.Seen, resp
 		v = d.Unobserved(m)
 	case seen.Mode == talos.ModeMaintenance:
 		v = core.Verdictf("NotRunning", "%s is in maintenance mode", name)
+		if core.LostOnlyConfig(d.Next, name, seen) && converge.NeedsNewApproval(d, name) {
+			v = v.With(remedy.Do("check its console").Then(steps.Approve(name)))
+		}
 	default:
 		v = core.Verdictf("NotReady", "%s is not ready: %s", name, core.Unhealthy(d.In, d.Next, name))
 		if b := core.FlightOf(d.Next, name).Rollback; b != nil && b.Superseded { // No failed commit shows that rollback.

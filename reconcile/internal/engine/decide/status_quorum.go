@@ -7,6 +7,7 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -64,6 +65,10 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	if len(ofChange) > 0 {
 		return v.With(ofChange...)
 	}
+	configure := giveConfigsBack(d, members)
+	if len(configure.Steps) > 0 {
+		return v.With(configure)
+	}
 	wiped := xslices.Filter(members, func(name string) bool { return d.In.Seen[name].Mode == talos.ModeMaintenance })
 	empty := xslices.Filter(members, func(name string) bool { return slices.Contains(wiped, name) || d.In.Seen[name].Etcd.Data == talos.No })
 	booting := xslices.Filter(members, func(name string) bool { return core.Booting(d.In, d.Next, name) })
@@ -92,6 +97,23 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		harmless = append(harmless, readdress.When("if their addresses have changed"))
 	}
 	return v.With(append(harmless, restore.When("otherwise"))...)
+}
+
+// giveConfigsBack returns the approvals of the members that have lost only their config. Their data is newer
+// than any snapshot, and a restore can save it only once they run.
+func giveConfigsBack(d *steps.Decision, members []string) remedy.Remedy {
+	lost := xslices.Filter(members, func(name string) bool {
+		seen, _ := d.In.Observed(name)
+		return core.LostOnlyConfig(d.Next, name, seen)
+	})
+	unapproved := xslices.Filter(lost, func(name string) bool { return converge.NeedsNewApproval(d, name) })
+	if len(unapproved) > 0 {
+		return steps.Approve(unapproved...).As("send %s the lost config, which keeps the etcd data", plural.List(unapproved, 7))
+	}
+	if len(lost) > 0 {
+		return remedy.Do("wait for %s to get the lost config, which keeps the etcd data", plural.List(lost, 7))
+	}
+	return remedy.Remedy{}
 }
 
 // describeRestore says what an etcd that is being restored waits for.

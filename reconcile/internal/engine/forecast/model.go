@@ -194,6 +194,7 @@ func (w *clusterModel) schedulable(name string) {
 // configure models the install and first boot.
 func (w *clusterModel) configure(s *core.Seen, a core.Action) {
 	m := w.in.Cluster.Machine(a.Machine)
+	keepsData := core.LostOnlyConfig(w.in.State, a.Machine, *s)
 	s.FoundAt = ""
 	s.Mode, s.Fingerprint, s.Discovery, s.MachineType = talos.ModeConfigured, "", []talos.DiscoveredMember{}, string(m.Spec.Role)
 	s.Hostname = cmp.Or(m.Spec.Hostname, s.Hostname, a.Machine)
@@ -207,7 +208,26 @@ func (w *clusterModel) configure(s *core.Seen, a core.Action) {
 	if core.IsControlPlane(m) {
 		s.Etcd = talos.EtcdObservation{Data: talos.No}
 	}
+	if id, isMember := core.MemberKey(w.in.Record(a.Machine).MemberID); keepsData && isMember {
+		w.listRecordedMembers()
+		s.Etcd = running(talos.EtcdMember{ID: id})
+	}
 	w.boot(s)
+}
+
+// listRecordedMembers supplies the member list, which is unknown while etcd is down.
+func (w *clusterModel) listRecordedMembers() {
+	if len(w.members) > 0 {
+		return
+	}
+	for _, m := range w.in.Cluster.Machines {
+		name := m.Metadata.Name
+		if id, isMember := core.MemberKey(w.in.Record(name).MemberID); isMember {
+			member := w.member(name, w.seen[name], false)
+			member.ID = id
+			w.members = append(w.members, member)
+		}
+	}
 }
 
 // boot restarts a machine with its persistent config.

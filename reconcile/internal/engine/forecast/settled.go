@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -19,6 +20,7 @@ const unseenFingerprint = "(not probed)"
 // Waiting returns an assumed observation of the declared machine in maintenance mode.
 func Waiting(m *schema.TalosMachine, config core.ConfigView) core.Seen {
 	config.Active, config.Persistent, config.Owner, config.Disk, config.DiskProblem = "", "", "", "", ""
+	config.DiskOutcome = installdisk.Installs
 	config.Diagnosis = diag.None
 	config.ActiveSettings = ""
 	return core.Seen{Config: config, Observation: talos.Observation{

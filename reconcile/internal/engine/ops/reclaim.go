@@ -105,7 +105,7 @@ func (s Situation) reclaimAgain() remedy.Remedy {
 			}
 		}
 	}
-	return remedy.Cancel.Then(reclaim.Remedy(s.Op.Target, paths...))
+	return remedy.Cancel.Then(remedy.Reclaim(s.Op.Target, paths...))
 }
 
 func nextReclaim(s Situation) move {
@@ -265,13 +265,30 @@ func describeReclaim(d *description) {
 	default:
 		d.step("it starts if %s is still in maintenance mode with this fingerprint, and each disk is unchanged and unused", name)
 		d.warn("compare the fingerprint %s with the console of %s", r.Fingerprint, name)
-		if d.state != nil && d.state.Machines[name] != nil && d.state.Machines[name].MemberID != "" {
-			d.warn("%s is recorded as an etcd member, so its disk may hold a copy of this cluster's etcd data", name)
-		}
+		d.warnOfOwnData(name, *r)
 		if slices.ContainsFunc(r.Disks, func(pin schema.ReclaimDisk) bool { return !pin.Whole }) {
 			d.warn("the earlier Talos system stays installed, and a first config starts it")
 		}
 	}
 	d.step("Talos wipes the devices once; the operation completes when %s no longer shows the listed data", name)
 	d.warn("the wipe erases signatures and partition tables; it is not a secure erase")
+}
+
+// warnOfOwnData says what a reclaim costs if the machine has lost only its config.
+func (d *description) warnOfOwnData(name string, r schema.Reclaim) {
+	if d.state == nil || !core.OwnsData(d.state, name) || !reclaim.ErasesSystemData(r) {
+		return
+	}
+	keep := "to keep the data, run '" + steps.Approve(name).Bind(remedy.Cluster, d.spec.ClusterRef.Name).Steps[0].Line() + "' instead"
+	if d.state.Machines[name].MemberID == "" {
+		d.warn("this cluster configured %s, so the data includes its local volumes; %s", name, keep)
+		return
+	}
+	for other, record := range d.state.Machines {
+		if other != name && record.MemberID != "" && record.Unhealthy == nil {
+			d.warn("%s is an etcd member, and cannot join again until it is removed; %s", name, keep)
+			return
+		}
+	}
+	d.warn("this DESTROYS THE ONLY ETCD that is known to have the current data, without saving a copy; %s", keep)
 }

@@ -7,7 +7,6 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/reclaim"
 	"ichor.maesh.dev/talos"
 )
 
@@ -48,11 +47,11 @@ func (s Situation) goodbye(r removed) diag.Message {
 		return diag.Newf("removed %s: %s; the machine was declared gone and was not wiped", r.name, out)
 	case inMaintenance && s.sent(core.ActResetMachine) == 0:
 		return diag.Newf("removed %s: %s; it was already in maintenance mode and could not be wiped, so its disk may still hold etcd and pod data",
-			r.name, out).With(reclaim.Remedy(r.name).As("check").Then(remedy.Edit("delete its YAML")))
+			r.name, out).With(remedy.Reclaim(r.name).As("check").Then(remedy.Edit("delete its YAML")))
 	case inMaintenance && r.controlPlane && etcdLeftOn(r.seen) != "":
 		return diag.Newf("removed %s: STATE and EPHEMERAL are wiped, it is in maintenance mode, and %s; "+
 			"the ETCD partition on %s was not wiped and may still hold etcd data", r.name, out, etcdLeftOn(r.seen)).
-			With(reclaim.Remedy(r.name).Then(remedy.Edit("delete its YAML")))
+			With(remedy.Reclaim(r.name).Then(remedy.Edit("delete its YAML")))
 	case r.answers && s.Spec.Node.EraseSystemDisk:
 		return diag.Newf("removed %s: its system disk is erased, and %s; approve it to install it again, or delete its YAML", r.name, out)
 	case inMaintenance:
@@ -64,7 +63,7 @@ func (s Situation) goodbye(r removed) diag.Message {
 // etcdLeftOn returns a disk that still has an ETCD partition, or "".
 func etcdLeftOn(seen core.Seen) string {
 	for _, disk := range seen.Disks {
-		if slices.ContainsFunc(disk.Contents, func(content string) bool { label, _ := core.PartitionOf(content); return label == "ETCD" }) {
+		if slices.ContainsFunc(disk.Contents, func(content string) bool { label, _ := talos.PartitionOf(content); return label == "ETCD" }) {
 			return disk.Path
 		}
 	}

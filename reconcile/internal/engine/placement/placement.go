@@ -153,14 +153,6 @@ func paths(disks []*disk) string {
 	return cmp.Or(strings.Join(all, ", "), "its disks")
 }
 
-// DiskSpec returns a disk as Talos's selectors see it.
-func DiskSpec(d talos.Disk) *blockpb.DiskSpec {
-	return &blockpb.DiskSpec{
-		DevPath: d.Path, Size: d.Size, Model: d.Model, Serial: d.Serial, Modalias: d.Modalias, Wwid: d.WWID, BusPath: d.BusPath,
-		Transport: d.Transport, Rotational: d.Rotational, Readonly: d.ReadOnly, Cdrom: d.CDROM, Uuid: d.UUID, Symlinks: d.Symlinks,
-	}
-}
-
 // find returns the first device that the selector of an existing volume matches.
 func find(id string, selector cel.Expression, disks []*disk) Volume {
 	for _, d := range disks {
@@ -170,7 +162,7 @@ func find(id string, selector cel.Expression, disks []*disk) Volume {
 			if n > 0 {
 				volume.PartitionUuid, volume.ParentDevPath = device.UUID, d.Path
 			}
-			matches, err := selector.EvalBool(celenv.VolumeLocator(), map[string]any{"volume": volume, "disk": DiskSpec(d.Disk)})
+			matches, err := selector.EvalBool(celenv.VolumeLocator(), map[string]any{"volume": volume, "disk": d.Spec()})
 			if err != nil {
 				return Volume{ID: id, Problem: "its volume selector fails: " + err.Error()}
 			}

@@ -35,7 +35,7 @@ func newRequest(id string, p coreconfig.VolumeProvisioningConfig, minSize uint64
 		if !set { // Only system volumes may omit it.
 			return d.system, nil
 		}
-		return selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": DiskSpec(d.Disk), "system_disk": d.system})
+		return selector.EvalBool(celenv.DiskLocator(), map[string]any{"disk": d.Spec(), "system_disk": d.system})
 	}
 	return r
 }

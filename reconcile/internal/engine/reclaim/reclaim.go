@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/schema"
@@ -26,23 +26,9 @@ var bootLabels = []string{
 // ErrChanged is wrapped by errors that only a new operation can resolve.
 var ErrChanged = errors.New("it has changed since the operation was signed")
 
-// Remedy reclaims a machine.
-func Remedy(machine string, disks ...string) remedy.Remedy {
-	command := remedy.Run("ichor node reclaim %s --cluster CLUSTER", machine)
-	for _, disk := range disks {
-		command = command.Flag("--disk %s", disk)
-	}
-	return command
-}
-
-// Command returns the command line of Remedy.
+// Command returns the command line that reclaims a machine.
 func Command(cluster, machine string) string {
-	return Remedy(machine).Bind(remedy.Cluster, cluster).Steps[0].Line()
-}
-
-// isSystemData reports whether a partition holds what Talos keeps in /var.
-func isSystemData(p talos.BlockDevice) bool {
-	return p.Label == constants.EphemeralPartitionLabel || slices.Contains(config.PromotableSystemVolumeNames, p.Label)
+	return remedy.Reclaim(machine).Bind(remedy.Cluster, cluster).Steps[0].Line()
 }
 
 // ascii keeps text from a machine within what an operation file allows.
@@ -103,14 +89,24 @@ func Pin(mode string, disk talos.Disk, named bool) schema.ReclaimDisk {
 		reset := mode == schema.ReclaimRemoved && c.Label == constants.StatePartitionLabel
 		switch {
 		case pin.Whole, named && c.Partition && !slices.Contains(bootLabels, c.Label):
-		case mode == schema.ReclaimMaintenance && isSystemData(c.BlockDevice):
-		case mode == schema.ReclaimRemoved && (reset || isSystemData(c.BlockDevice)) && c.UsedBy != "":
+		case mode == schema.ReclaimMaintenance && installdisk.IsSystemData(c.Label):
+		case mode == schema.ReclaimRemoved && (reset || installdisk.IsSystemData(c.Label)) && c.UsedBy != "":
 		default:
 			continue
 		}
 		pin.Erase = append(pin.Erase, c.Signature())
 	}
 	return pin
+}
+
+// ErasesSystemData reports whether a reclaim pins a partition with what Talos keeps in /var.
+func ErasesSystemData(r schema.Reclaim) bool {
+	return slices.ContainsFunc(r.Disks, func(pin schema.ReclaimDisk) bool {
+		return slices.ContainsFunc(pin.Erase, func(signature string) bool {
+			label, _ := talos.PartitionOf(signature)
+			return installdisk.IsSystemData(label)
+		})
+	})
 }
 
 // Find returns the one disk that a pin identifies.
@@ -234,7 +230,7 @@ var osdFormats = []string{"bluestore", "lvm2-pv", "luks"}
 func MayHoldOSD(r schema.Reclaim, disks []talos.Disk) bool {
 	left, _ := Remaining(r, disks) // Resolve reports the error.
 	return r.Mode == schema.ReclaimRunning || r.Mode == schema.ReclaimMaintenance && slices.ContainsFunc(left, func(c Content) bool {
-		return slices.Contains(osdFormats, c.Format) && !isSystemData(c.BlockDevice)
+		return slices.Contains(osdFormats, c.Format) && !installdisk.IsSystemData(c.Label)
 	})
 }
 

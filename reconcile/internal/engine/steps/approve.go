@@ -9,6 +9,6 @@ var approveInstalled = remedy.Edit("set spec.approved: true on a machine that is
 var ApproveAll = []remedy.Remedy{remedy.Run("ichor approve --all --cluster CLUSTER --push"), approveInstalled}
 
 // Approve gives or renews the approval of a machine in maintenance mode.
-func Approve(machine string) remedy.Remedy {
-	return remedy.Run("ichor approve %s --cluster CLUSTER --push", machine)
+func Approve(machines ...string) remedy.Remedy {
+	return remedy.Run("ichor approve").Args(machines...).Flag("--cluster CLUSTER --push")
 }

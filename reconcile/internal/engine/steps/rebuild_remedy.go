@@ -31,7 +31,7 @@ func RebuildRemedy(d *Decision) remedy.Remedy {
 func AllSeenEmpty(d *Decision) bool {
 	for _, name := range d.Wanted {
 		seen, _ := d.In.Observed(name)
-		if seen.Mode != talos.ModeMaintenance && seen.Etcd.Data != talos.No {
+		if !core.LostEtcdData(d.Next, name, seen) {
 			return false
 		}
 	}

@@ -3,7 +3,6 @@ package steps
 import (
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/reclaim"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -15,7 +14,7 @@ func (d *Decision) removedVerdict(name string) core.Verdict {
 	switch seen, _ := d.In.Observed(name); {
 	case seen.Mode == talos.ModeConfigured:
 		return core.Verdictf("RemovedAndBack", "%s was removed but is running again with its old config and keys; it is kept out of etcd, but its kubelet recreates its Node",
-			name).With(reclaim.Remedy(name).As("wipe it").Then(remedy.Edit("delete its YAML from Git")))
+			name).With(remedy.Reclaim(name).As("wipe it").Then(remedy.Edit("delete its YAML from Git")))
 	case seen.Mode == talos.ModeMaintenance && d.leftAGap(name):
 		return core.Verdictf("Removed", "%s was removed", name).With(d.ApproveAgain(name), remedy.Edit("delete its YAML from Git"))
 	case seen.Mode == talos.ModeMaintenance || wasReset(d.Next, name):

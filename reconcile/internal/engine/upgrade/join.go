@@ -5,11 +5,13 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -31,6 +33,16 @@ func JoinVersions(observed map[string]talos.Observation) (v Versions) {
 		}
 	}
 	return v
+}
+
+// OrOwn uses the versions that a machine ran, if it has lost only its config and no etcd member responds.
+// Git's versions could be an upgrade without its checks, or too old for the machine's data.
+func (v Versions) OrOwn(s *statefile.State, m *schema.TalosMachine, o talos.Observation) Versions {
+	name := m.Metadata.Name
+	if v != (Versions{}) || s == nil || !core.OwnsData(s, name) || !installdisk.HasSystemData(o.Disks) {
+		return v
+	}
+	return Versions{Talos: s.Machines[name].TalosVersion, Kubernetes: s.Machines[name].Kubernetes}
 }
 
 // Pin returns the releases that override Git's in the first config of m.

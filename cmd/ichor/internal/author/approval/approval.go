@@ -12,9 +12,9 @@ import (
 
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/machineconfig/installation"
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/problem/reason"
-	"ichor.maesh.dev/internal/text/bytesize"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
@@ -60,10 +60,8 @@ type Candidate struct {
 	Machine     *schema.TalosMachine
 	Fingerprint string
 	Disks       []talos.Disk
-	// InstallDisk is empty if a selector chooses the disk or Talos is already installed.
-	InstallDisk string
-	// DiskProblem predicts why the agent would refuse InstallDisk.
-	DiskProblem string
+	// Install predicts what the first config does to the disks.
+	Install installdisk.Prediction
 	// BootProblem predicts why the booted Talos would refuse the config.
 	BootProblem string
 	// LinkWarning names the links that the config needs and the machine lacks.
@@ -75,7 +73,7 @@ type Candidate struct {
 }
 
 // Inspect requires an observation to show the declared machine in maintenance mode.
-func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation) (Candidate, error) {
+func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation, identities Identities) (Candidate, error) {
 	var problem, hint string
 	switch {
 	case seen.Mode == talos.ModeConfigured || seen.ClientCertificateRequired:
@@ -94,12 +92,8 @@ func Inspect(fleet *schema.Fleet, m *schema.TalosMachine, seen talos.Observation
 	if cluster := fleet.Cluster(m.Spec.ClusterRef.Name); cluster != nil {
 		c.BootProblem = BootImageProblem(fleet, cluster, m, seen.TalosVersion)
 		c.Loss = InstallerLoss(fleet, m, seen)
-		declared, diskProblem := installDisk(cluster, m, seen.Disks)
-		if seen.Preinstalled != talos.Yes {
-			c.InstallDisk = declared
-			c.DiskProblem = diskProblem
-		} else if seen.SystemDisk != nil && declared != "" && declared != seen.SystemDisk.Path {
-			c.OtherDisk = seen.SystemDisk.Path
+		if err := c.predictInstall(fleet, cluster, identities); err != nil {
+			return Candidate{}, err
 		}
 	}
 	return c, nil
@@ -111,14 +105,11 @@ func (c Candidate) Warnings() (warnings []string) {
 	if spec.Fingerprint != "" && spec.Fingerprint != c.Fingerprint {
 		warnings = append(warnings, "the fingerprint has changed; this is expected only after a reboot")
 	}
-	if spec.Install != nil && spec.Install.Wipe {
-		warnings = append(warnings, "spec.install.wipe is set: data on the install disk will be erased")
+	if warning := c.diskWarning(); warning != "" {
+		warnings = append(warnings, warning)
 	}
 	if c.BootProblem != "" {
 		warnings = append(warnings, c.BootProblem+", and approve it again")
-	}
-	if c.DiskProblem != "" {
-		warnings = append(warnings, c.DiskProblem+"; correct spec.install in "+c.Machine.Source.File)
 	}
 	if c.Loss != nil {
 		warnings = append(warnings, c.Loss.Message(c.Machine.Metadata.Name))
@@ -130,38 +121,6 @@ func (c Candidate) Warnings() (warnings []string) {
 		warnings = append(warnings, c.LinkWarning)
 	}
 	return warnings
-}
-
-// DescribeDisks returns one line for each disk.
-func (c Candidate) DescribeDisks() (lines []string) {
-	for _, disk := range c.Disks {
-		parts := []string{disk.Path, bytesize.Text(disk.Size), disk.Model, disk.Serial, cmp.Or(strings.Join(disk.Contents, ", "), "empty")}
-		line := strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ", ")
-		if disk.Path == c.InstallDisk {
-			line += " (install disk)"
-		}
-		lines = append(lines, line)
-	}
-	return lines
-}
-
-// installDisk is advisory. The agent checks the rendered config, which needs the cluster's secrets.
-func installDisk(cluster *schema.TalosCluster, m *schema.TalosMachine, disks []talos.Disk) (path, problem string) {
-	install := cmp.Or(m.Spec.Install, &schema.MachineInstall{})
-	path = cmp.Or(install.Disk, cluster.Spec.Install.Disk)
-	if path == "" || install.DiskSelector != nil {
-		return "", ""
-	}
-	n := slices.IndexFunc(disks, func(d talos.Disk) bool { return d.Path == path || slices.Contains(d.Symlinks, path) })
-	switch {
-	case n < 0:
-		return path, "install disk " + path + " does not exist"
-	case disks[n].ReadOnly:
-		problem = "install disk " + path + " is read-only"
-	case len(disks[n].Contents) > 0 && !install.Wipe:
-		problem = "install disk " + path + " is not empty, and spec.install.wipe is not set"
-	}
-	return disks[n].Path, problem
 }
 
 // Edit is a change to one file. Callers must not apply it unless the file still equals Before.

@@ -116,15 +116,26 @@ func (b *builder) renderUnfinished(m *machine, options talos.RenderOptions) (*ta
 
 var diskByPath = regexp.MustCompile(`^disk\.dev_path == "([^"]+)"$`)
 
+const legacySelectorField = "machine.install.diskSelector"
+
+// disk returns the path of a machine's install disk, or "" if it is secret or a selector chooses it.
 func (b *builder) disk(m *machine) string {
 	if m.InContainer {
 		return noDisk
+	}
+	if m.target.Find(legacySelectorField) != nil {
+		return "" // Talos prefers it to the path.
 	}
 	disk := b.public(m, "machine.install.disk", diskSelectorField)
 	if disk = diskByPath.ReplaceAllString(disk, "$1"); strings.HasPrefix(disk, "/dev/") {
 		return disk
 	}
 	return ""
+}
+
+// diskIsPatched reports whether spec.install cannot declare a machine's disk.
+func (b *builder) diskIsPatched(m *machine) bool {
+	return b.disk(m) == "" && b.publicList(m, legacySelectorField) == nil
 }
 
 var installerFields = []string{"machine.install.image", "UnattendedInstallConfig.installer.image"}
@@ -146,7 +157,9 @@ func (b *builder) image(m *machine) string {
 // declareInstall gives the cluster the most common disk and installer, and machines their exceptions.
 func (b *builder) declareInstall() error {
 	shared := &b.cluster.Spec.Install
-	shared.Disk = mostCommon(b.machines, b.disk)
+	if !slices.ContainsFunc(b.machines, b.diskIsPatched) { // That patch would override the cluster's disk.
+		shared.Disk = mostCommon(b.machines, b.disk)
+	}
 	image := mostCommon(b.machines, b.image)
 	for _, m := range b.machines {
 		if _, id := schematic.SplitImage(b.image(m)); id == "" && b.image(m) != image {
@@ -181,7 +194,7 @@ func (b *builder) declareInstall() error {
 		if b.image(m) != image {
 			own.Image, own.Schematic = declare(b.image(m), m.object.Metadata.Name, "../")
 		}
-		if selector := m.target.Find("machine.install.diskSelector"); b.disk(m) == "" && b.publicList(m, "machine.install.diskSelector") != nil {
+		if selector := m.target.Find(legacySelectorField); b.disk(m) == "" && b.publicList(m, legacySelectorField) != nil {
 			if err := selector.Decode(&own.DiskSelector); err != nil {
 				return err
 			}

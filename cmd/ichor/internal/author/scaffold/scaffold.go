@@ -67,8 +67,8 @@ type Machine struct {
 	Endpoint, UUID, Fingerprint string
 	// Hostname is what the machine is to be called; empty leaves that to Talos.
 	Hostname string
-	// InstallImage overrides the cluster's installer.
-	InstallImage string
+	// InstallImage and InstallDisk override the cluster's.
+	InstallImage, InstallDisk string
 	// Approval approves the machine; nil leaves it to someone else.
 	Approval *schema.ApprovalDecision
 	// Notes stand above the document as comments, one a line.

@@ -12,7 +12,10 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/internal/machineconfig/installation"
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
+	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
@@ -165,7 +168,9 @@ func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *reconcil
 		switch {
 		case view.Problem != "":
 			return recovery.Config{}, fmt.Sprintf("cannot render the config of %s: %s", name, view.Problem)
-		case view.DiskProblem != "":
+		case view.DiskOutcome == installdisk.ReusesData:
+			return recovery.Config{}, earlierData(m)
+		case view.DiskOutcome == installdisk.Refused: // A fleet whose patch selects an empty disk must stay restorable.
 			return recovery.Config{}, fmt.Sprintf("cannot install %s: %s", name, view.DiskProblem)
 		}
 		for _, loss := range firstInstallLosses(cluster, m, seen, view.Installer) {
@@ -181,8 +186,17 @@ func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *reconcil
 		if err != nil {
 			return recovery.Config{}, fmt.Sprintf("cannot render the config of %s: %s", name, err)
 		}
-		return recovery.Config{Bytes: rendered.Bytes, Digest: rendered.Digest, Releases: restorecheck.Installed(seen, rendered)}, ""
+		return recovery.Config{Bytes: rendered.Bytes, Digest: rendered.Digest, Disk: view.DiskText, Releases: restorecheck.Installed(seen, rendered)}, ""
 	}
+}
+
+// earlierData refuses a disk that may hold a newer etcd than the snapshot.
+func earlierData(m *schema.TalosMachine) string {
+	name, cluster := m.Metadata.Name, m.Spec.ClusterRef.Name
+	return diag.Newf("%s has the data of an earlier Talos installation, which may include the only current etcd", name).With(
+		remedy.Do("let the agent or 'ichor apply' give it its config again, which keeps the data").When("if it has lost only its config"),
+		remedy.Reclaim(name).Bind(remedy.Cluster, cluster).As("erase that data").When("otherwise"),
+	).String()
 }
 
 func firstInstallLosses(cluster *schema.TalosCluster, m *schema.TalosMachine, seen talos.Observation, installer talos.Installer) []installation.Loss {

@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/approval"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -71,7 +72,7 @@ func (c *checker) checkNode(m *schema.TalosMachine, seen talos.Observation, have
 }
 
 func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.Observation) Result {
-	candidate, err := approval.Inspect(c.fleet, m, seen)
+	candidate, err := approval.Inspect(c.fleet, m, seen, c.Identities)
 	links, withheld := approval.LinkProblem(c.fleet, m, seen)
 	address, _ := netip.ParseAddr(m.Spec.Host())
 	trusted := slices.ContainsFunc(c.Trusted, func(network netip.Prefix) bool { return network.Contains(address.Unmap()) })
@@ -89,8 +90,8 @@ func (c *checker) checkNewNode(name string, m *schema.TalosMachine, seen talos.O
 		return warned(name+" does not match spec.fingerprint, which it must unless the agent trusts its network", approve)
 	case !trusted && m.Spec.Fingerprint != seen.Fingerprint:
 		return failed(errors.New(name+" does not match spec.fingerprint, which changes at every boot"), approve)
-	case candidate.DiskProblem != "":
-		return warned(name+": "+candidate.DiskProblem, "correct spec.install in "+m.Source.File)
+	case candidate.DiskRefused():
+		return warned(name+": "+candidate.Install.Problem.Cause(), remedy.Sentence(candidate.Install.Problem.Remedies()))
 	case candidate.Loss != nil:
 		return warned(name+" "+candidate.Loss.Cause, candidate.Loss.Remedy)
 	case candidate.OtherDisk != "":

@@ -27,6 +27,8 @@ type ApprovalRequest struct {
 	Decision         schema.ApprovalDecision
 	// Branch replaces the watched branch.
 	Branch string
+	// Identities decrypt the patches, which may select the install disk.
+	Identities approval.Identities
 	// Observe contacts an address without credentials.
 	Observe func(address string) talos.Observation
 }
@@ -47,7 +49,7 @@ func PrepareApproval(w *Workspace, rules *validate.Engine, request ApprovalReque
 	if err != nil {
 		return nil, err
 	}
-	candidate, err := approval.Inspect(w.Fleet, machines[0], approval.Locate(machines[0], request.Observe))
+	candidate, err := approval.Inspect(w.Fleet, machines[0], approval.Locate(machines[0], request.Observe), request.Identities)
 	if err != nil {
 		return nil, err
 	}
