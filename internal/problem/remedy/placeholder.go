@@ -76,6 +76,9 @@ func (r Remedy) Without(p Placeholder) Remedy {
 	return r
 }
 
+// KeepData comes before [Reclaim] where Ichor cannot tell whose data a machine has.
+var KeepData = Do("see docs/repair.md#a-machine-has-lost-its-config").When("if it belongs to this cluster and has lost only its config")
+
 // Reclaim erases the old data of a machine, or the named disks.
 func Reclaim(machine string, disks ...string) Remedy {
 	command := Run("ichor node reclaim %s --cluster CLUSTER", machine)

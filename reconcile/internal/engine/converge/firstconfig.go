@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
@@ -60,7 +61,7 @@ func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMach
 		return core.Verdictf("Waiting", "cannot read the disks of %s: %s", name, seen.Problem)
 	}
 	if seen.Config.DiskProblem != "" && !core.LostOnlyConfig(next, name, seen) {
-		return core.Verdictf("DiskRefused", "cannot install %s: %s", name, diag.Load(seen.Config.DiskProblem, seen.Config.Diagnosis))
+		return refuseDisk(next, name, seen.Config)
 	}
 	if seen.Config.LinkHarm {
 		return core.Verdictf("LinkRefused", "the first config is withheld: %s", seen.Config.LinkProblem).
@@ -80,6 +81,16 @@ func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMach
 		return core.Verdictf("Waiting", "cannot read the boot image of %s: %s", name, seen.Problem)
 	}
 	return upgrade.LossObjection(in, m, seen)
+}
+
+// refuseDisk offers a way to keep the data first, if it may belong to a machine that a lost state knew.
+func refuseDisk(next *statefile.State, name string, view core.ConfigView) core.Verdict {
+	problem := diag.Load(view.DiskProblem, view.Diagnosis)
+	forgotten := next.Origin == statefile.OriginLost && !next.Machines[name].Managed
+	if view.DiskOutcome == installdisk.ReusesData && forgotten {
+		problem = diag.New(problem.Cause()).With(remedy.KeepData).With(problem.Remedies()...)
+	}
+	return core.Verdictf("DiskRefused", "cannot install %s: %s", name, problem)
 }
 
 // firstConfig plans the config for a machine in the phase awaitingConfig.

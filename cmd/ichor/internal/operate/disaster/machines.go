@@ -194,7 +194,7 @@ func (r *Recovery) firstConfigs(cluster *schema.TalosCluster, comparer *reconcil
 func earlierData(m *schema.TalosMachine) string {
 	name, cluster := m.Metadata.Name, m.Spec.ClusterRef.Name
 	return diag.Newf("%s has the data of an earlier Talos installation, which may include the only current etcd", name).With(
-		remedy.Do("let the agent or 'ichor apply' give it its config again, which keeps the data").When("if it has lost only its config"),
+		remedy.KeepData,
 		remedy.Reclaim(name).Bind(remedy.Cluster, cluster).As("erase that data").When("otherwise"),
 	).String()
 }
