@@ -24,7 +24,16 @@ func cutsAddress(before, match, after string) bool {
 	return extendsAddress(trailing(before, digits), leading(match, ipv4Bytes), "") ||
 		extendsAddress("", trailing(match, ipv4Bytes), leading(after, digits)) ||
 		extendsAddress(groupsAtEnd(before), leading(match, ipv6Bytes), "") ||
-		extendsAddress("", trailing(match, ipv6Bytes), leading(after, ipv6Bytes))
+		!startsWithPort(after) && extendsAddress("", trailing(match, ipv6Bytes), leading(after, ipv6Bytes))
+}
+
+// startsWithPort reports whether a text starts with a last group of decimal digits. Logs often omit
+// the brackets of an address with a port, so such a group is one unless a bracket follows it.
+func startsWithPort(text string) bool {
+	groups := leading(text, ipv6Bytes)
+	port, hasColon := strings.CutPrefix(strings.TrimSuffix(groups, ":"), ":")
+	isDecimal := port != "" && strings.Trim(port, digits) == ""
+	return hasColon && isDecimal && !strings.HasPrefix(text[len(groups):], "]")
 }
 
 // groupsAtEnd returns the end of a text that may start an IPv6 address. The last letters of a

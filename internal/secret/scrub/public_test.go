@@ -49,7 +49,7 @@ func TestScrubber_HidesNothingInsideALongerAddress(t *testing.T) {
 	s.AddPrivate("10.0.2.1", "fd00:1::1", "https://10.0.3.1", "10.0.4.1:500", "10.0.0.0/2")
 	for _, text := range []string{
 		"10.0.2.11", "10.0.2.12/32", "110.0.2.1", "dial 10.0.2.100:50000", "fd00:1::12: refused", "[fd00:1::1:2]:6443",
-		"ip:2001:fd00:1::1", "https://10.0.3.12:6443", "10.0.4.1:50000", "10.0.0.0/24",
+		"ip:2001:fd00:1::1", "fd00:1::1:a2", "fd00:1::1:2:3", "https://10.0.3.12:6443", "10.0.4.1:50000", "10.0.0.0/24",
 	} {
 		require.Equal(t, text, s.String(text))
 	}
@@ -64,6 +64,8 @@ func TestScrubber_HidesNothingInsideALongerAddress(t *testing.T) {
 		"{Source:fd00:1::1}": "{Source:(hidden)}",
 		"node:fd00:1::1":     "node:(hidden)",
 		"[fd00:1::1]:6443":   "[(hidden)]:6443",
+		"fd00:1::1:6443":     "(hidden):6443",
+		"fd00:1::1:53: down": "(hidden):53: down",
 		"fd00:1::1:51820":    "(hidden):51820",
 	} {
 		require.Equal(t, want, s.String(text))
