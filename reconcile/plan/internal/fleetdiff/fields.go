@@ -101,6 +101,8 @@ func (w *walker) compare(at place, was, is reflect.Value) {
 		either = was
 	}
 	switch {
+	case isPatchValue(at) && either.Kind() != reflect.Map:
+		w.addWithoutValues(at, was, is)
 	case isScalar(was) && isScalar(is):
 		w.compareScalars(at, was, is)
 	case was.IsValid() && was.Type() != either.Type(), holdsDocuments(at, either):
@@ -111,6 +113,10 @@ func (w *walker) compare(at place, was, is reflect.Value) {
 		w.compareMappings(at, was, is, either.Type())
 	}
 }
+
+// isPatchValue reports whether a place is in spec.values. A patch may put such a value into a secret
+// setting, so only the changed settings show its effect.
+func isPatchValue(at place) bool { return strings.HasPrefix(at.path, "spec.values.") }
 
 // holdsDocuments reports whether a value is an inline patch or a test's objects. Any of their values
 // may be a secret.
