@@ -84,6 +84,10 @@ func (s *Secrets) Redact(text string) string {
 var (
 	// credential matches a password in a URL, or a value assigned to a name that suggests a secret.
 	credential = regexp.MustCompile(`(?i)://[^/\s@]+@|(password|passphrase|secret|token|(auth|api|access|private)[_-]?key)"?(=|: +)\S{6}`)
+	// urlWithQuery matches a URL that may be signed, or carry a token under any name.
+	urlWithQuery = regexp.MustCompile(`://[^\s"'?]*\?[^\s"']`)
+	// oftenSecret matches, outside of comments, the settings that commonly carry a credential in no fixed format.
+	oftenSecret = regexp.MustCompile(`(?m)^[^#\n]*\b(extraManifests|extraTags|KubeExternalManifestConfig)\b`)
 	// freeForm matches the fields whose content Talos does not interpret.
 	freeForm = regexp.MustCompile(`^(machine\.(files|pods|kubelet\.credentialProviderConfig|registries\.config)|` +
 		`cluster\.(inlineManifests|extraManifestHeaders)|ExtensionService|Environment|EtcFile|CRICustomization|Container|SideroLink|` +
@@ -119,8 +123,10 @@ func hasCredential(keys []string, node *yaml.Node) bool {
 	return slices.ContainsFunc(node.Content, func(item *yaml.Node) bool { return hasCredential(keys, item) })
 }
 
-// LooksSecret reports whether a text has a key or a credential, judging by its names and formats.
-func LooksSecret(text []byte) bool { return credential.Match(text) || len(cleartext.Search(text)) > 0 }
+// LooksSecret reports whether a text may have a key or a credential, judging by its names and formats.
+func LooksSecret(text []byte) bool {
+	return credential.Match(text) || urlWithQuery.Match(text) || oftenSecret.Match(text) || len(cleartext.Search(text)) > 0
+}
 
 // secretAt reports whether any of the fields, or a part of one, came from a secret.
 func (m *machine) secretAt(fields ...string) bool {
@@ -131,7 +137,7 @@ func (m *machine) secretAt(fields ...string) bool {
 // secret and must stay in a patch.
 func (b *builder) publicList(m *machine, fields ...string) []string {
 	values := configdiff.Change{Value: m.target.Find(fields...)}.Scalars()
-	if m.secretAt(fields...) || slices.ContainsFunc(values, b.Secrets.In) {
+	if m.secretAt(fields...) || slices.ContainsFunc(values, b.Secrets.In) || slices.ContainsFunc(values, urlWithQuery.MatchString) {
 		return nil
 	}
 	return values
