@@ -122,6 +122,10 @@ func (s *Spool) Folder() (*SpoolFolder, error) {
 	if _, err := f.lock.TryLock(); err != nil {
 		return nil, fmt.Errorf("spool: %w", errors.Join(err, f.Close()))
 	}
+	// A killed process leaves a decrypted snapshot here, and the spool may be in a Git working tree.
+	if err := os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o600); err != nil {
+		return nil, fmt.Errorf("spool: %w", errors.Join(err, f.Close()))
+	}
 	return f, nil
 }
 

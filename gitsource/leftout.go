@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"ichor.maesh.dev/internal/file/ignore"
@@ -27,6 +28,7 @@ func (c *Checkout) LeftOut(names []string) (map[string]bool, error) {
 		return nil, fmt.Errorf("open the checkout %s: %w", c.Dir, err)
 	}
 	defer func() { _ = top.Close() }()
+	excluded := c.excluded()
 	read := map[string][]ignore.Pattern{}
 	left := map[string]bool{}
 	for _, name := range names {
@@ -37,17 +39,14 @@ func (c *Checkout) LeftOut(names []string) (map[string]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		left[name] = ignore.MatchPath(patterns, name)
+		left[name] = ignore.MatchPath(slices.Concat(excluded, patterns), name)
 	}
 	return left, nil
 }
 
 // ignorePatterns gives the patterns that hold for a name, those of the nearest folder last.
 func ignorePatterns(top *os.Root, name string, read map[string][]ignore.Pattern) ([]ignore.Pattern, error) {
-	patterns, err := ignoreFile(top, ".git/info/exclude", ".", read)
-	if err != nil {
-		return nil, err
-	}
+	var patterns []ignore.Pattern
 	dir := "."
 	for _, part := range strings.Split(name, "/") {
 		own, err := ignoreFile(top, path.Join(dir, ".gitignore"), dir, read)
@@ -72,15 +71,20 @@ func ignoreFile(top *os.Root, file, dir string, read map[string][]ignore.Pattern
 	case err == nil && (!info.Mode().IsRegular() || info.Size() > limit): // Git reads no links here either
 	default:
 		data, err := top.ReadFile(file)
-		if err != nil && !strings.HasPrefix(file, ".git/") { // .git may be a file
+		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", file, err)
 		}
-		for line := range strings.Lines(string(data)) {
-			if pattern, ok, _ := ignore.Parse(dir, strings.TrimRight(line, "\r\n")); ok { // Git skips invalid patterns.
-				patterns = append(patterns, pattern)
-			}
-		}
+		patterns = parsePatterns(dir, data)
 	}
 	read[file] = patterns
 	return patterns, nil
+}
+
+func parsePatterns(dir string, data []byte) (patterns []ignore.Pattern) {
+	for line := range strings.Lines(string(data)) {
+		if pattern, ok, _ := ignore.Parse(dir, strings.TrimRight(line, "\r\n")); ok { // Git skips invalid patterns.
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/internal/file/diskspace"
-	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/text/bytesize"
 )
 
@@ -29,7 +29,7 @@ func (a *app) backupGetCommand() *cobra.Command {
 		Use:   "get [NAME]",
 		Short: "Download a snapshot",
 		Long: `Downloads and verifies a snapshot (the newest by default). The file is written atomically with mode
-0600, and never replaces an existing file.
+0600, is excluded from Git commits, and never replaces an existing file.
 
 With --decrypt, the file works with 'talosctl bootstrap --recover-from' and 'etcdutl snapshot
 restore'. It contains the cluster's Secrets.`,
@@ -72,7 +72,7 @@ func (a *app) getBackup(cmd *cobra.Command, f *backupGetFlags, args []string) er
 		return f.source.Fail(err)
 	}
 	answer := backupAnswer{Name: snapshot.Name, SealedSize: snapshot.Size, Listed: snapshot.Listed != nil, File: f.out}
-	err = wholefile.SaveStream(f.out, 0o600, false, func(w io.Writer) error {
+	err = secretfile.Write(f.out, false, func(w io.Writer) error {
 		var plain io.Reader = snapshot.Checked
 		if f.decrypt {
 			var err error

@@ -6,15 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
-	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/cmd/ichor/internal/screen"
-	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/bundles"
@@ -90,10 +88,19 @@ type credential struct {
 	// life is zero if the text holds no key.
 	life time.Duration
 	text []byte
+	// public is set if the text holds no secret at all, so that it may be committed.
+	public bool
 	// replaces says whether an older file may be replaced: it is of the same kind, and of the cluster alone. merge says what to
 	// do where it may not.
 	replaces func(old []byte, cluster string) bool
 	merge    string
+}
+
+func (c credential) save(replace bool) error {
+	if c.public {
+		return wholefile.Save(c.out, c.text, 0o600, replace)
+	}
+	return secretfile.Write(c.out, replace, secretfile.Bytes(c.text))
 }
 
 // keyNeedsFile refuses to print a key to a terminal, before anything is asked or opened.
@@ -110,9 +117,12 @@ func (a *app) printsToTerminal() bool {
 
 // writeCredential prints it, or replaces an older one of the same cluster, and no other file.
 func (a *app) writeCredential(c credential) error {
-	if c.out == "" {
+	if c.out == "" && c.public {
 		_, err := a.data().Write(c.text)
 		return err
+	}
+	if c.out == "" {
+		return secretfile.Print(a.data(), secretfile.Bytes(c.text))
 	}
 	old, err := readAtMost(c.out, maxSecretFile) // a pipe would be waited for
 	if err == nil && !c.replaces(old, c.cluster) {
@@ -121,17 +131,12 @@ func (a *app) writeCredential(c credential) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return cannot(fmt.Errorf("cannot read %s: %w", c.out, err), "write to another file")
 	}
-	if err := wholefile.Save(c.out, c.text, 0o600, err == nil); err != nil {
+	if err := c.save(err == nil); err != nil {
 		return cannot(fmt.Errorf("writing %s: %w", c.out, err), "")
 	}
 	if c.life == 0 {
 		fmt.Fprintf(a.err, "Wrote %s, which holds no key and does not expire\n", a.clean(c.out))
 		return nil
-	}
-	if full, err := filepath.Abs(c.out); err == nil {
-		if checkout, err := gitsource.OpenCheckout(filepath.Dir(full)); err == nil && localpath.Within(checkout.Dir, full) {
-			fmt.Fprintf(a.err, "%s is inside the repository %s and contains a private key; do not commit it\n", a.clean(c.out), a.clean(checkout.Dir))
-		}
 	}
 	fmt.Fprintf(a.err, "%s expires at %s\n", a.clean(c.out), a.clock.Now().Add(c.life).UTC().Format(time.RFC3339))
 	return nil

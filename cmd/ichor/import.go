@@ -151,7 +151,7 @@ func (a *app) writeImport(ctx context.Context, f *initFlags, out, online string,
 // importNext prints what Ichor will do with the cluster, and the remaining steps.
 func (a *app) importNext(f *initFlags, out, online string, fleet *importer.Fleet, keys *initKeys) {
 	if keys.out != "" {
-		fmt.Fprintf(a.err, "Back up %s and keep it out of Git: it decrypts the secrets.\n", a.clean(keys.out))
+		fmt.Fprintf(a.err, "Back up %s: it decrypts the secrets.\n", a.clean(keys.out))
 	}
 	if fleet.Approved == 0 {
 		fmt.Fprintf(a.err, "\nNext, in %s:\n  ichor render MACHINE --age-identity %s\n", a.clean(out), a.clean(quoted(cmp.Or(keys.out, "FILE"))))

@@ -109,6 +109,7 @@ func (a *app) kubeconfig(cmd *cobra.Command, f *kubeconfigFlags, name string) er
 	if c.text, err = kubeconfigText(name, f.user, issued.cluster, issued.user); err != nil {
 		return cannot(err, "")
 	}
+	c.public = c.life == 0 && f.oidcSecretFile == ""
 	return a.writeCredential(c)
 }
 

@@ -17,8 +17,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/internal/file/userfile"
-	"ichor.maesh.dev/internal/file/wholefile"
 )
 
 // execArguments returns the command line that kubectl runs for a certificate. Its paths are
@@ -109,7 +109,7 @@ func saveCredential(args []string, user *clientcmdapi.AuthInfo, expires time.Tim
 		},
 	})
 	if file := credentialCache(args); err == nil && file != "" && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
-		_ = wholefile.Save(file, data, 0o600, true)
+		_ = secretfile.Write(file, true, secretfile.Bytes(data))
 	}
 	return data, err
 }
@@ -136,6 +136,5 @@ func (a *app) printCredential(cmd *cobra.Command, f *kubeconfigFlags, cluster st
 			return cannot(err, "")
 		}
 	}
-	_, err = a.data().Write(data)
-	return err
+	return secretfile.Print(a.data(), secretfile.Bytes(data))
 }

@@ -81,7 +81,7 @@ func (a *app) addManifests(f *manifestsFlags, name, source string) error {
 		fmt.Fprintln(a.err, "Prepared the release for the helm command; for Flux or Argo CD, repeat this command with --force --successor flux or argocd")
 	}
 	if len(secrets.Objects) > 0 && !localpath.SameFile(source, plain.Path) {
-		a.warnPlain(source, false)
+		a.excludePlain(source, false)
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
-	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/talos"
 )
@@ -94,9 +94,9 @@ func (a *app) capture(ctx context.Context, f *pcapFlags, n *diagnose.Node) error
 		return ended
 	}
 	if f.out == "-" {
-		err = write(a.data())
+		err = secretfile.Print(a.data(), write)
 	} else {
-		err = wholefile.SaveStream(f.out, 0o600, false, write)
+		err = secretfile.Write(f.out, false, write)
 	}
 	if err != nil {
 		return err

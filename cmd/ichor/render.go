@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
 )
@@ -39,11 +40,12 @@ config for 'talosctl apply-config'. It does not include the agent's state annota
 			if err != nil {
 				return err
 			}
-			text := string(rendered.Bytes)
-			if !showSecrets {
-				if text, err = rendered.Redacted(); err != nil {
-					return err
-				}
+			if showSecrets {
+				return secretfile.Print(a.data(), secretfile.Bytes(rendered.Bytes))
+			}
+			text, err := rendered.Redacted()
+			if err != nil {
+				return err
 			}
 			_, err = io.WriteString(a.data(), text)
 			return err

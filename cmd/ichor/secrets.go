@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/author/rekey"
 	"ichor.maesh.dev/cmd/ichor/internal/author/sealfile"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
@@ -109,7 +110,7 @@ input.`,
 			if err := a.writeBundle(f, bundle, talos.ContractOf(plain)); err != nil {
 				return err
 			}
-			a.warnPlain(args[0], wasSealed)
+			a.excludePlain(args[0], wasSealed)
 			return nil
 		},
 	}
@@ -124,7 +125,7 @@ func (a *app) secretsSealCommand() *cobra.Command {
 		Use:   "seal FILE",
 		Short: "Encrypt a file, such as S3 credentials or a patch",
 		Long: `Writes an encrypted copy of FILE with the extension .age, or to --out. Use - with --out to read
-standard input. Delete the original afterwards; do not commit it.`,
+standard input. The original is excluded from Git commits. Delete it afterwards.`,
 		Example: "  ichor secrets seal clusters/prod/s3.yaml\n  ichor secrets seal --force clusters/prod/s3.yaml   # rotate: replace s3.age",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -155,7 +156,7 @@ standard input. Delete the original afterwards; do not commit it.`,
 			if err := a.saySealed(f, secretsAnswer{File: f.out, Recipients: count}); err != nil {
 				return err
 			}
-			a.warnPlain(args[0], false)
+			a.excludePlain(args[0], false)
 			return nil
 		},
 	}
@@ -201,9 +202,14 @@ func (a *app) saySealed(f *secretsFlags, answer secretsAnswer) error {
 	return nil
 }
 
-func (a *app) warnPlain(file string, wasSealed bool) {
-	if file != "-" && !wasSealed {
-		fmt.Fprintf(a.err, "%s still contains the plaintext; delete it and never commit it\n", a.clean(file))
+// excludePlain keeps the input of an encryption out of commits until the user deletes it.
+func (a *app) excludePlain(file string, wasSealed bool) {
+	if file == "-" || wasSealed {
+		return
+	}
+	fmt.Fprintf(a.err, "%s still contains the plaintext; delete it\n", a.clean(file))
+	if err := secretfile.Exclude(file); err != nil {
+		fmt.Fprintf(a.err, "warning: %s\n", a.clean(err.Error()))
 	}
 }
 

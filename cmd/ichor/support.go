@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/diagnose"
-	"ichor.maesh.dev/internal/file/wholefile"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/network/nodeproxy"
 	"ichor.maesh.dev/internal/secret/sealed"
@@ -169,7 +169,7 @@ func (f *supportFlags) encryptTo(cluster *diagnose.Cluster) (recipients []sealed
 
 // saveEncrypted creates a file, which is encrypted if there are recipients.
 func saveEncrypted(name string, recipients []sealed.Recipient, write func(io.Writer) error) error {
-	return wholefile.SaveStream(name, 0o600, false, func(w io.Writer) error { return writeEncrypted(w, recipients, write) })
+	return secretfile.Write(name, false, func(w io.Writer) error { return writeEncrypted(w, recipients, write) })
 }
 
 func writeEncrypted(w io.Writer, recipients []sealed.Recipient, write func(io.Writer) error) error {

@@ -23,6 +23,9 @@ func Save(name string, data []byte, mode os.FileMode, replace bool) error {
 // temporaryPrefix, followed by digits, names a file that Save is writing.
 const temporaryPrefix = ".ichor-"
 
+// TemporaryPattern matches those names, in the syntax of gitignore.
+const TemporaryPattern = temporaryPrefix + "[0-9]*"
+
 // staleAfter protects temporary files that are not yet locked, or unlocked and not yet renamed.
 const staleAfter = time.Minute
 

@@ -15,6 +15,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/cmd/ichor/internal/author/scaffold"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/secretfile"
 	"ichor.maesh.dev/internal/file/boundedfile"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/text/printable"
@@ -92,9 +93,10 @@ func writeBeside(undo *undoing, dir string, c Cluster, notes io.Writer) ([]strin
 		if err := undo.makeFolder(filepath.Dir(c.IdentityOut)); err != nil {
 			return nil, err
 		}
-		if err := undo.write(c.IdentityOut, c.Identity, 0o600); err != nil {
+		if err := secretfile.Write(c.IdentityOut, false, secretfile.Bytes(c.Identity)); err != nil {
 			return nil, err
 		}
+		undo.made = append(undo.made, c.IdentityOut)
 		written = append(written, c.IdentityOut)
 	}
 	if root := c.BackupRoot; root != "" {
