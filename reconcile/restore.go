@@ -393,6 +393,9 @@ func (rd *restoreDriver) start(ctx context.Context, desired Cluster, r *restorat
 	if err == nil {
 		err = r.order.Releases.Check(restorecheck.SnapshotOf(r.ready.Before, &listed), spec.AcceptOlder)
 	}
+	if err == nil {
+		err = rd.checkLoss(ctx, desired, r, known.APIServer > 0)
+	}
 	if err != nil {
 		if rd.fence(r).lease() != nil {
 			return err // whoever holds the cluster now may rest on the same copy

@@ -14,6 +14,16 @@ import (
 
 const keepOrphans = "keep Longhorn's automatic orphan deletion off, and check these volumes before their pods write to them"
 
+// RestoreLoss returns what a restore and its wipes would destroy. It prefers the cluster's inventory
+// to the snapshot's, because volumes may have moved since.
+func RestoreLoss(snapshot, cluster Inventory, wipes []Wipe) Loss {
+	newest := snapshot
+	if cluster.Known() {
+		newest = cluster
+	}
+	return Destroyed(newest, wipes).WithRollback(snapshot, cluster)
+}
+
 // WithRollback adds what restoring a snapshot does to the cluster's Longhorn volumes.
 func (l Loss) WithRollback(snapshot, cluster Inventory) Loss {
 	switch {

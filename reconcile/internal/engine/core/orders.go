@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/rule/restorecheck"
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -59,6 +60,8 @@ type RestoreOrder struct {
 	Target, Holder string
 	// Releases are what the snapshot must be checked against.
 	Releases restorecheck.Nodes
+	// Wipes has what the restore may erase on each control plane.
+	Wipes []storage.Wipe
 	// Workers are the other machines, whose kubelets keep running during the restore.
 	Workers []recovery.Machine
 	// Own is the control plane that the agent runs on, or "".

@@ -376,6 +376,7 @@ func NextRestore(s Situation) move {
 			way, _ := s.Way()
 			order.Machines, order.Target, order.Holder, order.Own, order.Workers = way.Machines, way.Target, way.Holder, way.own, s.workers()
 			order.Releases = way.releases
+			order.Wipes = s.possibleWipes()
 		}
 	}
 	if view == nil {

@@ -16,8 +16,7 @@ import (
 // inventoryTimeout bounds the reading of the cluster's volumes.
 const inventoryTimeout = 20 * time.Second
 
-// loss returns what the restore and the wipe of the named machines would destroy. It prefers the
-// cluster's inventory to the snapshot's. ready may be nil.
+// loss returns what the restore and the wipe of the named machines would destroy. ready may be nil.
 func (r *Recovery) loss(ctx context.Context, machines []recovery.Machine, names []string, ready *snapshots.Prepared) storage.Loss {
 	restored := storage.Unread("the Kubernetes API does not respond")
 	if ready != nil {
@@ -27,12 +26,7 @@ func (r *Recovery) loss(ctx context.Context, machines []recovery.Machine, names 
 		return storage.Loss{}.WithRollback(restored, storage.Inventory{})
 	}
 	seen := recovery.LookAt(ctx, r.nodes, machines, nil)
-	current := r.inventory(ctx, machines, seen)
-	newest := restored
-	if current.Known() {
-		newest = current
-	}
-	return storage.Destroyed(newest, r.wipes(seen, names)).WithRollback(restored, current)
+	return storage.RestoreLoss(restored, r.inventory(ctx, machines, seen), r.wipes(seen, names))
 }
 
 // wipes describes the machines that are wiped, and those whose data is lost already.

@@ -1,0 +1,24 @@
+package reconcile
+
+import (
+	"context"
+
+	"ichor.maesh.dev/internal/rule/storage"
+	"ichor.maesh.dev/internal/rule/storage/live"
+	"ichor.maesh.dev/reconcile/internal/engine/ops"
+)
+
+// checkLoss repeats the command's check of local data, just before the restore starts. The operation
+// may be handwritten, or volumes may have appeared since it was signed.
+func (rd *restoreDriver) checkLoss(ctx context.Context, desired Cluster, r *restoration, apiResponds bool) error {
+	if ops.AcceptsLoss(r.order) {
+		return nil
+	}
+	current := storage.Unread("the Kubernetes API does not respond")
+	if api, problem := rd.kube.client(ctx, desired); apiResponds && problem == "" {
+		ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
+		defer cancel()
+		current = live.Inventory(ctx, api)
+	}
+	return ops.CheckLoss(r.order, r.ready.Before.Storage, current)
+}
