@@ -4,14 +4,15 @@ import (
 	"context"
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // observeGates evaluates the cluster's health gates and reads what the next state needs of its storage.
-func (kc *kubeClient) observeGates(ctx context.Context, desired Cluster, next *statefile.State) *healthgate.View {
-	request := healthgate.Request{Spec: desired.Object.Spec.Rollout}
+func (kc *kubeClient) observeGates(ctx context.Context, in *core.Input, next *statefile.State) *healthgate.View {
+	request := in.Gates.Storage.Request(in.Cluster.Object)
 	request.OSDs = slices.ContainsFunc(next.Operations, func(op *statefile.OperationState) bool {
 		return (op.Action == schema.ActionRemove || op.Kind == string(schema.OperationShutdown)) && !op.Phase.Over()
 	})
@@ -21,7 +22,7 @@ func (kc *kubeClient) observeGates(ctx context.Context, desired Cluster, next *s
 	for _, e := range next.Evictions {
 		request.LonghornNamespaces = append(request.LonghornNamespaces, e.Namespace)
 	}
-	api, _ := kc.client(ctx, desired) // Without a client, every gate reports an error.
+	api, _ := kc.client(ctx, in.Cluster) // Without a client, every gate reports an error.
 	ctx, cancel := context.WithTimeout(ctx, kubernetesLook)
 	defer cancel()
 	return healthgate.Observe(ctx, api, request)

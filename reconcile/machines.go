@@ -57,6 +57,7 @@ func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []
 	outside := mo.probes.observeOutside(ctx, desired, in)
 	mo.probes.observeNeeds(ctx, in, outside)
 	in.SetOutside(outside)
+	in.Gates.Storage = mo.probes.detectedStorage(outside)
 	// What sealed patches held is known now; nothing of it may reach a log or the state.
 	mo.agent.hideOpened(mo.compare.identities)
 	mo.failures.explain(ctx, in, mo.compare)

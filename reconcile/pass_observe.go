@@ -38,8 +38,18 @@ func (w *worker) observe(ctx context.Context, desired Cluster, state, next *stat
 	return in, err
 }
 
-// decide makes a decision. If that asks for more facts, it adds them to the input and decides again.
+// decide makes a decision. One that depends on the storage systems is repeated if those have changed.
 func (w *worker) decide(ctx context.Context, state *statefile.State, in *core.Input) (Plan, error) {
+	plan, err := w.decideWithFacts(ctx, state, in)
+	if err != nil || !plan.NeedStorage || !w.probes.renewStorage(ctx, in) {
+		return plan, err
+	}
+	in.Gates.View = nil
+	return w.decideWithFacts(ctx, state, in)
+}
+
+// decideWithFacts makes a decision. If that asks for more facts, it adds them to the input and decides again.
+func (w *worker) decideWithFacts(ctx context.Context, state *statefile.State, in *core.Input) (Plan, error) {
 	desired := in.Cluster
 	plan := decide.Decide(*in)
 	if plan.NeedKubernetes && in.Kubernetes == nil {
@@ -48,7 +58,7 @@ func (w *worker) decide(ctx context.Context, state *statefile.State, in *core.In
 	}
 	plan = w.decideWithWorkloads(ctx, desired, in, plan)
 	if plan.NeedGates {
-		in.Gates.View = w.kube.observeGates(ctx, desired, plan.Next)
+		in.Gates.View = w.kube.observeGates(ctx, in, plan.Next)
 		plan = w.decideWithWorkloads(ctx, desired, in, decide.Decide(*in))
 	}
 	if plan.NeedBackups {

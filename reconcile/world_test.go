@@ -150,7 +150,7 @@ func (m *mortal) once(ctx context.Context) error {
 		plan = decide.Decide(in)
 	}
 	if plan.NeedGates {
-		in.Gates.View = m.kube.observeGates(ctx, in.Cluster, plan.Next)
+		in.Gates.View = m.kube.observeGates(ctx, &in, plan.Next)
 		plan = decide.Decide(in)
 	}
 	if plan.NeedBackups {

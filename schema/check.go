@@ -89,9 +89,6 @@ func (d *decoder) checkCluster(spec ClusterSpec) {
 		d.problem(d.at("spec.network.kubeProxy"), "spec.network.kubeProxy is false, but Flannel needs kube-proxy; "+
 			"remove the field, or set spec.network.cni to none and install a CNI that replaces kube-proxy")
 	}
-	if s := spec.Rollout.Storage; s != nil && s.Longhorn == nil && s.RookCeph == nil && len(d.problems) == 0 {
-		d.problem(d.at("spec.rollout.storage"), "spec.rollout.storage names no storage system; add longhorn or rookCeph")
-	}
 }
 
 func (d *decoder) checkInstaller(image string) {

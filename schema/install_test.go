@@ -77,7 +77,6 @@ func TestLoad_InvalidUpgradeFields(t *testing.T) {
 		"install: {schematic: {file: s.txt}, image: f.example/i/" + kernelArgsID + "}": "ends with a schematic ID",
 		"rollout: {rebootMode: hard}":                                                  "kexec, default or powercycle",
 		"rollout: {manifests: some}":                                                   "builtin, all or none",
-		"rollout: {storage: {timeout: 1h}}":                                            "names no storage system",
 		"rollout: {storage: {longhorn: , rookCeph: {}}}":                               "longhorn is empty; write {}",
 		gates(gate("kind: Secret", "")):                                                "cannot select Secrets",
 		gates(gate("kind: Pod, name: a, selector: {a: b}", "")):                        "both name and selector",

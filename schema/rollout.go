@@ -66,11 +66,11 @@ type GateResource struct {
 	Selector map[string]string `json:"selector,omitempty" keys:"labelKey" is:"labelValue"`
 }
 
-// StorageSpec names the storage systems in the cluster.
+// StorageSpec configures the wait for the storage systems in the cluster.
 type StorageSpec struct {
-	// Longhorn enables the checks for Longhorn. Write {} for the defaults.
+	// Longhorn declares the checks for Longhorn, even if it is not detected. Write {} for the defaults.
 	Longhorn *LonghornSpec `json:"longhorn,omitempty" null:"refuse"`
-	// RookCeph enables the checks for Rook-Ceph. Write {} for the defaults.
+	// RookCeph declares the checks for Rook-Ceph, even if it is not detected. Write {} for the defaults.
 	RookCeph *RookCephSpec `json:"rookCeph,omitempty" null:"refuse"`
 	// Timeout is how long storage may delay a machine before it is reported as blocked. Default 1h.
 	Timeout Duration `json:"timeout,omitempty"`

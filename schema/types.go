@@ -33,7 +33,7 @@ const (
 	// AnnotationAllowUntested, on a cluster, allows the Talos minor version after the newest supported
 	// one. Its value is that minor version.
 	AnnotationAllowUntested = "ichor.maesh.dev/allow-untested"
-	// AnnotationUngatedStorage, on a cluster, ends the notice that Longhorn or Ceph has no gate. Its
+	// AnnotationUngatedStorage, on a cluster, ends the wait for storage that Ichor has only detected. Its
 	// value is the reason.
 	AnnotationUngatedStorage = "ichor.maesh.dev/ungated-storage"
 	// AnnotationDomain is where only the annotations named here are known: a misspelt one is refused, since a pause that
@@ -257,7 +257,7 @@ type RolloutSpec struct {
 	Manifests string `json:"manifests,omitempty" is:"manifests"`
 	// Gates must pass before each machine is disrupted.
 	Gates []HealthGate `json:"gates,omitempty"`
-	// Storage names the storage systems that must be healthy before each machine is disrupted.
+	// Storage configures the wait for Longhorn and Rook-Ceph, which Ichor also detects by itself.
 	Storage *StorageSpec `json:"storage,omitempty"`
 	// Workloads configures the comparison of workloads before and after each change, which is on by default.
 	Workloads *WorkloadsSpec `json:"workloads,omitempty"`

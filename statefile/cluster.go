@@ -290,5 +290,6 @@ func decodeState(sealer *Sealer, key string, data []byte) (*Record, *State, erro
 	if hole := state.hole(); hole != "" {
 		return nil, nil, fmt.Errorf("%s is not a valid state: the entry for %s is null", key, hole)
 	}
+	state.migrate()
 	return record, &state, nil
 }

@@ -163,7 +163,9 @@ func TestPlan_SaysWhatFollowsFromLiftedSafeguards(t *testing.T) {
 		{nothing, rollout("{maxUnavailableWorkers: 2}"), "up to 2 of the workers"},
 		{rollout("{reboots: manual}"), nothing, "reboots and upgrades start at any time"},
 		{rollout("{freezes: [{from: 2026-11-01T00:00:00Z, to: 2026-12-01T00:00:00Z}]}"), nothing, "during the former freeze"},
-		{rollout("{storage: {longhorn: {}}}"), nothing, "without waiting for Longhorn"},
+		{rollout("{storage: {longhorn: {}}}"), nothing, "for Longhorn only if Ichor detects it"},
+		{nothing, annotate("ungated-storage: one node"), "without waiting for storage"},
+		{nothing, rollout("{storage: {rookCeph: {ignore: [OSD_DOWN]}}}"), "although Ceph reports OSD"},
 		{rollout("{gates: [{name: db, resource: {apiVersion: v1, kind: Pod}, expr: 'true'}]}"), nothing, "without waiting for gate db"},
 		{annotate("paused: repairs"), nothing, "the pause ends"},
 		{nothing, annotate("allow-delete: prod"), "a later commit may delete it"},
@@ -234,13 +236,14 @@ func TestPlan_WarnsOfWhoCanDecrypt(t *testing.T) {
 func TestPlan_EditsShowNoSecrets(t *testing.T) {
 	base := newRepository(t)
 	r := base.copy()
-	r.spec(`  values: {site: berlin, password: hunter2-first, tokens: {ci: hunter2-second}, url: "https://ci:hunter2-third@example.com"}
+	r.spec(`  values: {site: hunter2-fifth, peers: [{name: hunter2-sixth}], password: hunter2-first, tokens: {ci: hunter2-second}, url: "https://ci:hunter2-third@example.com"}
   patches: {all: [{when: "false", inline: {machine: {env: {A: hunter2-fourth}}}}]}
 `)
 	report := r.planned(base, r.identities)
 	for _, write := range []func(io.Writer) error{report.WriteText, report.WriteMarkdown, report.WriteJSON} {
 		shown := text(t, write)
-		require.Contains(t, shown, "spec.values.site: berlin")
+		require.Contains(t, shown, "spec.values.site is added")
+		require.Contains(t, shown, "spec.values.tokens.ci is added")
 		require.Contains(t, shown, "spec.values.password is added")
 		require.NotContains(t, shown, "hunter2")
 	}

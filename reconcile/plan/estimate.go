@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/forecast"
 	"ichor.maesh.dev/reconcile/internal/engine/trial"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -107,7 +108,7 @@ func (c *clusterPlan) estimate(in reconcile.Input, f reconcile.Forecast) {
 	}
 	total += firstConfigs
 	c.out.EstimatedSeconds = max(1, int(c.scaled(total).Seconds()))
-	if rollout.ParallelWorkers == "" && rollout.Storage == nil { // With storage gates, every reboot goes alone.
+	if rollout.ParallelWorkers == "" && !healthgate.HasStorage(c.storage.Request(in.Cluster.Object).Spec) { // With storage gates, every reboot goes alone.
 		c.suggestWaves(total, workers)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/healthgate"
-	"ichor.maesh.dev/schema"
 )
 
 // Gate is a health gate of a cluster.
@@ -18,7 +17,8 @@ type Gate struct {
 
 // gates names the cluster's health gates. A live plan also evaluates them.
 func (c *clusterPlan) gates(ctx context.Context) error {
-	spec := c.after.cluster.Object.Spec.Rollout
+	request := c.storage.Request(c.after.cluster.Object)
+	spec := request.Spec
 	gates := healthgate.Of(spec)
 	if len(gates) == 0 {
 		return nil
@@ -29,7 +29,7 @@ func (c *clusterPlan) gates(ctx context.Context) error {
 	if len(c.out.Reboots) > 0 && healthgate.Evicts(spec, false) {
 		c.note("Longhorn moves its replicas off each machine before it reboots")
 	}
-	results, err := c.evaluateGates(ctx, spec)
+	results, err := c.evaluateGates(ctx, request)
 	for _, g := range gates {
 		result, evaluated := results[g.Name]
 		gate := Gate{Name: g.Name, Message: c.clean(result.Message)}
@@ -51,7 +51,7 @@ func (c *clusterPlan) gates(ctx context.Context) error {
 	return err
 }
 
-func (c *clusterPlan) evaluateGates(ctx context.Context, spec schema.RolloutSpec) (map[string]healthgate.Result, error) {
+func (c *clusterPlan) evaluateGates(ctx context.Context, request healthgate.Request) (map[string]healthgate.Result, error) {
 	look := c.options.Look
 	if look == nil || look.Kubernetes == nil {
 		return nil, nil
@@ -60,5 +60,5 @@ func (c *clusterPlan) evaluateGates(ctx context.Context, spec schema.RolloutSpec
 	if err != nil {
 		return nil, fmt.Errorf("evaluating the health gates of %s: %w", c.name, err)
 	}
-	return healthgate.Observe(ctx, api, healthgate.Request{Spec: spec}).Results, nil
+	return healthgate.Observe(ctx, api, request).Results, nil
 }

@@ -63,6 +63,7 @@ func (c *clusterPlan) look(ctx context.Context, in *reconcile.Input, bundle *tal
 	in.Seen = c.after.compare.Compare(in.Cluster, c.state, seen, slices.Values(fleets))
 	c.omitAdditions(in)
 	c.readSilentNodes(ctx, (*core.Input)(in))
+	c.findStorage(ctx, (*core.Input)(in))
 	reconcile.Approve(in.State, in.Cluster, in.Now)
 	return func() { c.nodes.Close() }, nil
 }

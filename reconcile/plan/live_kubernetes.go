@@ -51,7 +51,7 @@ func (c *clusterPlan) readKubernetes(ctx context.Context, in *core.Input, f reco
 		c.note("%s", outside)
 	}
 	c.noteStranding(ctx, api, *in, &view)
-	c.noteUngatedStorage(ctx, api)
+	c.noteUnknownStorage()
 	drained := map[string]kube.Node{}
 	for _, step := range f.Steps {
 		node, known := view.Nodes[step.Machine]

@@ -18,6 +18,7 @@ import (
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -214,6 +215,8 @@ type clusterPlan struct {
 	// state is the stored state in a live plan. stateUnknown is set if an agent has one that was not read.
 	state        *statefile.State
 	stateUnknown bool
+	// storage is what a live plan found of the storage systems.
+	storage healthgate.Detected
 	// upstreamBlocks is the result of upstreamProblem in a live plan.
 	upstreamBlocks string
 	// forecastsOperations and refusedBefore are set from Look.Submissions.

@@ -2,9 +2,9 @@ package plan
 
 import (
 	"context"
+	"time"
 
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/reconcile"
@@ -23,17 +23,32 @@ func StorageInventory(ctx context.Context, open func(servers []string) (reconcil
 	return live.Inventory(ctx, gate.AdaptKubernetes(client))
 }
 
-// noteUngatedStorage warns if the plan reboots a machine without waiting for a storage system.
-func (c *clusterPlan) noteUngatedStorage(ctx context.Context, api live.API) {
-	if len(c.out.Reboots)+c.out.Counts.Upgraded == 0 {
+// storageTimeout is short, because a plan needs no route to the Kubernetes API.
+const storageTimeout = 5 * time.Second
+
+// findStorage gives a live plan the gates that the agent would add for the cluster's storage.
+func (c *clusterPlan) findStorage(ctx context.Context, in *core.Input) {
+	if c.options.Look.Kubernetes == nil || !mayServeAPI(in) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, storageTimeout)
+	defer cancel()
+	api, err := c.kubernetes(ctx, in.Cluster)
+	if err != nil {
+		c.storage.Problem = err.Error()
 		return
 	}
 	systems, err := live.FindSystems(ctx, api)
 	if err != nil {
-		c.note("whether Longhorn or Ceph runs without a gate was not checked: %v", err)
+		c.storage.Problem = err.Error()
 		return
 	}
-	if notice := systems.Ungated(c.after.cluster.Object); notice != diag.None {
-		c.note("%s", notice)
+	c.storage.Systems = *systems
+	in.Gates.Storage = c.storage
+}
+
+func (c *clusterPlan) noteUnknownStorage() {
+	if len(c.out.Reboots)+c.out.Counts.Upgraded > 0 && c.storage.Unknown(c.after.cluster.Object) {
+		c.note("%s", c.clean(c.storage.Result().Message))
 	}
 }

@@ -163,7 +163,6 @@ var conditions = []Info{
 	{"NotInEffect", Notice, 0, "Talos accepted a change that it does not act on", either{do("apply it as the message says")}, "changes.md#when-a-change-takes-effect"},
 	{"KubeProxyRules", Notice, 0, "The packet rules of the removed kube-proxy remain", either{do("wait for the next reboot"), run("ichor node reboot MACHINE --cluster CLUSTER")}, "cilium.md#remove-kube-proxy"},
 	{"StaleNode", Notice, NeedsOperator, "The Node of an earlier hostname still exists", either{do("delete the Node once no volume needs it")}, "machines.md#change-a-hostname"},
-	{"StorageUngated", Warning, NeedsOperator, "Reboots do not wait for Longhorn or Ceph", either{edit("declare its gate in spec.rollout.storage, or set the annotation ichor.maesh.dev/ungated-storage")}, "rollouts.md#storage"},
 	{"LonghornDiskChanged", Warning, NeedsOperator, "Longhorn does not use a disk whose file system has changed", either{do("if the disk was wiped, remove it in Longhorn and add it again")}, "restore.md#longhorn-after-a-restore"},
 	{"NodePressure", Warning, Degrades, "The Node is short of disk space, memory or process IDs", either{do("free that resource"), run("ichor node describe MACHINE --cluster CLUSTER").When("to see the Node")}, "repair.md#a-machine-is-down"},
 	{"NodesOutsideGit", Notice, 0, "Some Nodes match no machine in Git", either{edit("declare and adopt them, unless an autoscaler owns them")}, "machines.md#add-a-machine"},

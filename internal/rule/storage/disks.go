@@ -4,12 +4,12 @@ import "slices"
 
 // DiskStatus is what a Longhorn Node reports of one of its disks.
 type DiskStatus struct {
-	UUID       string          `json:"diskUUID"`
-	Conditions []DiskCondition `json:"conditions"`
+	UUID       string      `json:"diskUUID"`
+	Conditions []Condition `json:"conditions"`
 }
 
-// DiskCondition is a condition of a Longhorn disk.
-type DiskCondition struct {
+// Condition is a condition of a Longhorn Node or disk.
+type Condition struct {
 	Type   string `json:"type"`
 	Status string `json:"status"`
 	Reason string `json:"reason"`
@@ -17,7 +17,7 @@ type DiskCondition struct {
 
 // Changed reports whether the disk's file system is no longer the one that Longhorn recorded.
 func (d DiskStatus) Changed() bool {
-	return slices.Contains(d.Conditions, DiskCondition{Type: "Ready", Status: "False", Reason: "DiskFilesystemChanged"})
+	return slices.Contains(d.Conditions, Condition{Type: "Ready", Status: "False", Reason: "DiskFilesystemChanged"})
 }
 
 // Holds reports whether the disk still has what Longhorn stored on the disk with that UUID. Longhorn

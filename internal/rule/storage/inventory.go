@@ -188,7 +188,7 @@ func (inv *Inventory) addMonitor(data []byte) error {
 
 // longhornObject has the fields that are read of a Node, a Replica or a Shard.
 type longhornObject struct {
-	Metadata struct{ Namespace, Name string }
+	Metadata struct{ Namespace, Name, DeletionTimestamp string }
 	Spec     struct {
 		Disks                                map[string]struct{ Path string }
 		NodeID, DiskID, DiskPath, VolumeName string
@@ -224,7 +224,7 @@ func (inv *Inventory) addReplica(data []byte) error {
 	}
 	inv.Replicas = append(inv.Replicas, Replica{
 		Location: Location{spec.NodeID, spec.DiskPath}, Volume: spec.VolumeName, DiskID: spec.DiskID, Directory: spec.DataDirectoryName,
-		Healthy: spec.HealthyAt != "" && spec.FailedAt == "",
+		Healthy: spec.HealthyAt != "" && spec.FailedAt == "" && replica.Metadata.DeletionTimestamp == "",
 	})
 	return nil
 }

@@ -24,6 +24,10 @@ type Storage struct {
 	MostDegraded int
 	// RookStopped keeps Ceph's last status from being updated.
 	RookStopped bool
+	// Only is the API version of the one system that is installed, or "" for both.
+	Only string
+	// Unreadable makes the API server fail every list of their objects.
+	Unreadable bool
 	// Objects holds further objects as YAML, by kind.
 	Objects map[string]string
 	// Reads counts list requests.
@@ -39,7 +43,11 @@ type StorageNode struct {
 	AllowScheduling, EvictionRequested, HasReplica bool
 	// DiskChanged is set by a wipe of EPHEMERAL. Longhorn rebuilds nothing there until the disk is added again.
 	DiskChanged bool
+	// Failing keeps its replica out of sync, and so the volume degraded, until a person repairs the disk.
+	Failing bool
 
+	// down is set while its Kubernetes Node is not Ready. Longhorn then evicts nothing from it.
+	down              bool
 	version           int
 	syncedAt, movedAt time.Time
 }
@@ -52,10 +60,14 @@ func (s *Storage) tick(c *Cluster) {
 	s.degraded = 0
 	for _, m := range c.Machines {
 		n := s.Nodes[m.Name]
-		if n == nil || !n.HasReplica {
+		if n == nil {
 			continue
 		}
-		if !m.Powered || m.Stage != StageRunning || n.DiskChanged {
+		n.down = m.Node == nil || m.Node.Ready != kube.Yes
+		if !n.HasReplica {
+			continue
+		}
+		if !m.Powered || m.Stage != StageRunning || n.DiskChanged || n.Failing {
 			n.syncedAt = now.Add(RebuildTime)
 		}
 		if now.Before(n.syncedAt) {
@@ -65,7 +77,7 @@ func (s *Storage) tick(c *Cluster) {
 			other := s.Nodes[m.Name]
 			return other != nil && other.AllowScheduling && !other.HasReplica && m.Powered
 		})
-		if !n.EvictionRequested || to == nil {
+		if !n.EvictionRequested || to == nil || n.down {
 			n.movedAt = now.Add(RebuildTime)
 		} else if now.After(n.movedAt) {
 			n.HasReplica, s.Nodes[to.Name].HasReplica = false, true
@@ -75,6 +87,20 @@ func (s *Storage) tick(c *Cluster) {
 	if !s.RookStopped && now.Sub(s.cephChecked) >= time.Minute {
 		s.cephHealth, s.cephChecked = s.health("HEALTH_OK", "HEALTH_WARN"), now
 	}
+}
+
+// InSync returns the machines whose replica is up to date, and counts the other replicas.
+func (s *Storage) InSync(now time.Time) (machines []string, stale int) {
+	for name, n := range s.Nodes {
+		switch {
+		case !n.HasReplica:
+		case now.Before(n.syncedAt):
+			stale++
+		default:
+			machines = append(machines, name)
+		}
+	}
+	return machines, stale
 }
 
 func (s *Storage) health(good, bad string) string {
@@ -107,10 +133,15 @@ func (s *Storage) documents(kind string, now time.Time) (documents []string) {
 		if n.DiskChanged {
 			ready = "{type: Ready, status: 'False', reason: DiskFilesystemChanged}"
 		}
+		nodeReady := "{type: Ready, status: 'True'}"
+		if n.down {
+			nodeReady = "{type: Ready, status: 'False', reason: KubernetesNodeNotReady}"
+		}
 		documents = append(documents, fmt.Sprintf(`
 metadata: {name: %s, namespace: longhorn-system, uid: longhorn-%[1]s, resourceVersion: "%d"}
 spec: {allowScheduling: %t, evictionRequested: %t, disks: {main: {path: /var/lib/longhorn}}}
-status: {diskStatus: {main: {scheduledReplica: {%s}, conditions: [%s]}}}`, name, n.version, n.AllowScheduling, n.EvictionRequested, replicas, ready))
+status: {diskStatus: {main: {scheduledReplica: {%s}, conditions: [%s]}}, conditions: [%s]}`,
+			name, n.version, n.AllowScheduling, n.EvictionRequested, replicas, ready, nodeReady))
 	}
 	return documents
 }
@@ -141,12 +172,18 @@ func (s *Storage) wipe(name string) {
 // lacksSystem reports whether a query searches all namespaces for a storage system that is not
 // installed. The answer takes no request, so that it does not use up a test's faults.
 func (k Kubernetes) lacksSystem(q kube.Query) bool {
-	if q.Namespace != "" || q.APIVersion != storage.LonghornAPI && q.APIVersion != storage.RookAPI {
+	if q.Namespace != "" || !isStorageAPI(q.APIVersion) {
 		return false
 	}
 	k.Cluster.Lock()
 	defer k.Cluster.Unlock()
-	return k.Cluster.Storage.Nodes == nil
+	s := &k.Cluster.Storage
+	installed := s.Nodes != nil && (s.Only == "" || s.Only == q.APIVersion)
+	return !installed && !s.Unreadable && k.Cluster.Served()
+}
+
+func isStorageAPI(version string) bool {
+	return version == storage.LonghornAPI || version == storage.RookAPI
 }
 
 // Objects selects by kind alone.
@@ -156,6 +193,9 @@ func (k Kubernetes) Objects(ctx context.Context, q kube.Query) (objects []unstru
 	}
 	err = k.call(ctx, "Objects", func() error {
 		k.Cluster.Storage.Reads++
+		if k.Cluster.Storage.Unreadable && isStorageAPI(q.APIVersion) {
+			return errors.New("the conversion webhook failed")
+		}
 		for _, document := range k.Cluster.Storage.documents(q.Kind, k.Cluster.now()) {
 			var object unstructured.Unstructured
 			if err := yaml.Unmarshal([]byte(document), &object.Object); err != nil {

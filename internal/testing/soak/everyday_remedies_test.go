@@ -69,7 +69,7 @@ func (d *day) holds(condition string, p jsonProblem) bool {
 		return d.otherDefault() != nil
 	case condition == "if the pull needs the new config", condition == "if no control plane has etcd data":
 		return false
-	case condition == "to install both now":
+	case condition == "to install both now", condition == "if the disk was wiped":
 		return true
 	case condition == "if it stays unhealthy":
 		return d.trouble.harm == neverReady // Otherwise the user waits for the rollback, whose failure would be another problem.
@@ -113,7 +113,7 @@ func (d *day) try(problem jsonProblem, x jsonRemedy) {
 	installs := len(d.calls("install"))
 	err := d.follow(x)
 	installedWrongFix := d.trouble.harm != harmless && d.edits.attempt > 1 && len(d.calls("install")) > installs
-	if err != nil && !installedWrongFix {
+	if err != nil && !installedWrongFix && !d.pausedForStorage() {
 		d.failf(remedyRefused, "%v, in %s", err, problem)
 	}
 	d.noteCommit()
@@ -129,6 +129,7 @@ var outsideRepairs = map[string]struct {
 }{
 	troubleRegistry: {"pull|registry|install failed", []string{"fix the cause", "check the registry", "repair the image"}},
 	troubleStore:    {"backup|snapshot|store", []string{"fix the cause", "repair the backup", "repair the control planes, the local disk or the store"}},
+	troubleStorage:  {"gate storage/", []string{"fix the cause"}},
 	troubleGit:      {"repository", []string{"ichor check"}},
 	troubleMachine:  {"cp-3|w-2", []string{"fix the cause", "check its power", "start "}},
 }
@@ -137,6 +138,7 @@ var outsideRepairs = map[string]struct {
 // bad change, so advice such as "fix the cause" is of no use then. A repair that is done already counts as a step.
 func (d *day) abilities(p jsonProblem) map[string]func() {
 	able := d.consoleAbilities()
+	d.storageAbilities(able)
 	if d.edits.attempt > 0 {
 		able["revert the commit"] = d.revertNewest
 	}

@@ -115,6 +115,7 @@ func dayTroubles() []dayTrouble {
 		{name: troubleGit, set: (*day).setGitDown, midway: true},
 		{name: troubleMachine, set: func(d *day, on bool) { d.power(!on, d.shape.spare) }},
 		{name: troubleConfig, set: (*day).setConfigLost},
+		{name: troubleStorage, set: (*day).setStorageDegraded},
 		{name: troublePaused, set: (*day).setSparePaused},
 		{name: troublePowerCut, set: (*day).setPowerCut, midway: true},
 	}
@@ -168,6 +169,8 @@ func (c dayCase) senseless() string {
 		return "apply reads the user's checkout"
 	case c.trouble.name == troubleMachine && c.shape.controlPlanes == 1:
 		return "nobody starts a task on a cluster that is off"
+	case c.trouble.name == troubleStorage && c.shape.controlPlanes == 1:
+		return "one machine has no second replica"
 	case c.trouble.name == troublePaused && c.shape.controlPlanes == 1 && c.task.name == taskShutdown:
 		return "no machine is left to shut down"
 	case c.move == moveWrongFix && c.trouble.name == troubleNone:

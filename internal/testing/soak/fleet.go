@@ -24,6 +24,11 @@ type fleet struct {
 }
 
 type wantedCluster struct {
+	// ungated sets the annotation ungated-storage.
+	ungated bool
+	// keepsLocalData signs restores without localDataLoss.
+	keepsLocalData bool
+
 	// stateKeys, if set, encrypt STATE.
 	stateKeys []string
 	c         *cluster
@@ -236,6 +241,10 @@ func (c *wantedCluster) freeze() string {
 func (c *wantedCluster) addFeatures(files map[string]string, folder string) {
 	if c.dedicated {
 		files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], "controlPlane: {", "controlPlane: {schedulable: false, ", 1)
+	}
+	if c.ungated {
+		metadata := "metadata: {name: " + c.c.Name
+		files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], metadata, metadata+", annotations: {ichor.maesh.dev/ungated-storage: a test}", 1)
 	}
 	fileOf := map[string]string{c.c.Name: folder + "cluster.yaml"}
 	for name := range c.machines {

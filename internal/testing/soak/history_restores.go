@@ -120,6 +120,9 @@ func (r *run) restoreWaiving(c *wantedCluster, nth int, why string, waive bool) 
 	if c.rotations.steps != nil {
 		body += "    acceptOlder: true\n"
 	}
+	if c.keepsLocalData {
+		body = strings.Replace(body, "    localDataLoss: accepted\n", "", 1)
+	}
 	var owed owedCopy
 	r.locked(func() { owed = owedBy(c.c) })
 	owed.waived = waive

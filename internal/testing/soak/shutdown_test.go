@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -53,11 +54,11 @@ func TestShutdown_OrderAndRest(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 3, func(s *scenario) {
 		s.storage(func(st *model.Storage) {
+			st.Only = storage.LonghornAPI
 			st.Nodes = map[string]*model.StorageNode{"w-1": {HasReplica: true}, "w-2": {}}
 			st.Objects = map[string]string{"Setting": "value: always-allow"} // w-1 reboots with the last replica.
 		})
-		s.declare("storage: {longhorn: {}}")
-		s.awaitReady()
+		s.sleep(6 * time.Minute) // The agent detects the storage.
 		name := s.signClusterShutdown(s.cluster)
 		s.awaitStep(name, "workers")
 		_, snapshots := s.listed(s.cluster.c)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -16,12 +17,25 @@ import (
 // installStorage puts a replica on w-1 and w-2. Further workers have room for one.
 func (s *scenario) installStorage(spec string) {
 	s.storage(func(st *model.Storage) {
+		st.Only = onlySystemOf(spec)
 		st.Nodes = map[string]*model.StorageNode{}
 		for n, name := range s.cluster.approved(schema.RoleWorker) {
 			st.Nodes[name] = &model.StorageNode{AllowScheduling: true, HasReplica: n < 2}
 		}
 	})
 	s.declare("storage: {timeout: 8m, " + spec + "}")
+}
+
+// onlySystemOf returns the API version of the one system that a spec names, or "".
+func onlySystemOf(spec string) string {
+	longhorn, ceph := strings.Contains(spec, "longhorn"), strings.Contains(spec, "rookCeph")
+	switch {
+	case longhorn == ceph:
+		return ""
+	case longhorn:
+		return storage.LonghornAPI
+	}
+	return storage.RookAPI
 }
 
 func (s *scenario) requireMostDegraded(want int) {
@@ -48,13 +62,11 @@ func (s *scenario) awaitRestored(unschedulable ...string) {
 
 func TestStorage_KeepsReplicas(t *testing.T) {
 	t.Parallel()
-	for spec, degraded := range map[string]int{"undeclared": 2, "longhorn: {}": 1, "rookCeph: {}": 1, "longhorn: {evict: always}": 0} {
+	for spec, degraded := range map[string]int{"longhorn: {}": 1, "rookCeph: {}": 1, "longhorn: {evict: always}": 0} {
 		for _, change := range []string{"reboot", "upgrade"} {
 			t.Run(spec+"/"+change, func(t *testing.T) {
 				play(t, 1, 3, func(s *scenario) {
-					if s.installStorage(spec); spec == "undeclared" {
-						s.declare("")
-					}
+					s.installStorage(spec)
 					if change == "reboot" {
 						s.commit(fileWith("valid"))
 					} else {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -14,6 +15,7 @@ import (
 // installOnControlPlanes installs Longhorn on three control planes, with replicas on the named ones.
 func (s *scenario) installOnControlPlanes(replicas ...string) {
 	s.storage(func(st *model.Storage) {
+		st.Only = storage.LonghornAPI
 		st.Nodes = map[string]*model.StorageNode{}
 		for _, name := range s.cluster.approved(schema.RoleControlPlane) {
 			st.Nodes[name] = &model.StorageNode{AllowScheduling: true}
@@ -97,24 +99,5 @@ func TestStorage_RejoinKeepsTheDiskIfEtcdHasAPartition(t *testing.T) {
 		s.removeMember("cp-3")
 		s.requireRejoined(s.follow("etcd rejoin cp-3"), "cp-3")
 		s.storage(func(st *model.Storage) { require.False(t, st.Nodes["cp-3"].DiskChanged) })
-	})
-}
-
-func TestStorage_NoticeWithoutAGate(t *testing.T) {
-	t.Parallel()
-	play(t, 1, 2, func(s *scenario) {
-		notice := func(state *statefile.State) string { return conditionOf(state, "cp-1", "StorageUngated") }
-		s.installStorage("longhorn: {}")
-		s.notices(2 * time.Minute)
-		s.await("the notice", func(state *statefile.State) bool { return notice(state) != "" })
-		require.Regexp(t, `runs Ceph without a gate.*spec.rollout.storage.rookCeph: \{\}`, notice(s.state()))
-		require.True(t, s.state().Ready.Status)
-		require.Contains(t, s.expectNotices(time.Hour, ".*do not wait for Longhorn or Ceph.*"), "spec.rollout.storage.rookCeph")
-		require.NotContains(t, s.liveNotes(), "without a gate", "nothing reboots")
-		s.cluster.reboot++
-		require.Contains(t, s.liveNotes(), "runs Ceph without a gate")
-		s.cluster.reboot--
-		s.declare("storage: {longhorn: {}, rookCeph: {}}")
-		s.await("its end", func(state *statefile.State) bool { return notice(state) == "" })
 	})
 }

@@ -81,7 +81,6 @@ func TestWaves_Limits(t *testing.T) {
 			s.cluster.c.zones = map[string]string{"w-2": "b", "w-4": "b", "w-6": "b", "w-8": "c"}
 		}, "[[1] [2 4] [3 5 7] [6] [8]]", ""},
 		"storage": {func(s *scenario) {
-			s.cluster.rollout += ", storage: {longhorn: {}}"
 			s.cluster.c.Storage.Nodes = map[string]*model.StorageNode{"w-1": {AllowScheduling: true, HasReplica: true}, "w-2": {AllowScheduling: true, HasReplica: true}}
 		}, "[[1] [2 3] [4 5 6 7] [8]]", serial},
 	} {

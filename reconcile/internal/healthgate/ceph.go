@@ -21,6 +21,11 @@ import (
 type cephCluster struct {
 	Spec struct {
 		HealthCheck struct {
+			Daemons struct {
+				Status struct {
+					Disabled bool `json:"disabled"`
+				} `json:"status"`
+			} `json:"daemonHealth"`
 			Mutes map[string]struct {
 				Policy string `json:"policy"`
 			} `json:"muteHealthWarning"`
@@ -35,6 +40,26 @@ type cephCluster struct {
 	} `json:"status"`
 }
 
+// allCeph is open if every CephCluster is healthy, and as old as the oldest report.
+func (o observer) allCeph(ctx context.Context, r Request) Result {
+	spec := *r.Spec.Storage.RookCeph
+	result := o.ceph(ctx, spec, r.OSDs)
+	for _, namespace := range r.OtherCeph {
+		spec.Namespace = namespace
+		other := o.ceph(ctx, spec, r.OSDs)
+		if !result.Open {
+			continue
+		}
+		if !other.Open {
+			result = other
+			result.Message = "in the namespace " + namespace + ", " + other.Message
+		} else if other.Checked.Before(result.Checked) {
+			result.Checked = other.Checked
+		}
+	}
+	return result
+}
+
 func (o observer) ceph(ctx context.Context, spec schema.RookCephSpec, osds bool) Result {
 	namespace := spec.NamespaceOrDefault()
 	clusters, err := list[cephCluster](ctx, o, kube.Query{APIVersion: storage.RookAPI, Kind: "CephCluster", Namespace: namespace})
@@ -46,6 +71,9 @@ func (o observer) ceph(ctx context.Context, spec schema.RookCephSpec, osds bool)
 		return failed(err)
 	case len(clusters) != 1:
 		return failed(fmt.Errorf("the namespace %s has %d CephClusters instead of one", namespace, len(clusters)))
+	}
+	if clusters[0].Spec.HealthCheck.Daemons.Status.Disabled {
+		return closed("Rook does not check Ceph's health, because the CephCluster sets healthCheck.daemonHealth.status.disabled")
 	}
 	status := clusters[0].Status.Ceph
 	checked, err := time.Parse(time.RFC3339, status.LastChecked)

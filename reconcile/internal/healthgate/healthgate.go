@@ -21,9 +21,10 @@ import (
 
 // The names of the built-in gates. A declared gate cannot have a slash in its name.
 const (
-	Longhorn = "storage/longhorn"
-	Eviction = "storage/longhorn-eviction"
-	Ceph     = "storage/rook-ceph"
+	Longhorn  = "storage/longhorn"
+	Eviction  = "storage/longhorn-eviction"
+	Ceph      = "storage/rook-ceph"
+	Detection = "storage/detection"
 )
 
 // API is the part of a Kubernetes client that gates need. *kube.Client implements it.

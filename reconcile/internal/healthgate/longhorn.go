@@ -39,12 +39,26 @@ type LonghornNode struct {
 		Disks             map[string]any `json:"disks"`
 	} `json:"spec"`
 	Status struct {
-		Disks map[string]*struct {
+		Conditions []storage.Condition `json:"conditions"`
+		Disks      map[string]*struct {
 			storage.DiskStatus
 			Replicas map[string]any `json:"scheduledReplica"`
 			Images   map[string]any `json:"scheduledBackingImage"`
 		} `json:"diskStatus"`
 	} `json:"status"`
+}
+
+// LonghornDown reports whether Longhorn considers a node down. It moves no replica off such a node.
+func (v *View) LonghornDown(node string) bool {
+	down := func(c storage.Condition) bool {
+		return c.Type == "Ready" && c.Status == "False" && (c.Reason == "KubernetesNodeNotReady" || c.Reason == "KubernetesNodeGone")
+	}
+	for _, nodes := range v.LonghornNodes {
+		if slices.ContainsFunc(nodes[node].Status.Conditions, down) {
+			return true
+		}
+	}
+	return false
 }
 
 // Evicted is open once a node holds no data and can receive none.

@@ -23,7 +23,10 @@ type longhornReplica struct {
 	} `json:"spec"`
 }
 
-func (r longhornReplica) healthy() bool { return r.Spec.HealthyAt != "" && r.Spec.FailedAt == "" }
+// healthy is false for a replica that is being deleted, because Longhorn is about to erase its data.
+func (r longhornReplica) healthy() bool {
+	return r.Spec.HealthyAt != "" && r.Spec.FailedAt == "" && r.DeletionTimestamp == nil
+}
 
 type longhornSetting struct {
 	Value string `json:"value"`
@@ -92,12 +95,16 @@ func lastReplicas(replicas []longhornReplica) map[string][]string {
 
 // LonghornDrain narrows a result of the Longhorn gate for a node that is drained without an
 // eviction. It is closed if Longhorn would block that drain after the workloads have left.
-func (v *View) LonghornDrain(gate Result, node string) Result {
-	volumes := slices.DeleteFunc(lastReplicas(v.replicas)[node], func(volume string) bool { return !v.blocksDrain(volume, node) })
+// Longhorn does not count the replicas on other nodes that are cordoned.
+func (v *View) LonghornDrain(gate Result, node string, cordoned []string) Result {
+	counted := slices.DeleteFunc(slices.Clone(v.replicas), func(r longhornReplica) bool {
+		return r.Spec.Node != node && slices.Contains(cordoned, r.Spec.Node)
+	})
+	volumes := slices.DeleteFunc(lastReplicas(counted)[node], func(volume string) bool { return !v.blocksDrain(volume, node) })
 	if !gate.Open || len(volumes) == 0 {
 		return gate
 	}
-	return closed("%s holds the last replica of %s, so Longhorn would block the drain; add a replica, "+
+	return closed("%s holds the last replica of %s, so Longhorn would block the drain; add a replica, uncordon a node that has one, "+
 		"or set Longhorn's %s to always-allow, which takes the volume down with the node", node, summarize(volumes), drainPolicy)
 }
 

@@ -17,6 +17,8 @@ import (
 // Request is what to observe.
 type Request struct {
 	Spec schema.RolloutSpec
+	// OtherCeph has the namespaces of further CephClusters, which the Ceph gate covers too.
+	OtherCeph []string
 	// OSDs requests the placement of Ceph's OSDs, which only a removal or a cluster shutdown needs.
 	OSDs bool
 	// AllOSDs requests the OSDs of every namespace, even if Spec declares no Ceph.
@@ -71,7 +73,7 @@ func Observe(ctx context.Context, api API, r Request) *View {
 		o.Results[Longhorn] = o.longhorn(ctx, s.Longhorn.NamespaceOrDefault())
 	}
 	if s := r.Spec.Storage; s != nil && s.RookCeph != nil {
-		o.Results[Ceph] = o.ceph(ctx, *s.RookCeph, r.OSDs)
+		o.Results[Ceph] = o.allCeph(ctx, r)
 	}
 	if r.AllOSDs {
 		if err := o.readOSDs(ctx, ""); err != nil {

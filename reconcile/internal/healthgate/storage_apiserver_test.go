@@ -19,7 +19,6 @@ import (
 	"go.uber.org/zap"
 
 	"ichor.maesh.dev/backup/revision"
-	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/kube"
@@ -205,7 +204,7 @@ func TestStorage_OnAPIServer(t *testing.T) {
 	t.Run("a cluster without storage", func(t *testing.T) {
 		systems, err := live.FindSystems(t.Context(), c.Client)
 		require.NoError(t, err)
-		require.Nil(t, systems.Gates())
+		require.True(t, systems.None())
 		require.Zero(t, storage.Destroyed(live.Inventory(t.Context(), c.Client), wipesOf("cp-1")))
 	})
 	c.install()
@@ -224,16 +223,10 @@ func TestStorage_OnAPIServer(t *testing.T) {
 		}
 	})
 
-	t.Run("the notice", func(t *testing.T) {
+	t.Run("the detection", func(t *testing.T) {
 		systems, err := live.FindSystems(t.Context(), c.Client)
 		require.NoError(t, err)
-		require.Empty(t, systems.Changed)
-		cluster := &schema.TalosCluster{}
-		require.Contains(t, systems.Ungated(cluster).String(), "spec.rollout.storage.longhorn: {} and spec.rollout.storage.rookCeph: {namespace: storage}")
-		cluster.Spec.Rollout.Storage = systems.Gates()
-		require.Equal(t, diag.None, systems.Ungated(cluster))
-		cluster = &schema.TalosCluster{Metadata: schema.ObjectMeta{Annotations: map[string]string{schema.AnnotationUngatedStorage: "one node"}}}
-		require.Equal(t, diag.None, systems.Ungated(cluster))
+		require.Equal(t, &live.Systems{Longhorn: "longhorn-system", Ceph: []string{"storage"}}, systems)
 	})
 
 	t.Run("drain policies", func(t *testing.T) {
@@ -247,7 +240,7 @@ func TestStorage_OnAPIServer(t *testing.T) {
 			c.longhorn("Setting", drainPolicy, "value: %s", test.policy)
 			c.longhorn("Volume", "single", "status: {state: attached, robustness: healthy, currentNodeID: %q}", test.attachedTo)
 			view := c.view()
-			require.Regexp(t, test.want, describe(view.LonghornDrain(view.Results[Longhorn], "cp-1")), test)
+			require.Regexp(t, test.want, describe(view.LonghornDrain(view.Results[Longhorn], "cp-1", nil)), test)
 		}
 	})
 
@@ -261,8 +254,8 @@ func TestStorage_OnAPIServer(t *testing.T) {
 
 		c.replica("shared", "cp-3", "/var/lib/longhorn/", "2026-01-02T00:00:00Z")
 		c.longhorn("Volume", "shared", "status: {state: attached, robustness: degraded}")
-		require.True(t, c.view().LonghornRejoin("cp-3").Open)
-		require.False(t, c.view().LonghornRejoin("cp-2").Open)
+		require.True(t, c.view().LonghornAt("cp-3").Open)
+		require.False(t, c.view().LonghornAt("cp-2").Open)
 	})
 
 	t.Run("a wiped disk", func(t *testing.T) {

@@ -9,18 +9,17 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"ichor.maesh.dev/internal/problem/diag"
-	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/kube"
-	"ichor.maesh.dev/schema"
 )
 
 // Systems are the storage systems that run in a cluster.
 type Systems struct {
-	// Longhorn and Ceph are the namespaces of those systems, or "" if they are absent.
-	Longhorn, Ceph string
+	// Longhorn is its namespace, or "" if it is absent.
+	Longhorn string
+	// Ceph has the sorted namespaces of the CephClusters. Rook runs one in each.
+	Ceph []string
 	// Changed are the disks that Longhorn does not use because their file system is not the one it knew.
 	Changed []storage.Disk
 }
@@ -76,62 +75,13 @@ func FindSystems(ctx context.Context, api API) (*Systems, error) {
 			return nil, fmt.Errorf("cannot decode a CephCluster: %w", err)
 		}
 		if !cluster.Spec.External.Enable { // No reboot in this cluster affects an external Ceph.
-			found.Ceph = cmp.Or(found.Ceph, printable.Text(object.GetNamespace()))
+			found.Ceph = append(found.Ceph, printable.Text(object.GetNamespace()))
 		}
 	}
+	slices.Sort(found.Ceph)
+	found.Ceph = slices.Compact(found.Ceph)
 	return found, nil
 }
 
-// Gates returns the gates for the systems, or nil if there are none.
-func (s Systems) Gates() *schema.StorageSpec {
-	if s.Longhorn == "" && s.Ceph == "" {
-		return nil
-	}
-	gates := &schema.StorageSpec{}
-	if s.Longhorn != "" {
-		gates.Longhorn = &schema.LonghornSpec{}
-		if s.Longhorn != gates.Longhorn.NamespaceOrDefault() {
-			gates.Longhorn.Namespace = s.Longhorn
-		}
-	}
-	if s.Ceph != "" {
-		gates.RookCeph = &schema.RookCephSpec{}
-		if s.Ceph != gates.RookCeph.NamespaceOrDefault() {
-			gates.RookCeph.Namespace = s.Ceph
-		}
-	}
-	return gates
-}
-
-// Ungated returns the notice about the systems for which a cluster declares no gate, or diag.None.
-func (s Systems) Ungated(cluster *schema.TalosCluster) diag.Message {
-	found := s.Gates()
-	if _, accepted := cluster.Metadata.Annotations[schema.AnnotationUngatedStorage]; accepted || found == nil {
-		return diag.None
-	}
-	declared := cmp.Or(cluster.Spec.Rollout.Storage, &schema.StorageSpec{})
-	var names, edits []string
-	if found.Longhorn != nil && declared.Longhorn == nil {
-		names = append(names, "Longhorn")
-		edits = append(edits, setting("longhorn", found.Longhorn.Namespace))
-	}
-	if found.RookCeph != nil && declared.RookCeph == nil {
-		names = append(names, "Ceph")
-		edits = append(edits, setting("rookCeph", found.RookCeph.Namespace))
-	}
-	if len(names) == 0 {
-		return diag.None
-	}
-	return diag.Newf("the cluster runs %s without a gate, so a machine can reboot while the data of the last one is still being rebuilt",
-		strings.Join(names, " and ")).With(
-		remedy.Edit("set %s in the TalosCluster", strings.Join(edits, " and ")),
-		remedy.Edit("set the cluster annotation %s to your reason", schema.AnnotationUngatedStorage).When("to do without a gate"),
-	)
-}
-
-func setting(field, namespace string) string {
-	if namespace == "" {
-		return "spec.rollout.storage." + field + ": {}"
-	}
-	return fmt.Sprintf("spec.rollout.storage.%s: {namespace: %s}", field, namespace)
-}
+// None reports whether the cluster runs neither system.
+func (s Systems) None() bool { return s.Longhorn == "" && len(s.Ceph) == 0 }

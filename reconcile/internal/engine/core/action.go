@@ -234,6 +234,8 @@ type Plan struct {
 	Actions []Action
 	// NeedBackups, NeedKubernetes and NeedGates request another decision with that part of Input set.
 	NeedBackups, NeedKubernetes, NeedGates bool
+	// NeedStorage requests a new search for storage systems, and another decision if its result differs.
+	NeedStorage bool
 	// NeedWorkloads, unless it is empty, requests another decision with those workloads read.
 	NeedWorkloads workload.Query
 	// Busy requests an early next pass. Held is set if a machine exceeds the control plane limit.

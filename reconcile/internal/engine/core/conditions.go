@@ -57,9 +57,6 @@ func Verdictf(reason, format string, args ...any) Verdict {
 // ConditionUpgradePending marks a machine that is behind the versions in Git.
 const ConditionUpgradePending = "UpgradePending"
 
-// ConditionStorageUngated marks the control planes of a cluster that runs Longhorn or Ceph without a gate.
-const ConditionStorageUngated = "StorageUngated"
-
 // ConditionAhead marks a machine that runs a newer version than Git declares.
 const ConditionAhead = "Ahead"
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/reconcile/internal/healthgate"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -13,6 +14,13 @@ type Gates struct {
 	View *healthgate.View
 	// AssumeOpen is set in forecasts.
 	AssumeOpen bool
+	// Storage is the last search for storage systems. It can be minutes old, and Plan.NeedStorage renews it.
+	Storage healthgate.Detected
+}
+
+// GatedRollout returns the cluster's spec.rollout, with the gates of the detected storage added.
+func (in *Input) GatedRollout() schema.RolloutSpec {
+	return in.Gates.Storage.Request(in.Cluster.Object).Spec
 }
 
 func cloneGateWaits(waits []*statefile.GateWait) (clones []*statefile.GateWait) {

@@ -4,7 +4,6 @@ import (
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/storage/live"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
 )
@@ -14,16 +13,12 @@ const conditionLonghornDiskChanged = "LonghornDiskChanged"
 // updateStorageConditions sets the conditions about storage systems, unless those were not observed.
 func updateStorageConditions(d *steps.Decision, m *schema.TalosMachine, set func(string, diag.Message)) {
 	if d.In.Record(m.Metadata.Name).Removed {
-		set(core.ConditionStorageUngated, diag.None)
 		set(conditionLonghornDiskChanged, diag.None)
 		return
 	}
 	outside := d.In.Outside()
 	if outside == nil || outside.Storage == nil {
 		return
-	}
-	if core.IsControlPlane(m) { // The state has no conditions of the whole cluster.
-		set(core.ConditionStorageUngated, outside.Storage.Ungated(d.In.Cluster.Object))
 	}
 	if node, found := outside.Nodes.Nodes[m.Metadata.Name]; found {
 		set(conditionLonghornDiskChanged, changedDisks(outside.Storage, node.Name))

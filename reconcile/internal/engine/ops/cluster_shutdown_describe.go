@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/validate"
@@ -55,7 +56,7 @@ func describeClusterShutdown(d *description) {
 	if len(workers)+len(controlPlanes) == 0 && own == "" && len(machines) > 0 {
 		d.refuse(diag.New("every machine is paused in Git").With(core.Unpause))
 	}
-	storage := d.cluster.Object.Spec.Rollout.Storage != nil
+	storage := healthgate.HasStorage(d.cluster.Object.Spec.Rollout)
 	if len(workers) > 0 {
 		order := ""
 		if storage {

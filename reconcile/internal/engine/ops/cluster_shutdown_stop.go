@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/reconcile/internal/healthgate"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -97,7 +98,7 @@ func (c clusterShutdown) stop() move {
 // survey records the etcd leader and the storage workers. It returns false if the decision must be
 // repeated with more input.
 func (c clusterShutdown) survey() bool {
-	first := c.sent(core.ActShutdown) == 0 && c.In.Cluster.Object.Spec.Rollout.Storage != nil
+	first := c.sent(core.ActShutdown) == 0 && healthgate.HasStorage(c.In.GatedRollout())
 	c.In.RequestKubernetes()
 	if first && c.In.Gates.View == nil {
 		c.Plan.NeedGates = true

@@ -38,7 +38,6 @@ func (d *description) gates(name string) {
 	if accepts && d.state != nil && trial.Acceptable(d.state, name) {
 		d.warn("the workloads of %s are accepted as they are, and the change continues to the next machine", name)
 	}
-	d.ungatedStorage()
 	names := healthgate.Names(spec)
 	if names == "" {
 		return
@@ -55,22 +54,5 @@ func (d *description) gates(name string) {
 	}
 	if removal && spec.Storage != nil && spec.Storage.RookCeph != nil {
 		d.warn("the removal pauses if %s has Ceph OSDs; remove them with Rook first", name)
-	}
-}
-
-// ungatedStorage repeats the status's notice about a storage system without a gate.
-func (d *description) ungatedStorage() {
-	if d.state == nil {
-		return
-	}
-	for _, name := range d.controlPlanes() {
-		memory := d.state.Machines[name]
-		if memory == nil {
-			continue
-		}
-		if notice := core.FindCondition(memory, core.ConditionStorageUngated); notice != nil {
-			d.warn("%s", notice.Diagnose())
-			return
-		}
 	}
 }

@@ -48,7 +48,7 @@ func EndGateWaits(d *Decision) {
 // because another machine may have been disrupted meanwhile.
 func (w gateWait) keep() bool {
 	switch op := core.AcceptedOperation(w.Next, w.Owner); {
-	case w.In.Gates.AssumeOpen, len(healthgate.Of(w.In.Cluster.Object.Spec.Rollout)) == 0, op != nil && op.Phase.Over():
+	case w.In.Gates.AssumeOpen, !w.hasGates(), op != nil && op.Phase.Over():
 		return false
 	case op != nil && op.Phase == statefile.OperationPaused:
 		w.Evicting = false
@@ -103,7 +103,9 @@ func GateVerdict(d *Decision) (v core.Verdict) {
 			return core.Verdictf("GateBlocked", "operation %s is paused: %s", op.Name, cmp.Or(op.Failure(), diag.New(g.Message)))
 		case g.Blocked:
 			return core.Verdictf("GateBlocked", "the %s waits at %s: %s", w.Owner, w.Machine, g.Message).
-				With(d.Plan.Waits.Of(w.Machine).Remedies()...).With(openGate...)
+				With(d.Plan.Waits.Of(w.Machine).Remedies()...).With(d.openGate(g.Name)...)
+		case g.Error && healthgate.IsStorage(g.Name) && !d.declaresGate(g.Name):
+			v = core.Verdictf("GateError", "%s waits: %s", w.Machine, g.Message).With(d.openGate(g.Name)...)
 		case g.Error:
 			v = core.Verdictf("GateError", "%s waits: %s", w.Machine, g.Message).
 				With(remedy.Edit("correct spec.rollout"), remedy.Run("ichor plan --live").When("to test a correction"))

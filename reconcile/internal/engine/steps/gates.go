@@ -40,32 +40,15 @@ type GateRequest struct {
 	Signed remedy.Remedy
 }
 
-// gateExits returns how a person can end the wait at a closed gate. Ichor cannot know why a gate is closed,
-// so it never skips one itself.
-func (d *Decision) gateExits(machine string, r GateRequest) []remedy.Remedy {
-	if r.Operation != "" {
-		return nil // The operation pauses at the timeout, and has its own.
-	}
-	if len(r.Signed.Steps) == 0 {
-		return openGate
-	}
-	skip := []remedy.Remedy{r.Signed.Flag("--skip-gates").When("if the gate cannot open until %s has rebooted", machine)}
-	t := d.Next.Trial
-	if t != nil && slices.ContainsFunc(t.Findings, func(f statefile.Finding) bool { return f.Machine == machine }) {
-		return slices.Concat(skip, openGate) // Its failing workloads may be what closes the gate.
-	}
-	return slices.Concat(openGate, skip)
-}
-
-var openGate = []remedy.Remedy{remedy.Do("fix the cause"), remedy.Edit("change spec.rollout")}
-
 // AwaitGates is done once the health gates and storage permit the disruption of a machine. It must
 // be called in every decision of the wait, and the caller must wait without the cluster lock.
 // Stuck is set only for an operation. Rollouts keep waiting after a timeout.
 func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
-	spec := d.In.Cluster.Object.Spec.Rollout
-	gates := healthgate.Of(spec)
-	if len(gates) == 0 || r.Skip || d.In.Gates.AssumeOpen {
+	if r.Skip || d.In.Gates.AssumeOpen {
+		return Progress{}
+	}
+	spec, gates := d.gatesFor(machine, r)
+	if len(gates) == 0 {
 		return Progress{}
 	}
 	if r.Purpose == ForReboot && urgentRepair(d, machine) {
@@ -92,14 +75,11 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	evicts, evicted := w.eviction(spec, r.Purpose)
 	drainsWithReplicas := drains && !evicts && !r.SkipDrain
 	for _, gate := range gates {
-		result := d.In.Gates.View.Results[gate.Name]
-		if gate.Name == healthgate.Longhorn && r.Purpose == ForWipe {
-			result = d.In.Gates.View.LonghornRejoin(w.node().Name)
-		}
+		result := w.result(gate, r.Purpose)
 		if gate.Name == healthgate.Longhorn && drainsWithReplicas && podsCanMove(d.In, machine) {
-			result = d.In.Gates.View.LonghornDrain(result, w.node().Name)
+			result = d.In.Gates.View.LonghornDrain(result, w.node().Name, cordonedNodes(d.In))
 		}
-		statuses = append(statuses, w.track(gate, result, d.gateExits(machine, r)))
+		statuses = append(statuses, w.track(gate, result, d.gateExits(gate.Name, machine, r)))
 	}
 	if drains && evicts {
 		statuses = w.evict(*spec.Storage, evicted, statuses)
@@ -151,6 +131,17 @@ func (w gateWait) node() kube.Node {
 	node, _ := core.NodeOf(w.In, w.Machine)
 	node.Name = cmp.Or(node.Name, w.In.Hostname(w.Machine))
 	return node
+}
+
+// result returns what a gate shows for the machine.
+func (w gateWait) result(gate healthgate.Gate, purpose Purpose) healthgate.Result {
+	if gate.Name == healthgate.Detection {
+		return w.In.Gates.Storage.Result()
+	}
+	if gate.Name == healthgate.Longhorn && purpose != ForComponent {
+		return w.In.Gates.View.LonghornAt(w.node().Name)
+	}
+	return w.In.Gates.View.Results[gate.Name]
 }
 
 // status returns the last status of a gate.

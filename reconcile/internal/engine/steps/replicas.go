@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/rule/storage"
 	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -14,29 +15,35 @@ import (
 
 // eviction reports whether Longhorn must move replicas off the machine, and returns the test for the
 // end of that. A machine that rejoins etcd keeps its place in Longhorn, so only last replicas must
-// leave it: the others may have nowhere to go.
+// leave it: the others may have nowhere to go. Longhorn moves nothing off a node that is down, so
+// only last replicas hold its removal.
 func (w gateWait) eviction(spec schema.RolloutSpec, purpose Purpose) (needed bool, done func(healthgate.LonghornNode) healthgate.Result) {
 	view := w.In.Gates.View
-	if healthgate.Evicts(spec, purpose == ForRemoval) {
+	removesDownNode := purpose == ForRemoval && view.LonghornDown(w.node().Name)
+	if healthgate.Evicts(spec, purpose == ForRemoval) && !removesDownNode {
 		return true, view.Evicted
 	}
-	if purpose != ForWipe || !healthgate.Evicts(spec, true) {
+	if purpose != ForWipe && !removesDownNode || !healthgate.Evicts(spec, true) {
 		return false, nil
 	}
 	seen, _ := w.In.Observed(w.Machine)
-	endangered := view.Endangered(w.node().Name, live.EtcdWipe(w.Machine, seen.Observation))
+	wipe := live.EtcdWipe(w.Machine, seen.Observation)
+	if removesDownNode {
+		wipe = storage.Wipe{Extent: storage.SystemDisk} // The replicas on its other disks leave the cluster too.
+	}
+	endangered := view.Endangered(w.node().Name, wipe)
 	return !endangered.Open, func(healthgate.LonghornNode) healthgate.Result { return endangered }
 }
 
 // evict adds the eviction of Longhorn's replicas to the other gates. It starts once they have
 // passed, and stops if one times out. It only records the need; SyncEvictions makes the calls.
-func (w gateWait) evict(storage schema.StorageSpec, done func(healthgate.LonghornNode) healthgate.Result, others []statefile.GateStatus) []statefile.GateStatus {
+func (w gateWait) evict(spec schema.StorageSpec, done func(healthgate.LonghornNode) healthgate.Result, others []statefile.GateStatus) []statefile.GateStatus {
 	last, worst := w.status(healthgate.Eviction), worstGate(others)
 	if started := w.Evicting || last.Blocked; worst.Blocked || worst.Message != "" && !started {
 		w.Evicting = false
 		return others
 	}
-	namespace := storage.Longhorn.NamespaceOrDefault()
+	namespace := spec.Longhorn.NamespaceOrDefault()
 	nodes := w.In.Gates.View.LonghornNodes[namespace]
 	if len(nodes) == 0 || w.In.Kubernetes.Problem != "" {
 		return append(others, last) // Either keeps the gates closed.
@@ -46,9 +53,9 @@ func (w gateWait) evict(storage schema.StorageSpec, done func(healthgate.Longhor
 		w.Evicting = false
 		return others
 	}
-	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: storage.Limit()}, done(node), openGate)
+	g := w.track(healthgate.Gate{Name: healthgate.Eviction, Timeout: spec.Limit()}, done(node), w.openGate(healthgate.Eviction))
 	// After a timeout, the eviction is undone for the same length of time and then retried.
-	w.Evicting = !g.Blocked || w.age(g.Since)/storage.Limit()%2 == 0
+	w.Evicting = !g.Blocked || w.age(g.Since)/spec.Limit()%2 == 0
 	recorded := slices.ContainsFunc(w.Next.Evictions, func(e statefile.ReplicaEviction) bool { return e.UID == string(node.UID) })
 	if w.Evicting && !recorded {
 		w.Next.Evictions = append(w.Next.Evictions, statefile.ReplicaEviction{

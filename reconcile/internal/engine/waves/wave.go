@@ -85,7 +85,7 @@ func MayRefill(d *steps.Decision, running []statefile.Flight) bool {
 	if len(running) == 0 || len(d.Next.Proved) == 0 {
 		return false
 	}
-	spec := d.In.Cluster.Object.Spec.Rollout
+	spec := d.In.GatedRollout()
 	if parallel, _ := spec.ParallelWorkers.Of(d.Workers().Total); len(running) >= parallel || len(healthgate.Of(spec)) > 0 || len(running) != len(core.Flights(d.Next)) {
 		return false
 	}
@@ -151,9 +151,9 @@ func justUncordoned(in *core.Input, m *schema.TalosMachine) bool {
 
 // waveSize returns how many workers may start. One more than have finished doubles a wave each time.
 func waveSize(d *steps.Decision, c canary.Change, w Wave) int {
-	spec, proved := d.In.Cluster.Object.Spec.Rollout, d.Next.Proved[string(c)]
+	spec, proved := d.In.GatedRollout(), d.Next.Proved[string(c)]
 	// Storage rebuilds its replicas after each reboot, and its gates judge one machine at a time.
-	storage := spec.Storage != nil && (spec.Storage.Longhorn != nil || spec.Storage.RookCeph != nil)
+	storage := healthgate.HasStorage(spec) || d.In.Gates.Storage.Unknown(d.In.Cluster.Object)
 	if proved == 0 || len(d.Next.Flights) > len(w.Running) || storage && w.Drains {
 		return 0
 	}

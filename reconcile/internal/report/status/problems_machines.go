@@ -118,7 +118,7 @@ func (c *ClusterStatus) nameMachines(p *Problem) {
 	switch {
 	case p.Reason == core.ConditionNoQuorum && c.quorumUnobserved():
 		p.Title, p.Machines = "no control plane responds, so etcd may have lost quorum", nil
-	case p.Kind == KindEtcd, p.Reason == "EndpointDown", p.Reason == "ManifestPodsFailing", p.Reason == core.ConditionStorageUngated:
+	case p.Kind == KindEtcd, p.Reason == "EndpointDown", p.Reason == "ManifestPodsFailing":
 		p.Machines = nil
 	case len(p.Machines) > 0:
 		slices.Sort(p.Machines)

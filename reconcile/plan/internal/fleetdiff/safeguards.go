@@ -80,7 +80,7 @@ var permissions = []struct{ annotation, allows string }{
 	{schema.AnnotationAllowDelete, "a later commit may delete it"},
 	{schema.AnnotationAllowUntested, "it may be upgraded to a Talos version that Ichor was not tested with"},
 	{schema.AnnotationNetworksOverlap, "overlapping networks no longer refuse a commit"},
-	{schema.AnnotationUngatedStorage, "Ichor no longer warns that machines reboot without waiting for storage"},
+	{schema.AnnotationUngatedStorage, "machines are disrupted without waiting for storage that spec.rollout.storage does not declare"},
 }
 
 func (w *warnings) annotations(was, is map[string]string) {
@@ -101,10 +101,10 @@ func (w *warnings) gates(was, is schema.RolloutSpec) {
 		w.add("machines are disrupted without waiting for gate %s", gate)
 	}
 	before, after := cmp.Or(was.Storage, &schema.StorageSpec{}), cmp.Or(is.Storage, &schema.StorageSpec{})
-	w.when(before.Longhorn != nil && after.Longhorn == nil, "machines are disrupted without waiting for Longhorn's volumes")
-	w.when(before.RookCeph != nil && after.RookCeph == nil, "machines are disrupted without waiting for Ceph")
-	if before.RookCeph != nil && after.RookCeph != nil {
-		ignored := onlyIn(after.RookCeph.Ignore, before.RookCeph.Ignore)
+	w.when(before.Longhorn != nil && after.Longhorn == nil, "machines wait for Longhorn only if Ichor detects it, and the cluster has no annotation ungated-storage")
+	w.when(before.RookCeph != nil && after.RookCeph == nil, "machines wait for Ceph only if Ichor detects it, and the cluster has no annotation ungated-storage")
+	if after.RookCeph != nil {
+		ignored := onlyIn(after.RookCeph.Ignore, cmp.Or(before.RookCeph, &schema.RookCephSpec{}).Ignore)
 		w.when(len(ignored) > 0, "machines are disrupted although Ceph reports %s", strings.Join(ignored, ", "))
 	}
 }

@@ -115,7 +115,6 @@ func (b *builder) declareCluster(m *machine, name string) {
 		b.Notef("'schedulable: false' requires a worker, so a patch keeps workloads off the control planes instead")
 	}
 	spec.ControlPlane.Schedulable = &schedulable
-	spec.Rollout.Storage = b.Storage
 	b.cluster = schema.TalosCluster{APIVersion: schema.APIVersion, Kind: schema.KindCluster, Metadata: schema.ObjectMeta{Name: name}, Spec: spec}
 	if slices.ContainsFunc(b.machines, func(m *machine) bool { return semver.MajorMinor(m.TalosVersion) == talosrelease.Untested }) {
 		b.annotate(schema.AnnotationAllowUntested, talosrelease.Untested)

@@ -79,8 +79,8 @@ func tidy(node *yaml.Node, path string, comments map[string]string) {
 		if at == ".spec.id" {
 			value.Style = yaml.DoubleQuotedStyle // Hex digits can look like a number.
 		}
-		unset := path == ".spec.rollout" && key.Value != "storage" || at == ".spec.uuid" && value.Value == ""
-		meaningfulIfEmpty := strings.HasPrefix(at, ".spec.values.") || path == ".spec.rollout.storage"
+		unset := path == ".spec.rollout" || at == ".spec.uuid" && value.Value == ""
+		meaningfulIfEmpty := strings.HasPrefix(at, ".spec.values.")
 		if !unset && (value.Kind == yaml.ScalarNode || len(value.Content) > 0 || meaningfulIfEmpty) {
 			kept = append(kept, pair...)
 		}

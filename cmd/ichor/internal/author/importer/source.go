@@ -35,8 +35,6 @@ type Source struct {
 	Unclassified bool
 	// Values are read by the expressions of layers.
 	Values map[string]any
-	// Storage has the gates for the storage systems that were found, or is nil.
-	Storage *schema.StorageSpec
 	// Notes are what the user must know about the import.
 	Notes []string
 

@@ -52,7 +52,6 @@ func ReadCluster(ctx context.Context, options ClusterOptions) (*Source, error) {
 	if err := source.discover(ctx, client, seed, addresses, len(options.Nodes) > 0); err != nil {
 		return source, err
 	}
-	source.findStorage(ctx)
 	return source, nil
 }
 

@@ -82,10 +82,20 @@ func (p *preparer) prepareNodeWipe(ctx context.Context) (seen talos.Observation)
 	} else if p.request.EraseSystemDisk {
 		wipe.Extent = storage.SystemDisk
 	}
-	gates := p.target.Cluster.Object.Spec.Rollout.Storage
-	wipe.Evicts = gates != nil && gates.Longhorn != nil && !p.request.SkipGates
+	wipe.Evicts = p.waitsForLonghorn(seen) && !p.request.SkipGates
 	p.wipes.possible = []storage.Wipe{p.withHostname(wipe)}
 	return seen
+}
+
+// waitsForLonghorn reports whether the agent will have Longhorn move replicas off a machine. It
+// removes one that is down without that.
+func (p *preparer) waitsForLonghorn(seen talos.Observation) bool {
+	cluster := p.target.Cluster.Object
+	if declared := cluster.Spec.Rollout.Storage; declared != nil && declared.Longhorn != nil {
+		return true
+	}
+	_, ungated := cluster.Metadata.Annotations[schema.AnnotationUngatedStorage]
+	return !ungated && seen.Mode == talos.ModeConfigured && len(p.wipes.inventory.Disks) > 0
 }
 
 // observeMachine returns an empty observation if the machine cannot be reached, or is another one.
@@ -144,6 +154,9 @@ func (w wipeFacts) describeNode(plan *reconcile.OperationPlan, returns bool) {
 	loss := storage.Destroyed(w.inventory, w.possible)
 	plan.Destroys = loss.Final
 	plan.Lost = slices.Concat(plan.Lost, loss.Erased, loss.Unknown)
+	if len(w.inventory.Disks) > 0 && slices.ContainsFunc(w.possible, func(wipe storage.Wipe) bool { return wipe.Evicts }) {
+		plan.Warnings = append(plan.Warnings, "the wipe waits until Longhorn has moved the replicas that it needs, which takes a node with free space")
+	}
 	if returns {
 		plan.Warnings = append(plan.Warnings, loss.Repairs...)
 	}

@@ -7,9 +7,9 @@ import (
 	"ichor.maesh.dev/internal/rule/storage"
 )
 
-// LonghornRejoin returns the result of the Longhorn gate for a node that is repaired by a wipe. A
-// degraded volume that has no healthy replica there loses nothing, and may need that repair to heal.
-func (v *View) LonghornRejoin(node string) Result {
+// LonghornAt returns the result of the Longhorn gate for one node. A degraded volume that has no
+// healthy replica there loses nothing, and may need the node's reboot or repair to heal.
+func (v *View) LonghornAt(node string) Result {
 	if !v.longhornRead {
 		return v.Results[Longhorn]
 	}
@@ -44,6 +44,9 @@ func (v *View) Endangered(node string, wipe storage.Wipe) Result {
 		if erased(shard) {
 			left = append(left, shard.Name)
 		}
+	}
+	if len(left) > 0 && v.LonghornDown(node) {
+		return closed("%s holds the only copy of %s, which Longhorn cannot move until the Node is Ready", node, summarize(left))
 	}
 	if len(left) > 0 {
 		return closed("%s still holds the only copy of %s, which Longhorn can move only to a node with free space", node, summarize(left))
