@@ -16,7 +16,8 @@ import (
 
 func openDirectory(t *testing.T, root, name string) *backup.Destination {
 	t.Helper()
-	d, err := backup.OpenDirectory(root, name, true, prod.owner(t))
+	require.NoError(t, os.MkdirAll(filepath.Join(root, name), 0o700))
+	d, err := backup.OpenDirectory(root, name, prod.owner(t))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d.Destination
@@ -59,7 +60,7 @@ func TestDirectory_StaysBelowRoot(t *testing.T) {
 	require.NoError(t, os.Symlink(outside, filepath.Join(root, "link")))
 	require.NoError(t, os.Symlink("..", filepath.Join(root, "up")))
 	for _, name := range []string{"link", "link/prod", "up/" + filepath.Base(outside) + "/prod", "../" + filepath.Base(outside) + "/prod", outside + "/prod"} {
-		_, err := backup.OpenDirectory(root, name, true, prod.owner(t))
+		_, err := backup.OpenDirectory(root, name, prod.owner(t))
 		require.ErrorContains(t, err, "escapes", name)
 	}
 	// A link in the place of the index is not followed either.
@@ -71,9 +72,9 @@ func TestDirectory_StaysBelowRoot(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, entries)
 
-	_, err = backup.OpenDirectory("", "prod", true, prod.owner(t))
+	_, err = backup.OpenDirectory("", "prod", prod.owner(t))
 	require.ErrorContains(t, err, "set --backup-root")
-	_, err = backup.OpenDirectory(filepath.Join(root, "unmounted"), "prod", true, prod.owner(t))
+	_, err = backup.OpenDirectory(filepath.Join(root, "unmounted"), "prod", prod.owner(t))
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
@@ -96,7 +97,7 @@ func TestDirectory_CopyIsReadOnce(t *testing.T) {
 	moved := store(t, openDirectory(t, root, "prod"), prod, at("2026-11-29 10:00:00"))
 	require.NoError(t, os.CopyFS(other, os.DirFS(root)))
 	require.NoError(t, os.Chtimes(filepath.Join(other, "prod", moved.Name), moved.Time, moved.Time))
-	directory, err := statefile.OpenDirectory(other, "prod", false)
+	directory, err := statefile.OpenDirectory(other, "prod")
 	require.NoError(t, err)
 	defer directory.Close()
 	counted := &renamed{Objects: directory}

@@ -17,6 +17,20 @@ func (d *Destination) Files(ctx context.Context, identities *sealed.Identities) 
 	return d.FilesAt(ctx, clustercopy.Key, identities)
 }
 
+// HasFiles reports whether the destination has a copy of the cluster's files, or the record of one.
+func (d *Destination) HasFiles(ctx context.Context) (bool, error) {
+	for _, key := range []string{clustercopy.RecordKey, clustercopy.Key} {
+		_, err := d.objects.Get(ctx, key, "")
+		if err == nil || errors.Is(err, statefile.ErrTooLarge) {
+			return true, nil
+		}
+		if !errors.Is(err, statefile.ErrNotFound) {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
 // FilesAt is like [Destination.Files] for the copy with the given key.
 func (d *Destination) FilesAt(ctx context.Context, key string, identities *sealed.Identities) (*clustercopy.Copy, error) {
 	object, err := d.objects.Get(ctx, key, "")

@@ -82,14 +82,13 @@ func OpenDestination(ctx context.Context, config statefile.S3Config, owner Owner
 	return &Opened{NewDestination(bucket, config.Prefix, owner), bucket}, nil
 }
 
-// OpenDirectory opens the destination.directory name below the root that the operator allows, and
-// creates it if create is set. The name takes the place of a bucket's prefix, so a copy of the
-// files under that prefix is the same destination.
-func OpenDirectory(root, name string, create bool, owner Owner) (*Opened, error) {
+// OpenDirectory opens the destination.directory name below the root that the operator allows. The name
+// takes the place of a bucket's prefix, so a copy of the files under that prefix is the same destination.
+func OpenDirectory(root, name string, owner Owner) (*Opened, error) {
 	if root == "" {
 		return nil, fmt.Errorf("the backup directory %s needs a root; set --backup-root DIR, or run 'ichor config set backup-root DIR'", name)
 	}
-	directory, err := statefile.OpenDirectory(root, name, create)
+	directory, err := statefile.OpenDirectory(root, name)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the backup directory: %w; check that --backup-root is correct and mounted", err)
 	}

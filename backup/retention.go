@@ -28,11 +28,11 @@ type Guard struct {
 	Rebuilt time.Time
 }
 
-// undoLife is how long a pre-upgrade or pre-restore snapshot is kept. It is measured against the
-// newest snapshot, since pruning follows a backup.
+// undoLife is how long a requested, pre-upgrade or pre-restore snapshot is kept. It is measured against
+// the newest snapshot, since pruning follows a backup.
 const undoLife = 7 * 24 * time.Hour
 
-// keptUntil returns the earliest time at which a pre-upgrade or pre-restore snapshot is pruned.
+// keptUntil returns the earliest time at which such a snapshot is pruned.
 func keptUntil(taken time.Time) string { return taken.Add(undoLife).UTC().Format(time.RFC3339) }
 
 // ReplacedNote returns the part of a restore's result that names its pre-restore snapshot.
@@ -62,6 +62,8 @@ func Prune(list []Snapshot, r Retention, g Guard) (doomed []string, kept []strin
 			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes an upgrade", s.Name, keptUntil(s.Time)))
 		case s.PreRestore && recent:
 			kept = append(kept, fmt.Sprintf("keeping %s until %s: it precedes a restore", s.Name, keptUntil(s.Time)))
+		case s.Requested && recent:
+			kept = append(kept, fmt.Sprintf("keeping %s until %s: it was requested", s.Name, keptUntil(s.Time)))
 		case !rebuilds[s.Name].IsZero():
 			kept = append(kept, fmt.Sprintf("keeping %s until %s: etcd was rebuilt, or its revision fell", s.Name, keptUntil(rebuilds[s.Name])))
 		case s.Name == drilled:

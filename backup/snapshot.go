@@ -33,6 +33,8 @@ type Snapshot struct {
 	PreRestore bool `json:"preRestore,omitempty"`
 	// PreUpgrade marks a snapshot taken before an upgrade. Retention keeps it for seven days.
 	PreUpgrade bool `json:"preUpgrade,omitempty"`
+	// Requested marks a snapshot that a person asked for. Retention keeps it for seven days.
+	Requested bool `json:"requested,omitempty"`
 	// Copied marks a copy of a member's database file, made while etcd had no quorum.
 	Copied bool `json:"copied,omitempty"`
 	// Deleting is set once pruning has started. The object may already be gone.

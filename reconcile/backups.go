@@ -43,15 +43,14 @@ func (b *Backups) withScrubber(scrubber *scrub.Scrubber) *Backups {
 
 // list lists the destinations of a cluster's backups: a snapshot, or a destination that can't be listed, keeps the cluster from being
 // bootstrapped.
-func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*schema.TalosEtcdBackup, owner backup.Owner, noOwner error,
-	state *statefile.State) Listing {
+func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*schema.TalosEtcdBackup, owner backup.Owner, noOwner error) Listing {
 	listing := Listing{Snapshots: map[string][]string{}, Markers: map[string][]string{}, Problem: map[string]string{}}
 	var mu sync.Mutex
 	var group sync.WaitGroup
 	for _, document := range backups {
 		group.Go(func() {
 			name := document.Metadata.Name
-			contents, err := b.contents(ctx, fleet, document, owner, noOwner, state.Backups[name])
+			contents, err := b.contents(ctx, fleet, document, owner, noOwner)
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -76,12 +75,11 @@ func (b *Backups) list(ctx context.Context, fleet *schema.Fleet, backups []*sche
 	return listing
 }
 
-func (b *Backups) contents(ctx context.Context, fleet *schema.Fleet, document *schema.TalosEtcdBackup, owner backup.Owner, noOwner error,
-	record *statefile.BackupState) (backup.Contents, error) {
+func (b *Backups) contents(ctx context.Context, fleet *schema.Fleet, document *schema.TalosEtcdBackup, owner backup.Owner, noOwner error) (backup.Contents, error) {
 	if noOwner != nil {
 		return backup.Contents{}, noOwner
 	}
-	place, err := keeper.Reopen(ctx, b.Opener, fleet, document, owner, record)
+	place, err := b.Opener.Open(ctx, fleet, document, owner)
 	if err != nil {
 		return backup.Contents{}, err
 	}
@@ -121,12 +119,12 @@ func (br *backupRunner) close() {
 	}
 }
 
-func (br *backupRunner) list(ctx context.Context, desired Cluster, state *statefile.State) Listing {
+func (br *backupRunner) list(ctx context.Context, desired Cluster) Listing {
 	if br.agent.backups == nil {
 		return Listing{}
 	}
 	owner, err := br.secrets.owner()
-	listing := br.agent.backups.list(ctx, br.revision.contents().Fleet, desired.Backups, owner, err, state)
+	listing := br.agent.backups.list(ctx, br.revision.contents().Fleet, desired.Backups, owner, err)
 	for name, problem := range listing.Problem {
 		listing.Problem[name] = br.agent.scrubber.Text(problem)
 	}

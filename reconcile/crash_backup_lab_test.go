@@ -53,7 +53,7 @@ type keeping struct {
 // newKeeping brings up one control plane, and gives it a backup that is taken hourly, kept twice, and drilled hourly.
 func newKeeping(t *testing.T, l *lab) *keeping {
 	l.run(l.config("agent-0"), allReady)
-	k := &keeping{t: t, lab: l, vault: l.withBackups(t, "  drill: {schedule: '0 * * * *'}\n  retention: {keepLast: 2}\n"),
+	k := &keeping{t: t, lab: l, vault: l.withBackups(t, "  drill: {schedule: '0 * * * *'}\n  retention: {keepLast: 2, keepDaily: 0, keepWeekly: 0}\n"),
 		owner: fleettest.Owner(l.fleet.bundle), clock: testclock.NewFakeClock(time.Now().Add(time.Hour).Truncate(time.Hour))}
 	fleet, problems := schema.Load(l.fleet.files, []string{"."})
 	require.Empty(t, problems)

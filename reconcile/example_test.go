@@ -8,6 +8,10 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/backup/drill"
+	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
@@ -16,7 +20,12 @@ import (
 )
 
 // This program reconciles the repository in the directory fleet once, with the age identity in age.key.
+// Its backups go below the directory backups.
 func ExampleLoadIdentities() {
+	// Drills and restores start this program again.
+	drill.RunIfChild()
+	revision.RunIfChild()
+
 	identities, err := reconcile.LoadIdentities("age.key")
 	check(err)
 	validator, err := validate.New()
@@ -30,6 +39,9 @@ func ExampleLoadIdentities() {
 	writer := statefile.NewNonce()
 	lease, err := statefile.NewLease(store, statefile.LeaseOptions{Holder: writer, Clock: clock.RealClock{}})
 	check(err)
+	spool, err := backup.OpenSpool("spool")
+	check(err)
+	places := &keeper.Places{Identities: identities, StateLocation: store.Location(), Root: "backups"}
 
 	agent := reconcile.New(reconcile.Config{
 		Source:     source,
@@ -49,6 +61,7 @@ func ExampleLoadIdentities() {
 			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{}))
 		},
 		OpenKubernetes: reconcile.OpenKubernetes(clock.RealClock{}.Now),
+		Backups:        &reconcile.Backups{Opener: places, Spool: spool, Limits: keeper.NewLimits(1)},
 		Clock:          clock.RealClock{},
 		Clocks:         statefile.SystemClocks(),
 		Log:            slog.Default(),

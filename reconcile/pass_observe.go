@@ -62,7 +62,7 @@ func (w *worker) decideWithFacts(ctx context.Context, state *statefile.State, in
 		plan = w.decideWithWorkloads(ctx, desired, in, decide.Decide(*in))
 	}
 	if plan.NeedBackups {
-		listing := w.backups.list(ctx, desired, state)
+		listing := w.backups.list(ctx, desired)
 		in.Backups = &listing
 		// Listing may take long, and what hangs on it must rest on what the machines show now.
 		if err := w.machines.look(ctx, desired, core.Targets(desired, state), in); err != nil {

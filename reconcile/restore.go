@@ -270,8 +270,7 @@ func (rd *restoreDriver) openBackup(ctx context.Context, desired Cluster, name s
 	if err != nil {
 		return nil, err
 	}
-	state, _ := rd.secrets.state().Known()
-	return keeper.Reopen(ctx, rd.agent.backups.Opener, rd.revision.contents().Fleet, desired.Backups[at], owner, cmp.Or(state, &statefile.State{}).Backups[name])
+	return rd.agent.backups.Opener.Open(ctx, rd.revision.contents().Fleet, desired.Backups[at], owner)
 }
 
 // watch reads the marker of a paused restore, and leaves a view only if the restore is over.

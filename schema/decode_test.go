@@ -93,9 +93,10 @@ func TestWhatIsNotGivenHasItsDefault(t *testing.T) {
 
 	var backup BackupSpec
 	require.Equal(t, "0 * * * *", backup.Cron())
+	require.Equal(t, "30 4 * * *", backup.DrillCron())
 	last, daily, weekly := backup.Kept()
-	require.Equal(t, []int{24, 0, 0}, []int{last, daily, weekly})
-	last, daily, weekly = BackupSpec{Retention: &Retention{KeepDaily: 3}}.Kept()
+	require.Equal(t, []int{24, 7, 4}, []int{last, daily, weekly})
+	last, daily, weekly = BackupSpec{Retention: &Retention{KeepDaily: new(3), KeepWeekly: new(0)}}.Kept()
 	require.Equal(t, []int{24, 3, 0}, []int{last, daily, weekly})
 	require.Equal(t, "auto", S3Destination{}.AddressingStyle())
 

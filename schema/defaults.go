@@ -18,8 +18,12 @@ const (
 	DefaultContract = "v1.13"
 	// DefaultBackupSchedule is hourly, on the hour, in UTC.
 	DefaultBackupSchedule = "0 * * * *"
-	// DefaultKeepLast is how many snapshots are kept when retention.keepLast is not given.
-	DefaultKeepLast = 24
+	// DefaultDrillSchedule is daily, between two hourly snapshots.
+	DefaultDrillSchedule = "30 4 * * *"
+	// DefaultKeepLast, DefaultKeepDaily and DefaultKeepWeekly apply to each field of retention that is not given.
+	DefaultKeepLast   = 24
+	DefaultKeepDaily  = 7
+	DefaultKeepWeekly = 4
 	// DefaultDrainTimeout bounds a drain when rollout.drain.timeout is not given.
 	DefaultDrainTimeout = 10 * time.Minute
 	// TalosPort is the default port of a machine endpoint.
@@ -92,16 +96,21 @@ func (b BackupSpec) Cron() string {
 	return cmp.Or(b.Schedule, DefaultBackupSchedule)
 }
 
+// DrillCron returns the schedule of drills, or [DefaultDrillSchedule] if it is unset.
+func (b BackupSpec) DrillCron() string {
+	if b.Drill == nil {
+		return DefaultDrillSchedule
+	}
+	return b.Drill.Schedule
+}
+
 // Kept returns the number of most recent, daily and weekly snapshots to keep.
 func (b BackupSpec) Kept() (last, daily, weekly int) {
-	if b.Retention == nil {
-		return DefaultKeepLast, 0, 0
-	}
-	last = DefaultKeepLast
-	if b.Retention.KeepLast != nil {
-		last = *b.Retention.KeepLast
-	}
-	return last, b.Retention.KeepDaily, b.Retention.KeepWeekly
+	r := cmp.Or(b.Retention, &Retention{})
+	last = *cmp.Or(r.KeepLast, new(DefaultKeepLast))
+	daily = *cmp.Or(r.KeepDaily, new(DefaultKeepDaily))
+	weekly = *cmp.Or(r.KeepWeekly, new(DefaultKeepWeekly))
+	return last, daily, weekly
 }
 
 // AddressingStyle returns the bucket addressing style: auto (the default), path or host.

@@ -146,7 +146,7 @@ func refusals() []refusal {
 		{"an S3 endpoint without a scheme", backup("https://s3.example.com", "s3.example.com"), `it must be an http or https URL`, structural},
 		{"an S3 endpoint with credentials in it", backup("https://s3.example.com", "https://key:secret@s3.example.com"), `it must be an http or https URL`, structural},
 		{"a negative retention", backupYAML + "  retention: {keepLast: -1}\n", `12:25: spec.retention.keepLast is -1; it must be 0 or more`, structural},
-		{"a retention of nothing", backupYAML + "  retention: {keepLast: 0}\n", `12:25: spec.retention keeps no snapshots`, false},
+		{"a retention of nothing", backupYAML + "  retention: {keepLast: 0, keepDaily: 0, keepWeekly: 0}\n", `12:25: spec.retention keeps no snapshots`, false},
 		// References.
 		{"a reference that leaves the repository", cluster("file: secrets.age", "file: ../secrets.age"), `13:11: spec.secrets.file: "../secrets.age" is outside the repository`, false},
 		{"a reference from the root of the machine", cluster("file: secrets.age", "file: /etc/passwd"), `it must be a path relative to this file`, structural},

@@ -410,9 +410,9 @@ type BackupSpec struct {
 	Destination BackupDestination `json:"destination"`
 	// Retention sets how many snapshots are kept.
 	Retention *Retention `json:"retention,omitempty"`
-	// Drill is the schedule of restore drills. Drills are off by default.
+	// Drill is the schedule of restore drills. The default is daily.
 	Drill *Drill `json:"drill,omitempty"`
-	// IncludeFiles keeps a copy of the cluster's files and secrets bundle beside the snapshots, encrypted to its recipients.txt.
+	// IncludeFiles is ignored. Every backup keeps a copy of the cluster's files.
 	IncludeFiles bool `json:"includeFiles,omitempty"`
 }
 
@@ -422,7 +422,7 @@ type BackupDestination struct {
 	S3 *S3Destination `json:"s3,omitempty"`
 	// Directory stores snapshots on the agent's host, at this path below its --backup-root.
 	Directory string `json:"directory,omitempty" is:"directory"`
-	// MustExist takes a missing or empty directory for a volume that is not mounted, even before the first snapshot.
+	// MustExist is ignored. A missing or empty directory always counts as a volume that is not mounted.
 	MustExist bool `json:"mustExist,omitempty"`
 }
 
@@ -448,10 +448,10 @@ type S3Destination struct {
 type Retention struct {
 	// KeepLast is the number of most recent snapshots to keep. Default 24.
 	KeepLast *int `json:"keepLast,omitempty" is:"kept"`
-	// KeepDaily is the number of days for which one snapshot per day is kept. Default 0.
-	KeepDaily int `json:"keepDaily,omitempty" is:"kept"`
-	// KeepWeekly is the number of weeks for which one snapshot per week is kept. Default 0.
-	KeepWeekly int `json:"keepWeekly,omitempty" is:"kept"`
+	// KeepDaily is the number of days for which one snapshot per day is kept. Default 7.
+	KeepDaily *int `json:"keepDaily,omitempty" is:"kept"`
+	// KeepWeekly is the number of weeks for which one snapshot per week is kept. Default 4.
+	KeepWeekly *int `json:"keepWeekly,omitempty" is:"kept"`
 }
 
 // Drill is the schedule of restore drills.

@@ -74,6 +74,7 @@ type StoredSnapshot struct {
 	KubernetesVersion string      `json:"kubernetesVersion,omitempty"`
 	PreRestore        bool        `json:"preRestore,omitempty"`
 	PreUpgrade        bool        `json:"preUpgrade,omitempty"`
+	Requested         bool        `json:"requested,omitempty"`
 	Copied            bool        `json:"copied,omitempty"`
 	CAs               SnapshotCAs `json:"cas,omitzero"`
 }
@@ -115,6 +116,8 @@ type BackupSnapshot struct {
 	Revision int64     `json:"revision"`
 	// PreRestore marks the safety snapshot of a restore.
 	PreRestore bool `json:"preRestore,omitempty"`
+	// Requested marks a snapshot that a person asked for.
+	Requested bool `json:"requested,omitempty"`
 	// Drill is "passed", "failed" or empty.
 	Drill string `json:"drill,omitempty"`
 	// Missing means that the object is gone from the bucket or has changed. Lost means that the

@@ -24,10 +24,9 @@ const staleTemp = time.Hour
 // On a network file system it takes no locks, so write conditions only hold within one process.
 type Directory struct{ *folderStore }
 
-// OpenDirectory opens the slash-separated path name below root, and creates it if create is set.
-// Nothing outside root is accessed, even through a symbolic link. The root is never created,
-// because it may be on a volume that is not mounted.
-func OpenDirectory(root, name string, create bool) (*Directory, error) {
+// OpenDirectory opens the slash-separated path name below root. Nothing outside root is accessed,
+// even through a symbolic link. Neither is created, because it may be on a volume that is not mounted.
+func OpenDirectory(root, name string) (*Directory, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
 		return nil, err
@@ -38,13 +37,6 @@ func OpenDirectory(root, name string, create bool) (*Directory, error) {
 	}
 	defer func() { _ = outer.Close() }()
 	full := filepath.Join(root, filepath.FromSlash(name))
-	if create {
-		parent := newFolderStore(root, outer)
-		parent.network = netfs.Name(root) != ""
-		if err := parent.makeDirs(name); err != nil {
-			return nil, fmt.Errorf("create %s: %w", full, plain(err))
-		}
-	}
 	inner, err := outer.OpenRoot(filepath.FromSlash(name))
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", full, errors.Unwrap(err))

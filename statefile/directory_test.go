@@ -11,7 +11,7 @@ import (
 
 func TestDirectory_NetworkTakesNoLock(t *testing.T) {
 	root := t.TempDir()
-	d, err := OpenDirectory(root, ".", false)
+	d, err := OpenDirectory(root, ".")
 	require.NoError(t, err)
 	defer d.Close()
 	d.network = true

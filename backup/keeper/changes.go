@@ -58,7 +58,7 @@ func (t *tender) noticeChanges(ctx context.Context, s *statefile.State) {
 // connect opens the destination without sending anything, and notes whether its settings changed.
 func (t *tender) connect(ctx context.Context) (*Place, error) {
 	want, key := t.keeper.wanted(), ""
-	place, err := Reopen(ctx, t.keeper.options.Opener, want.Fleet, t.document(), want.Owner, new(t.memory()))
+	place, err := t.keeper.options.Opener.Open(ctx, want.Fleet, t.document(), want.Owner)
 	if err == nil {
 		key = place.Key
 	}

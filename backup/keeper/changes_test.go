@@ -63,10 +63,11 @@ func TestKeeper_NoticesManualDrill(t *testing.T) {
 	k := h.keep(t, "prod", streaming{data})
 	k.keeper.Once(t.Context(), k.want)
 	name := k.memory().Snapshots[0].Name
-	require.NoError(t, h.destination(t, k).NoteDrill(t.Context(), name, backup.DrillResult{At: h.clock.Now(), Passed: true}))
+	h.clock.Step(time.Second)
+	require.NoError(t, h.destination(t, k).NoteDrill(t.Context(), name, backup.DrillResult{At: h.clock.Now(), Passed: true, Keys: 7}))
 	h.clock.Step(time.Minute)
 	k.keeper.Once(t.Context(), k.want)
-	require.NotNil(t, k.memory().Drill)
+	require.EqualValues(t, 7, k.memory().Drill.Keys)
 
 	_, before := k.state.Known()
 	h.clock.Step(time.Minute)
@@ -80,33 +81,40 @@ func TestKeeper_RetriesWhenCredentialsChange(t *testing.T) {
 	h.typo = "x"
 	k := h.keep(t, "prod", streaming{data})
 	for range 2 {
-		k.want.Fleet = &schema.Fleet{}
+		k.want.Fleet = fleetOf("prod")
 		k.keeper.Once(t.Context(), k.want)
 		require.Equal(t, 1, k.memory().Failures, "an unrelated commit causes no retry")
 	}
-	h.typo, k.want.Fleet = "", &schema.Fleet{}
+	h.typo, k.want.Fleet = "", fleetOf("prod")
 	k.keeper.Once(t.Context(), k.want)
 	require.True(t, k.memory().Ready.Status, k.memory().Ready.Message)
 }
 
-func TestKeeper_KeepsPreUpgradeSnapshotForSevenDays(t *testing.T) {
-	h, data := newHost(t)
-	k := h.keep(t, "prod", streaming{data})
-	k.want.Backups[0].Spec.Retention = &schema.Retention{KeepLast: new(1)}
-	k.keeper.Once(t.Context(), k.want)
-	h.clock.Step(time.Minute)
-	require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
-		s.Backups["hourly"].Request = &statefile.BackupRequest{Digest: statefile.UpgradeSnapshotPrefix + "1:Talos"}
-		return nil
-	}))
-	k.keeper.Once(t.Context(), k.want)
-	name := backup.ObjectName(h.clock.Now())
-	for day := 1; day <= 7; day++ {
-		h.clock.Step(24 * time.Hour)
-		k.keeper.Once(t.Context(), k.want)
-		contents, err := h.destination(t, k).Contents(t.Context())
-		require.NoError(t, err)
-		_, err = contents.Find(name)
-		require.Equal(t, day < 7, err == nil, "day %d", day)
+func TestKeeper_KeepsMarkedSnapshotsForSevenDays(t *testing.T) {
+	for kind, digest := range map[string]string{"pre-upgrade": statefile.UpgradeSnapshotPrefix + "1:Talos", "requested": "d1"} {
+		t.Run(kind, func(t *testing.T) {
+			h, data := newHost(t)
+			k := h.keep(t, "prod", streaming{data})
+			k.want.Backups[0].Spec.Retention = &schema.Retention{KeepLast: new(1), KeepDaily: new(0), KeepWeekly: new(0)}
+			k.keeper.Once(t.Context(), k.want)
+			h.clock.Step(time.Minute)
+			require.NoError(t, k.state.Swap(t.Context(), func(s *statefile.State) error {
+				s.Operations = []*statefile.OperationState{{Digest: "d1", Kind: string(schema.OperationEtcdBackup)}}
+				s.Backups["hourly"].Request = &statefile.BackupRequest{Digest: digest}
+				return nil
+			}))
+			k.keeper.Once(t.Context(), k.want)
+			name := backup.ObjectName(h.clock.Now())
+			require.Equal(t, kind == "requested", k.memory().Snapshots[0].Requested)
+			for day := 1; day <= 7; day++ {
+				h.clock.Step(24 * time.Hour)
+				k.keeper.Once(t.Context(), k.want)
+				require.False(t, k.memory().Snapshots[0].Requested, "the schedule took the newest")
+				contents, err := h.destination(t, k).Contents(t.Context())
+				require.NoError(t, err)
+				_, err = contents.Find(name)
+				require.Equal(t, day < 7, err == nil, "day %d", day)
+			}
+		})
 	}
 }

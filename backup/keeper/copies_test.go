@@ -77,6 +77,7 @@ func TestTheCopyOfARestoreThatNeverBeganIsTakenAwayADayAfterItsEnd(t *testing.T)
 // TestASnapshotThatIsToBeRestoredIsNotPrunedForTheOneOfNow: a restore first has a snapshot of now stored, and the retention counts that too.
 func TestASnapshotThatIsToBeRestoredIsNotPrunedForTheOneOfNow(t *testing.T) {
 	h, data := newHost(t)
+	h.drill = drillWithoutSpace // Retention would keep a drilled snapshot too.
 	k := h.keep(t, "prod", streaming{data})
 	one := 1
 	k.want.Backups[0].Spec.Retention = &schema.Retention{KeepLast: &one}

@@ -24,8 +24,7 @@ type order struct {
 	Schedule  backup.Schedule
 	Suspended bool
 	Retention backup.Retention
-	// Drill is nil where no drill is asked for.
-	Drill *backup.Schedule
+	Drill     backup.Schedule
 }
 
 // readOrder reads a document.
@@ -35,12 +34,8 @@ func readOrder(b *schema.TalosEtcdBackup) (order, error) {
 	if o.Schedule, err = backup.ParseSchedule(b.Spec.Cron()); err != nil {
 		return o, err
 	}
-	if b.Spec.Drill != nil {
-		drill, err := backup.ParseSchedule(b.Spec.Drill.Schedule)
-		if err != nil {
-			return o, err
-		}
-		o.Drill = &drill
+	if o.Drill, err = backup.ParseSchedule(b.Spec.DrillCron()); err != nil {
+		return o, err
 	}
 	o.Suspended = b.Spec.Suspend
 	o.Retention.Last, o.Retention.Daily, o.Retention.Weekly = b.Spec.Kept()
@@ -132,7 +127,7 @@ func decide(f facts) decision {
 		all = append(all, decision{Step: stepPrune})
 	}
 	all = append(all, look)
-	if f.Order.Drill != nil && drillable(m) && !f.LookFailed {
+	if drillable(m) && !f.LookFailed {
 		all = append(all, f.at(f.Order.Drill.Due(backup.History{LastAttempt: m.LastDrillAttempt, Failed: m.DrillProblem != ""}), stepDrill))
 	}
 	return first(all, f.staleAt())

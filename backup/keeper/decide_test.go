@@ -32,12 +32,11 @@ func schedule(text string) backup.Schedule {
 }
 
 func hourly() order {
-	return order{Schedule: schedule("0 * * * *"), Retention: backup.Retention{Last: 24}}
+	return order{Schedule: schedule("0 * * * *"), Retention: backup.Retention{Last: 24}, Drill: schedule("30 4 * * *")}
 }
 
 func drilled(o order, text string) order {
-	s := schedule(text)
-	o.Drill = &s
+	o.Drill = schedule(text)
 	return o
 }
 
@@ -48,7 +47,7 @@ func suspended(o order) order {
 
 // taken is the memory of a backup whose last attempt, at a time, succeeded and was pruned after.
 func taken(when string) statefile.BackupState {
-	return statefile.BackupState{LastAttempt: at(when), LastSuccess: at(when), LastPrune: at(when).Add(time.Second),
+	return statefile.BackupState{LastAttempt: at(when), LastSuccess: at(when), LastPrune: at(when).Add(time.Second), LastDrillAttempt: at("04:30:00"),
 		Snapshots: []statefile.BackupSnapshot{{Name: backup.ObjectName(at(when)), Time: at(when)}}}
 }
 
@@ -99,14 +98,15 @@ func TestWhatIsDueFollowsFromWhatIsRemembered(t *testing.T) {
 			Now: at("10:00:10"), Looked: at("10:00:10")}, "prune"},
 		{"and not where the destination can't be seen", facts{Order: hourly(), Memory: with(taken("10:00:00"), func(m *statefile.BackupState) { m.LastPrune = at("09:00:00") }),
 			Now: at("10:00:10"), Looked: at("10:00:10"), LookFailed: true}, "wait until 10:05:10"},
-		{"it is looked at hourly", facts{Order: order{Schedule: schedule("0 0 * * *")}, Memory: taken("00:00:00"), Now: at("10:00:00"), Looked: at("09:00:00")}, "look"},
-		{"the first drill comes with the first snapshot", facts{Order: drilled(hourly(), "30 4 * * *"), Memory: taken("10:00:00"), Now: at("10:01:00"), Looked: at("10:00:30")}, "drill"},
+		{"it is looked at hourly", facts{Order: order{Schedule: schedule("0 0 * * *"), Drill: hourly().Drill}, Memory: taken("00:00:00"), Now: at("10:00:00"), Looked: at("09:00:00")}, "look"},
+		{"the first drill comes with the first snapshot", facts{Order: hourly(), Memory: with(taken("10:00:00"), func(m *statefile.BackupState) { m.LastDrillAttempt = time.Time{} }),
+			Now: at("10:01:00"), Looked: at("10:00:30")}, "drill"},
 		{"the next with its schedule", facts{Order: drilled(hourly(), "30 10 * * *"), Memory: with(taken("10:00:00"), func(m *statefile.BackupState) { m.LastDrillAttempt = at("10:00:30") }),
 			Now: at("10:01:00"), Looked: at("10:00:30")}, "wait until 10:30:00"},
 		{"one that could not be made again after five minutes", facts{Order: drilled(hourly(), "30 10 * * *"), Memory: with(taken("10:00:00"), func(m *statefile.BackupState) {
 			m.LastDrillAttempt, m.DrillProblem = at("10:00:30"), "no room"
 		}), Now: at("10:01:00"), Looked: at("10:00:30")}, "wait until 10:05:30"},
-		{"none without a snapshot", facts{Order: drilled(hourly(), "30 4 * * *"), Memory: with(taken("10:00:00"), func(m *statefile.BackupState) { m.Snapshots[0].Missing = true }),
+		{"none without a snapshot", facts{Order: drilled(hourly(), "30 4 * * *"), Memory: with(taken("10:00:00"), func(m *statefile.BackupState) { m.Snapshots[0].Missing, m.LastDrillAttempt = true, time.Time{} }),
 			Now: at("10:01:00"), Looked: at("10:00:30")}, "wait until 11:00:00"},
 		{"a backup that becomes stale is woken for that", facts{Order: hourly(), Memory: with(taken("10:00:00"), func(m *statefile.BackupState) {
 			m.LastAttempt, m.LastError = at("12:29:00"), "no"
@@ -166,7 +166,7 @@ func TestTheVerdictNamesWhatIsWrongAndTheWayOut(t *testing.T) {
 		want      string
 		says      []string
 	}{
-		{"all is well", situation{Memory: good}, "Succeeded", []string{"the newest snapshot is from 2026-11-29T10:00:00Z", "no drill has run"}},
+		{"all is well", situation{Memory: good}, "Succeeded", []string{"the newest snapshot is from 2026-11-29T10:00:00Z"}},
 		{"well but for what can't be deleted", situation{Memory: with(good, func(m *statefile.BackupState) { m.PruneProblem = "x is locked" }),
 			Seen: Seen{NoDelete: true, Unlisted: []string{"u"}}}, "Succeeded", []string{"pruning is incomplete: x is locked", "the credentials cannot delete", "first: u"}},
 		{"nothing yet", situation{}, "Pending", nil},

@@ -60,7 +60,10 @@ func (l limited) Upload(ctx context.Context, key string, content *io.SectionRead
 }
 
 func (v *volume) Open(_ context.Context, _ *schema.Fleet, _ *schema.TalosEtcdBackup, owner backup.Owner) (*keeper.Place, error) {
-	dir, err := statefile.OpenDirectory(v.root, "prod", true)
+	if err := os.MkdirAll(filepath.Join(v.root, "prod"), 0o700); err != nil {
+		return nil, err
+	}
+	dir, err := statefile.OpenDirectory(v.root, "prod")
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +105,10 @@ func TestKeeper_UnmountedVolume(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "nas")
 	require.NoError(t, os.Mkdir(root, 0o700))
 	k, run := inDirectory(t, &keeper.Places{Root: root, StateLocation: "file:///state"}, nil)
-	require.True(t, run(0).Status, "a new directory is created")
+	require.Equal(t, "DirectoryMissing", run(0).Reason, "a new state cannot tell a new backup from an unmounted one")
+	require.NoDirExists(t, filepath.Join(root, "prod"))
+	require.NoError(t, errors.Join(os.Mkdir(filepath.Join(root, "prod"), 0o700), os.WriteFile(filepath.Join(root, "prod", keeper.PresenceFile), nil, 0o600)))
+	require.True(t, run(time.Second).Status)
 	unmount := func() { require.NoError(t, errors.Join(os.Rename(root, root+".away"), os.Mkdir(root, 0o700))) }
 	unmount()
 	require.Equal(t, "DirectoryMissing", run(time.Hour).Reason)
@@ -120,7 +126,6 @@ func TestKeeper_UnmountedVolume(t *testing.T) {
 func TestKeeper_CopyFollowsTheFiles(t *testing.T) {
 	v := &volume{root: t.TempDir()}
 	k, run := inDirectory(t, v, func() *sealed.Identities { return v.identities })
-	k.want.Backups[0].Spec.IncludeFiles = true
 	files := fstest.MapFS{}
 	commit := func(name, text string) {
 		files[name] = &fstest.MapFile{Data: []byte(text), Mode: 0o644}

@@ -89,16 +89,17 @@ func collectAt(history History, commit, cluster string) *clustercopy.Copy {
 
 // noticeFileChanges makes a listing due if the copies differ from those that were last verified.
 func (t *tender) noticeFileChanges(want Want, now time.Time) {
-	if !t.document().Spec.IncludeFiles {
-		return
-	}
 	if t.seen.FilesProblem != "" && now.Sub(t.seen.Looked) >= lookAfterFailed {
 		t.seen.Looked = time.Time{}
 	}
 	if t.filesInputOf(want) == t.collected {
 		return
 	}
-	if files, err := t.collectFiles(want); err != nil || files.digest() != t.copied {
+	files, err := t.collectFiles(want)
+	if errors.Is(err, sealed.ErrNoRecipientsFile) && t.copied == "" {
+		return
+	}
+	if err != nil || files.digest() != t.copied {
 		t.seen.Looked = time.Time{}
 	}
 }
@@ -107,9 +108,6 @@ func (t *tender) noticeFileChanges(want Want, now time.Time) {
 // It runs with each listing and each drill.
 func (t *tender) keepFiles(ctx context.Context, place *Place, c backup.Contents) {
 	t.copied, t.seen.FilesProblem = "", ""
-	if !t.document().Spec.IncludeFiles {
-		return
-	}
 	err := t.syncFiles(ctx, place, c)
 	if sealed.LacksIdentity(err) {
 		err = fmt.Errorf("%w; add the agent's key to recipients.txt", err)
@@ -122,6 +120,12 @@ func (t *tender) keepFiles(ctx context.Context, place *Place, c backup.Contents)
 func (t *tender) syncFiles(ctx context.Context, place *Place, c backup.Contents) error {
 	want := t.keeper.wanted()
 	files, err := t.collectFiles(want)
+	// Without recipients, or while suspended, no first copy is made. One that exists must not go stale unnoticed.
+	if errors.Is(err, sealed.ErrNoRecipientsFile) || t.document().Spec.Suspend {
+		if exists, err := place.HasFiles(ctx); err != nil || !exists {
+			return err
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// copyFixture is a backup with includeFiles, its directory and its history. A commit's name starts
+// copyFixture is a backup, its directory and its history. A commit's name starts
 // with those of its ancestors.
 type copyFixture struct {
 	*statefile.Directory
@@ -42,9 +42,9 @@ type copyFixture struct {
 func newCopyFixture(t *testing.T) *copyFixture {
 	h, data := newHost(t)
 	f := &copyFixture{t: t, host: h, kept: h.keep(t, "prod", streaming{data}), key: fleettest.NewKey(), root: t.TempDir(), fleets: map[string]*schema.Fleet{}}
-	f.kept.want.Backups[0].Spec.IncludeFiles = true
+	require.NoError(t, os.Mkdir(filepath.Join(f.root, "prod"), 0o700))
 	var err error
-	f.Directory, err = statefile.OpenDirectory(f.root, "prod", true)
+	f.Directory, err = statefile.OpenDirectory(f.root, "prod")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.Close() })
 	return f
@@ -89,6 +89,10 @@ func (f *copyFixture) apply(commit, content string) statefile.Condition {
 	require.Empty(f.t, problems)
 	f.fleets[commit] = fleet
 	f.kept.want.Fleet, f.kept.want.Commit = fleet, commit
+	return f.run()
+}
+
+func (f *copyFixture) run() statefile.Condition {
 	keeper.New(keeper.Options{State: f.kept.state, Opener: f, History: f, Spool: f.host.spool, Limits: f.host.limits, Clock: f.host.clock,
 		Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(), Identities: func() (*sealed.Identities, error) { return f.key.Identities, nil },
 	}).Once(f.t.Context(), f.kept.want)
@@ -167,16 +171,10 @@ func TestCopy_CrashBetweenWrites(t *testing.T) {
 	}
 }
 
-func TestCopy_WithoutUpdatesIsNotCurrent(t *testing.T) {
+func TestCopy_OfSuspendedBackupIsNotCurrent(t *testing.T) {
 	f := newCopyFixture(t)
 	f.apply("a", "first")
-	spec := &f.kept.want.Backups[0].Spec
-	spec.IncludeFiles = false
-	f.host.clock.Step(time.Hour)
-	f.apply("ab", "second")
-	f.requireCopy(clustercopy.Key, "a", clustercopy.Unproved)
-
-	spec.IncludeFiles, spec.Suspend = true, true
+	f.kept.want.Backups[0].Spec.Suspend = true
 	f.apply("abc", "third")
 	f.requireCopy(clustercopy.Key, "a", clustercopy.Outdated)
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -18,6 +19,7 @@ import (
 	"ichor.maesh.dev/backup/keeper"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/testing/etcdfile"
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/internal/testing/tier"
 	"ichor.maesh.dev/schema"
@@ -27,6 +29,7 @@ import (
 
 func TestMain(m *testing.M) {
 	s3gateway.RunIfChild()
+	drill.RunIfChild()
 	os.Exit(m.Run())
 }
 
@@ -81,9 +84,18 @@ func (h *host) keep(t *testing.T, name string, node backup.Node) *kept {
 	require.NoError(t, state.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: name, ID: owner.ClusterID}, Origin: statefile.OriginNew}))
 	document := &schema.TalosEtcdBackup{Metadata: schema.ObjectMeta{Name: "hourly"}, Spec: schema.BackupSpec{ClusterRef: schema.ClusterRef{Name: name},
 		Destination: schema.BackupDestination{S3: &schema.S3Destination{Bucket: "backups", Prefix: name}}}}
-	return &kept{state: state, want: keeper.Want{Fleet: &schema.Fleet{}, Backups: []*schema.TalosEtcdBackup{document}, Owner: owner, Nodes: []backup.Node{node}},
+	return &kept{state: state, want: keeper.Want{Fleet: fleetOf(name), Backups: []*schema.TalosEtcdBackup{document}, Owner: owner, Nodes: []backup.Node{node}},
 		keeper: keeper.New(keeper.Options{State: state, Opener: h, Spool: h.spool, Limits: h.limits, Clock: h.clock, Drill: h.drill, DrillLimit: h.drillLimit,
 			Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New()})}
+}
+
+// fleetOf returns a new fleet with a cluster that has no recipients.txt.
+func fleetOf(name string) *schema.Fleet {
+	fleet, _ := schema.Load(fstest.MapFS{
+		"secrets.age":  {Data: []byte("bundle"), Mode: 0o644},
+		"cluster.yaml": {Data: []byte(fleettest.Cluster(name, "1f3a9c0d2b4e6f70", "10.0.0.10", 1)), Mode: 0o644},
+	}, []string{"."})
+	return fleet
 }
 
 // Open implements keeper.Opener.

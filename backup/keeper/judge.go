@@ -157,11 +157,8 @@ func (s situation) newest() string {
 func (s situation) wellDone() string {
 	m := s.Memory
 	parts := []string{"the newest snapshot is from " + stamped(m.LastSuccess)}
-	switch {
-	case m.Drill != nil:
+	if m.Drill != nil {
 		parts = append(parts, fmt.Sprintf("a drill restored %s (%d keys)", m.Drill.Snapshot, m.Drill.Keys))
-	case s.Order.Drill == nil:
-		parts = append(parts, "no drill has run, and none is scheduled (set spec.drill.schedule)")
 	}
 	if m.DrillProblem != "" {
 		parts = append(parts, "the last drill could not run: "+m.DrillProblem)

@@ -42,7 +42,7 @@ type Options struct {
 	Opener Opener
 	Spool  *backup.Spool
 	Limits *Limits
-	// Identities open the copy of the cluster's files. Only backups with includeFiles need them.
+	// Identities open the copy of the cluster's files.
 	Identities func() (*sealed.Identities, error)
 	// History orders the copies of the cluster's files. If it is nil, no successful copy is kept.
 	History History

@@ -63,12 +63,7 @@ func ParseOwn(list []string) ([]statefile.StoreURL, error) {
 // Open opens a destination.
 func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosEtcdBackup, owner backup.Owner) (*Place, error) {
 	if name := b.Spec.Destination.Directory; name != "" {
-		if b.Spec.Destination.MustExist && p.Root != "" {
-			if err := requireDirectory(p.Root, name); err != nil {
-				return nil, err
-			}
-		}
-		return p.openDirectory(name, !b.Spec.Destination.MustExist, owner)
+		return p.openDirectory(name, owner)
 	}
 	identities, err := p.Identities()
 	if err != nil {
@@ -102,15 +97,20 @@ func (p *Places) Open(ctx context.Context, fleet *schema.Fleet, b *schema.TalosE
 	return &Place{Destination: opened.Destination, Key: key(config), Close: opened.Close}, nil
 }
 
-func (p *Places) openDirectory(name string, create bool, owner backup.Owner) (*Place, error) {
+func (p *Places) openDirectory(name string, owner backup.Owner) (*Place, error) {
 	// The whole root must be apart from the state, because a commit can name any path below it.
-	if root, err := statefile.OpenDirectory(p.Root, ".", false); p.Root != "" && err == nil {
+	if root, err := statefile.OpenDirectory(p.Root, "."); p.Root != "" && err == nil {
 		defer func() { _ = root.Close() }()
 		if Within(root.Location(), p.StateLocation) || Within(p.StateLocation, root.Location()) {
 			return nil, &problem{"DestinationUnusable", fmt.Errorf("--backup-root %s overlaps the agent's state; use separate directories", p.Root)}
 		}
 	}
-	opened, err := backup.OpenDirectory(p.Root, name, create, owner)
+	if p.Root != "" { // OpenDirectory reports a missing root.
+		if err := requireDirectory(p.Root, name); err != nil {
+			return nil, err
+		}
+	}
+	opened, err := backup.OpenDirectory(p.Root, name, owner)
 	if err != nil {
 		return nil, &problem{"DestinationUnusable", err}
 	}

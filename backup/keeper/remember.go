@@ -105,7 +105,7 @@ func newestFirst(list []statefile.BackupSnapshot) []statefile.BackupSnapshot {
 
 func entry(s backup.Snapshot) statefile.BackupSnapshot {
 	e := statefile.BackupSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, Revision: s.Revision, Missing: s.Missing && !s.Deleting, Deleting: s.Deleting,
-		PreRestore: s.PreRestore}
+		PreRestore: s.PreRestore, Requested: s.Requested}
 	if s.Drill != nil {
 		e.Drill = word(s.Drill.Passed)
 	}
@@ -131,12 +131,14 @@ func noteDrill(m *statefile.BackupState, s backup.Snapshot) {
 // stored makes the state's description of a snapshot from the index's, and back.
 func stored(s backup.Snapshot) *statefile.StoredSnapshot {
 	return &statefile.StoredSnapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
-		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, Copied: s.Copied, CAs: s.CAs}
+		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade,
+		Requested: s.Requested, Copied: s.Copied, CAs: s.CAs}
 }
 
 func described(s *statefile.StoredSnapshot) backup.Snapshot {
 	return backup.Snapshot{Name: s.Name, Time: s.Time, SHA256: s.SHA256, SealedSize: s.SealedSize, Size: s.Size, Revision: s.Revision,
-		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, Copied: s.Copied, CAs: s.CAs}
+		Member: s.Member, TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade,
+		Requested: s.Requested, Copied: s.Copied, CAs: s.CAs}
 }
 
 // failed notes the end of an attempt that came to nothing.

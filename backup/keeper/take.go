@@ -130,7 +130,16 @@ func (t *tender) describe(place *Place, taken *backup.Taken) backup.Snapshot {
 	snapshot.CAs = want.CAs
 	snapshot.PreUpgrade = strings.HasPrefix(request.Digest, statefile.UpgradeSnapshotPrefix)
 	snapshot.PreRestore = taken.Blamed || t.precedesRestore()
+	snapshot.Requested = t.isRequested()
 	return snapshot
+}
+
+// isRequested reports whether the attempt in progress serves a person's backup operation.
+func (t *tender) isRequested() bool {
+	state, request := t.known(), t.request()
+	return state != nil && slices.ContainsFunc(state.Operations, func(op *statefile.OperationState) bool {
+		return op.Digest == request.Digest && op.Kind == string(schema.OperationEtcdBackup)
+	})
 }
 
 // precedesRestore reports whether the attempt in progress stores the data that a restore replaces.

@@ -66,6 +66,7 @@ type listedSnapshot struct {
 	Drill             *backup.DrillResult `json:"drill,omitempty"`
 	PreRestore        bool                `json:"preRestore,omitempty"`
 	PreUpgrade        bool                `json:"preUpgrade,omitempty"`
+	Requested         bool                `json:"requested,omitempty"`
 	// State is "listed", "missing", "deleting", "unlisted" or "foreign".
 	State string `json:"state"`
 }
@@ -135,7 +136,8 @@ func listedOf(contents backup.Contents, now time.Time) []listedSnapshot {
 	list := []listedSnapshot{}
 	for _, s := range contents.Snapshots {
 		one := listedSnapshot{Name: s.Name, Time: s.Time, Size: s.Size, SealedSize: s.SealedSize, SHA256: s.SHA256, Revision: s.Revision, Member: s.Member,
-			TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, Drill: s.Drill, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade, State: "listed"}
+			TalosVersion: s.TalosVersion, KubernetesVersion: s.KubernetesVersion, Drill: s.Drill, PreRestore: s.PreRestore, PreUpgrade: s.PreUpgrade,
+			Requested: s.Requested, State: "listed"}
 		switch {
 		case s.Deleting:
 			one.State = "deleting"
@@ -168,7 +170,7 @@ func (a *app) printBackups(answer backupList) error {
 			size, revision = bytesize.Text(s.Size), fmt.Sprint(s.Revision)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, shortAge(time.Duration(s.AgeSeconds)*time.Second), size, revision,
-			cmp.Or(a.clean(s.TalosVersion), "-"), cmp.Or(a.clean(s.KubernetesVersion), "-"), drilledText(s.Drill), s.State+snapshotLabel(s.PreRestore, s.PreUpgrade))
+			cmp.Or(a.clean(s.TalosVersion), "-"), cmp.Or(a.clean(s.KubernetesVersion), "-"), drilledText(s.Drill), s.State+snapshotLabel(s.PreRestore, s.PreUpgrade, s.Requested))
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -179,12 +181,14 @@ func (a *app) printBackups(answer backupList) error {
 	return nil
 }
 
-func snapshotLabel(preRestore, preUpgrade bool) string {
+func snapshotLabel(preRestore, preUpgrade, requested bool) string {
 	switch {
 	case preRestore:
 		return " (pre-restore)"
 	case preUpgrade:
 		return " (pre-upgrade)"
+	case requested:
+		return " (requested)"
 	}
 	return ""
 }

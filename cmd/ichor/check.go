@@ -112,9 +112,7 @@ func (a *app) runCheck(ctx context.Context, f *checkFlags) error {
 			fmt.Fprintf(a.out, "%-4s  %-8s  %s\n", strings.ToUpper(string(r.Status)), r.Check, a.clean(r.Message))
 		}
 	}
-	checkout := watched.Checkout(git.URL)
-	problem, fix := watched.UnfollowedRemote(checkout)
-	env.OnlyCopy = checkout != nil && problem == ""
+	problem, fix := watched.UnfollowedRemote(watched.Checkout(git.URL))
 	preflight.Run(ctx, env, emit)
 	if problem != "" {
 		emit(preflight.Result{Check: "git", Status: preflight.Warn, Message: problem, Fix: fix})

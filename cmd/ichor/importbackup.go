@@ -28,8 +28,8 @@ func (a *app) importBackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup --from DESTINATION --age-identity FILE --out DIR",
 		Short: "Recover a cluster's files from its backup",
-		Long: `Writes the cluster's files and secrets bundle that a backup with includeFiles keeps beside its
-snapshots. It needs only the age identity, and contacts no machine. The copy has no Git history.
+		Long: `Writes the cluster's files and secrets bundle that a backup keeps beside its snapshots.
+It needs only the age identity, and contacts no machine. The copy has no Git history.
 It recovers every cluster that the identities open, and prints each copy's commit and recipients.
 
 If the cluster is running, take it over with 'ichor cluster adopt'. If it is lost, run

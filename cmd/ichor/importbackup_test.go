@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -20,8 +21,8 @@ func copyFiles(ts *testscript.TestScript, _ bool, args []string) {
 	root := ts.MkAbs(args[3])
 	source, err := snapshots.Load(snapshots.Options{Dir: ts.MkAbs(args[0]), Cluster: cluster, IdentityFiles: []string{ts.MkAbs(args[2])}, From: root})
 	ts.Check(err)
-	ts.Check(os.MkdirAll(root, 0o700))
-	destination, err := backup.OpenDirectory(root, cluster, true, source.Owner)
+	ts.Check(os.MkdirAll(filepath.Join(root, cluster), 0o700))
+	destination, err := backup.OpenDirectory(root, cluster, source.Owner)
 	ts.Check(err)
 	defer destination.Close()
 	files, err := clustercopy.Collect(source.Fleet, cluster)

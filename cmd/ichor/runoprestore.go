@@ -155,7 +155,7 @@ func (r *runOpRun) chooseSnapshot(ctx context.Context, list []backup.Snapshot) (
 	table := screen.NewTable(r.err, "REVISION", "SIZE")
 	fmt.Fprintln(table, "\tSNAPSHOT\tAGE\tSIZE\tREVISION\tDRILLED")
 	for n, s := range shown {
-		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%d\t%s\n", n+1, s.Name+snapshotLabel(s.PreRestore, s.PreUpgrade), shortAge(r.clock.Since(s.Time)), bytesize.Text(s.Size), s.Revision, drilledText(s.Drill))
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%d\t%s\n", n+1, s.Name+snapshotLabel(s.PreRestore, s.PreUpgrade, s.Requested), shortAge(r.clock.Since(s.Time)), bytesize.Text(s.Size), s.Revision, drilledText(s.Drill))
 	}
 	if err := table.Flush(); err != nil {
 		return backup.Snapshot{}, err

@@ -91,11 +91,8 @@ func settledBackup(b reconcile.BackupStatus) bool {
 
 // undrilledNote is appended to the line of a backup that no drill has tested.
 func undrilledNote(b reconcile.BackupStatus) string {
-	switch {
-	case b.Drill != nil:
+	if b.Drill != nil {
 		return ""
-	case b.Schedule != "" && b.DrillSchedule == "":
-		return "; never drilled (set spec.drill.schedule)"
 	}
 	return "; not drilled yet"
 }

@@ -185,7 +185,7 @@ func healthy(name string, workers int) reconcile.ClusterStatus {
 			TalosVersion: "v1.13.6", KubernetesVersion: "v1.36.2", PreUpgrade: n == 1,
 		})
 	}
-	b.Snapshots[2].Drill = "passed"
+	b.Snapshots[2].Drill, b.Snapshots[2].Requested = "passed", true
 	c.Backups = []reconcile.BackupStatus{b}
 	c.Assess()
 	return c

@@ -48,7 +48,7 @@ func TestPages_Content(t *testing.T) {
 		"/clusters/prod/backups": {
 			"s3://talos-backups/prod", "Hourly at :00 0 * * * *", "Next snapshot in 40 min", "Last 24, daily for 7 days", "Last success 2026-11-30 12:00:00 UTC",
 			"Last request Completed 5 h ago by ops@example.com", "Pending request None", "Back up now", "Snapshot size 60.0 MiB", "1–10 of 24",
-			"v1.13.6 v1.36.2 Not drilled Pre-upgrade",
+			"v1.13.6 v1.36.2 Not drilled Pre-upgrade", "Drill passed Requested",
 		},
 		"/clusters/edge/backups":                   {"Last error access denied", "Pending request Running", "Pre-restore", "Drill failed", "Unavailable"},
 		"/clusters/prod/operations/restore-1":      {"Restore prod from backup Completed", "Snapshot taken 2026-11-27 10:20:00 UTC", "Signed by ops@example.com SHA256:"},

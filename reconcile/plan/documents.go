@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -69,21 +68,12 @@ func (c *clusterPlan) backup(change string, b *schema.TalosEtcdBackup) {
 	if s3 := b.Spec.Destination.S3; s3 != nil {
 		where = fmt.Sprintf("s3://%s/%s at %s", s3.Bucket, s3.Prefix, s3.Endpoint)
 	}
-	sentence := fmt.Sprintf("etcd snapshots are uploaded to %s on schedule %q (UTC)", where, cmp.Or(b.Spec.Schedule, "0 * * * *"))
+	sentence := fmt.Sprintf("etcd snapshots are uploaded to %s on schedule %q (UTC)", where, b.Spec.Cron())
+	last, daily, weekly := b.Spec.Kept()
+	sentence += fmt.Sprintf("; retention keeps the last %d, %d daily and %d weekly", last, daily, weekly)
+	sentence += fmt.Sprintf("; restore drills run on schedule %q", b.Spec.DrillCron())
 	if b.Spec.Suspend {
 		sentence = fmt.Sprintf("it is suspended, so no snapshots are taken or pruned in %s", where)
-	}
-	keep := 24
-	if r := b.Spec.Retention; r != nil {
-		if r.KeepLast != nil {
-			keep = *r.KeepLast
-		}
-		sentence += fmt.Sprintf("; retention keeps the last %d, %d daily and %d weekly", keep, r.KeepDaily, r.KeepWeekly)
-	} else {
-		sentence += fmt.Sprintf("; retention keeps the last %d", keep)
-	}
-	if b.Spec.Drill != nil {
-		sentence += fmt.Sprintf("; restore drills run on schedule %q", b.Spec.Drill.Schedule)
 	}
 	c.out.Backups = append(c.out.Backups, Document{b.Metadata.Name, change, c.clean(sentence)})
 }

@@ -171,7 +171,6 @@ func TestPlan_SaysWhatFollowsFromLiftedSafeguards(t *testing.T) {
 		{nothing, annotate("allow-delete: prod"), "a later commit may delete it"},
 		{file(backupFile, backupText), file(backupFile, backupText+"  suspend: true\n"), "backup hourly: it is suspended"},
 		{file(backupFile, backupText), file(backupFile, backupText+"  retention: {keepLast: 2}\n"), "deletes all snapshots but the last 2"},
-		{file(backupFile, strings.Replace(backupText, "directory: prod", "directory: prod, mustExist: true", 1)), file(backupFile, backupText), "permit a bootstrap"},
 		{file(backupFile, backupText), nothing, "backup hourly: it is removed"},
 		{file("policy.yaml", policyText), nothing, "policy house: it is removed"},
 		{recipients(2), recipients(1), "1 recipient can no longer decrypt"},

@@ -19,7 +19,8 @@ func TestBackupDirectory_RestoreRecoverAndMoveToS3(t *testing.T) {
 	t.Parallel()
 	r := &restorable{world: newWorld(t, "127.0.77.101", 1, 0)}
 	root := r.path("backups")
-	require.NoError(t, os.Mkdir(root, 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Join(root, "prod"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(root, "prod", ".ichor"), nil, 0o600))
 	r.folder, r.signers = r.path("state"), r.meet()
 	r.key(r.signers.alice)
 	const document = clusterDir + "/backup.yaml"

@@ -65,7 +65,7 @@ func requireBucketWorks(w *world, conditional bool) {
 
 	r.repo.Git("-C", r.checked, "pull", "--quiet")
 	const document = clusterDir + "/backup.yaml"
-	r.writeFile("desk/"+document, r.files[document].(string)+"  retention: {keepLast: 2}\n")
+	r.writeFile("desk/"+document, r.files[document].(string)+"  retention: {keepLast: 2, keepDaily: 0, keepWeekly: 0}\n")
 	r.merge()
 	r.awaitState("the oldest snapshot pruned", backupIs("pruned", func(b *statefile.BackupState) bool { return len(b.Snapshots) == 2 }))
 	require.Equal(t, []string{third.Name, second.Name}, snapshotNames(r.list()))

@@ -145,9 +145,6 @@ func TestLaptop_GitHistory(t *testing.T) {
 func TestLaptop_UnmountedBackups(t *testing.T) {
 	l := newLab(t, "127.0.244")
 	require.Contains(t, l.run(0, "cd fleet; ichor backup drill"), "files opens too")
-	// A fleet from before mustExist relies on its state.
-	require.Contains(t, l.run(0, "cd fleet; sed -i '/mustExist/d; /includeFiles/d' clusters/prod/backup.yaml; git commit -qam old; ichor apply --yes"),
-		"only this checkout has the secrets of prod")
 	l.run(0, "mv nas unmounted; mkdir nas")
 	for _, command := range []string{"backup now --yes --follow", "apply --yes", "check"} {
 		require.Contains(t, l.run(1, "cd fleet; ichor "+command), "is its volume mounted?")

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"sync"
 )
 
 // The environment of a child: which work it is to do, and the order as JSON.
@@ -26,8 +27,12 @@ type said struct {
 	Machine bool `json:"machine,omitempty"`
 }
 
+// offered has the names of the work that this program has passed to RunIfChild.
+var offered sync.Map
+
 // RunIfChild does the work and ends the process if it was started for it; else it returns at once.
 func RunIfChild(name string, work Work) {
+	offered.Store(name, true)
 	if os.Getenv(workEnv) == name {
 		os.Exit(run(work, []byte(os.Getenv(orderEnv)), os.Stdout))
 	}

@@ -21,6 +21,10 @@ func (e *FailedError) Error() string { return e.Problem }
 // Run starts a child, waits for it, and decodes its answer. The work's name is for texts too. Errors: [*FailedError]; any other is this
 // machine's or ctx's.
 func Run(ctx context.Context, name string, order, answer any) error {
+	// A program that ignores the order would start as a second agent.
+	if _, ok := offered.Load(name); !ok {
+		return fmt.Errorf("cannot start the %s: this program does not call RunIfChild for it", name)
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("cannot find the executable for the %s: %w", name, err)

@@ -55,7 +55,7 @@ func durationRows(t *testing.T) []durationRow {
 		{"The state keeps an expired operation for", at("reconcile/internal/engine/ops/admit.go:keptFor"), ""},
 
 		{"A failed backup is retried after", at("backup/schedule.go:retryAfter"), ""},
-		{"Pre-upgrade and pre-restore snapshots are kept for", at("backup/retention.go:undoLife"), ""},
+		{"Requested, pre-upgrade and pre-restore snapshots are kept for", at("backup/retention.go:undoLife"), ""},
 		{"A restore must recover etcd within", at("recovery/timing.go:Recover"), ""},
 		{"An agent continues an interrupted restore for", at("reconcile/restore.go:followed"), ""},
 

@@ -8,6 +8,9 @@ import (
 	"ichor.maesh.dev/internal/file/boundedfile"
 )
 
+// ErrNoRecipientsFile reports that no recipients.txt applies to a file.
+var ErrNoRecipientsFile = errors.New("no recipients.txt in its directory or any parent")
+
 // NearestRecipients reads the recipients.txt in or above a file's directory, and returns its name.
 func NearestRecipients(tree fs.FS, name string) (string, []byte, error) {
 	for folder := path.Dir(name); ; folder = path.Dir(folder) {
@@ -17,7 +20,7 @@ func NearestRecipients(tree fs.FS, name string) (string, []byte, error) {
 			return list, text, err
 		}
 		if folder == "." {
-			return "", nil, errors.New("no recipients.txt in its directory or any parent")
+			return "", nil, ErrNoRecipientsFile
 		}
 	}
 }

@@ -32,8 +32,8 @@ func (s *scenario) awaitCopies(applied, successful string) {
 	}))
 }
 
-// includeFiles commits that setting, and returns the commit once it is copied.
-func (s *scenario) includeFiles() string {
+// addRecipients commits a recipients.txt, and returns the commit once it is copied.
+func (s *scenario) addRecipients() string {
 	s.cluster.copyTo = s.keys.Recipient
 	s.push("copy the files")
 	s.requireSuccess()
@@ -45,7 +45,7 @@ func (s *scenario) includeFiles() string {
 func TestBackup_ReplacesAnotherHistoryOnlyWhileItManages(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		commit := s.includeFiles()
+		commit := s.addRecipients()
 		s.power(false, "cp-1")
 		s.sleep(2 * time.Minute)
 		other := clustercopy.Version{Origin: clustercopy.Origin{Commit: strings.Repeat("f", 40)}, Digest: "other"}
@@ -69,7 +69,7 @@ func TestBackup_ReplacesAnotherHistoryOnlyWhileItManages(t *testing.T) {
 func TestBackup_KeepsFilesOfLastSuccessfulCommit(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		good := s.includeFiles()
+		good := s.addRecipients()
 		s.cluster.spoiled = model.SettingRefused
 		s.push("a mistake")
 		outcome, _ := s.settled(s.w.git.Tip())

@@ -24,7 +24,7 @@ func TestBackups_ContinueWhileClusterIsPaused(t *testing.T) {
 		require.Equal(s.t, "Paused", s.state().Ready.Reason)
 		require.Equal(s.t, "Succeeded", s.state().Backups[backupName].Ready.Reason)
 		listed := s.snapshotList()
-		require.Len(s.t, listed, keptSnapshots)
+		require.Len(s.t, listed, keptSnapshots+1, "retention also keeps the drilled one")
 		require.Less(s.t, time.Since(listed[0].Time), 11*time.Minute)
 
 		s.signBackup()
@@ -62,5 +62,5 @@ func TestBackups_SignedOneRunsInAPausedClusterWithoutAnAgent(t *testing.T) {
 		s.apply(nil)
 		require.Equal(s.t, statefile.OperationCompleted, s.operationNamed("op-1").Phase)
 		require.Len(s.t, s.snapshotList(), before+1)
-	}, withBackups, withoutAgent, drilling("0 0 1 7 *", "keepLast: 3", "0 0 1 7 *"))
+	}, withBackups, withoutAgent, drilling("0 0 1 7 *", "keepLast: 3, keepDaily: 0", "0 0 1 7 *"))
 }

@@ -95,7 +95,7 @@ func TestRebuild_ThenRestoreThePreviousCluster(t *testing.T) {
 		s.await("the restore", func(state *statefile.State) bool { return state.LastRestore != nil })
 		s.awaitReady()
 		require.True(s.t, s.hasLateKey())
-	}, withBackups, drilling("*/10 * * * *", "keepLast: 3", "5 * * * *"))
+	}, withBackups, drilling("*/10 * * * *", "keepLast: 3, keepDaily: 0", "5 * * * *"))
 }
 
 func TestRebuild_NeedsASignatureAndEveryControlPlane(t *testing.T) {
@@ -187,5 +187,5 @@ func TestLong_Rebuild_AWeekLater(t *testing.T) {
 		require.Equal(s.t, 2, s.etcdCount())
 		require.True(s.t, s.state().Backups[backupName].Ready.Status)
 		s.requireAtRest()
-	}, withBackups, drilling("0 * * * *", "keepLast: 3", "30 4 * * *"))
+	}, withBackups, drilling("0 * * * *", "keepLast: 3, keepDaily: 0", "30 4 * * *"))
 }

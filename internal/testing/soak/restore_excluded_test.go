@@ -193,7 +193,7 @@ func TestLong_Excluded_WeekAfterRestore(t *testing.T) {
 			s.sleep(halfWeek)
 			s.handOver()
 		})
-	}, withBackups, unreported, drilling("0 * * * *", "keepLast: 3", "30 4 * * *"))
+	}, withBackups, unreported, drilling("0 * * * *", "keepLast: 3, keepDaily: 0", "30 4 * * *"))
 }
 
 // The other computer has restored etcd on the excluded machines. The first one's record must not outlive that.

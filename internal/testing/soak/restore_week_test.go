@@ -32,11 +32,11 @@ func (s *scenario) lists(name string) bool {
 	return slices.ContainsFunc(s.snapshotList(), func(one backup.Snapshot) bool { return one.Name == name })
 }
 
-// drilling replaces the backup's schedule and retention, and adds a drill.
+// drilling replaces the backup's schedule, its recent and daily retention, and the schedule of its drills.
 func drilling(schedule, retention, drill string) func(*scenario) {
 	return func(s *scenario) {
 		const file = "clusters/prod/backup.yaml"
-		text := strings.NewReplacer("*/10 * * * *", schedule, "keepLast: 3", retention).Replace(s.fleet.files()[file])
+		text := strings.NewReplacer("*/10 * * * *", schedule, "keepLast: 3, keepDaily: 0", retention).Replace(s.fleet.files()[file])
 		s.fleet.bad[file] = text + "  drill: {schedule: '" + drill + "'}\n"
 	}
 }
@@ -56,7 +56,7 @@ func TestOnlyCopy_OutlivesRetention(t *testing.T) {
 			require.Contains(s.t, s.w.monitor.broken[0], "the last copy of what a restore of prod erased")
 			s.w.monitor.broken = nil
 		})
-	}, withBackups, drilling("*/10 * * * *", "keepLast: 3", "*/30 * * * *"))
+	}, withBackups, drilling("*/10 * * * *", "keepLast: 3, keepDaily: 0", "*/30 * * * *"))
 }
 
 func TestLong_OnlyCopy_WeekAfterRestore(t *testing.T) {

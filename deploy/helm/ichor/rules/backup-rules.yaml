@@ -17,7 +17,7 @@ groups:
       summary: '{{ $value | humanize }} attempts to back up {{ $labels.cluster }} ({{ $labels.backup }}) failed within an hour'
       description: 'The agent retries after five minutes. ichor status shows the last error.'
   - alert: IchorEtcdBackupNotDrilled
-    # Assumes a daily drill. Remove this rule if the TalosEtcdBackup has no drill.
+    # Assumes the default, daily drill.
     expr: time() - ichor_etcd_backup_last_drill_timestamp_seconds > 2 * 86400 unless on (cluster) ichor_cluster_shutdown
     for: 1h
     labels: {severity: warning}

@@ -6,7 +6,7 @@ metadata:
 spec:
   clusterRef:
     name: home
-  # By default, snapshots are taken hourly and the newest 24 are kept.
+  # By default, snapshots are hourly, drills are daily, and 24 recent, 7 daily and 4 weekly snapshots are kept.
   destination:
     s3:
       endpoint: http://192.168.1.5:9000

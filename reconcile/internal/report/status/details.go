@@ -63,11 +63,8 @@ type BackupRequestStatus struct {
 func DetailsOf(in *core.Input, waits core.Waits) *statefile.Details {
 	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}, Volumes: volumesOf(in), Deadlines: deadlinesOf(in.State, waits)}
 	for _, b := range in.Cluster.Backups {
-		settings := statefile.BackupSettings{Schedule: b.Spec.Cron(), Suspended: b.Spec.Suspend}
+		settings := statefile.BackupSettings{Schedule: b.Spec.Cron(), DrillSchedule: b.Spec.DrillCron(), Suspended: b.Spec.Suspend}
 		settings.Retention.KeepLast, settings.Retention.KeepDaily, settings.Retention.KeepWeekly = b.Spec.Kept()
-		if b.Spec.Drill != nil {
-			settings.DrillSchedule = b.Spec.Drill.Schedule
-		}
 		details.Backups[b.Metadata.Name] = settings
 	}
 	if next := in.NextBundle.Rotation; next.To != "" && (in.State.Rotation != nil || in.State.Cluster.CAs[next.Authority.Key()] != next.To) {

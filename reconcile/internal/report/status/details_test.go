@@ -14,7 +14,7 @@ import (
 
 func TestDetails(t *testing.T) {
 	in := &core.Input{State: &statefile.State{Backups: map[string]*statefile.BackupState{"nightly": {}}}, Seen: map[string]core.Seen{}}
-	in.Cluster.Backups = []*schema.TalosEtcdBackup{{Metadata: schema.ObjectMeta{Name: "nightly"}, Spec: schema.BackupSpec{Suspend: true, Retention: &schema.Retention{KeepDaily: 7}}}}
+	in.Cluster.Backups = []*schema.TalosEtcdBackup{{Metadata: schema.ObjectMeta{Name: "nightly"}, Spec: schema.BackupSpec{Suspend: true, Retention: &schema.Retention{KeepDaily: new(7), KeepWeekly: new(0)}}}}
 	members := []talos.EtcdMember{{ID: 2, Name: "cp-1"}, {ID: 1, Name: "cp-2"}, {ID: 3, Name: "cp-3"}}
 	for _, m := range members {
 		in.Cluster.Machines = append(in.Cluster.Machines, &schema.TalosMachine{

@@ -231,6 +231,8 @@ type SnapshotStatus struct {
 	Drill    string `json:"drill"`
 	// PreRestore marks the safety snapshot of a restore.
 	PreRestore bool `json:"preRestore,omitempty"`
+	// Requested marks a snapshot that a person asked for.
+	Requested bool `json:"requested,omitempty"`
 	// PreUpgrade, TalosVersion and KubernetesVersion are empty unless a running agent has read them.
 	PreUpgrade        bool   `json:"preUpgrade,omitempty"`
 	TalosVersion      string `json:"talosVersion,omitempty"`
@@ -376,7 +378,7 @@ func backupStatus(name string, b *statefile.BackupState) BackupStatus {
 		Destination: backup.DisplayLocation(b.Destination), Suspended: b.Ready.Reason == "Suspended", since: b.Ready.Since}
 	for _, one := range b.Snapshots {
 		status.Snapshots = append(status.Snapshots, SnapshotStatus{Name: one.Name, Time: OptionalTime(one.Time), Size: one.Size, Revision: one.Revision, Drill: one.Drill,
-			PreRestore: one.PreRestore, Unavailable: one.Missing || one.Lost || one.Deleting})
+			PreRestore: one.PreRestore, Requested: one.Requested, Unavailable: one.Missing || one.Lost || one.Deleting})
 	}
 	return status
 }

@@ -150,10 +150,6 @@ func (w *warnings) backup(was, is schema.BackupSpec) {
 	last, daily, weekly := is.Kept()
 	w.when(last < wasLast || daily < wasDaily || weekly < wasWeekly,
 		"retention is shorter, so pruning deletes all snapshots but the last %d, %d daily and %d weekly ones", last, daily, weekly)
-	w.when(was.Drill != nil && is.Drill == nil, "no drill tests whether its snapshots can be restored")
-	w.when(was.IncludeFiles && !is.IncludeFiles, "it no longer copies the cluster's files, so a restore needs the repository")
-	w.when(was.Destination.MustExist && !is.Destination.MustExist && is.Destination.Directory != "",
-		"its directory may be missing, so after a lost state, an unmounted volume can make the cluster look new and permit a bootstrap")
 	w.when(locationOf(was.Destination) != locationOf(is.Destination), "its destination changes, and existing snapshots are not moved there")
 }
 

@@ -53,7 +53,7 @@ func (s *Source) findFiles(ctx context.Context, name string) (_ []*Files, err er
 	var store statefile.Store
 	top := filepath.Join(s.root, s.directory)
 	if s.directory != "" {
-		store, err = statefile.OpenDirectory(top, ".", false)
+		store, err = statefile.OpenDirectory(top, ".")
 	} else {
 		store, err = statefile.OpenBucket(ctx, s.config)
 	}
@@ -66,7 +66,7 @@ func (s *Source) findFiles(ctx context.Context, name string) (_ []*Files, err er
 		return nil, err
 	}
 	if len(keys) == 0 {
-		return nil, failure.New(fmt.Errorf("%s has no %s", s.From, name), "check --from; only a backup with 'includeFiles: true' keeps that file")
+		return nil, failure.New(fmt.Errorf("%s has no %s", s.From, name), "check --from; a backup keeps that file only if its cluster has a recipients.txt")
 	}
 	found, err := s.openAll(ctx, store, keys)
 	if err != nil {

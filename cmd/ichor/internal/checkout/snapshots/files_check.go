@@ -15,12 +15,19 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// CheckFiles opens the copy of the cluster's files and describes it. It returns "" if the selected
-// backup keeps none, and an error if either copy is damaged or outdated.
+// CheckFiles opens the copy of the cluster's files and describes it. It returns "" if no backup is
+// selected, and an error if either copy is damaged or outdated.
 func (s *Source) CheckFiles(ctx context.Context, destination *backup.Opened) (string, error) {
 	document := s.selectedBackup()
-	if document == nil || !document.Spec.IncludeFiles {
+	if document == nil {
 		return "", nil
+	}
+	exists, err := destination.HasFiles(ctx)
+	if err != nil {
+		return "", s.Scrub(err)
+	}
+	if !exists {
+		return "The backup has no copy of the cluster's files. The next run of an active backup writes one, if the cluster has a recipients.txt.", nil
 	}
 	hint := "run 'ichor apply' to write it again; an agent does so within an hour"
 	if document.Spec.Suspend {

@@ -267,7 +267,7 @@ func (s *Source) bucketOfFleet() error {
 // Destination opens the bucket or directory. The caller must close it.
 func (s *Source) Destination(ctx context.Context) (opened *backup.Opened, err error) {
 	if s.directory != "" {
-		opened, err = backup.OpenDirectory(s.root, s.directory, false, s.Owner)
+		opened, err = backup.OpenDirectory(s.root, s.directory, s.Owner)
 	} else {
 		opened, err = backup.OpenDestination(ctx, s.config, s.Owner)
 	}

@@ -72,7 +72,7 @@ func (r *Recovery) addBackup(ctx context.Context, known *recovery.Revisions, b *
 
 func (r *Recovery) openBackup(ctx context.Context, b *schema.TalosEtcdBackup) (*backup.Opened, error) {
 	if name := b.Spec.Destination.Directory; name != "" {
-		return backup.OpenDirectory(r.source.BackupRoot, name, false, r.source.Owner)
+		return backup.OpenDirectory(r.source.BackupRoot, name, r.source.Owner)
 	}
 	config, err := backup.BucketOf(r.source.Fleet, b, r.source.Identities)
 	r.source.Identities.HideIn(r.source.Scrubber)

@@ -53,7 +53,6 @@ func (r *Runner) apply(ctx context.Context, args []string) error {
 	if err := r.continueRestores(ctx, target.names(), target.head.Commit); err != nil {
 		return err
 	}
-	r.warnUnrecoverable(ctx, target)
 	if err := r.includeAdoptions(ctx, target); err != nil {
 		return err
 	}

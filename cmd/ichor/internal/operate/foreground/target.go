@@ -9,12 +9,10 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
-	"ichor.maesh.dev/cmd/ichor/internal/operate/preflight"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
@@ -66,18 +64,6 @@ func (r *Runner) target(ctx context.Context, args []string) (t applyTarget, err 
 		return t, failure.New(fmt.Errorf("commit %.12s has no TalosCluster %s", t.head.Commit, cmp.Or(cmp.Or(args...), "at all")), "check the name, --fleet and --path")
 	}
 	return t, nil
-}
-
-// warnUnrecoverable names the clusters whose secrets exist only in this checkout.
-func (r *Runner) warnUnrecoverable(ctx context.Context, t applyTarget) {
-	if !(worktree.Tree{Dir: t.checkout.Dir}).IsLocal(ctx) {
-		return
-	}
-	for _, name := range t.names() {
-		if problem, fix := preflight.Unrecoverable(t.fleet, name); problem != "" {
-			fmt.Fprintf(r.Err, "warning: %s; %s\n", printable.Text(problem), printable.Text(fix))
-		}
-	}
 }
 
 // appliedTarget selects a cluster at its applied commit. HEAD supplies only the operation files, and

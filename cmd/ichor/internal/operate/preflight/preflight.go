@@ -58,8 +58,6 @@ type Environment struct {
 	// Checkout, if set, supplies the fleet when Revision fails.
 	Checkout fs.FS
 	Paths    []string
-	// OnlyCopy is set if the repository is a checkout without a remote.
-	OnlyCopy bool
 	// Cluster, if set, limits the checks to one cluster.
 	Cluster string
 	Rules   *validate.Engine

@@ -12,8 +12,6 @@ import (
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
-
-	"ichor.maesh.dev/backup/keeper"
 )
 
 const (
@@ -84,9 +82,6 @@ func (c *checker) checkBackups(ctx context.Context, cluster string, bundle *talo
 	if !found {
 		c.report("backup", warned(cluster+" has no backup", "add a TalosEtcdBackup"))
 	}
-	if problem, fix := Unrecoverable(c.fleet, cluster); problem != "" && c.OnlyCopy {
-		c.report("backup", warned(problem, fix))
-	}
 }
 
 func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bundle *talos.Bundle) Result {
@@ -111,13 +106,7 @@ func (c *checker) checkBackup(ctx context.Context, b *schema.TalosEtcdBackup, bu
 	if inDirectory {
 		fix = "set --backup-root to a writable directory outside the state"
 	}
-	var record *statefile.BackupState
-	if inDirectory && c.store != nil {
-		if state, err := access.LoadState(ctx, c.store, b.Spec.ClusterRef.Name, owner.Sealer); err == nil {
-			record = state.Backups[b.Metadata.Name]
-		}
-	}
-	bucket, err := keeper.Reopen(ctx, c.Backups(c.stateLocation), c.fleet, b, owner, record)
+	bucket, err := c.Backups(c.stateLocation).Open(ctx, c.fleet, b, owner)
 	if err != nil {
 		return failed(err, fix)
 	}

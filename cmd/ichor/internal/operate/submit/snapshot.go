@@ -85,7 +85,7 @@ func (p *preparer) openBackups(ctx context.Context, bundle *talos.Bundle, identi
 	p.passphrase = owner.Passphrase
 	p.Scrubber.Add(owner.Passphrase.Secret())
 	if name := p.target.Backup.Spec.Destination.Directory; name != "" {
-		return backup.OpenDirectory(p.Restore.BackupRoot, name, false, owner)
+		return backup.OpenDirectory(p.Restore.BackupRoot, name, owner)
 	}
 	config, err := backup.BucketOf(p.Workspace.Fleet, p.target.Backup, identities)
 	if err != nil && p.Restore.CredentialsFile == "" {
