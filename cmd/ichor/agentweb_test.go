@@ -57,7 +57,9 @@ func newWebBench(t *testing.T, extra ...string) *webBench {
 	t.Helper()
 	b := &webBench{T: t, dir: t.TempDir(), log: &lockedLog{}}
 	b.ichor(exitOK, "init", b.path("fleet"), "--talos-version", "v1.13.6", "--cluster", "prod", "--endpoint", "https://127.0.64.1:6443", "--control-plane",
-		"cp-1=127.0.64.1,4c4c4544-0039-5310-8052-b4c04f384c31", "--approve", "--age-identity-out", b.path("age.key"), "--install-disk", "/dev/sda")
+		"cp-1=127.0.64.1,4c4c4544-0039-5310-8052-b4c04f384c31", "--approve", "--age-identity-out", b.path("age.key"), "--install-disk", "/dev/sda",
+		"--backup-to", b.path("backups"))
+	require.NoError(t, os.Remove(b.path("fleet/clusters/prod/backup.yaml")))
 	b.git("init", "-q", "-b", "main")
 	b.commit("first")
 	require.NoError(t, os.WriteFile(b.path("hook-secret"), []byte(webHookSecret), 0o600))

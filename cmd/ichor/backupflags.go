@@ -10,7 +10,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/change"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
 )
 
 // backupFlags select a cluster's snapshots.
@@ -22,7 +24,17 @@ type backupFlags struct {
 
 // addBackupRoot adds the flag that allows backups to directories.
 func addBackupRoot(flags *pflag.FlagSet, root *string) {
-	flags.StringVar(root, "backup-root", "", "directory that holds the backups with a destination.directory")
+	flags.StringVar(root, "backup-root", "", "directory that holds the backups with a destination.directory (default: ~/.local/state/ichor-backups, if it exists)")
+}
+
+// useDefaultBackupRoot sets an empty --backup-root to the directory that init creates. On a host
+// without it, commits still cannot direct a backup to a directory.
+func (a *app) useDefaultBackupRoot(cmd *cobra.Command) error {
+	flag, root := cmd.Flags().Lookup("backup-root"), userconfig.DefaultBackupRoot(a.getenv)
+	if flag == nil || flag.Value.String() != "" || !localpath.Exists(root) {
+		return nil
+	}
+	return flag.Value.Set(root)
 }
 
 // typedBackupRoot returns the flag as it would be typed for another command.

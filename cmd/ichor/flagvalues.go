@@ -40,7 +40,10 @@ func (a *app) fillFlags(cmd *cobra.Command) error {
 			fmt.Fprintf(a.err, "warning: %s: %s\n", environmentName(flag.Name), a.clean(err.Error()))
 		}
 	})
-	return a.flagsFromConfig(cmd)
+	if err := a.flagsFromConfig(cmd); err != nil {
+		return err
+	}
+	return a.useDefaultBackupRoot(cmd)
 }
 
 // normalizeFlag replaces the values of a text flag with their normal form. Package pflag has parsed the other types.

@@ -44,9 +44,8 @@ func (a *app) importClusterCommand() *cobra.Command {
 		Short: "Import a running cluster, whatever created it",
 		Long: `Reads the secrets, configs, versions and UUIDs of a running cluster. Nodes are found through the
 talosconfig, cluster discovery and etcd. Each must be directly reachable.`,
-		Example: `  ichor import cluster --talosconfig ~/.talos/config --out fleet --observe \
-    --backup-to ~/ichor-backups --save-config --commit`,
-		Args: cobra.NoArgs,
+		Example: `  ichor import cluster --talosconfig ~/.talos/config --out fleet --observe --save-config --commit`,
+		Args:    cobra.NoArgs,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&file, "talosconfig", "", "talosconfig with the os:admin role")
@@ -96,7 +95,7 @@ decrypted with your sops program. The nodes are asked for their UUIDs and runnin
 
 // importFrom adds the flags and steps that all sources share. online says how to import running machines.
 func (a *app) importFrom(cmd *cobra.Command, online string, read func(context.Context, []string) (*importer.Source, error)) *cobra.Command {
-	f := &initFlags{}
+	f := &initFlags{imports: true}
 	var out string
 	cmd.Flags().StringVar(&out, "out", "", "directory of the fleet; the cluster is written to clusters/NAME")
 	cmd.Flags().StringVar(&f.cluster, "cluster", "", "name of the cluster in Ichor (default: its name in Talos)")

@@ -38,6 +38,8 @@ type initFlags struct {
 	vipLink string
 	// observe is a flag of import.
 	observe bool
+	// imports is set if the cluster exists already.
+	imports bool
 
 	cluster, endpoint               string
 	talosVersion, kubernetesVersion string
@@ -58,8 +60,8 @@ func (a *app) initCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init [DIR] --cluster NAME",
 		Short: "Create a cluster in a fleet repository",
-		Long: `Writes a cluster, its machines, encrypted secrets, a README and a CI workflow to DIR (default: the
-current directory). Existing files are kept. Run it again to add another cluster.
+		Long: `Writes a cluster, its machines, encrypted secrets, a backup, a README and a CI workflow to DIR
+(default: the current directory). Existing files are kept. Run it again to add another cluster.
 
 A machine given as NAME=ADDRESS must be in maintenance mode, and is asked for its UUID and
 fingerprint. A machine given as NAME=ADDRESS,UUID is not contacted.
@@ -69,8 +71,7 @@ neither flag, the identity is ichor/NAME.agekey in your config directory.
 
 The GitHub workflow also runs on Gitea and Forgejo. It installs Ichor from --ci-image or
 --ci-source, or from the CI variable ICHOR_CI_IMAGE or ICHOR_CI_SOURCE.`,
-		Example: `  ichor init fleet --cluster lab --control-plane cp-1=10.0.0.11 --approve \
-    --backup-to ~/ichor-backups --save-config --commit
+		Example: `  ichor init fleet --cluster lab --control-plane cp-1=10.0.0.11 --approve --save-config --commit
   ichor init fleet --cluster prod --endpoint https://10.0.0.10:6443 \
     --control-plane cp-1=10.0.0.11 --control-plane cp-2=10.0.0.12 --control-plane cp-3=10.0.0.13 \
     --worker w-1=10.0.0.21,4c4c4544-0039-3310-8052-b4c04f4a3258`,

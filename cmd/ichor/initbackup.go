@@ -25,11 +25,11 @@ type initBackupFlags struct {
 }
 
 func (f *initBackupFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.url, "backup-to", "", "write an etcd backup that stores snapshots in this directory or s3://BUCKET[/PREFIX]")
+	flags.StringVar(&f.url, "backup-to", "", "directory or s3://BUCKET[/PREFIX] for etcd snapshots (default: a directory beside a local state)")
 	flags.StringVar(&f.schedule, "backup-schedule", "0 * * * *", "cron schedule of the backup")
 	flags.StringVar(&f.endpoint, "backup-endpoint", "", "S3 server of the backup (default: --state-endpoint)")
 	flags.StringVar(&f.region, "backup-region", "", "region of the backup's bucket (default: --state-region)")
-	flags.StringVar(&f.credentials, "backup-credentials", "", "file with accessKeyID and secretAccessKey to encrypt into the repository (default: AWS_* variables)")
+	flags.StringVar(&f.credentials, "backup-credentials", "", "file with accessKeyID and secretAccessKey to encrypt into the repository; required for a bucket")
 }
 
 // parse checks the flags for a fleet in the given repository.
@@ -43,7 +43,7 @@ func (f *initBackupFlags) parse(repository string) (err error) {
 	case f.where.Bucket == "" && f.endpoint+f.region+f.credentials != "":
 		return usageError(errors.New("--backup-endpoint, --backup-region and --backup-credentials need a bucket"), "pass --backup-to s3://BUCKET/PREFIX")
 	case root != "" && (localpath.Within(repository, root) || localpath.Within(root, repository)):
-		return usageError(fmt.Errorf("--backup-to %s overlaps the repository %s", root, repository), "use a separate directory, such as ~/ichor-backups")
+		return usageError(fmt.Errorf("the backup directory %s overlaps the repository %s", root, repository), "pass a separate directory with --backup-to")
 	}
 	return nil
 }
@@ -51,14 +51,11 @@ func (f *initBackupFlags) parse(repository string) (err error) {
 // addBackup adds backup.yaml and any encrypted credentials to the cluster's files.
 func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (err error) {
 	b, state := f.backup, f.setup.state
-	if b.url == "" {
-		return nil
-	}
 	document := scaffold.Backup{Cluster: f.cluster, Schedule: b.schedule, Endpoint: cmp.Or(b.endpoint, state.endpoint),
 		Region: cmp.Or(b.region, state.region), Bucket: b.where.Bucket, Prefix: cmp.Or(b.where.Prefix, f.cluster)}
 	if root := b.where.Folder; root != "" {
 		if where, _ := statefile.ParseStoreURL(state.url); where.Folder != "" && (localpath.Within(root, where.Folder) || localpath.Within(where.Folder, root)) {
-			return usageError(fmt.Errorf("--backup-to %s overlaps the state %s", root, where.Folder), "use a separate directory, such as ~/ichor-backups")
+			return usageError(fmt.Errorf("the backup directory %s overlaps the state %s", root, where.Folder), "pass a separate directory with --backup-to")
 		}
 		document.Directory = f.cluster
 		files["backup.yaml"], err = document.YAML()
@@ -74,7 +71,10 @@ func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (
 	if files["backup.yaml"], err = document.YAML(); err != nil {
 		return err
 	}
-	credentials, err := a.backupCredentials(b.credentials, ca)
+	if b.credentials == "" {
+		return usageError(errors.New("the backup has no S3 keys"), "pass --backup-credentials FILE, with keys that may be encrypted into the repository")
+	}
+	credentials, err := backupCredentials(b.credentials, ca)
 	if err != nil {
 		return err
 	}
@@ -82,20 +82,15 @@ func (a *app) addBackup(f *initFlags, keys *initKeys, files map[string][]byte) (
 	return err
 }
 
-func (a *app) backupCredentials(file, caFile string) (data []byte, err error) {
-	keys := &statefile.S3Credentials{AccessKeyID: a.getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: a.getenv("AWS_SECRET_ACCESS_KEY")}
-	switch {
-	case file != "":
-		if data, err = boundedfile.Read(file); err == nil {
-			keys, err = statefile.ParseS3Credentials(data)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("--backup-credentials: %w", err)
-		}
-	case keys.AccessKeyID == "" || keys.SecretAccessKey == "":
-		return nil, usageError(errors.New("the backup has no S3 keys"), "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --backup-credentials FILE")
-	default:
-		keys.SessionToken = a.getenv("AWS_SESSION_TOKEN")
+// backupCredentials returns the content of s3.age. It never reads the AWS_* variables, which usually hold a person's own keys.
+func backupCredentials(file, caFile string) ([]byte, error) {
+	data, err := boundedfile.Read(file)
+	if err != nil {
+		return nil, fmt.Errorf("--backup-credentials: %w", err)
+	}
+	keys, err := statefile.ParseS3Credentials(data)
+	if err != nil {
+		return nil, fmt.Errorf("--backup-credentials: %w", err)
 	}
 	if keys.SessionToken != "" {
 		return nil, usageError(errors.New("the S3 keys are temporary, so backups would stop when they expire"), "pass permanent keys with --backup-credentials FILE")

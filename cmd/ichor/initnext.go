@@ -26,10 +26,16 @@ func (a *app) printStart(f *initFlags, keys *initKeys, uncommitted bool) {
 	if s.teamFile != nil && s.remote != "" {
 		fmt.Fprintf(a.err, "  git push -u origin HEAD\n  ichor check%s\n  ichor agent%[1]s\n", a.clean(flags))
 		a.printService(s.config)
+		if root := f.backup.where.Folder; root != "" {
+			fmt.Fprintf(a.err, "Also copy %s there, and set ICHOR_BACKUP_ROOT to it.\n", a.clean(root))
+		}
 		return
 	}
 	if !s.save {
-		flags, agentFlags = flags+typedBackupRoot(f.backup.where.Folder), " --repo URL --state URL"
+		agentFlags = " --repo URL --state URL"
+		if root := f.backup.where.Folder; root != userconfig.DefaultBackupRoot(a.getenv) {
+			flags += typedBackupRoot(root)
+		}
 	}
 	fmt.Fprintf(a.err, "  ichor apply%s\n\nTo keep it running, with scheduled backups:\n", a.clean(flags))
 	if s.remote != "" {

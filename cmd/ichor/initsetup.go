@@ -182,6 +182,9 @@ func (a *app) initDefaults(ctx context.Context, f *initFlags, dir string, keys *
 // finishSetup runs after the repository's files are written.
 func (a *app) finishSetup(ctx context.Context, f *initFlags, written []string) error {
 	s := &f.setup
+	if root := f.backup.where.Folder; root != "" && s.addedTo != "" {
+		fmt.Fprintf(a.err, "Backups go to %s.\n", a.clean(filepath.Join(root, f.cluster)))
+	}
 	if s.save {
 		if err := s.write(); err != nil {
 			return cannot(err, "the repository is written; set your defaults with 'ichor config set'")

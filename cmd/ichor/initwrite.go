@@ -18,6 +18,9 @@ func (a *app) addCluster(ctx context.Context, f *initFlags, dir string, build fu
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := a.chooseBackup(ctx, f, dir); err != nil {
+		return nil, nil, err
+	}
 	if err := a.prepareSetup(ctx, f, dir, keys); err != nil {
 		return nil, nil, err
 	}

@@ -177,7 +177,7 @@ func newPlanBench(t *testing.T, controlPlanes, workers int, initArgs ...string) 
 	t.Cleanup(func() { farm.Close() })
 	b.farm = farm
 	args := []string{"init", b.fleet, "--talos-version", "v1.13.6", "--cluster", "prod", "--endpoint", "https://127.0.62.1:6443", "--age-identity-out", b.keys, "--approve",
-		"--install-disk", "/dev/sda"}
+		"--install-disk", "/dev/sda", "--backup-to", filepath.Join(dir, "backups")}
 	client := talos.NewClient(nil, talos.ClientOptions{})
 	defer client.Close()
 	for _, node := range farm.Nodes() {
@@ -191,6 +191,7 @@ func newPlanBench(t *testing.T, controlPlanes, workers int, initArgs ...string) 
 	}
 	code, _, errText := b.run(append(args, initArgs...)...)
 	require.Zero(t, code, errText)
+	require.NoError(t, os.Remove(filepath.Join(b.fleet, "clusters", "prod", "backup.yaml")))
 	b.git("init", "-q", "-b", "main")
 	b.git("add", "-A")
 	b.git("commit", "-q", "-m", "first")

@@ -49,7 +49,8 @@ func newRestoreBench(t *testing.T, first string, controlPlanes int) *restoreBenc
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = farm.Close() })
 	b.farm = farm
-	args := []string{"init", b.fleet, "--talos-version", "v1.13.6", "--cluster", "prod", "--endpoint", "https://" + first + ":6443", "--age-identity-out", b.keys, "--approve", "--install-disk", "/dev/sda"}
+	args := []string{"init", b.fleet, "--talos-version", "v1.13.6", "--cluster", "prod", "--endpoint", "https://" + first + ":6443", "--age-identity-out", b.keys, "--approve", "--install-disk", "/dev/sda",
+		"--backup-to", filepath.Join(dir, "backups")}
 	client := talos.NewClient(nil, talos.ClientOptions{})
 	defer func() { _ = client.Close() }()
 	for _, node := range farm.Nodes() {
@@ -59,6 +60,7 @@ func newRestoreBench(t *testing.T, first string, controlPlanes int) *restoreBenc
 	}
 	code, _, errText := b.run(args...)
 	require.Zero(t, code, errText)
+	require.NoError(t, os.Remove(filepath.Join(b.fleet, "clusters", "prod", "backup.yaml")))
 	identities, err := sealed.LoadIdentities(b.keys)
 	require.NoError(t, err)
 	b.bundle, err = bundleFromCheckout(b.fleet, "prod", identities)

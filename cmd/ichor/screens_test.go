@@ -144,6 +144,7 @@ func TestScreens_InitAndPlan(t *testing.T) {
 	require.NoError(t, err)
 	t.Chdir(home)
 	r := newScreenRecording(t)
+	r.env = map[string]string{"XDG_STATE_HOME": filepath.Join(home, "state")}
 	args := []string{"init", "fleet", "--cluster", "prod", "--talos-version", "v1.13.6", "--endpoint", "https://10.0.0.10:6443",
 		"--age-identity-out", "age.key", "--install-disk", "/dev/sda"}
 	for n, machine := range []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"} {
@@ -215,7 +216,7 @@ func TestScreens_DataIsNotWrapped(t *testing.T) {
 		a.execute(t.Context(), args)
 		return text.String()
 	}
-	printed(0, "init", "fleet", "--cluster", "prod", "--talos-version", "v1.13.6", "--age-identity-out", "age.key", "--approve",
+	printed(0, "init", "fleet", "--cluster", "prod", "--talos-version", "v1.13.6", "--age-identity-out", "age.key", "--approve", "--backup-to", "backups",
 		"--control-plane", "cp-1=10.0.0.11,11111111-1111-4111-8111-111111111111")
 	t.Chdir("fleet")
 	for _, command := range []string{

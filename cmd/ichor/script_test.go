@@ -25,8 +25,9 @@ func TestScripts(t *testing.T) {
 			"copyfiles": copyFiles, "bucket": bucket, "snapshot": snapshot, "openbundle": openBundle, "flip": flip, "excerpt": excerpt, "need": need, "shown": shownIn},
 		Setup: func(env *testscript.Env) error {
 			env.Values[testKey{}] = env.T()
-			env.Setenv("ICHOR_VERBOSE", "true") // A script that tests the short forms unsets it.
-			env.Setenv("GOGC", "400")           // Short commands spend much of their CPU time on the first collections.
+			env.Setenv("HOME", env.T().(testing.TB).TempDir()) // init creates the default backup directory there.
+			env.Setenv("ICHOR_VERBOSE", "true")                // A script that tests the short forms unsets it.
+			env.Setenv("GOGC", "400")                          // Short commands spend much of their CPU time on the first collections.
 			return nil
 		},
 	})

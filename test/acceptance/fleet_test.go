@@ -30,6 +30,7 @@ func (c *cluster) initFleet(t *testing.T, chosen []step) {
 	if c.vip != "" {
 		args = append(args, "--endpoint", "https://"+net.JoinHostPort(c.vip, "6443"), "--vip-link", c.vipLink)
 	}
+	args = append(args, "--backup-schedule", scheduleAfterRun())
 	args = append(args, strings.Fields(c.initFlags)...)
 	// These come last, so that the extra flags cannot replace the disk that was confirmed.
 	args = append(args, "--cluster", clusterName, "--age-identity-out", "age.key", "--approve", "--install-disk", c.disk)

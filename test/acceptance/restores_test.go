@@ -26,17 +26,20 @@ kind: TalosEtcdBackup
 metadata: {name: daily}
 spec:
   clusterRef: {name: %s}
-  schedule: "0 %d * * *"
+  schedule: %q
   destination:
     s3: {endpoint: %q, region: %s, bucket: backups, prefix: etcd, credentials: {file: s3.age}}
 `
 
+// scheduleAfterRun stays clear of the run, which must know what the latest snapshot holds.
+func scheduleAfterRun() string {
+	return fmt.Sprintf("0 %d * * *", time.Now().UTC().Add(-time.Hour).Hour())
+}
+
 func (c *cluster) backup(t *testing.T) {
 	marker := c.createMarker(t)
 	c.ichor(t, "secrets", "seal", "s3.json", "--out", clusterDir+"s3.age")
-	// The schedule stays clear of the run, which must know what the latest snapshot holds.
-	hour := time.Now().UTC().Add(-time.Hour).Hour()
-	c.write(t, clusterDir+"backup.yaml", fmt.Sprintf(backupDocument, clusterName, hour, c.s3, s3gateway.Region))
+	c.write(t, clusterDir+"backup.yaml", fmt.Sprintf(backupDocument, clusterName, scheduleAfterRun(), c.s3, s3gateway.Region))
 	c.push(t, "Back up etcd")
 	c.await(t, "the first snapshot", func(ctx context.Context) error {
 		var verified struct{ Listed bool }

@@ -65,7 +65,7 @@ func installImage(t *testing.T) string {
 	image := output(t, "make", "--silent", "--no-print-directory", "-C", checkoutRoot, "push", "IMAGE="+address+"/ichor", "VERSION="+*distVersion)
 	fleet := t.TempDir()
 	output(t, "git", "init", "--quiet", fleet)
-	output(t, "env", "-C", fleet, "HOME="+t.TempDir(), "XDG_CONFIG_HOME=", installArchive(t), "init", "--cluster", "prod",
+	output(t, "env", "-C", fleet, "HOME="+t.TempDir(), "XDG_CONFIG_HOME=", "XDG_STATE_HOME=", installArchive(t), "init", "--cluster", "prod",
 		"--endpoint", "https://192.0.2.1:6443", "--control-plane", "cp-1=192.0.2.1,4c4c4544-0039-3310-8052-b4c04f4a3258",
 		"--ci", "gitlab", "--ci-image", image)
 	text, err := os.ReadFile(filepath.Join(fleet, ".gitlab-ci.yml"))

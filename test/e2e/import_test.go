@@ -82,7 +82,7 @@ func (w *world) importWithTopf() {
 
 	plan := w.ichorIn(w.path("moved"), "plan", "--live", "--age-identity", w.path("age.key"))
 	require.Zero(t, plan.code, plan.err)
-	require.Contains(t, plan.out, "cluster prod: nothing would change")
+	require.Contains(t, plan.out, "cluster prod: 3 machines are unchanged\n  - backup prod is new")
 }
 
 func TestImportCluster_CreatedWithTalosctl(t *testing.T) {
@@ -107,7 +107,7 @@ func TestImportCluster_CreatedWithTalosctl(t *testing.T) {
 
 	plan := w.ichorIn(w.path("fleet"), "plan", "--live", "--age-identity", w.path("age.key"))
 	require.Zero(t, plan.code, plan.err)
-	require.Contains(t, plan.out, "cluster prod: nothing would change")
+	require.Contains(t, plan.out, "cluster prod: 3 machines are unchanged\n  - backup prod is new")
 
 	w.importWithTopf()
 

@@ -85,7 +85,7 @@ func (w *world) environment() []string {
 			env = append(env, variable)
 		}
 	}
-	return append(env, "ICHOR_CONFIG=none", "ICHOR_VERBOSE=true", "HOME="+w.path("home"), "XDG_CACHE_HOME=", "SSH_AUTH_SOCK=")
+	return append(env, "ICHOR_CONFIG=none", "ICHOR_VERBOSE=true", "HOME="+w.path("home"), "XDG_CACHE_HOME=", "XDG_STATE_HOME=", "SSH_AUTH_SOCK=")
 }
 
 // agent is a running ichor agent.

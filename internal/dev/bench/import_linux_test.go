@@ -50,7 +50,8 @@ func BenchmarkImportCommand(b *testing.B) {
 	alternate(b, names, func(name string) *exec.Cmd {
 		out := b.TempDir()
 		return exec.Command(filepath.Join(bin, "ichor"), "import", "talhelper", filepath.Join(bin, name+".yaml"), "--offline",
-			"--secret-file", bundle, "--out", filepath.Join(out, "fleet"), "--age-identity-out", filepath.Join(out, "key"))
+			"--secret-file", bundle, "--out", filepath.Join(out, "fleet"), "--age-identity-out", filepath.Join(out, "key"),
+			"--backup-to", filepath.Join(out, "backups"))
 	})
 }
 
@@ -115,6 +116,7 @@ func BenchmarkImportRendered(b *testing.B) {
 	alternate(b, names, func(name string) *exec.Cmd {
 		out := b.TempDir()
 		return exec.Command(filepath.Join(bin, "ichor"),
-			append(sources[name], "--out", filepath.Join(out, "fleet"), "--age-identity-out", filepath.Join(out, "key"))...)
+			append(sources[name], "--out", filepath.Join(out, "fleet"), "--age-identity-out", filepath.Join(out, "key"),
+				"--backup-to", filepath.Join(out, "backups"))...)
 	})
 }

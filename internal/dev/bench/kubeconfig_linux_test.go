@@ -17,6 +17,7 @@ func BenchmarkExecCredential(b *testing.B) {
 	ichor, fleet, key, file := filepath.Join(dir, "ichor"), filepath.Join(dir, "fleet"), filepath.Join(dir, "key"), filepath.Join(dir, "kubeconfig")
 	b.Setenv("XDG_CACHE_HOME", b.TempDir())
 	b.Setenv("XDG_CONFIG_HOME", b.TempDir())
+	b.Setenv("XDG_STATE_HOME", b.TempDir())
 	succeed(b, "", ichor, "init", fleet, "--cluster", "prod", "--age-identity-out", key,
 		"--control-plane", "cp-1=127.0.0.1,4c4c4544-0039-3310-8052-b4c04f4a3258")
 	succeed(b, "", ichor, "kubeconfig", "prod", "--exec", "--fleet", fleet, "--age-identity", key, "--out", file)

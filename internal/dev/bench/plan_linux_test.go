@@ -10,7 +10,7 @@ import (
 
 // encryptedFleet is a script that commits a new fleet, and then adds a patch of $1 encrypted annotations.
 const encryptedFleet = `
-ichor init fleet --cluster lab --ci none --age-identity-out key --approve \
+ichor init fleet --cluster lab --ci none --age-identity-out key --backup-to backups --approve \
   --control-plane cp-1=192.0.2.11,00000000-0000-4000-8000-000000000011 \
   --worker w-1=192.0.2.21,00000000-0000-4000-8000-000000000021
 cd fleet
@@ -29,7 +29,7 @@ for n in $(seq "$1"); do
   role=worker; [ "$n" -gt 3 ] || role=control-plane
   machines="$machines --$role m-$n=10.0.$((n / 250)).$((n % 250 + 1)),$(printf '00000000-0000-4000-8000-%012d' "$n")"
 done
-ichor init fleet --cluster lab --ci none --age-identity-out key --approve --endpoint https://10.1.0.1:6443 $machines
+ichor init fleet --cluster lab --ci none --age-identity-out key --backup-to backups --approve --endpoint https://10.1.0.1:6443 $machines
 cd fleet
 git init -q
 git add -A

@@ -15,7 +15,7 @@ import (
 
 const backupName = "hourly"
 
-// takeBackup declares a backup, sees its first snapshot in the status, and proves it without the agent.
+// takeBackup replaces the backup with one in a bucket, sees its first snapshot in the status, and proves it without the agent.
 func (d *demo) takeBackup(ctx context.Context) error {
 	if err := d.writePrecious(ctx); err != nil {
 		return err

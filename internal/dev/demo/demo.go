@@ -89,7 +89,7 @@ func (d *demo) tour() []scene {
 		{"Start the agent and bootstrap the cluster", d.bringUp},
 		{"Push a config change to every machine", d.pushChange},
 		{"Push a bad config: the rollout stops at one machine and rolls back", d.stopBadChange},
-		{"Add a backup, then list, verify and test its snapshot", d.takeBackup},
+		{"Move the backup to a bucket, then list, verify and test its snapshot", d.takeBackup},
 		{"Change a setting outside Git: the agent repairs the drift", d.mendDrift},
 		{"Push a change that breaks a rule: the agent refuses it", d.refuseChange},
 		{"Reboot a control plane with a signed operation", d.signReboot},

@@ -38,7 +38,8 @@ func (d *demo) discover(ctx context.Context) ([]discovered, error) {
 // makeRepository makes a fleet repository as a person would: ichor init, a look at it, a commit, a push.
 func (d *demo) makeRepository(ctx context.Context) error {
 	args := []string{"init", d.path("fleet"), "--cluster", cluster, "--endpoint", "https://" + d.opts.first + ":6443",
-		"--age-identity-out", d.path("age.key"), "--approve", "--talos-version", "v1.13.6", "--control-plane-count", "3"}
+		"--age-identity-out", d.path("age.key"), "--approve", "--talos-version", "v1.13.6", "--control-plane-count", "3",
+		"--backup-to", d.path(backupRoot)}
 	for _, n := range d.nodes {
 		flag := "--control-plane"
 		if n.Role != "controlplane" {
@@ -46,13 +47,10 @@ func (d *demo) makeRepository(ctx context.Context) error {
 		}
 		args = append(args, flag, fmt.Sprintf("%s=%s,%s", n.Name, n.Address, n.UUID))
 	}
-	if !d.opts.tour { // The tour adds a backup to a bucket later.
-		args = append(args, "--backup-to", d.path(backupRoot))
-	}
 	if _, err := d.ichor(ctx, args...); err != nil {
 		return err
 	}
-	d.say("ichor init wrote cluster.yaml, %d machines and an encrypted secrets bundle", len(d.nodes))
+	d.say("ichor init wrote cluster.yaml, %d machines, a backup and an encrypted secrets bundle", len(d.nodes))
 	if err := d.makeCheckout(ctx); err != nil {
 		return err
 	}

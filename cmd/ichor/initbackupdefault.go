@@ -1,0 +1,89 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"ichor.maesh.dev/backup/keeper"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/snapshots"
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/userconfig"
+	"ichor.maesh.dev/statefile"
+)
+
+// passBackupTo is the remedy wherever the backup has no default destination.
+const passBackupTo = "pass --backup-to DIR, or --backup-to s3://BUCKET/PREFIX with --backup-credentials FILE"
+
+// chooseBackup sets the destination of a new cluster's backup, unless --backup-to has.
+func (a *app) chooseBackup(ctx context.Context, f *initFlags, dir string) error {
+	if f.backup.url != "" {
+		return nil
+	}
+	state, _ := statefile.ParseStoreURL(f.setup.state.url) // prepareSetup reports an invalid one.
+	// A shared state means an agent on another host, which cannot use a directory of this one.
+	if state.Bucket != "" || localpath.Exists(filepath.Join(localpath.RepositoryAround(dir), userconfig.TeamFile)) {
+		return a.askBackup(ctx, &f.backup)
+	}
+	root := cmp.Or(a.defaultOf("backup-root")...)
+	// Later commands find another directory than the default only if it is saved.
+	if root == "" && f.setup.save && state.Folder != "" {
+		root = userconfig.BackupRootBeside(state.Folder)
+	}
+	root = cmp.Or(root, userconfig.DefaultBackupRoot(a.getenv))
+	if root == "" {
+		return usageError(errors.New("cannot find your home directory for the backups"), passBackupTo)
+	}
+	if own := filepath.Join(root, f.cluster); !f.imports && holdsBackup(own) {
+		return cannot(fmt.Errorf("%s holds the backup of an earlier cluster", own), "choose another --cluster, move that directory away, or pass --backup-to")
+	}
+	f.backup.url = root
+	return nil
+}
+
+// holdsBackup reports whether a directory has more than the files that mark it.
+func holdsBackup(dir string) bool {
+	entries, _ := os.ReadDir(dir) // Writing to it reports any error.
+	for _, entry := range entries {
+		if name := entry.Name(); name != keeper.PresenceFile && name != ".write.lock" {
+			return true
+		}
+	}
+	return false
+}
+
+// askBackup asks for the values of --backup-to and, for a bucket, of --backup-credentials.
+func (a *app) askBackup(ctx context.Context, b *initBackupFlags) (err error) {
+	missing := usageError(errors.New("with a state in S3, the backup has no default destination"), passBackupTo)
+	if !a.interactive {
+		return missing
+	}
+	b.url, err = a.askPath(ctx, "Where should etcd snapshots go? Enter s3://BUCKET/PREFIX or a directory (--backup-to): ")
+	if err != nil {
+		return err
+	}
+	if b.url == "" {
+		return missing
+	}
+	where, _ := snapshots.ParseLocation(b.url) // prepareSetup reports an invalid one.
+	if where.Bucket == "" || b.credentials != "" {
+		return nil
+	}
+	b.credentials, err = a.askPath(ctx, "Which file has the bucket's keys? They are encrypted into the repository (--backup-credentials): ")
+	return err
+}
+
+// askPath returns the answer to a question, with a leading ~ expanded.
+func (a *app) askPath(ctx context.Context, question string) (string, error) {
+	fmt.Fprint(a.err, question)
+	answer, err := a.readLine(ctx)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return "", cannot(fmt.Errorf("nothing was written: %w", err), "")
+	}
+	expanded, err := expandHomes("backup-to", []string{answer}, userconfig.Home(a.getenv))
+	return cmp.Or(expanded...), err
+}
