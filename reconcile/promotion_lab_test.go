@@ -324,6 +324,8 @@ func TestPromotion_SignedOverride(t *testing.T) {
 // Talos v1.14 does not support Kubernetes v1.31, so the wait of Kubernetes comes first.
 func TestPromotion_KubernetesFirst(t *testing.T) {
 	onTwoShardsFrom(t, "v1.31.5", 1, 0, func(t *testing.T, l *promotionLab) {
+		l.fleet.write("clusters/prod/backup.yaml", `{apiVersion: ichor.maesh.dev/v1alpha1, kind: TalosEtcdBackup, metadata: {name: none},
+  spec: {clusterRef: {name: prod}, destination: {directory: prod}, suspend: true}}`)
 		l.declare("v1.14.1", "v1.32.3", labCluster)
 		l.waits("Kubernetes v1.32.3 waits .* 'ichor node upgrade cp-1 --skip-gates --cluster prod'")
 		require.Contains(t, l.upgrade("kubernetes", "cp-1", "v1.14.1", "    skipGates: true\n", statefile.OperationCompleted), "nothing was installed")

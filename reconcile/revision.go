@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/revisions"
@@ -156,8 +157,8 @@ func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State,
 	next.Cluster = statefile.ClusterIdentity{Name: sr.name, ID: schema.ClusterID(sr.secrets.bundle().ClusterID()),
 		BundleFingerprint: sr.secrets.bundle().Fingerprint(), CAs: sr.secrets.bundle().CAs()}
 	if sr.agent.backups == nil {
-		// An agent without backups ignores their documents.
-		desired.Backups = nil
+		// An agent without backups ignores their documents. A suspended one asks for nothing, and permits upgrades without a snapshot.
+		desired.Backups = xslices.Filter(desired.Backups, func(b *schema.TalosEtcdBackup) bool { return b.Spec.Suspend })
 	}
 	if err := sr.approvals(ctx, desired, next); err != nil {
 		return Cluster{}, nil, trouble("GitUnavailable", "cannot read the machines' approval times from Git history: %w", err)

@@ -18,11 +18,16 @@ func TestPlan_Upgrades(t *testing.T) {
 		rollout  string
 		from, to string
 		reverse  bool
+		noBackup bool
 		reboots  string
 		text     []string
 	}{
 		"Talos minor": {from: "talosVersion: v1.13.6", to: "talosVersion: v1.14.1", reboots: "cp-1 cp-2 cp-3 w-1 w-2",
 			text: []string{"5 machines are upgraded", "cp-2 reboots into Talos v1.14.1\n", "cp-3 reboots into Talos v1.14.1; POINT OF NO RETURN", "no active backup"}},
+		"Talos minor without a backup": {from: "v1.13.6", to: "v1.14.1", noBackup: true,
+			text: []string{"does not finish (UpgradeRefused)", "the upgrade to etcd v3.7 cannot be undone without a snapshot", "suspend: true"}},
+		"Kubernetes minor without a backup": {from: "v1.36.2", to: "v1.35.2", reverse: true, noBackup: true,
+			text: []string{"does not finish (UpgradeRefused)", "the upgrade to Kubernetes v1.36.2 cannot be undone without a snapshot"}},
 		"Kubernetes": {from: "v1.36.2", to: "v1.36.3",
 			text: []string{"1. kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kubelet on cp-1 move from v1.36.2 to v1.36.3", "5. kubelet on w-2", "6. the bootstrap manifests (builtin) are synced"}},
 		"Kubernetes minor": {from: "v1.36.2", to: "v1.35.2", reverse: true,
@@ -41,6 +46,9 @@ func TestPlan_Upgrades(t *testing.T) {
 			base := fleet.copy()
 			base.t = t
 			base.spec("  contract: v1.13\n  rollout: {" + c.rollout + "}\n")
+			if !c.noBackup {
+				base.write(backupFile, backupText+"  suspend: true\n")
+			}
 			change := base.copy()
 			if change.edit(file, c.from, c.to); c.reverse {
 				base, change = change, base
@@ -108,6 +116,8 @@ func TestPlan_PatchedImages(t *testing.T) {
 		change.edit("clusters/prod/images.yaml", from, to)
 		return change.planned(base, base.identities).Clusters[0]
 	}
+	require.Contains(t, planned("v3.6.12", "v3.7.1").Machines[0].Message, "cannot be undone without a snapshot")
+	base.write(backupFile, backupText)
 	require.Len(t, planned("v3.6.12", "v3.7.1").Reboots, 3)
 	require.Contains(t, planned("v3.6.12", "v3.8.0").Machines[0].Message, "cannot skip a release")
 	dns := planned("v1.14.1", "v1.14.3")

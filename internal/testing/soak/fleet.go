@@ -47,6 +47,10 @@ type wantedCluster struct {
 	machines     map[string]*wantedMachine
 	// backups says that snapshots of its etcd are taken.
 	backups bool
+	// suspendedBackup gives a cluster without backups a suspended one. lacksBackup forbids that.
+	suspendedBackup, lacksBackup bool
+	// firstVersions are those of its first commit.
+	firstVersions versions
 	// copyTo is the recipient of the copy of its files, or "" if the backup keeps none.
 	copyTo string
 	// versions and contract are empty for the defaults.
@@ -177,7 +181,7 @@ func (f *fleet) files() map[string]string {
 			files[folder+"quota.yaml"] = c.quotaPatch()
 			files[folder+"cluster.yaml"] = strings.Replace(files[folder+"cluster.yaml"], "{file: controlplane.yaml}", "{file: controlplane.yaml}, {file: quota.yaml}", 1)
 		}
-		if c.backups {
+		if c.backups || c.suspendedBackup {
 			files[folder+"backup.yaml"] = fmt.Sprintf(`apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosEtcdBackup
 metadata: {name: %s}
@@ -186,11 +190,13 @@ spec:
   schedule: "*/10 * * * *"
   destination:
     s3: {endpoint: https://s3.example.com, region: eu-1, bucket: backups, prefix: %s}
-  retention: {keepLast: %d}
+  retention: {keepLast: %d, keepDaily: 0, keepWeekly: 0}
 `, backupName, c.c.Name, c.c.Name, cmp.Or(c.keepLast, keptSnapshots))
 		}
+		if c.suspendedBackup && !c.backups {
+			files[folder+"backup.yaml"] += "  suspend: true\n"
+		}
 		if c.copyTo != "" {
-			files[folder+"backup.yaml"] += "  includeFiles: true\n"
 			files[folder+"recipients.txt"] = c.copyTo
 		}
 		for _, name := range c.names() {
@@ -357,6 +363,9 @@ func (r *run) forge(c *cluster, body string, how int) string {
 
 // push puts what is meant into Git.
 func (r *run) push(subject string) {
+	for _, c := range r.fleet.clusters {
+		c.waiveSnapshot()
+	}
 	commit := r.w.commit(subject, r.fleet.tree())
 	r.locked(func() { r.w.monitor.reports.pushed(commit, r.fleet) })
 	r.w.say("pushed %.16s: %s", commit, subject)

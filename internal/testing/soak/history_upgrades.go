@@ -28,6 +28,17 @@ func (c *wantedCluster) declared() versions {
 	return versions{addPatch(v.talos, c.patches.talos), addPatch(v.kubernetes, c.patches.kubernetes)}
 }
 
+// waiveSnapshot adds a suspended backup to a cluster without backups once its minor versions change, as its owner must.
+func (c *wantedCluster) waiveSnapshot() {
+	now := c.declared()
+	c.firstVersions = cmp.Or(c.firstVersions, now)
+	sameTalos := semver.MajorMinor(now.talos) == semver.MajorMinor(c.firstVersions.talos)
+	sameKubernetes := semver.MajorMinor(now.kubernetes) == semver.MajorMinor(c.firstVersions.kubernetes)
+	if !c.lacksBackup && (!sameTalos || !sameKubernetes) {
+		c.suspendedBackup = true
+	}
+}
+
 // installer returns spec.install.image, or "".
 func (c *wantedCluster) installer() string {
 	repository := "factory.talos.dev/" + cmp.Or(c.installerFor, "metal") + "-installer/"

@@ -49,6 +49,7 @@ func TestImages_FailingEtcdIsRolledBack(t *testing.T) {
 	play(t, 3, 0, func(s *scenario) {
 		s.commit(images("v3.6.12", "v1.14.1"))
 		s.awaitReady()
+		s.cluster.suspendedBackup = true
 		s.commit(strings.Replace(images("v3.7.1", "v1.14.1"), "etcd: {", "etcd: {extraArgs: {"+model.FlagStopsEtcd+": a}, ", 1))
 		time.Sleep(time.Hour)
 		require.Len(s.t, s.calls("reboot"), 3+2)

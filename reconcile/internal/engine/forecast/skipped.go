@@ -31,7 +31,7 @@ func SkippedDocuments(fleet *schema.Fleet, backups bool) []validate.Finding {
 			Message: fmt.Sprintf("%s %s is ignored, because this version %s; remove it, or use a version that supports it", kind, name, what)})
 	}
 	for _, b := range fleet.Backups {
-		if !backups {
+		if !backups && !b.Spec.Suspend {
 			add(schema.KindBackup, b.Metadata.Name, b.Spec.ClusterRef, b.Source.Position, "does not take backups")
 		}
 	}

@@ -48,7 +48,7 @@ func objection(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) core.V
 			return core.Verdict{Reason: "UpgradeRefused", Message: why}
 		}
 	}
-	return flagObjection(d, m, seen)
+	return cmp.Or(flagObjection(d, m, seen), talosSnapshotObjection(d, m, seen))
 }
 
 // configMayResolve reports whether an objection is to a config that the rollout is about to replace.

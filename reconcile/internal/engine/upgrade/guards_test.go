@@ -51,6 +51,7 @@ func TestObjection_KeepsExtensionsAndSecureBoot(t *testing.T) {
 
 func TestKubernetesObjection(t *testing.T) {
 	d, _ := decisionWith("v1.14.1")
+	d.In.Cluster.Backups = []*schema.TalosEtcdBackup{{}}
 	for want, step := range map[string]change{
 		"^$":                        {"cp-1", talos.APIServer, "server:v1.36.0"},
 		"to a v1.36 release first":  {"cp-1", talos.APIServer, "server:v1.37.0"},

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"slices"
 
 	"ichor.maesh.dev/internal/problem/diag"
@@ -84,7 +85,7 @@ func etcdChange(in *core.Input, next *statefile.State, name string) (from, to st
 // EtcdImageObjection returns why a config change must not move a machine's etcd now, or diag.None.
 func EtcdImageObjection(in *core.Input, next *statefile.State, name string) diag.Message {
 	from, to := etcdChange(in, next, name)
-	why := EtcdObjection(in, name, from, to)
+	why := cmp.Or(EtcdObjection(in, name, from, to), etcdSnapshotObjection(in, from, to).Message)
 	needsSnapshot := minor(to) > minor(from) && steps.ActiveBackup(in.Cluster) != nil
 	if why == diag.None && needsSnapshot && !hasEtcdImageSnapshot(next.Upgrade) {
 		return diag.New("a snapshot must precede the move to etcd " + to)

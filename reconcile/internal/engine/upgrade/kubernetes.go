@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"slices"
 
 	"ichor.maesh.dev/internal/helper/xslices"
@@ -39,7 +40,7 @@ func kubernetesObjection(d *steps.Decision, queue []change) core.Verdict {
 				With(remedy.Edit("upgrade Talos first"))
 		}
 	}
-	return skewObjection(d, queue[0])
+	return cmp.Or(skewObjection(d, queue[0]), kubernetesSnapshotObjection(d.In, queue[0]))
 }
 
 func startKubernetes(d *steps.Decision, queue []change) steps.Result {

@@ -143,7 +143,7 @@ func awaitPull(d *steps.Decision, job *core.Action) (string, steps.Result) {
 }
 
 // snapshot returns the zero Result once a snapshot is stored for the occasion, or if the cluster
-// has no backup.
+// has no active backup.
 func snapshot(d *steps.Decision, occasion string) steps.Result {
 	u, b := d.Next.Upgrade, steps.ActiveBackup(d.In.Cluster)
 	key := fmt.Sprintf("%s%d:%s", statefile.UpgradeSnapshotPrefix, u.Since.UnixMilli(), occasion)
