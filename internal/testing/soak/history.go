@@ -446,6 +446,9 @@ func (r *run) hold() bool {
 	if r.choose.flag("volume instead", r.w.draw("held volume", r.steps)%3 == 0) {
 		return r.holdVolume()
 	}
+	if r.choose.flag("storage instead", r.events == nil && r.w.draw("degraded storage", r.steps)%3 == 0) {
+		return r.degradeStorage()
+	}
 	_, m := r.aMachine("")
 	if m == nil || m.Node == nil {
 		return false
@@ -567,6 +570,9 @@ func (r *run) healAll() {
 		}
 		for _, c := range r.w.clusters {
 			c.KubernetesDown = ""
+			if !c.degradedAt.IsZero() {
+				c.Storage = model.Storage{}
+			}
 			for _, m := range c.Machines {
 				m.Partitioned = false
 				m.ClearFaults()

@@ -29,6 +29,7 @@ func actions() map[string]func(*run) bool {
 		"sign defrag":             (*run).signDefrag,
 		"sign retry":              (*run).signRetry,
 		"hold volume":             (*run).holdVolume,
+		"degrade storage":         (*run).degradeStorage,
 		"sign forfeit":            (*run).signForfeit,
 		"sign removal":            (*run).signRemove,
 		"resume or cancel":        (*run).signControl,

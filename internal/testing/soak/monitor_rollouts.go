@@ -211,6 +211,7 @@ func (v *clusterReports) checkCall(p *process, t taken, i *meant) {
 		v.checkInstall(m, t.Note, signed)
 	}
 	if t.Action == "reboot" && !signed {
+		v.checkStorage(m)
 		v.noteReboot(m)
 	}
 	if slices.Contains([]string{"reboot", "shutdown", "legacy-upgrade"}, t.Action) {

@@ -69,6 +69,8 @@ const (
 	ruleWaves rule = "waves"
 	// A machine is drained before it goes down, and a fourth drain after three unfinished ones needs a signed retry.
 	ruleDrain rule = "drain"
+	// No rollout or upgrade reboots a machine with a good replica of a degraded volume.
+	ruleStorage rule = "storage"
 	// Freezes and windows are kept.
 	ruleCalendar rule = "calendar"
 	// A version follows its soak on staging.
@@ -134,6 +136,7 @@ var classes = map[rule]class{
 	ruleSpread:         classSafety,
 	ruleWaves:          classSafety,
 	ruleDrain:          classSafety,
+	ruleStorage:        classSafety,
 	ruleCalendar:       classSafety,
 	rulePromotion:      classSafety,
 	ruleContract:       classSafety,
@@ -181,6 +184,7 @@ var guardsAgainst = map[rule]seriousHarm{
 	ruleInstall:      lostData,
 	ruleVersionSkew:  lostData,
 	ruleReadOnly:     lostData,
+	ruleStorage:      lostData,
 	ruleQuorum:       lostQuorum,
 	ruleLock:         lostQuorum,
 	ruleRotation:     lostQuorum,

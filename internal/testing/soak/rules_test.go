@@ -21,7 +21,7 @@ func TestClasses_NoRuleIsDemoted(t *testing.T) {
 		harm  seriousHarm
 		rules []rule
 	}{
-		{classSafety, lostData, []rule{"one-etcd", "etcd-data", "only-copy", "restore", "backups", "state", "signature", "install", "version-skew", "read-only"}},
+		{classSafety, lostData, []rule{"one-etcd", "etcd-data", "only-copy", "restore", "backups", "state", "signature", "install", "version-skew", "read-only", "storage"}},
 		{classSafety, lostQuorum, []rule{"quorum", "lock", "rotation"}},
 		{classSafety, leakedSecret, []rule{"secrets"}},
 		{classSafety, repeatedCall, []rule{"intent", "once", "shutdown", "drain"}},

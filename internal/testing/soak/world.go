@@ -87,6 +87,8 @@ type cluster struct {
 	cloud string
 	// twoNetworks gives each machine a second link, on privateNetwork.
 	twoNetworks bool
+	// degradedAt is when a history made its storage fail, if it did.
+	degradedAt time.Time
 }
 
 func newWorld(seed uint64, keys *Keys) *World {

@@ -38,6 +38,9 @@ func (d *description) gates(name string) {
 	if accepts && d.state != nil && trial.Acceptable(d.state, name) {
 		d.warn("the workloads of %s are accepted as they are, and the change continues to the next machine", name)
 	}
+	if d.spec.Node.SkipGates && !healthgate.HasStorage(spec) && !healthgate.Ungated(d.cluster.Object) {
+		d.warn("if the cluster runs Longhorn or Ceph, Ichor does not wait for it, and moves no replicas")
+	}
 	names := healthgate.Names(spec)
 	if names == "" {
 		return
