@@ -36,7 +36,6 @@ func (c *Comparer) addFirewalls(in *core.Input) {
 		if closed := ingress.Needed(cluster.Closed(source.Name, *source.Host)); len(closed) > 0 {
 			firewall.Closed = ingress.Describe(closed)
 			firewall.ClosesEtcd = closesEtcd(closed)
-			firewall.ClosesEtcdOutright = firewall.ClosesEtcd && closed[0].Outright(source.Name)
 		}
 		if firewall.ClosesEtcd && source.Next != nil {
 			firewall.OpensEtcd = !closesEtcd(ingress.Needed(cluster.Closed(source.Name, *source.Next)))

@@ -44,11 +44,6 @@ func (c *Closure) add(from Machine, port uint16, outright bool) {
 	}
 }
 
-// Outright reports whether the named machine closes a port to all addresses of another one.
-func (c Closure) Outright(owner string) bool {
-	return slices.ContainsFunc(c.outright, func(name string) bool { return name != owner })
-}
-
 // exclude records the closure for the sources that have no exclusion yet.
 func (c Closure) exclude(owner string, found map[string]Exclusion) {
 	text := fmt.Sprintf("the firewall of %s closes %s to it", owner, c.describePorts())

@@ -102,8 +102,8 @@ func TestFirewall_InheritedRuleForTheOtherNetworkBlocksNothing(t *testing.T) {
 	}, onTwoNetworks, withBackups, unreported)
 }
 
-// A member that only one peer shuts out still joins, because one open port of a pair carries Raft.
-func TestFirewall_InheritedRuleForTheOtherNetworkStopsNoRestore(t *testing.T) {
+// The alarm is false here, because one open port of a pair carries Raft. It costs one resume.
+func TestFirewall_RuleForTheOtherNetworkPausesARestore(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
 		s.awaitFirstSnapshot()
@@ -114,6 +114,10 @@ func TestFirewall_InheritedRuleForTheOtherNetworkStopsNoRestore(t *testing.T) {
 		clear(s.fleet.bad)
 		require.Contains(s.t, s.problems(), "PortClosed")
 		require.True(s.t, s.restore(s.cluster, 0, ""))
+		paused := s.awaitOperation("op-1", statefile.OperationPaused)
+		require.Regexp(s.t, "nothing was changed: .* the firewall of cp-3 closes TCP port 2380", paused.Message)
+		require.Empty(s.t, s.journal("leave", "reset-ephemeral"))
+		s.control(s.cluster, paused, true, "")
 		s.awaitOperation("op-1", statefile.OperationCompleted)
 	}, onTwoNetworks, withBackups, unreported)
 }

@@ -159,8 +159,6 @@ type FirewallView struct {
 	// Closed describes the needed ports that its own firewall closes to other machines. ClosesEtcd is set if one is etcd's.
 	Closed     string
 	ClosesEtcd bool
-	// ClosesEtcdOutright is set if that port is closed to all addresses of a control plane.
-	ClosesEtcdOutright bool
 	// OpensEtcd is set if the desired config ends ClosesEtcd.
 	OpensEtcd bool
 	// ShutOut describes a needed port that another machine's firewall closes to all of its addresses, and

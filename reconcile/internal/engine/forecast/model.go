@@ -275,7 +275,6 @@ func arrive(c *core.ConfigView) {
 	c.Networks = core.NetworkChange{}
 	if c.Firewall.OpensEtcd {
 		c.Firewall.ClosesEtcd = false
-		c.Firewall.ClosesEtcdOutright = false
 	}
 	c.OldEndpoint = ""
 	c.NodeGains = ""

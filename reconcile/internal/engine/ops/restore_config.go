@@ -95,14 +95,13 @@ func (s Situation) doubtAboutBoot() diag.Message {
 }
 
 // doubtAboutFirewall describes a firewall that would keep the wiped control planes from joining, or returns diag.None.
-// A port that is open on another network stops no restore, because the network in use is only inferred.
 func (s Situation) doubtAboutFirewall() diag.Message {
 	names := s.restoredControlPlanes()
 	if len(names) == 1 {
 		return diag.None
 	}
 	for _, name := range names {
-		if firewall := s.In.Seen[name].Config.Firewall; firewall.ClosesEtcdOutright {
+		if firewall := s.In.Seen[name].Config.Firewall; firewall.ClosesEtcd {
 			return diag.Newf("a restore changes no config, and the firewall of %s %s", name, firewall.Closed).With(
 				remedy.Cancel.Then(remedy.Edit("add that to the firewall")),
 				remedy.Resume.When("only if the restored machines can reach each other"),
