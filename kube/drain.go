@@ -60,6 +60,11 @@ func (b Budget) String() string {
 // Done reports whether the node is drained.
 func (d Drain) Done() bool { return len(d.Left) == 0 && len(d.Volumes) == 0 && len(d.Blocked) == 0 }
 
+// OnlyBudgetsBlock reports whether pods remain, and a PodDisruptionBudget keeps each of them.
+func (d Drain) OnlyBudgetsBlock() bool {
+	return len(d.Left) > 0 && !slices.ContainsFunc(d.Left, func(pod Pod) bool { return len(pod.Budgets) == 0 })
+}
+
 // Advice returns the distinct advice for the first few pods that remain.
 func (d Drain) Advice() (advice []string) {
 	for _, pod := range d.Left {

@@ -50,6 +50,9 @@ func (d *decision) drainStep(name string) (step nextStep, undrained string) {
 	if round, ok := d.Drains[name]; ok && !round.Done() {
 		last = &round
 	}
+	if last != nil && last.OnlyBudgetsBlock() {
+		return nextStep{}, drain.Remaining(last) // The machine must reboot whatever its budgets allow.
+	}
 	timeout := cmp.Or(max(d.DrainLimit, 0), defaultDrain)
 	switch drain.Next(node, last, elapsed, timeout) {
 	case drain.Cordon:

@@ -92,7 +92,7 @@ func TestOneThatLeftIsRebootedWithItsPodsWhereNobodyCanMoveThem(t *testing.T) {
 	}{
 		"the Kubernetes API doesn't answer": {func(s *stage) { s.kubernetes.down = "no route to host" }, 10 * time.Minute, "has been unavailable for 10m0s (no route to host)"},
 		"no way to it is known":             {func(s *stage) { s.kubernetes = nil }, 0, "no Kubernetes client is configured"},
-		"a budget holds one":                {func(s *stage) { s.machines["cp-2"].Node.Held = "is held by the budget shop/web" }, 15 * time.Minute, "shop/web-0 is held by the budget"},
+		"a budget holds one":                {func(s *stage) { s.machines["cp-2"].Node.Held = "is held by the budget shop/web" }, 0, "shop/web-0 is held by the budget"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := working(t)
@@ -107,6 +107,7 @@ func TestOneThatLeftIsRebootedWithItsPodsWhereNobodyCanMoveThem(t *testing.T) {
 			require.Contains(t, m.Notes[0], "cp-2 was rebooted without being drained: ")
 			require.Contains(t, m.Notes[0], test.says)
 			require.GreaterOrEqual(t, m.last(ActReboot, "cp-2").At.Sub(m.Recovered.At), test.after)
+			require.Less(t, m.last(ActReboot, "cp-2").At.Sub(m.Recovered.At), test.after+5*time.Minute)
 		})
 	}
 }

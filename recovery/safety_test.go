@@ -36,7 +36,7 @@ func TestDrain_UsesMonotonicClock(t *testing.T) {
 		s := working(t)
 		withKubernetes(s, "w-1")
 		for _, b := range s.machines {
-			b.Node.Held = "is held by a budget"
+			b.Node.Attached = "pv-1"
 		}
 		r, _, ctx := s.process(0)
 		require.NoError(t, s.begin(ctx, r))
