@@ -174,6 +174,9 @@ func restored(m *recovery.Marker) string {
 	if m.Cancelled {
 		said = fmt.Sprintf("restored etcd from %s on %s", m.Snapshot.Name, m.Target)
 	}
+	if m.Downgrade != "" {
+		said += "; Kubernetes was downgraded to " + m.Downgrade
+	}
 	if m.Snapshot.Raised > 0 {
 		said += "; the revision was raised so that API clients reload their data"
 	} else {
@@ -369,7 +372,7 @@ func (rd *restoreDriver) start(ctx context.Context, desired Cluster, r *restorat
 	known.APIServer = rd.revisionOfAPI(ctx, desired)
 	m := &recovery.Marker{ID: recovery.NewID(), Operation: r.order.Digest, Cluster: recovery.Cluster{Name: rd.name, ID: schema.ClusterID(rd.secrets.bundle().ClusterID())},
 		Machines: r.order.Machines, Target: r.order.Target, Holder: r.order.Holder, Own: r.order.Own, Pinned: backup.PinnedName(r.order.Digest), Pause: r.order.Pause,
-		Workers: r.order.Workers}
+		Workers: r.order.Workers, Downgrade: spec.KubernetesVersion}
 	for _, machine := range m.Machines {
 		m.Wipe = append(m.Wipe, machine.Name)
 	}
@@ -390,7 +393,7 @@ func (rd *restoreDriver) start(ctx context.Context, desired Cluster, r *restorat
 		return revision.Target(known.Known)
 	})
 	if err == nil {
-		err = r.order.Releases.Check(restorecheck.SnapshotOf(r.ready.Before, &listed), spec.AcceptOlder)
+		err = r.order.Releases.CheckDowngraded(restorecheck.SnapshotOf(r.ready.Before, &listed), spec.KubernetesVersion, spec.AcceptOlder)
 	}
 	if err == nil {
 		err = rd.checkLoss(ctx, desired, r, known.APIServer > 0)

@@ -183,6 +183,9 @@ func (r *Run) recheck(ctx context.Context, s Session, a *action) (map[string]str
 	if boot != a.Boot {
 		return nil, moved("boot ID", boot, a.Boot)
 	}
+	if a.Kind == ActDowngrade {
+		return facts, nil
+	}
 	if a.Kind == ActRestart {
 		services, err := s.Services(ctx)
 		if err != nil {
@@ -233,6 +236,8 @@ func (r *Run) send(ctx context.Context, s Session, a *action) error {
 			return fmt.Errorf("the config of %s has changed: %w", a.Machine, talos.ErrNotSent)
 		}
 		return s.ApplyConfig(ctx, talos.ApplyRequest{Config: config.Bytes, Mode: talos.ApplyNoReboot})
+	case ActDowngrade:
+		return r.sendDowngrade(ctx, s, a)
 	case ActReset:
 		return s.Reset(ctx, talos.ResetRequest{Partitions: []string{"EPHEMERAL"}, ForEtcd: true, Reboot: true})
 	case ActReboot:

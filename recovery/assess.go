@@ -190,7 +190,7 @@ func (p *Plan) assess(m *Machine, a Assessment) {
 		} else {
 			p.Erases = append(p.Erases, m.Name)
 		}
-		p.Lines = append(p.Lines, where+" will be WIPED: "+erased)
+		p.Lines = append(p.Lines, where+" will be WIPED: "+erased+"; it reboots without a drain")
 		if len(seen.Etcd.Members) > 0 {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("etcd on %s still responds, with %s", where,
 				plural.Of(len(seen.Etcd.Members), "member", "members")))

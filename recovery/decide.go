@@ -29,6 +29,8 @@ const (
 	ActLeave ActionKind = "leave"
 	// ActReset wipes the partition with a machine's etcd data and reboots it.
 	ActReset ActionKind = "reset-ephemeral"
+	// ActDowngrade lowers the versions of Kubernetes images in a machine's config.
+	ActDowngrade ActionKind = "downgrade"
 	// ActUpload sends the snapshot to the target, and ActRecover starts etcd from it.
 	ActUpload  ActionKind = "upload"
 	ActRecover ActionKind = "recover"
@@ -117,6 +119,8 @@ type action struct {
 	Pod    SurvivingPod
 	Node   kube.Node
 	Member uint64
+	// Images are those that ActDowngrade sets.
+	Images map[talos.Component]string
 }
 
 // nextStep is what is done next: exactly one of Action, Phase, Survivors, Wait, Stop is set.
@@ -178,6 +182,9 @@ func decide(in input) nextStep {
 		if step := d.cancel(); !step.none() {
 			return step
 		}
+	}
+	if step := d.downgradeKubelets(); !step.none() {
+		return step
 	}
 	switch d.m.Phase {
 	case PhaseCancelling:

@@ -85,6 +85,8 @@ type Marker struct {
 	// is the target, it keeps its old data until the others have joined, because wiping it stops
 	// the agent.
 	Own string `json:"own,omitempty"`
+	// Downgrade is the Kubernetes version that replaces any newer minor version on the machines, or empty.
+	Downgrade string `json:"downgrade,omitempty"`
 	// Pinned is the key of the snapshot copy that is exempt from retention, if any.
 	Pinned string `json:"pinned,omitempty"`
 	// Intents are the calls started so far, oldest first.

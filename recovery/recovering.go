@@ -90,6 +90,9 @@ func (d *decision) send(after string) nextStep {
 	if step := d.quiet(); !step.none() {
 		return step
 	}
+	if step := d.all(d.downgradeControlPlane); !step.none() {
+		return step
+	}
 	name := d.m.Target
 	seen := d.Seen[name]
 	up, tried := d.m.last(ActUpload, name), d.m.last(ActRecover, name)

@@ -358,7 +358,7 @@ func (r *Run) doAll(ctx context.Context, in input, a *action) error {
 // batched reports whether a call goes to all of its machines in one pass. The old etcd's members are
 // reset together so that none comes back and rejoins the others.
 func (a *action) batched() bool {
-	return a.Kind == ActRestart || a.Kind == ActReset && a.Facts["reason"] == "old"
+	return a.Kind == ActRestart || a.Kind == ActDowngrade || a.Kind == ActReset && a.Facts["reason"] == "old"
 }
 
 // redact removes secrets from a step's messages, which quote machines. Facts stay exact, because later
@@ -386,7 +386,7 @@ func (r *Run) progress(line string) {
 // look looks at every machine, side by side.
 func (r *Run) look(ctx context.Context) {
 	seen := LookAt(ctx, r.Nodes, r.marker.Machines, r.Config)
-	if r.marker.Phase == PhaseReconciling {
+	if r.marker.Phase == PhaseReconciling || r.marker.downgradesKubelets() {
 		maps.Copy(seen, lookAt(ctx, r.Nodes, r.marker.Workers, workerTarget, nil))
 	}
 	r.seen = seen

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/statefile"
@@ -155,6 +157,23 @@ var stops = []struct {
 		in.see("cp-2", func(o *talos.Observation) { o.Etcd.Service, o.Etcd.ServiceMessage = "Failed", "failed to join" })
 		in.begun(ActReboot, "cp-2", maxReboots, statefile.OutcomeOK, "").BootID = "boot-1"
 	}, "cp-2 was rebooted 3 times but still fails to join etcd: failed to join"},
+	{"a downgrade that is rejected", PhaseRecovering, func(in *input) {
+		downgraded(in, 1, statefile.OutcomeRefused)
+	}, "cp-1 rejected Kubernetes v1.35.4: too old"},
+	{"downgrades that change nothing", PhaseRecovering, func(in *input) {
+		downgraded(in, maxConfigs, statefile.OutcomeOK)
+	}, "cp-1 accepted Kubernetes v1.35.4, but its config does not show it; check what else changes its config"},
+}
+
+// downgraded notes a downgrade of the target, which still has the newer API server.
+func downgraded(in *input, attempt int, outcome statefile.Outcome) {
+	newer, err := configloader.NewFromBytes([]byte("version: v1alpha1\nmachine: {}\ncluster: {apiServer: {image: 'a:v1.36.2'}}"))
+	if err != nil {
+		panic(err)
+	}
+	in.Marker.Downgrade = "v1.35.4"
+	in.see("cp-1", func(o *talos.Observation) { o.Active = newer })
+	in.begun(ActDowngrade, "cp-1", attempt, outcome, "too old").Facts = map[string]string{factComponents: fmt.Sprint(allComponents)}
 }
 
 // joined gives the target the recovered etcd, beside these members.

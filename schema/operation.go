@@ -161,6 +161,8 @@ type RestoreOperation struct {
 	AcceptUnlisted bool `json:"acceptUnlisted,omitempty"`
 	// AcceptOlder permits a snapshot from before a CA rotation, or over one Kubernetes minor version old.
 	AcceptOlder bool `json:"acceptOlder,omitempty"`
+	// KubernetesVersion is the version in Git, to which the restore returns the machines that run a newer minor version.
+	KubernetesVersion string `json:"kubernetesVersion,omitempty" is:"version"`
 	// RequireCopy pauses the restore if etcd does not answer and every member's database is damaged.
 	RequireCopy bool `json:"requireCopy,omitempty"`
 	// AcceptNoCopy lets the restore continue if etcd does not answer and a member's database cannot be copied.

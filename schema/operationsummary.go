@@ -116,6 +116,9 @@ func summarizeRestore(s OperationSpec) string {
 	if restore.Target != "" {
 		text += "; etcd is recovered on " + restore.Target
 	}
+	if restore.KubernetesVersion != "" {
+		text += "; Kubernetes is downgraded to " + restore.KubernetesVersion
+	}
 	if restore.LocalDataLoss != "" {
 		text += "; local volumes on the control planes may be erased"
 	}

@@ -99,12 +99,19 @@ func enabledImages(provider config.Provider) Images {
 // SetImage returns a config with one image replaced. Only Config, Bytes and Digest are set. The
 // result must not be passed to Diff, because it does not know which values were encrypted in Git.
 func SetImage(provider config.Provider, c Component, image string) (*Rendered, error) {
+	return SetImages(provider, map[Component]string{c: image})
+}
+
+// SetImages is SetImage for any number of images.
+func SetImages(provider config.Provider, images map[Component]string) (*Rendered, error) {
 	return rewrite(provider, func(d *draft) error {
-		field := d.imageFields()[c]
-		if field == nil {
-			return fmt.Errorf("the config has no section for the %s image", c)
+		fields := d.imageFields()
+		for c, image := range images {
+			if fields[c] == nil {
+				return fmt.Errorf("the config has no section for the %s image", c)
+			}
+			*fields[c] = image
 		}
-		*field = image
 		return nil
 	})
 }

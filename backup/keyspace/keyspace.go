@@ -41,6 +41,8 @@ type Counts struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// Kubernetes is the oldest release, such as v1.36, among the API servers' pods, or "".
 	Kubernetes string `json:"kubernetes,omitempty"`
+	// NewestKubernetes is the newest of those releases. It differs during an upgrade.
+	NewestKubernetes string `json:"newestKubernetes,omitempty"`
 	// Alarms are the alarms that were active.
 	Alarms []Alarm `json:"alarms,omitempty"`
 }
@@ -122,8 +124,15 @@ func countShare(bucket *bbolt.Bucket, seed maphash.Seed, shares, share uint64, u
 
 func (c *Counts) addAPIServer(pod []byte) {
 	match := apiServerImage.FindSubmatch(pod)
-	if match != nil && (c.Kubernetes == "" || semver.Compare(string(match[1]), c.Kubernetes) < 0) {
-		c.Kubernetes = string(match[1])
+	if match == nil {
+		return
+	}
+	release := string(match[1])
+	if c.Kubernetes == "" || semver.Compare(release, c.Kubernetes) < 0 {
+		c.Kubernetes = release
+	}
+	if semver.Compare(release, c.NewestKubernetes) > 0 {
+		c.NewestKubernetes = release
 	}
 }
 

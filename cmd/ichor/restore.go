@@ -69,7 +69,7 @@ planes, but no agent, Kubernetes API or state. A control plane with etcd data is
 	flags := cmd.Flags()
 	flags.BoolVar(&f.live, "live", false, "have the agent restore a running cluster")
 	flags.BoolVar(&f.recover, "recover-cluster", false, "recover a cluster whose etcd is lost")
-	flags.StringVar(&f.options.Snapshot, "snapshot", "latest", "name from 'ichor backup list', or latest, which skips pre-restore snapshots")
+	flags.StringVar(&f.options.Snapshot, "snapshot", "latest", "name from 'ichor backup list'; latest, which skips pre-restore snapshots; or pre-upgrade, with --live")
 	flags.StringArrayVar(&f.options.ControlPlanes, "control-plane", nil,
 		"control plane to use, as NAME or NAME=ADDRESS (may be repeated; default: all approved; alias: --node-endpoint)")
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {

@@ -35,7 +35,7 @@ type restoreOpFlags struct {
 
 func (f *restoreOpFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.snapshot, "snapshot", "", "name from 'ichor backup list' (default: ask, or the newest that is not pre-restore)")
+	flags.StringVar(&f.snapshot, "snapshot", "", "name from 'ichor backup list', or pre-upgrade (default: ask, or the newest that is not pre-restore)")
 	flags.StringVar(&f.digest, "sha256", "", "SHA-256 of the stored --snapshot, if you cannot read the destination")
 	flags.StringVar(&f.file.path, "file", "", "local snapshot file to upload and restore")
 	f.file.add(flags)
@@ -64,10 +64,10 @@ func (f *restoreOpFlags) check() error {
 		return usageError(errors.New("--file cannot be combined with --snapshot, --sha256 or --no-fetch"), "omit them")
 	case f.file.path == "" && f.file.takenAt != "":
 		return usageError(errors.New("--taken-at requires --file"), "set --file FILE, or omit --taken-at")
-	case f.digest != "" && f.snapshot == "":
+	case f.digest != "" && (f.snapshot == "" || f.snapshot == backup.PreUpgradeAlias):
 		return usageError(errors.New("--sha256 requires --snapshot"), "set --snapshot NAME")
 	}
-	if _, ok := backup.ParseName(f.snapshot); f.snapshot != "" && !ok {
+	if _, ok := backup.ParseName(f.snapshot); f.snapshot != "" && f.snapshot != backup.PreUpgradeAlias && !ok {
 		return usageError(fmt.Errorf("invalid snapshot name %q; expected a name such as etcd-20261129T100000Z.snapshot.age", f.snapshot), "run 'ichor backup list' to see the snapshots")
 	}
 	return nil

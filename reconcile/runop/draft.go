@@ -188,7 +188,7 @@ func (t *Target) restore(request Request, state *statefile.State) (*schema.Resto
 	restore := &schema.RestoreOperation{BackupRef: schema.NameRef{Name: t.Backup.Metadata.Name}, Snapshot: asked.Snapshot, Confirm: request.Confirm,
 		ControlPlanes: map[string]string{}, LocalDataLoss: asked.LocalDataLoss, AcceptUnlisted: asked.AcceptUnlisted, AcceptOlder: asked.AcceptOlder,
 		RequireCopy: asked.RequireCopy, AcceptNoCopy: asked.AcceptNoCopy,
-		Target: asked.Target}
+		KubernetesVersion: asked.KubernetesVersion, Target: asked.Target}
 	if asked.PlainRevision {
 		no := false
 		restore.RevisionBump = &no

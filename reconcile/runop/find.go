@@ -79,6 +79,8 @@ type RestoreRequest struct {
 	AcceptOlder bool
 	// RequireCopy and AcceptNoCopy are as in [schema.RestoreOperation].
 	RequireCopy, AcceptNoCopy bool
+	// KubernetesVersion is as in [schema.RestoreOperation].
+	KubernetesVersion string
 	// Target is the control plane that recovers etcd, or "" for any.
 	Target string
 }

@@ -23,13 +23,13 @@ func (l laptop) typed(code int, script string, answers ...string) string {
 }
 
 // newLab returns a laptop that has brought up a cluster of one control plane and one worker.
-func newLab(t *testing.T, network string) laptop {
+func newLab(t *testing.T, network string, initFlags ...string) laptop {
 	tier.Program(t, "ssh-keygen")
 	tier.Program(t, "script")
 	t.Parallel()
 	l := newLaptop(newWorld(t, network+".1", 1, 1))
 	l.run(0, `mkdir ~/.ssh; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-ichor init fleet --cluster prod --control-plane cp-1=`+network+`.1 --worker w-1=`+network+`.2 --approve --backup-to nas --save-config --commit
+ichor init fleet --cluster prod --control-plane cp-1=`+network+`.1 --worker w-1=`+network+`.2 --approve --backup-to nas --save-config --commit `+strings.Join(initFlags, " ")+`
 cd fleet; ichor apply --yes`)
 	return l
 }

@@ -169,6 +169,7 @@ var conditions = []Info{
 	{"ReadyzUnreachable", Notice, 0, "Ichor cannot check the API server", either{do("allow Ichor through the firewall")}, "rollouts.md#what-the-agent-cannot-reach"},
 	{"NodeUnchecked", Notice, 0, "Ichor cannot check the Node in Kubernetes", either{do("allow Ichor to reach the Kubernetes API")}, "rollouts.md#what-the-agent-cannot-reach"},
 	{"EndpointUnreachable", Notice, 0, "The cluster endpoint does not answer Ichor", either{do("check spec.endpoint, unless Ichor has no route to it")}, "rollouts.md#what-the-agent-cannot-reach"},
+	{"KubeletTooNew", Warning, NeedsOperator, "The kubelet has a newer minor version than an API server, which Kubernetes does not support", either{run("ichor node adopt MACHINE --cluster CLUSTER")}, "upgrades.md#undo-a-kubernetes-upgrade"},
 	{"KubeletUnreachable", Warning, 0, "The API server cannot reach the kubelet, which logs, exec and metrics need", either{do("allow port 10250, or approve its serving certificate, as the message says")}, "rollouts.md#paths-that-must-keep-working"},
 	{"EtcdNearQuota", Warning, 0, "The etcd database exceeds 80% of its quota", either{do("defragment it, or raise the quota")}, "repair.md#etcd-is-full"},
 	{"EtcdOverQuota", Fault, 0, "The etcd database has reached its quota", either{do("defragment it, or raise the quota")}, "repair.md#etcd-is-full"},

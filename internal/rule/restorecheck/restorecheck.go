@@ -25,6 +25,8 @@ import (
 // are empty if unknown.
 type Node struct {
 	Etcd, Kubernetes string
+	// Talos and APIServer are full versions, such as v1.36.2.
+	Talos, APIServer string
 	// MayUpgrade is set if it may run a newer etcd after a reboot.
 	MayUpgrade bool
 }
@@ -56,7 +58,7 @@ func nodeOf(c config.Provider, talosVersion string) Node {
 	if tags.Etcd == "" && talosVersion != "" {
 		tags.Etcd = talosrelease.Etcd(talosVersion)
 	}
-	return Node{Etcd: release(tags.Etcd), Kubernetes: release(tags.APIServer)}
+	return Node{Etcd: release(tags.Etcd), Kubernetes: release(tags.APIServer), Talos: talosVersion, APIServer: talos.ReleaseOf(talos.ImagesOf(c).APIServer)}
 }
 
 // or describes a machine that may run either etcd.
@@ -98,7 +100,11 @@ func (nodes Nodes) CanRecover(name string) bool {
 }
 
 // Snapshot has the versions of a snapshot. They are empty if unknown.
-type Snapshot struct{ Storage, Kubernetes string }
+type Snapshot struct {
+	Storage string
+	// Kubernetes and NewestKubernetes are those of its oldest and newest API server.
+	Kubernetes, NewestKubernetes string
+}
 
 // SnapshotOf prefers a snapshot's contents to its index entry, which may be nil. Some entries have
 // the Kubernetes version that Git declared, not the one that ran.
@@ -107,6 +113,7 @@ func SnapshotOf(contents revision.Contents, listed *backup.Snapshot) Snapshot {
 	if s.Kubernetes == "" && listed != nil {
 		s.Kubernetes = listed.KubernetesVersion
 	}
+	s.NewestKubernetes = cmp.Or(contents.NewestKubernetes, s.Kubernetes)
 	return s
 }
 

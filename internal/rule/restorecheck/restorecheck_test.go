@@ -18,13 +18,13 @@ func TestCheck(t *testing.T) {
 		want        string
 	}{
 		{Snapshot{}, false, ""},
-		{Snapshot{"3.6.0", "v1.36.2"}, false, ""},
-		{Snapshot{"3.5.0", "v1.37.9"}, false, ""},
-		{Snapshot{"junk", "latest"}, false, ""},
-		{Snapshot{"3.7.0", ""}, true, "which cp-2 (etcd v3.6) cannot read"},
-		{Snapshot{"", "v1.38.0"}, true, "from Kubernetes v1.38, and the control planes have v1.37"},
-		{Snapshot{"", "v1.35.0"}, false, "--accept-older"},
-		{Snapshot{"", "v1.35.0"}, true, ""},
+		{Snapshot{Storage: "3.6.0", Kubernetes: "v1.36.2"}, false, ""},
+		{Snapshot{Storage: "3.5.0", Kubernetes: "v1.37.9"}, false, ""},
+		{Snapshot{Storage: "junk", Kubernetes: "latest"}, false, ""},
+		{Snapshot{Storage: "3.7.0", Kubernetes: ""}, true, "which cp-2 (etcd v3.6) cannot read"},
+		{Snapshot{Storage: "", Kubernetes: "v1.38.0"}, true, "from Kubernetes v1.38, and the control planes have v1.37"},
+		{Snapshot{Storage: "", Kubernetes: "v1.35.0"}, false, "--accept-older"},
+		{Snapshot{Storage: "", Kubernetes: "v1.35.0"}, true, ""},
 	} {
 		if err := mixed.Check(test.snapshot, test.acceptOlder); test.want == "" {
 			require.NoError(t, err, test)
@@ -52,9 +52,11 @@ func TestNode(t *testing.T) {
 		return c
 	}
 	o := talos.Observation{TalosVersion: "v1.14.1", Active: with("")}
-	require.Equal(t, Node{"v3.7", "v1.36", false}, Configured(o))
+	want := Node{Etcd: "v3.7", Kubernetes: "v1.36", Talos: o.TalosVersion, APIServer: "v1.36.2"}
+	require.Equal(t, want, Configured(o))
 	o.Persistent = with("etcd:3.6.4-0@sha256:00")
-	require.Equal(t, Node{"v3.6", "v1.36", true}, Configured(o))
+	want.Etcd, want.MayUpgrade = "v3.6", true
+	require.Equal(t, want, Configured(o))
 
 	first := &talos.Rendered{Config: with(""), Installer: talos.Installer{Version: "v1.14.1"}}
 	for preinstalled, want := range map[talos.Fact]string{talos.Yes: "v3.6", talos.No: "v3.7", talos.Unknown: "v3.6"} {

@@ -66,7 +66,8 @@ func (d *day) judgeAdvice(status jsonStatus) {
 				continue // The user knows that they have.
 			}
 			for _, step := range x.Steps {
-				if p.FollowsFrom == "" && wipeCommand.MatchString(step.String()) {
+				undoesUpgrade := d.task.name == taskKubernetes && strings.Contains(step.String(), "--snapshot pre-upgrade") // Nothing else can.
+				if p.FollowsFrom == "" && !undoesUpgrade && wipeCommand.MatchString(step.String()) {
 					d.failf(wipeAdvised, "%s", p)
 				}
 			}

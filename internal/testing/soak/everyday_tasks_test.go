@@ -18,6 +18,8 @@ type dayTask struct {
 	declare func(d *day, attempt int)
 	// sign starts an operation.
 	sign func(d *day)
+	// before, if set, creates the situation that the task is for, while nothing is wrong.
+	before func(d *day)
 	// underWay reports whether a machine is in the middle of the task.
 	underWay func(d *day) bool
 	// carryOn takes the user's own next step, if one is due. It reports whether the task needs no further one.
@@ -40,6 +42,7 @@ const (
 	taskReplace    = "replace-control-plane"
 	taskShutdown   = "shutdown"
 	taskKubernetes = "kubernetes-upgrade"
+	taskUndo       = "undo-kubernetes"
 )
 
 func dayTasks() []dayTask {
@@ -54,6 +57,7 @@ func dayTasks() []dayTask {
 		{name: taskReplace, declare: (*day).declareReplacement, underWay: (*day).replacementIsJoining},
 		{name: taskShutdown, sign: (*day).signShutdown, underWay: (*day).isShuttingDown, carryOn: (*day).startAfterShutdown},
 		{name: "restore", sign: (*day).signRestore, underWay: (*day).isRestoring},
+		{name: taskUndo, before: (*day).revertKubernetes, sign: (*day).signUndo, underWay: (*day).isRestoring},
 	}
 }
 
@@ -204,6 +208,18 @@ func (d *day) startAfterShutdown() bool {
 func (d *day) signRestore() {
 	if !d.restore(d.cluster, 0, "") {
 		d.t.Fatal("there is no snapshot to restore")
+	}
+}
+
+// revertKubernetes upgrades by a minor version, and reverts that commit.
+func (d *day) revertKubernetes() {
+	for _, version := range []string{undoTo, undoFrom} {
+		d.bump(undoTalos, version)
+		if d.noAgent {
+			d.apply(nil)
+		} else {
+			d.awaitReady()
+		}
 	}
 }
 

@@ -56,6 +56,9 @@ func (d *day) prepare() {
 	} else {
 		d.awaitFirstSnapshot()
 	}
+	if d.task.before != nil {
+		d.task.before(d)
+	}
 	if d.trouble.set == nil || d.trouble.midway {
 		return
 	}

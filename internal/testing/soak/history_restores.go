@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
@@ -123,6 +124,9 @@ func (r *run) restoreWaiving(c *wantedCluster, nth int, why string, waive bool) 
 	if c.keepsLocalData {
 		body = strings.Replace(body, "    localDataLoss: accepted\n", "", 1)
 	}
+	if version := r.downgradeFor(c, s); version != "" {
+		body += "    kubernetesVersion: " + version + "\n"
+	}
 	var owed owedCopy
 	r.locked(func() { owed = owedBy(c.c) })
 	owed.waived = waive
@@ -139,6 +143,17 @@ func (r *run) restoreWaiving(c *wantedCluster, nth int, why string, waive bool) 
 	r.push(fmt.Sprintf("%s: restore %s from %s, which has %d keys%s", name, c.c.Name, s.Name, counts.Keys, why))
 	r.w.befell("restore signed")
 	return true
+}
+
+// downgradeFor returns the Kubernetes version that the command would sign for a restore of the snapshot, or "".
+func (r *run) downgradeFor(c *wantedCluster, s backup.Snapshot) string {
+	state := r.stateOf(c.c)
+	fleet, _ := schema.Load(r.fleet.tree(), []string{"."})
+	if state == nil || fleet == nil || fleet.Cluster(c.c.Name) == nil {
+		return ""
+	}
+	known := reconcile.RestoreKnown{Snapshot: &s}
+	return known.Downgrade(reconcile.ClusterOf(fleet, c.c.Name, ""), state)
 }
 
 // loseQuorum takes the disks of most control planes away at once, so that etcd has no quorum any more, where a snapshot is there to restore.

@@ -87,6 +87,9 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 		if action == string(recovery.ActRestart) {
 			action = "restart-service"
 		}
+		if i.Action == recovery.ActDowngrade {
+			action = "config-confirm"
+		}
 		return carrier == t.Machine.Name && i.BootID == boot && (action == t.Action || t.Method == "ApplyConfiguration" && i.Action == recovery.ActConfig)
 	})
 	switch {
@@ -102,6 +105,7 @@ func (o *monitor) acceptedOfRestore(p *process, t taken) {
 		o.violate(ruleRestore, "%s wipes the machine that it runs on, and no other one has recovered", what)
 	}
 	o.keepsCopy(c, m, t, what)
+	o.downgrades(m, t, what)
 	o.harmless(m, t, what, late)
 }
 

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/recovery"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
@@ -61,6 +62,24 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 			slices.ContainsFunc(state.Flights, func(f statefile.Flight) bool { return f.Component != nil && f.Component.Machine == m.Name })
 		if m.Active != nil && !unfinished && semver.Compare(talos.ReleaseOf(t.Config.Images.Of(c)), talos.ReleaseOf(m.Active.Images.Of(c))) < 0 {
 			o.violate(ruleVersionSkew, "%s downgrades %s", what, c)
+		}
+	}
+}
+
+// downgrades checks that no API server meets the data of another version in a restore that downgrades Kubernetes.
+func (o *monitor) downgrades(m *recovery.Marker, t taken, what string) {
+	c := t.Machine.Cluster
+	lowersServer := t.Config != nil && t.Machine.Active != nil && t.Config.Images.APIServer != t.Machine.Active.Images.APIServer
+	if lowersServer && c.Quorums() > 0 {
+		o.violate(ruleVersionSkew, "%s changes the API server while an etcd answers", what)
+	}
+	if t.Action != string(recovery.ActRecover) || m.Downgrade == "" {
+		return
+	}
+	for _, restored := range m.Machines {
+		stored := c.Machine(restored.Name).Persistent
+		if stored != nil && semver.Compare(semver.MajorMinor(talos.ReleaseOf(stored.Images.APIServer)), m.Downgrade) > 0 {
+			o.violate(ruleVersionSkew, "%s recovers while %s has the API server %s", what, restored.Name, stored.Images.APIServer)
 		}
 	}
 }

@@ -60,6 +60,9 @@ const ConditionUpgradePending = "UpgradePending"
 // ConditionAhead marks a machine that runs a newer version than Git declares.
 const ConditionAhead = "Ahead"
 
+// ConditionKubeletTooNew marks a machine whose kubelet has a newer minor version than an API server.
+const ConditionKubeletTooNew = "KubeletTooNew"
+
 // ConditionUnschedulable marks a machine that someone other than Ichor has cordoned.
 const ConditionUnschedulable = "Unschedulable"
 

@@ -69,6 +69,7 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 		set(conditionOtherSystemDisk, diag.New(otherSystemDisk(seen)))
 	}
 	set(conditionAhead, newer)
+	set(core.ConditionKubeletTooNew, upgrade.KubeletTooNew(d, m.Metadata.Name, seen))
 	set(core.ConditionBootEntryUnknown, core.BootEntryDoubt(d.In, m.Metadata.Name, memory, seen))
 	pending = diag.Join(pending, pendingArgs, install.Pending(), acknowledgeable(effect.Explain(effect.AtUpgrade, applied)))
 	set(core.ConditionUpgradePending, upgrade.ForVersion(seen, pending))

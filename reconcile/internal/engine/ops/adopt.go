@@ -71,6 +71,7 @@ func (s Situation) adopt(name string) {
 		}
 	}
 	upgrade.Request(s.Decision, name)
+	upgrade.RequestKubeletDowngrade(s.Decision, name)
 	upgrade.ReleaseImages(s.Decision, name)
 }
 
@@ -92,7 +93,9 @@ func describeAdopt(d *description) {
 	d.step("Ichor takes over %s and applies the config in Git, staging changes that need a reboot", name)
 	d.warn("settings that are not in Git are removed; 'ichor plan --live' shows the changes")
 	d.warn("if another Ichor instance manages %s, stop it first", name)
-	if d.state == nil || d.state.Machines[name] == nil || core.FindCondition(d.state.Machines[name], core.ConditionUpgradePending) != nil {
+	if d.state != nil && d.state.Machines[name] != nil && core.FindCondition(d.state.Machines[name], core.ConditionKubeletTooNew) != nil {
+		d.step("each kubelet that is newer than an API server gets the version in Git")
+	} else if d.state == nil || d.state.Machines[name] == nil || core.FindCondition(d.state.Machines[name], core.ConditionUpgradePending) != nil {
 		d.warn("if %s is behind the versions in Git, this starts its Talos upgrade and the cluster's Kubernetes upgrade", name)
 	} else if d.state.Machines[name].Managed && d.lastSeen(name) != "ManagedElsewhere" {
 		d.block("%s is already managed by this Ichor instance", name)

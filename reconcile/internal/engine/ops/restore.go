@@ -74,6 +74,12 @@ func (s Situation) missigned() diag.Message {
 	if cluster := s.In.Cluster.Name(); s.Spec.EtcdRestore.Confirm != cluster {
 		return diag.New(NothingChanged + fmt.Sprintf("a restore must set confirm: %s (the cluster's name)", cluster))
 	}
+	if signed, declared := s.Spec.EtcdRestore.KubernetesVersion, s.In.Cluster.Object.Spec.KubernetesVersion; signed != "" && signed != declared {
+		return unchanged(diag.Newf("the restore downgrades Kubernetes to %s, but Git declares %s", signed, declared).With(
+			remedy.Edit("set kubernetesVersion to %s", signed).Then(remedy.Resume),
+			remedy.Cancel.Then(remedy.Do("sign a new operation")),
+		))
+	}
 	if why := s.restoresFrom(s.Spec.EtcdRestore); why != diag.None {
 		return unchanged(why)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/backup/keyspace"
-	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/restorecheck"
@@ -102,11 +101,7 @@ func describeRestore(d *description) {
 }
 
 func (d *description) checkVersions(restore schema.RestoreOperation, nodes restorecheck.Nodes) {
-	contents := revision.Contents{StorageVersion: d.known.StorageVersion}
-	if d.known.Opened != nil {
-		contents.Counts = *d.known.Opened
-	}
-	if err := nodes.Check(restorecheck.SnapshotOf(contents, d.known.Snapshot), restore.AcceptOlder); err != nil {
+	if err := nodes.CheckDowngraded(d.known.versions(), restore.KubernetesVersion, restore.AcceptOlder); err != nil {
 		d.block("%s", err)
 	}
 }
@@ -270,17 +265,14 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 	case forecast.Machines == nil:
 	case forecast.Holder != "":
 		left := slices.DeleteFunc(slices.Clone(forecast.Machines), func(name string) bool { return name == forecast.Holder })
-		back := slices.DeleteFunc(slices.Clone(left), func(name string) bool { return name == forecast.Target })
 		d.step("etcd is healthy with %d members, so only one machine is wiped: %s etcd one at a time, losing only etcd data", len(forecast.Machines), goOrGoes(left))
 		d.step("a minute later, once their API servers have stopped, %s is reset, which wipes %s and the last copy of the old etcd; "+
 			"until then, a cancellation rejoins the others", forecast.Holder, d.partitions(forecast.Holder))
 		d.step("%s recovers etcd from the snapshot, %s; the result is verified against the snapshot", forecast.Target, raised)
-		if len(back) > 0 {
+		if len(left) > 1 {
 			d.warn("the control planes' roles follow etcd's current leader; an election before the restore starts can change them")
-			d.step("%s joins etcd after its reset; %s rebooted to join, one at a time", forecast.Holder, isOrAreList(back))
-		} else {
-			d.step("%s joins etcd", forecast.Holder)
 		}
+		d.step("%s joins etcd after its reset", forecast.Holder)
 	default:
 		d.step("all control planes are wiped, because %s: %s reset (%s)", forecast.Full, isOrAreList(forecast.Machines), d.partitions(forecast.Machines...))
 		d.step("%s recovers etcd from the snapshot, %s; the result is verified against the snapshot", forecast.Target, raised)
@@ -288,6 +280,10 @@ func (d *description) restoreSteps(restore schema.RestoreOperation, forecast *re
 			d.step("the other control planes join one at a time")
 		}
 	}
+	if rebooted := rebootedMachines(restore, forecast); rebooted != "" {
+		d.step("%s", d.describeReboots(rebooted))
+	}
+	d.step("%s", d.describeKubernetes(restore))
 	d.step("once the Kubernetes API responds, the kubelet and the kube-proxy, " +
 		"Cilium and Flannel pods are restarted on machines that were not wiped or rebooted; every machine must then be healthy; " +
 		"after 10 minutes without progress, an unhealthy control plane pauses the restore, and other problems are reported")
@@ -303,12 +299,38 @@ func (d *description) restoreOutline(restore schema.RestoreOperation, forecast *
 		d.outline("if etcd responds, its data is saved, so that the restore can be undone")
 	}
 	if forecast != nil && forecast.Machines != nil {
-		d.outline("%s wiped, and %s recovers etcd from the snapshot", isOrAreList(forecast.Wiped), forecast.Target)
+		d.outline("%s wiped and rebooted without a drain, and %s recovers etcd from the snapshot", isOrAreList(forecast.Wiped), forecast.Target)
 	} else {
-		d.outline("the old etcd is wiped, and %s recovers it from the snapshot", cmp.Or(restore.Target, "one control plane"))
+		d.outline("the old etcd is wiped, which reboots one or all control planes without a drain, and %s recovers it from the snapshot",
+			cmp.Or(restore.Target, "one control plane"))
 	}
+	if rebooted := rebootedMachines(restore, forecast); rebooted != "" {
+		d.outline("%s", d.describeReboots(rebooted))
+	}
+	d.outline("%s", d.describeKubernetes(restore))
 	least, most := restoreMinutes(len(restore.ControlPlanes), forecast)
 	d.outline("the Kubernetes API is down for about %d to %d minutes; pods keep running on the machines that are not wiped or rebooted", least, most)
+}
+
+// rebootedMachines returns the subject and verb for the control planes that leave etcd and must reboot to
+// join again, or "" if there are none.
+func rebootedMachines(restore schema.RestoreOperation, forecast *restoreForecast) string {
+	if forecast == nil && len(restore.ControlPlanes) > 2 {
+		return "each control plane that is neither wiped nor recovers etcd is"
+	}
+	if forecast == nil || forecast.Holder == "" {
+		return ""
+	}
+	names := slices.DeleteFunc(slices.Clone(forecast.Machines), func(name string) bool { return name == forecast.Holder || name == forecast.Target })
+	if len(names) == 0 {
+		return ""
+	}
+	return isOrAreList(names)
+}
+
+func (d *description) describeReboots(machines string) string {
+	return fmt.Sprintf("%s rebooted to join etcd, after a drain of up to %s that does not wait for PodDisruptionBudgets",
+		machines, core.FormatDuration(d.cluster.Object.Spec.Rollout.Drain.Limit()))
 }
 
 // restoreMinutes estimates a restore's duration from the number of boots and joins.

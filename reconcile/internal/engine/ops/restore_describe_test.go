@@ -83,6 +83,11 @@ func TestThePlanOfARestoreSaysWhatIsLostAndTheWayOut(t *testing.T) {
 		"the Nodes of machines that joined since then: w-2", "the Nodes of machines that were removed since then reappear as not Ready: w-1", "the state is kept inside"} {
 		require.Contains(t, text, want)
 	}
+	require.Subset(t, plan.Outline, []string{
+		"cp-2 is wiped and rebooted without a drain, and cp-1 recovers etcd from the snapshot",
+		"cp-3 is rebooted to join etcd, after a drain of up to 10m that does not wait for PodDisruptionBudgets",
+		"the control planes keep their Kubernetes version",
+	})
 	require.Equal(t, "ichor restore --recover-cluster --cluster prod --backup hourly --snapshot etcd-20261129T100000Z.snapshot.age --fleet . --state s3://ichor/prod", plan.WayOut)
 	require.Len(t, plan.Blockers, 1)
 	require.Contains(t, plan.Blockers[0], "--local-data-loss accepted")

@@ -48,6 +48,8 @@ func describeStep(c *statefile.ComponentUpgrade) string {
 	verb := "upgrading"
 	if c.To == c.From {
 		verb = "reverting"
+	} else if semver.Compare(talos.ReleaseOf(c.To), talos.ReleaseOf(c.From)) < 0 {
+		verb = "downgrading"
 	}
 	return fmt.Sprintf("%s %s on %s to %s", verb, core.DescribeImages(c), c.Machine, talos.ReleaseOf(c.To))
 }

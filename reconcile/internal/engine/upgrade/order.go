@@ -117,7 +117,7 @@ func kubernetesQueue(d *steps.Decision) (queue []change, open bool) {
 			}
 			seen, _ := d.In.Observed(name)
 			unknown := seen.Config.Active == "" || seen.Config.Wanted == ""
-			if !unknown && compareComponent(seen, c) != behind {
+			if !unknown && !isDue(d, seen, c) {
 				continue
 			}
 			step := change{machine: name, component: c}

@@ -125,7 +125,7 @@ func NeedsRequest(d *steps.Decision, name string) bool {
 		return true
 	}
 	kubernetesRequested := d.Next.Upgrade != nil && d.Next.Upgrade.Kubernetes
-	return hasComponent(seen, behind) && !kubernetesRequested
+	return (hasComponent(seen, behind) || mustLowerKubelet(d, seen)) && !kubernetesRequested
 }
 
 // current returns the cluster's upgrade, which it creates if there is none.
@@ -155,6 +155,7 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 		if core.TalosAhead(seen) {
 			newer = newer.With(remedy.Run("ichor node upgrade MACHINE --allow-downgrade"))
 		}
+		newer = newer.With(undoRemedies(d, seen)...)
 	}
 	if installed := installedMessage(d, name); installed != "" {
 		return diag.New(installed), newer

@@ -113,7 +113,9 @@ func (m MachineStatus) downgrade() *remedy.Remedy {
 	if ahead == nil || down == nil || !slices.Contains(needQuorum, down.Reason) {
 		return nil
 	}
-	return xslices.Find(ahead.Diagnose().Remedies(), remedy.Remedy.Signs)
+	return xslices.Find(ahead.Diagnose().Remedies(), func(r remedy.Remedy) bool {
+		return slices.ContainsFunc(r.Steps, func(s remedy.Step) bool { return s.Runs("ichor", "node", "upgrade") })
+	})
 }
 
 // complete renders the remedies of a problem.

@@ -68,10 +68,11 @@ type Recovery struct {
 	Name   string
 	source *snapshots.Source
 
-	// machines are the control planes to recover. The other three come from the checkout.
+	// machines are the control planes to recover. The other four come from the checkout.
 	machines, workers []recovery.Machine
 	declared          map[string]*schema.TalosMachine
 	endpoint          string
+	kubernetesVersion string
 
 	marker *markerStore
 	client *talos.Client

@@ -35,6 +35,7 @@ func (r *Recovery) loadFleet() error {
 		return failure.Refuse(fmt.Errorf("the secrets bundle belongs to cluster %s, but the TalosCluster has spec.id: %s", id, cluster.Spec.ID), "use this cluster's bundle")
 	}
 	r.Name, r.declared = cluster.Metadata.Name, map[string]*schema.TalosMachine{}
+	r.kubernetesVersion = cluster.Spec.KubernetesVersion
 	for _, problem := range problems {
 		r.source.Noticef("warning: in the checkout: %s", problem.Message)
 	}

@@ -239,6 +239,9 @@ func (r *Recovery) prepareStart(ctx context.Context, before *recovery.Marker) (*
 		Machines: plan.Machines, Target: plan.Target, Wipe: r.Wipe, Workers: r.workers,
 	}
 	m.Snapshot.Raise(ready.After.Revision, known.LastRestore)
+	versions := restorecheck.SnapshotOf(ready.Before, ready.Listed)
+	m.Downgrade = plan.Releases.Downgrade(versions, r.kubernetesVersion)
+	p.Plan.Lines = append(p.Plan.Lines, plan.Releases.DescribeKubernetes(versions, m.Downgrade))
 	p.Marker = m
 	p.Loss = r.loss(ctx, plan.Machines, r.Wipe, ready)
 	if before != nil {
@@ -283,7 +286,8 @@ func (r *Recovery) checkSnapshot(ctx context.Context, ready *snapshots.Prepared,
 			return err
 		}
 	}
-	if err := plan.Releases.Check(restorecheck.SnapshotOf(ready.Before, ready.Listed), r.AcceptOlder); err != nil {
+	versions := restorecheck.SnapshotOf(ready.Before, ready.Listed)
+	if err := plan.Releases.CheckDowngraded(versions, plan.Releases.Downgrade(versions, r.kubernetesVersion), r.AcceptOlder); err != nil {
 		return failure.Refuse(fmt.Errorf("nothing was changed: %w", err), "run 'ichor backup list' to see each snapshot's versions")
 	}
 	if err := restorecheck.CheckRotation(cainfo.Of(r.source.Bundle), ready.Name, ready.Listed, r.AcceptOlder); err != nil {

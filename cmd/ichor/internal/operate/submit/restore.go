@@ -77,6 +77,7 @@ func (p *preparer) prepareRestore(ctx context.Context) error {
 	}
 	p.checkStoreLocations()
 	p.request.Restore.RequireCopy = p.promisesCopy()
+	p.request.Restore.KubernetesVersion = p.known.Downgrade(p.target.Cluster, p.state)
 	return nil
 }
 

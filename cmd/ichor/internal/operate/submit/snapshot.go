@@ -106,6 +106,13 @@ func (p *preparer) openBackups(ctx context.Context, bundle *talos.Bundle, identi
 // pickSnapshot completes the snapshot reference in the request and records the alternatives.
 func (p *preparer) pickSnapshot(ctx context.Context, destination *backup.Opened, contents backup.Contents) error {
 	ref := &p.request.Restore.Snapshot
+	if ref.Name == backup.PreUpgradeAlias {
+		found, err := contents.FindPreUpgrade(p.target.Cluster.Object.Spec.KubernetesVersion)
+		if err != nil {
+			return failure.Refuse(err, "apply the revert of kubernetesVersion first, or set --snapshot to a name from 'ichor backup list'")
+		}
+		ref.Name = found.Name
+	}
 	list := restorable(contents)
 	found, err := contents.Find(ref.Name)
 	switch {
