@@ -145,8 +145,8 @@ type OperationState struct {
 	Reinstall bool `json:"reinstall,omitempty"`
 	// Shutdown is the progress of a cluster shutdown. It is cleared when the operation ends.
 	Shutdown *ClusterShutdown `json:"shutdown,omitempty"`
-	// QueuedBoots has the boot IDs, by machine, from when a cluster shutdown began to wait for other work.
-	// It omits the machines of that work.
+	// QueuedBoots has the boot IDs, by machine, that a shutdown found when it was accepted. The ID is
+	// empty for a machine that other work may have restarted since.
 	QueuedBoots map[string]string `json:"queuedBoots,omitempty"`
 }
 

@@ -127,6 +127,8 @@ type link struct {
 	kernel       atomic.Pointer[knownKernel]
 	// bootedEntry holds the name of the running entry of systemd-boot.
 	bootedEntry atomic.Value
+	// bootedAt is derived from the machine's uptime.
+	bootedAt atomic.Pointer[time.Time]
 	// installed is set once the unattended install has reached its final phase.
 	installed atomic.Bool
 	// opened holds an OpenedVolume by ID.

@@ -59,7 +59,9 @@ type Observation struct {
 	// derived from its node identity. Such a machine can only be observed and backed up.
 	InContainer bool
 	// BootID is empty in maintenance mode, where it can't be read.
-	BootID    string
+	BootID string
+	// BootedAt is when that boot began, by the observer's clock. It is zero if it was not read.
+	BootedAt  time.Time
 	Stage     string // machine status: maintenance, installing, booting, running, rebooting, resetting, ...
 	Ready     bool   // meaningful only when booting or running
 	Unmet     []string

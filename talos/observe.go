@@ -177,12 +177,16 @@ func (l *look) read(ctx context.Context, doing string, limit time.Duration, read
 
 // noteLostReply marks the observation as incomplete unless err is nil or the machine's own answer.
 func (l *look) noteLostReply(err error) {
-	_, notConnected := errors.AsType[*dialFailure](err)
-	if notConnected || slices.Contains([]codes.Code{codes.DeadlineExceeded, codes.Unavailable, codes.Canceled}, status.Code(err)) {
+	if isLostReply(err) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.incomplete = true
 	}
+}
+
+func isLostReply(err error) bool {
+	_, notConnected := errors.AsType[*dialFailure](err)
+	return notConnected || slices.Contains([]codes.Code{codes.DeadlineExceeded, codes.Unavailable, codes.Canceled}, status.Code(err))
 }
 
 // probe is like read, for what can hang on a machine that must still be repaired. Its result must have a value for unknown.

@@ -105,6 +105,13 @@ func (l *look) admin(ctx context.Context) {
 			entries := session.readBootEntries(ctx, l.cache())
 			return func(o *Observation) { o.BootEntries = entries }, nil
 		})
+		inner.read(ctx, "reading its uptime", l.client.limits.read, func(ctx context.Context) (func(*Observation), error) {
+			at, err := l.bootedAt(ctx, session)
+			if isLostReply(err) { // Any other failure leaves it unknown, and must not block a repair.
+				return nil, err
+			}
+			return func(o *Observation) { o.BootedAt = at }, nil
+		})
 		inner.read(ctx, "reading its config", l.client.limits.read, session.readActive)
 		inner.read(ctx, "reading its stored config", l.client.limits.read, session.readPersistent)
 		inner.wg.Wait()
@@ -112,6 +119,7 @@ func (l *look) admin(ctx context.Context) {
 		defer l.mu.Unlock()
 		l.addProblemsOf(&inner)
 		l.observation.BootID = inner.observation.BootID
+		l.observation.BootedAt = inner.observation.BootedAt
 		l.observation.BootEntries = inner.observation.BootEntries
 		l.observation.Active, l.observation.ActiveDigest = inner.observation.Active, inner.observation.ActiveDigest
 		l.observation.Persistent, l.observation.PersistentDigest = inner.observation.Persistent, inner.observation.PersistentDigest

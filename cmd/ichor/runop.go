@@ -98,7 +98,7 @@ func (f *runOpFlags) add(cmd *cobra.Command) {
 	f.follow.add(cmd)
 	flags.StringVar(&f.request.Cluster, "cluster", "", "name of the cluster, if the target is ambiguous")
 	flags.StringVar(&f.request.Reason, "reason", "", "reason to record with the operation")
-	flags.DurationVar(&f.request.Life, "expires", runop.DefaultLife, "time allowed for the operation to start: at most 168h, or 24h if it is destructive")
+	flags.DurationVar(&f.request.Life, "expires", 0, "time allowed for the operation to start: at most 168h, or 24h if it is destructive (default: 24h, or 1h for a restore without review)")
 	flags.StringVar(&f.sign.key, "key", "", "private key to sign with, or a public key in the SSH agent (default: the agent's only key, or ~/.ssh/id_*)")
 	flags.StringVar(&f.sign.certificate, "certificate", "", "SSH certificate for the signing key")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt; does not replace --confirm")

@@ -143,6 +143,7 @@ func (r *runOpRun) prepare(ctx context.Context) (err error) {
 	sources.PreferApplied = r.executor != anotherProcess || f.dryRun && r.route.NoAgent
 	sources.Runner = r.route.Runner()
 	request := submit.Request{Request: f.request, Destination: r.route.Destination, Branch: f.branch}
+	request.MergedByHand = r.branchIsProtected && (f.noPush || f.print)
 	if f.restore != nil {
 		sources.Restore, request.Restore = r.restoreSources(), f.restore.request()
 		request.ProposeLocalDataLoss = r.interactive && !f.dryRun

@@ -89,7 +89,7 @@ func TestChoice_Command(t *testing.T) {
 		{"etcd-restore", "snapshot=hourly/etcd-20261130T110000Z.snapshot.age&without=cp-3&acceptOlder=on",
 			"ichor restore --live --cluster prod --backup hourly --snapshot etcd-20261130T110000Z.snapshot.age --without cp-3 --accept-older"},
 		{"ca-rotation", "skipGates=on", "ichor cluster rotate-ca prod --skip-gates"},
-		{"cluster-shutdown", "", "ichor cluster shutdown prod --expires 30m"},
+		{"cluster-shutdown", "", "ichor cluster shutdown prod"},
 		{"resume", "target=op&digest=" + digest, "ichor operation resume op --cluster prod"},
 		{"approve", "target=w-9&reason=x", "ichor approve w-9 --cluster prod --push"},
 	} {

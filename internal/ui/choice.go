@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/text/spelling"
@@ -29,7 +28,7 @@ type option struct {
 	Name, Label, Help string
 	Choices           []string
 	Override          bool
-	// value returns a *bool, *string or *time.Duration in the request.
+	// value returns a *bool or *string in the request.
 	value func(*runop.Request) any
 }
 
@@ -49,7 +48,7 @@ var optionTexts = map[string]option{
 }
 
 var choiceLabels = map[string]string{
-	"powerOff": "Power off", "reboot": "Reboot into maintenance mode", "30m": "30 minutes", "1h": "1 hour", "4h": "4 hours", "24h": "24 hours",
+	"powerOff": "Power off", "reboot": "Reboot into maintenance mode",
 }
 
 func choiceLabel(choice string) string { return cmp.Or(choiceLabels[choice], choice) }
@@ -63,17 +62,7 @@ var restoreOptions = []option{{
 	value: func(r *runop.Request) any { return &r.Restore.AcceptOlder },
 }}
 
-// shutdownExpiry is short by default, so that a delayed shutdown cannot start after the power is
-// back. It still outlasts a review.
-var shutdownExpiry = option{
-	Name: "expires", Label: "Expires if not started within", Choices: []string{"30m", "1h", "4h", "24h"},
-	value: func(r *runop.Request) any { return &r.Life },
-}
-
 func (a *action) options() (options []option) {
-	if a.kind == schema.OperationShutdown {
-		options = append(options, shutdownExpiry)
-	}
 	if a.kind == schema.OperationEtcdRestore {
 		return restoreOptions
 	}
@@ -102,7 +91,7 @@ func ParseChoice(cluster, id string, form url.Values) (Choice, error) {
 		return Choice{}, fmt.Errorf("unknown action %q", id)
 	}
 	c := Choice{action: a, Request: runop.Request{
-		Kind: a.kind, Action: a.operationType().Action, Cluster: cluster, Life: runop.DefaultLife, Reason: strings.TrimSpace(form.Get("reason")),
+		Kind: a.kind, Action: a.operationType().Action, Cluster: cluster, Reason: strings.TrimSpace(form.Get("reason")),
 	}}
 	r := &c.Request
 	names := []string{cluster}
@@ -138,8 +127,6 @@ func ParseChoice(cluster, id string, form url.Values) (Choice, error) {
 			*value = given != ""
 		case *string:
 			*value = given
-		case *time.Duration:
-			*value, _ = time.ParseDuration(given) // It is one of the choices.
 		}
 	}
 	if r.Gone { // The machine is not wiped, so nothing follows the wipe.
@@ -193,8 +180,6 @@ func (c Choice) Command() string {
 			}
 		case *string:
 			add(flagName(o.Name), *value)
-		case *time.Duration:
-			add(flagName(o.Name), strings.Replace(strings.TrimSuffix(value.String(), "0s"), "h0m", "h", 1))
 		}
 	}
 	if !c.IsApproval() {

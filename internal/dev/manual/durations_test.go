@@ -50,6 +50,7 @@ func durationRows(t *testing.T) []durationRow {
 		{"A wait without progress is `Stalled` after", at("internal/problem/reason/waits.go:WaitLimit"), ""},
 
 		{"An operation must start within", at("reconcile/runop/draft.go:DefaultLife"), "--expires"},
+		{"A restore without review must start within", at("reconcile/internal/engine/ops/restore_expiry.go:RestoreLife"), "--expires"},
 		{"An operation pauses on an unmet precondition after", at(engineTiming + "Patience"), ""},
 		{"A shut-down machine counts as off after", at(engineTiming + "Silent"), ""},
 		{"The state keeps an expired operation for", at("reconcile/internal/engine/ops/admit.go:keptFor"), ""},

@@ -40,6 +40,7 @@ func (m *Machine) observe(discovery bool) talos.Observation {
 		return m.observeInstall(o)
 	}
 	o.Mode, o.BootID, o.MachineType = talos.ModeConfigured, m.BootID(), string(m.Role)
+	o.BootedAt = m.Boots[o.BootID]
 	o.Active, o.ActiveDigest = m.Active.Provider, m.Active.Digest
 	if m.PersistentShown || m.Cluster.scripted {
 		o.Persistent, o.PersistentDigest = m.Persistent.Provider, m.Persistent.Digest

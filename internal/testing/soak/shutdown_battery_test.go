@@ -140,6 +140,11 @@ func TestShutdown_DoesNotWaitForABlockedDrain(t *testing.T) {
 				release()
 				s.powerUpAll()
 				s.awaitOperation(shutdown, statefile.OperationCompleted)
+				if name == "signed shutdown" { // Its machine has booted since.
+					s.awaitOperation("op-1", statefile.OperationCancelled)
+					s.awaitUpgraded()
+					return
+				}
 				for _, op := range s.state().Operations {
 					if op.Phase == statefile.OperationPaused {
 						require.Contains(s.t, op.FailureReason, "gave way to the cluster shutdown")
@@ -148,7 +153,7 @@ func TestShutdown_DoesNotWaitForABlockedDrain(t *testing.T) {
 				}
 				// A config that was staged has taken effect with the power cycle.
 				continued := func() bool {
-					return s.rebootsOf("w-1") > 0 || len(s.calls("shutdown")) > 3 || name == "config" && s.state().Ready.Status
+					return s.rebootsOf("w-1") > 0 || name == "config" && s.state().Ready.Status
 				}
 				require.True(s.t, s.until(20*time.Minute, continued), "the interrupted work continues")
 			}, withInbox)

@@ -22,6 +22,7 @@ import (
 
 const (
 	bootIDPath       = "/proc/sys/kernel/random/boot_id"
+	uptimePath       = "/proc/uptime"
 	defaultEntryPath = "/sys/firmware/efi/efivars/LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 )
 
@@ -37,6 +38,9 @@ func (v *volumes) keepStatus(err error) error {
 func (m *Machine) virtualFile(p string) ([]byte, bool) {
 	if p == bootIDPath {
 		return []byte(m.bootID + "\n"), true
+	}
+	if p == uptimePath {
+		return fmt.Appendf(nil, "%.2f 0.00\n", m.pace.Clock.Now().Sub(m.bootTime).Seconds()), true
 	}
 	if p == defaultEntryPath && m.usesSDBoot() {
 		return m.defaultEntryVariable(), true

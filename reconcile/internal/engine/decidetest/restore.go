@@ -35,7 +35,7 @@ func Restorable() ops.Situation {
 		seen.Etcd = talos.EtcdObservation{Data: talos.Yes, Service: "Running", ServiceHealthy: talos.Yes, MemberID: uint64(n + 1), Leader: 2, Members: members}
 		in.Seen[name] = seen
 	}
-	s := ops.Situation{Decision: &steps.Decision{In: in, Next: next, Verdicts: map[string]core.Verdict{}}, Op: &statefile.OperationState{Digest: "d1"}, Spec: schema.OperationSpec{EtcdRestore: spec}}
+	s := ops.Situation{Decision: &steps.Decision{In: in, Next: next, Verdicts: map[string]core.Verdict{}}, Op: &statefile.OperationState{Digest: "d1", ExpiresAt: in.Now.Add(24 * time.Hour)}, Spec: schema.OperationSpec{EtcdRestore: spec}}
 	LookAgain(s)
 	return s
 }

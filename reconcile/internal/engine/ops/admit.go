@@ -314,7 +314,8 @@ func settleFile(d *steps.Decision, op *statefile.OperationState, f core.Submitte
 	if refusal != nil {
 		op.Phase = statefile.OperationRefused
 		op.Refusal = string(refusal.Reason)
-		op.SetMessage(refusalMessage(refusal.Reason, diag.New(refusal.Message)))
+		why := refusalMessage(refusal.Reason, withRestoreAgain(op, refusal.Reason, diag.New(refusal.Message)))
+		op.SetMessage(diag.New(why.Text(remedy.Renderer{Cluster: d.In.Cluster.Name()})))
 		op.FinishedAt = now
 		return
 	}

@@ -17,9 +17,10 @@ import (
 
 func hasExpired(op *statefile.OperationState, now time.Time) bool { return !now.Before(op.ExpiresAt) }
 
-// endObsoleteShutdowns ends the cluster shutdowns that must not continue.
+// endObsoleteShutdowns ends the shutdowns that must not continue.
 func endObsoleteShutdowns(d *steps.Decision) {
 	for _, op := range d.Next.Operations {
+		trackQueuedBoots(d.Next, op)
 		why, refusal := obsoleteShutdown(d.In, d.Next, op, operationTime(d))
 		switch {
 		case why == diag.None:
@@ -30,45 +31,14 @@ func endObsoleteShutdowns(d *steps.Decision) {
 		default:
 			finish(d, op, statefile.OperationCancelled, why)
 		}
-		trackQueuedBoots(d.Next, op)
 	}
 }
 
-// trackQueuedBoots lets a shutdown that waits for other work notice a power cut. That work may restart its own machines.
-func trackQueuedBoots(s *statefile.State, op *statefile.OperationState) {
-	if !core.IsClusterShutdown(op) || op.Phase != statefile.OperationPending {
-		op.QueuedBoots = nil
-		return
-	}
-	if op.QueuedBoots != nil {
-		return
-	}
-	boots := map[string]string{}
-	for name, memory := range s.Machines {
-		if memory.BootID != "" && !steps.BeingChanged(s, name) {
-			boots[name] = memory.BootID
-		}
-	}
-	op.QueuedBoots = boots
-}
-
-// restartedWhileQueued reports whether every recorded machine that responds has restarted, and there is one.
-func restartedWhileQueued(in *core.Input, op *statefile.OperationState) (restarted bool) {
-	for name, boot := range op.QueuedBoots {
-		seen, _ := in.Observed(name)
-		if seen.BootID == boot {
-			return false
-		}
-		restarted = restarted || seen.BootID != ""
-	}
-	return restarted
-}
-
-// obsoleteShutdown returns why a cluster shutdown must end, or diag.None. The
+// obsoleteShutdown returns why a shutdown must end, or diag.None. The
 // refusal is empty if the operation has sent a call, or its machines have restarted.
 func obsoleteShutdown(in *core.Input, s *statefile.State, op *statefile.OperationState, now time.Time) (diag.Message, operation.Reason) {
-	if op.Phase == statefile.OperationPending && restartedWhileQueued(in, op) {
-		return diag.New("the machines restarted while the shutdown waited for other work, so it stops none of them"), ""
+	if why := restartedSinceSigned(in, s, op); why != diag.None {
+		return why, ""
 	}
 	started := op.Phase == statefile.OperationRunning || op.Phase == statefile.OperationPaused
 	if !core.IsClusterShutdown(op) || !started || s.Intent != nil && s.Intent.Operation == op.Digest {
@@ -95,10 +65,7 @@ func obsoleteShutdown(in *core.Input, s *statefile.State, op *statefile.Operatio
 // knowsBoots reports whether a running shutdown has recorded a boot. It can then outlast a network
 // failure, because it would notice a restart.
 func knowsBoots(op *statefile.OperationState) bool {
-	if op.Phase != statefile.OperationRunning || op.Shutdown == nil {
-		return false
-	}
-	return slices.ContainsFunc(op.Shutdown.Machines, func(m statefile.ShutdownMachine) bool { return m.BootID != "" })
+	return op.Phase == statefile.OperationRunning && hasRecordedBoots(op)
 }
 
 func expiredShutdown(op *statefile.OperationState) diag.Message {

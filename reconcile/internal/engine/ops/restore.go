@@ -361,11 +361,15 @@ func NextRestore(s Situation) move {
 	if m := s.pauseIfOvertaken(); m.Pause != diag.None && (view == nil || !view.Done) {
 		return m
 	}
+	stalled := s.stalledPastExpiry()
+	if stalled != diag.None && s.Op.Sent[SentRestore] == 0 {
+		return move{Step: StepPreparing, Pause: stalled}
+	}
 	if view == nil && !s.Op.Marked {
 		if why := s.unsettled(); why != diag.None && s.missigned() == diag.None && (s.Op.Step != StepLooking || s.Since() < s.In.Timing.Patience) {
 			return move{Step: StepLooking, Wait: diag.Newf("%s; waiting up to %s for this to clear before changing anything", why, s.In.Timing.Patience)}
 		}
-		refuse := s.RefuseRestore()
+		refuse := cmp.Or(stalled, s.RefuseRestore())
 		switch {
 		case refuse != diag.None && s.Op.Sent[SentRestore] == 0:
 			return move{Step: StepPreparing, Pause: refuse}

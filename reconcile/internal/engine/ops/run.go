@@ -146,7 +146,6 @@ func cannotVerify(d *steps.Decision) diag.Message {
 func begin(d *steps.Decision, op *statefile.OperationState) {
 	op.Phase = statefile.OperationRunning
 	op.StartedAt = operationTime(d)
-	op.QueuedBoots = nil
 	op.SetMessage(diag.New("starting"))
 	if op.OnceNonce == "" {
 		op.OnceNonce = d.In.Operations.Nonce + "-" + core.Short(op.Digest)
@@ -460,12 +459,13 @@ func finish(d *steps.Decision, op *statefile.OperationState, phase statefile.Ope
 	op.Answer = ""
 	op.Unchanged = false
 	op.Shutdown = nil
+	op.QueuedBoots = nil
 	core.ReleaseLock(d.Next, core.OperationLock(op.Digest))
 }
 
 // refuseAccepted refuses a previously accepted operation. Its name cannot be reused.
 func refuseAccepted(d *steps.Decision, op *statefile.OperationState, reason operation.Reason, why diag.Message) {
-	finish(d, op, statefile.OperationRefused, refusalMessage(reason, why))
+	finish(d, op, statefile.OperationRefused, refusalMessage(reason, withRestoreAgain(op, reason, why)))
 	op.Refusal = string(reason)
 }
 

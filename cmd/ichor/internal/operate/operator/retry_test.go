@@ -27,14 +27,3 @@ func TestSubmit_RetryFindsPushOnBranch(t *testing.T) {
 	require.Contains(t, f.post(review.submitURL, "", http.StatusOK), "An earlier attempt had already delivered it")
 	require.Equal(t, pushed, f.repo.Tip("ops"))
 }
-
-func TestReview_ClusterShutdownExpiresSoon(t *testing.T) {
-	f := newFixture(t, nil)
-	const dialog = "/clusters/prod/actions/cluster-shutdown"
-	require.Contains(t, f.get(dialog), `<select name="expires">`)
-	require.Regexp(t, `(?s)expiresAt: "?2026-11-30T10:30:00Z`, f.post(dialog, "", http.StatusOK))
-	longer := f.post(dialog, "expires=4h", http.StatusOK)
-	require.Regexp(t, `expiresAt: "?2026-11-30T14:00:00Z`, longer)
-	require.Regexp(t, `--expires 4h\b`, longer)
-	f.post(dialog, "expires=never", http.StatusBadRequest)
-}

@@ -55,12 +55,14 @@ type Sources struct {
 	OpenKubernetes func(*talos.Bundle, []string) (reconcile.Kubernetes, error)
 }
 
-// Request describes an operation and its destination. Prepare sets Confirm.
+// Request describes an operation and its destination. Prepare sets Confirm, and Life if that is zero.
 type Request struct {
 	runop.Request
 	Destination Destination
 	// Branch replaces the watched branch if Destination is [Git].
 	Branch string
+	// MergedByHand is set if the user takes the file to a protected branch, which requires a review.
+	MergedByHand bool
 	// ProposeLocalDataLoss drafts a restore as if local data loss were accepted, so that the user
 	// can decide after reading the plan. See [Proposal.ConfirmLocalDataLoss].
 	ProposeLocalDataLoss bool
@@ -149,6 +151,7 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 		copyToInbox: p.adoptsIntoNewState(),
 		destination: request.Destination, workspace: w, store: p.store, scrubber: p.Scrubber,
 	}
+	p.request.Life = cmp.Or(request.Life, p.defaultLife())
 	p.request.Confirm = request.Type().Confirmation(target.Cluster.Name(), request.Target)
 	if request.Kind == schema.OperationEtcdRestore {
 		if err := p.prepareRestore(ctx); err != nil {

@@ -190,6 +190,28 @@ func TestPrepare_Remove(t *testing.T) {
 	require.Contains(t, f.warnings, "cluster prod has no state yet")
 }
 
+func TestPrepare_DefaultLife(t *testing.T) {
+	f := newFixture(t)
+	restore := runop.Request{Kind: schema.OperationEtcdRestore}
+	restore.Restore.Snapshot = schema.SnapshotRef{Name: "etcd-20261129T100000Z.snapshot.age", SHA256: strings.Repeat("ab", 32)}
+	signedAhead := restore
+	signedAhead.Life = 5 * time.Hour
+	for name, test := range map[string]struct {
+		request Request
+		want    time.Duration
+	}{
+		"a restore":             {Request{Request: restore}, time.Hour},
+		"to the watched branch": {Request{Request: restore, Branch: "main"}, time.Hour},
+		"to a review branch":    {Request{Request: restore, Branch: "review"}, 24 * time.Hour},
+		"merged by hand":        {Request{Request: restore, MergedByHand: true}, 24 * time.Hour},
+		"with --expires":        {Request{Request: signedAhead}, 5 * time.Hour},
+		"a reboot":              {Request{Request: runop.Request{Kind: schema.OperationNode, Action: schema.ActionReboot, Target: "w-1"}}, 24 * time.Hour},
+	} {
+		spec := f.prepare(t, test.request).Draft.Operation.Spec
+		require.Equal(t, test.want, spec.ExpiresAt.Sub(spec.CreatedAt), name)
+	}
+}
+
 func TestPrepare_RestoreWithoutSecrets(t *testing.T) {
 	f := newFixture(t)
 	request := Request{Request: runop.Request{Kind: schema.OperationEtcdRestore, Life: time.Hour}}

@@ -1,0 +1,96 @@
+package ops
+
+import (
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// A shutdown is signed for the boots that run at that time. If the machines have booted since, the
+// occasion has passed, and Ichor could not power them on again.
+
+// restartedByIchor replaces the boot ID of a machine that other work may restart while a shutdown waits.
+const restartedByIchor = ""
+
+// awaitsFirstCall reports whether an operation is a shutdown that has sent nothing. A cluster
+// shutdown that has recorded its machines' boots follows those instead.
+func awaitsFirstCall(op *statefile.OperationState) bool {
+	isShutdown := core.IsClusterShutdown(op) || op.Action == schema.ActionShutdown
+	return isShutdown && !op.Phase.Over() && op.Sent[string(core.ActShutdown)] == 0 && !hasRecordedBoots(op)
+}
+
+func hasRecordedBoots(op *statefile.OperationState) bool {
+	return op.Shutdown != nil && slices.ContainsFunc(op.Shutdown.Machines, func(m statefile.ShutdownMachine) bool { return m.BootID != "" })
+}
+
+// shutsDown reports whether a shutdown is for the named machine.
+func shutsDown(op *statefile.OperationState, name string) bool {
+	return core.IsClusterShutdown(op) || op.Target == name
+}
+
+// trackQueuedBoots records the boots that a shutdown finds, and the machines that other work restarts meanwhile.
+func trackQueuedBoots(s *statefile.State, op *statefile.OperationState) {
+	if !awaitsFirstCall(op) {
+		op.QueuedBoots = nil
+		return
+	}
+	if op.QueuedBoots == nil {
+		op.QueuedBoots = map[string]string{}
+	}
+	for name, memory := range s.Machines {
+		_, recorded := op.QueuedBoots[name]
+		switch {
+		case !shutsDown(op, name):
+		case core.LockOwner(s) != op && steps.BeingChanged(s, name):
+			op.QueuedBoots[name] = restartedByIchor
+		case !recorded && memory.BootID != "":
+			op.QueuedBoots[name] = memory.BootID
+		}
+	}
+}
+
+// restartedSinceSigned returns why a shutdown ends before its first call, or diag.None. It ends if each
+// of its machines that responds has booted since it was signed, and there is one.
+func restartedSinceSigned(in *core.Input, s *statefile.State, op *statefile.OperationState) diag.Message {
+	if !awaitsFirstCall(op) || s.Intent != nil && s.Intent.Operation == op.Digest {
+		return diag.None
+	}
+	signed := signedBy(op)
+	var restarted []string
+	for _, name := range stoppable(in, s) {
+		seen, _ := in.Observed(name)
+		boot, recorded := op.QueuedBoots[name]
+		if !shutsDown(op, name) || seen.BootID == "" || recorded && boot == restartedByIchor {
+			continue
+		}
+		hasNewBoot := recorded && seen.BootID != boot
+		if !hasNewBoot && !seen.BootedAt.After(signed) {
+			return diag.None
+		}
+		restarted = append(restarted, name)
+	}
+	if len(restarted) == 0 {
+		return diag.None
+	}
+	again := remedy.Run("ichor cluster shutdown CLUSTER")
+	if !core.IsClusterShutdown(op) {
+		again = remedy.Run("ichor node shutdown %s", op.Target)
+	}
+	return diag.Newf("%s restarted after the shutdown was signed, so it stops no machine", someOf(restarted)).
+		With(again.When("if it is still needed"))
+}
+
+// signedBy returns the latest time at which an operation can have been signed.
+func signedBy(op *statefile.OperationState) time.Time {
+	at := op.AcceptedAt // The signer's clock may be ahead.
+	if spec, refusal := SpecOf(op); refusal == nil && spec.CreatedAt.Before(at) {
+		at = spec.CreatedAt
+	}
+	return at.Add(time.Second) // Files have whole seconds.
+}
