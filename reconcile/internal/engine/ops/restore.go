@@ -44,6 +44,7 @@ type way struct {
 
 // runRestore advances a restore. No other reconciliation runs meanwhile.
 func runRestore(d *steps.Decision, op *statefile.OperationState) {
+	recordDowngradedConfigs(d, op)
 	Run(d)
 	if op.Phase == statefile.OperationPaused && op.Marked {
 		endIfFinishedByHand(d, op)

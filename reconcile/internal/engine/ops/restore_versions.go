@@ -8,8 +8,10 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/rule/restorecheck"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // Downgrade returns the Kubernetes version that a restore of the snapshot is signed for, or "" if
@@ -47,4 +49,22 @@ func (k *RestoreKnown) controlPlanes(cluster core.Cluster, state *statefile.Stat
 func (d *description) describeKubernetes(restore schema.RestoreOperation) string {
 	known := cmp.Or(d.known, &RestoreKnown{})
 	return known.controlPlanes(d.cluster, d.state).DescribeKubernetes(known.versions(), restore.KubernetesVersion)
+}
+
+// recordDowngradedConfigs notes the configs that a downgrade edits as Ichor's own. They would otherwise be
+// reported as manual changes if Git has a further change.
+func recordDowngradedConfigs(d *steps.Decision, op *statefile.OperationState) {
+	spec, refusal := SpecOf(op)
+	if refusal != nil || !op.Marked || spec.EtcdRestore == nil || spec.EtcdRestore.KubernetesVersion == "" {
+		return
+	}
+	for name, memory := range d.Next.Machines {
+		seen, _ := d.In.Observed(name)
+		downgraded := talos.ReleaseOf(seen.Config.Images.Kubelet) == spec.EtcdRestore.KubernetesVersion
+		if !downgraded || !memory.Managed || steps.HasStaged(seen) || core.FindCondition(memory, core.ConditionDrifted) != nil {
+			continue
+		}
+		memory.ConfigDigest = seen.Config.Active
+		memory.PersistentDigest = seen.Config.Active
+	}
 }
