@@ -48,6 +48,9 @@ func (o *monitor) upgrades(t taken, i *meant, state *statefile.State, what strin
 		}
 		// Through KubePrism, each of these may reach any API server.
 		for _, c := range []talos.Component{talos.ControllerManager, talos.Scheduler, talos.Kubelet} {
+			if other != m && !m.ControlPlane() && m.Active != nil && t.Config.Images.Of(c) == m.Active.Images.Of(c) {
+				continue // A worker that has missed a restore's downgrade keeps its kubelet in other changes.
+			}
 			if client := talos.ReleaseOf(t.Config.Images.Of(c)); semver.Compare(semver.MajorMinor(client), server) > 0 {
 				o.violate(ruleVersionSkew, "%s sets %s %s, and the API server on %s is at %s", what, c, client, other.Name, server)
 			}
