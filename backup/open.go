@@ -86,7 +86,7 @@ func OpenDestination(ctx context.Context, config statefile.S3Config, owner Owner
 // takes the place of a bucket's prefix, so a copy of the files under that prefix is the same destination.
 func OpenDirectory(root, name string, owner Owner) (*Opened, error) {
 	if root == "" {
-		return nil, fmt.Errorf("the backup directory %s needs a root; set --backup-root DIR, or run 'ichor config set backup-root DIR'", name)
+		return nil, fmt.Errorf("the backup directory %s needs a root; set --backup-root DIR, or run 'ichor config set backup-root DIR'; restart an agent that is running", name)
 	}
 	directory, err := statefile.OpenDirectory(root, name)
 	if err != nil {

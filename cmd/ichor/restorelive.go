@@ -93,6 +93,9 @@ func (a *app) restoreLive(ctx context.Context, restore *cobra.Command, l *liveRe
 	if failed != nil {
 		return usageError(failed, "")
 	}
+	if err := a.useDefaultBackupRoot(l.cmd); err != nil {
+		return err
+	}
 	f := l.flags
 	given := restore.Flags()
 	if given.Changed("fleet") && !given.Changed("repo") {

@@ -173,7 +173,7 @@ func (a *app) judgeSecrets(c *change.Change, found validate.Secrets) ([]validate
 	var kept []validate.Finding
 	for _, finding := range found.Findings {
 		if leftOut[finding.File] {
-			fmt.Fprintf(a.err, "%s contains a plaintext secret and is excluded by .gitignore; keep it ignored, or "+
+			fmt.Fprintf(a.err, "%s contains a plaintext secret, and Git ignores it; keep it ignored, or "+
 				"move it out of the repository\n", a.clean(finding.File))
 			continue
 		}

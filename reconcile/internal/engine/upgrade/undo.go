@@ -20,5 +20,5 @@ func undoRemedies(d *steps.Decision, seen core.Seen) []remedy.Remedy {
 		return nil
 	}
 	restore := remedy.Run("ichor restore --live --cluster CLUSTER --backup %s --snapshot %s", b.Metadata.Name, backup.PreUpgradeAlias)
-	return []remedy.Remedy{restore.When("to return to Kubernetes " + declared + " and lose what was written since the upgrade")}
+	return []remedy.Remedy{restore.When("to return to Kubernetes %s and lose what was written since the upgrade", declared)}
 }

@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/fleet/relocation"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/validate"
@@ -102,8 +103,28 @@ func checkEntryCount(path, top string, limit int) error {
 // Load reads the working tree's documents under Roots, and those in Around that apply to them.
 func (r *Repository) Load(options ...schema.LoadOption) (*schema.Fleet, []schema.Problem) {
 	fleet, problems := r.read(r.Tree, r.Roots, options...)
+	problems = r.dropIgnored(fleet, problems)
 	r.tracker = relocation.Track(fleet, r.Roots)
 	return fleet, problems
+}
+
+// dropIgnored forgets the files that Git ignores and that have none of Ichor's kinds, such as a rendered config.
+// No commit has them, so the agent never sees them.
+func (r *Repository) dropIgnored(fleet *schema.Fleet, problems []schema.Problem) []schema.Problem {
+	if r.Checkout == nil || len(problems) == 0 {
+		return problems
+	}
+	ignored, err := r.Checkout.LeftOut(xslices.Map(problems, func(p schema.Problem) string { return p.File }))
+	if err != nil {
+		return problems
+	}
+	for _, p := range problems {
+		if slices.Contains(schema.Kinds(), p.Kind) {
+			delete(ignored, p.File)
+		}
+	}
+	fleet.Broken = slices.DeleteFunc(fleet.Broken, func(b schema.Broken) bool { return ignored[b.File] })
+	return slices.DeleteFunc(problems, func(p schema.Problem) bool { return ignored[p.File] })
 }
 
 // loadCommit reads the same fleet from a commit, wherever its files were. It must follow Load.
