@@ -146,7 +146,7 @@ type OperationState struct {
 	// Shutdown is the progress of a cluster shutdown. It is cleared when the operation ends.
 	Shutdown *ClusterShutdown `json:"shutdown,omitempty"`
 	// QueuedBoots has the boot IDs, by machine, that a shutdown found when it was accepted. The ID is
-	// empty for a machine that other work may have restarted since.
+	// empty for a machine that other work has restarted since.
 	QueuedBoots map[string]string `json:"queuedBoots,omitempty"`
 }
 

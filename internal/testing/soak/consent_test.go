@@ -117,3 +117,37 @@ func TestRestore_InterruptedPastItsExpiry(t *testing.T) {
 		}, withBackups, unreported)
 	}
 }
+
+func TestShutdown_PowerCutDuringARollout(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.cluster.live++
+		s.push("a change that needs no reboot")
+		s.await("the rollout", func(state *statefile.State) bool { return state.Rollout != nil })
+		var op string
+		s.withAgentDown(func() {
+			op = s.signClusterShutdown(s.cluster)
+			s.power(false, "cp-1")
+			s.sleep(3 * time.Minute)
+			s.power(true, "cp-1")
+			s.sleep(5 * time.Minute)
+		})
+		require.Contains(s.t, s.awaitOperation(op, statefile.OperationCancelled).Message, "restarted after the shutdown was signed")
+		require.Empty(s.t, s.calls("shutdown"))
+	}, unreported)
+}
+
+func TestShutdown_ArrivesAfterARebootByIchor(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.commit(fileWith("valid"))
+		s.awaitCall("reboot", "cp-1")
+		boot := s.state().Machines["cp-1"].BootID
+		op := s.sign(s.cluster.c, nodeBody(s.machine("cp-1"), "shutdown", ""), true, time.Hour)
+		s.await("the new boot", func(state *statefile.State) bool { return state.Machines["cp-1"].BootID != boot && state.Intent == nil })
+		s.push(op)
+		s.await("its arrival", func(state *statefile.State) bool { return len(state.Operations) > 0 })
+		s.sleep(5 * time.Minute)
+		require.NotContains(s.t, s.operationNamed(op).Message, "restarted after the shutdown was signed")
+	}, unreported)
+}

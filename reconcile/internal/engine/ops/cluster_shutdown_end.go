@@ -20,7 +20,7 @@ func hasExpired(op *statefile.OperationState, now time.Time) bool { return !now.
 // endObsoleteShutdowns ends the shutdowns that must not continue.
 func endObsoleteShutdowns(d *steps.Decision) {
 	for _, op := range d.Next.Operations {
-		trackQueuedBoots(d.Next, op)
+		trackQueuedBoots(d.In, d.Next, op)
 		why, refusal := obsoleteShutdown(d.In, d.Next, op, operationTime(d))
 		switch {
 		case why == diag.None:

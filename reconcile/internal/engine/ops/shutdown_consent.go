@@ -15,7 +15,7 @@ import (
 // A shutdown is signed for the boots that run at that time. If the machines have booted since, the
 // occasion has passed, and Ichor could not power them on again.
 
-// restartedByIchor replaces the boot ID of a machine that other work may restart while a shutdown waits.
+// restartedByIchor replaces the boot ID of a machine that other work has restarted while a shutdown waits.
 const restartedByIchor = ""
 
 // awaitsFirstCall reports whether an operation is a shutdown that has sent nothing. A cluster
@@ -35,7 +35,7 @@ func shutsDown(op *statefile.OperationState, name string) bool {
 }
 
 // trackQueuedBoots records the boots that a shutdown finds, and the machines that other work restarts meanwhile.
-func trackQueuedBoots(s *statefile.State, op *statefile.OperationState) {
+func trackQueuedBoots(in *core.Input, s *statefile.State, op *statefile.OperationState) {
 	if !awaitsFirstCall(op) {
 		op.QueuedBoots = nil
 		return
@@ -47,12 +47,29 @@ func trackQueuedBoots(s *statefile.State, op *statefile.OperationState) {
 		_, recorded := op.QueuedBoots[name]
 		switch {
 		case !shutsDown(op, name):
-		case core.LockOwner(s) != op && steps.BeingChanged(s, name):
+		case awaitsRestart(s, name), !recorded && followedRestart(in, s, op, name):
 			op.QueuedBoots[name] = restartedByIchor
 		case !recorded && memory.BootID != "":
 			op.QueuedBoots[name] = memory.BootID
 		}
 	}
+}
+
+// restartingCalls end the boot of their machine.
+var restartingCalls = []core.ActionKind{core.ActReboot, core.ActReset, core.ActResetMachine, core.ActLegacyUpgrade, core.ActFirstConfig}
+
+// awaitsRestart reports whether Ichor has asked a machine to restart, and has not seen the result. Other
+// work on the machine does not explain a new boot, because the power may have failed during it.
+func awaitsRestart(s *statefile.State, name string) bool {
+	intent := core.FlightOf(s, name).Intent
+	return intent != nil && slices.Contains(restartingCalls, core.ActionKind(intent.Action))
+}
+
+// followedRestart reports whether other work saw a machine restart after a shutdown was signed, but before it arrived.
+func followedRestart(in *core.Input, s *statefile.State, op *statefile.OperationState, name string) bool {
+	seen, _ := in.Observed(name)
+	knownBoot := seen.BootID == in.Record(name).BootID
+	return knownBoot && seen.BootedAt.After(signedBy(op)) && core.LockOwner(s) != op && steps.BeingChanged(s, name)
 }
 
 // restartedSinceSigned returns why a shutdown ends before its first call, or diag.None. It ends if each
