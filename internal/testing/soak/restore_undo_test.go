@@ -120,3 +120,25 @@ func TestRestoreDowngrade_AgentKilled(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreDowngrade_ExcludedMachineIsReinstalled(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.upgradeAndRevert()
+		s.die("cp-1")
+		s.die("cp-2")
+		s.sleep(5 * time.Minute)
+		s.signUndo()
+		s.awaitOperation("op-1", statefile.OperationCompleted)
+		for _, name := range []string{"cp-2", "cp-1"} {
+			s.revive(name)
+			s.awaitStatus(name, "^MemberRemoved: .*a rejoin would repeat the upgrade")
+			s.allowDelete(name)
+			s.awaitOperation(s.follow("node remove "+name+" --cluster"), statefile.OperationCompleted)
+			s.powerOn(name)
+			s.approveNow(s.machine(name))
+			s.awaitStatus(name, "^Ready")
+		}
+		s.requireUndone()
+	}, withBackups, unreported, startingAt(undoTalos, undoFrom))
+}

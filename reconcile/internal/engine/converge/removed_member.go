@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -131,6 +132,8 @@ func refuseRejoin(d *steps.Decision, name string, failed func(*steps.Decision, s
 	case !holds && !core.HasStaleData(d.Next.Machines[name]):
 		return diag.Newf("Ichor did not see %s leave the running etcd, so its data may be the only copy of another one", name).
 			With(core.EraseEtcdData(core.Host(d.In.Endpoint(name)), seen).When("if you do not need it"))
+	case !holds:
+		return upgrade.MissedDowngrade(d, name, seen)
 	}
 	return diag.None
 }

@@ -4,9 +4,11 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/backup"
+	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
 
@@ -21,4 +23,21 @@ func undoRemedies(d *steps.Decision, seen core.Seen) []remedy.Remedy {
 	}
 	restore := remedy.Run("ichor restore --live --cluster CLUSTER --backup %s --snapshot %s", b.Metadata.Name, backup.PreUpgradeAlias)
 	return []remedy.Remedy{restore.When("to return to Kubernetes %s and lose what was written since the upgrade", declared)}
+}
+
+// MissedDowngrade returns why a control plane that a restore has left out must not rejoin etcd with its
+// config, or diag.None. Its API server would write the data of the undone upgrade again.
+func MissedDowngrade(d *steps.Decision, name string, seen core.Seen) diag.Message {
+	image := seen.Config.Images.APIServer
+	aheadOfGit := minor(talos.ReleaseOf(image)) > minor(talos.ReleaseOf(seen.Config.Targets.APIServer))
+	server := olderAPIServer(d, image, name)
+	if !aheadOfGit || server == "" {
+		return diag.None
+	}
+	return diag.Newf("its API server %s is newer than Git declares and than the one on %s, so a rejoin would repeat the upgrade",
+		talos.ReleaseOf(image), server).
+		With(remedy.Edit("annotate it with '%s: %s'", schema.AnnotationAllowDelete, name).
+			Then(remedy.Run("ichor node remove %s", name).As("wipe it")).
+			Then(remedy.Do("start it if it is off")).
+			Then(steps.Approve(name).As("install it again")))
 }
