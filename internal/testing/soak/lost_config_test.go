@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // loseConfig starts machines without their configs, and returns a check that they still have their etcd data.
@@ -151,4 +152,18 @@ func TestLostConfig_ReclaimSaysWhatItDestroys(t *testing.T) {
 			require.Contains(s.t, warnings, "to keep the data, run 'ichor approve cp-1 --cluster prod --push'")
 		})
 	}
+}
+
+func TestLostConfig_FormerControlPlaneStopsABootstrap(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.loseConfig("cp-3")
+		s.eraseEtcd("cp-1", "cp-2")
+		s.locked(func() { s.want(s.cluster, "cp-4", schema.RoleControlPlane, true) })
+		s.deleteFile("cp-3")
+		s.sleep(35 * time.Minute) // Discovery forgets it.
+		paused := s.awaitOperation(s.typed("ichor cluster bootstrap cp-1"), statefile.OperationPaused)
+		require.Contains(s.t, paused.Message, "cp-3 was last seen as an etcd member")
+		require.Equal(s.t, 1, s.etcdCount())
+	}, unreported)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/rule/exclusion"
@@ -137,7 +138,11 @@ func otherMembers(in *core.Input, next *statefile.State, wanted []string) diag.M
 			continue
 		}
 		seen, _ := in.Observed(name)
-		if seen.Mode != talos.ModeMaintenance && seen.Etcd.Data != talos.No {
+		seenEmpty := seen.Etcd.Data == talos.No
+		if seen.Mode == talos.ModeMaintenance {
+			seenEmpty = !installdisk.HasSystemData(seen.Disks) // It may have lost only its config.
+		}
+		if !seenEmpty {
 			return diag.Newf("%s was last seen as an etcd member and is not a desired control plane", name).With(
 				remedy.Do("wipe it, and boot it into maintenance mode"),
 				remedy.Do("see docs/repair.md#the-bootstrap-machine-is-lost").When("if it is permanently down"),
