@@ -167,3 +167,15 @@ func TestLostConfig_FormerControlPlaneStopsABootstrap(t *testing.T) {
 		require.Equal(s.t, 1, s.etcdCount())
 	}, unreported)
 }
+
+func TestLostConfig_LostStateWithoutABackup(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.loseConfig("cp-1")
+		s.switchComputer()
+		s.approveNow(s.machine("cp-1"))
+		s.awaitStatus("cp-1", "^DiskRefused")
+		require.Equal(s.t, statefile.OriginNew, s.state().Origin)
+		require.Regexp(s.t, "a-machine-has-lost-its-config.*ichor node reclaim", s.shownRemedies())
+	}, withoutAnyBackup, unreported)
+}

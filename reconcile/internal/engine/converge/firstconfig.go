@@ -86,8 +86,9 @@ func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMach
 // refuseDisk offers a way to keep the data first, if it may belong to a machine that a lost state knew.
 func refuseDisk(next *statefile.State, name string, view core.ConfigView) core.Verdict {
 	problem := diag.Load(view.DiskProblem, view.Diagnosis)
-	forgotten := next.Origin == statefile.OriginLost && !next.Machines[name].Managed
-	if view.DiskOutcome == installdisk.ReusesData && forgotten {
+	// Without a backup, a cluster whose control planes have all lost their configs looks new.
+	stateMayBeLost := next.Origin == statefile.OriginLost || !core.Bootstrapped(next)
+	if view.DiskOutcome == installdisk.ReusesData && stateMayBeLost && !next.Machines[name].Managed {
 		problem = diag.New(problem.Cause()).With(remedy.KeepData).With(problem.Remedies()...)
 	}
 	return core.Verdictf("DiskRefused", "cannot install %s: %s", name, problem)
