@@ -179,3 +179,27 @@ func TestLostConfig_LostStateWithoutABackup(t *testing.T) {
 		require.Regexp(s.t, "a-machine-has-lost-its-config.*ichor node reclaim", s.shownRemedies())
 	}, withoutAnyBackup, unreported)
 }
+
+func TestLostConfig_DuringARotation(t *testing.T) {
+	t.Parallel()
+	for _, authority := range []talos.Authority{talos.AuthorityTalos, talos.AuthorityKubernetes} {
+		for _, phase := range []statefile.RotationPhase{statefile.RotationAccept, statefile.RotationIssue, statefile.RotationDrop} {
+			t.Run(string(authority)+"/"+string(phase), func(t *testing.T) {
+				t.Parallel()
+				play(t, 1, 1, func(s *scenario) {
+					name := s.signRotation(s.cluster, authority)
+					s.awaitTurn(phase, "w-1")
+					requireKept := s.loseConfig("cp-1")
+					s.sleep(15 * time.Minute)
+					s.approveNow(s.machine("cp-1"))
+					s.sleep(10 * time.Minute)
+					requireKept()
+					if op := s.operationNamed(name); op.Phase == statefile.OperationPaused {
+						s.control(s.cluster, op, true, "")
+					}
+					s.awaitRotated(name)
+				}, unreported)
+			})
+		}
+	}
+}

@@ -70,7 +70,7 @@ var table = []row{
 	{activity: "the lock's holder", find: locked, admits: func(w Work) bool { return !w.NeedsLock() }, effect: Queues},
 	{activity: "the rollout", find: changingMachine, admits: func(w Work) bool { return !w.NeedsLock() || only(Bootstrap, Join, Rollout, Upkeep)(w) }, effect: Queues},
 	// A tried config reverts unless it is confirmed soon.
-	{activity: "the rollout", find: tryingConfig, admits: allBut(FirstConfig), effect: Queues},
+	{activity: "the rollout", find: tryingConfig, admits: allBut(LostConfig, FirstConfig), effect: Queues},
 	{activity: "the rollout", find: anyRollout, admits: allBut(KubeProxy, Defragment), effect: Queues},
 	{activity: "the operation", find: anyOperation, admits: allBut(Defragment), effect: Queues},
 	// A defragmentation would block until a snapshot of the same member has finished.

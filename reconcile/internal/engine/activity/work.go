@@ -17,6 +17,7 @@ type Work string
 // The agent's own work.
 const (
 	InitialManifests Work = "initial manifests"
+	LostConfig       Work = "lost config" // A first config without which a CA rotation cannot continue.
 	FirstConfig      Work = "first config"
 	Bootstrap        Work = "automatic bootstrap"
 	Join             Work = core.LockJoins
@@ -29,14 +30,14 @@ const (
 )
 
 // Own lists the work that needs no signature.
-var Own = []Work{InitialManifests, FirstConfig, Bootstrap, Join, Upgrade, Manifests, Rollout, Upkeep, KubeProxy, Defragment}
+var Own = []Work{InitialManifests, LostConfig, FirstConfig, Bootstrap, Join, Upgrade, Manifests, Rollout, Upkeep, KubeProxy, Defragment}
 
 // Of returns the work of an operation kind and, for a node operation, its action.
 func Of[Kind ~string](kind Kind, action string) Work {
 	return Work(strings.TrimSpace(string(kind) + " " + action))
 }
 
-var lockFree = []Work{InitialManifests, FirstConfig, Of(schema.OperationEtcdBackup, ""), Of(schema.OperationAdopt, ""),
+var lockFree = []Work{InitialManifests, LostConfig, FirstConfig, Of(schema.OperationEtcdBackup, ""), Of(schema.OperationAdopt, ""),
 	Of(schema.OperationAdoptCluster, ""), Of(schema.OperationNode, schema.ActionRetry)}
 
 // NeedsLock reports whether the work takes the cluster lock, or needs it to be free.

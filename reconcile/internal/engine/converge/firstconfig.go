@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/problem/diag"
@@ -39,6 +40,25 @@ func sendFirstConfigs(d *steps.Decision) steps.Result {
 		return steps.Result{}
 	}
 	return steps.Calls(due)
+}
+
+// sendLostConfigs plans the configs without which etcd has no quorum while a CA rotation has stopped.
+// They have the CAs of its phase, which every other machine trusts.
+func sendLostConfigs(d *steps.Decision) steps.Result {
+	if d.Next.Rotation == nil {
+		return steps.Result{}
+	}
+	if op := core.OperationOf(d.Next, d.Next.Rotation.Operation); op != nil && op.Phase == statefile.OperationRunning {
+		return steps.Result{} // Its phase could change while the machine boots.
+	}
+	if _, healthy, need := d.Etcd.Quorum(); d.Etcd.Known && healthy >= need {
+		return steps.Result{}
+	}
+	return steps.Calls(xslices.Filter(d.FirstConfigs, func(a core.Action) bool {
+		m := d.In.Cluster.Machine(a.Machine)
+		seen, _ := d.In.Observed(a.Machine)
+		return core.IsControlPlane(m) && d.Excluded(m).None() && core.LostOnlyConfig(d.Next, a.Machine, seen)
+	}))
 }
 
 // checkFirstConfig returns why a machine must not get its config. Maintenance mode is unauthenticated

@@ -36,6 +36,7 @@ type row struct {
 // table lists the work in order of priority.
 var table = []row{
 	{work: activity.InitialManifests, next: createInitialManifests},
+	{work: activity.LostConfig, next: sendLostConfigs, alone: true}, // The next row resolves its calls.
 	{work: activity.FirstConfig, next: sendFirstConfigs, alone: true,
 		owns: []call{{kind: core.ActFirstConfig}}, record: recordFirstConfig, resolve: resolveFirstConfig},
 	// Signed operations have their own table, and consult the activity table themselves.

@@ -57,7 +57,7 @@ func (d *Decision) Queued(w activity.Work) diag.Message {
 		return diag.New("other work goes first")
 	case w == "", w.HasLock(d.Next): // The holder must be able to finish.
 		return diag.None
-	case d.In.OnlyOperations && slices.Contains([]activity.Work{activity.FirstConfig, activity.Join, activity.Upgrade, activity.Rollout, activity.KubeProxy}, w):
+	case d.In.OnlyOperations && slices.Contains([]activity.Work{activity.LostConfig, activity.FirstConfig, activity.Join, activity.Upgrade, activity.Rollout, activity.KubeProxy}, w):
 		return diag.New(core.NextRunContinues)
 	case d.In.Unlisted.EndsRun() && !slices.Contains([]activity.Work{activity.Upgrade, activity.Rollout, activity.Upkeep}, w):
 		return diag.New(core.NextRunContinues) // Upgrades and rollouts finish their machines, and admit no others.
