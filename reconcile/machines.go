@@ -113,7 +113,7 @@ func (mo *machineObserver) previous(state *statefile.State) *core.Previous {
 
 // configFor renders the config that an action sends.
 func (mo *machineObserver) configFor(m *schema.TalosMachine, action Action, seen Seen) (*talos.Rendered, error) {
-	if p := mo.compare.previous[action.Machine]; seen.Previous != nil && p.digest == action.Digest {
+	if p := mo.compare.previous[action.Machine]; (seen.Previous != nil || seen.Config.Earlier) && p.digest == action.Digest {
 		return p.compare.Desired(p.machine, seen.Observation)
 	}
 	return mo.compare.Desired(m, seen.Observation)

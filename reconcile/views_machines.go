@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -26,7 +27,10 @@ func (c *Comparer) Compare(cluster Cluster, state *statefile.State, observed map
 	}
 	c.addFirewalls(in)
 	if state != nil {
-		c.addPrevious(in, fleets)
+		known := c.previous
+		c.previous = map[string]*previousConfig{}
+		c.addPrevious(in, fleets, known)
+		c.addLostConfigs(in, fleets, known)
 		c.addReverts(in)
 		c.addSettings(in)
 	}
@@ -44,9 +48,7 @@ type previousConfig struct {
 //
 // Talos forgets that config at a reboot, and the state holds no secrets, so it is rendered again
 // from Git history. The digest proves that it is exactly what the machine ran.
-func (c *Comparer) addPrevious(in *core.Input, fleets iter.Seq[*schema.Fleet]) {
-	known := c.previous
-	c.previous = map[string]*previousConfig{}
+func (c *Comparer) addPrevious(in *core.Input, fleets iter.Seq[*schema.Fleet], known map[string]*previousConfig) {
 	for _, f := range core.Rollouts(in.State) {
 		b := f.Rollback
 		seen, _ := in.Observed(f.Machine())
@@ -68,6 +70,34 @@ func (c *Comparer) addPrevious(in *core.Input, fleets iter.Seq[*schema.Fleet]) {
 	}
 }
 
+// addLostConfigs gives a machine that has lost only its config the one that it ran. Newer changes then reach
+// its data through a rollout, with every check. If that config cannot be rendered or sent, Git's stays.
+func (c *Comparer) addLostConfigs(in *core.Input, fleets iter.Seq[*schema.Fleet], known map[string]*previousConfig) {
+	for name, seen := range in.Seen {
+		if !core.LostOnlyConfig(in.State, name, seen) {
+			continue
+		}
+		digest := cmp.Or(configBeforeChange(in.State, name), in.Record(name).ConfigDigest)
+		if digest == "" || digest == seen.Config.Wanted {
+			continue
+		}
+		p := known[name]
+		if p == nil || p.digest != digest {
+			p = c.findPrevious(fleets, name, digest, seen.Observation)
+		}
+		if p == nil {
+			continue
+		}
+		c.previous[name] = p
+		view := p.compare.View(p.machine, seen.Observation)
+		if view.Wanted == digest && view.Problem == "" && !view.LinkHarm {
+			view.Earlier = true
+			seen.Config = view
+			in.Seen[name] = seen
+		}
+	}
+}
+
 // findPrevious returns the first rendering that has the digest, or nil.
 func (c *Comparer) findPrevious(fleets iter.Seq[*schema.Fleet], machine, digest string, o talos.Observation) *previousConfig {
 	for fleet := range fleets {
@@ -78,6 +108,7 @@ func (c *Comparer) findPrevious(fleets iter.Seq[*schema.Fleet], machine, digest 
 		}
 		compare := NewComparer(fleet, cluster.Object, c.bundle, c.identities, c.mark)
 		compare.FollowState(c.state)
+		compare.join = c.join
 		// The installer tag changes after an upgrade, so the config may have the active config's tag or this commit's.
 		declared := cluster.Object.Spec.Target(m.Spec).Version
 		for _, version := range []*string{nil, new(""), &declared} {

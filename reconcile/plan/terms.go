@@ -145,6 +145,10 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State
 		if m.Spec.Approved && in.Seen[name].Mode == talos.ModeUnknown {
 			c.describeUnreachable(in, end, name)
 		}
+		if in.Seen[name].Config.Earlier {
+			c.mayChange("once it runs its earlier config again", name)
+			c.permit("for the changes since its earlier config", name, contract.Reboot)
+		}
 		if m.Spec.Approved && joinsOutdated(in.Seen[name], in.Cluster.Object.Spec.Target(m.Spec).Version) {
 			c.permit("to upgrade it after it has joined", name, contract.Install, contract.Reboot)
 		}

@@ -203,3 +203,28 @@ func TestLostConfig_DuringARotation(t *testing.T) {
 		}
 	}
 }
+
+// The config in Git has passed none of the checks of a rollout.
+func TestLostConfig_GetsNoRefusedOrFailedChange(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct{ patch, setting string }{
+		"refused": {"cluster: {network: {serviceSubnets: [10.97.0.0/16]}}", "10.97.0.0/16"},
+		"failed":  {fileWith(model.SettingStopsBoot), model.SettingStopsBoot},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 0, func(s *scenario) {
+				s.commit(test.patch)
+				s.sleep(40 * time.Minute)
+				requireKept := s.loseConfig("cp-1")
+				s.approveNow(s.machine("cp-1"))
+				s.sleep(20 * time.Minute)
+				requireKept()
+				s.locked(func() {
+					require.NotContains(s.t, string(s.machine("cp-1").Persistent.Bytes), test.setting)
+					require.Equal(s.t, model.StageRunning, s.machine("cp-1").Stage)
+				})
+			})
+		})
+	}
+}

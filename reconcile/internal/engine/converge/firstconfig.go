@@ -222,7 +222,8 @@ func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome ste
 				diag.Newf("%s refused its config: %s", intent.Machine, intent.Message).With(upgrade.FirstConfigRemedies(seen)...))
 			return steps.Ineffective("the machine refused it: " + intent.Message)
 		}
-		if intent.Withdrawn() { // Otherwise a slow machine may still boot with it, and must then be adopted.
+		// A slow machine may still boot with a config that was sent, and must then be adopted. A lost config is found by its digest.
+		if intent.Withdrawn() && !core.LostOnlyConfig(d.Next, intent.Machine, seen) {
 			memory.ConfigDigest = ""
 		}
 		return steps.Ineffective("the machine is still in maintenance mode and has not rebooted, so the config did not arrive")

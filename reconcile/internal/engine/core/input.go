@@ -100,6 +100,8 @@ type ConfigView struct {
 	// DiskOutcome, Disk and DiskProblem are the installdisk.Prediction for a machine in maintenance mode.
 	DiskOutcome       installdisk.Outcome
 	Disk, DiskProblem string
+	// Earlier is set if the view is of the config that a machine has lost, because Git has changed since.
+	Earlier bool
 	// DiskText names the install disk in a plan, also if the machine's disks were not read.
 	DiskText string
 	// Diagnosis is DiskProblem or Unsafe as data, if that has remedies.

@@ -22,7 +22,7 @@ func OwnsData(s *statefile.State, name string) bool {
 
 // LostOnlyConfig reports whether a machine is in maintenance mode, and its config would start it with its own data.
 func LostOnlyConfig(s *statefile.State, name string, seen Seen) bool {
-	return seen.Mode == talos.ModeMaintenance && seen.Config.DiskOutcome == installdisk.ReusesData && OwnsData(s, name)
+	return seen.Mode == talos.ModeMaintenance && installdisk.HasSystemData(seen.Disks) && OwnsData(s, name)
 }
 
 // LostEtcdData reports whether a machine shows that it has no etcd data to start with.

@@ -1,6 +1,10 @@
 package steps
 
-import "ichor.maesh.dev/internal/problem/remedy"
+import (
+	"slices"
+
+	"ichor.maesh.dev/internal/problem/remedy"
+)
 
 // approveInstalled is needed because the command works only in maintenance mode.
 var approveInstalled = remedy.Edit("set spec.approved: true on a machine that is already installed")
@@ -8,7 +12,9 @@ var approveInstalled = remedy.Edit("set spec.approved: true on a machine that is
 // ApproveAll are the remedies for a cluster without approved machines.
 var ApproveAll = []remedy.Remedy{remedy.Run("ichor approve --all --cluster CLUSTER --push"), approveInstalled}
 
-// Approve gives or renews the approval of a machine in maintenance mode.
+// Approve gives or renews the approval of one or more machines in maintenance mode.
 func Approve(machines ...string) remedy.Remedy {
-	return remedy.Run("ichor approve").Args(machines...).Flag("--cluster CLUSTER --push")
+	command := remedy.Run("ichor approve %s --cluster CLUSTER --push", machines[0])
+	command.Steps[0].Command = slices.Insert(command.Steps[0].Command, 3, machines[1:]...)
+	return command
 }
