@@ -65,9 +65,13 @@ func (w *world) sign(p *person, namespace, text string) string {
 
 func (w *world) clusterID() string { return schema.ClusterID(w.bundle.ClusterID()) }
 
-// order is the file of an operation on prod, made a minute ago.
+// order is the file of an operation on prod. It is a minute old, unless it is a shutdown, which a later boot would end.
 func (w *world) order(name, body string) string {
-	return orderOf(name, "prod", w.clusterID(), time.Now().Add(-time.Minute), time.Hour, body)
+	created := time.Now()
+	if !strings.Contains(body, "shutdown") {
+		created = created.Add(-time.Minute)
+	}
+	return orderOf(name, "prod", w.clusterID(), created, time.Hour, body)
 }
 
 func orderOf(name, cluster, id string, created time.Time, life time.Duration, body string) string {
