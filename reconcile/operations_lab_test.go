@@ -27,7 +27,11 @@ func (l *lab) id() string { return schema.ClusterID(l.fleet.bundle.ClusterID()) 
 
 // push puts a signed operation into the repository.
 func (l *lab) push(name, namespace, body string) {
-	l.pushCreated(l.clock.Now().Add(-time.Minute), name, namespace, body)
+	created := l.clock.Now()
+	if !strings.Contains(body, "shutdown") { // A boot after its creation would end a shutdown.
+		created = created.Add(-time.Minute)
+	}
+	l.pushCreated(created, name, namespace, body)
 }
 
 func (l *lab) pushCreated(created time.Time, name, namespace, body string) {

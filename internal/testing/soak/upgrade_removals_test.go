@@ -31,6 +31,7 @@ func acceptedAt135(patch string) func(*scenario) {
 
 // upgradeFrom134 sets the machines back to Kubernetes 1.34 and requests an upgrade.
 func (s *scenario) upgradeFrom134() {
+	s.cluster.suspendedBackup = true
 	s.locked(func() {
 		for _, m := range s.cluster.c.Machines {
 			s.patchByHand(m, "machine: {kubelet: {image: 'ghcr.io/siderolabs/kubelet:v1.34.2'}}")
