@@ -145,8 +145,8 @@ type OperationState struct {
 	Reinstall bool `json:"reinstall,omitempty"`
 	// Shutdown is the progress of a cluster shutdown. It is cleared when the operation ends.
 	Shutdown *ClusterShutdown `json:"shutdown,omitempty"`
-	// QueuedBoots has the boot IDs, by machine, that a shutdown found when it was accepted. The ID is
-	// empty for a machine that other work has restarted since.
+	// QueuedBoots has the boot IDs, by machine, that a shutdown found when it was accepted. The prefix
+	// "restart:" marks a boot that other work has caused since, and stands alone until that boot is seen.
 	QueuedBoots map[string]string `json:"queuedBoots,omitempty"`
 }
 

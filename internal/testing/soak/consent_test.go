@@ -151,3 +151,31 @@ func TestShutdown_ArrivesAfterARebootByIchor(t *testing.T) {
 		require.NotContains(s.t, s.operationNamed(op).Message, "restarted after the shutdown was signed")
 	}, unreported)
 }
+
+func TestShutdown_PowerCutAfterARebootByIchor(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		boot := s.state().Machines["cp-1"].BootID
+		s.commit(fileWith("valid"))
+		s.awaitCall("reboot", "cp-1")
+		op := s.signClusterShutdown(s.cluster)
+		s.await("the new boot", func(state *statefile.State) bool { return state.Machines["cp-1"].BootID != boot && state.Intent == nil })
+		s.withAgentDown(func() {
+			s.power(false, "cp-1")
+			s.sleep(3 * time.Minute)
+			s.power(true, "cp-1")
+			s.sleep(5 * time.Minute)
+		})
+		require.Contains(s.t, s.awaitOperation(op, statefile.OperationCancelled).Message, "restarted after the shutdown was signed")
+		require.Empty(s.t, s.calls("shutdown"))
+	}, unreported)
+}
+
+func TestShutdown_OutlastsARebootByARollout(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.commit(fileWith("valid"))
+		s.awaitCall("reboot", "cp-1")
+		s.awaitOperation(s.signClusterShutdown(s.cluster), statefile.OperationShutDown)
+	}, unreported)
+}

@@ -15,8 +15,9 @@ import (
 // A shutdown is signed for the boots that run at that time. If the machines have booted since, the
 // occasion has passed, and Ichor could not power them on again.
 
-// restartedByIchor replaces the boot ID of a machine that other work has restarted while a shutdown waits.
-const restartedByIchor = ""
+// restartedByIchor replaces the boot ID of a machine that other work restarts while a shutdown waits.
+// The ID of the resulting boot is appended once it is seen, so that a later power cut is not excused too.
+const restartedByIchor = "restart:"
 
 // awaitsFirstCall reports whether an operation is a shutdown that has sent nothing. A cluster
 // shutdown that has recorded its machines' boots follows those instead.
@@ -44,11 +45,14 @@ func trackQueuedBoots(in *core.Input, s *statefile.State, op *statefile.Operatio
 		op.QueuedBoots = map[string]string{}
 	}
 	for name, memory := range s.Machines {
-		_, recorded := op.QueuedBoots[name]
+		seen, _ := in.Observed(name)
+		boot, recorded := op.QueuedBoots[name]
 		switch {
 		case !shutsDown(op, name):
-		case awaitsRestart(s, name), !recorded && followedRestart(in, s, op, name):
+		case awaitsRestart(s, name) && seen.BootID == core.FlightOf(s, name).Intent.BootID:
 			op.QueuedBoots[name] = restartedByIchor
+		case awaitsRestart(s, name), boot == restartedByIchor, !recorded && followedRestart(in, s, op, name):
+			op.QueuedBoots[name] = restartedByIchor + seen.BootID
 		case !recorded && memory.BootID != "":
 			op.QueuedBoots[name] = memory.BootID
 		}
@@ -83,7 +87,8 @@ func restartedSinceSigned(in *core.Input, s *statefile.State, op *statefile.Oper
 	for _, name := range stoppable(in, s) {
 		seen, _ := in.Observed(name)
 		boot, recorded := op.QueuedBoots[name]
-		if !shutsDown(op, name) || seen.BootID == "" || recorded && boot == restartedByIchor {
+		causedByIchor := boot == restartedByIchor || boot == restartedByIchor+seen.BootID
+		if !shutsDown(op, name) || seen.BootID == "" || causedByIchor {
 			continue
 		}
 		hasNewBoot := recorded && seen.BootID != boot
