@@ -145,7 +145,7 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State
 		if m.Spec.Approved && in.Seen[name].Mode == talos.ModeUnknown {
 			c.describeUnreachable(in, end, name)
 		}
-		if in.Seen[name].Config.Earlier {
+		if m.Spec.Approved && mayGetEarlierConfig(in, name) {
 			c.mayChange("once it runs its earlier config again", name)
 			c.permit("for the changes since its earlier config", name, contract.Reboot)
 		}
@@ -316,4 +316,14 @@ func (c *Cluster) operationLine(o Operation) string {
 		line += "; it may " + strings.Join(parts, ", and ")
 	}
 	return line
+}
+
+// mayGetEarlierConfig reports whether a machine has lost a config that differs from Git's. The run
+// searches more commits for that config than the plan does.
+func mayGetEarlierConfig(in reconcile.Input, name string) bool {
+	seen := in.Seen[name]
+	if seen.Config.Earlier {
+		return true
+	}
+	return core.LostOnlyConfig(in.State, name, seen) && in.State.Machines[name].ConfigDigest != seen.Config.Wanted
 }

@@ -228,3 +228,18 @@ func TestLostConfig_GetsNoRefusedOrFailedChange(t *testing.T) {
 		})
 	}
 }
+
+func TestLostConfig_PlanCoversAnAppliedChange(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.apply(nil)
+		s.loseConfig("cp-1")
+		s.commit(fileWith("valid"))
+		s.apply(nil)
+		s.approveNow(s.machine("cp-1"))
+		require.Contains(s.t, s.applyPlanText(), "for the changes since its earlier config")
+		s.apply(nil)
+		require.False(s.t, s.stopped)
+		require.Equal(s.t, []string{"cp-1"}, s.having("valid"))
+	}, withoutAgent)
+}
