@@ -52,6 +52,13 @@ type journalStore interface {
 	StoreJournal(ctx context.Context, journal statefile.Journal) error
 }
 
+// journalOf returns the store without its redaction, because the journal is built from redacted text.
+func journalOf(store StateStore) (journal journalStore, keeps bool) {
+	redacting, _ := store.(redactingStore)
+	journal, keeps = redacting.StateStore.(journalStore)
+	return journal, keeps
+}
+
 // historyLog is a worker's copy of its cluster's journal.
 type historyLog struct {
 	statefile.Journal
@@ -83,8 +90,7 @@ func (hk *historyKeeper) entries() statefile.Journal { return hk.journal.Journal
 // They are sent first, so that a crash repeats a message instead of losing it. A failure is retried
 // after the next pass, and holds nothing up.
 func (hk *historyKeeper) record(ctx context.Context) {
-	redacting, _ := hk.secrets.state().(redactingStore)
-	store, keeps := redacting.StateStore.(journalStore) // The journal is built from redacted text.
+	store, keeps := journalOf(hk.secrets.state())
 	state := hk.reports.report().State
 	if !keeps || !hk.writer.owns() || state == nil || !hk.reports.hasObserved() && state.Revision.Refused == nil && state.Ready.Reason != "NoCluster" {
 		return

@@ -39,6 +39,11 @@ func (mo *machineObserver) noteStored() { mo.stored = mo.compared }
 // look observes the machines, and compares each with what it should run.
 func (mo *machineObserver) look(ctx context.Context, desired Cluster, targets []talos.Target, in *core.Input) error {
 	seen := Observe(ctx, mo.secrets.nodes(), targets, mo.agent.timing)
+	var err error
+	mo.compare.successful, err = mo.fleetForLostConfigs(ctx, in.State, seen)
+	if err != nil {
+		return err
+	}
 	in.Seen = mo.compare.Compare(desired, in.State, seen, mo.revision.earlierFleets)
 	if again := needLinks(targets, in.Seen); len(again) > 0 {
 		maps.Copy(seen, Observe(ctx, mo.secrets.nodes(), again, mo.agent.timing))

@@ -63,6 +63,8 @@ type Comparer struct {
 
 	// previous has the target of each machine's rollback. Compare sets it.
 	previous map[string]*previousConfig
+	// successful is the fleet of the last successful commit, or nil. Only a lost config needs it.
+	successful *schema.Fleet
 	// join has the versions of first configs.
 	join upgrade.Versions
 	// versionIsConfig renders the Kubernetes version in Git, instead of the one that a machine runs.

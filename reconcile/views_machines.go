@@ -71,26 +71,26 @@ func (c *Comparer) addPrevious(in *core.Input, fleets iter.Seq[*schema.Fleet], k
 }
 
 // addLostConfigs gives a machine that has lost only its config the one that it ran. Newer changes then reach
-// its data through a rollout, with every check. If that config cannot be rendered or sent, Git's stays.
+// its data through a rollout, with every check. If no earlier config can be rendered or sent, Git's stays.
 func (c *Comparer) addLostConfigs(in *core.Input, fleets iter.Seq[*schema.Fleet], known map[string]*previousConfig) {
 	for name, seen := range in.Seen {
 		if !core.LostOnlyConfig(in.State, name, seen) {
 			continue
 		}
 		digest := cmp.Or(configBeforeChange(in.State, name), in.Record(name).ConfigDigest)
-		if digest == "" || digest == seen.Config.Wanted {
+		if digest == seen.Config.Wanted {
 			continue
 		}
 		p := known[name]
 		if p == nil || p.digest != digest {
-			p = c.findPrevious(fleets, name, digest, seen.Observation)
+			p = cmp.Or(c.findPrevious(fleets, name, digest, seen.Observation), c.lastSuccessful(name, seen.Observation))
 		}
 		if p == nil {
 			continue
 		}
 		c.previous[name] = p
 		view := p.compare.View(p.machine, seen.Observation)
-		if view.Wanted == digest && view.Problem == "" && !view.LinkHarm {
+		if view.Wanted == p.digest && view.Wanted != seen.Config.Wanted && view.Problem == "" && !view.LinkHarm {
 			view.Earlier = true
 			seen.Config = view
 			in.Seen[name] = seen
@@ -98,23 +98,51 @@ func (c *Comparer) addLostConfigs(in *core.Input, fleets iter.Seq[*schema.Fleet]
 	}
 }
 
+// lastSuccessful returns a machine's config at the last successful commit, or nil. It stands in for a lost
+// config that no commit renders any more, as during an upgrade or a CA rotation.
+func (c *Comparer) lastSuccessful(machine string, o talos.Observation) *previousConfig {
+	p := c.at(c.successful, machine)
+	if p == nil {
+		return nil
+	}
+	rendered, err := p.compare.Desired(p.machine, o)
+	if err != nil {
+		return nil
+	}
+	p.digest = rendered.Digest
+	return p
+}
+
+// at returns what renders a machine in another fleet, without a digest. It returns nil if the machine is not there.
+func (c *Comparer) at(fleet *schema.Fleet, machine string) *previousConfig {
+	if fleet == nil {
+		return nil
+	}
+	cluster := ClusterOf(fleet, c.cluster.Metadata.Name, "")
+	m := cluster.Machine(machine)
+	if m == nil {
+		return nil
+	}
+	compare := NewComparer(fleet, cluster.Object, c.bundle, c.identities, c.mark)
+	compare.FollowState(c.state)
+	compare.join = c.join
+	return &previousConfig{compare: compare, machine: m}
+}
+
 // findPrevious returns the first rendering that has the digest, or nil.
 func (c *Comparer) findPrevious(fleets iter.Seq[*schema.Fleet], machine, digest string, o talos.Observation) *previousConfig {
 	for fleet := range fleets {
-		cluster := ClusterOf(fleet, c.cluster.Metadata.Name, "")
-		m := cluster.Machine(machine)
-		if m == nil {
+		p := c.at(fleet, machine)
+		if p == nil {
 			continue
 		}
-		compare := NewComparer(fleet, cluster.Object, c.bundle, c.identities, c.mark)
-		compare.FollowState(c.state)
-		compare.join = c.join
 		// The installer tag changes after an upgrade, so the config may have the active config's tag or this commit's.
-		declared := cluster.Object.Spec.Target(m.Spec).Version
+		declared := p.compare.cluster.Spec.Target(p.machine.Spec).Version
 		for _, version := range []*string{nil, new(""), &declared} {
-			compare.assumedTalos = version
-			if rendered, err := compare.Desired(m, o); err == nil && rendered.Digest == digest {
-				return &previousConfig{digest: digest, compare: compare, machine: m}
+			p.compare.assumedTalos = version
+			if rendered, err := p.compare.Desired(p.machine, o); err == nil && rendered.Digest == digest {
+				p.digest = digest
+				return p
 			}
 		}
 	}

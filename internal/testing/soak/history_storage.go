@@ -29,11 +29,11 @@ func (r *run) degradeStorage() bool {
 	return true
 }
 
-// checkStorage applies to the reboots of rollouts and upgrades. Work that began earlier may finish, and a repair may go on.
+// checkStorage applies to the reboots of rollouts and upgrades after degradeStorage. Earlier work and repairs may go on.
 func (v *clusterReports) checkStorage(m *model.Machine) {
 	t := v.track(m)
 	good, stale := v.c.Storage.InSync(time.Now())
-	if stale == 0 || !slices.Contains(good, m.Name) {
+	if v.c.degradedAt.IsZero() || stale == 0 || !slices.Contains(good, m.Name) {
 		return
 	}
 	v.checked["reboot beside degraded storage"]++

@@ -243,3 +243,43 @@ func TestLostConfig_PlanCoversAnAppliedChange(t *testing.T) {
 		require.Equal(s.t, []string{"cp-1"}, s.having("valid"))
 	}, withoutAgent)
 }
+
+// No commit that the agent searches renders the lost config in these cases.
+func TestLostConfig_FallsBackToTheLastSuccess(t *testing.T) {
+	t.Parallel()
+	const subnet = "10.97.0.0/16"
+	const refused = "cluster: {network: {serviceSubnets: [" + subnet + "]}}"
+	for name, lose := range map[string]func(*scenario){
+		"many commits": func(s *scenario) {
+			s.commit(refused)
+			s.sleep(5 * time.Minute)
+			for range 201 {
+				s.push("unrelated")
+			}
+			s.sleep(5 * time.Minute)
+			s.loseConfig("cp-1")
+		},
+		"a rotation": func(s *scenario) {
+			s.signRotation(s.cluster, talos.AuthorityKubernetes)
+			s.awaitTurn(statefile.RotationIssue, "cp-1")
+			s.loseConfig("cp-1")
+			s.commit(refused)
+			s.sleep(25 * time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 1, func(s *scenario) {
+				s.requireSuccess()
+				lose(s)
+				s.approveNow(s.machine("cp-1"))
+				s.restartAgent()
+				s.sleep(15 * time.Minute)
+				s.locked(func() {
+					require.True(s.t, s.machine("cp-1").Configured())
+					require.NotContains(s.t, string(s.machine("cp-1").Persistent.Bytes), subnet)
+				})
+			}, unreported)
+		})
+	}
+}

@@ -1,0 +1,44 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
+)
+
+// fleetForLostConfigs returns the fleet of the last successful commit while a machine has lost only its config.
+// It returns nil otherwise, and if the history or Git has no such commit.
+func (mo *machineObserver) fleetForLostConfigs(ctx context.Context, state *statefile.State, observed map[string]talos.Observation) (*schema.Fleet, error) {
+	store, keeps := journalOf(mo.secrets.state())
+	if !keeps || !anyLostOnlyConfig(state, observed) {
+		return nil, nil
+	}
+	// An agent has no copy of the journal until its first pass has ended, and that pass may send the config.
+	journal, err := store.LoadJournal(ctx)
+	if _, forged := errors.AsType[*statefile.StateForgedError](err); err != nil && !forged {
+		return nil, fmt.Errorf("reading the history for a machine that lost its config: %w", err)
+	}
+	commit := status.LastSuccess(journal.Entries, statefile.Commit{}, "")
+	if commit == nil {
+		return nil, nil
+	}
+	if revision, err := mo.agent.source.At(commit.Hash); err == nil {
+		return mo.agent.history.LoadToCompare(revision).Fleet, nil
+	}
+	return nil, nil
+}
+
+func anyLostOnlyConfig(state *statefile.State, observed map[string]talos.Observation) bool {
+	for name, o := range observed {
+		if state != nil && core.LostOnlyConfig(state, name, Seen{Observation: o}) {
+			return true
+		}
+	}
+	return false
+}
