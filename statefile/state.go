@@ -219,6 +219,8 @@ type MachineState struct {
 	PreviousSchematic string `json:"previousSchematic,omitempty"`
 	// FailedEntry is the system of an upgrade that has ended in its boot, until the machine is healthy or runs another.
 	FailedEntry *BootEntry `json:"failedEntry,omitempty"`
+	// HeldCommit is set while the machine is paused with a change that has not worked. Accepting it lets the others continue.
+	HeldCommit string `json:"heldCommit,omitempty"`
 	// Returned is set if the machine's last change was a return, while it is down or other machines have yet to return.
 	Returned bool `json:"returned,omitempty"`
 	// Unhealthy is nil while the machine is healthy.

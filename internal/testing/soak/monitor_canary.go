@@ -100,6 +100,9 @@ func hasLine(m *model.Machine, line string) bool {
 func (v *clusterReports) checkInstall(m *model.Machine, image string, signed bool) {
 	version, t := talos.ReleaseOf(image), v.track(m)
 	t.installsSchematic = hasNewSchematic(m, image)
+	if !signed {
+		v.checkPausedFailures(m, version)
+	}
 	if t.installed, t.installedIn = version, m.Boot; signed || v.survived[fact{m.Role, version}] {
 		return
 	}

@@ -38,11 +38,36 @@ func (v *clusterReports) stopped(m *model.Machine, t *track, why string) {
 	}
 }
 
-// forgetFailures drops the failures that a commit has ended, by a new config or by pausing the machine.
+// forgetFailures drops the failures that a commit has ended, by a new config or by leaving the machine behind.
 func (v *clusterReports) forgetFailures() {
 	v.failures = slices.DeleteFunc(v.failures, func(f failure) bool {
-		return f.configs != v.applied.configs || slices.Contains(v.applied.paused, f.m.Name) || v.retired(f.m)
+		return f.configs != v.applied.configs || v.leftBehind(f.m) || v.retired(f.m)
 	})
+}
+
+// leftBehind reports whether Git pauses a machine and accepts a failure.
+func (v *clusterReports) leftBehind(m *model.Machine) bool {
+	return slices.Contains(v.applied.paused, m.Name) && acceptedCommit.MatchString(v.applied.text)
+}
+
+// checkPausedFailures enforces that a version which a paused machine could not boot reaches no other.
+func (v *clusterReports) checkPausedFailures(m *model.Machine, version string) {
+	for _, other := range v.c.Machines {
+		held := slices.Contains(v.applied.paused, other.Name) && !v.leftBehind(other) && !v.retired(other)
+		if held && v.track(other).fellBack == version {
+			v.violate(ruleFailure, "failure forgotten: %s/%s installs %s, which the paused %s could not boot", v.c.Name, m.Name, version, other.Name)
+		}
+	}
+}
+
+// trackFallback remembers the version that a machine could not boot, while Git declares it.
+func (v *clusterReports) trackFallback(m *model.Machine, t *track) {
+	if t.installed != "" && t.installedIn != m.Boot && m.Up() && m.Version != t.installed && m.HasBrokenImage() {
+		t.fellBack = t.installed
+	}
+	if m.Version == t.fellBack || v.applied == nil || v.applied.versions.talos != t.fellBack {
+		t.fellBack = ""
+	}
 }
 
 // checkRemembered enforces that a config that has failed is not sent again.

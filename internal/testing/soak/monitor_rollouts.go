@@ -38,6 +38,8 @@ type track struct {
 	// installed is the version of the install in boot installedIn.
 	installed   string
 	installedIn int
+	// fellBack is the declared version that it could not boot.
+	fellBack string
 	// installsSchematic is set if that install has a new schematic.
 	installsSchematic bool
 	// began is when the current work on it began, and stop why that has stopped.
@@ -92,6 +94,7 @@ func (v *clusterReports) trackMachines() {
 		v.noteSurvival(m, t)
 		v.trackHurts(m, t)
 		v.trackAcceptance(m, t)
+		v.trackFallback(m, t)
 		if v.applied != nil && slices.Contains(v.applied.paused, m.Name) {
 			t.installed = "" // A pause ends its turn as the canary.
 		}

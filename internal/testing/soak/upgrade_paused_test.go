@@ -12,7 +12,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-func TestKubernetesUpgrade_ContinuesWithoutAPausedWorker(t *testing.T) {
+func TestKubernetesUpgrade_ContinuesWithoutAPausedWorkerOnceAccepted(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 2, func(s *scenario) {
 		s.bump("v1.13.6", "v1.36.3")
@@ -23,6 +23,9 @@ func TestKubernetesUpgrade_ContinuesWithoutAPausedWorker(t *testing.T) {
 		s.awaitCluster("^UpgradeStopped: ")
 		s.cluster.paused = "w-1"
 		s.push("pause")
+		s.sleep(15 * time.Minute)
+		require.Equal(s.t, "v1.36.3 v1.36.3 v1.36.2", s.each(releasesOf(talos.Kubelet)))
+		s.acceptAsPrinted()
 		s.sleep(15 * time.Minute)
 		require.Equal(s.t, "v1.36.3 v1.36.3 v1.36.3", s.each(releasesOf(talos.Kubelet)))
 	}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2, workloads: {enabled: false}") })

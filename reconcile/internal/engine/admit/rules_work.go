@@ -46,7 +46,7 @@ func checkRollbacks(d *steps.Decision, r Request) Verdict {
 	failed := flight.Rollback.Machine
 	if _, responds := d.In.Observed(failed); !responds {
 		return stopf("the change failed on %s, which is unreachable", failed).
-			With(remedy.Revert, remedy.Do("start that machine"), remedy.Edit("pause it"))
+			With(remedy.Revert, remedy.Do("start that machine"), d.ContinueWithout(failed))
 	}
 	if flight.Rollback.Superseded {
 		return waitf("%s first returns to its previous config", failed)
@@ -80,7 +80,7 @@ func checkUpgrades(d *steps.Decision, r Request) Verdict {
 			return waitf("waiting for the upgrade of %s", n.Machine)
 		case !retries:
 			return stopf("the upgrade is stopped at %s", n.Machine).
-				With(remedy.Run("ichor node upgrade %s", n.Machine).As("retry that machine first"), remedy.Edit("pause it"), remedy.Revert)
+				With(remedy.Run("ichor node upgrade %s", n.Machine).As("retry that machine first"), remedy.Revert, d.ContinueWithout(n.Machine))
 		}
 	}
 	return Verdict{}

@@ -83,6 +83,10 @@ func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 		endRollout(f.Next, r)
 		return nil
 	}
+	if f.PausedItself(r.Machine) {
+		f.verdicts[r.Machine] = f.WhilePaused(r.Machine, core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()})
+		return nil
+	}
 	step := f.apply
 	if rebooting(r) {
 		step = f.reboot
@@ -98,11 +102,23 @@ func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 
 // abandons reports whether the rollout leaves a machine in any phase. A tried config then reverts by itself.
 func (f *roller) abandons(r *statefile.RolloutState) bool {
-	if m := f.In.Cluster.Machine(r.Machine); m == nil || !f.Excluded(m).None() {
+	if f.Leaves(r.Machine, f.configIsSuspect(r)) {
 		return true
 	}
 	if phaseOf(r).stopped() && f.In.Seen[r.Machine].Reverted {
 		return true
 	}
 	return yieldsToAlarm(f.Decision, r)
+}
+
+// configIsSuspect reports whether a rollout has stopped at a config that Git still declares, and that its machine
+// has not been seen to work with. During a rollback, the rollback's record keeps the failure instead.
+func (f *roller) configIsSuspect(r *statefile.RolloutState) bool {
+	if !phaseOf(r).stopped() || rollsBack(f.Next, r.Machine) {
+		return false
+	}
+	view := f.In.Seen[r.Machine].Config
+	replaced := view.Wanted != "" && view.Wanted != r.Digest
+	works := view.Active == r.Digest && core.Unhealthy(f.In, f.Next, r.Machine) == ""
+	return !replaced && !works
 }

@@ -72,7 +72,6 @@ func FollowRollbacks(d *steps.Decision) {
 }
 
 func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
-	m := d.In.Cluster.Machine(b.Machine)
 	seen, _ := d.In.Observed(b.Machine)
 	compared := seen.Config.Wanted != "" && seen.Config.Active != ""
 	if compared {
@@ -81,7 +80,7 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 		b.Superseded = true // The revert would otherwise fail while the rollback reboots the machine.
 	}
 	switch {
-	case m == nil || !d.Excluded(m).None(), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
+	case d.Leaves(b.Machine, !b.Superseded), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
 		setRollback(d.Next, b.Machine, nil)
 	case !compared:
 		// Wait until the machine responds.
@@ -141,9 +140,13 @@ func rolledBack(machine, cause string) diag.Message {
 }
 
 // RollingBack is the status of a machine during its rollback; step is what it would be otherwise.
-func RollingBack(b *statefile.Rollback, step core.Verdict) core.Verdict {
+func RollingBack(d *steps.Decision, b *statefile.Rollback, step core.Verdict) core.Verdict {
 	if b.Superseded {
 		return returningFirst(b, step)
+	}
+	if d.PausedItself(b.Machine) {
+		message := diag.Newf("the new config failed on %s, which is not rolled back while it is paused: %s", b.Machine, b.Cause)
+		return d.WhilePaused(b.Machine, core.Verdict{Reason: "RolloutStopped", Message: message.With(remedy.Revert, remedy.Correct)})
 	}
 	message := diag.Newf("the new config failed on %s and is being rolled back: %s", b.Machine, b.Cause).
 		With(remedy.Revert, remedy.Correct)

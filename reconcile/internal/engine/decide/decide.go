@@ -35,6 +35,7 @@ func Decide(in core.Input) core.Plan {
 	admit.NoteExceptions(d, d.Plan.Actions)
 	admit.NoteExceptions(d, d.In.RequestedJobs())
 	trial.Track(d)
+	steps.TrackHeldCommits(d)
 	trackKernel(d)
 	trackPaths(d)
 	trackPreviousSettings(d)

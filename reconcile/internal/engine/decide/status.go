@@ -52,7 +52,7 @@ func writeStatus(d *steps.Decision) {
 			v = cmp.Or(trial.MachineVerdict(d, name), v)
 		}
 		if b := f.Rollback; b != nil {
-			v = converge.RollingBack(b, v)
+			v = converge.RollingBack(d, b, v)
 		}
 		v = withRejoin(d, name, v)
 		memory := d.Next.Machines[name]

@@ -85,5 +85,5 @@ func acceptRemedy(d *steps.Decision, findings []statefile.Finding) remedy.Remedy
 			newest = commit
 		}
 	}
-	return remedy.Edit(`set spec.rollout.workloads.accept to "%.12s"`, newest).When("to continue anyway")
+	return steps.AcceptHold(newest)
 }

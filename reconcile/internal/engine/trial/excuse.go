@@ -37,19 +37,11 @@ func bootsAnotherConfig(s *statefile.State, name string) bool {
 func dropExcused(d *steps.Decision, t *statefile.Trial) {
 	keepFindings(t, func(f statefile.Finding) bool { return !settings(d).Ignores(f.Name) })
 	for name := range t.Machines {
-		if paused(d, name) {
-			continue // A pause stops changes to a machine, but not its check.
-		}
-		if setAside(d, name) {
+		if d.Dismissed(name) {
 			writeOff(t, name)
 			delete(t.Machines, name)
 		}
 	}
-}
-
-func paused(d *steps.Decision, name string) bool {
-	m := d.In.Cluster.Machine(name)
-	return m != nil && d.Excluded(m).Reason == "Paused"
 }
 
 func setAside(d *steps.Decision, name string) bool {

@@ -85,7 +85,7 @@ func stepIsLate(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
 // advanceComponent sets the images and waits for their effect. It does not use try mode, whose
 // expiry would be an unplanned downgrade. It returns the zero Result once the step has ended.
 func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Result {
-	if leavesMachine(d, c.Machine) || d.In.Unlisted.Has(c.Machine) {
+	if leavesMachine(d, c) || d.In.Unlisted.Has(c.Machine) {
 		setComponent(d.Next, c.Machine, nil)
 		return steps.Result{}
 	}
@@ -126,18 +126,18 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	return steps.Result{Verdict: core.Verdict{Reason: "UpgradeStopped", Message: d.PastPause(c.Machine, c.Diagnose())}}
 }
 
-// leavesMachine reports whether a step ends because Git excludes its machine. It stays on a paused control plane
-// until that is healthy, because only its record leads back to the images that worked. An upgrade never
-// continues without a control plane anyway.
-func leavesMachine(d *steps.Decision, name string) bool {
-	m := d.In.Cluster.Machine(name)
+// leavesMachine reports whether a step ends because Git excludes its machine. An upgrade never continues without
+// a control plane, so a paused one keeps its step until it is healthy. Only that record leads back to the images that worked.
+func leavesMachine(d *steps.Decision, c *statefile.ComponentUpgrade) bool {
+	m := d.In.Cluster.Machine(c.Machine)
 	if m == nil {
 		return true
 	}
-	if d.IsPaused(name) && core.IsControlPlane(m) {
-		return core.Unhealthy(d.In, d.Next, name) == ""
+	healthy := core.Unhealthy(d.In, d.Next, c.Machine) == ""
+	if d.IsPaused(c.Machine) && core.IsControlPlane(m) {
+		return healthy
 	}
-	return !d.Excluded(m).None()
+	return d.Leaves(c.Machine, !healthy || c.Stopped != "")
 }
 
 // wasRefused reports whether a step has used up its attempts, and its machine has none of its images.

@@ -9,7 +9,7 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// A revert, a correction or a pause ends an upgrade, but its machine may still run the image that has
+// A revert, a correction or an acceptance ends an upgrade, but its machine may still run the image that has
 // failed. Ichor installs nothing on a failing machine by itself, so a person takes that step.
 
 // recordFailedEntry notes an upgrade that ends after its reboot, before the machine is healthy.

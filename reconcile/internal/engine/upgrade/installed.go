@@ -10,8 +10,8 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// Pausing a machine ends its flight, so that the others can continue. An install cannot be taken
-// back, so the machine's record keeps it until the next boot.
+// A machine that is left alone loses its flight, so that the others can continue. An install cannot be
+// taken back, so the machine's record keeps it until the next boot.
 
 // setAside ends the upgrade of a machine that must be left alone.
 func (n node) setAside() steps.Result {

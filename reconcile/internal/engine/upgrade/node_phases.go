@@ -76,9 +76,19 @@ func (p nodePhase) stopped() bool { return p >= drainFailed }
 
 func (n node) phase() nodePhase { return phaseOf(n.NodeUpgrade) }
 
+// imageIsSuspect reports whether the machine has run the installer or the image, and has not shown that it
+// works. These phases only watch the machine, so they continue while it is paused.
+func (n node) imageIsSuspect() bool {
+	switch n.phase() {
+	case booting, installFailed, bootFailed, bootedMaintenance, fellBack:
+		return n.Installs > 0
+	}
+	return false
+}
+
 // advance returns the next step, or the zero Result once the machine is finished or abandoned.
 func (n node) advance() steps.Result {
-	if m := n.In.Cluster.Machine(n.Machine); m == nil || !n.Excluded(m).None() {
+	if n.Leaves(n.Machine, n.imageIsSuspect()) {
 		return n.setAside()
 	}
 	if r := n.yieldToRollback(); !r.None() {

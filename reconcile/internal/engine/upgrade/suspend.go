@@ -16,13 +16,11 @@ func Suspend(d *steps.Decision) {
 		return
 	}
 	for _, f := range core.Upgrades(d.Next) {
-		m := d.In.Cluster.Machine(f.Machine())
-		excluded := m == nil || !d.Excluded(m).None()
 		switch n := (node{Decision: d, NodeUpgrade: f.Node}); {
-		case f.Node == nil && (leavesMachine(d, f.Machine()) || componentSettled(d, f.Component)):
+		case f.Node == nil && (leavesMachine(d, f.Component) || componentSettled(d, f.Component)):
 			setComponent(d.Next, f.Machine(), nil)
 		case f.Node == nil:
-		case excluded:
+		case d.Leaves(n.Machine, n.imageIsSuspect()):
 			n.setAside()
 		case n.settled():
 			n.end()

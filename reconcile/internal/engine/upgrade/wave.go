@@ -29,6 +29,9 @@ func advanceWave(d *steps.Decision) steps.Result {
 			continue
 		}
 		last = resume(d, f)
+		if Failed(last) {
+			last.Verdict = whilePaused(d, f, last.Verdict)
+		}
 		takeLock(d, last)
 		reportMachine(d, f.Machine(), last)
 		active = active || last.Active
@@ -43,11 +46,19 @@ func advanceWave(d *steps.Decision) steps.Result {
 	r := waves.Together(d, core.LockUpgrade, wave, calls)
 	r.Verdict = core.Verdictf(reasonUpgrading, "upgrading %s", plural.List(xslices.Map(wave, statefile.Flight.Machine), 10))
 	for _, f := range slices.Backward(wave) {
-		r.Verdict = cmp.Or(core.Stopped(f), r.Verdict)
+		r.Verdict = cmp.Or(whilePaused(d, f, core.Stopped(f)), r.Verdict)
 	}
 	r.Active = active
 	d.Plan.Busy = d.Plan.Busy || active
 	return r
+}
+
+// whilePaused offers to continue without a paused machine, which a Kubernetes upgrade cannot do for a control plane.
+func whilePaused(d *steps.Decision, f statefile.Flight, failure core.Verdict) core.Verdict {
+	if m := d.In.Cluster.Machine(f.Machine()); f.Component != nil && m != nil && core.IsControlPlane(m) {
+		return failure
+	}
+	return d.WhilePaused(f.Machine(), failure)
 }
 
 // refill starts further workers in the free slots of a wave. Whatever holds them is reported once the wave has ended.

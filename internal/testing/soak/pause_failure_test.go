@@ -1,0 +1,127 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+func (s *scenario) pauseMachine(name string) {
+	s.cluster.paused = name
+	s.push("paused: " + name)
+}
+
+// fallBackAtWorker starts an upgrade whose image boots on the control plane, and on no worker.
+func (s *scenario) fallBackAtWorker() {
+	s.bump("v1.13.7", "v1.36.2")
+	s.awaitCluster("1 of 3")
+	s.breakImage(":v1.13.7", model.ImageFallsBack)
+}
+
+// acceptAsPrinted follows the remedy that continues without a paused machine.
+func (s *scenario) acceptAsPrinted() {
+	s.t.Helper()
+	held := valueToAccept(s.shownRemedies())
+	require.NotEmpty(s.t, held, s.problems())
+	s.acceptHold(s.cluster, held)
+}
+
+func TestPause_KeepsAFailedImageFromOtherMachines(t *testing.T) {
+	t.Parallel()
+	for name, moment := range map[string]func(*scenario){
+		"after the failure": func(s *scenario) { s.awaitCluster("^RolledBack") },
+		"during the boot": func(s *scenario) {
+			s.await("the reboot of w-1", func(*statefile.State) bool { return len(s.calls("reboot")) == 2 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 2, func(s *scenario) {
+				s.fallBackAtWorker()
+				moment(s)
+				s.pauseMachine("w-1")
+				s.sleep(20 * time.Minute)
+				s.restartAgent()
+				s.requireVerdict(statefile.ResultFailure, "RolledBack")
+				require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install"))
+
+				s.breakImage(":v1.13.7", 0)
+				s.acceptAsPrinted()
+				s.sleep(20 * time.Minute)
+				require.Equal(s.t, []string{"cp-1", "w-1", "w-2"}, s.calls("install"))
+			}, unreported)
+		})
+	}
+}
+
+func TestPause_ThatEndsLeavesTheFailure(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.fallBackAtWorker()
+		s.awaitCluster("^RolledBack")
+		for _, name := range []string{"w-1", ""} {
+			s.pauseMachine(name)
+			s.sleep(20 * time.Minute)
+		}
+		s.requireVerdict(statefile.ResultFailure, "RolledBack")
+		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install"))
+		require.Empty(s.t, s.state().Machines["w-1"].HeldCommit)
+	}, unreported)
+}
+
+func TestPause_LetsAnotherImageThrough(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.fallBackAtWorker()
+		s.awaitCluster("^RolledBack")
+		s.pauseMachine("w-1")
+		s.sleep(5 * time.Minute)
+		s.bump("v1.13.8", "v1.36.2")
+		s.sleep(40 * time.Minute)
+		require.Equal(s.t, "v1.13.8 v1.13.6 v1.13.8", s.each(func(m *model.Machine) string { return m.Version }))
+	}, unreported)
+}
+
+func TestPause_OneAcceptanceCoversOneFailure(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 3, func(s *scenario) {
+		s.bump("v1.13.7", "v1.36.2")
+		s.awaitCluster("1 of 4")
+		s.breakImage(":v1.13.7", model.ImageFallsBack)
+		s.awaitCluster("^RolledBack")
+		s.pauseMachine("w-1")
+		s.sleep(5 * time.Minute)
+		s.acceptAsPrinted()
+		s.awaitCluster("^RolledBack.*w-2")
+		s.pauseMachine("w-2")
+		s.sleep(30 * time.Minute)
+		require.Equal(s.t, []string{"cp-1", "w-1", "w-2"}, s.calls("install"))
+	}, unreported)
+}
+
+func TestPause_KeepsAFailedConfigFromOtherMachines(t *testing.T) {
+	t.Parallel()
+	broken := fileWith(model.SettingStopsBoot)
+	for name, moment := range map[string]string{"after the rollback": "was rolled back", "during the rollback": "is being rolled back"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 2, func(s *scenario) {
+				s.changeDuringPause("", broken, s.workerNames()...)
+				s.awaitStatus("w-1", moment)
+				boot := s.machine("w-2").BootID()
+				s.changeDuringPause("w-1", broken, s.workerNames()...)
+				s.sleep(30 * time.Minute)
+				s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+				require.Equal(s.t, boot, s.machine("w-2").BootID())
+				require.NotEmpty(s.t, valueToAccept(s.shownRemedies()), s.problems())
+
+				s.changeDuringPause("", fileWith("valid"), s.workerNames()...)
+				s.awaitReady()
+			}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2") })
+		})
+	}
+}
