@@ -318,6 +318,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	before, after := meaning.Of(o.Active), meaning.Of(wanted.Config)
 	always, withData := transition.Refusals(c.cluster, before, after)
 	v.Unsafe = cmp.Or(v.Unsafe, talos.FilesProblem(wanted.Config), always)
+	v.HarmsCluster = transition.ClusterWideRefusal(c.cluster, before, after, nil) != ""
 	if withData != "" {
 		v.Networks = core.NetworkChange{From: transition.NetworksOf(o.Active), To: transition.NetworksOf(wanted.Config), Refusal: withData}
 	}

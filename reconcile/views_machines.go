@@ -26,6 +26,7 @@ func (c *Comparer) Compare(cluster Cluster, state *statefile.State, observed map
 		in.Seen[name] = c.seen(cluster.Machine(name), o)
 	}
 	c.addFirewalls(in)
+	c.RefuseClusterWideHarm(in)
 	if state != nil {
 		known := c.previous
 		c.previous = map[string]*previousConfig{}

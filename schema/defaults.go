@@ -52,8 +52,11 @@ func (c ClusterSpec) ContractVersion() string {
 // DisablesKubeProxy reports whether kubeProxy is false. It does not consider patches.
 func (n NetworkSpec) DisablesKubeProxy() bool { return n.KubeProxy != nil && !*n.KubeProxy }
 
-// RebootPolicy returns Reboots, or [RebootsAutomatic] if it is unset.
+// RebootPolicy returns Reboots. The default is [RebootsWindow] if there are windows, and otherwise [RebootsAutomatic].
 func (r RolloutSpec) RebootPolicy() RebootPolicy {
+	if len(r.Windows) > 0 {
+		return cmp.Or(r.Reboots, RebootsWindow)
+	}
 	return cmp.Or(r.Reboots, RebootsAutomatic)
 }
 

@@ -240,9 +240,9 @@ type RolloutSpec struct {
 	// ParallelWorkers is how many workers are changed at once, as a number or a percentage, within
 	// maxUnavailableWorkers. Default 1. The first worker goes alone, and the number then doubles.
 	ParallelWorkers IntOrPercent `json:"parallelWorkers,omitempty"`
-	// Reboots is automatic (the default), window or manual.
+	// Reboots is automatic, window or manual. The default is window if there are windows, and otherwise automatic.
 	Reboots RebootPolicy `json:"reboots,omitempty" is:"reboots"`
-	// Windows are the times in which reboots may start, for reboots: window.
+	// Windows are the times in which reboots may start, unless reboots is automatic or manual.
 	Windows []Window `json:"windows,omitempty"`
 	// Freezes are the times in which no reboot or upgrade starts, whatever reboots is.
 	Freezes []Freeze `json:"freezes,omitempty"`

@@ -28,7 +28,6 @@ type Settings struct {
 	TalosVersion               string
 	Images                     Images
 	Installer                  Installer
-	Tokens                     TokenIssuer
 	// PatchedDisk is nil unless a patch selects the install disk. Use its For method for each machine.
 	PatchedDisk *InstallDisk
 	// WrongSizes has a control plane's pod and service networks that are too small or too large, and why.
@@ -81,7 +80,6 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 		s.PatchedDisk = &disk
 	}
 	s.RepeatedFiles = r.repeatedFiles(provider)
-	s.Tokens = TokenIssuerOf(provider)
 	s.Ingress = ingress.HostOf(provider)
 	if r.options.KeepMeaning {
 		s.Meaning = meaning.Of(provider)

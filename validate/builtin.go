@@ -113,7 +113,7 @@ var rulesInWords = []struct{ name, text string }{
 		"not a CEL rule: it checks the rendered configs.\n"},
 	{ruleIssuer, "# The API servers keep accepting the service account tokens of running pods.\n# This is not a CEL " +
 		"rule: it compares the rendered configs with those of the base.\n" +
-		"# Without --age-identity, it reports every new endpoint of control planes that have encrypted patches.\n"},
+		"# It has the exceptions of dangerous-change. To allow it, list service-account-issuer in the annotation ichor.maesh.dev/allow-change.\n"},
 	{ruleDangerousChange, "# No change harms an installed machine, unless the annotation ichor.maesh.dev/allow-change lists it.\n" +
 		"# This is not a CEL rule: it compares the rendered configs with those of the base.\n" +
 		"# An error becomes a warning if the change reverts one of the last ten versions of the configs, or if a key may be in a patch that cannot\n" +

@@ -42,8 +42,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 			if before, err = renderConfigs(onlyCluster(old, name), identities, deep); err != nil {
 				return Rendering{}, err
 			}
-			result.Findings = slices.Concat(result.Findings, encryptionChanges(name, before, after, history),
-				issuerChanges(name, before, after, history), transitions(name, before, after, history))
+			result.Findings = slices.Concat(result.Findings, encryptionChanges(name, before, after, history), transitions(name, before, after, history))
 		}
 		bases[name] = before
 		for n, f := range result.Findings {

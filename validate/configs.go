@@ -282,7 +282,7 @@ func (c *configs) gather() Rendering {
 		}
 		add(ruleFileFormat, try.lint.Misread...)
 		for _, found := range try.lint.Impossible {
-			groups.add(c.fleet.Machines[n], ruleImpossible, Warning, found.Position, found.Message)
+			groups.add(c.fleet.Machines[n], ruleImpossible, Error, found.Position, found.Message)
 		}
 		if try.partial || try.failed != nil && sealed.LacksIdentity(try.failed) {
 			result.Sealed++

@@ -33,8 +33,6 @@ func examples() map[string]struct{ old, proposed string } {
 		"address-in-network":       {"-", "cluster prod\nmachine prod/cp-1 endpoint=10.244.0.11"},
 		"windows":                  {"-", `cluster prod reboots=window`},
 		"rollout-after":            {"-", `cluster prod after=stagign`},
-		"windows-unused":           {"-", `cluster prod window=0_2_*_*_SAT`},
-		"defragment-sole-member":   {"-", `cluster prod count=1 defragment=@weekly`},
 		"parallel-workers":         {"-", `cluster prod parallel=4`},
 		"backup-inside-cluster":    {"-", "cluster prod\nmachine prod/cp-1 endpoint=10.0.0.11\nbackup prod/hourly endpoint=http://10.0.0.11:9000"},
 		"allow-delete-of-another":  {"-", "cluster prod\nmachine prod/cp-2 allow-delete-of=cp-1"},

@@ -80,6 +80,7 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	policies, findings := e.policyRules(proposed)
 	asked := func(r *rule) bool { return !slices.Contains(o.skip, r.Name) && (old != nil || !r.needsBase) }
 	findings = append(findings, checkAll(w, xslices.Filter(e.rules, asked))...)
+	e.tolerateInherited(findings, old)
 	for _, r := range xslices.Filter(policies, asked) {
 		findings = append(findings, r.check(w)...)
 	}
@@ -94,7 +95,7 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 		findings = append(findings, checkGates(proposed)...)
 	}
 	if !slices.Contains(o.skip, ruleWorkloadIgnore) {
-		findings = append(findings, checkIgnoredWorkloads(proposed)...)
+		findings = append(findings, tolerate(old, proposed, checkIgnoredWorkloads)...)
 	}
 	if !slices.Contains(o.skip, ruleFileFormat) {
 		findings = append(findings, tolerate(old, proposed, CheckDocuments)...)
@@ -103,7 +104,7 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 		findings = append(findings, tolerate(old, proposed, func(f *schema.Fleet) []Finding { return checkManifests(f, nil) })...)
 	}
 	if !slices.Contains(o.skip, ruleImpossible) {
-		findings = append(findings, impossibleInPolicies(policies)...)
+		findings = append(findings, tolerate(old, proposed, e.impossibleInPolicies)...)
 	}
 	if o.inherited && old != nil {
 		e.markInherited(findings, old, o)

@@ -70,7 +70,7 @@ func TestWithoutABaseOnlyWhatOneRevisionCanShowIsChecked(t *testing.T) {
 	require.Greater(t, engine.RulesEvaluated(&schema.Fleet{}, true), engine.RulesEvaluated(&schema.Fleet{}, false))
 	inCEL := len(engine.Rules()) - len(rulesInWords)
 	require.Equal(t, inCEL, engine.RulesEvaluated(&schema.Fleet{}, true))
-	require.Equal(t, inCEL-1, engine.RulesEvaluated(&schema.Fleet{}, true, Without("windows-unused")))
+	require.Equal(t, inCEL-1, engine.RulesEvaluated(&schema.Fleet{}, true, Without("parallel-workers")))
 }
 
 func TestAFindingPointsAtTheField(t *testing.T) {

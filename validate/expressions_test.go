@@ -76,7 +76,7 @@ func requireImpossible(t *testing.T, fleet *schema.Fleet, want, name string) {
 		return
 	}
 	require.Len(t, got.Findings, 1, name)
-	require.Regexp(t, `^cluster.yaml:1\d:\d+: warning: impossible-condition: `, got.Findings[0].String(), name)
+	require.Regexp(t, `^cluster.yaml:1\d:\d+: error: impossible-condition: `, got.Findings[0].String(), name)
 	require.Contains(t, got.Findings[0].Message, want, name)
 }
 
@@ -84,7 +84,7 @@ func TestCheck_PolicyExpressions(t *testing.T) {
 	engine, err := validate.NewForOnce()
 	require.NoError(t, err)
 	for expr, want := range map[string]string{
-		`self.spec.role != "control-plane"`:                    `^p.yaml:9:29: warning: impossible-condition: rule r: self.spec.role is never "control-plane"; compare it with controlplane or worker$`,
+		`self.spec.role != "control-plane"`:                    `^p.yaml:9:29: error: impossible-condition: rule r: self.spec.role is never "control-plane"; compare it with controlplane or worker$`,
 		`machines.exists(m, m.spec.role in ["master"])`:        `m.spec.role is never "master"`,
 		`cluster.spec.network.cni == "cilium"`:                 "compare it with flannel or none",
 		`oldSelf.?spec.role.orValue("worker") == "cp"`:         `oldSelf.spec.role is never "cp"`,

@@ -24,11 +24,14 @@ func (c *compiler) impossible(part, source string, checked *cel.Ast) (faults []f
 	return faults
 }
 
-func impossibleInPolicies(rules []*rule) (findings []Finding) {
+func (e *Engine) impossibleInPolicies(fleet *schema.Fleet) (findings []Finding) {
+	rules, _ := e.policyRules(fleet)
 	for _, r := range rules {
 		for _, found := range r.impossible {
 			f := r.origin.finding(found.part, found.offset, "rule %s: %s", r.Name, found.text)
-			f.Rule, f.Severity = ruleImpossible, Warning
+			f.Rule = ruleImpossible
+			f.Severity = Error
+			f.tolerated = true
 			findings = append(findings, f)
 		}
 	}

@@ -20,7 +20,7 @@ func TestRenderChange_ServiceAccountIssuer(t *testing.T) {
 	)
 	for name, test := range map[string]struct {
 		contract, before, after string
-		warns                   bool
+		found                   bool
 	}{
 		"v1.11":         {"v1.11", none, none, true},
 		"v1.14":         {"v1.14", none, none, true},
@@ -49,13 +49,16 @@ func TestRenderChange_ServiceAccountIssuer(t *testing.T) {
 					findings = append(findings, f.String())
 				}
 			}
-			if !test.warns {
+			if !test.found {
 				require.Empty(t, findings)
 				return
 			}
 			require.Len(t, findings, 1)
-			require.Regexp(t, "^cluster.yaml:6:.*warning: service-account-issuer: .*tokens.*"+from, findings[0])
-			require.Equal(t, test.contract == "v1.14", strings.Contains(findings[0], "KubeServiceAccountConfig"))
+			severity := "error"
+			if name == "encrypted" {
+				severity = "warning"
+			}
+			require.Regexp(t, "^cluster.yaml:6:.*"+severity+": service-account-issuer: .*tokens.*"+from+".*allow-change: service-account-issuer", findings[0])
 		})
 	}
 }

@@ -33,6 +33,9 @@ type fieldInfo struct {
 	field    reflect.StructField
 }
 
+// computed is a default that depends on the other fields of its struct.
+type computed func(owner any) any
+
 // fallbacks are the defaults of optional fields, where they aren't Go's zero value: Ichor's own, and Talos's for networks.
 func fallbacks() map[string]any {
 	return map[string]any{
@@ -42,7 +45,7 @@ func fallbacks() map[string]any {
 		"NetworkSpec.serviceSubnets":        []string{constants.DefaultIPv4ServiceCIDR},
 		"NetworkSpec.kubeProxy":             true,
 		"NetworkSpec.dnsDomain":             constants.DefaultDNSDomain,
-		"RolloutSpec.reboots":               string(schema.RolloutSpec{}.RebootPolicy()),
+		"RolloutSpec.reboots":               computed(func(r any) any { return string(r.(schema.RolloutSpec).RebootPolicy()) }),
 		"RolloutSpec.maxUnavailableWorkers": "1",
 		"RolloutSpec.parallelWorkers":       "1",
 		"RolloutSpec.rebootMode":            schema.RolloutSpec{}.RebootModeOrDefault(),
@@ -261,7 +264,11 @@ func (o *object) field(f *fieldInfo) ref.Val {
 	if o.fields[f.position] == nil {
 		value := o.value.Field(f.index)
 		if f.fallback != nil && isAbsent(value) {
-			o.fields[f.position] = o.set.adapter.NativeToValue(f.fallback)
+			fallback := f.fallback
+			if compute, is := fallback.(computed); is {
+				fallback = compute(o.value.Interface())
+			}
+			o.fields[f.position] = o.set.adapter.NativeToValue(fallback)
 		} else {
 			o.fields[f.position] = o.set.convert(value)
 		}

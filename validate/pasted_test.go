@@ -316,7 +316,7 @@ func TestPasted_IgnoredWorkloads(t *testing.T) {
 	} {
 		_, found := check(strconv.Quote(entry))
 		require.Len(t, found, 1, entry)
-		require.Equal(t, validate.Warning, found[0].Severity)
+		require.Equal(t, validate.Error, found[0].Severity)
 		_, edit, _ := strings.Cut(found[0].Message, "replace it with ")
 		spec, found := check(edit)
 		require.Empty(t, found, entry)

@@ -44,7 +44,7 @@ func (r renderedMachine) check() {
 	r.add(ruleReservedFlag, Error, r.Reserved)
 	r.add(ruleDocumentVersion, Error, r.TooNew)
 	r.add(ruleComponentSettings, Error, r.Refused)
-	r.add(ruleIdleDeletion, Warning, r.IdleDeletions)
+	r.add(ruleIdleDeletion, Error, r.IdleDeletions)
 	if len(r.Unparsable) > 0 && talosrelease.IsUntested(r.TalosVersion) { // Its kubelet may have newer settings.
 		r.add(ruleComponentSettings, Warning, r.Unparsable)
 	} else {
@@ -87,10 +87,7 @@ func (r renderedMachine) report(rule string, severity Severity, values []string,
 func (r renderedMachine) checkNetworks() {
 	all := slices.Concat(r.PodSubnets, r.ServiceSubnets)
 	_, accepted := r.cluster.Metadata.Annotations[schema.AnnotationNetworksOverlap]
-	if pair := overlapping(all); pair != nil && accepted {
-		r.report("networks", Warning, pair, "the networks %s and %s overlap, so a pod and a service can get the same address; "+
-			"separate them if you rebuild the cluster", pair[0], pair[1])
-	} else if pair != nil {
+	if pair := overlapping(all); pair != nil && !accepted {
 		r.report("networks", Error, pair, "the networks %s and %s overlap; give pods and services separate networks", pair[0], pair[1])
 	}
 	for _, subnets := range [][]string{r.PodSubnets, r.ServiceSubnets} {

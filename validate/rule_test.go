@@ -180,7 +180,7 @@ func TestEnvironment(t *testing.T) {
 		"oldSelf != optional.of(self) && oldSelf == oldSelf && self == self && self != machines[1]",
 		"cluster.metadata.name == 'a' && cluster.spec.controlPlane.count == 3 && oldCluster.value().spec.controlPlane.count == 1",
 		"cluster.spec.controlPlane.schedulable && oldCluster.?spec.controlPlane.schedulable.orValue(false)",
-		"cluster.spec.contract == 'v1.13' && cluster.spec.rollout.reboots == 'automatic' && cluster.spec.rollout.drain.timeout == duration('10m')",
+		"cluster.spec.contract == 'v1.13' && cluster.spec.rollout.reboots == 'window' && cluster.spec.rollout.drain.timeout == duration('10m')",
 		"cluster.spec.rollout.windows.all(w, isCron(w.schedule) && w.duration == duration('4h'))",
 		"machines.size() == 4 && machines.map(m, m.metadata.name) == ['cp-1', 'cp-2', 'cp-3', 'w-1']",
 		"oldMachines.size() == 2 && 'gone' in oldMachines.map(m, m.metadata.name)",

@@ -551,19 +551,21 @@ spec:
           "prefix \"%s\" in bucket %s".format([self.spec.destination.s3.prefix, self.spec.destination.s3.bucket]),
           other.metadata.name, other.spec.clusterRef.name, file(other)]))
 
-  # Clusters should not share an ID, which means sharing a secrets bundle. Each would trust the other's credentials
-  # and decrypt the other's backups.
+  # Clusters must not share an ID, which means sharing a secrets bundle. Each would trust the other's credentials
+  # and decrypt the other's backups, and no later commit could separate them.
   - name: unique-cluster-id
     scope: cluster
     field: spec.id
-    severity: warning
-    expr: fleet.rivals('id', self).size() == 0
+    expr: >-
+      fleet.rivals('id', self).all(other,
+        [self, other].exists(c, c.metadata.annotations[?'ichor.maesh.dev/allow-change'].orValue('').contains('unique-cluster-id')))
     message: >-
       cel.bind(other, fleet.rivals('id', self)[0],
-        "%s has the same id as %s (%s), so they share a secrets bundle; generate one for each cluster"
+        "%s has the same id as %s (%s), so they share a secrets bundle; generate one for each cluster; to share it anyway, annotate the cluster with 'ichor.maesh.dev/allow-change: unique-cluster-id'"
         .format([self.metadata.name, other.metadata.name, file(other)]))
 
   # Pod and service networks must not overlap. Unset networks have Talos's defaults.
+  # An existing cluster cannot change its networks, so the annotation ichor.maesh.dev/networks-overlap, with a reason as its value, accepts that.
   - name: networks
     scope: cluster
     field: spec.network
@@ -574,20 +576,6 @@ spec:
       cel.bind(pair, overlapping(self.spec.network.podSubnets + self.spec.network.serviceSubnets),
         "%s has the overlapping networks %s and %s; pods use %s and services use %s (Talos's defaults if not set in spec.network); give them separate networks"
         .format([self.metadata.name, pair[0], pair[1], self.spec.network.podSubnets.join(', '), self.spec.network.serviceSubnets.join(', ')]))
-
-  # An existing cluster cannot change its networks, so an annotation makes their overlap a warning.
-  # That annotation is ichor.maesh.dev/networks-overlap, with a reason as its value.
-  - name: networks
-    scope: cluster
-    field: spec.network
-    severity: warning
-    expr: >-
-      !('ichor.maesh.dev/networks-overlap' in self.metadata.annotations)
-      || overlapping(self.spec.network.podSubnets + self.spec.network.serviceSubnets).size() == 0
-    message: >-
-      cel.bind(pair, overlapping(self.spec.network.podSubnets + self.spec.network.serviceSubnets),
-        "the networks %s and %s of %s overlap, so a pod and a service can get the same address; separate them if you rebuild the cluster"
-        .format([pair[0], pair[1], self.metadata.name]))
 
   # Kubernetes accepts one IPv4 and one IPv6 network each for pods and for services.
   - name: networks
@@ -647,34 +635,13 @@ spec:
         "%s has a window that never closes: it opens at \"%s\" and stays open for %s, until it opens again; shorten its duration, or set spec.rollout.reboots to automatic"
         .format([self.metadata.name, w.schedule, string(w.duration)]))
 
-  # The only etcd member serves no requests while it is defragmented.
-  - name: defragment-sole-member
-    scope: cluster
-    field: spec.etcd.defragment
-    severity: warning
-    expr: self.spec.controlPlane.count > 1 || !has(self.spec.etcd) || !has(self.spec.etcd.defragment)
-    message: >-
-      "%s has one control plane, so its Kubernetes API pauses during each scheduled defragmentation; schedule it for a quiet time, or add control planes"
-      .format([self.metadata.name])
-
-  # Windows have no effect unless the reboot policy is window.
-  - name: windows-unused
-    scope: cluster
-    field: spec.rollout.windows
-    severity: warning
-    expr: self.spec.rollout.windows.size() == 0 || self.spec.rollout.reboots == 'window'
-    message: >-
-      "%s has windows, but spec.rollout.reboots is %s, so they have no effect; set reboots: window, or remove the windows"
-      .format([self.metadata.name, self.spec.rollout.reboots])
-
   # Parallel workers are limited by maxUnavailableWorkers, whose default is 1.
   - name: parallel-workers
     scope: cluster
     field: spec.rollout.parallelWorkers
-    severity: warning
     expr: self.spec.rollout.parallelWorkers == '1' || self.spec.rollout.maxUnavailableWorkers != '1'
     message: >-
-      "%s sets spec.rollout.parallelWorkers to %s, but maxUnavailableWorkers is 1, so workers still change one at a time; raise spec.rollout.maxUnavailableWorkers too"
+      "%s sets spec.rollout.parallelWorkers to %s, but maxUnavailableWorkers is 1, so workers would still change one at a time; raise spec.rollout.maxUnavailableWorkers too"
       .format([self.metadata.name, self.spec.rollout.parallelWorkers])
 
   # The cluster in spec.rollout.after must exist, and must not wait for this one in turn.
@@ -704,7 +671,6 @@ spec:
   - name: allow-delete-of-another
     scope: cluster
     field: metadata.annotations
-    severity: warning
     expr: self.metadata.annotations[?'ichor.maesh.dev/allow-delete'].orValue(self.metadata.name) == self.metadata.name
     message: >-
       "%s has the annotation ichor.maesh.dev/allow-delete: %s, which has no effect because that is not its name; set it to %s, or remove it"
@@ -712,7 +678,6 @@ spec:
   - name: allow-delete-of-another
     scope: machine
     field: metadata.annotations
-    severity: warning
     expr: self.metadata.annotations[?'ichor.maesh.dev/allow-delete'].orValue(self.metadata.name) == self.metadata.name
     message: >-
       "%s has the annotation ichor.maesh.dev/allow-delete: %s, which has no effect because that is not its name; set it to %s, or remove it"

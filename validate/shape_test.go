@@ -53,12 +53,12 @@ func TestWindows(t *testing.T) {
 		{"a window of a week, each week", `-`, `cluster prod reboots=window window=0_2_*_*_SAT open=168h`, []string{"windows prod/prod"}},
 		{"a window of a weekend", `-`, `cluster prod reboots=window window=0_18_*_*_FRI open=60h`, nil},
 		{"each minute", `-`, `cluster prod reboots=window window=*_*_*_*_* open=1m`, []string{"windows prod/prod"}},
-		{"one member is defragmented", `-`, `cluster prod count=1 defragment=@weekly`, []string{"defragment-sole-member prod/prod"}},
+		{"one member is defragmented", `-`, `cluster prod count=1 defragment=@weekly`, nil},
 		{"parallel workers alone", `-`, `cluster prod parallel=10%`, []string{"parallel-workers prod/prod"}},
 		{"parallel workers that may be unavailable", `-`, `cluster prod parallel=10% unavailable=5`, nil},
 		{"three members are defragmented", `-`, `cluster prod defragment=@weekly`, nil},
-		{"windows that nothing waits for, by default", `-`, `cluster prod window=0_2_*_*_SAT`, []string{"windows-unused prod/prod"}},
-		{"windows that nothing waits for, by hand", `-`, `cluster prod reboots=manual window=0_2_*_*_SAT`, []string{"windows-unused prod/prod"}},
+		{"windows alone", `-`, `cluster prod window=0_2_*_*_SAT`, nil},
+		{"windows beside another policy", `-`, `cluster prod reboots=manual window=0_2_*_*_SAT`, nil},
 	})
 }
 

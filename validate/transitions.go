@@ -15,6 +15,7 @@ import (
 
 const (
 	ruleDangerousChange = transition.Rule
+	ruleIssuer          = transition.Issuer
 	ruleContractChange  = "contract-change"
 )
 
@@ -41,7 +42,11 @@ func transitions(name string, before, after *configs, history History) []Finding
 	var groups findingGroups
 	for _, m := range after.fleet.MachinesOf(name) {
 		from, to := was[installationID(m)], is[installationID(m)]
-		if from == nil || to == nil || (from.partial || to.partial) && !sameEncrypted {
+		if from == nil || to == nil {
+			continue
+		}
+		if (from.partial || to.partial) && !sameEncrypted {
+			warnOfIssuer(&groups, m, old, proposed, from.Settings, to.Settings)
 			continue
 		}
 		renderedMachine{to.Settings, proposed, m, &groups}.checkInstallerChange(old, from.Settings.Installer)
@@ -55,6 +60,10 @@ func transitions(name string, before, after *configs, history History) []Finding
 		}
 		for _, danger := range slices.Concat(known[pair], addresses.dangers(m, from.Settings, to.Settings)) {
 			rule, severity, message := ruleDangerousChange, Warning, danger.Message
+			if danger.Name == transition.Issuer {
+				rule = ruleIssuer
+				message = from.Settings.Redact(message)
+			}
 			switch {
 			case danger.Name == ruleUpgradeOrder && !danger.AllowedBy(proposed):
 				if rule = ruleUpgradeOrder; danger.Irreversible {
@@ -69,6 +78,8 @@ func transitions(name string, before, after *configs, history History) []Finding
 			case !danger.Irreversible:
 			case to.partial && danger.Name == transition.EncryptionKeys:
 				message = "unless an encrypted patch keeps a key, " + message
+			case to.partial && danger.Name == transition.Issuer:
+				message = unlessIssuerKept + message
 			case danger.HarmsOnlyData() && stalled:
 				message = "a control plane's address was in the old networks, so this is applied if etcd has never started; otherwise " + message
 			case reverts.undoes(m, danger.Name, to.Settings.Meaning):
@@ -80,6 +91,20 @@ func transitions(name string, before, after *configs, history History) []Finding
 		}
 	}
 	return groups.findings()
+}
+
+const unlessIssuerKept = "unless an encrypted patch keeps the issuer, "
+
+// warnOfIssuer reports a new endpoint that arrives together with encrypted patches which cannot be read.
+func warnOfIssuer(groups *findingGroups, m *schema.TalosMachine, old, proposed *schema.TalosCluster, from, to *talos.Settings) {
+	if old.Spec.Endpoint == proposed.Spec.Endpoint {
+		return
+	}
+	for _, danger := range transition.Find(from.Meaning, to.Meaning) {
+		if danger.Name == transition.Issuer && !danger.AllowedBy(proposed) {
+			groups.add(m, ruleIssuer, Warning, causeOf(danger, old, proposed), unlessIssuerKept+from.Redact(danger.Message))
+		}
+	}
 }
 
 // ignoresControlPlane reports whether an approved control plane has its endpoint in the pod or service
@@ -100,6 +125,8 @@ func causeOf(danger transition.Danger, old, proposed *schema.TalosCluster) schem
 	switch {
 	case slices.Contains(transition.Network, danger.Name) && !reflect.DeepEqual(old.Spec.Network, proposed.Spec.Network):
 		return place(&proposed.Source, "spec.network")
+	case danger.Name == transition.Issuer && old.Spec.Endpoint != proposed.Spec.Endpoint:
+		return place(&proposed.Source, "spec.endpoint")
 	case (danger.Name == ruleUpgradeOrder || danger.OfVersion) && old.Spec.TalosVersion != proposed.Spec.TalosVersion:
 		return place(&proposed.Source, "spec.talosVersion")
 	case old.Spec.ContractVersion() != proposed.Spec.ContractVersion():

@@ -81,7 +81,7 @@ func TestRenderChange_Transitions(t *testing.T) {
 		"already made":     {[]version{moved, {spec: moved.spec, patch: "machine: {sysctls: {a: b}}"}}, ``},
 		"reverted":         {[]version{{}, moved, {}}, `warning dangerous-change: .*reverts an earlier change.*`},
 		"an issuer reverted": {[]version{{}, {patch: "cluster: {apiServer: {extraArgs: {service-account-issuer: 'https://typo'}}}"}, {}},
-			`warning \S+: .*needs nothing if that was rolled back; otherwise the API server will reject.*`},
+			`warning \S+: .*this reverts an earlier change, .* the API server would reject.*`},
 
 		"a new cluster":    {[]version{moved}, ``},
 		"pinned installer": {[]version{{patch: pinned}, {patch: pinned, talos: "v1.13.7"}}, `warning pinned-image: .*installer at v1.13.6, so talosVersion v1.13.7 has no effect.*`},

@@ -11,7 +11,6 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// ruleWorkloadIgnore only warns, because an entry without effect makes no rollout less safe.
 const ruleWorkloadIgnore = "workload-ignore"
 
 // RuleWorkloadAccept warns of a hash that names no commit. It needs a checkout, so the engine does not check it.
@@ -63,7 +62,7 @@ func checkIgnoredWorkloads(fleet *schema.Fleet) (findings []Finding) {
 				edit = fmt.Sprintf("replace it with %.500s", strings.Join(xslices.Map(meant, strconv.Quote), ", "))
 			}
 			findings = append(findings, Finding{
-				Rule: ruleWorkloadIgnore, Severity: Warning, Kind: schema.KindCluster, Name: cluster.Metadata.Name, Cluster: cluster.Metadata.Name,
+				Rule: ruleWorkloadIgnore, Severity: Error, tolerated: true, Kind: schema.KindCluster, Name: cluster.Metadata.Name, Cluster: cluster.Metadata.Name,
 				Position: cluster.Source.At(fmt.Sprintf("spec.rollout.workloads.ignore[%d]", n)),
 				Message:  fmt.Sprintf("the entry %.100q of workloads.ignore matches nothing; %s", entry, edit),
 			})

@@ -120,7 +120,7 @@ func TestValidate_KnowsWhatReleasesChange(t *testing.T) {
 		"static address removed": {oneNode{patch: typedDocument("LinkConfig", "name: eth0, addresses: [{address: 192.0.2.11/24}]")}, oneNode{patch: dhcp},
 			[]string{"warning: dangerous-change: cp-1: the static address 192.0.2.11 is removed"}},
 		"deletion of nothing": {oneNode{talos: "v1.14.1", contract: "v1.14"}, oneNode{talos: "v1.14.1", contract: "v1.14", patch: "machine: {nodeLabels: {$patch: delete}}"},
-			[]string{"warning: idle-deletion: .* remove the deletion, or run 'ichor migrate .*' to make it take effect"}},
+			[]string{"error: idle-deletion: .* remove the deletion, or run 'ichor migrate .*' to make it take effect"}},
 		"files with a replacement": {oneNode{}, oneNode{talos: "v1.14.1", patch: containerdFile("a = 1")}, []string{"warning: talos-warning: .* use CRICustomizationConfig instead"}},
 		"files without one":        {oneNode{}, oneNode{talos: "v1.14.1", patch: "machine: {files: [{op: create, path: /var/a, content: a}]}"}, nil},
 		"role change":              {oneNode{}, oneNode{role: "worker"}, []string{"error: role-immutable", "error: control-plane-count"}},

@@ -281,7 +281,7 @@ func (c *clusterPlan) reboots(end reconcile.Input) {
 				Message: c.etcdMeanwhile(end, step.Machine)})
 		}
 	}
-	policy := cmp.Or(rollout.Reboots, schema.RebootsAutomatic)
+	policy := rollout.RebootPolicy()
 	for _, m := range c.out.Machines {
 		if m.Reason != "RebootRequired" {
 			continue

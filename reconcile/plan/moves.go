@@ -7,20 +7,15 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/schema"
-	"ichor.maesh.dev/talos"
 )
 
-// noteMoves explains changes to a machine's address or hostname, or to the cluster's endpoint.
+// noteMoves explains changes to a machine's address or hostname.
 func (c *clusterPlan) noteMoves(in reconcile.Input) {
 	c.noteMovedMembers(in)
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
 		if strings.Contains(in.Seen[name].Config.Why, core.FieldHostname) {
 			c.note("%s registers a new Kubernetes Node; local volumes and labels set outside Git stay with the old one, which you must delete", name)
-		}
-		if !c.hasBase && in.Seen[name].Config.Diff != "" { // With a base, validation reports it.
-			c.noteIssuer(m, in.Seen[name].Observation)
 		}
 		record := in.State.Machines[name]
 		if record == nil || !record.Managed || record.Address == "" || record.Address == m.Spec.Endpoint {
@@ -54,11 +49,4 @@ func (c *clusterPlan) noteMovedMembers(in reconcile.Input) {
 	c.note("%d of %d etcd members move (%s), and they know each other by address: unless they move one at a time while connected, "+
 		"etcd loses quorum until they have their old addresses again, or until a restore, which wipes the control planes",
 		len(moved), members, plural.List(moved, 7))
-}
-
-func (c *clusterPlan) noteIssuer(m *schema.TalosMachine, o talos.Observation) {
-	if desired, err := c.after.compare.Desired(m, o); err == nil && !talos.TokenIssuerOf(o.Active).Compatible(talos.TokenIssuerOf(desired.Config)) {
-		c.note("the API servers will reject the service account tokens of running pods, because their issuer or audience changes; " +
-			"plan with --base for the patch that keeps them valid")
-	}
 }

@@ -15,7 +15,7 @@ import (
 
 // refusesCommit is false for the rules that the agent applies to each machine instead.
 func refusesCommit(f validate.Finding) bool {
-	return f.Rule != transition.Rule && f.Rule != validate.RuleVolumeEncryption && f.Rule != validate.RuleInstallDisk
+	return !slices.Contains([]string{transition.Rule, transition.Issuer, validate.RuleVolumeEncryption, validate.RuleInstallDisk}, f.Rule)
 }
 
 // acceptUninstalled turns the errors about installed machines into warnings if a live plan shows that they
@@ -77,6 +77,7 @@ func (c *clusterPlan) harmsNoMachine(ctx context.Context) bool {
 			in.Seen[m.Metadata.Name] = core.Seen{Observation: seen, Config: proposed.compare.View(m, seen)}
 		}
 	}
+	proposed.compare.RefuseClusterWideHarm(&in)
 	for _, seen := range core.AcceptNetworkChanges(&in) {
 		if view := seen.Config; view.Active == "" || view.Problem != "" || view.Unsafe != "" {
 			return false

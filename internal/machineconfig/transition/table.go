@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
+
 	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
 )
@@ -16,7 +17,13 @@ const EncryptionKeys = "encryption-keys"
 // SecureMount is the name of the transition that restricts what a volume's files may do.
 const SecureMount = "secure-mount"
 
-const defaultDHCP = "default-dhcp"
+const (
+	defaultDHCP = "default-dhcp"
+	secondCNI   = "second-cni"
+)
+
+// clusterWide has the names of the transitions whose harm the first control plane does to the whole cluster.
+var clusterWide = []string{Issuer, secondCNI}
 
 // Network has the names of the transitions that spec.network can cause.
 var Network = []string{"pod-network", "service-network", "dns-domain", "node-mask"}
@@ -43,6 +50,10 @@ var table = []struct {
 	{"dns-domain", true, changes("KubeNetworkConfig.dnsDomain"),
 		"%s changes, and the manifest sync leaves CoreDNS with the new domain alone, so running pods cannot resolve Services",
 		"keep the domain, or set spec.rollout.manifests to none and make CoreDNS serve both until every pod has restarted"},
+	{Issuer, true, changesIssuer, issuerConsequence, issuerProcedure},
+	{secondCNI, true, turnsOn("KubeFlannelCNIConfig.backendType"),
+		"Flannel (%s) is turned on, so Talos installs it on every Node next to the running CNI, and a revert does not remove it",
+		"set spec.network.cni to none unless the cluster has no CNI"},
 
 	{"node-mask", false, changesNodeMask,
 		"%s changes, but existing Nodes keep their pod ranges",
@@ -68,9 +79,6 @@ var table = []struct {
 	{defaultDHCP, false, leaves("network.defaultDHCP"),
 		"%s is turned off by the first link document, and the config has no DHCP document, nor the machine's address",
 		"add a DHCPv4Config for the link that has the machine's address"},
-	{"second-cni", false, turnsOn("KubeFlannelCNIConfig.backendType"),
-		"Flannel (%s) is turned on, and Talos installs it next to the running CNI",
-		"set spec.network.cni to none unless the cluster has no CNI"},
 	{"kubeprism", false, leaves("KubePrismConfig.port"),
 		"%s is changed or turned off, so pods that use it, such as Cilium's, lose the Kubernetes API",
 		"first point them at the cluster's endpoint"},

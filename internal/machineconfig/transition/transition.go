@@ -26,7 +26,7 @@ type Danger struct {
 	Irreversible bool
 	// OfVersion is set if a new Talos version is the cause.
 	OfVersion bool
-	// Message has the consequence and the safe procedure, and no value of the config.
+	// Message has the consequence and the safe procedure. Its only value of the config is the issuer of tokens.
 	Message string
 }
 
@@ -38,7 +38,7 @@ func Find(before, after meaning.Settings) (found []Danger) {
 	// A role has its own settings, and another rule refuses a change of role.
 	changesRole := before.Get("machine.type") != after.Get("machine.type")
 	for _, row := range table {
-		if changesRole && !row.irreversible {
+		if changesRole && (!row.irreversible || slices.Contains(clusterWide, row.name)) {
 			continue
 		}
 		subjects := row.find(before, after)
@@ -100,11 +100,11 @@ func (d Danger) AllowedBy(cluster *schema.TalosCluster) bool {
 }
 
 // Refusals returns why a machine must not get the change: in any case, and once etcd has had data.
-// Either may be "".
+// Either may be "". It leaves out the dangers that depend on the other machines.
 func Refusals(cluster *schema.TalosCluster, before, after meaning.Settings) (always, withData string) {
 	for _, danger := range Find(before, after) {
 		switch {
-		case !danger.Irreversible || danger.AllowedBy(cluster):
+		case !danger.Irreversible, danger.AllowedBy(cluster), danger.IsClusterWide():
 		case danger.HarmsOnlyData():
 			withData = cmp.Or(withData, danger.Message)
 		default:
@@ -112,4 +112,24 @@ func Refusals(cluster *schema.TalosCluster, before, after meaning.Settings) (alw
 		}
 	}
 	return always, withData
+}
+
+// IsClusterWide reports whether the first control plane with the change does all of its harm.
+func (d Danger) IsClusterWide() bool { return slices.Contains(clusterWide, d.Name) }
+
+// ClusterWideRefusal returns why a control plane must not be the first to get a change, or "". Once one of its
+// peers runs with the change, only equal configs end the harm. That lets an allowed change finish, or return.
+func ClusterWideRefusal(cluster *schema.TalosCluster, before, after meaning.Settings, peers []meaning.Settings) string {
+	for _, danger := range Find(before, after) {
+		if !danger.IsClusterWide() || danger.AllowedBy(cluster) {
+			continue
+		}
+		hasChange := func(peer meaning.Settings) bool {
+			return !slices.ContainsFunc(Find(peer, after), func(d Danger) bool { return d.Name == danger.Name })
+		}
+		if !slices.ContainsFunc(peers, hasChange) {
+			return danger.Message
+		}
+	}
+	return ""
 }

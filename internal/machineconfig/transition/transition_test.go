@@ -92,6 +92,7 @@ func TestFind(t *testing.T) {
 		{"", typed("LinkConfig", "name: eth1, addresses: [{address: 10.9.0.2/24}]"), "default-dhcp"},
 		{"", typed("LinkConfig", "name: lo, addresses: [{address: 10.0.0.22/32}]"), "default-dhcp"},
 		{"", typed("LinkConfig", "name: eth0, mtu: 9000") + "\n---\n" + typed("DHCPv4Config", "name: eth0"), ""},
+		{"cluster: {apiServer: {extraArgs: {service-account-issuer: old}}}", "cluster: {apiServer: {extraArgs: {service-account-issuer: new}}}", "service-account-issuer"},
 		{network("cni: {name: none}"), "", "second-cni"},
 		{"", network("cni: {name: none}"), ""},
 		{"machine: {features: {kubePrism: {enabled: true, port: 7445}}}", "", "kubeprism"},

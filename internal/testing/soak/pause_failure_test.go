@@ -15,10 +15,13 @@ func (s *scenario) pauseMachine(name string) {
 	s.push("paused: " + name)
 }
 
+// anyWorkersUnavailable keeps a paused worker's cordon from holding the others, so that only its failure can.
+func anyWorkersUnavailable(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 3") }
+
 // fallBackAtWorker starts an upgrade whose image boots on the control plane, and on no worker.
 func (s *scenario) fallBackAtWorker() {
 	s.bump("v1.13.7", "v1.36.2")
-	s.awaitCluster("1 of 3")
+	s.awaitCall("reboot", "cp-1")
 	s.breakImage(":v1.13.7", model.ImageFallsBack)
 }
 
@@ -35,7 +38,7 @@ func TestPause_KeepsAFailedImageFromOtherMachines(t *testing.T) {
 	for name, moment := range map[string]func(*scenario){
 		"after the failure": func(s *scenario) { s.awaitCluster("^RolledBack") },
 		"during the boot": func(s *scenario) {
-			s.await("the reboot of w-1", func(*statefile.State) bool { return len(s.calls("reboot")) == 2 })
+			s.awaitCall("reboot", "w-1")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +56,7 @@ func TestPause_KeepsAFailedImageFromOtherMachines(t *testing.T) {
 				s.acceptAsPrinted()
 				s.sleep(20 * time.Minute)
 				require.Equal(s.t, []string{"cp-1", "w-1", "w-2"}, s.calls("install"))
-			}, unreported)
+			}, unreported, anyWorkersUnavailable)
 		})
 	}
 }
@@ -70,7 +73,7 @@ func TestPause_ThatEndsLeavesTheFailure(t *testing.T) {
 		s.requireVerdict(statefile.ResultFailure, "RolledBack")
 		require.Equal(s.t, []string{"cp-1", "w-1"}, s.calls("install"))
 		require.Empty(s.t, s.state().Machines["w-1"].HeldCommit)
-	}, unreported)
+	}, unreported, anyWorkersUnavailable)
 }
 
 func TestPause_LetsAnotherImageThrough(t *testing.T) {
@@ -83,15 +86,13 @@ func TestPause_LetsAnotherImageThrough(t *testing.T) {
 		s.bump("v1.13.8", "v1.36.2")
 		s.sleep(40 * time.Minute)
 		require.Equal(s.t, "v1.13.8 v1.13.6 v1.13.8", s.each(func(m *model.Machine) string { return m.Version }))
-	}, unreported)
+	}, unreported, anyWorkersUnavailable)
 }
 
 func TestPause_OneAcceptanceCoversOneFailure(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 3, func(s *scenario) {
-		s.bump("v1.13.7", "v1.36.2")
-		s.awaitCluster("1 of 4")
-		s.breakImage(":v1.13.7", model.ImageFallsBack)
+		s.fallBackAtWorker()
 		s.awaitCluster("^RolledBack")
 		s.pauseMachine("w-1")
 		s.sleep(5 * time.Minute)
@@ -100,7 +101,7 @@ func TestPause_OneAcceptanceCoversOneFailure(t *testing.T) {
 		s.pauseMachine("w-2")
 		s.sleep(30 * time.Minute)
 		require.Equal(s.t, []string{"cp-1", "w-1", "w-2"}, s.calls("install"))
-	}, unreported)
+	}, unreported, anyWorkersUnavailable)
 }
 
 func TestPause_KeepsAFailedConfigFromOtherMachines(t *testing.T) {
@@ -121,7 +122,7 @@ func TestPause_KeepsAFailedConfigFromOtherMachines(t *testing.T) {
 
 				s.changeDuringPause("", fileWith("valid"), s.workerNames()...)
 				s.awaitReady()
-			}, unreported, func(s *scenario) { s.cluster.addRollout("maxUnavailableWorkers: 2") })
+			}, unreported, anyWorkersUnavailable)
 		})
 	}
 }

@@ -84,7 +84,7 @@ func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 		return nil
 	}
 	if f.PausedItself(r.Machine) {
-		f.verdicts[r.Machine] = f.WhilePaused(r.Machine, core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()})
+		f.Verdicts[r.Machine] = f.WhilePaused(r.Machine, core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()})
 		return nil
 	}
 	step := f.apply

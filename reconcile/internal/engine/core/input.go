@@ -91,6 +91,8 @@ type ConfigView struct {
 	// Misfit is set if that is because it does not fit the machine's addresses or links, or shuts out another machine.
 	Misfit bool
 	Keys   KeyView
+	// HarmsCluster is set if the change must not begin with this control plane. Unsafe says whether it would.
+	HarmsCluster bool
 	// Networks has a refusal that AcceptNetworkChanges may take out of Unsafe.
 	Networks NetworkChange
 	// Owner is the ownership mark in the active config, or "".

@@ -3,6 +3,8 @@ package ops
 import (
 	"slices"
 
+	"ichor.maesh.dev/internal/machineconfig/meaning"
+	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -21,7 +23,7 @@ func (s Situation) checkEndpointMoved(r removed) (refuse, wait diag.Message) {
 		), diag.None
 	}
 	// The issuer keeps the old endpoint, so it shows that there was a move even after the rollout.
-	wasEndpoint := r.seen.Active != nil && slices.ContainsFunc(talos.TokenIssuerOf(r.seen.Active).Issuers, func(issuer string) bool {
+	wasEndpoint := r.seen.Active != nil && slices.ContainsFunc(transition.TokensOf(meaning.Of(r.seen.Active)).Issuers, func(issuer string) bool {
 		return s.In.URLNames(issuer, r.name)
 	})
 	for _, m := range s.In.Cluster.Machines {

@@ -68,7 +68,7 @@ func (d *Decision) ContinueWithout(name string) remedy.Remedy {
 	if d.PausedItself(name) {
 		return accept
 	}
-	return remedy.Edit("pause %s", name).Then(accept).When(accept.Condition)
+	return remedy.Edit("pause %s", name).Then(accept).When("%s", accept.Condition)
 }
 
 // WhilePaused adds to a machine's failure what its pause changes. It returns any other verdict as it is.

@@ -1,0 +1,103 @@
+package soak
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+)
+
+// allowChange sets the cluster's annotation in the next commit.
+func (s *scenario) allowChange(name string) {
+	const file = "clusters/prod/cluster.yaml"
+	s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "{name: prod}", "{name: prod, annotations: {ichor.maesh.dev/allow-change: "+name+"}}", 1)
+}
+
+// controlPlanesUsing counts the control planes whose config has an endpoint.
+func (s *scenario) controlPlanesUsing(host string) int {
+	return strings.Count(s.each(func(m *model.Machine) string {
+		return fmt.Sprint(m.ControlPlane() && m.Active.Provider.K8sClusterConfig().ClusterEndpoint().Hostname() == host)
+	}), "true")
+}
+
+func TestEndpoint_ThatInvalidatesTokensIsRefused(t *testing.T) {
+	t.Parallel()
+	for name, wayOut := range map[string]func(s *scenario, old string){
+		"the patch": func(s *scenario, old string) {
+			s.commit(fmt.Sprintf("cluster: {apiServer: {extraArgs: {service-account-issuer: '%s', api-audiences: '%[1]s'}}}", old))
+		},
+		"the annotation": func(s *scenario, _ string) {
+			s.allowChange("service-account-issuer")
+			s.push("allowed")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 3, 1, func(s *scenario) {
+				old := "https://" + s.cluster.endpoint + ":6443"
+				s.cluster.endpoint = s.machine("cp-2").IP
+				s.push("another endpoint")
+				s.awaitStatus("cp-1", "^ChangeRefused: .*tokens of running pods.* "+old)
+				s.sleep(30 * time.Minute)
+				require.Zero(s.t, s.controlPlanesUsing(s.cluster.endpoint))
+
+				wayOut(s, old)
+				s.awaitReady()
+				require.Equal(s.t, 3, s.controlPlanesUsing(s.cluster.endpoint))
+			}, unreported, endpointOnFirstControlPlane)
+		})
+	}
+}
+
+func TestEndpoint_AllowedChangeCanBeRevertedHalfway(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		old := s.cluster.endpoint
+		s.cluster.endpoint = s.machine("cp-2").IP
+		s.allowChange("service-account-issuer")
+		s.push("another endpoint")
+		require.True(s.t, s.until(10*time.Minute, func() bool { return len(s.calls("config-confirm")) == 1 }))
+
+		clear(s.fleet.bad)
+		s.cluster.endpoint = old
+		s.push("the revert")
+		s.awaitReady()
+		require.Equal(s.t, 3, s.controlPlanesUsing(old))
+	}, unreported, endpointOnFirstControlPlane)
+}
+
+func TestFlannel_IsNotInstalledBesideAnotherCNI(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.cluster.spec = withKubeProxy
+		s.push("no Flannel")
+		s.sleep(30 * time.Minute)
+		s.cluster.spec = ""
+		s.push("Flannel")
+		s.awaitStatus("cp-1", "^ChangeRefused: .*allow-change: second-cni")
+		s.allowChange("second-cni")
+		s.push("allowed")
+		s.awaitReady()
+	}, unreported)
+}
+
+func TestWindows_ImplyTheirPolicy(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		const file = "clusters/prod/cluster.yaml"
+		opens := time.Now().Add(3 * time.Hour).UTC()
+		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+		window := fmt.Sprintf("windows: [{schedule: '%d %d * * *', duration: 1h}]", opens.Minute(), opens.Hour())
+		s.fleet.bad[file] = regexp.MustCompile(`rollout: .*`).ReplaceAllString(s.fleet.files()[file], "rollout: {"+window+"}")
+		s.push("an upgrade")
+		s.sleep(2 * time.Hour)
+		require.Empty(s.t, s.calls("reboot"))
+		s.sleep(2 * time.Hour)
+		require.Equal(s.t, []string{"cp-1"}, s.calls("reboot"))
+	}, unreported)
+}
