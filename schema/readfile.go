@@ -101,8 +101,10 @@ type fileReader struct {
 	schematics map[string]func() (SchematicRef, error)
 	// usedSchematic is set if the current file's objects depend on a schematic file.
 	usedSchematic bool
-	// hasTags is false if the current file cannot have a tag, the one mistake that decoding misses.
+	// hasTags is false if the current file cannot have a tag, which decoding misses.
 	hasTags bool
+	// mayHaveInvisible is false if the current file is ASCII.
+	mayHaveInvisible bool
 }
 
 func newFileReader(tree fs.FS) *fileReader {
@@ -140,6 +142,7 @@ func (r *fileReader) documents(name string, data []byte) fileRead {
 	documents, problem := parse(name, data)
 	r.budget.nextFile()
 	r.hasTags = bytes.ContainsRune(data, '!')
+	r.mayHaveInvisible = userfile.MayHaveInvisible(data)
 	problems := 0
 	for _, doc := range documents {
 		got := r.document(doc, data)
@@ -163,8 +166,12 @@ func (r *fileReader) documents(name string, data []byte) fileRead {
 // document reads one document, whatever it is. data is the whole file.
 func (r *fileReader) document(doc document, data []byte) documentRead {
 	read := documentRead{at: doc.at, id: identify(doc)}
+	invisible := r.invisible(doc)
 	if message, at := read.id.wrongKind(doc); message != "" {
 		read.wrong = &located{at, message}
+		if len(invisible) > 0 && (read.id.isOurs() || read.id.kind == "") {
+			read.wrong = &invisible[0]
+		}
 		return read
 	}
 	r.budget.nextDocument()
@@ -192,10 +199,28 @@ func (r *fileReader) document(doc document, data []byte) documentRead {
 			source.Mistakes = append(source.Mistakes, Problem{Position: locate(doc.at.File, mistake).at, Message: mistake.Message})
 		}
 	}
+	for _, found := range invisible {
+		source.Mistakes = append(source.Mistakes, Problem{Position: found.at, Message: found.message})
+	}
+	if len(d.problems) > 0 && len(invisible) > 0 { // The other problems probably follow from them.
+		d.problems = invisible
+		d.dropped = 0
+	}
 	reflect.ValueOf(object).Elem().FieldByName("Source").Set(reflect.ValueOf(source))
 	read.refs, read.problems, read.dropped = d.refs, d.problems, d.dropped
 	read.values = MaxValues - r.budget.document
 	return read
+}
+
+// invisible returns the invisible characters that change the meaning of a document.
+func (r *fileReader) invisible(doc document) (found []located) {
+	if !r.mayHaveInvisible {
+		return nil
+	}
+	for _, mistake := range userfile.Invisible(doc.root) {
+		found = append(found, *locate(doc.at.File, mistake))
+	}
+	return found
 }
 
 // maxExpectedFields limits what is allocated for a document before it is decoded.

@@ -35,7 +35,7 @@ func Read(data []byte, usage *yamllimit.Usage, visit func(document *yaml.Node)) 
 		if failed, exceeded := errors.AsType[*Error](usage.Add(document)); exceeded {
 			return mistake, failed
 		}
-		if found := Mistakes(document); mistake == nil && len(found) > 0 {
+		if found := slices.Concat(Invisible(document), Mistakes(document)); mistake == nil && len(found) > 0 {
 			mistake = found[0]
 		}
 		visit(document)
@@ -67,6 +67,9 @@ func syntaxError(data []byte, err error) *Error {
 		return &Error{Line: line, Column: 1, Message: "the file contains merge conflict markers; resolve the conflict"}
 	}
 	e := place(err, data)
+	if found := invisibleBefore(data, e.Line); found != nil {
+		return found
+	}
 	e.Message = quotation.ReplaceAllString(e.Message, "$1")
 	hint := slip(data, e.Line, e.Message)
 	e.Message = strings.TrimSuffix("invalid YAML: "+printable.Truncate(printable.Text(e.Message), 300)+"; "+hint, "; ")
