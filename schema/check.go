@@ -45,14 +45,13 @@ func (d *decoder) has(field string) bool {
 
 // checkMeta refuses annotations in Ichor's own domain that Ichor doesn't know, and a pause without a reason.
 func (d *decoder) checkMeta(meta ObjectMeta) {
-	known := []string{AnnotationPaused, AnnotationAllowDelete, AnnotationAcknowledged, AnnotationNetworksOverlap, AnnotationAllowChange, AnnotationAllowUntested,
-		AnnotationUngatedStorage}
 	for _, name := range slices.Sorted(maps.Keys(meta.Annotations)) {
 		at := join("metadata.annotations", name)
 		switch {
 		case name == AnnotationPaused && strings.TrimSpace(meta.Annotations[name]) == "":
 			d.problem(d.at(at), "%s is empty; set it to the reason for the pause", at)
-		case strings.HasPrefix(name, AnnotationDomain) && !slices.Contains(known, name):
+		case strings.HasPrefix(name, AnnotationDomain) && AnnotationKinds[name] == nil:
+			known := slices.Sorted(maps.Keys(AnnotationKinds))
 			hint := didYouMean(name, known)
 			if hint == "" {
 				hint = "; the known annotations are " + strings.Join(known, ", ")

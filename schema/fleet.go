@@ -24,6 +24,9 @@ type Fleet struct {
 	// Broken lists the objects that could not be decoded. Code that compares fleets must not treat
 	// them as deleted.
 	Broken []Broken
+	// Unread lists the skipped files that seem to be part of the fleet: symlinks, and encrypted patches
+	// that no document refers to. Validation reports them.
+	Unread []Problem
 	// Incomplete is set if a limit or an unreadable directory kept Load from reading every file.
 	Incomplete bool
 	// seats are the folders in which TalosClusters stand, readable or not, with their names.

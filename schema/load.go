@@ -21,12 +21,12 @@ func Load(tree fs.FS, roots []string, options ...LoadOption) (*Fleet, []Problem)
 	for _, set := range options {
 		set(l)
 	}
-	files, walkProblems := yamlFiles(tree, roots)
-	for _, p := range walkProblems {
+	l.walk = walkRoots(tree, roots)
+	for _, p := range l.walk.problems {
 		l.add(trouble{located: p})
 	}
-	l.readFiles(files)
-	l.fleet.Incomplete = l.stopped || len(walkProblems) > 0
+	l.readFiles(l.walk.files)
+	l.fleet.Incomplete = l.stopped || len(l.walk.problems) > 0
 	l.cache.Sweep()
 	return l.finish()
 }
@@ -63,6 +63,7 @@ func Decode(file string, data []byte) (*Fleet, []Problem) {
 // loading is what one Load has read so far.
 type loading struct {
 	fleet *Fleet
+	walk  *walker
 	// size, marks and values are those of all files together.
 	size, marks, values int
 	stopped             bool
@@ -91,7 +92,7 @@ type trouble struct {
 }
 
 func newLoad(tree fs.FS) *loading {
-	return &loading{fleet: &Fleet{Tree: tree, seats: map[string][]string{}}, kinds: map[string]Position{}}
+	return &loading{fleet: &Fleet{Tree: tree, seats: map[string][]string{}}, walk: &walker{}, kinds: map[string]Position{}}
 }
 
 func (l *loading) add(t trouble) {
@@ -220,6 +221,7 @@ func (l *loading) finish() (*Fleet, []Problem) {
 		b.Cluster = l.fleet.owner(b.File, identity{kind: b.Kind, name: b.Name, clusterRef: b.Cluster})
 	}
 	unread := l.unreadFiles(referred)
+	l.fleet.Unread = l.findUnread(referred, unread)
 	var kept []trouble
 	for _, t := range l.troubles {
 		if t.foreign && referred[t.at.File] && l.kinds[t.at.File] == (Position{}) {

@@ -10,6 +10,9 @@ import (
 // DidYouMean returns `; did you mean "x"?` if a candidate is similar to word, and "" otherwise.
 func DidYouMean(word string, candidates []string) string { return didYouMean(word, candidates) }
 
+// Nearest returns the candidate that a word is or resembles, or "".
+func Nearest(word string, candidates []string) string { return nearest(word, candidates) }
+
 // didYouMean gives `; did you mean "x"?` when one of the candidates is near the word, else nothing.
 func didYouMean(word string, candidates []string) string {
 	if near := nearest(word, candidates); near != "" {

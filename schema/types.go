@@ -41,6 +41,17 @@ const (
 	AnnotationDomain = "ichor.maesh.dev/"
 )
 
+// AnnotationKinds lists the kinds on which Ichor reads each annotation.
+var AnnotationKinds = map[string][]string{
+	AnnotationPaused:          {KindCluster, KindMachine},
+	AnnotationAllowDelete:     {KindCluster, KindMachine},
+	AnnotationAcknowledged:    {KindCluster},
+	AnnotationNetworksOverlap: {KindCluster},
+	AnnotationAllowChange:     {KindCluster},
+	AnnotationAllowUntested:   {KindCluster},
+	AnnotationUngatedStorage:  {KindCluster},
+}
+
 // Role is what a machine is for. It never changes.
 type Role string
 

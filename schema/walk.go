@@ -23,17 +23,22 @@ type walker struct {
 	entries int
 	seen    map[string]bool
 	// ignored holds the patterns that hold in a folder: its own behind those of the folders around it.
-	ignored  map[string][]ignore.Pattern
-	files    []string
-	problems []located
+	ignored map[string][]ignore.Pattern
+	files   []string
+	// links and encrypted are the symlinks and the encrypted files that are not ignored.
+	links, encrypted []string
+	problems         []located
 }
 
 // errTooMany ends a walk.
 var errTooMany = fmt.Errorf("the roots contain more than %d files and directories; use fewer roots", maxEntries)
 
-// yamlFiles lists every YAML file under the roots, each once, in the order of the roots and then of their paths.
+// encryptedExtension ends the name of a file that is encrypted with age.
+const encryptedExtension = ".age"
+
+// walkRoots lists every YAML file under the roots, each once, in the order of the roots and then of their paths.
 // Symlinks, names that begin with a dot, and what an ignore file names are left out.
-func yamlFiles(tree fs.FS, roots []string) ([]string, []located) {
+func walkRoots(tree fs.FS, roots []string) *walker {
 	w := &walker{tree: tree, seen: map[string]bool{}, ignored: map[string][]ignore.Pattern{}}
 	for _, root := range roots {
 		at := Position{File: root}
@@ -49,7 +54,7 @@ func yamlFiles(tree fs.FS, roots []string) ([]string, []located) {
 			break
 		}
 	}
-	return w.files, w.problems
+	return w
 }
 
 func cleanRoot(root string) (string, error) {
@@ -175,6 +180,10 @@ func (w *walker) folder(name string, depth int) error {
 			}
 		case entry.Type().IsRegular() && isYAML(here):
 			w.take(here)
+		case path.Ext(here) == encryptedExtension:
+			w.encrypted = append(w.encrypted, here)
+		case entry.Type()&fs.ModeSymlink != 0 && !ignore.Match(w.ignored[name], here, true):
+			w.links = append(w.links, here)
 		}
 	}
 	return nil

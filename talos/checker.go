@@ -83,7 +83,7 @@ func (c *Checker) Inspect(machine *schema.TalosMachine) (Inspection, error) {
 			hostname = machine.Spec.Hostname
 		}
 		if keepsHostname(machine.Spec.Hostname, hostname) && c.ownProblem(machine) == nil {
-			return common.inspection, nil
+			return c.withOwnOverrides(common.inspection, alike, machine), nil
 		}
 	}
 	alike.Own = ownOf(machine)

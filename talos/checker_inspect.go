@@ -30,11 +30,18 @@ type Inspection struct {
 	Encryption map[string]string
 	// Settings is nil if the config could not be rendered.
 	Settings *Settings
+
+	overridden  map[fieldSetting][]PatchLine
+	patchedKeys patchedKeys
+	deletions   []Deletion
 }
 
 // inspect examines a config that r rendered.
 func (r *renderer) inspect(provider config.Provider) Inspection {
 	found := Inspection{Encryption: map[string]string{}, Defaulted: r.defaultedImages(provider)}
+	found.overridden = r.overridden(provider)
+	found.patchedKeys = r.patchedKeys()
+	found.deletions = r.deletions(provider)
 	for _, label := range []string{constants.StatePartitionLabel, constants.EphemeralPartitionLabel} {
 		volume, _ := provider.Volumes().ByName(label)
 		encryption := volume.Encryption()

@@ -71,6 +71,8 @@ type loadedPatch struct {
 	nodes  []*yaml.Node
 	// expanded means that the lines of text differ from the positions in nodes, which are the file's.
 	expanded bool
+	// unexpanded are the nodes that an expanded patch was made from.
+	unexpanded []*yaml.Node
 	// mistake does not stop rendering, because machines may run with the patch. Lint reports it.
 	mistake error
 }
@@ -183,7 +185,11 @@ func (r *renderer) load(source schema.Source, field string, one schema.Patch) (*
 			return nil, at(source, field, errors.New("cannot encode the inline patch as YAML"))
 		}
 		position := positionOf(source, field+".inline")
-		return r.parsePatch(&loadedPatch{name: position.File, inline: &inlinePatch{at: position, source: source, read: r.options.Read}, text: text})
+		inline := &inlinePatch{at: position, source: source, read: r.options.Read}
+		if source.Position != r.cluster.Source.Position {
+			inline.ownField = field + ".inline"
+		}
+		return r.parsePatch(&loadedPatch{name: position.File, inline: inline, text: text})
 	case one.File == "":
 		return nil, at(source, field, errors.New("a patch needs a file or an inline document"))
 	case r.options.Read == nil:
@@ -211,7 +217,7 @@ func (r *renderer) parsePatch(patch *loadedPatch) (*loadedPatch, error) {
 	}
 	if mistake != nil && patch.inline == nil {
 		patch.mistake = patch.problem(spot{mistake.Line, mistake.Column}, patch.words(errors.New(mistake.Message),
-			"the patch has a repeated key or a YAML tag, or is not UTF-8 text with line feeds"))
+			"the patch has a repeated key, a YAML tag or an invisible character, or is not UTF-8 text with line feeds"))
 	}
 	if hasSOPSMetadata(patch.nodes) {
 		return nil, patch.problem(patch.fieldSpot("sops"), errSOPSPatch)

@@ -22,7 +22,9 @@ func spotOf(node *yaml.Node) spot { return spot{node.Line, node.Column} }
 type inlinePatch struct {
 	at     schema.Position
 	source schema.Source
-	read   func(fromFile string, ref schema.FileRef) (string, []byte, error)
+	// ownField is the patch's field, if the machine has it instead of the cluster.
+	ownField string
+	read     func(fromFile string, ref schema.FileRef) (string, []byte, error)
 }
 
 // position gives the place in the repository of a spot in an inline patch, whose text is written anew: the file it stands in

@@ -153,6 +153,8 @@ type renderer struct {
 	bundle  *Bundle
 	options RenderOptions
 	hidden  encryptedValues
+	// unpatched describes the config before the patches. Only a Checker needs it.
+	unpatched unpatched
 	// applied are the patches of the rendering.
 	applied []*loadedPatch
 	// large is set if they have so many values that renderings take turns.
@@ -206,6 +208,7 @@ func (r *renderer) settle() (*Rendered, error) {
 	r.hidden = r.encryptedValuesOf(patches)
 	if r.shared != nil {
 		r.shared.count()
+		r.unpatched = unpatchedOf(base)
 	}
 	patched, err := r.lay(base, patches)
 	if err != nil {

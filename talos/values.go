@@ -69,7 +69,7 @@ func (p *loadedPatch) expand(variables expand.Variables) (*loadedPatch, error) {
 	if failed, ok := errors.AsType[*expand.Error](err); ok {
 		return nil, p.problem(spot{failed.Line, failed.Column}, p.words(err, "an expression of the patch failed"))
 	}
-	expanded := &loadedPatch{name: p.name, inline: p.inline, sealed: p.sealed, nodes: nodes, expanded: true, mistake: p.mistake}
+	expanded := &loadedPatch{name: p.name, inline: p.inline, sealed: p.sealed, nodes: nodes, expanded: true, unexpanded: p.nodes, mistake: p.mistake}
 	var usage yamllimit.Usage // Aliases can multiply a result.
 	for _, document := range nodes {
 		if exceeded, ok := errors.AsType[*yamllimit.Error](usage.Add(document)); ok {

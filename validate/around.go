@@ -60,6 +60,7 @@ func TrimAround(fleet *schema.Fleet, problems []schema.Problem, around []string)
 		return trim.folder(op.Source.File) == "" || fleet.ClusterFor(op.Source.File, op.Spec.ClusterRef.Name) != ""
 	})
 	trimmed.Broken = xslices.Filter(fleet.Broken, func(b schema.Broken) bool { return trim.concerns(b.File, b.Kind, b.Cluster) })
+	trimmed.Unread = xslices.Filter(fleet.Unread, func(p schema.Problem) bool { return trim.concerns(p.File, p.Kind, p.Cluster) })
 	left := xslices.Filter(problems, func(p schema.Problem) bool { return trim.concerns(p.File, p.Kind, p.Cluster) })
 	return &trimmed, left
 }

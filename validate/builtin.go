@@ -60,7 +60,15 @@ var rulesInWords = []struct{ name, text string }{
 	{RuleInstallDisk, "# No patch selects another install disk than spec.install.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# It is a warning if the machine may be installed already, or if the base has the same conflict. The agent accepts the commit, but does\n" +
 		"# not install the machine.\n"},
-	{ruleFileFormat, "# No encoding, repeated key or YAML tag changes the meaning of a document or patch.\n" +
+	{ruleDeadField, "# No patch overrides a field of a cluster or machine on every machine that the field applies to.\n# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# A patch may repeat the field's value, or override a cluster's field on some machines. An encrypted patch may override spec.endpoint.\n"},
+	{ruleUnmatchedDeletion, "# Each '$patch: delete' for a document matches on a machine of the cluster, unless no machine has a document of that kind.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n"},
+	{ruleMisplacedAnnotation, "# Ichor's annotations are not written as labels, with another domain, or on a kind that does not have them.\n"},
+	{ruleUnreadFile, "# No YAML file is behind a symlink, and each encrypted patch is listed, unless .ichorignore excludes it.\n" +
+		"# Any .age file in a directory named patches counts as a patch. So does one in a cluster's directory, unless it is named like\n" +
+		"# credentials (secrets, s3, credentials, talosconfig, kubeconfig), a snapshot, an archive or a key.\n"},
+	{ruleFileFormat, "# No encoding, invisible character, repeated key or YAML tag changes the meaning of a document or patch.\n" +
 		"# Machines keep what was read until you correct it.\n"},
 	{ruleImpossible, "# No condition in a patch or policy compares with an unknown role or a value of another type.\n"},
 	{ruleUnquotedValue, "# No string in an inline patch or disk selector is changed by being read as a number or " +

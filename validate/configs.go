@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/bundles"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/internal/text/plural"
@@ -317,7 +318,7 @@ func (c *configs) gather() Rendering {
 	checkNodeNames(rendered)
 	c.checkFirewalls(&groups)
 	checkSchematicsUsed(withSchematic)
-	result.Findings = groups.findings()
+	result.Findings = slices.Concat(groups.findings(), xslices.Map(c.deadFields(), (*fieldUse).finding), c.unmatchedDeletions())
 	for n, f := range result.Findings {
 		result.Findings[n].tolerated = f.Rule != RuleConfig // A machine may run any config that renders.
 	}

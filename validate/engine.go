@@ -100,6 +100,12 @@ func (e *Engine) Check(old, proposed *schema.Fleet, opts ...Option) []Finding {
 	if !slices.Contains(o.skip, ruleFileFormat) {
 		findings = append(findings, tolerate(old, proposed, CheckDocuments)...)
 	}
+	if !slices.Contains(o.skip, ruleMisplacedAnnotation) {
+		findings = append(findings, tolerate(old, proposed, checkAnnotations)...)
+	}
+	if !slices.Contains(o.skip, ruleUnreadFile) {
+		findings = append(findings, tolerate(old, proposed, checkUnread)...)
+	}
 	if !slices.Contains(o.skip, ruleInitialManifests) {
 		findings = append(findings, tolerate(old, proposed, func(f *schema.Fleet) []Finding { return checkManifests(f, nil) })...)
 	}

@@ -10,31 +10,44 @@ const ruleFileFormat = "file-format"
 
 // CheckDocuments returns the mistakes in documents that were decoded all the same.
 func CheckDocuments(f *schema.Fleet) (findings []Finding) {
-	add := func(source *schema.Source, kind, name, cluster string) {
-		for _, mistake := range source.Mistakes {
+	for _, d := range headersOf(f) {
+		for _, mistake := range d.source.Mistakes {
 			findings = append(findings, Finding{Rule: ruleFileFormat, Severity: Error, Position: mistake.Position,
-				Kind: kind, Name: name, Cluster: cluster, Message: mistake.Message, tolerated: true})
+				Kind: d.kind, Name: d.meta.Name, Cluster: d.cluster, Message: mistake.Message, tolerated: true})
 		}
 	}
+	return findings
+}
+
+// header is what the documents of all kinds have in common.
+type header struct {
+	source        *schema.Source
+	kind, cluster string
+	meta          *schema.ObjectMeta
+	// nodeLabels is spec.labels of a machine.
+	nodeLabels map[string]string
+}
+
+func headersOf(f *schema.Fleet) (headers []header) {
 	for _, o := range f.Clusters {
-		add(&o.Source, o.Kind, o.Metadata.Name, o.Metadata.Name)
+		headers = append(headers, header{&o.Source, o.Kind, o.Metadata.Name, &o.Metadata, nil})
 	}
 	for _, o := range f.Machines {
-		add(&o.Source, o.Kind, o.Metadata.Name, o.Spec.ClusterRef.Name)
+		headers = append(headers, header{&o.Source, o.Kind, o.Spec.ClusterRef.Name, &o.Metadata, o.Spec.Labels})
 	}
 	for _, o := range f.Backups {
-		add(&o.Source, o.Kind, o.Metadata.Name, o.Spec.ClusterRef.Name)
+		headers = append(headers, header{&o.Source, o.Kind, o.Spec.ClusterRef.Name, &o.Metadata, nil})
 	}
 	for _, o := range f.Operations {
-		add(&o.Source, o.Kind, o.Metadata.Name, o.Spec.ClusterRef.Name)
+		headers = append(headers, header{&o.Source, o.Kind, o.Spec.ClusterRef.Name, &o.Metadata, nil})
 	}
 	for _, o := range f.Policies {
-		add(&o.Source, o.Kind, o.Metadata.Name, "")
+		headers = append(headers, header{&o.Source, o.Kind, "", &o.Metadata, nil})
 	}
 	for _, o := range f.PolicyTests {
-		add(&o.Source, o.Kind, o.Metadata.Name, "")
+		headers = append(headers, header{&o.Source, o.Kind, "", &o.Metadata, nil})
 	}
-	return findings
+	return headers
 }
 
 // tolerate checks proposed, and makes warnings of the tolerated findings that old has too. Old may be nil.

@@ -3,7 +3,9 @@ package validate
 import (
 	"fmt"
 	"reflect"
+	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/schema"
 )
 
@@ -41,6 +43,10 @@ func Propose(fork, base, branch *schema.Fleet, problems []schema.Problem) Propos
 		m.broken[brokenObject{b.Kind, key{cluster, b.Name}}] = true
 		m.brokenFiles[b.File] = true
 	}
+	merged.Unread = xslices.Filter(branch.Unread, func(file schema.Problem) bool {
+		wasUnread := func(f *schema.Fleet) bool { return slices.Contains(f.Unread, file) }
+		return !wasUnread(fork) || wasUnread(base) // Otherwise the base has corrected it since.
+	})
 	for _, problem := range problems {
 		if tree.fromBase(problem.File) && !tree.same(problem.File) {
 			continue // the base has mended it since

@@ -11,10 +11,10 @@ import (
 // [Engine.Keys]. If both fleets of a change are separable, checking the documents of some clusters
 // gives the same findings for them as checking all, provided that no other cluster shares a key.
 //
-// A fleet is not separable if it has a policy, an invalid document, a document of an unknown
-// cluster, or a backup that is stored inside a cluster.
+// A fleet is not separable if it has a policy, an invalid document, an unread file, a document of an
+// unknown cluster, or a backup that is stored inside a cluster.
 func (e *Engine) Separable(f *schema.Fleet) bool {
-	if len(f.Policies) > 0 || len(f.Broken) > 0 {
+	if len(f.Policies) > 0 || len(f.Broken) > 0 || len(f.Unread) > 0 {
 		return false
 	}
 	exists := make(map[string]bool, len(f.Clusters))

@@ -28,7 +28,7 @@ func TestUntestedTalos(t *testing.T) {
 		"supported by now":    {"talos=OLDER.1", "talos=NEWEST.1 allow-untested=NEWEST", ""},
 		"outdated annotation": {"", "talos=NEXT.0 allow-untested=NEWEST", "error talos-version"},
 		"two versions ahead":  {"", "talos=LATER.0 allow-untested=LATER", "error talos-version"},
-		"annotated machine":   {"", "talos=NEWEST.1\nmachine prod/w-1 talos=NEXT.0 allow-untested=NEXT", "error talos-version"},
+		"annotated machine":   {"", "talos=NEWEST.1\nmachine prod/w-1 talos=NEXT.0 allow-untested=NEXT", "error talos-version, error misplaced-annotation"},
 		"skipped version":     {"talos=OLDER.1", "talos=NEXT.0 allow-untested=NEXT", "error talos-upgrade, " + warning},
 		"dropped Kubernetes":  {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=DROPPED.0", "error kubernetes-version, " + warning},
 		"next Kubernetes":     {"", "talos=NEXT.0 allow-untested=NEXT kubernetes=ADDED.0", warning},

@@ -85,7 +85,7 @@ func (c *Cluster) markDescribed(forecastsOperations bool, state *statefile.State
 // patch has none if it leaves every config as it is.
 func countOwnEffects(edits []Edit) (count int) {
 	for _, e := range edits {
-		if !e.configSource && !e.sameContent && !e.described {
+		if !e.configSource && !e.sameContent && !e.overridden && !e.described {
 			count++
 		}
 	}

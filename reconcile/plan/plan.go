@@ -191,6 +191,9 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	}
 	c.documents()
 	c.compareDocuments()
+	if err := c.markDeadFields(); err != nil {
+		return Cluster{}, err
+	}
 	if c.out.Change == "same" && c.changes() {
 		c.out.Change = "changed"
 	}

@@ -40,6 +40,8 @@ type Edit struct {
 
 	// configSource is set for a patch or schematic, and sameContent for a file that is only encrypted again.
 	configSource, sameContent bool
+	// overridden is set for a field that a patch overrides.
+	overridden bool
 	// described is set if another part of the plan has the edit's effect.
 	described bool
 }
