@@ -362,17 +362,19 @@ func (a *app) initFiles(f *initFlags, keys *initKeys, machines []initMachine) (m
 	if err != nil {
 		return nil, err
 	}
-	networks, err := a.chooseNetworks(f.endpoint, vip, machines)
+	patched := parseInitPatches(patches, files)
+	f.yieldTo(patched, machines)
+	networks, err := a.chooseNetworks(f.endpoint, vip, machines, patched)
 	if err != nil {
 		return nil, err
 	}
 	files["cluster.yaml"], err = scaffold.Cluster{
-		CNI: f.shape.cni, Networks: networks, Upkeep: presets[f.shape.preset].Upkeep, Patches: patches,
+		CNI: f.shape.cni, Networks: networks, Upkeep: patched.upkeep(presets[f.shape.preset].Upkeep), Patches: patches,
 		Name: f.cluster, ID: schema.ClusterID(bundle.ClusterID()), Endpoint: f.endpoint, VIP: vip, VIPLink: f.vipLink,
 		TalosVersion: f.talosVersion, KubernetesVersion: f.kubernetesVersion, Contract: contract, AllowUntested: f.untested(),
 		ControlPlanes: f.count, Schedulable: f.schedulable, InstallImage: f.installImage, InstallDisk: disks.cluster,
 		// Control planes without workloads get workers later, and those serve the load balancers.
-		ServeLoadBalancers: len(f.workers) == 0 && f.schedulable,
+		ServeLoadBalancers: len(f.workers) == 0 && f.schedulable && !patched.decideLoadBalancers(),
 	}.YAML()
 	if err != nil {
 		return nil, cannot(err, "")

@@ -9,7 +9,7 @@ import (
 )
 
 // chooseNetworks avoids the cluster's endpoint, its virtual IP and every known address of a machine.
-func (a *app) chooseNetworks(endpoint, vip string, machines []initMachine) (scaffold.Networks, error) {
+func (a *app) chooseNetworks(endpoint, vip string, machines []initMachine, patched initPatches) (scaffold.Networks, error) {
 	hosts := []string{vip}
 	if u, err := url.Parse(endpoint); err == nil {
 		hosts = append(hosts, u.Hostname())
@@ -21,6 +21,12 @@ func (a *app) chooseNetworks(endpoint, vip string, machines []initMachine) (scaf
 	networks, err := scaffold.ChooseNetworks(hosts)
 	if err != nil {
 		return networks, cannot(err, "run init with fewer machines, set spec.network, and add the others with 'ichor discover'")
+	}
+	if patched.setEverywhere("cluster network podSubnets", "KubeNetworkConfig podSubnets") {
+		networks.PodSubnet = ""
+	}
+	if patched.setEverywhere("cluster network serviceSubnets", "KubeNetworkConfig serviceSubnets") {
+		networks.ServiceSubnet = ""
 	}
 	if networks.PodSubnet != "" {
 		fmt.Fprintf(a.err, "Using the pod network %s, because %s.\n", networks.PodSubnet, networks.Reason())

@@ -111,10 +111,10 @@ func (b *builder) declareCluster(m *machine, name string) {
 		schedulable = !tainted
 	}
 	if !schedulable && b.roles[schema.RoleWorker] == 0 {
-		schedulable = true
 		b.Notef("'schedulable: false' requires a worker, so a patch keeps workloads off the control planes instead")
+	} else {
+		spec.ControlPlane.Schedulable = &schedulable
 	}
-	spec.ControlPlane.Schedulable = &schedulable
 	b.cluster = schema.TalosCluster{APIVersion: schema.APIVersion, Kind: schema.KindCluster, Metadata: schema.ObjectMeta{Name: name}, Spec: spec}
 	if slices.ContainsFunc(b.machines, func(m *machine) bool { return semver.MajorMinor(m.TalosVersion) == talosrelease.Untested }) {
 		b.annotate(schema.AnnotationAllowUntested, talosrelease.Untested)

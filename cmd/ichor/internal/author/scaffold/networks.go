@@ -21,7 +21,7 @@ type Networks struct{ PodSubnet, ServiceSubnet string }
 
 // Reason says why the networks that are set replace the defaults.
 func (n Networks) Reason() string {
-	if strings.Contains(n.ServiceSubnet, ":") {
+	if strings.Contains(n.PodSubnet+n.ServiceSubnet, ":") {
 		return "the cluster has only IPv6 addresses"
 	}
 	return "the default contains an address of the cluster"
