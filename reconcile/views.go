@@ -296,6 +296,10 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		c.mu.Unlock()
 	}
 	known.OtherDisk = v.OtherDisk
+	if effect.MovesAPIServer(o.Active, wanted.Config, nodeaddress.Reported(o)) { // The key lacks the addresses.
+		known.NeedsReboot = true
+		known.Why = strings.TrimPrefix(known.Why+", "+effect.NodeAddress, ", ")
+	}
 	known.Stranded = nodeaddress.Stranded(wanted.Config, o)
 	known.LinkProblem, known.LinkHarm = v.LinkProblem, v.LinkHarm
 	known.Unsafe = cmp.Or(known.Unsafe, effect.SkipsUpgrade(o, wanted.Config)) // The key lacks the running images.

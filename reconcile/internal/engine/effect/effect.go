@@ -49,7 +49,7 @@ func Classify(active, desired config.Provider, talosVersion string) (Change, err
 	change := Change{Reboot: machinefiles.WithoutLive(reboot, talosVersion, active, desired)}
 	for _, f := range fields {
 		switch {
-		case f.liveFrom != "" && talosrelease.AtLeast(talosVersion, f.liveFrom), !f.changed(active, desired):
+		case f.liveFrom != "" && talosrelease.AtLeast(talosVersion, f.liveFrom), !f.changed(active, desired, talosVersion):
 		case f.settings != nil && !slices.ContainsFunc(meaning.Compare(active, desired), f.covers):
 		case f.when == AtReboot:
 			change.Reboot = append(change.Reboot, f.name)
@@ -68,7 +68,10 @@ func (f field) covers(c meaning.Change) bool {
 	return slices.ContainsFunc(f.settings, func(prefix string) bool { return strings.HasPrefix(c.Setting, prefix) })
 }
 
-func (f field) changed(active, desired config.Provider) bool {
+func (f field) changed(active, desired config.Provider, talosVersion string) bool {
+	if f.delays != nil {
+		return f.delays(active, desired, talosVersion)
+	}
 	before, after := f.items(active), f.items(desired)
 	for name := range after {
 		if _, had := before[name]; !had && !f.addIsLive {

@@ -22,6 +22,9 @@ import (
 // InstallImage is the installer's repository. Its tag is compared with the running version instead.
 const InstallImage = "machine.install.image"
 
+// InstallOptions are the other settings that an installer reads.
+const InstallOptions = "machine.install"
+
 // installExtensions is a field that Talos accepts and ignores.
 const installExtensions = "machine.install.extensions"
 
@@ -51,6 +54,8 @@ type field struct {
 	// addIsLive is set if Talos acts on a new item, and removeIsLive if it does on a removed one.
 	addIsLive, removeIsLive bool
 	read                    func(config.Provider) values
+	// delays replaces the comparison of what read returns, if that cannot tell which changes are live.
+	delays func(active, desired config.Provider, talosVersion string) bool
 	// settings is set if read depends on the form of the config. The field then changes only if a
 	// setting with one of these prefixes does. Stored hashes keep read from being corrected instead.
 	settings []string
@@ -64,14 +69,26 @@ var fields = []field{
 	{name: "volumes.encryption", when: AtReboot, addIsLive: true, removeIsLive: true, read: encryptionKeys},
 	// containerd reads credentials only when it starts. Talos 1.14 restarts it.
 	{name: "registries.auth", when: AtReboot, liveFrom: "v1.14", read: registryCredentials},
+	// Talos rewrites the CA bundle, but restarts neither containerd nor the API server, which read it once.
+	{name: "TrustedRootsConfig", when: AtReboot, read: trustedRoots},
+	{name: "ExtensionServiceConfig", when: AtReboot, delays: addsExtensionConfig},
+	// Talos does not look for a volume again once it is ready.
+	{name: "volumes.source", when: AtReboot, addIsLive: true, removeIsLive: true, read: volumeSources},
+
+	// Talos does not undo these when they are removed.
+	{name: "EthernetConfig", when: AtReboot, addIsLive: true, read: ethernetSettings},
+	{name: "UdevRulesConfig", when: AtReboot, addIsLive: true, read: hasUdevRules},
+	{name: "links.mtu", when: AtReboot, delays: dropsMTU},
 
 	{name: InstallImage, when: AtUpgrade, remedy: byUpgrade, read: installImage},
-	{name: "machine.install", when: AtUpgrade, remedy: byUpgrade, read: installOptions, settings: []string{"machine.install."}},
+	{name: InstallOptions, when: AtUpgrade, remedy: byUpgrade, read: installOptions, settings: []string{"machine.install."}},
 
 	{name: "machine.install.disk", when: Never, remedy: byErasing, read: installDisk,
 		settings: []string{"UnattendedInstallConfig.provisioning.diskSelector"}},
 	{name: installExtensions, when: Never, remedy: bySchematic, removeIsLive: true, read: extensions},
 	{name: "volumes.provisioning", when: Never, remedy: byReinstall, addIsLive: true, removeIsLive: true, read: provisioning},
+	{name: "volumes.layout", when: Never, remedy: byReinstall, addIsLive: true, removeIsLive: true, read: layouts},
+	{name: "LVMLogicalVolumeConfig.maxSize", when: Never, remedy: byReinstall, read: logicalVolumeSizes, delays: shrinksLogicalVolume},
 
 	// Talos creates the missing objects of a manifest, and never updates or deletes any.
 	// Synced reports which of these changes Ichor applies itself.

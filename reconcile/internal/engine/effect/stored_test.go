@@ -36,9 +36,13 @@ targetDriver: vfio-pci
 			got[f.name] = Hash(c, f.name)
 		}
 	}
-	// This field is newer than the recorded values.
+	// These fields are newer than the recorded values.
 	require.Equal(t, "1a3ca2d3bc081c61", got[installExtensions])
 	delete(got, installExtensions)
+	for _, empty := range []string{"volumes.layout", "LVMLogicalVolumeConfig.maxSize"} {
+		require.Equal(t, "1a3ca2d3bc081c61", got[empty])
+		delete(got, empty)
+	}
 	require.Equal(t, map[string]string{
 		"cluster.coreDNS":         "0b0b2adeef9f5df2",
 		"cluster.extraManifests":  "c99b58bf273c259b",

@@ -61,3 +61,51 @@ func BreaksBoot(active, desired config.Provider, on talos.Installation) string {
 func encrypts(c config.Provider, name string) bool {
 	return !volumes(c)[name].encryption.IsZero() || c.Machine() != nil && c.Machine().SystemDiskEncryption().Get(name) != nil
 }
+
+// volumeSources returns what each existing or external volume mounts.
+func volumeSources(c config.Provider) values {
+	found := values{}
+	for _, v := range c.ExistingVolumeConfigs() {
+		found[constants.ExistingVolumePrefix+v.Name()] = v.VolumeDiscovery().VolumeSelector()
+	}
+	for _, v := range c.ExternalVolumeConfigs() {
+		if share, isShare := v.Mount().Virtiofs().Get(); isShare {
+			found[constants.ExternalVolumePrefix+v.Name()] = share.Source()
+		}
+	}
+	return found
+}
+
+// layouts returns the settings that Talos reads only when it creates a logical volume or an array.
+func layouts(c config.Provider) values {
+	found := values{}
+	for _, v := range c.LVMLogicalVolumeConfigs() {
+		found["logical volume "+v.Name()] = []any{v.VolumeGroup(), v.Type(), v.Mirrors(), v.Stripes()}
+	}
+	for _, array := range c.RAIDArrayConfigs() {
+		found["array "+array.Name()] = []any{array.RAIDLevel(), array.RAIDMetadata()}
+	}
+	return found
+}
+
+func logicalVolumeSizes(c config.Provider) values {
+	found := values{}
+	for _, v := range c.LVMLogicalVolumeConfigs() {
+		found[v.Name()] = []any{v.MaxSizeBytes(), v.MaxSizePercentVG()}
+	}
+	return found
+}
+
+// shrinksLogicalVolume compares only sizes in the same unit, because the group's size is not known.
+func shrinksLogicalVolume(active, desired config.Provider, _ string) bool {
+	for _, before := range active.LVMLogicalVolumeConfigs() {
+		for _, after := range desired.LVMLogicalVolumeConfigs() {
+			fewerBytes := 0 < after.MaxSizeBytes() && after.MaxSizeBytes() < before.MaxSizeBytes()
+			smallerShare := 0 < after.MaxSizePercentVG() && after.MaxSizePercentVG() < before.MaxSizePercentVG()
+			if before.Name() == after.Name() && (fewerBytes || smallerShare) {
+				return true
+			}
+		}
+	}
+	return false
+}
