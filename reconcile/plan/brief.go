@@ -234,24 +234,17 @@ func (c *Cluster) briefSteps() (lines []string) {
 
 // briefLines is lines without the waves, and without the reboots that the steps show and that cost nothing more.
 func (c *Cluster) briefLines() (lines []string) {
-	waiting := map[string][]string{}
-	var causes []string
+	var waiting sharedTexts
 	for _, r := range c.Reboots {
-		switch cause := strings.ReplaceAll(r.Message, r.Machine, "MACHINE"); {
+		switch {
 		case r.When == "waiting":
-			if waiting[cause] = append(waiting[cause], r.Machine); len(waiting[cause]) == 1 {
-				causes = append(causes, cause)
-			}
+			waiting.add(r.Machine, r.Message)
 		case r.Message != "" && len(c.Etcd.Members) < 3 || strings.Contains(r.Message, "refused"):
 			lines = append(lines, fmt.Sprintf("reboot of %s: %s", r.Machine, r.Message))
 		}
 	}
-	for _, cause := range causes {
-		machines := waiting[cause]
-		if len(machines) == 1 {
-			cause = strings.ReplaceAll(cause, "MACHINE", machines[0])
-		}
-		lines = append(lines, fmt.Sprintf("reboot of %s: %s", nameAll(machines), cause))
+	for _, group := range waiting.groups {
+		lines = append(lines, fmt.Sprintf("reboot of %s: %s", nameAll(group.machines), group))
 	}
 	return append(slices.Compact(lines), c.otherLines(false)...)
 }

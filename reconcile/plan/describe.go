@@ -11,11 +11,9 @@ import (
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/converge"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/reconcile/internal/engine/effect"
 	"ichor.maesh.dev/reconcile/internal/engine/forecast"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/engine/trial"
-	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/talos"
 )
@@ -64,7 +62,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 		c.note("with two members, etcd needs both, and losing either takes a restore; make sure that you have a recent snapshot")
 	}
 	for _, name := range machineNames(in, f) {
-		m := c.machine(in, f, name, did[name], started)
+		m := c.machine(in, f, name, did[name], started).named()
 		c.out.Machines = append(c.out.Machines, m)
 		c.count(m)
 	}
@@ -121,12 +119,7 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 	view := seen.Config
 	was, known := started[name]
 	m.Upgrade = c.clean(view.Upgrade)
-	deferred := slices.DeleteFunc(strings.Fields(view.Deferred), func(field string) bool { return slices.Contains(strings.Fields(view.Synced), field) })
-	if slices.ContainsFunc(did, core.Installs) {
-		deferred = slices.DeleteFunc(deferred, func(field string) bool { return field == effect.InstallImage })
-	}
-	m.AtUpgrade = upgrade.ForVersion(seen, effect.Explain(effect.AtUpgrade, deferred)).String()
-	m.Never = effect.Explain(effect.Never, deferred).String()
+	m.AtUpgrade, m.Never = c.describeDeferred(in, declared, did)
 	switch m.Outcome = outcome(did, m.Reason, view); {
 	case m.Outcome == OutcomeLive && m.AtUpgrade != "":
 		m.Outcome = OutcomeUpgrade

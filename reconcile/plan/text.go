@@ -250,17 +250,11 @@ func dryRunText(l *Live) string {
 
 // notInEffect lists the changes that the rollout does not bring into effect, grouping machines.
 func (c *Cluster) notInEffect() []string {
-	who := map[string][]string{}
-	var order []string
+	var shared sharedTexts
 	add := func(machine, format, detail string) {
-		if detail == "" {
-			return
+		if detail != "" {
+			shared.add(machine, fmt.Sprintf(format, detail))
 		}
-		text := fmt.Sprintf(format, detail)
-		if who[text] == nil {
-			order = append(order, text)
-		}
-		who[text] = append(who[text], machine)
 	}
 	for _, m := range c.Machines {
 		if m.Reason == "UpgradePending" || m.Reason == "Ahead" {
@@ -270,8 +264,8 @@ func (c *Cluster) notInEffect() []string {
 		add(m.Name, "(NotInEffect): %s", m.Never)
 	}
 	var lines []string
-	for _, text := range order {
-		lines = append(lines, list(who[text])+" "+text)
+	for _, group := range shared.groups {
+		lines = append(lines, list(group.machines)+" "+group.String())
 	}
 	return lines
 }

@@ -1,0 +1,23 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile/internal/engine/effect"
+	"ichor.maesh.dev/statefile"
+)
+
+func TestRestoresEffective(t *testing.T) {
+	original, err := configloader.NewFromBytes([]byte("{version: v1alpha1, machine: {token: a.b}}"))
+	require.NoError(t, err)
+	changed, err := configloader.NewFromBytes([]byte("{version: v1alpha1, machine: {token: a.b, install: {extraKernelArgs: [quiet]}}}"))
+	require.NoError(t, err)
+	record := statefile.DeferredChange{Field: effect.InstallOptions, InEffect: effect.Hash(original, effect.InstallOptions)}
+	state := &statefile.State{Machines: map[string]*statefile.MachineState{"w-1": {Deferred: []statefile.DeferredChange{record}}}}
+	require.True(t, restoresEffective(state, "w-1", effect.InstallOptions, original))
+	require.False(t, restoresEffective(state, "w-1", effect.InstallOptions, changed))
+	require.False(t, restoresEffective(state, "w-2", effect.InstallOptions, original))
+}
