@@ -15,8 +15,8 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// This file maps the fields of the specs to the settings that they decide. The hostname, kube-proxy,
-// install disk, versions and schematics are absent, because each has a check of its own.
+// This file maps the fields of the specs to the settings that they decide. The hostname, kube-proxy
+// and the install disk are absent, because each has a check of its own.
 // TestDeadField_EveryField in package validate fails for a field that has no check at all.
 
 // fieldSetting is a setting of the config that a field decides.
@@ -38,10 +38,20 @@ const (
 	// installerSetting is the installer without its tag, and factorySetting also without its schematic.
 	installerSetting
 	factorySetting
+	schematicSetting
+	// These are the releases in the tags of images.
+	talosSetting
+	kubeletSetting
+	apiServerSetting
+	controllerManagerSetting
+	schedulerSetting
 	wipeSetting
 	labelSetting
 	taintSetting
 )
+
+// ofImage reports whether the setting is a part of an image's name.
+func (n settingName) ofImage() bool { return installerSetting <= n && n <= schedulerSetting }
 
 // settingPaths lists where a patch writes each setting. A path starts with the kind of its
 // document, which is empty for the v1alpha1 document.
@@ -49,15 +59,21 @@ var settingPaths = map[settingName][][]string{
 	endpointSetting: {{"", "cluster", "controlPlane", "endpoint"}, {"KubeClusterConfig", "endpoint"}},
 	schedulingSetting: {{"", "cluster", "allowSchedulingOnControlPlanes"}, {"", "cluster", "allowSchedulingOnMasters"},
 		{"", "machine", "nodeTaints", constants.LabelNodeRoleControlPlane}, {"KubeNodeConfig", "taints", constants.LabelNodeRoleControlPlane}},
-	podSubnetsSetting:     {{"", "cluster", "network", "podSubnets"}, {"KubeNetworkConfig", "podSubnets"}},
-	serviceSubnetsSetting: {{"", "cluster", "network", "serviceSubnets"}, {"KubeNetworkConfig", "serviceSubnets"}},
-	dnsDomainSetting:      {{"", "cluster", "network", "dnsDomain"}, {"KubeNetworkConfig", "dnsDomain"}},
-	flannelSetting:        {{"", "cluster", "network", "cni", "name"}, {"KubeFlannelCNIConfig", "kind"}},
-	installerSetting:      installerPaths,
-	factorySetting:        installerPaths,
-	wipeSetting:           {{"", "machine", "install", "wipe"}, {"UnattendedInstallConfig", "provisioning", "wipe"}},
-	labelSetting:          {{"", "machine", "nodeLabels"}, {"KubeNodeConfig", "labels"}},
-	taintSetting:          {{"", "machine", "nodeTaints"}, {"KubeNodeConfig", "taints"}},
+	podSubnetsSetting:        {{"", "cluster", "network", "podSubnets"}, {"KubeNetworkConfig", "podSubnets"}},
+	serviceSubnetsSetting:    {{"", "cluster", "network", "serviceSubnets"}, {"KubeNetworkConfig", "serviceSubnets"}},
+	dnsDomainSetting:         {{"", "cluster", "network", "dnsDomain"}, {"KubeNetworkConfig", "dnsDomain"}},
+	flannelSetting:           {{"", "cluster", "network", "cni", "name"}, {"KubeFlannelCNIConfig", "kind"}},
+	installerSetting:         installerPaths,
+	factorySetting:           installerPaths,
+	schematicSetting:         installerPaths,
+	talosSetting:             installerPaths,
+	kubeletSetting:           {{"", "machine", "kubelet", "image"}, {"KubeletConfig", "image"}},
+	apiServerSetting:         {{"", "cluster", "apiServer", "image"}, {"KubeAPIServerConfig", "image"}},
+	controllerManagerSetting: {{"", "cluster", "controllerManager", "image"}, {"KubeControllerManagerConfig", "image"}},
+	schedulerSetting:         {{"", "cluster", "scheduler", "image"}, {"KubeSchedulerConfig", "image"}},
+	wipeSetting:              {{"", "machine", "install", "wipe"}, {"UnattendedInstallConfig", "provisioning", "wipe"}},
+	labelSetting:             {{"", "machine", "nodeLabels"}, {"KubeNodeConfig", "labels"}},
+	taintSetting:             {{"", "machine", "nodeTaints"}, {"KubeNodeConfig", "taints"}},
 }
 
 var installerPaths = [][]string{{"", "machine", "install", "image"}, {"UnattendedInstallConfig", "installer", "image"}}
@@ -75,10 +91,19 @@ func fieldSettingsOf(c config.Provider) map[fieldSetting]string {
 		set(dnsDomainSetting, network.DNSDomain())
 	}
 	set(flannelSetting, c.K8sFlannelCNIConfig() != nil)
-	installer, _ := splitImage(ImagesOf(c).Installer)
-	factory, _ := schematic.SplitImage(installer)
-	set(installerSetting, installer)
-	set(factorySetting, factory)
+	images := ImagesOf(c)
+	if installer, _ := splitImage(images.Installer); installer != "" {
+		factory, id := schematic.SplitImage(installer)
+		set(installerSetting, installer)
+		set(factorySetting, factory)
+		set(schematicSetting, id)
+	}
+	for name, image := range map[settingName]string{talosSetting: images.Installer, kubeletSetting: images.Of(Kubelet),
+		apiServerSetting: images.Of(APIServer), controllerManagerSetting: images.Of(ControllerManager), schedulerSetting: images.Of(Scheduler)} {
+		if release := ReleaseOf(image); release != "" {
+			set(name, release)
+		}
+	}
 	set(wipeSetting, c.Machine().Install().Zero())
 	if install := c.UnattendedInstallConfig(); install != nil {
 		set(wipeSetting, install.VolumeWipe())
@@ -126,7 +151,11 @@ func FieldsOf(cluster *schema.TalosCluster, m *schema.TalosMachine) (fields []Fi
 	shared("spec.network.podSubnets", strings.Join(spec.Network.PodSubnets, ", "), podSubnetsSetting)
 	shared("spec.network.serviceSubnets", strings.Join(spec.Network.ServiceSubnets, ", "), serviceSubnetsSetting)
 	shared("spec.network.dnsDomain", spec.Network.DNSDomain, dnsDomainSetting)
+	shared("spec.kubernetesVersion", spec.KubernetesVersion, kubeletSetting)
 	if m.Spec.Role == schema.RoleControlPlane {
+		for _, component := range []settingName{apiServerSetting, controllerManagerSetting, schedulerSetting} {
+			shared("spec.kubernetesVersion", spec.KubernetesVersion, component)
+		}
 		shared("spec.network.cni", spec.Network.CNI, flannelSetting)
 		if schedulable := spec.ControlPlane.Schedulable; schedulable != nil {
 			shared("spec.controlPlane.schedulable", strconv.FormatBool(*schedulable), schedulingSetting)
@@ -137,10 +166,16 @@ func FieldsOf(cluster *schema.TalosCluster, m *schema.TalosMachine) (fields []Fi
 	if spec.Install.Schematic != nil || install.Schematic != nil {
 		image = factorySetting
 	}
-	if install.Image == "" {
-		shared("spec.install.image", spec.Install.Image, image)
+	// A machine's own field replaces the cluster's.
+	inherited := func(path, own, fromCluster string, name settingName) {
+		if own == "" {
+			shared(path, fromCluster, name)
+		}
+		add(schema.KindMachine, path, own, fieldSetting{name: name})
 	}
-	add(schema.KindMachine, "spec.install.image", install.Image, fieldSetting{name: image})
+	inherited("spec.talosVersion", m.Spec.TalosVersion, spec.TalosVersion, talosSetting)
+	inherited("spec.install.image", install.Image, spec.Install.Image, image)
+	inherited("spec.install.schematic", idOf(install.Schematic), idOf(spec.Install.Schematic), schematicSetting)
 	if _, written := m.Source.Fields["spec.install.wipe"]; written {
 		add(schema.KindMachine, "spec.install.wipe", strconv.FormatBool(install.Wipe), fieldSetting{name: wipeSetting})
 	}
@@ -151,6 +186,13 @@ func FieldsOf(cluster *schema.TalosCluster, m *schema.TalosMachine) (fields []Fi
 		add(schema.KindMachine, fmt.Sprintf("spec.taints[%d]", n), taint, fieldSetting{taintSetting, taintKey(taint)})
 	}
 	return fields
+}
+
+func idOf(ref *schema.SchematicRef) string {
+	if ref == nil {
+		return ""
+	}
+	return ref.ID
 }
 
 func taintKey(taint string) string {

@@ -78,8 +78,8 @@ func (r *renderer) overridden(patched config.Provider) map[fieldSetting][]PatchL
 		if exists && value == declared {
 			continue
 		}
-		if value == "" && (setting.name == installerSetting || setting.name == factorySetting) {
-			continue // defaultedImages reports a missing installer.
+		if !exists && setting.name.ofImage() {
+			continue // Other rules report an image that is missing, or has no version.
 		}
 		found[setting] = r.linesOf(setting)
 	}

@@ -266,6 +266,8 @@ func (c *configs) gather() Rendering {
 	result := Rendering{}
 	var groups findingGroups
 	var rendered, withSchematic []renderedMachine
+	deadFields := c.deadFields()
+	dead := deadSetOf(deadFields)
 	for n, try := range c.tries {
 		add := func(rule string, failures ...*talos.RenderError) {
 			for _, failed := range failures {
@@ -299,14 +301,14 @@ func (c *configs) gather() Rendering {
 			add(ruleComponentImage, try.Defaulted...)
 			add(RuleNodeRestriction, try.Restricted...)
 			machine := renderedMachine{try.Settings, try.cluster, c.fleet.Machines[n], &groups}
-			machine.check()
+			machine.check(dead)
 			if try.partial {
 				groups.doubt = mayComplete
 			} else { // An encrypted patch often sets the hostname.
 				rendered = append(rendered, machine)
 			}
 			c.checkExtensions(machine)
-			if try.cluster.Spec.Install.Schematic != nil {
+			if try.cluster.Spec.Install.Schematic != nil && !dead.has(machine, "spec.install.schematic") {
 				withSchematic = append(withSchematic, machine)
 			}
 		case try.failed != nil && !sealed.LacksIdentity(try.failed):
@@ -318,7 +320,7 @@ func (c *configs) gather() Rendering {
 	checkNodeNames(rendered)
 	c.checkFirewalls(&groups)
 	checkSchematicsUsed(withSchematic)
-	result.Findings = slices.Concat(groups.findings(), xslices.Map(c.deadFields(), (*fieldUse).finding), c.unmatchedDeletions())
+	result.Findings = slices.Concat(groups.findings(), xslices.Map(deadFields, (*fieldUse).finding), c.unmatchedDeletions())
 	for n, f := range result.Findings {
 		result.Findings[n].tolerated = f.Rule != RuleConfig // A machine may run any config that renders.
 	}

@@ -79,11 +79,13 @@ func (u *fieldUse) record(overrides []talos.PatchLine, partial bool) {
 }
 
 // required reports whether the document would be invalid without the field.
-func (u *fieldUse) required() bool { return u.Path == "spec.endpoint" }
+func (u *fieldUse) required() bool {
+	return u.Kind == schema.KindCluster && slices.Contains([]string{"spec.endpoint", "spec.talosVersion", "spec.kubernetesVersion"}, u.Path)
+}
 
 // hidesSecretEndpoint reports whether the field is a placeholder for an endpoint that must stay encrypted.
 func (u *fieldUse) hidesSecretEndpoint() bool {
-	return u.required() && !slices.ContainsFunc(u.overrides, func(line talos.PatchLine) bool { return !line.Encrypted })
+	return u.Path == "spec.endpoint" && !slices.ContainsFunc(u.overrides, func(line talos.PatchLine) bool { return !line.Encrypted })
 }
 
 func (u *fieldUse) finding() Finding {
@@ -98,7 +100,7 @@ func (u *fieldUse) finding() Finding {
 	case deletes: // Without the field, the deletion may fail.
 		remedy = fmt.Sprintf("remove the setting's '$patch: delete' and any other value for it from %s", those)
 	case u.required():
-		remedy = fmt.Sprintf("remove the setting from %s, and write the endpoint that you want in this field", those)
+		remedy = fmt.Sprintf("remove the setting from %s, and write the value that you want in this field", those)
 	}
 	return Finding{
 		Rule: ruleDeadField, Severity: Error, Position: u.at, Kind: u.Kind, Name: u.Name, Cluster: u.Cluster, doubt: u.doubt,
@@ -106,6 +108,24 @@ func (u *fieldUse) finding() Finding {
 		// A new value is a new mistake, because that edit does nothing. A moved patch or list item is not.
 		cause: fmt.Sprintln(u.Kind, u.Name, withoutIndex(u.Path), u.value),
 	}
+}
+
+// deadSet keeps other rules from repeating the finding of a dead field as a warning.
+type deadSet map[FieldRef]bool
+
+func deadSetOf(dead []*fieldUse) deadSet {
+	set := deadSet{}
+	for _, use := range dead {
+		set[use.FieldRef] = true
+	}
+	return set
+}
+
+// has reports whether a field of the machine or of its cluster is dead.
+func (s deadSet) has(r renderedMachine, path string) bool {
+	shared, _ := refOf(schema.KindCluster, path, r.cluster, r.machine)
+	own, _ := refOf(schema.KindMachine, path, r.cluster, r.machine)
+	return s[shared] || s[own]
 }
 
 func withoutIndex(path string) string {

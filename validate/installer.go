@@ -55,19 +55,6 @@ func (r renderedMachine) checkInheritedSchematic() {
 			"for a factory, repeat it on this machine", own.Image))
 }
 
-// checkOwnSchematic reports a machine's own schematic that a patch overrides.
-func (r renderedMachine) checkOwnSchematic() {
-	own := r.machine.Spec.Install
-	if own == nil || own.Schematic == nil || own.Schematic.ID == "" {
-		return
-	}
-	if at, patched := r.Patched[r.Images.Installer]; patched && own.Schematic.ID != r.Installer.Schematic {
-		r.groups.add(r.machine, ruleInstaller, Warning, at, "the machine's "+overriddenByPatch)
-	}
-}
-
-const overriddenByPatch = "schematic has no effect, because the patch sets another installer; to use spec.install.schematic, remove the image from the patch"
-
 // checkSchematicsUsed reports a cluster's schematic that every machine overrides. Each machine's cluster must have one.
 func checkSchematicsUsed(machines []renderedMachine) {
 	used := map[*schema.TalosCluster]bool{}
@@ -85,7 +72,8 @@ func checkSchematicsUsed(machines []renderedMachine) {
 
 func (r renderedMachine) reportOverride() {
 	if at, patched := r.Patched[r.Images.Installer]; patched {
-		r.groups.add(r.machine, ruleInstaller, Warning, at, "the cluster's "+overriddenByPatch)
+		r.groups.add(r.machine, ruleInstaller, Warning, at,
+			"the cluster's schematic has no effect, because the patch sets another installer; to use spec.install.schematic, remove the image from the patch")
 		return
 	}
 	r.groups.add(r.machine, ruleInstaller, Warning, place(&r.cluster.Source, "spec.install.schematic"),

@@ -287,15 +287,18 @@ func TestPasted_BelongsInSchematic(t *testing.T) {
 
 func TestPasted_ImageOverridesSchematic(t *testing.T) {
 	for owner, declare := range map[string]func(pasted){
-		"cluster": func(p pasted) { p.useSchematic(zfsSchematic) },
-		"machine": func(p pasted) {
+		"prod": func(p pasted) { p.useSchematic(zfsSchematic) },
+		"w-1": func(p pasted) {
 			p.write("schematic.yaml", zfsSchematic)
 			p.replace("w-1.yaml", "spec:", "spec:\n  install: {schematic: {file: schematic.yaml}}")
 		},
 	} {
 		p := paste(t, "v1.14", "machine:\n  install:\n    image: factory.talos.dev/metal-installer/"+strings.Repeat("ab", 32)+":v1.14.1")
 		declare(p)
-		p.removeLine(p.finding(3, owner+"'s schematic has no effect.*remove the image").Position)
+		found := p.findings()
+		require.Len(t, found, 1)
+		require.Contains(t, found[0].String(), "dead-field: spec.install.schematic of "+owner+" is overridden by the patch at patch.yaml:3:")
+		p.removeLine(schema.Position{File: "patch.yaml", Line: 3})
 		require.Empty(t, p.findings())
 	}
 }

@@ -36,7 +36,7 @@ type renderedMachine struct {
 	groups  *findingGroups
 }
 
-func (r renderedMachine) check() {
+func (r renderedMachine) check(dead deadSet) {
 	r.add(ruleTalosWarning, Warning, r.Warnings)
 	r.add(RuleMachineFiles, Warning, r.RepeatedFiles)
 	r.add(ruleRemoval, Error, r.Removed)
@@ -58,8 +58,7 @@ func (r renderedMachine) check() {
 	r.checkInheritedSchematic()
 	if len(r.Patched) > 0 {
 		r.checkNetworks()
-		r.checkVersions()
-		r.checkOwnSchematic()
+		r.checkVersions(dead)
 	}
 }
 
@@ -104,7 +103,7 @@ func (r renderedMachine) checkNetworks() {
 	}
 }
 
-func (r renderedMachine) checkVersions() {
+func (r renderedMachine) checkVersions(dead deadSet) {
 	spec, version, installer := r.cluster.Spec, r.TalosVersion, []string{r.Images.Installer}
 	const advice = "; declare versions in the spec, not in a patch"
 	overridden := version != spec.Target(r.machine.Spec).Version
@@ -118,7 +117,7 @@ func (r renderedMachine) checkVersions() {
 		}
 		if skew := minorVersion(version) - minorVersion(spec.TalosVersion); max(skew, -skew) > 1 {
 			r.report("talos-skew", Error, installer, "the patch installs Talos %s, more than one minor version from talosVersion"+advice, version)
-		} else {
+		} else if !dead.has(r, "spec.talosVersion") {
 			r.report(rulePinnedImage, Warning, installer, "the patch pins the installer at %s, so talosVersion %s has no effect"+advice, version, spec.Target(r.machine.Spec).Version)
 		}
 	}
@@ -134,7 +133,7 @@ func (r renderedMachine) checkVersions() {
 			r.report("kubernetes-version", Error, []string{image, r.Images.Installer}, "Talos v1.%v does not support %s %s"+advice, minorVersion(version), component, release)
 			return
 		}
-		if release != "" && release != spec.KubernetesVersion {
+		if release != "" && release != spec.KubernetesVersion && !dead.has(r, "spec.kubernetesVersion") {
 			r.report(rulePinnedImage, Warning, []string{image}, "the patch pins %s at %s, but kubernetesVersion is %s; "+
 				"update the patch with each upgrade, which stops before it would break the version skew policy", component, release, spec.KubernetesVersion)
 		}

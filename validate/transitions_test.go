@@ -84,7 +84,7 @@ func TestRenderChange_Transitions(t *testing.T) {
 			`warning \S+: .*this reverts an earlier change, .* the API server would reject.*`},
 
 		"a new cluster":    {[]version{moved}, ``},
-		"pinned installer": {[]version{{patch: pinned}, {patch: pinned, talos: "v1.13.7"}}, `warning pinned-image: .*installer at v1.13.6, so talosVersion v1.13.7 has no effect.*`},
+		"pinned installer": {[]version{{patch: pinned}, {patch: pinned, talos: "v1.13.7"}}, `error dead-field: spec.talosVersion of prod is overridden.*`},
 		"raised contract": {[]version{{talos: "v1.14.1", spec: "contract: v1.13"}, {talos: "v1.14.1", spec: "contract: v1.14"}},
 			`warning dangerous-change: .*workloadIsolation is turned on.*\nwarning dangerous-change: .*EPHEMERAL is now mounted.*\n` +
 				`warning contract-change: .* of FilesystemTrimConfig, KubeAPIServerConfig, KubeAuthenticationConfig, SecurityProfileConfig,? (and )?VolumeConfig; .*'ichor migrate prod --contract v1.14'`},

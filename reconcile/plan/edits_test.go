@@ -84,7 +84,7 @@ func filledFleet() (*schema.Fleet, []reflect.Value) {
 	fleet := &schema.Fleet{}
 	var documents []reflect.Value
 	for lists, n := reflect.ValueOf(fleet).Elem(), 0; n < lists.NumField(); n++ {
-		if list := lists.Field(n); list.CanSet() && list.Kind() == reflect.Slice && list.Type() != reflect.TypeOf(fleet.Broken) {
+		if list := lists.Field(n); list.CanSet() && list.Kind() == reflect.Slice && list.Type().Elem().Kind() == reflect.Pointer {
 			leaves(list, "", true, func(path string, leaf reflect.Value) {
 				if path == "metadata.name" || path == "spec.clusterRef.name" {
 					leaf.SetString("prod")

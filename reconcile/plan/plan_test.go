@@ -324,6 +324,7 @@ func TestNoSecretIsEverShown(t *testing.T) {
 	newer := []string{"canary-newer-55d0", "w8z", "canary-yet-another"}
 	changed.seal("clusters/prod/patch.age", sealedPatch(newer))
 	removed.edit("clusters/prod/cluster.yaml", "  patches: {all: [{file: patch.age}]}\n", live)
+	delete(removed.files, "clusters/prod/patch.age")
 	plainer.edit("clusters/prod/cluster.yaml", "[{file: patch.age}]", "[{file: patch.age}, {inline: {machine: {sysctls: {vm.swappiness: \"7\"}}}}]")
 	for name, r := range map[string]*repository{"changed": changed, "removed": removed, "another patch beside it": plainer} {
 		t.Run(name, func(t *testing.T) {

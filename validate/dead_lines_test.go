@@ -106,7 +106,7 @@ func TestDeadLines(t *testing.T) {
 		"ignored files":       {lines{"c/registry.age": "a", "p.yaml": "-> .p", "policies": "-> /p", ".ichorignore": "registry.age\np.yaml\npolicies/\n"}, nil},
 		"a linked policy":     {lines{"policies/p.yaml": "-> ../.shared/p.yaml"}, []string{"^policies/p.yaml: error: " + linked}},
 		"a linked directory":  {lines{"rules": "-> .shared", ".shared/a/p.yaml": policy, "policies": "-> ../elsewhere"}, []string{linked, linked}},
-		"links to other data": {lines{"result": "-> /nix/store/a", "docs": "-> .docs", ".docs/a.md": "a", "current": "-> c", "loop": "-> loop"}, nil},
+		"links to other data": {lines{"result": "-> /nix/store/a", "notes": "-> .notes", ".notes/a.txt": "a", "current": "-> c", "loop": "-> loop"}, nil},
 
 		"an invisible character": {lines{w1: "  values: {rack\u200b: a, note: a\u00a0b, quoted: \"\u00a0\"}\n"}, []string{`^c/w-1.yaml:9:16: error: file-format: .*U\+200B`}},
 	} {
