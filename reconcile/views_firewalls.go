@@ -122,6 +122,9 @@ func (c *Comparer) withholdEncrypted(in *core.Input, source *ingress.Machine) {
 	for n, a := range source.Addresses {
 		source.Addresses[n].Withheld = wanted.HidesAddress(a.IP())
 	}
+	if network := wanted.Config.K8sNetworkConfig(); network != nil {
+		source.PodsWithheld = slices.ContainsFunc(network.PodCIDRs(), func(pods netip.Prefix) bool { return wanted.HidesAddress(pods.Addr()) })
+	}
 }
 
 // desiredHost returns nil if the config cannot be rendered. The machine's view has that problem.

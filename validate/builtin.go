@@ -91,8 +91,11 @@ var rulesInWords = []struct{ name, text string }{
 	{ruleNetworkSize, "# The pod and service networks have sizes that Talos accepts from contract v1.14 on.\n" +
 		"# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# Each Node gets a /24 or a /64 of the pod network, unless a patch sets another size.\n"},
-	{ruleFirewall, "# A machine's ingress firewall admits the other machines to etcd, trustd, the API server, the kubelet, Flannel, KubeSpan and the Talos API.\n" +
-		"# This is not a CEL rule: it checks the rendered configs.\n# It reports only what they prove.\n"},
+	{RuleFirewall, "# A machine's ingress firewall admits the other machines to etcd, trustd, the API server, the kubelet, Flannel, KubeSpan and the Talos API.\n" +
+		"# It admits its own pods to the API server, and to host DNS and the Talos API if they use those.\n" +
+		"# This is not a CEL rule: it checks the rendered configs.\n" +
+		"# It is an error if they prove that a change from the base closes a needed port, unless ichor.maesh.dev/allow-change lists lost-path.\n"},
+	{ruleEtcdJoin, "# Without discovery, etcd listens on the Node's address, where new members look for it.\n# This is not a CEL rule: it checks the rendered configs.\n"},
 	{ruleComponentImage, "# The installer and each enabled Kubernetes component have an image.\n# This is not a CEL rule: it checks the rendered configs.\n" +
 		"# Without an image, a component runs Talos's default version, so the agent sends such a config only to machines that already lack the image.\n" +
 		"# If a component other than kube-proxy already runs another minor version, first set its image to that version in a patch.\n"},

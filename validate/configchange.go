@@ -51,6 +51,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 			}
 		}
 	}
+	refuseClosures(result.Findings, after, bases, history)
 	result.Findings = append(result.Findings, diskConflicts(after, bases)...)
 	result.Findings = withoutRepeats(result.Findings, ruleInstaller)
 	result.Findings = resolveDoubts(result.Findings, proposed, bases)

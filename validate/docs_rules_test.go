@@ -95,11 +95,13 @@ func ruleSeverities(engine *Engine) map[string]map[Severity]bool {
 	}
 	both := []string{RulePolicy, RuleMachineFiles, RuleNodeRestriction, RuleVolumeEncryption, RuleInstallDisk, ruleUnquotedValue, ruleUnfilledVariable,
 		ruleDocumentVersion, ruleComponentImage, ruleDangerousChange, ruleRemoval, ruleFileFormat, ruleInitialManifests,
-		ruleReservedFlag, ruleComponentSettings, ruleExtensionConfig, ruleUpgradeOrder}
+		ruleReservedFlag, ruleComponentSettings, ruleExtensionConfig, ruleUpgradeOrder, ruleImpossible, RuleFirewall, ruleEtcdJoin, ruleIssuer,
+		ruleIdleDeletion, ruleWorkloadIgnore, ruleDeadField, ruleUnmatchedDeletion, ruleMisplacedAnnotation, ruleUnreadFile}
+	both = append(both, toleratedRules...)
 	add(Error, both...)
 	add(Warning, both...)
 	add(Error, withoutCEL()...)
-	add(Warning, ruleImpossible, ruleTalosWarning, ruleEndpointPort, ruleFirewall, rulePinnedImage, ruleIssuer, ruleContractChange, ruleIdleDeletion, ruleInstaller, ruleWorkloadIgnore)
+	add(Warning, ruleTalosWarning, ruleEndpointPort, rulePinnedImage, ruleContractChange, ruleInstaller)
 	add(Warning, ruleSingleEndpoint, ruleAddressFamily, ruleNetworkSize, ruleRecipients, RuleWorkloadAccept)
 	return severities
 }

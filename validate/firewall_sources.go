@@ -1,7 +1,6 @@
 package validate
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
@@ -87,13 +86,14 @@ func endpointOf(m *schema.TalosMachine) netip.Addr {
 
 func sourceOf(m *schema.TalosMachine, try *renderTry, trust endpointTrust) ingress.Machine {
 	source := ingress.Machine{Name: m.Metadata.Name, ControlPlane: m.Spec.Role == schema.RoleControlPlane}
-	endpoint := addressing.Endpoint{IP: endpointOf(m), Foreign: trust == foreign}
-	if try.Settings != nil {
-		source.Host = &try.Settings.Ingress
-		installer, _ := imagename.Parse(try.Settings.Installer.Image)
-		endpoint.InCloud = imagename.IsCloud(installer.Platform)
+	if try.Settings == nil {
+		return source // The config that cannot be rendered may select any address.
 	}
-	settings := cmp.Or(source.Host, &ingress.Host{}).Addressing
+	source.Host = &try.Settings.Ingress
+	source.PodsWithheld = try.partial || slices.ContainsFunc(try.Settings.PodSubnets, func(text string) bool { return try.Settings.Redact(text) != text })
+	installer, _ := imagename.Parse(try.Settings.Installer.Image)
+	endpoint := addressing.Endpoint{IP: endpointOf(m), Foreign: trust == foreign, InCloud: imagename.IsCloud(installer.Platform)}
+	settings := source.Host.Addressing
 	source.Addresses = settings.Declared(endpoint)
 	for n, a := range source.Addresses {
 		text := a.IP().String()

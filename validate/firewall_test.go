@@ -44,9 +44,8 @@ func (f networkedFleet) firewall(without string) string {
 	return text
 }
 
-// findings returns the messages of all findings for a firewall. With a key, each machine's patch is encrypted.
-func (f networkedFleet) findings(t *testing.T, firewall string, key *fleettest.Key) (messages []string) {
-	t.Helper()
+// files returns the fleet with a firewall. With a key, each machine's patch is encrypted.
+func (f networkedFleet) files(firewall string, key *fleettest.Key) fstest.MapFS {
 	cluster := strings.NewReplacer(f.cluster...).Replace(configsCluster)
 	files := fstest.MapFS{"cluster.yaml": {Data: []byte(cluster)}, "patch.yaml": {Data: []byte(firewall)}}
 	for n, name := range []string{"cp-1", "cp-2", "w-1"} {
@@ -67,8 +66,20 @@ func (f networkedFleet) findings(t *testing.T, firewall string, key *fleettest.K
 		}
 		files[name+".yaml"] = &fstest.MapFile{Data: []byte(machine + "  patches: [" + strings.Join(listed, ", ") + "]\n")}
 	}
+	return files
+}
+
+func loadedFleet(t *testing.T, files fstest.MapFS) *schema.Fleet {
+	t.Helper()
 	fleet, problems := schema.Load(files, []string{"."})
 	require.Empty(t, problems)
+	return fleet
+}
+
+// findings returns the messages of all findings for a firewall that the base has too.
+func (f networkedFleet) findings(t *testing.T, firewall string, key *fleettest.Key) (messages []string) {
+	t.Helper()
+	fleet := loadedFleet(t, f.files(firewall, key))
 	var identities *sealed.Identities
 	if key != nil {
 		identities = key.Identities
@@ -82,7 +93,7 @@ func (f networkedFleet) findings(t *testing.T, firewall string, key *fleettest.K
 }
 
 func clusterRules(services string, flannel ...string) map[string][]string {
-	return map[string][]string{"tcp 2379-2380": {services}, "tcp 50001": {services}, "tcp 6443": {services}, "tcp 10250": {services},
+	return map[string][]string{"tcp 2379-2380": {services}, "tcp 50001": {services}, "tcp 6443": {services, fleettest.PodNetwork}, "tcp 10250": {services},
 		"tcp 50000": {services}, "udp 4789": flannel}
 }
 
@@ -105,9 +116,9 @@ var networkedFleets = map[string]networkedFleet{
 	"dual stack": {endpoint: "10.0.1.#", cluster: []string{"  secrets:", "  network: {podSubnets: ['fd00:1::/56', 10.244.0.0/16], serviceSubnets: ['fd00:2::/112', 10.96.0.0/12]}\n  secrets:"},
 		patch: "machine: {network: {interfaces: [{interface: eth0, addresses: [10.0.1.#/24, '2001:db8::#/64'], routes: [{gateway: 10.0.1.1}]}]}}",
 		// The Nodes prefer the first service network's family, and etcd prefers IPv4.
-		rules: map[string][]string{"tcp 2379-2380": {"10.0.1.0/24"}, "tcp 50001": {"2001:db8::/64"}, "tcp 6443": {"2001:db8::/64"}, "tcp 10250": {"2001:db8::/64"},
+		rules: map[string][]string{"tcp 2379-2380": {"10.0.1.0/24"}, "tcp 50001": {"2001:db8::/64"}, "tcp 6443": {"2001:db8::/64", "fd00:1::/56"}, "tcp 10250": {"2001:db8::/64"},
 			"tcp 50000": {"10.0.1.0/24"}, "udp 4789": {"10.0.1.0/24", "2001:db8::/64"}}, decoy: "10.0.1.0/24"},
-	"KubeSpan": {endpoint: "203.0.113.#", patch: "machine: {network: {kubespan: {enabled: true}}}", rules: map[string][]string{"udp 51820": {"0.0.0.0/0"}}, decoy: "10.0.0.0/8"},
+	"KubeSpan": {endpoint: "203.0.113.#", patch: "machine: {network: {kubespan: {enabled: true}}}", rules: map[string][]string{"udp 51820": {"0.0.0.0/0"}, "tcp 6443": {fleettest.PodNetwork}}, decoy: "172.16.0.0/12"},
 }
 
 var printedPatch = regexp.MustCompile(`add the patch (\{.*\})$`)
@@ -188,4 +199,69 @@ func TestFirewall_ShowsNoAddressFromAnEncryptedPatch(t *testing.T) {
 	require.Len(t, findings, 1)
 	require.Contains(t, findings[0], "(etcd)")
 	require.NotContains(t, findings[0], "subnet:")
+}
+
+func TestFirewall_PrintedPatchesEndWithNoFinding(t *testing.T) {
+	for name, f := range networkedFleets {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			firewall := "{apiVersion: v1alpha1, kind: NetworkDefaultActionConfig, ingress: block}\n"
+			for range 10 {
+				findings := f.findings(t, firewall, nil)
+				n := slices.IndexFunc(findings, printedPatch.MatchString)
+				if n < 0 {
+					require.Empty(t, findings)
+					require.Contains(t, firewall, fleettest.PodNetwork)
+					return
+				}
+				firewall += "---\n" + printedPatch.FindStringSubmatch(findings[n])[1] + "\n"
+			}
+			t.Fatal("the patches do not end:\n" + firewall)
+		})
+	}
+}
+
+func TestFirewall_MissingPatchOfOneMachineBlamesNoOther(t *testing.T) {
+	f := networkedFleets["a public and a private link"]
+	files := f.files(f.firewall(""), nil)
+	delete(files, "cp-2-patch-0.yaml")
+	got, err := validate.RenderConfigs(loadedFleet(t, files), nil)
+	require.NoError(t, err)
+	require.Empty(t, got.Findings)
+}
+
+func TestFirewall_ShowsNoPodNetworkFromAnEncryptedPatch(t *testing.T) {
+	f := networkedFleets["one network"]
+	f.patch = "cluster: {network: {podSubnets: [172.29.0.0/16]}}"
+	findings := f.findings(t, f.firewall(""), new(fleettest.NewKey()))
+	require.Len(t, findings, 1)
+	require.Contains(t, findings[0], "to its own pods")
+	require.NotContains(t, findings[0], "172.29")
+}
+
+func TestFirewall_RefusesOnlyTheChangeThatClosesAPort(t *testing.T) {
+	f := networkedFleets["one network"]
+	fleet := func(firewall, annotations string) *schema.Fleet {
+		files := f.files(firewall, nil)
+		for n, name := range []string{"cp-1.yaml", "cp-2.yaml", "w-1.yaml"} {
+			files[name].Data = []byte(strings.Replace(string(files[name].Data), "3732", fmt.Sprintf("373%d\n  approved: true", n), 1))
+		}
+		files["cluster.yaml"].Data = []byte(strings.Replace(string(files["cluster.yaml"].Data), "{name: prod}", "{name: prod, annotations: {"+annotations+"}}", 1))
+		return loadedFleet(t, files)
+	}
+	open, closed := f.firewall(""), strings.Replace(f.firewall(""), fleettest.PodNetwork, "192.0.2.0/24", 1)
+	for name, test := range map[string]struct {
+		old, proposed *schema.Fleet
+		want          string
+	}{
+		"newly closed":   {fleet(open, ""), fleet(closed, ""), "error: firewall: .*to its own pods.*to apply it anyway"},
+		"allowed":        {fleet(open, ""), fleet(closed, "ichor.maesh.dev/allow-change: lost-path"), `warning: firewall: .*\}$`},
+		"closed already": {fleet(closed, ""), fleet(closed+"---\nmachine: {env: {A: b}}\n", ""), `warning: firewall: .*\}$`},
+		"no base":        {nil, fleet(closed, ""), "warning: firewall: .*the agent refuses a change that closes it"},
+	} {
+		got, err := validate.RenderChange(test.old, test.proposed, nil, nil)
+		require.NoError(t, err)
+		require.Len(t, got.Findings, 1, name)
+		require.Regexp(t, test.want, got.Findings[0].String(), name)
+	}
 }

@@ -33,7 +33,7 @@ func (i input) load(t *testing.T) *schema.Fleet {
 
 // firewallOpening returns a firewall that admits Flannel and some TCP ports.
 func firewallOpening(ports string) string {
-	const rule = "\n---\n{apiVersion: v1alpha1, kind: NetworkRuleConfig, ingress: [{subnet: 10.0.1.0/24}], "
+	const rule = "\n---\n{apiVersion: v1alpha1, kind: NetworkRuleConfig, ingress: [{subnet: 10.0.1.0/24}, {subnet: 10.244.0.0/16}], "
 	return "{apiVersion: v1alpha1, kind: NetworkDefaultActionConfig, ingress: block}" +
 		rule + "name: flannel, portSelector: {ports: [4789], protocol: udp}}" + rule + "name: others, portSelector: {ports: [" + ports + "], protocol: tcp}}"
 }
@@ -82,10 +82,10 @@ func TestRenderChange_OrdinaryInputs(t *testing.T) {
 		"registerWithFQDN":        {input{controlPlane: east, worker: west, patch: "machine: {kubelet: {registerWithFQDN: true}}"}, ""},
 		"newer kind":              {input{patch: resolver, cluster: []string{"v1.13.6", "v1.11.5\n  contract: v1.11"}}, "document-version: .*ResolverConfig needs Talos v1.12"},
 		"supported kind":          {patch(resolver), ""},
-		"patched installer":       {patch("machine: {install: {image: 'ghcr.io/siderolabs/installer:v1.9.0'}}"), "contract-version\nkubernetes-version\ntalos-skew"},
-		"future installer":        {patch("machine: {install: {image: 'example.com/installer:v1.99.0'}}"), "error: talos-version"},
+		"patched installer":       {patch("machine: {install: {image: 'ghcr.io/siderolabs/installer:v1.9.0'}}"), "dead-field\ncontract-version\nkubernetes-version\ntalos-skew"},
+		"future installer":        {patch("machine: {install: {image: 'example.com/installer:v1.99.0'}}"), "dead-field\nerror: talos-version"},
 		"patched kubelet":         {patch("machine: {kubelet: {image: 'example.com/kubelet:v1.20.0'}}"), "error: kubernetes-version"},
-		"supported images":        {patch("machine: {kubelet: {image: 'example.com/kubelet:v1.35.0'}, install: {image: 'example.com/installer:v1.13.5'}}"), "^patch.yaml:1:28: warning: pinned-image: .*kubelet at v1.35.0\npinned-image: .*installer at v1.13.5"},
+		"supported images":        {patch("machine: {kubelet: {image: 'example.com/kubelet:v1.35.0'}, install: {image: 'example.com/installer:v1.13.5'}}"), "error: dead-field: spec.talosVersion\n^patch.yaml:1:28: warning: pinned-image: .*kubelet at v1.35.0"},
 		"untagged image":          {patch("machine: {kubelet: {image: 'example.com:5000/kubelet'}}"), "^patch.yaml:1:28: warning: pinned-image: .*kubelet without a version.*v1.36.2.*mirror"},
 		"mirrored image":          {patch("machine: {kubelet: {image: 'example.com/kubelet:v1.36.2'}}"), ""},
 		"deleted kubelet":         {patch("machine: {kubelet: {$patch: delete}}"), "^patch.yaml:1:21: error: component-image: cp-1 and w-1: kubelet has no image"},

@@ -78,7 +78,7 @@ func lookUp(f *schema.Fleet, from, file string) string {
 	case err == nil:
 		return ""
 	case name != "" && errors.Is(err, fs.ErrNotExist):
-		if meant := f.MeantRef(from, file); meant != "" {
+		if meant := f.MeantRef(from, file); meant != "" && path.Clean(meant) != path.Clean(file) {
 			return fmt.Sprintf("%s does not exist; did you mean %q? Paths are relative to the referencing file", name, meant)
 		}
 		return fmt.Sprintf("%s does not exist; add it, or fix the reference", name)

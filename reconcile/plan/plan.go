@@ -176,7 +176,8 @@ func (p *planner) cluster(ctx context.Context, name string) (Cluster, error) {
 	switch {
 	case len(c.out.Refused) > 0:
 		c.out.Reason, c.out.Message = "RevisionRefused", "Ichor would refuse this change and stay on the previous revision"
-		if !slices.ContainsFunc(p.stopped.Of(name), refusesCommit) {
+		ofCommit := func(f validate.Finding) bool { return refusesCommit(f) && f.Rule != validate.RuleFirewall }
+		if !slices.ContainsFunc(p.stopped.Of(name), ofCommit) {
 			c.out.Message = "Ichor would not send the new config to these machines"
 		}
 	case after == nil:

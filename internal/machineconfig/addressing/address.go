@@ -64,6 +64,9 @@ func OnLink(link string, prefix netip.Prefix) Address {
 // Known reports whether the exact address is known.
 func (a Address) Known() bool { return a.Within.IsSingleIP() }
 
+// IsGuess reports whether the machine may lack the address, because no link is known to have it.
+func (a Address) IsGuess() bool { return a.Withheld || a.Known() && !a.Network.IsValid() }
+
 // IP returns the address, or the first one of the subnet that contains it.
 func (a Address) IP() netip.Addr { return a.Within.Addr() }
 

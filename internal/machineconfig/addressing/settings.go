@@ -109,6 +109,13 @@ func (s Settings) VirtualNetworks() (networks []netip.Prefix) {
 // Selects reports whether the config names a subnet with the address.
 func (s Settings) Selects(ip netip.Addr) bool { return contains(s.networks(), ip) }
 
+// ServiceFamily returns those of the pod networks from which pods connect to a single-stack Service.
+func (s Settings) ServiceFamily(pods []netip.Prefix) []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(pods), func(network netip.Prefix) bool {
+		return len(s.services) > 0 && network.Addr().Is4() != s.services[0].Addr().Is4()
+	})
+}
+
 // InKubernetes reports whether an address is in the pod or service network. Talos gives those to no service.
 func (s Settings) InKubernetes(ip netip.Addr) bool {
 	return contains(s.pods, ip) || contains(s.services, ip)
@@ -126,6 +133,17 @@ func (s Selection) Filter(addresses []Address) (selected []Address) {
 		selected = append(selected, addresses[slices.Index(ips, ip)])
 	}
 	return selected
+}
+
+// Misses reports whether the subnets cannot select an address, whichever one it turns out to be.
+func (s Selection) Misses(a Address) bool {
+	if a.Known() {
+		return len(s.Filter([]Address{a})) == 0
+	}
+	return !slices.ContainsFunc(s.Subnets, func(text string) bool {
+		subnet, err := talosnet.ParseSubnetOrAddress(text)
+		return err == nil && subnet.Overlaps(a.Within)
+	})
 }
 
 // networks returns the subnets that are neither exclusions nor a whole address family.

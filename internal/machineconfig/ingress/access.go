@@ -64,6 +64,8 @@ type verdict struct {
 	sources map[netip.Prefix]access
 	// outright is set if the port is also closed to the addresses that it is not expected to use.
 	outright bool
+	// proven is set if the closure does not depend on a guess at the machine's addresses.
+	proven bool
 }
 
 // worseThan also compares two doubts or two closures, because the address that is lost may be in use.
@@ -82,6 +84,7 @@ func (v verdict) worseThan(before verdict) bool {
 // judge evaluates the connection from a machine to one port of a need.
 func (h Host) judge(from Machine, n need, port uint16) verdict {
 	v := verdict{sources: map[netip.Prefix]access{}}
+	guessed := false
 	for _, r := range n.routes {
 		var targets []access
 		for _, t := range r.targets {
@@ -93,6 +96,7 @@ func (h Host) judge(from Machine, n need, port uint16) verdict {
 			for _, source := range r.sources(from, t) {
 				v.sources[source.Within] = h.admits(source.Within, n.protocol, port)
 				sources = append(sources, v.sources[source.Within])
+				guessed = guessed || source.IsGuess()
 			}
 			if len(sources) > 0 {
 				targets = append(targets, oneOf(sources))
@@ -107,6 +111,7 @@ func (h Host) judge(from Machine, n need, port uint16) verdict {
 		}
 	}
 	v.outright = v.access == closed && h.refusesOutright(from, n, port)
+	v.proven = v.access == closed && (!guessed || h.refusesAll(Machine{Addresses: addressing.Unknown()}, n.protocol, port))
 	return v
 }
 

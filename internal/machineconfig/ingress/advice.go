@@ -12,28 +12,47 @@ import (
 // mostAddresses limits the addresses in a rule that a message gives.
 const mostAddresses = 8
 
+// outsideClients are the clients of a service whose addresses no config has.
+var outsideClients = map[Service]string{
+	TalosAPI:  "Ichor's address and yours",
+	APIServer: "Ichor's address, yours and any load balancer's",
+}
+
 // advise says how to end the closure of a need. clients are all machines that have the need.
-func (c Closure) advise(h Host, n need, clients []Machine) string {
-	if !h.blocks {
+func (c Closure) advise(h Host, n need, clients []Machine, podsWithheld bool) string {
+	if !h.blocks || len(c.Sources) == 0 {
 		clients = c.Sources // Entries are added to the existing rules. A new rule lists every port and client.
 	}
-	entries, known := entriesFor(n, clients)
-	advice := "add"
-	if n.service == TalosAPI && h.blocks {
-		advice = "keep a rule that admits Ichor's address and yours, and add"
+	subnets, known := subnetsFor(n, clients)
+	withPods := c.Pods || h.blocks && len(n.pods) > 0
+	sources := "the addresses from which they connect"
+	if withPods {
+		subnets = append(subnets, h.pods...)
+		known = known && !podsWithheld
+		sources += ", including the pod networks"
 	}
-	switch {
-	case c.doubtful && (!known || slices.ContainsFunc(c.Sources, func(m Machine) bool { return m.Host == nil })):
+	if c.doubtful && len(c.Sources) > 0 && (!known || slices.ContainsFunc(c.Sources, func(m Machine) bool { return m.Host == nil })) {
 		return "start any that is down, or open the port to all addresses"
-	case !known && h.blocks:
-		return advice + " a NetworkRuleConfig that admits the addresses from which they connect"
-	case !known:
-		return "add the addresses from which they connect to the ingress of each NetworkRuleConfig that selects it"
-	case !h.blocks:
-		return fmt.Sprintf("add %s to the ingress of each NetworkRuleConfig that selects it", entries)
+	}
+	outside := outsideClients[n.service]
+	if !h.blocks {
+		if known {
+			sources = entries(subnets)
+		}
+		if outside != "" {
+			outside = ", which must also admit " + outside
+		}
+		return fmt.Sprintf("add %s to the ingress of each NetworkRuleConfig that selects it%s", sources, outside)
+	}
+	advice := "add"
+	if outside != "" {
+		advice = "keep a rule that admits " + outside + ", and add"
+	}
+	if !known {
+		return advice + " a NetworkRuleConfig that admits " + sources
 	}
 	return fmt.Sprintf("%s the patch {apiVersion: v1alpha1, kind: NetworkRuleConfig, name: %s, portSelector: {ports: [%s], protocol: %s}, ingress: [%s]}",
-		advice, h.newRuleName(n.service), numbers(n.ports, ", "), n.protocol, entries)
+		advice, h.newRuleName(n.service), numbers(n.ports, ", "), n.protocol, entries(subnets))
 }
 
 // newRuleName returns a name that no rule has, because a patch would replace that rule's sources.
@@ -46,15 +65,14 @@ func (h Host) newRuleName(service Service) string {
 	return name
 }
 
-// entriesFor returns ingress entries for every address that the machines may use for a need or, for many, their
+// subnetsFor returns every address that the machines may use for a need or, for many, their
 // private subnets. known is false if an entry would be a guess, show a secret or admit strangers.
-func entriesFor(n need, machines []Machine) (entries string, known bool) {
-	var subnets []netip.Prefix
+func subnetsFor(n need, machines []Machine) (subnets []netip.Prefix, known bool) {
 	for _, m := range machines {
 		for _, r := range n.routes {
 			sources := r.toAdmit(m)
 			if !printable(sources) {
-				return "", false
+				return nil, false
 			}
 			for _, source := range sources {
 				subnets = append(subnets, source.Within)
@@ -66,11 +84,16 @@ func entriesFor(n need, machines []Machine) (entries string, known bool) {
 	if len(subnets) > mostAddresses {
 		subnets = summarize(subnets)
 	}
+	return subnets, len(machines) == 0 || len(subnets) > 0 && len(subnets) <= mostAddresses
+}
+
+// entries formats subnets for the ingress of a rule.
+func entries(subnets []netip.Prefix) string {
 	var texts []string
 	for _, subnet := range subnets {
 		texts = append(texts, fmt.Sprintf("{subnet: %q}", subnet))
 	}
-	return strings.Join(texts, ", "), len(texts) > 0 && len(texts) <= mostAddresses
+	return strings.Join(texts, ", ")
 }
 
 // toAdmit returns the addresses of a machine that a rule must admit to open the route.

@@ -15,11 +15,15 @@ import (
 // mostListed limits the machines in a message.
 const mostListed = 5
 
-// Closure is a service whose ports a firewall closes to machines that connect to it.
+// Closure is a service whose ports a firewall closes to machines or pods that connect to it.
 type Closure struct {
 	Service Service
 	// Sources may include the machine that has the firewall, because machines usually share their rules.
 	Sources []Machine
+	// Pods is set if the machine's own pods lose the service.
+	Pods bool
+	// Proven is set if the closure does not depend on a guess at an address.
+	Proven bool
 
 	// outright names the sources to which a port is closed whichever address they use.
 	outright []string
@@ -27,18 +31,23 @@ type Closure struct {
 	doubtful bool
 	protocol nethelpers.Protocol
 	ports    []uint16
-	text     string
+	advice   string
 	// key is equal for the closures of machines with the same firewall and networks.
 	key string
 }
 
-func (c *Closure) add(from Machine, port uint16, outright bool) {
+func (c *Closure) add(from Machine, port uint16, v verdict) {
 	if last := len(c.Sources) - 1; last < 0 || c.Sources[last].Name != from.Name {
 		c.Sources = append(c.Sources, from)
 	}
-	if outright {
+	if v.outright {
 		c.outright = append(c.outright, from.Name)
 	}
+	c.addPort(port, v.proven)
+}
+
+func (c *Closure) addPort(port uint16, proven bool) {
+	c.Proven = c.Proven || proven
 	if !slices.Contains(c.ports, port) {
 		c.ports = append(c.ports, port)
 	}
@@ -62,13 +71,13 @@ func (c Closure) exclude(owner string, found map[string]Exclusion) {
 
 // String names the ports and the sources, and gives the missing rule if its addresses are known. It shows nothing of the
 // existing rules, which may come from an encrypted patch.
-func (c Closure) String() string { return c.text }
+func (c Closure) String() string { return c.describe() + "; " + c.advice }
 
 // Describe joins the texts of closures.
 func Describe(closures []Closure) string {
 	var texts []string
 	for _, c := range closures {
-		texts = append(texts, c.text)
+		texts = append(texts, c.String())
 	}
 	return strings.Join(texts, "; it also ")
 }
@@ -95,7 +104,14 @@ func (c Closure) describe() string {
 	for _, m := range c.Sources {
 		names = append(names, m.Name)
 	}
-	ports := fmt.Sprintf("%s to %s", c.describePorts(), plural.List(names, mostListed))
+	var clients []string
+	if len(names) > 0 {
+		clients = append(clients, "to "+plural.List(names, mostListed))
+	}
+	if c.Pods {
+		clients = append(clients, "to its own pods")
+	}
+	ports := c.describePorts() + " " + strings.Join(clients, " and ")
 	if c.doubtful {
 		return "may close " + ports + ", because Ichor cannot tell from which addresses they connect"
 	}

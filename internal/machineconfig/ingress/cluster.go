@@ -19,6 +19,8 @@ type Machine struct {
 	Host, Next *Host
 	// Returning is set if it shows no addresses because Ichor is changing it. A doubt about them waits for its return.
 	Returning bool
+	// PodsWithheld is set if no message may show the pod networks, because they depend on an encrypted patch.
+	PodsWithheld bool
 }
 
 func (m Machine) mayUseKubeSpan() bool {
@@ -32,9 +34,10 @@ type Cluster struct {
 	machines []Machine
 	byName   map[string]Machine
 	// links are the networks of all machines' links.
-	links   []netip.Prefix
-	overlay overlay
-	known   map[string][]Closure
+	links        []netip.Prefix
+	overlay      overlay
+	known        map[string][]Closure
+	podsWithheld bool
 }
 
 // NewCluster returns a Cluster of the machines.
@@ -46,6 +49,7 @@ func NewCluster(machines []Machine) *Cluster {
 		}
 		c.machines = append(c.machines, m)
 		c.byName[m.Name] = m
+		c.podsWithheld = c.podsWithheld || m.PodsWithheld
 		if m.Host != nil && c.overlay.port == 0 {
 			c.overlay = m.Host.overlay
 		}
@@ -58,12 +62,12 @@ func NewCluster(machines []Machine) *Cluster {
 	return c
 }
 
-// Needed omits the Talos API, to which control planes connect only to forward the requests of clients.
+// Needed omits the Talos API, unless pods use it. Control planes connect to it only to forward the requests of clients.
 func Needed(all []Closure) []Closure {
-	return slices.DeleteFunc(all, func(c Closure) bool { return c.Service == TalosAPI })
+	return slices.DeleteFunc(all, func(c Closure) bool { return c.Service == TalosAPI && !c.Pods })
 }
 
-// Closed returns what the firewall of one of the machines is certain to close to other machines.
+// Closed returns what the firewall of one of the machines is certain to close to other machines or to its pods.
 func (c *Cluster) Closed(name string, h Host) []Closure {
 	return slices.DeleteFunc(c.compare(change{name: name, after: h}), func(one Closure) bool { return one.doubtful })
 }
@@ -88,13 +92,13 @@ func (c *Cluster) compare(ch change) (found []Closure) {
 	addresses := c.byName[ch.name].Addresses
 	earlier := listener{ch.before, addresses, c}.needs()
 	for i, n := range (listener{ch.after, addresses, c}).needs() {
-		if len(n.routes) == 0 {
+		if len(n.routes) == 0 && len(n.pods) == 0 {
 			continue
 		}
 		key := fmt.Sprint(ch.before.key, earlier[i], ch.after.key, n)
 		closures, evaluated := c.known[key]
 		if !evaluated {
-			closures = c.evaluate(ch.after, n, func(from Machine, port int) (before, after verdict) {
+			closures = c.evaluate(ch.after, n, ch.podsLose(earlier[i], n), func(from Machine, port int) (before, after verdict) {
 				return ch.before.judge(from, earlier[i], earlier[i].ports[port]), ch.after.judge(from, n, n.ports[port])
 			})
 			for j := range closures {
@@ -108,28 +112,39 @@ func (c *Cluster) compare(ch change) (found []Closure) {
 		found = append(found, closures...)
 	}
 	// The firewall does not filter a machine's connections to itself.
-	return slices.DeleteFunc(found, func(one Closure) bool {
-		return len(one.Sources) == 1 && one.Sources[0].Name == ch.name
-	})
+	for i, one := range found {
+		if len(one.Sources) == 1 && one.Sources[0].Name == ch.name {
+			found[i].Sources = nil
+		}
+	}
+	return slices.DeleteFunc(found, func(one Closure) bool { return len(one.Sources) == 0 && !one.Pods })
 }
 
-// evaluate returns a Closure for the clients that lose a port, and one for those that may. judge takes the index of a port.
-func (c *Cluster) evaluate(h Host, n need, judge func(from Machine, port int) (before, after verdict)) (found []Closure) {
+// evaluate returns a Closure for the clients that lose a port, and one for those that may. pods is the access
+// to which the machine's own pods fall, or open. judge takes the index of a port.
+func (c *Cluster) evaluate(h Host, n need, pods access, judge func(from Machine, port int) (before, after verdict)) (found []Closure) {
 	clients := slices.DeleteFunc(slices.Clone(c.machines), func(m Machine) bool { return !n.from.has(m.ControlPlane) })
+	if len(c.machines) == 1 {
+		clients = nil // Its connections to itself are not filtered, so no rule needs its address.
+	}
 	byAccess := map[access]*Closure{closed: {Service: n.service}, doubtful: {Service: n.service, doubtful: true}}
 	for _, from := range clients {
 		for i, port := range n.ports {
 			before, after := judge(from, i)
 			postponed := after.access == doubtful && from.Returning
 			if after.worseThan(before) && !postponed {
-				byAccess[after.access].add(from, port, after.outright)
+				byAccess[after.access].add(from, port, after)
 			}
 		}
 	}
+	if pods != open {
+		byAccess[pods].Pods = true
+		byAccess[pods].addPort(n.ports[0], pods == closed)
+	}
 	for _, closure := range []*Closure{byAccess[closed], byAccess[doubtful]} {
-		if len(closure.Sources) > 0 {
+		if len(closure.Sources) > 0 || closure.Pods {
 			closure.protocol = n.protocol
-			closure.text = closure.describe() + "; " + closure.advise(h, n, clients)
+			closure.advice = closure.advise(h, n, clients, c.podsWithheld)
 			found = append(found, *closure)
 		}
 	}
@@ -154,10 +169,12 @@ func (c *Cluster) evaluateKubeSpan(ch change, earlier, n need) []Closure {
 		}
 		v := h.judge(peer, n, n.ports[0])
 		reverse := listener{*config, peer.Addresses, c}.kubeSpanNeed()
-		v.access = min(v.access, config.judge(owner, reverse, n.ports[0]).access)
+		back := config.judge(owner, reverse, n.ports[0])
+		v.access = min(v.access, back.access)
+		v.proven = v.proven && back.proven
 		return v
 	}
-	return c.evaluate(ch.after, n, func(peer Machine, _ int) (before, after verdict) {
+	return c.evaluate(ch.after, n, open, func(peer Machine, _ int) (before, after verdict) {
 		active := cmp.Or(peer.Host, peer.Next)
 		next := active
 		if ch.planned {

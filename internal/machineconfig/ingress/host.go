@@ -1,4 +1,4 @@
-// Package ingress finds the connections between a cluster's machines that Talos's ingress firewall drops.
+// Package ingress finds the connections of a cluster's machines and pods that Talos's ingress firewall drops.
 //
 // The firewall passes established connections, so a closed port often does no harm until the next boot.
 package ingress
@@ -31,6 +31,10 @@ type Host struct {
 	// key is equal for hosts with the same firewall.
 	key string
 
+	// pods are the pod networks. podsUseDNS is set if CoreDNS forwards to the machine's DNS server.
+	pods       []netip.Prefix
+	podsUseDNS bool
+
 	kubeSpan bool
 	// kubeSpanEndpoints selects the addresses at which peers open tunnels. No tunnel carries the networks in untunneled.
 	kubeSpanEndpoints addressing.Selection
@@ -41,6 +45,9 @@ type Host struct {
 	endpoint             netip.Addr
 	kubePrism, discovery bool
 	overlay              overlay
+	podsUseTalosAPI      bool
+	// joinsOtherwise is set if a new etcd member may learn other addresses than those of the Nodes and the endpoint.
+	joinsOtherwise bool
 }
 
 // overlay is the config of Talos's Flannel. It is zero for another CNI.
@@ -62,6 +69,7 @@ func HostOf(c config.Provider) Host {
 	}
 	h := Host{Addressing: addressing.Of(c), controlPlane: c.Machine().Type().IsControlPlane()}
 	h.readKubeSpan(c)
+	h.readPods(c)
 	if h.controlPlane {
 		h.readControlPlane(c)
 	}
@@ -99,13 +107,15 @@ func (h *Host) readControlPlane(c config.Provider) {
 	if server := c.K8sAPIServerConfig(); server != nil {
 		h.apiPort = uint16(server.APIPort())
 	}
+	h.podsUseTalosAPI = c.K8sTalosAPIAccessConfig() != nil
+	h.joinsOtherwise = h.discovery || publishesOtherAddresses(c)
 	if flannel := c.K8sFlannelCNIConfig(); flannel != nil && flannel.BackendType() == "vxlan" {
 		h.overlay = overlay{flannel.BackendPort().ValueOr(linuxVXLANPort), addressing.FlannelWith(flannel.ExtraArgs())}
 	}
 }
 
 func (h Host) identify() string {
-	key := fmt.Sprint(h.blocks, h.kubeSpan, h.ruleNames)
+	key := fmt.Sprint(h.blocks, h.kubeSpan, h.ruleNames, h.pods)
 	for _, r := range h.rules {
 		key += fmt.Sprint(r.protocol, r.ports, r.subnets, r.except)
 	}

@@ -57,14 +57,14 @@ func cluster(controlPlane, worker ingress.Host) *ingress.Cluster {
 	})
 }
 
-const subnet = "10.0.0.0/24"
+const subnet, pods = "10.0.0.0/24", "10.244.0.0/16"
 
 // The rules that Talos's guide recommends, apart from etcd's.
 var (
 	workerRules  = block + open("tcp 10250", subnet) + open("udp 4789", subnet) + open("tcp 50000", subnet)
 	besidesEtcd  = workerRules + open("tcp 50001", subnet) + open("tcp 6443", "0.0.0.0/0", "::/0")
 	recommended  = besidesEtcd + open("tcp 2379-2380", "10.0.0.11/32", "10.0.0.12/32", "10.0.0.13/32")
-	withKubeSpan = block + open("udp 51820", subnet) + "---\n{apiVersion: v1alpha1, kind: KubeSpanConfig, enabled: true}\n"
+	withKubeSpan = block + open("udp 51820", subnet) + open("tcp 6443", pods) + "---\n{apiVersion: v1alpha1, kind: KubeSpanConfig, enabled: true}\n"
 )
 
 func TestClosed(t *testing.T) {

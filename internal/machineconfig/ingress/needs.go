@@ -13,7 +13,7 @@ import (
 // Service names what listens on a port.
 type Service string
 
-// The services that a cluster's machines connect to.
+// The services that a cluster's machines and pods connect to.
 const (
 	TalosAPI  Service = "the Talos API"
 	Trustd    Service = "trustd"
@@ -22,6 +22,7 @@ const (
 	Kubelet   Service = "the kubelet"
 	Flannel   Service = "Flannel"
 	KubeSpan  Service = "KubeSpan"
+	HostDNS   Service = "host DNS"
 )
 
 // group is a set of machines, by role.
@@ -36,7 +37,7 @@ func (g group) has(controlPlane bool) bool {
 	return g.workers
 }
 
-// need is a kind of connection to one machine. It has no routes if the machine does not run the service.
+// need is a kind of connection to one machine. It has neither routes nor pods if the machine does not run the service.
 type need struct {
 	service  Service
 	from     group
@@ -44,6 +45,8 @@ type need struct {
 	ports    []uint16
 	// routes must all be open.
 	routes []route
+	// pods are the networks from which the machine's own pods connect.
+	pods []netip.Prefix
 }
 
 // route has the addresses at which a client may reach a service.
@@ -101,13 +104,14 @@ func (l listener) needs() []need {
 		overlay = l.overlay
 	}
 	return []need{
-		{Etcd, controlPlanes, tcp, []uint16{constants.EtcdClientPort, constants.EtcdPeerPort}, etcd},
+		{Etcd, controlPlanes, tcp, []uint16{constants.EtcdClientPort, constants.EtcdPeerPort}, etcd, nil},
 		l.kubeSpanNeed(),
-		{Trustd, workers, tcp, []uint16{constants.TrustdPort}, trustd},
-		{APIServer, everyone, tcp, []uint16{l.apiPort}, apiServer},
-		{Kubelet, controlPlanes, tcp, []uint16{constants.KubeletPort}, []route{l.routeTo(node)}},
-		{Flannel, everyone, udp, []uint16{overlay.port}, l.flannelRoutes(overlay)},
-		{TalosAPI, controlPlanes, tcp, []uint16{constants.ApidPort}, []route{anyAddress}},
+		{Trustd, workers, tcp, []uint16{constants.TrustdPort}, trustd, nil},
+		{APIServer, everyone, tcp, []uint16{l.apiPort}, apiServer, l.podsOf(APIServer)},
+		{Kubelet, controlPlanes, tcp, []uint16{constants.KubeletPort}, []route{l.routeTo(node)}, nil},
+		{Flannel, everyone, udp, []uint16{overlay.port}, l.flannelRoutes(overlay), nil},
+		{HostDNS, group{}, udp, []uint16{dnsPort}, nil, l.podsOf(HostDNS)},
+		{TalosAPI, controlPlanes, tcp, []uint16{constants.ApidPort}, []route{anyAddress}, l.podsOf(TalosAPI)},
 	}
 }
 

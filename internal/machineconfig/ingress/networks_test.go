@@ -82,7 +82,7 @@ func (s site) firewall(without string) string {
 }
 
 func rulesFor(services string, flannel ...string) map[string][]string {
-	return map[string][]string{"tcp 2379-2380": {services}, "tcp 50001": {services}, "tcp 6443": {services}, "tcp 10250": {services}, "udp 4789": flannel}
+	return map[string][]string{"tcp 2379-2380": {services}, "tcp 50001": {services}, "tcp 6443": {services, pods}, "tcp 10250": {services}, "udp 4789": flannel}
 }
 
 func selecting(subnet string, s site) site {
@@ -113,7 +113,7 @@ var sites = map[string]site{
 		network: "podSubnets: [10.244.0.0/16, 'fd00:1::/56'], serviceSubnets: [10.96.0.0/12, 'fd00:2::/112']",
 		rules:   rulesFor("10.0.0.0/24", "10.0.0.0/24", "2001:db8::/64"), decoy: "2001:db8::/64"},
 	"KubeSpan": {addresses: []string{"eth0 203.0.113.N/32", "kubespan fd7f:175a:b97c:5602::N/64"}, documents: kubeSpan,
-		rules: map[string][]string{"udp 51820": {"203.0.113.0/24"}}, decoy: "fd00::/8"},
+		rules: map[string][]string{"udp 51820": {"203.0.113.0/24"}, "tcp 6443": {pods}}, decoy: "fd00::/8"},
 }
 
 var printedPatch = regexp.MustCompile(`add the patch (\{.*\})$`)

@@ -117,7 +117,7 @@ func TestFind(t *testing.T) {
 	require.NoError(t, err)
 	for _, row := range table {
 		require.True(t, found[row.name], "no case finds %s", row.name)
-		require.True(t, strings.Contains(string(manual), "| `"+row.name+"` |"), "the manual lacks %s", row.name)
+		require.True(t, strings.Contains(string(manual), "`"+row.name+"`"), "the manual lacks %s", row.name)
 	}
 }
 

@@ -16,6 +16,9 @@ const (
 	TrustdPort     = 50001
 )
 
+// PodNetwork is the default of Talos.
+const PodNetwork = "10.244.0.0/16"
+
 // FirewallPatch blocks all ingress except to the Talos API from a network.
 func FirewallPatch(network string) string {
 	return fmt.Sprintf(`apiVersion: v1alpha1
@@ -31,10 +34,15 @@ ingress: [{subnet: %s}]
 }
 
 // ClusterRules are further documents for FirewallPatch that open the cluster's ports to a network, except for some.
+// They also admit pods to the API server.
 func ClusterRules(network string, closed ...int) string {
 	var rules strings.Builder
 	for _, port := range []int{EtcdClientPort, EtcdPeerPort, FlannelPort, APIServerPort, KubeletPort, TrustdPort} {
-		if !slices.Contains(closed, port) {
+		switch {
+		case slices.Contains(closed, port):
+		case port == APIServerPort:
+			rules.WriteString(PortRule(network+"}, {subnet: "+PodNetwork, port))
+		default:
 			rules.WriteString(PortRule(network, port))
 		}
 	}

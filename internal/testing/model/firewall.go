@@ -28,6 +28,16 @@ func (m *Machine) admits(other *Machine, port uint16) bool {
 // admitsToTrustd reports whether a control plane's firewall lets a worker ask for its certificate.
 func (m *Machine) admitsToTrustd(worker *Machine) bool { return m.admits(worker, constants.TrustdPort) }
 
+// ClosesAPIToPods reports whether a control plane's own pods cannot connect to its API server. Nothing masquerades their addresses.
+func (m *Machine) ClosesAPIToPods() bool {
+	if !m.ControlPlane() || m.Active == nil || m.Active.Provider == nil {
+		return false
+	}
+	p := m.Active.Provider
+	pod := p.K8sNetworkConfig().PodCIDRs()[0].Addr().Next().Next()
+	return !firewall.Admits(p, pod, uint16(p.K8sAPIServerConfig().APIPort()))
+}
+
 // awaitsCertificate reports whether a worker has no Talos API, because the firewalls of the control planes have
 // kept it from trustd since it booted. Its kubelet runs all the same.
 func (m *Machine) awaitsCertificate() bool {

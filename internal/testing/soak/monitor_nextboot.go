@@ -47,6 +47,8 @@ func lostAfterBoot(c *wantedCluster, machines []*model.Machine) string {
 		switch {
 		case m.LockedOut():
 			return m.Name + " has no Talos API"
+		case m.ClosesAPIToPods():
+			return "the pods of " + m.Name + " cannot connect to its API server"
 		case m.Etcd != nil && m.Etcd.Has(m.Member) && !m.Etcd.QuorumFor(m):
 			return "the etcd of " + m.Name + " has no quorum"
 		case m.ReachRegistry(m.Active.Images.Kubelet) != nil:
