@@ -106,13 +106,15 @@ func (b *builder) declareCluster(m *machine, name string) {
 		b.Notef("control plane rollouts wait until only 5 control planes remain")
 	}
 	schedulable := m.target.Text("cluster.allowSchedulingOnControlPlanes", "cluster.allowSchedulingOnMasters") == "true"
+	taint, tainted := m.Config.K8sNodeConfig().Taints()["node-role.kubernetes.io/control-plane"]
 	if m.target.Find("KubeNodeConfig") != nil {
-		_, tainted := m.Config.K8sNodeConfig().Taints()["node-role.kubernetes.io/control-plane"]
 		schedulable = !tainted
 	}
-	if !schedulable && b.roles[schema.RoleWorker] == 0 {
+	switch admitsPods := !tainted || strings.HasSuffix(taint, "PreferNoSchedule"); {
+	case schedulable != admitsPods: // A patch keeps the cluster's own taint, and would cancel the field.
+	case !schedulable && b.roles[schema.RoleWorker] == 0:
 		b.Notef("'schedulable: false' requires a worker, so a patch keeps workloads off the control planes instead")
-	} else {
+	default:
 		spec.ControlPlane.Schedulable = &schedulable
 	}
 	b.cluster = schema.TalosCluster{APIVersion: schema.APIVersion, Kind: schema.KindCluster, Metadata: schema.ObjectMeta{Name: name}, Spec: spec}

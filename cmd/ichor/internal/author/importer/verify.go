@@ -76,6 +76,9 @@ func stage(dir string, fleet *Fleet) (*sealed.Identities, error) {
 	return sealed.ParseIdentities("temporary key", []byte(key.String()))
 }
 
+// runsWith has the rules that a working cluster can break. The import must reproduce its configs as they are.
+var runsWith = []string{"etcd-join", "idle-deletion", "impossible-condition", "unmatched-deletion"}
+
 // validate runs the checks of `ichor validate`. Warnings become notes.
 func (b *builder) validate(dir string, identities *sealed.Identities) (*schema.Fleet, error) {
 	engine, err := validate.NewForOnce()
@@ -90,7 +93,7 @@ func (b *builder) validate(dir string, identities *sealed.Identities) (*schema.F
 	}
 	for _, finding := range slices.Concat(validate.FromProblems(problems), engine.Check(nil, fleet, validate.WithProblems(problems)),
 		validate.FindSecrets(tree, roots, fleet).Findings, configs.Findings) {
-		if finding.Severity == validate.Error {
+		if finding.Severity == validate.Error && !slices.Contains(runsWith, finding.Rule) {
 			return nil, fmt.Errorf("%s: the imported fleet would be invalid: %s: %s", b.origin(finding), finding.Rule, finding.Message)
 		}
 		b.Notes = append(b.Notes, finding.String())

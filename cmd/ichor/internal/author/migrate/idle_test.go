@@ -36,7 +36,7 @@ func TestPrepare_StatesThatAnIdleDeletionTakesEffect(t *testing.T) {
 			f := newFleet("v1.14", appendable).add(c.patches...)
 			position := fmt.Sprintf(`p%d.yaml:1:\d+: `, len(f)-1)
 			require.NotEmpty(t, f.settings(t, "w-1").Get(c.setting))
-			require.Regexp(t, position+"error: idle-deletion: .*run 'ichor migrate prod'", f.findings(t))
+			require.Regexp(t, position+"warning: idle-deletion: .*run 'ichor migrate prod'", f.findings(t))
 
 			plan, err := f.add(unrelated...).migrate(t)
 			require.NoError(t, err)

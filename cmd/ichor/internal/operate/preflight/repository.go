@@ -54,7 +54,8 @@ func (c *checker) checkFleet(tree fs.FS) []*schema.TalosCluster {
 		return c.Cluster != "" && cluster.Metadata.Name != c.Cluster
 	})
 	findings := append(validate.FromProblems(problems), c.Rules.Check(nil, c.fleet, validate.WithProblems(problems))...)
-	switch n := slices.IndexFunc(findings, func(f validate.Finding) bool { return f.Severity == validate.Error }); {
+	// A cluster may run with a tolerated mistake.
+	switch n := slices.IndexFunc(findings, func(f validate.Finding) bool { return f.Severity == validate.Error && !f.Tolerated() }); {
 	case n >= 0:
 		c.report("fleet", failed(fmt.Errorf("%s: %s", findings[n].File, findings[n].Message), "run 'ichor validate' and correct the errors"))
 	case len(clusters) == 0:

@@ -167,7 +167,7 @@ func TestImport_ExistingValues(t *testing.T) {
 	for talconfig, want := range map[string]string{
 		strings.Replace(minimal, ": cp", ": Pear", 1):                                                                                "(?s)machines/pear.yaml.*patches/machines/pear.yaml.*hostname: Pear",
 		strings.Replace(minimal, "cp\n    ipAddress: 10.0.0.11", "Pear.Lan", 1):                                                      "(?s)machines/pear.yaml.*hostname: Pear.Lan",
-		minimal + "clusterPodNets: [10.244.0.0/16, 'fd00:1:2:3:2000::/64']\nclusterSvcNets: [10.96.0.0/12, 'fd00:1:2:3:1000::/108']": "warning: networks: .* overlap",
+		minimal + "clusterPodNets: [10.244.0.0/16, 'fd00:1:2:3:2000::/64']\nclusterSvcNets: [10.96.0.0/12, 'fd00:1:2:3:1000::/108']": "networks-overlap: imported",
 		minimal + "domain: Lab.Local":                                           "(?s)patches/.*dnsDomain: Lab.Local",
 		minimal + "patches: ['machine: {install: {image: a.org/b:v1.13.1}}']":   "specify Talos v1.13.6 but the installer is tagged v1.13.1",
 		minimal + "patches: ['machine: {kubelet: {image: a.org/b:v1.35.1}}']":   "specify Kubernetes v1.36.2 but a patch sets the kubelet to v1.35.1",
