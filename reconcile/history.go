@@ -59,6 +59,20 @@ func journalOf(store StateStore) (journal journalStore, keeps bool) {
 	return journal, keeps
 }
 
+// readJournal returns the stored entries, which a worker has no copy of until its first pass has ended.
+// A forged journal counts as empty.
+func readJournal(ctx context.Context, state StateStore) ([]statefile.HistoryEntry, error) {
+	store, keeps := journalOf(state)
+	if !keeps {
+		return nil, nil
+	}
+	journal, err := store.LoadJournal(ctx)
+	if _, forged := errors.AsType[*statefile.StateForgedError](err); err != nil && !forged {
+		return nil, fmt.Errorf("reading the history: %w", err)
+	}
+	return journal.Entries, nil
+}
+
 // historyLog is a worker's copy of its cluster's journal.
 type historyLog struct {
 	statefile.Journal

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
+	"sync"
 
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/helper/xslices"
@@ -72,8 +74,15 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile
 	span, now := [2]string{current.Applied, head.Commit}, state.Time(sr.agent.clock.Now())
 	if sr.selectedFor != span || !sr.agent.history.Settled(sr.selection, now) {
 		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(state, latest)}
+		var unread error
+		at.Earlier = sync.OnceValue(func() (commits []string) {
+			commits, unread = sr.earlierCommits(ctx)
+			return commits
+		})
 		selection, err := sr.agent.history.Select(ctx, sr.name, at, head, sr.selection)
 		switch {
+		case unread != nil:
+			return unread
 		case errors.Is(err, revisions.ErrRewound) && gitProblem != "" && sr.agent.forcePush() == nil:
 			// Another agent has applied a commit that this one could not fetch.
 			return trouble("GitUnavailable", "the agent's copy of the repository lacks the applied commit %.12s: %s", current.Applied, gitProblem)
@@ -90,6 +99,18 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile
 	}
 	sr.good = sr.selection.Good
 	return nil
+}
+
+// earlierCommits returns the last commits that changed the cluster's files, newest first.
+func (sr *selectedRevision) earlierCommits(ctx context.Context) (commits []string, _ error) {
+	const most = 10
+	entries, err := readJournal(ctx, sr.secrets.state())
+	for _, entry := range slices.Backward(entries) {
+		if entry.Files != "" && len(commits) < most {
+			commits = append(commits, entry.Hash)
+		}
+	}
+	return commits, err
 }
 
 // ForcePushed is the finding in the state about the tip of a rewritten branch.

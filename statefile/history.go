@@ -95,7 +95,7 @@ func (h Hold) String() string {
 	return fmt.Sprintf("held for %s, and the loss was not accepted: %s", lasted, h.Cause)
 }
 
-// Journal is what an agent remembers about a cluster for people. No decision depends on it.
+// Journal is what an agent remembers about a cluster for people. The agent also finds its earlier commits there.
 type Journal struct {
 	// Entries are the commits and upgrades, oldest first.
 	Entries []HistoryEntry `json:"entries"`

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/schema"
 )
@@ -42,6 +43,7 @@ func RenderChange(old, proposed *schema.Fleet, identities *sealed.Identities, hi
 			if before, err = renderConfigs(onlyCluster(old, name), identities, deep); err != nil {
 				return Rendering{}, err
 			}
+			before.inheritFromRemaining(proposed.MachinesOf(name))
 			result.Findings = slices.Concat(result.Findings, encryptionChanges(name, before, after, history), transitions(name, before, after, history))
 		}
 		bases[name] = before
@@ -90,6 +92,7 @@ func NewConfigFindings(old, proposed *schema.Fleet, cluster string, identities *
 	if err != nil {
 		return nil, err
 	}
+	before.inheritFromRemaining(proposed.MachinesOf(cluster))
 	return slices.DeleteFunc(after.Findings, before.reports), nil
 }
 
@@ -105,11 +108,30 @@ func (f Finding) causeKey() causeKey { return causeKey{f.Rule, f.Cluster, f.caus
 func (c *configs) reports(f Finding) bool {
 	if c.causes == nil {
 		c.causes = map[causeKey]bool{}
-		for _, known := range c.rendering().Findings {
+		for _, known := range slices.Concat(c.rendering().Findings, c.ofRemaining) {
 			c.causes[known.causeKey()] = true
 		}
 	}
 	return c.causes[f.causeKey()]
+}
+
+// inheritFromRemaining lets reports find the lines that had an effect only on machines that a change deletes.
+// Deleting a machine's file changes no config, so it is no mistake.
+func (c *configs) inheritFromRemaining(remaining []*schema.TalosMachine) {
+	stays := map[string]bool{}
+	for _, m := range remaining {
+		stays[m.Metadata.Name] = true
+	}
+	part := configs{fleet: &schema.Fleet{}}
+	for n, m := range c.fleet.Machines {
+		if stays[m.Metadata.Name] {
+			part.fleet.Machines = append(part.fleet.Machines, m)
+			part.tries = append(part.tries, c.tries[n])
+		}
+	}
+	if len(part.tries) < len(c.tries) {
+		c.ofRemaining = append(xslices.Map(part.deadFields(), (*fieldUse).finding), part.unmatchedDeletions()...)
+	}
 }
 
 // installationID identifies one installation of Talos: a machine is installed once per approval.

@@ -87,6 +87,10 @@ type configs struct {
 	standIn    *talos.Bundle
 	tries      []renderTry
 	clusters   []*clusterConfigs
+	// dead is set by gather.
+	dead deadSet
+	// ofRemaining are the further findings that a base would have without the machines that a change deletes.
+	ofRemaining []Finding
 	// causes caches what reports looks up.
 	causes map[causeKey]bool
 	// schematics caches the contents of schematic files by ID.
@@ -267,7 +271,7 @@ func (c *configs) gather() Rendering {
 	var groups findingGroups
 	var rendered, withSchematic []renderedMachine
 	deadFields := c.deadFields()
-	dead := deadSetOf(deadFields)
+	c.dead = deadSetOf(deadFields)
 	for n, try := range c.tries {
 		add := func(rule string, failures ...*talos.RenderError) {
 			for _, failed := range failures {
@@ -301,14 +305,14 @@ func (c *configs) gather() Rendering {
 			add(ruleComponentImage, try.Defaulted...)
 			add(RuleNodeRestriction, try.Restricted...)
 			machine := renderedMachine{try.Settings, try.cluster, c.fleet.Machines[n], &groups}
-			machine.check(dead)
+			machine.check(c.dead)
 			if try.partial {
 				groups.doubt = mayComplete
 			} else { // An encrypted patch often sets the hostname.
 				rendered = append(rendered, machine)
 			}
 			c.checkExtensions(machine)
-			if try.cluster.Spec.Install.Schematic != nil && !dead.has(machine, "spec.install.schematic") {
+			if try.cluster.Spec.Install.Schematic != nil && !c.dead.has(machine, "spec.install.schematic") {
 				withSchematic = append(withSchematic, machine)
 			}
 		case try.failed != nil && !sealed.LacksIdentity(try.failed):

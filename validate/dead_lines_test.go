@@ -2,6 +2,7 @@ package validate_test
 
 import (
 	"io/fs"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -169,5 +170,21 @@ func TestInvisibleCharacter_IsNamed(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, got.Findings, 1)
 		require.Regexp(t, "^patch.yaml:2:8: .*no-break space", got.Findings[0].String())
+	}
+}
+
+func TestTolerateReverts(t *testing.T) {
+	engine, err := validate.NewForOnce()
+	require.NoError(t, err)
+	key := fleettest.NewKey()
+	clean, _ := lines{}.load(key)
+	mistaken, _ := lines{"c/registry.age": "a", "c/cluster.yaml": "  network: {dnsDomain: new.example}\n", "c/patch.yaml": "cluster: {network: {dnsDomain: old.example}}"}.load(key)
+	for want, earlier := range map[validate.Severity][]*schema.Fleet{validate.Error: {clean}, validate.Warning: {clean, mistaken}} {
+		found := deadLines(t, engine, clean, mistaken, nil)
+		engine.TolerateReverts(found, mistaken, nil, func(...string) iter.Seq[*schema.Fleet] { return slices.Values(earlier) })
+		require.Len(t, found, 2)
+		for _, f := range found {
+			require.Equal(t, want, f.Severity, f.String())
+		}
 	}
 }

@@ -100,13 +100,9 @@ func (c *firewallChange) judge(m *schema.TalosMachine, try *renderTry, service i
 		closures := ingress.Needed(c.approved.Closes(m.Metadata.Name, earlier.Ingress, try.Settings.Ingress))
 		return slices.DeleteFunc(closures, func(closure ingress.Closure) bool { return closure.Service != service })
 	}
-	isNewCluster := c.installed == nil
 	from := c.installed[installationID(m)]
-	if isNewCluster {
-		from = &renderTry{Inspection: talos.Inspection{Settings: &talos.Settings{}}}
-	}
 	if from == nil {
-		return notRefused // A further machine usually gets the firewall that the others have.
+		return notRefused // It may be imported, and run with this firewall already.
 	}
 	closures := closedSince(from.Settings)
 	if len(closures) == 0 {
@@ -116,7 +112,7 @@ func (c *firewallChange) judge(m *schema.TalosMachine, try *renderTry, service i
 		return mayBeRefused
 	}
 	// The agent lets a machine return to its previous config.
-	if !isNewCluster && c.reverts.had(m, func(earlier *talos.Settings) bool { return len(closedSince(earlier)) == 0 }) {
+	if c.reverts.had(m, func(earlier *talos.Settings) bool { return len(closedSince(earlier)) == 0 }) {
 		return mayBeRefused
 	}
 	return certainlyRefused

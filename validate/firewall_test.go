@@ -257,6 +257,7 @@ func TestFirewall_RefusesOnlyTheChangeThatClosesAPort(t *testing.T) {
 		"newly closed":   {fleet(open, ""), fleet(closed, ""), "error: firewall: .*to its own pods.*to apply it anyway"},
 		"allowed":        {fleet(open, ""), fleet(closed, "ichor.maesh.dev/allow-change: lost-path"), `warning: firewall: .*\}$`},
 		"closed already": {fleet(closed, ""), fleet(closed+"---\nmachine: {env: {A: b}}\n", ""), `warning: firewall: .*\}$`},
+		"imported":       {&schema.Fleet{}, fleet(closed, ""), "warning: firewall"},
 		"no base":        {nil, fleet(closed, ""), "warning: firewall: .*the agent refuses a change that closes it"},
 	} {
 		got, err := validate.RenderChange(test.old, test.proposed, nil, nil)

@@ -81,7 +81,7 @@ func (r renderedMachine) reportOverride() {
 }
 
 // checkInstallerChange compares a machine's installer with the one that it had in the old cluster.
-func (r renderedMachine) checkInstallerChange(old *schema.TalosCluster, from talos.Installer) {
+func (r renderedMachine) checkInstallerChange(old *schema.TalosCluster, from talos.Installer, dead deadSet) {
 	warn := func(message string) {
 		r.groups.add(r.machine, ruleInstaller, Warning, installField(r.cluster, r.machine), r.Redact(message))
 	}
@@ -98,7 +98,7 @@ func (r renderedMachine) checkInstallerChange(old *schema.TalosCluster, from tal
 	if to.Boot.KernelArgs != from.Boot.KernelArgs && !reachGRUB(to) {
 		warn("on a machine that boots with GRUB, the schematic's kernel arguments have no effect; " + installation.GRUBRemedy)
 	}
-	if r.missesNewSchematic(old) {
+	if r.missesNewSchematic(old) && !dead.has(r, "spec.install.schematic") {
 		r.reportOverride()
 	}
 }

@@ -58,7 +58,7 @@ func TestRenderChange_ServiceAccountIssuer(t *testing.T) {
 			if name == "encrypted" {
 				severity = "warning"
 			}
-			require.Regexp(t, "^cluster.yaml:6:.*"+severity+": service-account-issuer: .*tokens.*"+from+".*allow-change: service-account-issuer", findings[0])
+			require.Regexp(t, "^cluster.yaml:6:.*"+severity+": service-account-issuer: .*tokens.*allow-change: service-account-issuer.*"+from, findings[0])
 		})
 	}
 }

@@ -49,7 +49,7 @@ func transitions(name string, before, after *configs, history History) []Finding
 			warnOfIssuer(&groups, m, old, proposed, from.Settings, to.Settings)
 			continue
 		}
-		renderedMachine{to.Settings, proposed, m, &groups}.checkInstallerChange(old, from.Settings.Installer)
+		renderedMachine{to.Settings, proposed, m, &groups}.checkInstallerChange(old, from.Settings.Installer, after.dead)
 		pair := [2]*talos.Settings{from.Settings, to.Settings}
 		if _, has := known[pair]; !has {
 			known[pair] = slices.Concat(transition.Find(from.Settings.Meaning, to.Settings.Meaning), upgradeOrder(old, proposed, from.Settings, to.Settings),
@@ -62,7 +62,7 @@ func transitions(name string, before, after *configs, history History) []Finding
 			rule, severity, message := ruleDangerousChange, Warning, danger.Message
 			if danger.Name == transition.Issuer {
 				rule = ruleIssuer
-				message = from.Settings.Redact(message)
+				message += oldIssuer(from.Settings)
 			}
 			switch {
 			case danger.Name == ruleUpgradeOrder && !danger.AllowedBy(proposed):
@@ -95,6 +95,11 @@ func transitions(name string, before, after *configs, history History) []Finding
 
 const unlessIssuerKept = "unless an encrypted patch keeps the issuer, "
 
+// oldIssuer completes the correction. Only validation can, because it knows whether the old value was encrypted.
+func oldIssuer(from *talos.Settings) string {
+	return "; the old issuer is " + from.Redact(transition.TokensOf(from.Meaning).Issuers[0])
+}
+
 // warnOfIssuer reports a new endpoint that arrives together with encrypted patches which cannot be read.
 func warnOfIssuer(groups *findingGroups, m *schema.TalosMachine, old, proposed *schema.TalosCluster, from, to *talos.Settings) {
 	if old.Spec.Endpoint == proposed.Spec.Endpoint {
@@ -102,7 +107,7 @@ func warnOfIssuer(groups *findingGroups, m *schema.TalosMachine, old, proposed *
 	}
 	for _, danger := range transition.Find(from.Meaning, to.Meaning) {
 		if danger.Name == transition.Issuer && !danger.AllowedBy(proposed) {
-			groups.add(m, ruleIssuer, Warning, causeOf(danger, old, proposed), unlessIssuerKept+from.Redact(danger.Message))
+			groups.add(m, ruleIssuer, Warning, causeOf(danger, old, proposed), unlessIssuerKept+danger.Message+oldIssuer(from))
 		}
 	}
 }

@@ -101,7 +101,7 @@ func TestOnlyPlainFilesAreRead(t *testing.T) {
 	for name, to := range map[string]string{"loop": ".", "self.yaml": "self.yaml", "zero.yaml": "/dev/zero", "up.yaml": "../../etc/passwd", "fifo2.yaml": "fifo.yaml"} {
 		require.NoError(t, os.Symlink(to, filepath.Join(folder, name)))
 	}
-	checkGarbage(t, folder, "")
+	checkGarbage(t, folder, "fifo2.yaml: error: unread-file: fifo2.yaml is a symlink")
 
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "folder.yaml", "x.yaml"), []byte(garbageMachine+"  patches: [{file: ../fifo.yaml}, {file: ../zero.yaml}]\n"), 0o600))
 	checkGarbage(t, folder, "folder.yaml/x.yaml:10:20: error: file-exists: .*fifo.yaml is not a regular file")

@@ -96,7 +96,7 @@ func TestValidate_KnowsWhatReleasesChange(t *testing.T) {
 		"platform declared":           {oneNode{}, oneNode{image: "factory.talos.dev/nocloud-installer", schematic: " "}, nil},
 		"arguments that GRUB ignores": {oneNode{contract: "v1.11"}, oneNode{contract: "v1.11", schematic: "extraKernelArgs: [quiet]"}, []string{"warning: installer: .* boots with GRUB"}},
 		"overridden schematic": {oneNode{}, oneNode{schematic: " ", patch: "machine: {install: {image: 'example.com/own:v1.13.6'}}"},
-			[]string{"warning: installer: cp-1: the cluster's schematic has no effect"}},
+			[]string{"error: dead-field: spec.install.schematic"}},
 		"flags of the next Talos": {oneNode{patch: flags}, oneNode{patch: flags, talos: "v1.14.1"},
 			[]string{"error: reserved-flag: cp-1: kube-apiserver .* --tls-min-version", "--node-cidr-mask-size, .* rename it", "etcd .* --feature-gates"}},
 		"flag of the kubelet":           {oneNode{}, oneNode{patch: "machine: {kubelet: {extraArgs: {cert-dir: /var/x}}}"}, []string{"error: reserved-flag: cp-1: kubelet .* --cert-dir"}},

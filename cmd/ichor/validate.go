@@ -110,14 +110,19 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 		return err
 	}
 	report.Findings = append(report.Findings, operations...)
-	configs, err := a.renderConfigs(f, c)
+	identities, err := sealed.LoadIdentities(f.identities...)
+	if err != nil && !f.noRender {
+		return cannot(fmt.Errorf("--age-identity: %w", err), "use age identity files, as written by age-keygen, or SSH keys")
+	}
+	configs, err := a.renderConfigs(f, c, identities)
 	if err != nil {
 		return err
 	}
+	report.Findings = append(report.Findings, configs.Findings...)
+	engine.TolerateReverts(report.Findings, proposal.Fleet, identities, c.History)
 	if err := c.CheckBase(); err != nil {
 		return err
 	}
-	report.Findings = append(report.Findings, configs.Findings...)
 	report.Findings = xslices.Filter(report.Findings, func(found validate.Finding) bool {
 		return f.only == "" || found.Cluster == "" || found.Cluster == f.only
 	})
@@ -129,14 +134,9 @@ func (a *app) validate(rules func() (*validate.Engine, error), f *validateFlags,
 }
 
 // renderConfigs renders the configs, unless that isn't wanted, and says what could not be opened for it.
-func (a *app) renderConfigs(f *validateFlags, c *change.Change) (validate.Rendering, error) {
+func (a *app) renderConfigs(f *validateFlags, c *change.Change, identities *sealed.Identities) (validate.Rendering, error) {
 	if f.noRender {
 		return validate.Rendering{}, nil
-	}
-	identities, err := sealed.LoadIdentities(f.identities...)
-	if err != nil {
-		return validate.Rendering{}, cannot(fmt.Errorf("--age-identity: %w", err), "use age identity files, as written by "+
-			"age-keygen, or SSH keys")
 	}
 	fleet := c.Proposal.Fleet
 	configs, err := validate.RenderChange(c.Old, fleet, identities, c.History)

@@ -45,17 +45,15 @@ func (t Tokens) compatible(other Tokens) bool {
 		slices.ContainsFunc(t.Audiences, func(audience string) bool { return slices.Contains(other.Audiences, audience) })
 }
 
-// changesIssuer returns the issuer that must be kept.
 func changesIssuer(before, after meaning.Settings) []string {
-	was := TokensOf(before)
-	if was.compatible(TokensOf(after)) {
+	if TokensOf(before).compatible(TokensOf(after)) {
 		return nil
 	}
-	return was.Issuers[:1]
+	return []string{"the issuer or audience of service account tokens"}
 }
 
-const issuerConsequence = "the issuer or audience of service account tokens changes, so the API server would reject the tokens of running pods; " +
-	"both default to the cluster's endpoint, so keep them at %s with a control plane patch in the same commit"
+const issuerConsequence = "%s changes, so the API server would reject the tokens of running pods; " +
+	"both default to the cluster's endpoint, so keep their old values with a control plane patch in the same commit"
 
 const issuerProcedure = "set service-account-issuer and api-audiences in cluster.apiServer.extraArgs, " +
 	"or from contract v1.14 issuer.issuerURL in a KubeServiceAccountConfig"

@@ -26,7 +26,7 @@ type Danger struct {
 	Irreversible bool
 	// OfVersion is set if a new Talos version is the cause.
 	OfVersion bool
-	// Message has the consequence and the safe procedure. Its only value of the config is the issuer of tokens.
+	// Message has the consequence and the safe procedure, and no value of the config.
 	Message string
 }
 
@@ -121,15 +121,31 @@ func (d Danger) IsClusterWide() bool { return slices.Contains(clusterWide, d.Nam
 // peers runs with the change, only equal configs end the harm. That lets an allowed change finish, or return.
 func ClusterWideRefusal(cluster *schema.TalosCluster, before, after meaning.Settings, peers []meaning.Settings) string {
 	for _, danger := range Find(before, after) {
-		if !danger.IsClusterWide() || danger.AllowedBy(cluster) {
-			continue
-		}
-		hasChange := func(peer meaning.Settings) bool {
-			return !slices.ContainsFunc(Find(peer, after), func(d Danger) bool { return d.Name == danger.Name })
-		}
-		if !slices.ContainsFunc(peers, hasChange) {
+		if danger.IsClusterWide() && !danger.AllowedBy(cluster) && !danger.takenByAny(peers, after) {
 			return danger.Message
 		}
 	}
 	return ""
+}
+
+// JoinRefusal returns why a new machine must not join with its config, or "". It would bring a change
+// of the whole cluster that none of the control planes, whose settings are members, has taken.
+func JoinRefusal(cluster *schema.TalosCluster, wanted meaning.Settings, members []meaning.Settings) string {
+	if len(members) == 0 {
+		return ""
+	}
+	for _, danger := range Find(members[0], wanted) {
+		ofCluster := danger.IsClusterWide() || danger.Irreversible && danger.HarmsOnlyData()
+		if ofCluster && !danger.AllowedBy(cluster) && !danger.takenByAny(members, wanted) {
+			return danger.Message
+		}
+	}
+	return ""
+}
+
+// takenByAny reports whether a config is not this danger to one of the machines.
+func (d Danger) takenByAny(machines []meaning.Settings, after meaning.Settings) bool {
+	return slices.ContainsFunc(machines, func(machine meaning.Settings) bool {
+		return !slices.ContainsFunc(Find(machine, after), func(other Danger) bool { return other.Name == d.Name })
+	})
 }

@@ -11,8 +11,11 @@ import (
 
 // refusals returns the findings that keep a cluster from moving from base to a revision, and
 // whether the answer can change with the evidence.
-func (h *History) refusals(cluster string, base, revision *gitsource.Revision, known *Evidence) (findings []validate.Finding, provisional bool) {
-	findings = h.Validate(base, revision).Of(cluster)
+func (h *History) refusals(cluster string, base, revision *gitsource.Revision, at Position) (findings []validate.Finding, provisional bool) {
+	known := at.Evidence
+	ofRules := func(base *gitsource.Revision) []validate.Finding { return h.Validate(base, revision).Of(cluster) }
+	ofContent := func(base *gitsource.Revision) []validate.Finding { return h.contentFindings(cluster, base, revision) }
+	findings = ofRules(base)
 	// A document that does not parse is refused whatever the nodes run.
 	provisional = known != nil && len(findings) > 0 &&
 		!slices.ContainsFunc(findings, func(f validate.Finding) bool { return f.Rule == validate.RuleSchema })
@@ -21,8 +24,9 @@ func (h *History) refusals(cluster string, base, revision *gitsource.Revision, k
 		findings = h.checkAll(h.LoadToCompare(base), contents, validate.WithRunning(cluster, known.running), validate.WithRemovalOutcomes(known.removals))
 		findings = h.stops(contents, findings).Of(cluster)
 	}
+	findings = h.withoutReturned(findings, at, ofRules)
 	if len(findings) == 0 {
-		findings = h.contentFindings(cluster, base, revision)
+		findings = h.withoutReturned(ofContent(base), at, ofContent)
 	}
 	if len(findings) == 0 {
 		findings = h.stateFindings(cluster, base, revision, known)

@@ -23,6 +23,8 @@ type Position struct {
 	Now time.Time
 	// Evidence is nil if the state is unknown.
 	Evidence *Evidence
+	// Earlier returns the last commits that the cluster has been on, newest first. It may be nil.
+	Earlier func() []string
 }
 
 // Selection is the result of moving a cluster towards the newest commit.
@@ -78,7 +80,7 @@ func (h *History) Select(ctx context.Context, cluster string, at Position, head 
 		return Selection{}, err
 	}
 	signed, why := h.countSigned(commits, at)
-	result := h.walk(cluster, base, commits[:signed], last, at.Evidence)
+	result := h.walk(cluster, base, commits[:signed], last, at)
 	if why != "" {
 		result.Diagnosis = unsignedCommit(why, result.Good.Revision.Commit, head.Commit)
 		result.Refused = []string{result.Diagnosis.String()}
@@ -94,7 +96,7 @@ func (h *History) Settled(s Selection, now time.Time) bool {
 }
 
 // walk validates the commits after base, oldest first.
-func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gitsource.Revision, last Selection, known *Evidence) Selection {
+func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gitsource.Revision, last Selection, at Position) Selection {
 	result := Selection{Verified: h.verified(base.Commit)}
 	if last.Good != nil && last.Good.Revision.Commit == base.Commit {
 		if n := slices.IndexFunc(commits, func(r *gitsource.Revision) bool { return r.Commit == last.head }); n >= 0 {
@@ -104,9 +106,9 @@ func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gits
 	}
 	good := base
 	for _, revision := range commits {
-		findings, provisional := h.refusals(cluster, good, revision, known)
+		findings, provisional := h.refusals(cluster, good, revision, at)
 		if provisional {
-			result.evidence = known
+			result.evidence = at.Evidence
 		}
 		result.head, result.findings, result.Verified = revision.Commit, describe(findings), h.verified(revision.Commit)
 		if len(findings) == 0 {

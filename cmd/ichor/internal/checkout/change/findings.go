@@ -70,6 +70,7 @@ func judge(engine *validate.Engine, c *Change, identities *sealed.Identities, op
 		return nil, err
 	}
 	findings = append(findings, configs.Findings...)
+	engine.TolerateReverts(findings, proposal.Fleet, identities, c.History)
 	validate.Sort(findings)
 	return findings, nil
 }
