@@ -2,8 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/report/status"
@@ -15,16 +13,14 @@ import (
 // fleetForLostConfigs returns the fleet of the last successful commit while a machine has lost only its config.
 // It returns nil otherwise, and if the history or Git has no such commit.
 func (mo *machineObserver) fleetForLostConfigs(ctx context.Context, state *statefile.State, observed map[string]talos.Observation) (*schema.Fleet, error) {
-	store, keeps := journalOf(mo.secrets.state())
-	if !keeps || !anyLostOnlyConfig(state, observed) {
+	if !anyLostOnlyConfig(state, observed) {
 		return nil, nil
 	}
-	// An agent has no copy of the journal until its first pass has ended, and that pass may send the config.
-	journal, err := store.LoadJournal(ctx)
-	if _, forged := errors.AsType[*statefile.StateForgedError](err); err != nil && !forged {
-		return nil, fmt.Errorf("reading the history for a machine that lost its config: %w", err)
+	entries, err := readJournal(ctx, mo.secrets.state())
+	if err != nil {
+		return nil, err
 	}
-	commit := status.LastSuccess(journal.Entries, statefile.Commit{}, "")
+	commit := status.LastSuccess(entries, statefile.Commit{}, "")
 	if commit == nil {
 		return nil, nil
 	}

@@ -4,6 +4,8 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/trial"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
@@ -17,12 +19,38 @@ func (c *Comparer) RefuseClusterWideHarm(in *core.Input) {
 		if in.State != nil && core.EtcdNeverHadData(in) {
 			return
 		}
+		if in.State != nil && undoesUnfinished(in.State, name, seen.Config) {
+			continue
+		}
 		wanted, err := c.Desired(in.Cluster.Machine(name), seen.Observation)
 		if err != nil {
 			continue // Its view has the problem.
 		}
 		if refusal := transition.ClusterWideRefusal(c.cluster, meaning.Of(seen.Active), meaning.Of(wanted.Config), peersOf(in, name)); refusal != "" {
 			seen.Config.Unsafe = refusal
+			in.Seen[name] = seen
+		}
+	}
+}
+
+// undoesUnfinished is undoesChange until that change has succeeded. After that, the cluster depends on the new config.
+func undoesUnfinished(s *statefile.State, name string, view ConfigView) bool {
+	record := s.Machines[name]
+	if record == nil {
+		return false
+	}
+	notInEffect := len(record.Deferred) > 0 && record.PreviousSettings == view.WantedSettings
+	return notInEffect || configBeforeChange(s, name) == view.Wanted || trial.HadSettings(s.Trial, name, view.WantedSettings)
+}
+
+// refuseJoins withholds a first config that has a change which the running control planes are refused.
+func (c *Comparer) refuseJoins(in *core.Input) {
+	for name, seen := range in.Seen {
+		if seen.Mode != talos.ModeMaintenance || seen.Config.Wanted == "" || core.EtcdNeverHadData(in) {
+			continue
+		}
+		if wanted, err := c.Desired(in.Cluster.Machine(name), seen.Observation); err == nil {
+			seen.Config.JoinRefusal = transition.JoinRefusal(c.cluster, meaning.Of(wanted.Config), peersOf(in, name))
 			in.Seen[name] = seen
 		}
 	}

@@ -31,6 +31,7 @@ func (c *Comparer) Compare(cluster Cluster, state *statefile.State, observed map
 		known := c.previous
 		c.previous = map[string]*previousConfig{}
 		c.addPrevious(in, fleets, known)
+		c.refuseJoins(in)
 		c.addLostConfigs(in, fleets, known)
 		c.addReverts(in)
 		c.addSettings(in)

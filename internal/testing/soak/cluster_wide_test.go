@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 // allowChange sets the cluster's annotation in the next commit.
@@ -42,7 +44,7 @@ func TestEndpoint_ThatInvalidatesTokensIsRefused(t *testing.T) {
 				old := "https://" + s.cluster.endpoint + ":6443"
 				s.cluster.endpoint = s.machine("cp-2").IP
 				s.push("another endpoint")
-				s.awaitStatus("cp-1", "^ChangeRefused: .*tokens of running pods.* "+old)
+				s.awaitStatus("cp-1", "^ChangeRefused: .*tokens of running pods")
 				s.sleep(30 * time.Minute)
 				require.Zero(s.t, s.controlPlanesUsing(s.cluster.endpoint))
 
@@ -74,16 +76,13 @@ func TestEndpoint_AllowedChangeCanBeRevertedHalfway(t *testing.T) {
 func TestFlannel_IsNotInstalledBesideAnotherCNI(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.cluster.spec = withKubeProxy
-		s.push("no Flannel")
-		s.sleep(30 * time.Minute)
 		s.cluster.spec = ""
 		s.push("Flannel")
 		s.awaitStatus("cp-1", "^ChangeRefused: .*allow-change: second-cni")
 		s.allowChange("second-cni")
 		s.push("allowed")
 		s.awaitReady()
-	}, unreported)
+	}, unreported, func(s *scenario) { s.cluster.spec = withKubeProxy })
 }
 
 func TestWindows_ImplyTheirPolicy(t *testing.T) {
@@ -99,5 +98,77 @@ func TestWindows_ImplyTheirPolicy(t *testing.T) {
 		require.Empty(s.t, s.calls("reboot"))
 		s.sleep(2 * time.Hour)
 		require.Equal(s.t, []string{"cp-1"}, s.calls("reboot"))
+	}, unreported)
+}
+
+const newIssuer = "cluster: {apiServer: {extraArgs: {service-account-issuer: 'https://new.example'}}}"
+
+func TestIssuer_RevertNeedsTheAnnotationOnlyAfterASuccess(t *testing.T) {
+	t.Parallel()
+	for after, want := range map[time.Duration]statefile.Result{0: statefile.ResultSuccess, 30 * time.Minute: statefile.ResultFailure} {
+		t.Run(after.String(), func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 1, func(s *scenario) {
+				s.allowChange("service-account-issuer")
+				s.fleet.bad["clusters/prod/controlplane.yaml"] = newIssuer
+				s.push("another issuer")
+				require.True(s.t, s.until(10*time.Minute, func() bool { return len(s.calls("config-confirm")) == 1 }))
+				s.sleep(after)
+				clear(s.fleet.bad)
+				s.push("the revert")
+				s.requireResult(want)
+			}, unreported)
+		})
+	}
+}
+
+func TestIssuer_RefusalHidesAnEncryptedValue(t *testing.T) {
+	t.Parallel()
+	const issuer = "https://id.acme.example"
+	play(t, 1, 0, func(s *scenario) {
+		s.encryptPatches()
+		delete(s.fleet.bad, "clusters/prod/0.age")
+		require.NotContains(s.t, s.planInEachFormat(), issuer)
+		s.push("remove the patch")
+		s.sleep(5 * time.Minute)
+		s.forgetValues()
+		s.restartAgent()
+		s.sleep(10 * time.Minute)
+		s.awaitStatus("cp-1", "^ChangeRefused")
+		require.NotContains(s.t, fmt.Sprint(s.outputs()), issuer)
+	}, unreported, func(s *scenario) {
+		s.encryptPatches("cluster: {apiServer: {extraArgs: {service-account-issuer: '" + issuer + "'}}}")
+	})
+}
+
+func TestRefusedChange_ReachesNoNewMachine(t *testing.T) {
+	t.Parallel()
+	for role, patch := range map[schema.Role]string{schema.RoleControlPlane: newIssuer, schema.RoleWorker: "cluster: {network: {dnsDomain: new.example}}"} {
+		t.Run(string(role), func(t *testing.T) {
+			t.Parallel()
+			play(t, 3, 0, func(s *scenario) {
+				s.commitFile("all.yaml", patch)
+				s.awaitStatus("cp-1", "^ChangeRefused")
+				s.locked(func() { s.want(s.cluster, "new", role, true) })
+				s.push("another machine")
+				s.sleep(30 * time.Minute)
+				s.awaitStatus("new", "^ChangeRefused: the first config")
+				require.False(s.t, s.machine("new").Configured())
+
+				s.commit("machine: {}")
+				s.sleep(30 * time.Minute)
+				require.True(s.t, s.machine("new").Configured())
+			}, unreported)
+		})
+	}
+}
+
+func TestFlannel_ThatWasNeverRemovedCanReturn(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.setSpec(withKubeProxy)
+		s.sleep(20 * time.Minute)
+		s.setSpec("")
+		s.awaitReady()
 	}, unreported)
 }

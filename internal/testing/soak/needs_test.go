@@ -180,15 +180,14 @@ func TestEndpoint_OfAPatchIsWatched(t *testing.T) {
 	t.Parallel()
 	const balancer = "10.0.1.99"
 	play(t, 1, 1, func(s *scenario) {
-		s.fleet.bad["clusters/prod/all.yaml"] = s.cluster.patch() + "cluster: {controlPlane: {endpoint: 'https://" + balancer + ":6443'}}\n"
-		s.push("an endpoint in a patch")
-		s.requireResult(statefile.ResultSuccess)
 		s.locked(func() { s.cluster.c.DeadEndpoint = balancer })
 		s.sleep(3 * time.Minute)
 		require.Contains(s.t, s.state().Ready.Message, "the cluster endpoint that a patch sets no longer answers")
 		s.locked(func() { s.cluster.c.DeadEndpoint = "" })
 		s.awaitReady()
-	}, unreported)
+	}, unreported, func(s *scenario) {
+		s.fleet.bad["clusters/prod/all.yaml"] = s.cluster.patch() + "cluster: {controlPlane: {endpoint: 'https://" + balancer + ":6443'}}\n"
+	})
 }
 
 func TestNeeds_AgentKilled(t *testing.T) {
@@ -222,6 +221,7 @@ func TestNeeds_RegistryOutageAfterStagingBlocksNothing(t *testing.T) {
 func TestEndpoint_OfOneControlPlaneIsNotTheClusters(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 0, func(s *scenario) {
+		s.allowChange("service-account-issuer")
 		s.patchOnly("cluster: {controlPlane: {endpoint: 'https://"+s.machine("cp-1").IP+":6443'}}\n", "cp-1")
 		s.push("an endpoint for cp-1")
 		s.requireResult(statefile.ResultSuccess)
@@ -244,13 +244,13 @@ func TestNeeds_OneLostTimeQueryWaivesNothing(t *testing.T) {
 func TestEndpoint_OfTheWorkersIsNotRemoved(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 1, func(s *scenario) {
-		s.commitFile("controlplane.yaml", "cluster: {controlPlane: {endpoint: 'https://10.0.1.99:6443'}}\n")
-		s.requireResult(statefile.ResultSuccess)
 		s.approveReplacement()
 		s.awaitStatus("cp-2", "^Ready")
 		s.signAction("remove", "cp-1", thenReboot)
 		require.Contains(s.t, s.awaitOperation("op-1", statefile.OperationPaused).Message, "move the endpoint first")
-	}, endpointOnFirstControlPlane, unreported)
+	}, endpointOnFirstControlPlane, unreported, func(s *scenario) {
+		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {controlPlane: {endpoint: 'https://10.0.1.99:6443'}}\n"
+	})
 }
 
 func TestQuorum_CorrectionReachesTheControlPlanesFirst(t *testing.T) {

@@ -83,6 +83,10 @@ func checkFirstConfig(in *core.Input, next *statefile.State, m *schema.TalosMach
 	if seen.Config.DiskProblem != "" && !core.LostOnlyConfig(next, name, seen) {
 		return refuseDisk(next, name, seen.Config)
 	}
+	if seen.Config.JoinRefusal != "" && core.Restoring(next) == nil {
+		return core.Verdictf("ChangeRefused", "the first config of %s differs from what the cluster runs: %s", name, seen.Config.JoinRefusal).
+			With(remedy.Revert, remedy.Correct)
+	}
 	if seen.Config.LinkHarm {
 		return core.Verdictf("LinkRefused", "the first config is withheld: %s", seen.Config.LinkProblem).
 			With(

@@ -93,6 +93,8 @@ type ConfigView struct {
 	Keys   KeyView
 	// HarmsCluster is set if the change must not begin with this control plane. Unsafe says whether it would.
 	HarmsCluster bool
+	// JoinRefusal says why a first config would bring a change that the control planes are refused, or is "".
+	JoinRefusal string
 	// Networks has a refusal that AcceptNetworkChanges may take out of Unsafe.
 	Networks NetworkChange
 	// Owner is the ownership mark in the active config, or "".
