@@ -2,11 +2,14 @@ package plan
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/addressing"
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/schema"
 )
 
 // noteMoves explains changes to a machine's address or hostname.
@@ -17,6 +20,7 @@ func (c *clusterPlan) noteMoves(in reconcile.Input) {
 		if strings.Contains(in.Seen[name].Config.Why, core.FieldHostname) {
 			c.note("%s registers a new Kubernetes Node; local volumes and labels set outside Git stay with the old one, which you must delete", name)
 		}
+		c.noteNodeAddress(m, in.Seen[name])
 		record := in.State.Machines[name]
 		if record == nil || !record.Managed || record.Address == "" || record.Address == m.Spec.Endpoint {
 			continue
@@ -25,6 +29,17 @@ func (c *clusterPlan) noteMoves(in reconcile.Input) {
 		if endpoint, err := url.Parse(in.Cluster.Endpoint()); err == nil && endpoint.Hostname() == core.Host(record.Address) {
 			c.note("the cluster's endpoint is the old address of %s; move it to a virtual IP or DNS name first", name)
 		}
+	}
+}
+
+// noteNodeAddress says what only the machine's addresses can show, which an offline plan does not have.
+func (c *clusterPlan) noteNodeAddress(m *schema.TalosMachine, seen core.Seen) {
+	if c.options.Look != nil || !core.IsControlPlane(m) || seen.Active == nil || seen.Config.Diff == "" || seen.Config.NeedsReboot {
+		return
+	}
+	desired, err := c.after.compare.Desired(m, seen.Observation)
+	if err == nil && !slices.Equal(addressing.Of(seen.Active).Kubelet.Subnets, addressing.Of(desired.Config).Kubelet.Subnets) {
+		c.note("a control plane reboots if the new subnets select another address for its Node; 'ichor plan --live' shows whether they do")
 	}
 }
 

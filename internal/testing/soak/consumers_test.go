@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ichor.maesh.dev/internal/testing/fleettest"
+	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -32,7 +33,9 @@ func TestRollout_NewNodeAddressReachesTheAPIServer(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		s.commitFile("firewall.yaml", fleettest.PortRule("0.0.0.0/0", fleettest.KubeletPort))
 		s.requireResult(statefile.ResultSuccess)
+		base, _ := schema.Load(s.fleet.tree(), []string{"."})
 		s.commitFile("private.yaml", s.cluster.nodeIPPatch(machineNetwork))
+		require.Contains(s.t, fmt.Sprint(s.planOffline(base).Clusters[0].Notes), "a control plane reboots if")
 		s.requireResult(statefile.ResultSuccess)
 		require.True(s.t, s.machine("cp-1").AdvertisesNodeAddress())
 	}, onTwoNetworks, unreported)

@@ -52,6 +52,7 @@ func TestClassify_FollowsTheConsumer(t *testing.T) {
 		"a changed service":       {service("name: other"), service("name: other, environment: [A=b]"), ""},
 		"a removed service":       {service("name: other"), "", ""},
 		"a changed MTU":           {jumbo, document("LinkConfig", "name: eth0, mtu: 1500"), ""},
+		"a removed default MTU":   {document("LinkConfig", "name: eth0, mtu: 1500"), "", ""},
 		"a removed MTU":           {oldJumbo, "", "links.mtu"},
 		"an MTU in the new form":  {oldJumbo, jumbo, ""},
 		"an MTU moved to a bond":  {jumbo, document("BondConfig", "name: bond0, links: [eth0], mtu: 9000"), ""},

@@ -24,6 +24,9 @@ func MovesAPIServer(active, desired config.Provider, reported []addressing.Addre
 	return len(from) == 1 && len(to) == 1 && from[0].IP() != to[0].IP()
 }
 
+// defaultMTU is what an Ethernet link has without a setting.
+const defaultMTU = 1500
+
 // linkMTU is the MTU that a config gives a link, or zero.
 type linkMTU struct {
 	mtu uint32
@@ -41,7 +44,7 @@ func dropsMTU(active, desired config.Provider, _ string) bool {
 	}
 	for name, link := range before {
 		now, declared := after[name]
-		if link.mtu != 0 && now.mtu == 0 && (declared || !link.logical) {
+		if link.mtu != 0 && link.mtu != defaultMTU && now.mtu == 0 && (declared || !link.logical) {
 			return true
 		}
 	}
