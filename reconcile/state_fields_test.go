@@ -55,7 +55,7 @@ var unredacted = map[string]string{
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",
 	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +
-		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldImages UntestedPaths",
+		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages UntestedPaths",
 	"ManifestSync": "Acknowledged",
 	"NodeMetadata": "Owned",
 	"NodeUpgrade":  "Machine Image Version Schematic Pulled Config ConfigFrom SettingsFrom Operation Phase BootID DrainSettings Reason",

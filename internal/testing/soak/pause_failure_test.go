@@ -126,3 +126,48 @@ func TestPause_KeepsAFailedConfigFromOtherMachines(t *testing.T) {
 		})
 	}
 }
+
+func TestPause_OutlastsAnUnrelatedCommit(t *testing.T) {
+	t.Parallel()
+	broken := fileWith(model.SettingStopsBoot)
+	for name, moment := range map[string]string{"after the rollback": "was rolled back", "during the rollback": "is being rolled back"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 2, func(s *scenario) {
+				s.changeDuringPause("", broken, s.workerNames()...)
+				s.awaitStatus("w-1", moment)
+				boot := s.machine("w-2").BootID()
+				s.changeDuringPause("w-1", broken, s.workerNames()...)
+				s.sleep(10 * time.Minute)
+				s.fleet.bad[sharedPatch] = "machine: {sysctls: {net.core.somaxconn: '4096'}}"
+				s.push("an unrelated setting")
+				s.sleep(40 * time.Minute)
+				s.awaitStatus("w-1", "must test the newer one")
+
+				unrelated := s.fleet.bad[sharedPatch]
+				clear(s.fleet.bad)
+				s.cluster.paused = ""
+				s.patchOnly(broken, s.workerNames()...)
+				s.fleet.bad[sharedPatch] = unrelated
+				s.push("the pause ends")
+				s.sleep(90 * time.Minute)
+				require.Equal(s.t, boot, s.machine("w-2").BootID())
+				require.False(s.t, s.machine("w-1").Active.Has(model.SettingStopsBoot))
+			}, unreported, anyWorkersUnavailable)
+		})
+	}
+}
+
+func TestPause_OfADeadMachineLetsAnAcceptedCorrectionThrough(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.changeDuringPause("", fileWith(model.SettingStopsBoot), s.workerNames()...)
+		s.awaitStatus("w-1", "is being rolled back")
+		s.power(false, "w-1")
+		s.changeDuringPause("w-1", fileWith("valid"), s.workerNames()...)
+		s.sleep(30 * time.Minute)
+		s.acceptAsPrinted()
+		s.sleep(30 * time.Minute)
+		require.True(s.t, s.machine("w-2").Active.Has("valid"))
+	}, unreported, anyWorkersUnavailable)
+}

@@ -34,6 +34,9 @@ func checkRollbacks(d *steps.Decision, r Request) Verdict {
 	if flight == nil {
 		return Verdict{}
 	}
+	if paused := flight.Rollback.Machine; d.PausedItself(paused) && core.FlightOf(d.Next, r.Machine).Rollback == nil {
+		return stopf("a config change failed on %s, which is paused", paused).With(core.Unpause, d.ContinueWithout(paused))
+	}
 	if partOf(r.Step) != statefile.PartConfig {
 		return waitf("a config change is being rolled back")
 	}

@@ -84,7 +84,8 @@ func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 		return nil
 	}
 	if f.PausedItself(r.Machine) {
-		f.Verdicts[r.Machine] = f.WhilePaused(r.Machine, core.Verdict{Reason: "RolloutStopped", Message: r.Diagnose()})
+		wanted := f.In.Seen[r.Machine].Config.Wanted
+		f.Verdicts[r.Machine] = pausedFailure(f.Decision, r.Machine, wanted != "" && wanted != r.Digest, r.Diagnose())
 		return nil
 	}
 	step := f.apply
@@ -109,16 +110,4 @@ func (f *roller) abandons(r *statefile.RolloutState) bool {
 		return true
 	}
 	return yieldsToAlarm(f.Decision, r)
-}
-
-// configIsSuspect reports whether a rollout has stopped at a config that Git still declares, and that its machine
-// has not been seen to work with. During a rollback, the rollback's record keeps the failure instead.
-func (f *roller) configIsSuspect(r *statefile.RolloutState) bool {
-	if !phaseOf(r).stopped() || rollsBack(f.Next, r.Machine) {
-		return false
-	}
-	view := f.In.Seen[r.Machine].Config
-	replaced := view.Wanted != "" && view.Wanted != r.Digest
-	works := view.Active == r.Digest && core.Unhealthy(f.In, f.Next, r.Machine) == ""
-	return !replaced && !works
 }

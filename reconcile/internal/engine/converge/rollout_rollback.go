@@ -80,10 +80,10 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 		b.Superseded = true // The revert would otherwise fail while the rollback reboots the machine.
 	}
 	switch {
-	case d.Leaves(b.Machine, !b.Superseded), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
+	case d.Leaves(b.Machine, !returnsTo(d, b.Machine, b.To)), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
 		setRollback(d.Next, b.Machine, nil)
-	case !compared:
-		// Wait until the machine responds.
+	case !compared, d.PausedItself(b.Machine):
+		// Wait until the machine responds, and may be changed.
 	case b.Superseded && !precedesNewerConfig(b, r, seen):
 		setRollback(d.Next, b.Machine, nil)
 		if upgrade := core.FlightOf(d.Next, b.Machine).Node; upgrade != nil {
@@ -141,12 +141,12 @@ func rolledBack(machine, cause string) diag.Message {
 
 // RollingBack is the status of a machine during its rollback; step is what it would be otherwise.
 func RollingBack(d *steps.Decision, b *statefile.Rollback, step core.Verdict) core.Verdict {
-	if b.Superseded {
-		return returningFirst(b, step)
-	}
 	if d.PausedItself(b.Machine) {
 		message := diag.Newf("the new config failed on %s, which is not rolled back while it is paused: %s", b.Machine, b.Cause)
-		return d.WhilePaused(b.Machine, core.Verdict{Reason: "RolloutStopped", Message: message.With(remedy.Revert, remedy.Correct)})
+		return pausedFailure(d, b.Machine, b.Superseded, message.With(remedy.Revert, remedy.Correct))
+	}
+	if b.Superseded {
+		return returningFirst(b, step)
 	}
 	message := diag.Newf("the new config failed on %s and is being rolled back: %s", b.Machine, b.Cause).
 		With(remedy.Revert, remedy.Correct)

@@ -9,7 +9,7 @@ import (
 )
 
 // A pause stops changes to a machine, and ends no failure on it. A change that has failed there stays
-// away from the other machines, until Git replaces the change, dismisses the machine or accepts the failure.
+// away from the other machines, until Git reverts it or replaces its image, dismisses the machine or accepts the failure.
 
 // Dismissed reports whether Ichor no longer answers for a machine, for example because it is removed or not
 // approved. A paused machine is not dismissed.
