@@ -321,6 +321,23 @@ func TestUpgrade_Canary(t *testing.T) {
 	})
 }
 
+func TestUpgrade_CanaryVersionReachesNoNewWorker(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		const file = "clusters/prod/machines/cp-1.yaml"
+		s.fleet.bad[file] = s.fleet.files()[file] + "  talosVersion: v1.13.7\n"
+		s.push("a canary")
+		s.awaitUpgraded()
+		s.locked(func() {
+			s.want(s.cluster, "w-1", schema.RoleWorker, true)
+			s.machine("w-1").Preinstalled = false
+		})
+		s.push("a worker")
+		s.awaitStatus("w-1", "^Ready")
+		require.Equal(s.t, "v1.13.7 v1.13.6", s.each(talosOf))
+	})
+}
+
 func TestUpgrade_ExistingDifferenceWaitsForAdopt(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {

@@ -50,8 +50,10 @@ func (v Versions) Pin(cluster *schema.TalosCluster, m *schema.TalosMachine) (pin
 	if k := v.Kubernetes; k != cluster.Spec.KubernetesVersion {
 		pin = talos.Versions{Kubelet: k, APIServer: k, ControllerManager: k, Scheduler: k, Proxy: k}
 	}
-	// A worker with its own version has no etcd to match.
-	if v.Talos != cluster.Spec.Target(m.Spec).Version && (core.IsControlPlane(m) || m.Spec.TalosVersion == "") {
+	order := semver.Compare(v.Talos, cluster.Spec.Target(m.Spec).Version)
+	// A worker has no etcd to match, so it only waits for an upgrade of the cluster. It never takes a canary's version.
+	awaitsUpgrade := order < 0 && m.Spec.TalosVersion == ""
+	if awaitsUpgrade || core.IsControlPlane(m) && order != 0 {
 		pin.Installer = v.Talos
 	}
 	return pin
