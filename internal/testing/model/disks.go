@@ -77,7 +77,7 @@ func (m *Machine) disks() []talos.Disk {
 
 func (m *Machine) disk(name string, d DataDisk) talos.Disk {
 	layout := &talos.Layout{Whole: talos.BlockDevice{Name: name, Size: 100 << 30, UUID: d.Table}}
-	disk := talos.Disk{Path: "/dev/" + name, Size: layout.Whole.Size, Serial: d.Serial, Layout: layout}
+	disk := talos.Disk{Path: "/dev/" + name, Size: layout.Whole.Size, Serial: d.Serial, Transport: "sata", Layout: layout}
 	if d.Table != "" {
 		layout.Whole.Format, disk.Contents = "gpt", []string{"gpt"}
 	}

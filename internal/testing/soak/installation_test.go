@@ -253,6 +253,24 @@ func TestInstallation_ReportsWhatHasNoEffect(t *testing.T) {
 	}, withOwnCmdline, unreported)
 }
 
+func TestInstallation_AnotherNameOfTheSystemDiskIsInEffect(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		const file = "clusters/prod/machines/cp-1.yaml"
+		declared := s.fleet.files()[file]
+		s.fleet.bad[file] = declared + "  install: {disk: /dev/sdb}\n"
+		s.push("another disk")
+		s.awaitReady()
+		s.sleep(5 * time.Minute)
+		require.Contains(t, s.conditions(), "--erase-system-disk")
+
+		s.fleet.bad[file] = declared + "  install: {diskSelector: {size: '>= 10GB'}}\n"
+		s.push("the system disk again")
+		s.requireResult(statefile.ResultSuccess)
+		require.Empty(t, s.conditions())
+	}, unreported)
+}
+
 func TestInstallation_FirstInstallKeepsKernelArguments(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {

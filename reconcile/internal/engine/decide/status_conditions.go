@@ -63,6 +63,9 @@ func updateConditions(d *steps.Decision, m *schema.TalosMachine, memory *statefi
 	if pendingArgs != diag.None || seen.Installation.SDBoot == talos.Yes { // Those options configure only GRUB.
 		applied = slices.DeleteFunc(applied, func(field string) bool { return field == "machine.install" })
 	}
+	if seen.SystemDisk != nil && seen.Config.Wanted != "" && seen.Config.OtherDisk == "" { // Talos is where Git wants it.
+		applied = slices.DeleteFunc(applied, func(field string) bool { return field == effect.InstallDisk })
+	}
 	install := upgrade.DeclaredInstall(d.In, m, seen)
 	if seen.Installation.Known || seen.UUID == "" {
 		set(conditionInstallerMismatch, installerMismatch(install))

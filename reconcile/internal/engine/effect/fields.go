@@ -25,6 +25,9 @@ const InstallImage = "machine.install.image"
 // InstallOptions are the other settings that an installer reads.
 const InstallOptions = "machine.install"
 
+// InstallDisk is the choice of the disk that Talos is installed on.
+const InstallDisk = "machine.install.disk"
+
 // installExtensions is a field that Talos accepts and ignores.
 const installExtensions = "machine.install.extensions"
 
@@ -83,7 +86,7 @@ var fields = []field{
 	{name: InstallImage, when: AtUpgrade, remedy: byUpgrade, read: installImage},
 	{name: InstallOptions, when: AtUpgrade, remedy: byUpgrade, read: installOptions, settings: []string{"machine.install."}},
 
-	{name: "machine.install.disk", when: Never, remedy: byErasing, read: installDisk,
+	{name: InstallDisk, when: Never, remedy: byErasing, read: installDisk,
 		settings: []string{"UnattendedInstallConfig.provisioning.diskSelector"}},
 	{name: installExtensions, when: Never, remedy: bySchematic, removeIsLive: true, read: extensions},
 	{name: "volumes.provisioning", when: Never, remedy: byReinstall, addIsLive: true, removeIsLive: true, read: provisioning},
