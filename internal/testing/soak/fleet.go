@@ -34,7 +34,9 @@ type wantedCluster struct {
 	c         *cluster
 	// endpoint is that of the Kubernetes API.
 	endpoint string
-	count    int
+	// issuer, if set, is an earlier endpoint that a patch keeps as the issuer of tokens.
+	issuer string
+	count  int
 	// lower is the count that it is to have again, which was raised for a restore; 0: it wasn't.
 	lower   int
 	reboots string
@@ -215,6 +217,7 @@ spec:
 		c.addPrivateNetwork(files, folder)
 		c.addFeatures(files, folder)
 		c.addMistake(files, folder)
+		c.addIssuer(files, folder)
 	}
 	maps.Copy(files, f.operations)
 	maps.Copy(files, f.bad)

@@ -133,15 +133,15 @@ func TestPaths_SecondMistakeIsCaughtToo(t *testing.T) {
 func TestPaths_PlannedMoveSucceeds(t *testing.T) {
 	t.Parallel()
 	for name, move := range map[string]func(*scenario){
-		"to a load balancer": func(s *scenario) { s.cluster.endpoint = "10.0.1.99" },
-		"to a control plane": func(s *scenario) { s.cluster.endpoint = s.machine("cp-3").IP },
+		"to a load balancer": func(s *scenario) { s.cluster.changeEndpoint("10.0.1.99") },
+		"to a control plane": func(s *scenario) { s.cluster.changeEndpoint(s.machine("cp-3").IP) },
 		"to a name that a server lacks": func(s *scenario) {
 			s.locked(func() { s.cluster.c.EndpointNames = map[string]string{"api.example.com": s.machine("cp-3").IP} })
-			s.cluster.endpoint = "api.example.com"
+			s.cluster.changeEndpoint("api.example.com")
 		},
 		"to a new virtual IP": func(s *scenario) {
 			s.locked(func() { s.cluster.c.ReserveVIP("10.0.1.77") })
-			s.cluster.endpoint = "10.0.1.77"
+			s.cluster.changeEndpoint("10.0.1.77")
 			s.fleet.bad["clusters/prod/controlplane.yaml"] = s.cluster.controlPlanePatch() + "---\n" + fleettest.VIPPatch("10.0.1.77", "eth0")
 		},
 	} {
@@ -164,7 +164,7 @@ func TestPaths_VirtualIPIsRenumbered(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
 		s.locked(func() { s.cluster.c.ReserveVIP("10.0.1.77") })
-		s.cluster.endpoint = "10.0.1.77"
+		s.cluster.changeEndpoint("10.0.1.77")
 		s.push("a new virtual IP")
 		s.requireResult(statefile.ResultSuccess)
 		require.Len(s.t, s.calls("config-try"), 4)
@@ -381,7 +381,7 @@ func TestPaths_WorkerWaitsForANewVirtualIP(t *testing.T) {
 	play(t, 1, 1, func(s *scenario) {
 		manualReboots(s)
 		s.locked(func() { s.cluster.c.ReserveVIP("10.0.1.77") })
-		s.cluster.endpoint = "10.0.1.77"
+		s.cluster.changeEndpoint("10.0.1.77")
 		s.commitFile("controlplane.yaml", fileWith("other")+"\n---\n"+fleettest.VIPPatch("10.0.1.77", "eth0"))
 		s.sleep(30 * time.Minute)
 		require.Empty(s.t, s.calls("config-try"))

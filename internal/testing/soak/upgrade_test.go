@@ -305,9 +305,22 @@ func TestUpgrade_ImageChanges(t *testing.T) {
 		}
 		s.fleet.bad["clusters/prod/all.yaml"] = "machine: {install: {image: '" + factory + ":v1.13.7'}}"
 		s.push("an image in a patch")
-		s.awaitReady()
-		require.Equal(s.t, "v1.13.7", s.each(talosOf))
+		require.Contains(s.t, s.requireResult(statefile.ResultFailure).Sync.Message, "dead-field")
+		require.Equal(s.t, "v1.13.6", s.each(talosOf))
 	})
+}
+
+func TestUpgrade_FollowsAnInheritedImageInAPatch(t *testing.T) {
+	t.Parallel()
+	pin := func(s *scenario, version string) {
+		s.fleet.bad["clusters/prod/all.yaml"] = "machine: {install: {image: 'registry.example.com/own:" + version + "'}}"
+	}
+	play(t, 1, 0, func(s *scenario) {
+		pin(s, "v1.13.8")
+		s.push("a newer image in the patch")
+		s.awaitUpgraded()
+		require.Equal(s.t, "v1.13.8", s.each(talosOf))
+	}, func(s *scenario) { pin(s, "v1.13.7") })
 }
 
 func TestUpgrade_Canary(t *testing.T) {
