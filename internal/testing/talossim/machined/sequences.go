@@ -81,6 +81,9 @@ func (m *Machine) loadConfig(ctx context.Context) error {
 	defer m.events.publish(ctx, &machine.TaskEvent{Task: name, Action: machine.TaskEvent_STOP})
 	select {
 	case <-m.conf.complete:
+		if m.cfg.Store.Has(stateLabel) { // It may have outlived its config.
+			m.volumes.mountState()
+		}
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
