@@ -171,3 +171,45 @@ func TestPause_OfADeadMachineLetsAnAcceptedCorrectionThrough(t *testing.T) {
 		require.True(s.t, s.machine("w-2").Active.Has("valid"))
 	}, unreported, anyWorkersUnavailable)
 }
+
+func TestPause_BeforeTheDeadlineKeepsAConfigFromOtherMachines(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct{ patch, call string }{
+		"during the boot": {fileWith(model.SettingStopsBoot), "reboot"},
+		"during the try":  {"machine: {sysctls: {" + model.SettingLocksOut + ": '1'}}", "config-try"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 2, func(s *scenario) {
+				s.changeDuringPause("", test.patch, s.workerNames()...)
+				s.awaitCall(test.call, "w-1")
+				s.sleep(20 * time.Second)
+				s.changeDuringPause("w-1", test.patch, s.workerNames()...)
+				s.sleep(40 * time.Minute)
+				s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+				require.Equal(s.t, []string{"w-1"}, s.calls(test.call))
+				require.NotEmpty(s.t, valueToAccept(s.shownRemedies()), s.problems())
+
+				s.changeDuringPause("", fileWith("valid"), s.workerNames()...)
+				s.awaitReady()
+			}, unreported, anyWorkersUnavailable)
+		})
+	}
+}
+
+func TestPause_DuringAChangeThatWorksStopsNoOtherMachine(t *testing.T) {
+	t.Parallel()
+	for call, patch := range map[string]string{"reboot": fileWith("valid"), "config-try": "machine: {sysctls: {vm.swappiness: '1'}}"} {
+		t.Run(call, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 2, func(s *scenario) {
+				s.changeDuringPause("", patch, s.workerNames()...)
+				require.True(s.t, s.until(10*time.Minute, func() bool { return len(s.calls(call)) > 0 }))
+				s.changeDuringPause("w-1", patch, s.workerNames()...)
+				s.sleep(40 * time.Minute)
+				require.Equal(s.t, []string{"w-1", "w-2"}, s.calls(call))
+				require.NotEqual(s.t, statefile.ResultFailure, s.read().Sync.Result)
+			}, unreported, anyWorkersUnavailable)
+		})
+	}
+}

@@ -1,6 +1,8 @@
 package converge
 
 import (
+	"cmp"
+
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
@@ -17,14 +19,44 @@ func returnsTo(d *steps.Decision, name, previous string) bool {
 	return previous != "" && seen.Config.Wanted == previous || seen.Reverted || trial.Reverts(d, name)
 }
 
-// configIsSuspect reports whether a rollout has stopped at a config that its machine has not been seen to work
-// with, and that Git has not reverted. During a rollback, the rollback's record keeps the failure instead.
+// configIsSuspect reports whether a machine has received a config that it has not been seen to work with, and
+// that Git has not reverted. During a rollback, the rollback's record keeps the failure instead.
 func (f *roller) configIsSuspect(r *statefile.RolloutState) bool {
-	if !phaseOf(r).stopped() || rollsBack(f.Next, r.Machine) {
+	if rollsBack(f.Next, r.Machine) || returnsTo(f.Decision, r.Machine, r.From) {
 		return false
 	}
-	works := f.In.Seen[r.Machine].Config.Active == r.Digest && core.Unhealthy(f.In, f.Next, r.Machine) == ""
-	return !works && !returnsTo(f.Decision, r.Machine, r.From)
+	runsIt := f.In.Seen[r.Machine].Config.Active == r.Digest
+	switch phaseOf(r) {
+	case stoppedAtConfig, stoppedAtReboot:
+		return !runsIt || core.Unhealthy(f.In, f.Next, r.Machine) != ""
+	case sendingTry, confirming, settling, returning:
+		return !runsIt || !f.isBack(r)
+	case trying:
+		failedEarlier := !runsIt && r.Cause != "" // A try also ends if nobody confirms it.
+		return failedEarlier || !f.isBack(r)
+	}
+	return false
+}
+
+// watchPaused gives a paused machine the usual time to become healthy with its config, and then stops the rollout.
+func (f *roller) watchPaused(r *statefile.RolloutState) core.Verdict {
+	name, seen := r.Machine, f.In.Seen[r.Machine]
+	if !phaseOf(r).stopped() {
+		limit := f.In.Timing.ComeBack
+		if phaseOf(r) == returning {
+			limit = f.In.Timing.Return
+		}
+		if !f.await(r, limit).Expired() || f.In.Stabilizing(name) {
+			return core.Verdictf("RollingOut", "%s is paused; the others wait until it is healthy with its new config", name)
+		}
+		cause := cmp.Or(core.Unhealthy(f.In, f.Next, name), r.Cause, "it no longer runs that config")
+		if phaseOf(r) != returning || !bootedConfig(r, seen) || !startRollback(f.Next, r, cause) {
+			r.SetStopped(diag.Newf("%s has not been healthy with its new config (%s); the rollout is stopped", name, cause).With(stoppedRemedies...))
+			releaseLock(f.Next)
+		}
+	}
+	superseded := seen.Config.Wanted != "" && seen.Config.Wanted != r.Digest
+	return pausedFailure(f.Decision, name, superseded, r.Diagnose())
 }
 
 // pausedFailure is the status of a paused machine whose config has failed. superseded is set if Git has a newer one.

@@ -84,8 +84,7 @@ func (f *roller) resume(r *statefile.RolloutState) *core.Action {
 		return nil
 	}
 	if f.PausedItself(r.Machine) {
-		wanted := f.In.Seen[r.Machine].Config.Wanted
-		f.Verdicts[r.Machine] = pausedFailure(f.Decision, r.Machine, wanted != "" && wanted != r.Digest, r.Diagnose())
+		f.Verdicts[r.Machine] = f.watchPaused(r)
 		return nil
 	}
 	step := f.apply

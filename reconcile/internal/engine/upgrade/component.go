@@ -116,7 +116,7 @@ func advanceComponent(d *steps.Decision, c *statefile.ComponentUpgrade) steps.Re
 	case stepIsLate(d, c) && !d.In.Stabilizing(c.Machine):
 		c.SetStopped(diag.Newf("%s did not finish within %s: %s", describeStep(c), d.In.Timing.ComeBack, missing).
 			With(remedy.Revert, core.RepairMachine))
-	case needsConfig:
+	case needsConfig && !d.IsPaused(c.Machine):
 		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", c.Machine, missing))
 	case steps.YieldsToReturn(d, c.Machine, d.In.Elapsed(c.Since)):
 		return waiting(diag.Newf("%s (%s); %s returns to its previous config meanwhile", describeStep(c), missing, d.NextReturn))

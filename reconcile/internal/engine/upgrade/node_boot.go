@@ -212,7 +212,7 @@ func (n node) awaitHealth(step steps.Step) steps.Result {
 			n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).With(core.CheckConsole(n.Machine)))
 	case steps.YieldsToReturn(n.Decision, n.Machine, n.In.Elapsed(n.Since)):
 		return waiting(diag.Newf("%s; %s returns to its previous config meanwhile", step.Wait, n.NextReturn))
-	case n.signed == nil && n.arrived() && n.awaitsNewerConfig():
+	case n.signed == nil && n.arrived() && n.awaitsNewerConfig() && !n.IsPaused(n.Machine):
 		return waiting(diag.Newf("%s first gets the config in Git, which may repair it (%s)", n.Machine, step.Wait))
 	}
 	return stepResult(steps.Step{Progress: steps.Progress{Wait: diag.Newf("%s%s", step.Wait, steps.WaitNote(n.In, n.Machine, n.Since))}}, "waiting for "+n.Machine)
