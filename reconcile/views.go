@@ -173,7 +173,7 @@ func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*t
 	key := c.keyFor(m, o.Active, true)
 	switch {
 	case o.Active == nil:
-		key.pin = c.join.OrOwn(c.state, m, o).Pin(c.cluster, m)
+		key.pin = c.join.OrOwn(c.state, m, o).Pin(c.cluster, m, o)
 	case c.assumedTalos != nil:
 		key.talosVersion = *c.assumedTalos
 	default:
@@ -190,7 +190,7 @@ func (c *Comparer) renderPinned(m *schema.TalosMachine, o talos.Observation) (*t
 	}
 	if c.joinsLate(m) {
 		installer := key.pin.Installer
-		key.pin = c.join.Pin(c.cluster, m)
+		key.pin = c.join.Pin(c.cluster, m, o)
 		key.pin.Installer = installer
 	}
 	return c.render(m, key)

@@ -351,6 +351,21 @@ func TestUpgrade_CanaryVersionReachesNoNewWorker(t *testing.T) {
 	})
 }
 
+func TestUpgrade_WorkerThatIsAheadGetsItsConfigAgain(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.locked(func() {
+			s.machine("cp-1").Version = "v1.14.1"
+			s.machine("w-1").Version = "v1.14.1"
+		})
+		s.sleep(10 * time.Minute)
+		s.loseConfig("w-1")
+		s.approveNow(s.machine("w-1"))
+		s.sleep(30 * time.Minute)
+		require.True(s.t, s.machine("w-1").Configured())
+	}, unreported)
+}
+
 func TestUpgrade_ExistingDifferenceWaitsForAdopt(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {

@@ -46,14 +46,15 @@ func (v Versions) OrOwn(s *statefile.State, m *schema.TalosMachine, o talos.Obse
 }
 
 // Pin returns the releases that override Git's in the first config of m.
-func (v Versions) Pin(cluster *schema.TalosCluster, m *schema.TalosMachine) (pin talos.Versions) {
+func (v Versions) Pin(cluster *schema.TalosCluster, m *schema.TalosMachine, o talos.Observation) (pin talos.Versions) {
 	if k := v.Kubernetes; k != cluster.Spec.KubernetesVersion {
 		pin = talos.Versions{Kubelet: k, APIServer: k, ControllerManager: k, Scheduler: k, Proxy: k}
 	}
 	order := semver.Compare(v.Talos, cluster.Spec.Target(m.Spec).Version)
-	// A worker has no etcd to match, so it only waits for an upgrade of the cluster. It never takes a canary's version.
-	awaitsUpgrade := order < 0 && m.Spec.TalosVersion == ""
-	if awaitsUpgrade || core.IsControlPlane(m) && order != 0 {
+	// A worker has no etcd to match, so it keeps its own version, and is never installed with a canary's.
+	installsNewer := order > 0 && o.Preinstalled != talos.Yes
+	keepsTarget := !core.IsControlPlane(m) && (m.Spec.TalosVersion != "" || installsNewer)
+	if order != 0 && !keepsTarget {
 		pin.Installer = v.Talos
 	}
 	return pin
