@@ -29,6 +29,8 @@ type selectedRevision struct {
 	// selection is the last result of selecting a revision, for the applied and newest commits in selectedFor.
 	selection   revisions.Selection
 	selectedFor [2]string
+	// historyUnread is set if that selection lacked the history, so it may have refused a revert.
+	historyUnread bool
 	// storedFiles are the cluster's files at the commit that the state names.
 	storedFiles clusterFiles
 	unstored    *unstoredCommit
@@ -68,21 +70,16 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile
 	if sr.pin != nil {
 		return sr.selectPinned(current)
 	}
-	if sr.selection.OutdatedBy(state, latest) {
+	if sr.selection.OutdatedBy(state, latest) || sr.historyUnread {
 		sr.selection = revisions.Selection{}
 	}
 	span, now := [2]string{current.Applied, head.Commit}, state.Time(sr.agent.clock.Now())
 	if sr.selectedFor != span || !sr.agent.history.Settled(sr.selection, now) {
 		at := revisions.Position{Applied: current.Applied, Verified: current.Verified, Now: now, Evidence: revisions.EvidenceOf(state, latest)}
-		var unread error
-		at.Earlier = sync.OnceValue(func() (commits []string) {
-			commits, unread = sr.earlierCommits(ctx)
-			return commits
-		})
+		sr.historyUnread = false
+		at.Earlier = sync.OnceValue(func() []string { return sr.earlierCommits(ctx) })
 		selection, err := sr.agent.history.Select(ctx, sr.name, at, head, sr.selection)
 		switch {
-		case unread != nil:
-			return unread
 		case errors.Is(err, revisions.ErrRewound) && gitProblem != "" && sr.agent.forcePush() == nil:
 			// Another agent has applied a commit that this one could not fetch.
 			return trouble("GitUnavailable", "the agent's copy of the repository lacks the applied commit %.12s: %s", current.Applied, gitProblem)
@@ -102,15 +99,16 @@ func (sr *selectedRevision) choose(ctx context.Context, state, latest *statefile
 }
 
 // earlierCommits returns the last commits that changed the cluster's files, newest first.
-func (sr *selectedRevision) earlierCommits(ctx context.Context) (commits []string, _ error) {
+func (sr *selectedRevision) earlierCommits(ctx context.Context) (commits []string) {
 	const most = 10
 	entries, err := readJournal(ctx, sr.secrets.state())
+	sr.historyUnread = err != nil
 	for _, entry := range slices.Backward(entries) {
 		if entry.Files != "" && len(commits) < most {
 			commits = append(commits, entry.Hash)
 		}
 	}
-	return commits, err
+	return commits
 }
 
 // ForcePushed is the finding in the state about the tip of a rewritten branch.

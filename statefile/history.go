@@ -157,7 +157,7 @@ func (c *Cluster) LoadJournal(ctx context.Context) (Journal, error) {
 	return history.Journal, nil
 }
 
-// StoreJournal replaces the journal. The write is unconditional, because no decision depends on it.
+// StoreJournal replaces the journal. The write is unconditional, because no call to a machine depends on it.
 func (c *Cluster) StoreJournal(ctx context.Context, journal Journal) error {
 	content, err := json.Marshal(historyRecord{SchemaVersion, journal})
 	if err != nil {

@@ -65,3 +65,25 @@ func TestMistake_IsNotCausedByDeletingAMachine(t *testing.T) {
 			fmt.Sprintf(old, "url: 'tcp://10.0.0.6:514/'")+"}, {inline: "+fmt.Sprintf(old, "$patch: delete")+"}", 1)
 	})
 }
+
+func TestMistake_BesideAnUnreadableHistoryStopsNothingElse(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.withAgentDown(func() {
+			const key = "prod/history.json"
+			newer, err := statefile.EncodeRecord(s.cluster.c.keys.Sealer, key, 1, statefile.NewNonce(), []byte(`{"schemaVersion": 99}`))
+			require.NoError(s.t, err)
+			_, err = s.w.store.Put(s.t.Context(), key, newer, statefile.If{})
+			require.NoError(s.t, err)
+		})
+		s.fleet.bad[sharedPatch] = misspeltDeletion
+		s.push("the mistake")
+		s.sleep(5 * time.Minute)
+		require.NotNil(s.t, s.state().Revision.Refused)
+
+		clear(s.fleet.bad)
+		s.push("the revert")
+		s.sleep(5 * time.Minute)
+		require.Equal(s.t, s.w.git.Tip(), s.state().Revision.Applied)
+	}, unreported)
+}
