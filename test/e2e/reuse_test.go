@@ -23,7 +23,11 @@ func TestLong_ReuseMachine(t *testing.T) {
 ichor init fleet --cluster prod --control-plane cp-1=127.0.218.1 --worker m-2=127.0.218.2 --install-disk /dev/sda --approve --backup-to nas --save-config --commit
 cd fleet; ichor apply --yes`)
 
-	out := l.run(0, "cd fleet; ichor node remove m-2 --via-state --erase-system-disk --then reboot --confirm m-2 --yes --follow")
+	const erase = "ichor node remove m-2 --via-state --erase-system-disk --then reboot --confirm m-2 --yes --follow"
+	out := l.run(3, "cd fleet; echo '  install: {disk: /dev/sdc}' >> clusters/prod/machines/m-2.yaml; git commit -qam typo; ichor apply --yes")
+	require.Contains(t, out, "--erase-system-disk")
+	require.Contains(t, l.run(1, "cd fleet; "+erase), "m-2 has no disk that its config in Git selects")
+	out = l.run(0, "cd fleet; git revert --no-edit HEAD; ichor apply --yes; "+erase)
 	require.Contains(t, out, "its system disk is erased")
 
 	// Git has no removal, so only the two separate commits make the new role valid.

@@ -28,6 +28,9 @@ const InstallOptions = "machine.install"
 // InstallDisk is the choice of the disk that Talos is installed on.
 const InstallDisk = "machine.install.disk"
 
+// CNI is the network plugin that Talos installs.
+const CNI = "cluster.network.cni"
+
 // installExtensions is a field that Talos accepts and ignores.
 const installExtensions = "machine.install.extensions"
 
@@ -35,7 +38,9 @@ var (
 	byUpgrade   = diag.New("takes effect at the next upgrade").With(remedy.Run("ichor node upgrade MACHINE"))
 	byReinstall = diag.New("does not affect what is already on disk").With(remedy.Do("wipe the volume or reinstall the machine"))
 	byErasing   = diag.New("does not move Talos").With(
-		remedy.Run("ichor node remove MACHINE --erase-system-disk --then reboot").Then(remedy.Run("ichor approve MACHINE --push")))
+		remedy.Revert,
+		remedy.Run("ichor node remove MACHINE --erase-system-disk --then reboot").
+			Then(remedy.Run("ichor approve MACHINE --push")).When("to reinstall the machine without its data"))
 	bySchematic = diag.New("installs nothing").With(remedy.Edit("remove it, and list the extensions in the file of spec.install.schematic"))
 	bySync      = diag.New("does not reach existing Kubernetes objects (a sync updates only what spec.rollout.manifests selects, and deletes nothing)").
 			With(remedy.Do("use kubectl"))
@@ -99,7 +104,7 @@ var fields = []field{
 	{name: "cluster.extraManifests", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: extraManifests},
 	{name: Proxy, when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: proxy},
 	{name: "cluster.coreDNS", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: coreDNS},
-	{name: "cluster.network.cni", when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: cni,
+	{name: CNI, when: Never, remedy: bySync, controlPlane: true, addIsLive: true, read: cni,
 		settings: []string{"KubeNetworkConfig", "KubeFlannelCNIConfig", "KubeExternalManifestConfig"}},
 }
 

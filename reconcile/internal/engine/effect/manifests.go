@@ -31,7 +31,7 @@ func selects(policy string, c config.Provider, name string) bool {
 	switch name {
 	case "cluster.inlineManifests", "cluster.extraManifests":
 		return policy == schema.ManifestsAll
-	case "cluster.network.cni":
+	case CNI:
 		return policy == schema.ManifestsAll || legacyCNI(c).CNIName != constants.CustomCNI
 	}
 	return true

@@ -2,10 +2,12 @@ package submit
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
+	"ichor.maesh.dev/internal/machineconfig/installdisk"
 	"ichor.maesh.dev/internal/rule/storage/live"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/talos"
@@ -29,12 +31,26 @@ func (p *preparer) prepareRemoval(seen talos.Observation) {
 	fates := live.FatesInRemoval(declared, seen.Volumes)
 	if p.request.EraseSystemDisk {
 		warn("are lost if they are on its system disk", fates.Kept)
+		p.requireInstallDisk(seen.Disks)
 	} else {
 		warn("keep their data", fates.Kept)
 	}
 	warn("were not seen ready, so their data may be on EPHEMERAL and be lost", fates.Unready)
 	warn("are directories on EPHEMERAL and are lost", fates.Directories)
 	warn("are lost, because all their keys are locked to STATE (lockToState)", fates.Locked)
+}
+
+// requireInstallDisk keeps the system disk of a machine that Git would then install on a disk that it lacks.
+func (p *preparer) requireInstallDisk(disks []talos.Disk) {
+	wanted := p.renderTarget()
+	if wanted == nil || len(disks) == 0 {
+		return
+	}
+	choice := talos.DiskChoiceOf(wanted)
+	if !slices.ContainsFunc(disks, func(disk talos.Disk) bool { return !installdisk.Rejects(choice, disk) }) {
+		p.disks.Blockers = append(p.disks.Blockers,
+			fmt.Sprintf("%s has no disk that its config in Git selects, so it could not be installed again; correct its install disk first", p.request.Target))
+	}
 }
 
 // renderTarget returns the machine's config in Git, or nil if it cannot be rendered.

@@ -109,6 +109,9 @@ func (p *preparer) observeMachine(ctx context.Context, name string) talos.Observ
 	ctx, cancel := context.WithTimeout(ctx, budgetTimeout)
 	defer cancel()
 	targets := slices.DeleteFunc(reconcile.Targets(p.target.Cluster, p.state), func(t talos.Target) bool { return t.Name != name })
+	for n := range targets {
+		targets[n].Layouts = p.request.EraseSystemDisk
+	}
 	seen := reconcile.Observe(ctx, reconcile.TalosNodes(client), targets, reconcile.DefaultTiming())[name]
 	if !talos.SameUUID(p.record(name).UUID, seen.UUID) {
 		return talos.Observation{}
