@@ -46,7 +46,7 @@ func TestEndpoint_ThatInvalidatesTokensIsRefused(t *testing.T) {
 				s.push("another endpoint")
 				s.awaitStatus("cp-1", "^ChangeRefused: .*tokens of running pods")
 				s.sleep(30 * time.Minute)
-				require.Zero(s.t, s.controlPlanesUsing(s.cluster.endpoint))
+				require.Empty(s.t, s.calls("config-try"))
 
 				wayOut(s, old)
 				s.awaitReady()
@@ -109,12 +109,20 @@ func TestIssuer_RevertNeedsTheAnnotationOnlyAfterASuccess(t *testing.T) {
 		t.Run(after.String(), func(t *testing.T) {
 			t.Parallel()
 			play(t, 1, 1, func(s *scenario) {
+				const machine = "clusters/prod/machines/cp-1.yaml"
+				deferred := s.fleet.files()[machine] + "  install: {diskSelector: {size: '>= 10GB'}}\n"
+				s.fleet.bad[machine] = deferred
+				s.push("an unrelated change that Talos does not act on")
+				s.requireResult(statefile.ResultSuccess)
+				s.sleep(time.Hour)
+
 				s.allowChange("service-account-issuer")
 				s.fleet.bad["clusters/prod/controlplane.yaml"] = newIssuer
 				s.push("another issuer")
-				require.True(s.t, s.until(10*time.Minute, func() bool { return len(s.calls("config-confirm")) == 1 }))
+				require.True(s.t, s.until(10*time.Minute, func() bool { return len(s.calls("config-try")) == 2 }))
 				s.sleep(after)
 				clear(s.fleet.bad)
+				s.fleet.bad[machine] = deferred
 				s.push("the revert")
 				s.requireResult(want)
 			}, unreported)
@@ -171,4 +179,54 @@ func TestFlannel_ThatWasNeverRemovedCanReturn(t *testing.T) {
 		s.setSpec("")
 		s.awaitReady()
 	}, unreported)
+}
+
+func TestNetworks_InAControlPlanePatchStopNoWorker(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.locked(func() { s.want(s.cluster, "w-2", schema.RoleWorker, true) })
+		s.push("a worker")
+		s.awaitStatus("w-2", "^Ready")
+	}, unreported, func(s *scenario) {
+		s.fleet.bad["clusters/prod/controlplane.yaml"] = "cluster: {network: {podSubnets: [10.200.0.0/16]}}"
+	})
+}
+
+func TestRefusedChange_ReachesNoReplacementAfterEtcdIsLost(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.commit(newIssuer)
+		s.awaitStatus("cp-1", "^ChangeRefused")
+		s.eraseEtcd("cp-1", "cp-2")
+		s.resetToMaintenance(s.machine("cp-3"))
+		s.approveNow(s.machine("cp-3"))
+		s.sleep(20 * time.Minute)
+		require.False(s.t, s.machine("cp-3").Configured())
+		s.awaitStatus("cp-3", "^ChangeRefused")
+	}, unreported)
+}
+
+func TestEndpoint_RevertOfAFinishedChangeReachesNoMachine(t *testing.T) {
+	t.Parallel()
+	for driver, setup := range drivers {
+		t.Run(driver, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 2, func(s *scenario) {
+				s.requireResult(statefile.ResultSuccess)
+				old := s.cluster.endpoint
+				s.cluster.endpoint = "10.0.1.99"
+				s.allowChange("service-account-issuer")
+				s.push("another endpoint")
+				s.requireResult(statefile.ResultSuccess)
+				s.sleep(time.Hour)
+
+				clear(s.fleet.bad)
+				s.cluster.endpoint = old
+				s.push("the revert")
+				require.Equal(s.t, "ChangeRefused", s.requireResult(statefile.ResultFailure).Sync.Reason)
+				s.sleep(10 * time.Minute)
+				require.Len(s.t, s.calls("config-try"), 3)
+			}, setup, unreported)
+		})
+	}
 }
