@@ -57,6 +57,26 @@ func (r *renderer) idleDeletionWarnings() (found []*RenderError) {
 	return found
 }
 
+// unknownDirectives finds each $patch that is not a deletion. In a map, Talos takes it for an ordinary entry.
+func (r *renderer) unknownDirectives() (found []*RenderError) {
+	var walk func(*loadedPatch, *yaml.Node)
+	walk = func(patch *loadedPatch, node *yaml.Node) {
+		if key, _ := yamlnode.Entry(node, "$patch"); key != nil && yamlnode.Text(node, "$patch") != "delete" {
+			found = append(found, &RenderError{Position: patch.position(spotOf(key)),
+				Message: "Talos knows only '$patch: delete', and would keep this line as a setting; correct or remove it"})
+		}
+		for _, child := range node.Content {
+			walk(patch, child)
+		}
+	}
+	for _, patch := range r.applied {
+		for _, document := range patch.nodes {
+			walk(patch, document)
+		}
+	}
+	return found
+}
+
 // idleDeletions reads only the patches, so its result does not depend on whether the config is valid.
 func (r *renderer) idleDeletions(patches []*loadedPatch) (found []IdleDeletion) {
 	if len(patches) == 0 || !talosrelease.AtLeast(r.cluster.Spec.ContractVersion(), moves.Contract) {

@@ -89,7 +89,7 @@ func (r *renderer) settings(rendered *Rendered) *Settings {
 	s.Reserved, s.TooNew = r.reserved(s.flags, s.TalosVersion), r.tooNew(provider, s.TalosVersion)
 	s.Unparsable = append(r.containerdProblems(provider), r.kubeletProblems(provider)...)
 	s.Refused = append(r.repeatedEntries(provider), r.dashedFlags(s.flags)...)
-	s.IdleDeletions = append(r.idleDeletionWarnings(), r.deletionsInOtherForm()...)
+	s.IdleDeletions = slices.Concat(r.idleDeletionWarnings(), r.deletionsInOtherForm(), r.unknownDirectives())
 	for _, service := range provider.ExtensionServiceConfigs() {
 		s.ExtensionServices = append(s.ExtensionServices, service.Name())
 	}

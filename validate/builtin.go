@@ -116,7 +116,7 @@ var rulesInWords = []struct{ name, text string }{
 		"# It reports a machine's image that gets the cluster's schematic, but is not from the cluster's factory.\n" +
 		"# With a base, it also reports a lost platform, board overlay, schematic or Secure Boot, kernel arguments that GRUB would ignore,\n" +
 		"# and machines whose image overrides a changed schematic. The agent decides by what each machine runs.\n"},
-	{ruleIdleDeletion, "# No patch deletes a field that the contract generates in a document instead.\n# This is not a CEL rule: it checks the patches.\n"},
+	{ruleIdleDeletion, "# No patch deletes a field that the contract generates in a document instead, or has another $patch than delete.\n# This is not a CEL rule: it checks the patches.\n"},
 	{ruleUpgradeOrder, "# A config that changes together with the image can boot with that image.\n" +
 		"# This is not a CEL rule: it compares the rendered configs with those of the base.\n" +
 		"# Otherwise the message says how to split the commit. It is an error if the new Talos refuses a flag of the old config.\n"},

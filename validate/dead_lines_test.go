@@ -45,7 +45,7 @@ func (l lines) load(key fleettest.Key) (*schema.Fleet, []schema.Problem) {
 func deadLines(t *testing.T, engine *validate.Engine, old, proposed *schema.Fleet, identities *sealed.Identities) (found []validate.Finding) {
 	rendering, err := validate.RenderChange(old, proposed, identities, nil)
 	require.NoError(t, err)
-	rules := []string{"dead-field", "unmatched-deletion", "misplaced-annotation", "unread-file", "file-format", "config"}
+	rules := []string{"dead-field", "unmatched-deletion", "idle-deletion", "misplaced-annotation", "unread-file", "file-format", "config"}
 	found = slices.DeleteFunc(append(engine.Check(old, proposed), rendering.Findings...), func(f validate.Finding) bool { return !slices.Contains(rules, f.Rule) })
 	validate.Sort(found)
 	return found
@@ -89,6 +89,7 @@ func TestDeadLines(t *testing.T) {
 
 		"a misspelled deletion": {lines{patch: log, w1: inline(strings.Replace(typo, "canary", "remot", 1))},
 			[]string{"^c/w-1.yaml:9:.*unmatched-deletion: .*KmsgLogConfig/remot has no effect"}},
+		"a misspelled directive":       {lines{w1: inline("{machine: {sysctls: {$patch: delet}}}")}, []string{"^c/w-1.yaml:9:.*idle-deletion: .*knows only"}},
 		"an encrypted deletion":        {lines{cluster: encrypted, patch: log, "c/patch.age": typo}, []string{"^c/patch.age: error: unmatched-deletion"}},
 		"a deletion that is early":     {lines{patch: deletion, w1: inline(log)}, []string{"only a later patch adds"}},
 		"a deletion on some":           {lines{cluster: "    - {when: \"machine.name == 'w-1'\", inline: " + log + "}\n    - inline: " + deletion + "\n", patch: strings.Replace(log, "remote", "other", 1)}, nil},
