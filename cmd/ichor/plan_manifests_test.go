@@ -25,6 +25,11 @@ func TestLong_Plan_ManifestSyncUndoesTheEditThatItNames(t *testing.T) {
 	b := newPlanBench(t, 1, 0, "--kubernetes-version", "v1.35.2")
 	require.NoError(t, os.Mkdir(b.state, 0o700))
 	b.agent(b.ready)
+	const suspended = "apiVersion: ichor.maesh.dev/v1alpha1\nkind: TalosEtcdBackup\nmetadata: {name: none}\n" +
+		"spec: {clusterRef: {name: prod}, suspend: true, destination: {directory: prod}}\n"
+	require.NoError(t, os.WriteFile(filepath.Join(b.fleet, "clusters/prod/backup.yaml"), []byte(suspended), 0o600))
+	b.git("add", "-A")
+	b.git("commit", "-qm", "upgrade without a snapshot")
 
 	identities, err := sealed.LoadIdentities(b.keys)
 	require.NoError(t, err)

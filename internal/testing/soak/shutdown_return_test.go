@@ -173,3 +173,17 @@ func TestShutdown_AgainForAControlPlaneThatWasPaused(t *testing.T) {
 		require.Empty(s.t, s.powered())
 	}, withBackups)
 }
+
+func TestShutdown_ApplyEndsIfAMachineDoesNotReturn(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 2, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.signClusterShutdown(s.cluster)
+		s.apply(nil)
+		s.powerUp("cp-1", "w-1")
+		s.pushLive()
+		start := time.Now()
+		require.NotEqual(s.t, statefile.ResultSuccess, s.apply(nil).Sync.Result)
+		require.Less(s.t, time.Since(start), time.Hour)
+	}, withoutAgent)
+}

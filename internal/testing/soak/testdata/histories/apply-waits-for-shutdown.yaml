@@ -1,9 +1,7 @@
-# 'ichor apply' must end if a machine does not return from a cluster shutdown.
+# 'ichor apply' must end when shutdowns meet a config that stops the boot.
 seed: 647407
 setup: {apply: set, budgets: set, busy: set, freezes: set, further agents: "2", spare control planes in prod: set, taints: set, zones: set}
 events:
-  - do: Kubernetes outage
-    after: 2.106847074s
   - do: sign shutdown
     after: 25.293994141s
     with: {machine: cp-1}
@@ -13,6 +11,8 @@ events:
   - do: aim
     after: 33.851385678s
     with: {changes all machines: set, machines: later workers, on a worker: set, stage: stopped rollout, start: broken config, stops the boot: set}
+  - do: Kubernetes outage
+    after: 2.106847074s
   - do: sign reboot
     after: 13.321954866s
     with: {machine: cp-1}
@@ -26,7 +26,7 @@ events:
   - do: power on
     after: 57.895737428s
   - do: shut down cluster
-    after: 2.418469855s
+    after: 40s
   - do: toggle defragmentation
     after: 52.397679173s
   - do: forge operation
