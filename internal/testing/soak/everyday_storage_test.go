@@ -83,3 +83,13 @@ func TestEveryday_NoticesAnInterruptedReplica(t *testing.T) {
 	failure, _ := playDay(t, c)
 	require.Equal(t, replicaInterrupted, failure.cause, failure.text)
 }
+
+// The restore wipes Longhorn's disks, so the volume stays degraded until the user adds them again.
+func TestEveryday_ClosedGateNamesWipedDisks(t *testing.T) {
+	t.Parallel()
+	table := everydayTable()
+	c := table[slices.IndexFunc(table, func(c dayCase) bool { return c.name() == "three/apply/restore/storage-degraded/wrong-fix" })]
+	failure, history := playDay(t, c)
+	require.Empty(t, failure.cause, failure.text)
+	require.Contains(t, history, "the user follows GateBlocked: [edit node cp-2 in Longhorn's UI")
+}

@@ -43,6 +43,18 @@ func (d *Decision) openGate(gate string) []remedy.Remedy {
 	return []remedy.Remedy{fix, remedy.Edit(annotate).When(when)}
 }
 
+// diskRepairs returns a remedy for each disk that Longhorn has stopped using, followed by next. Longhorn
+// rebuilds no replica on such a disk, so its gates may stay closed until the repair.
+func (d *Decision) diskRepairs(g statefile.GateStatus, next remedy.Remedy) (repairs []remedy.Remedy) {
+	if g.Error || g.Name != healthgate.Longhorn && g.Name != healthgate.Eviction {
+		return nil
+	}
+	for _, disk := range d.In.Gates.Storage.Systems.Changed {
+		repairs = append(repairs, remedy.Do("%s", disk.Repair()).Then(next).When("if the disk was wiped"))
+	}
+	return repairs
+}
+
 // declaresGate is false for a gate that only the detection of storage has added.
 func (d *Decision) declaresGate(gate string) bool {
 	if gate == healthgate.Eviction {

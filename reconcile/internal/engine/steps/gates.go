@@ -91,7 +91,7 @@ func AwaitGates(d *Decision, machine, owner string, r GateRequest) Progress {
 	case worst.Blocked && repair:
 		return Progress{}
 	case worst.Blocked && r.Operation != "":
-		return Progress{Stuck: diag.New(worst.Message).
+		return Progress{Stuck: diag.New(worst.Message).With(d.diskRepairs(worst, remedy.Resume)...).
 			With(remedy.Do("fix the cause").Then(remedy.Resume), remedy.Cancel.Then(remedy.Do("sign another with --skip-gates")))}
 	case worst.Message == "" && d.In.Kubernetes.Problem != "":
 		return Progress{Wait: diag.New(d.In.Kubernetes.Problem)} // The machine's Node is not known.
@@ -183,7 +183,7 @@ func (w gateWait) track(gate healthgate.Gate, result healthgate.Result, exits []
 		w.In.Await(core.Wait{Kind: core.ForGateHold, Machine: w.Machine, Since: g.OpenSince, Limit: gate.Hold})
 		g.Blocked = g.Blocked && w.age(g.Since) >= gate.Timeout
 	} else {
-		closed := diag.Newf("gate %s %s: %s", gate.Name, state, result.Message).With(exits...)
+		closed := diag.Newf("gate %s %s: %s", gate.Name, state, result.Message).With(w.diskRepairs(g, remedy.Remedy{})...).With(exits...)
 		g.Blocked = w.In.Await(core.Wait{Kind: core.ForGate, Machine: w.Machine, Message: closed, Since: g.Since, Limit: gate.Timeout}).Expired()
 	}
 	if g.Blocked {
