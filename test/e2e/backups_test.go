@@ -62,7 +62,7 @@ spec:
 	_, err = handle.TakeOver(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, handle.Swap(t.Context(), func(s *statefile.State) error { s.Backups = nil; return nil }))
-	w.startAgent("one", "--backup-destination", "s3://fleet/backups/prod")
+	told := w.startAgent("one", "--backup-destination", "s3://fleet/backups/prod")
 	stored := w.awaitState("a snapshot stored", backupIs("stored", func(b *statefile.BackupState) bool { return b.Ready.Status && !b.LastSuccess.IsZero() }))
 	require.Len(t, stored.Backups["hourly"].Snapshots, 1)
 	w.writeFile("bundle.yaml", string(w.plain))
@@ -72,6 +72,9 @@ spec:
 	require.True(t, json.Valid([]byte(list.out)))
 	assert.Contains(t, list.out, stored.Backups["hourly"].Snapshots[0].Name)
 
+	// A running drill would delete its temporary files during the search.
+	_, code = told.stop(syscall.SIGTERM)
+	require.Zero(t, code)
 	canaries := w.canaries()
 	var found []string
 	for path, content := range w.written() {
