@@ -188,6 +188,8 @@ type EtcdObservation struct {
 	// seconds; see MembersProblem.
 	Members        []EtcdMember
 	MembersProblem string
+	// JoinAddresses are the addresses at which Talos looks for a member. They are read only while the service is Preparing.
+	JoinAddresses []string
 }
 
 // EtcdMember is an entry of the member list. A nameless member is one that was added and never

@@ -145,6 +145,9 @@ func (l *look) etcd(ctx context.Context) {
 			l.observation.Etcd.MembersProblem = "etcd is not running"
 		}
 		l.mu.Unlock()
+		if seen.Service == "Preparing" {
+			l.probe(ctx, "reading where it looks for etcd", l.client.limits.read, l.session.readJoinAddresses)
+		}
 		if !known || seen.Service == "Running" {
 			l.probe(ctx, "reading etcd's status", l.client.limits.etcd, l.session.readEtcdStatus)
 			l.members(ctx)
