@@ -25,6 +25,10 @@ type APIServer struct {
 	Running int
 	Started time.Time
 	Crashes bool
+	// recovers is when a container that has replaced a crashing one can serve.
+	recovers time.Time
+	// advertised is the Node's address at the container's start.
+	advertised string
 	// badImage is set while only its image makes it crash. It recovers when that is repaired.
 	badImage bool
 	// blocked is set while a container that started under an etcd alarm cannot make its first writes.
@@ -48,6 +52,10 @@ func (m *Machine) StepAPIServer(now time.Time) {
 		a.flags, a.Revision, a.changed = flags, a.Revision+1, now
 	}
 	if (a.Running == 0 || a.Running != a.Revision && now.Sub(a.changed) >= podFetch+podGrace) && m.pullLeft(m.Active.Images.APIServer) == 0 {
+		if a.Crashes {
+			a.recovers = now.Add(m.Delay(DelayAPIServerRecovery, 20*time.Second, 2*time.Minute))
+		}
+		a.advertised = m.nodeIP()
 		a.Running, a.Started, a.Crashes = a.Revision, now, m.Active.Has(FlagStopsAPIServer) || m.Active.hasRemovedFlag()
 		a.image, a.CAs = m.Active.Images.APIServer, m.Active.kubernetesCAs
 		a.badImage = !a.Crashes && m.Cluster.imageFault(a.image) == ImageNeverReady
@@ -71,7 +79,7 @@ func (m *Machine) StepAPIServer(now time.Time) {
 // Serves reports whether the machine's API server passes /readyz.
 func (m *Machine) Serves() bool {
 	a, now := m.API, m.now()
-	stopped := a.Running == 0 || a.Crashes || a.blocked || a.Running != a.Revision && now.Sub(a.changed) >= podFetch
+	stopped := a.Running == 0 || m.apiServerBroken() || a.blocked || a.Running != a.Revision && now.Sub(a.changed) >= podFetch
 	return m.Powered && m.Stage == StageRunning && !stopped && now.Sub(a.Started) >= podStartup && m.Etcd != nil && m.Etcd.Has(m.Member) && m.Etcd.QuorumFor(m)
 }
 
@@ -110,7 +118,7 @@ func (m *Machine) NotReady() string {
 	switch {
 	case !m.Powered || m.Stage != StageRunning:
 		return fmt.Sprintf("it is %q", m.Stage)
-	case m.Active.Has(FlagStopsKubelet):
+	case m.kubeletBroken():
 		return "its kubelet does not run"
 	case m.ControlPlane() && !m.Serves():
 		return "its API server does not serve"

@@ -105,6 +105,7 @@ func (c Client) connect(ctx context.Context, target talos.Target, what string, t
 	if m == nil {
 		return errors.New("no route to host")
 	}
+	c.awaitAnswer(ctx, m)
 	return c.request(ctx, m, what, timeout, func() error {
 		if m.Answers() && m.Stage != StageMaintenance && !c.reaches(talos.AuthorityTalos, m.TalosCAs()) {
 			return errUnknownAuthority

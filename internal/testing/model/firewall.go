@@ -61,13 +61,6 @@ func (m *Machine) exchangesRaftWith(other *Machine) bool {
 	return m.admits(other, constants.EtcdPeerPort) || other.admits(m, constants.EtcdPeerPort)
 }
 
-// mayJoin reports whether the firewalls let a machine ask a member to add it.
-func (m *Machine) mayJoin(e *Etcd) bool {
-	return m.Cluster.find(func(member *Machine) bool {
-		return member.Etcd == e && member.admits(m, constants.EtcdClientPort) && m.exchangesRaftWith(member)
-	}) != nil
-}
-
 // ClosesEtcd reports whether a member's firewall refuses another member's new connections.
 func (m *Machine) ClosesEtcd() bool {
 	return m.Etcd != nil && m.Cluster.find(func(other *Machine) bool {

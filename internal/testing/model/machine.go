@@ -97,6 +97,8 @@ type Machine struct {
 	// ServesUntil is when the API server exits after the machine has left etcd.
 	ServesUntil    time.Time
 	KubeletStarted time.Time
+	// kubeletRecovers is when a kubelet that a config has stopped works again without that config.
+	kubeletRecovers time.Time
 	// ExtraServices has the start times of further restartable services.
 	ExtraServices map[string]time.Time
 	Node          *Node
@@ -263,6 +265,7 @@ func (m *Machine) BootUp() {
 	m.Active, m.bootConfig, m.BeforeTry, m.PersistentShown = m.Persistent, m.Persistent, nil, false
 	m.Service, m.promoteAt, m.Upload = "", time.Time{}, nil
 	m.ServesUntil, m.KubeletStarted, m.Hung = time.Time{}, time.Time{}, ""
+	m.kubeletRecovers = time.Time{}
 	m.afterPull, m.pulling, m.installing, m.log = nil, nil, nil, nil
 	clear(m.ExtraServices)
 	m.trust.fromTrustd, m.trust.askedWith = nil, nil

@@ -107,7 +107,7 @@ func (m *Machine) services() (services []talos.Service) {
 			Message: `Waiting for file "/dev/virtio-ports/org.qemu.guest_agent.0" to exist`})
 	}
 	if !m.KubeletStarted.IsZero() {
-		running("kubelet", m.elapsed("kubelet health", m.KubeletStarted, 5*time.Second) && !m.Active.Has(FlagStopsKubelet) && m.Hung != "kubelet" &&
+		running("kubelet", m.elapsed("kubelet health", m.KubeletStarted, 5*time.Second) && !m.kubeletBroken() && m.Hung != "kubelet" &&
 			m.Cluster.imageFault(m.Active.Images.Kubelet) != ImageNeverReady, m.KubeletStarted)
 	}
 	if m.Service != "" {
@@ -118,6 +118,9 @@ func (m *Machine) services() (services []talos.Service) {
 
 func (m *Machine) observeEtcd() talos.EtcdObservation {
 	e := talos.EtcdObservation{Service: m.Service, ServiceMessage: m.ServiceMessage, MembersProblem: "its etcd doesn't run"}
+	if m.Service == "Preparing" {
+		e.JoinAddresses = m.knownControlPlanes()
+	}
 	if !m.mounted() || m.DataUnreadable {
 		return e
 	}

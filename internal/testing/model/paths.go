@@ -47,7 +47,7 @@ func (m *Machine) servedVIP() string {
 // KubeletWorks reports whether the kubelet runs, and every API server can connect to it.
 func (m *Machine) KubeletWorks() bool {
 	cutOff := func(server *Machine) bool { return server.Serves() && m.kubeletProblem(server) != "" }
-	return m.Stage == StageRunning && !m.Active.Has(FlagStopsKubelet) && m.Cluster.find(cutOff) == nil
+	return m.Stage == StageRunning && !m.kubeletBroken() && m.Cluster.find(cutOff) == nil
 }
 
 const timedOut = "the connection timed out"

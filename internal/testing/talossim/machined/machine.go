@@ -189,7 +189,7 @@ func (m *Machine) Run(ctx context.Context) (Outcome, error) {
 	m.logBoot()
 	m.publishLinks()
 	// A handler that is under way may still start something: it is waited for before the rest.
-	options := slices.Concat(m.callLogOptions(), apid.ServerOptions(m.cfg.Journal, m.BootID, m.TalosVersion), m.cfg.Faults.options(m))
+	options := slices.Concat(m.callLogOptions(), m.busyOptions(), apid.ServerOptions(m.cfg.Journal, m.BootID, m.TalosVersion), m.cfg.Faults.options(m))
 	m.server = grpc.NewServer(append(options, grpc.WaitForHandlers(true), grpc.NumStreamWorkers(apid.StreamWorkers))...)
 	m.register(m.server)
 	m.spawn(m.main)

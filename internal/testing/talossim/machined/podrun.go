@@ -18,6 +18,8 @@ const (
 	apiServerWarmUp = 16 * time.Second
 	// probeWarmUp is how long the other components take to pass their startup probes.
 	probeWarmUp = 5 * time.Second
+	// recoveryTime is added to the warm-up of a pod whose predecessor kept crashing.
+	recoveryTime = time.Minute
 	// apiServerGrace is the whole termination grace period, which open watches use up.
 	apiServerGrace = 30 * time.Second
 	// exitTime is how long any other process takes to exit, on SIGTERM or on a bad flag.
@@ -37,6 +39,8 @@ type podRun struct {
 	admitted, startTime time.Time
 	// pull delays the first container.
 	pull time.Duration
+	// recovers is set if the pod replaces one that kept crashing.
+	recovers bool
 	// terminated is when the pod received SIGTERM, or zero.
 	terminated time.Time
 }
@@ -81,6 +85,9 @@ func (r *podRun) working(now time.Time) bool {
 	warmUp := probeWarmUp
 	if r.spec.name == k8s.APIServerID {
 		warmUp = apiServerWarmUp
+	}
+	if r.recovers {
+		warmUp += recoveryTime
 	}
 	return now.Sub(r.admitted) >= r.pace.Of(r.pull+containerStart+warmUp)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/stretchr/testify/require"
+	clocktesting "k8s.io/utils/clock/testing"
 )
 
 func second(n int) time.Time { return time.Unix(int64(n), 0) }
@@ -48,4 +49,14 @@ func TestPodRun_TerminatingAPIServerLooksReady(t *testing.T) {
 	require.True(t, run.status(second(129)).ContainerStatuses[0].Ready)
 	require.False(t, run.ended(second(129)))
 	require.True(t, run.ended(second(130)))
+}
+
+func TestPodRun_RecoversSlowlyAfterACrashLoop(t *testing.T) {
+	run := &podRun{spec: podSpec{name: k8s.APIServerID}, pace: Pace{Scale: 1}, admitted: second(0), recovers: true}
+	pods := &staticPods{m: &Machine{}, runs: map[string]*podRun{k8s.APIServerID: run}}
+	for age, recovered := range map[int]bool{24: false, 83: false, 84: true} {
+		pods.m.pace = Pace{Scale: 1, Clock: clocktesting.NewFakeClock(second(age))}
+		require.Equal(t, recovered, run.working(second(age)), age)
+		require.Equal(t, recovered, !pods.busy(), age)
+	}
 }

@@ -167,7 +167,9 @@ func (s *staticPods) publish() {
 // converge terminates an outdated pod, and admits its successor once it is gone.
 func (s *staticPods) converge(name string, now time.Time) {
 	spec, wanted := s.fetched[name]
+	recovers := false
 	if run := s.runs[name]; run != nil {
+		recovers = run.spec.crashes
 		if run.terminated.IsZero() && run.spec.version != spec.version {
 			run.terminated = now
 		}
@@ -177,7 +179,7 @@ func (s *staticPods) converge(name string, now time.Time) {
 		delete(s.runs, name)
 	}
 	if wanted {
-		s.runs[name] = &podRun{spec: spec, pace: s.m.pace, uid: uuid.NewString(), admitted: now, startTime: time.Now(), pull: s.m.pullForPod(spec.image)}
+		s.runs[name] = &podRun{spec: spec, pace: s.m.pace, uid: uuid.NewString(), admitted: now, startTime: time.Now(), pull: s.m.pullForPod(spec.image), recovers: recovers}
 	}
 }
 
