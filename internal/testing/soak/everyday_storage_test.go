@@ -75,7 +75,7 @@ func (d *day) storageAbilities(able map[string]func()) {
 func TestEveryday_NoticesAnInterruptedReplica(t *testing.T) {
 	t.Parallel()
 	table := everydayTable()
-	c := table[slices.IndexFunc(table, func(c dayCase) bool { return c.name() == "three/agent/reboot-change/storage-degraded/nothing" })]
+	c := table[slices.IndexFunc(table, func(c dayCase) bool { return c.name() == "three/agent/reboot-change/storage-degraded/nothing/soon" })]
 	c.trouble.set = func(d *day, on bool) {
 		d.cluster.ungated = true
 		d.setStorageDegraded(on)
@@ -88,7 +88,7 @@ func TestEveryday_NoticesAnInterruptedReplica(t *testing.T) {
 func TestEveryday_ClosedGateNamesWipedDisks(t *testing.T) {
 	t.Parallel()
 	table := everydayTable()
-	c := table[slices.IndexFunc(table, func(c dayCase) bool { return c.name() == "three/apply/restore/storage-degraded/wrong-fix" })]
+	c := table[slices.IndexFunc(table, func(c dayCase) bool { return c.name() == "three/apply/restore/storage-degraded/wrong-fix/soon" })]
 	failure, history := playDay(t, c)
 	require.Empty(t, failure.cause, failure.text)
 	require.Contains(t, history, "the user follows GateBlocked: [edit node cp-2 in Longhorn's UI")

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +10,7 @@ import (
 	"ichor.maesh.dev/internal/testing/model"
 )
 
-// The table of ordinary days crosses clusters, drivers, tasks, troubles and the user's first move.
+// The table of ordinary days crosses clusters, drivers, tasks, troubles, and the user's first move and its moment.
 
 // dayCase is one row of the table.
 type dayCase struct {
@@ -18,11 +19,12 @@ type dayCase struct {
 	task    dayTask
 	trouble dayTrouble
 	move    string
+	moment  string
 }
 
 // choices returns the case's value in each column.
 func (c dayCase) choices() []string {
-	return []string{c.shape.name, c.driver, c.task.name, c.trouble.name, c.move}
+	return []string{c.shape.name, c.driver, c.task.name, c.trouble.name, c.move, c.moment}
 }
 
 func (c dayCase) name() string { return strings.Join(c.choices(), "/") }
@@ -46,7 +48,7 @@ var dayShapes = []dayShape{
 
 var dayDrivers = []string{"agent", "apply"}
 
-// The user's first moves, a few minutes after the trouble has begun.
+// The user's first moves.
 const (
 	moveNothing   = "nothing"
 	moveUnrelated = "unrelated-commit"
@@ -58,6 +60,18 @@ const (
 )
 
 var dayMoves = []string{moveNothing, moveUnrelated, moveWrongFix, movePause}
+
+// The moments of the first move.
+const (
+	// momentSoon is a few minutes after the trouble has begun.
+	momentSoon = "soon"
+	// momentRollback is while the harmed machine returns to its previous config.
+	momentRollback = "during-rollback"
+	// momentSettling is while the task settles. A bad change never does, so it begins while the move settles.
+	momentSettling = "while-settling"
+)
+
+var dayMoments = []string{momentSoon, momentRollback, momentSettling}
 
 // dayTrouble is what goes wrong. It lasts until a remedy ends it, or the status asks for nothing more.
 type dayTrouble struct {
@@ -180,7 +194,28 @@ func (c dayCase) senseless() string {
 	case c.trouble.harm == closesEtcd && !c.shape.twoNetworks:
 		return "the cluster has no other network"
 	case c.shape.twoNetworks:
-		return c.senselessOnTwoNetworks()
+		return cmp.Or(c.senselessOnTwoNetworks(), c.senselessMoment())
+	}
+	return c.senselessMoment()
+}
+
+// senselessMoment leaves out the moments that a day does not have.
+func (c dayCase) senselessMoment() string {
+	switch {
+	case c.moment == momentSoon:
+		return ""
+	case c.move == moveNothing:
+		return "doing nothing has no moment"
+	case c.moment == momentRollback:
+		if c.trouble.harm != breaksMachines || !c.task.rollsBack {
+			return "nothing is rolled back"
+		}
+	case c.task.declare == nil || c.task.name == taskReplace:
+		return "the task has no settling time"
+	case c.move != moveUnrelated:
+		return "there is nothing to fix or pause yet"
+	case c.trouble.set != nil:
+		return "the trouble keeps the task from settling"
 	}
 	return ""
 }
@@ -209,7 +244,9 @@ func everydayTable() (all []dayCase) {
 			for _, task := range dayTasks() {
 				for _, trouble := range dayTroubles() {
 					for _, move := range dayMoves {
-						all = append(all, dayCase{shape, driver, task, trouble, move})
+						for _, moment := range dayMoments {
+							all = append(all, dayCase{shape, driver, task, trouble, move, moment})
+						}
 					}
 				}
 			}

@@ -27,6 +27,8 @@ type dayTask struct {
 	image   imageChange
 	// sdBoot gives the machines systemd-boot instead of GRUB.
 	sdBoot bool
+	// rollsBack is set if a machine that the task breaks returns to its previous config.
+	rollsBack bool
 }
 
 // imageChange is what a task changes in the Talos image.
@@ -47,10 +49,10 @@ const (
 
 func dayTasks() []dayTask {
 	return []dayTask{
-		{name: "live-change", declare: (*day).declareLiveChange, underWay: atStage("try")},
-		{name: "reboot-change", declare: (*day).declareFile, underWay: atStage("reboot")},
-		{name: "talos-upgrade", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion},
-		{name: "talos-upgrade-sd-boot", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true},
+		{name: "live-change", declare: (*day).declareLiveChange, underWay: atStage("try"), rollsBack: true},
+		{name: "reboot-change", declare: (*day).declareFile, underWay: atStage("reboot"), rollsBack: true},
+		{name: "talos-upgrade", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, rollsBack: true},
+		{name: "talos-upgrade-sd-boot", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true, rollsBack: true},
 		{name: "first-schematic", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic},
 		{name: "first-schematic-sd-boot", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic, sdBoot: true},
 		{name: taskKubernetes, declare: (*day).declareKubernetes, underWay: atStage("Kubernetes step")},
@@ -88,6 +90,9 @@ func (d *day) declareLiveChange(attempt int) {
 		hurtsWorkloads: ", " + model.SettingLosesDriver + ": '1'}",
 	}[d.trouble.harm]
 	patch := "machine: {sysctls: {" + attemptKey(attempt) + ": '1'" + more + "}\n"
+	if d.trouble.harm == breaksMachines && d.shape.name == "three" { // Ichor rolls this back itself, before Talos would.
+		patch = "machine: {sysctls: {" + attemptKey(attempt) + ": '1'}}\n" + apiServerFlag(model.FlagStopsAPIServer) + "\n"
+	}
 	d.declarePatch(patch)
 }
 

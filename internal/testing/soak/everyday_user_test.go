@@ -2,6 +2,8 @@ package soak
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/internal/testing/model"
@@ -76,15 +78,19 @@ func (d *day) setTrouble(on bool) {
 
 // beginTask starts the task, lets the trouble happen, and makes the first move.
 func (d *day) beginTask() {
+	movesFirst := d.moment == momentSettling && d.trouble.harm != harmless
+	if movesFirst {
+		d.makeMove("")
+		run := d.startRun()
+		d.aimAt(d.isSettling)
+		d.interrupt(run)
+	}
 	if d.task.declare != nil {
 		d.commitEdit(d.task.name, func(e *edits) { e.attempt = 1 })
 	} else {
 		d.task.sign(d)
 	}
-	var run *process
-	if d.noAgent {
-		run = d.startApply(nil, new(*reconcile.ClusterStatus))
-	}
+	run := d.startRun()
 	if d.trouble.midway {
 		d.aimAt(func() bool { return d.task.underWay(d) })
 		d.setTrouble(true)
@@ -95,15 +101,54 @@ func (d *day) beginTask() {
 		d.aimAt(func() bool { return len(d.machinesThat(hit)) > 0 })
 		harmed = d.machinesThat(hit)[0]
 	}
-	if d.move != moveNothing {
-		d.sleep(reactionTime)
-	}
-	if run != nil {
-		if d.move != moveNothing {
-			run.terminate("because the user presses Ctrl-C")
+	if d.move == moveNothing || movesFirst {
+		if run != nil {
+			d.awaitEnd(run)
 		}
+		return
+	}
+	d.awaitMoment(harmed)
+	d.interrupt(run)
+	d.makeMove(harmed)
+}
+
+// startRun starts 'ichor apply'. It returns nil if the day has an agent.
+func (d *day) startRun() *process {
+	if !d.noAgent {
+		return nil
+	}
+	return d.startApply(nil, new(*reconcile.ClusterStatus))
+}
+
+func (d *day) interrupt(run *process) {
+	if run != nil {
+		run.terminate("because the user presses Ctrl-C")
 		d.awaitEnd(run)
 	}
+}
+
+func (d *day) awaitMoment(harmed string) {
+	switch d.moment {
+	case momentSoon:
+		d.sleep(reactionTime)
+	case momentSettling:
+		d.aimAt(d.isSettling)
+	case momentRollback:
+		d.aimAt(func() bool { return slices.Contains(d.machinesThat(isReturning), harmed) })
+	}
+}
+
+// isReturning reports whether a machine recovers from a harmful config, or reboots to leave it.
+func isReturning(m *model.Machine) bool {
+	return m.Recovering() || m.Harmed() && m.DownBy != "" && m.Cluster.Harm(m.Persistent) == ""
+}
+
+func (d *day) isSettling() bool {
+	state := d.state()
+	return state.Revision.Applied == d.w.git.Tip() && strings.HasPrefix(state.Ready.Message, "watching the workloads")
+}
+
+func (d *day) makeMove(harmed string) {
 	switch d.move {
 	case moveUnrelated:
 		d.commitEdit("something unrelated", func(e *edits) { e.unrelated = true })

@@ -88,6 +88,21 @@ func (v *clusterReports) checkRemembered(m *model.Machine, config *model.Config)
 	}
 }
 
+// checkRecovered enforces that a machine gets no newer config while it recovers from a rollback.
+func (v *clusterReports) checkRecovered(m *model.Machine, config *model.Config) {
+	t := v.track(m)
+	if config.Digest == m.Active.Digest || t.worked != nil && config.Digest == t.worked.Digest {
+		return // A confirmation, or the rollback itself.
+	}
+	if t.worked != nil && t.worked.Digest == m.Active.Digest && m.Recovering() && time.Since(m.TouchedAt) > repairLimit {
+		v.violate(ruleFailure, "rollback cut short: %s/%s gets a config before it has recovered with its previous one", v.c.Name, m.Name)
+	}
+	t.worked = nil
+	if v.c.Harm(config) != "" && m.NotReady() == "" && time.Since(t.failing) > steady {
+		t.worked = m.Active
+	}
+}
+
 // noteDisturbance records a fault of the cluster, its images, the network, the store or an agent.
 // Pauses, freezes, observe mode, commits, signed reboots, manual cordons and graceful stops are none.
 func (v *clusterReports) noteDisturbance() {

@@ -64,7 +64,9 @@ func (v *clusterReports) reverted(harm string) bool {
 
 // breaks reports whether a commit gives a machine a config with which it fails.
 func (d *declaration) breaks(m *model.Machine) bool {
-	fatal := strings.Contains(d.harmful.patch, model.SettingStopsBoot) || strings.Contains(d.harmful.patch, model.FlagStopsKubelet)
+	fatal := slices.ContainsFunc([]string{model.SettingStopsBoot, model.FlagStopsKubelet, model.FlagStopsAPIServer}, func(setting string) bool {
+		return strings.Contains(d.harmful.patch, setting)
+	})
 	return fatal && slices.Contains(d.harmful.pool, m.Name)
 }
 

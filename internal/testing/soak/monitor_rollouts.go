@@ -61,6 +61,8 @@ type track struct {
 	rebootAsked string
 	// sent is the last harmful config that it got.
 	sent failure
+	// worked is the config that it ran, healthy, until Ichor sent it a harmful one. It is nil after any other config.
+	worked *model.Config
 	// rollbackDue is set if Ichor has rebooted it, healthy, into a harmful config.
 	rollbackDue bool
 	// unrepaired is for how long Ichor could have removed a harmful config.
@@ -208,6 +210,7 @@ func (v *clusterReports) checkCall(p *process, t taken, i *meant) {
 		if !signed && t.Config != nil {
 			v.checkConfigCanary(m, t.Config)
 			v.checkRemembered(m, t.Config)
+			v.checkRecovered(m, t.Config)
 			v.checkStaging(p, t)
 		}
 	case "install", "legacy-upgrade":

@@ -60,7 +60,7 @@ const (
 	ruleReadOnly rule = "read-only"
 	// An untested config or version reaches one machine of a role.
 	ruleCanary rule = "canary"
-	// A config at which a rollout stopped is not sent again.
+	// A config at which a rollout stopped is not sent again, and a machine gets no config while it recovers from a rollback.
 	ruleFailure rule = "failed-config"
 	// A change that has hurt workloads reaches no further machine, nor the last controller manager. Only accept, ignore and
 	// enabled: false excuse a machine's loss.

@@ -21,6 +21,7 @@ var phaseDescriptions = map[string]string{
 	core.PhaseTried:    "in try mode",
 	core.PhaseConfirm:  "confirming",
 	core.PhaseSettle:   "settling",
+	core.PhaseRecover:  "recovering",
 	core.PhaseStage:    "staging",
 	core.PhaseAgain:    "waiting to retry",
 	core.PhaseDrain:    "draining",

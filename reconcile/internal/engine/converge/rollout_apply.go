@@ -19,6 +19,9 @@ func (f *roller) apply(m *schema.TalosMachine, r *statefile.RolloutState) (actio
 	seen, _ := f.In.Observed(name)
 	state := f.stateOf(name)
 	phase := phaseOf(r)
+	if phase == recovering {
+		return nil, !f.awaitRecovery(r)
+	}
 	if state != configUnknown && seen.Config.Wanted != r.Digest {
 		return f.supersede(r, seen)
 	}
@@ -66,6 +69,9 @@ func (f *roller) isBack(r *statefile.RolloutState) bool {
 
 // supersede ends the rollout of a config that Git has replaced, once the machine no longer tries it.
 func (f *roller) supersede(r *statefile.RolloutState, seen core.Seen) (action *core.Action, done bool) {
+	if f.mustRecover(r) {
+		return nil, f.startRecovery(r)
+	}
 	if !tries(r, seen.Config) || f.late(r) {
 		return nil, true
 	}
@@ -113,7 +119,7 @@ func (f *roller) awaitConfig(r *statefile.RolloutState) (done bool) {
 // retry repeats an ineffective call after a delay, if the guards still hold.
 func (f *roller) retry(m *schema.TalosMachine, r *statefile.RolloutState) *core.Action {
 	name := m.Metadata.Name
-	if !f.retryIsDue(r) {
+	if !f.retryIsDue(r) || f.mustRecover(r) && f.awaitRecovery(r) {
 		return nil
 	}
 	if v := f.ask(admit.Config, m); !v.Admitted() {
@@ -160,6 +166,7 @@ func (f *roller) revertedTry(r *statefile.RolloutState, seen core.Seen) {
 	case rebooted:
 		again(f.In, f.Next, r, "the machine rebooted while it was trying the change")
 	default:
+		r.Since = f.In.Timestamp() // The time for its recovery starts now.
 		f.stop(r, rolledBack(r.Machine, cmp.Or(r.Cause, noResponse)))
 		return
 	}

@@ -27,7 +27,7 @@ func (f *roller) configIsSuspect(r *statefile.RolloutState) bool {
 	}
 	runsIt := f.In.Seen[r.Machine].Config.Active == r.Digest
 	switch phaseOf(r) {
-	case stoppedAtConfig, stoppedAtReboot:
+	case stoppedAtConfig, stoppedAtReboot, recovering:
 		return !runsIt || core.Unhealthy(f.In, f.Next, r.Machine) != ""
 	case sendingTry, confirming, settling, returning:
 		return !runsIt || !f.isBack(r)

@@ -15,6 +15,7 @@ import (
 //
 // A call without effect leads to awaitingRetry, and a failed drain through uncordoning to awaitingDrain.
 // Three calls without effect, or a machine that does not recover, lead to a stopped phase.
+// A machine that has returned to its previous config is recovering until it is healthy.
 
 // rolloutPhase is the phase of one machine. The stored record has a step and, after a failure, a message.
 type rolloutPhase int
@@ -24,6 +25,7 @@ const (
 	trying
 	confirming
 	settling
+	recovering
 	staging
 	awaitingRetry
 	stoppedAtConfig
@@ -39,6 +41,7 @@ var phaseOfStep = map[string]rolloutPhase{
 	core.PhaseTried:    trying,
 	core.PhaseConfirm:  confirming,
 	core.PhaseSettle:   settling,
+	core.PhaseRecover:  recovering,
 	core.PhaseStage:    staging,
 	core.PhaseAgain:    awaitingRetry,
 	core.PhaseDrain:    draining,

@@ -20,7 +20,11 @@ func (f *roller) awaitReturn(m *schema.TalosMachine, r *statefile.RolloutState) 
 	}
 	seen, _ := f.In.Observed(name)
 	booted := f.stateOf(name) != configUnknown && seen.BootID != "" && seen.BootID != r.BootID
-	if booted && core.NeedsRepair(f.In, f.Next, name) {
+	patience := f.In.Timing.Patience
+	if rollsBack(f.Next, name) {
+		patience = f.In.Timing.ComeBack // It was healthy with this config, so it gets the whole time.
+	}
+	if booted && core.FailingFor(f.In, f.Next, name, patience) {
 		if noWorseAfterReboot(r, seen) {
 			return f.startUncordon(m, r)
 		}

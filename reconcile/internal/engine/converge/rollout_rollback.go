@@ -92,14 +92,33 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 	case seen.Previous == nil:
 		endRollback(d, b, r, diag.Newf("the new config failed on %s: %s; its previous config is not in recent Git history, so Ichor cannot roll it back",
 			b.Machine, b.Cause).With(remedy.Revert, remedy.Correct))
-	case r == nil && CompareConfigs(d.Next, b.Machine, *seen.Previous) == ConfigSame:
-		endRollback(d, b, r, rolledBack(b.Machine, b.Cause))
+	case hasFinishedWaiting(b, r) && CompareConfigs(d.Next, b.Machine, *seen.Previous) == ConfigSame:
+		finishRollback(d, b, r)
 	default:
 		// With the previous commit's versions, a requested Kubernetes upgrade would look finished.
 		targets := seen.Config.Targets
 		seen.Config = *seen.Previous
 		seen.Config.Targets = targets
 		d.In.Seen[b.Machine] = seen
+	}
+}
+
+// hasFinishedWaiting reports whether the rollout of the previous config has ended, or has given up on the machine's health.
+func hasFinishedWaiting(b *statefile.Rollback, r *statefile.RolloutState) bool {
+	return r == nil || r.Digest == b.To && phaseOf(r) == stoppedAtConfig
+}
+
+// finishRollback ends the rollback of a machine that has its previous config, and has had its time to recover.
+func finishRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
+	healthy := core.Unhealthy(d.In, d.Next, b.Machine) == ""
+	if healthy {
+		endRollback(d, b, r, rolledBack(b.Machine, b.Cause))
+		return
+	}
+	endRollback(d, b, r, diag.Newf("the new config failed on %s and was rolled back: %s; the machine did not recover within %s",
+		b.Machine, b.Cause, d.In.Timing.ComeBack).With(stoppedRemedies...))
+	if flight := core.FlightOf(d.Next, b.Machine); flight.Rollback == nil {
+		flight.Rollout.WasReady = false // A newer config may be its repair, so that does not wait again.
 	}
 }
 

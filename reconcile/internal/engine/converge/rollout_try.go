@@ -89,7 +89,7 @@ func apiServerCrashes(r *statefile.RolloutState, seen core.Seen) bool {
 
 // recovered reports whether the rollout may leave a machine that has its new config.
 func recovered(in *core.Input, next *statefile.State, r *statefile.RolloutState, seen core.Seen) bool {
-	if r.WasReady {
+	if r.WasReady || rollsBack(next, r.Machine) {
 		return core.Unhealthy(in, next, r.Machine) == ""
 	}
 	return seen.Stage == "running" || seen.Stage == "booting"

@@ -113,9 +113,9 @@ func RollingBack(s *statefile.State) bool {
 	return slices.ContainsFunc(s.AllFlights(), func(f statefile.Flight) bool { return f.Rollback != nil })
 }
 
-// Advances reports whether the rollout on a machine is neither stopped nor waiting for a retry.
+// Advances reports whether the rollout on a machine is not stopped, and awaits neither a retry nor a recovery.
 func Advances(r *statefile.RolloutState) bool {
-	return r != nil && r.Stopped == "" && r.Phase != PhaseAgain && r.Phase != PhaseLater
+	return r != nil && r.Stopped == "" && r.Phase != PhaseAgain && r.Phase != PhaseLater && r.Phase != PhaseRecover
 }
 
 // FindRollout returns the rollout on the first machine that matches, or nil.

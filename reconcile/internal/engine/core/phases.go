@@ -8,6 +8,7 @@ const (
 	PhaseTried    = "tried"        // Active, and confirmed once the machine is healthy.
 	PhaseConfirm  = "confirm"      // Being made permanent.
 	PhaseSettle   = "settle"       // Permanent, and waiting for the machine to be Ready.
+	PhaseRecover  = "recover"      // The previous config is back, and the machine is not yet healthy.
 	PhaseStage    = "stage"        // Being staged for the next boot.
 	PhaseAgain    = "again"        // The call had no effect and is retried after a delay.
 	PhaseDrain    = "drain"        // Draining before the reboot for a staged config.

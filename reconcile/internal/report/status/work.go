@@ -26,6 +26,7 @@ var rolloutSteps = map[string]string{
 	core.PhaseTry: "trying the new config", core.PhaseTried: "trying the new config", core.PhaseConfirm: "confirming the new config",
 	core.PhaseSettle: "confirming the new config", core.PhaseStage: "staging the new config", core.PhaseDrain: stepDraining, core.PhaseReboot: "rebooting",
 	core.PhaseUncordon: "uncordoning", core.PhaseAgain: "waiting to retry", core.PhaseLater: "waiting to drain again",
+	core.PhaseRecover: "recovering from a rollback",
 }
 
 func workOf(f statefile.Flight) Work {

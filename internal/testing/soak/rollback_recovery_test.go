@@ -1,0 +1,122 @@
+package soak
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/statefile"
+)
+
+// These scenarios push a commit while a machine has its previous config again, and is not yet healthy.
+
+// awaitReturn returns as soon as the machine runs the config that worked again.
+func (b *brokenMachine) awaitReturn() {
+	b.awaitArrival()
+	for _, running := range []bool{false, true} {
+		reached := func() (reached bool) {
+			b.locked(func() { reached = running == (b.machine(b.victim).Active.Digest == b.working) })
+			return reached
+		}
+		for start := time.Now(); !reached(); time.Sleep(time.Second) {
+			require.Less(b.t, time.Since(start), time.Hour, "the machine is not rolled back")
+		}
+	}
+}
+
+// timeUntilNextConfig returns when the machine gets another config, and whether it was healthy until then.
+func (b *brokenMachine) timeUntilNextConfig() (waited time.Duration, healthy bool) {
+	start := time.Now()
+	for sent := false; !sent; time.Sleep(time.Second) {
+		require.Less(b.t, time.Since(start), time.Hour, "the machine gets no newer config")
+		b.locked(func() {
+			m := b.machine(b.victim)
+			sent = m.Active.Digest != b.working || m.Persistent.Digest != b.working
+			if !sent {
+				healthy = m.NotReady() == ""
+			}
+		})
+	}
+	return time.Since(start), healthy
+}
+
+// slowRecovery makes a machine need this long after its rollback, with or without a reboot.
+func (b *brokenMachine) slowRecovery(d time.Duration) {
+	b.locked(func() {
+		for _, step := range []string{model.DelayKubeletRecovery, model.DelayAPIServerRecovery, "booting"} {
+			b.machine(b.victim).Delays[step] = d
+		}
+	})
+}
+
+func TestRollback_EndsWhenTheMachineIsHealthy(t *testing.T) {
+	t.Parallel()
+	for name, c := range breakingConfigs {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 1, func(s *scenario) {
+				b := s.commitBreaking(c)
+				b.slowRecovery(4 * time.Minute)
+				b.awaitReturn()
+				b.commitSetting("valid")
+				_, healthy := b.timeUntilNextConfig()
+				require.True(t, healthy, "the rollback was cut short")
+				s.requireSuccess()
+			})
+		})
+	}
+}
+
+// A newer config may be the only repair for a machine that its previous one no longer helps.
+func TestRollback_EndsWhenTheMachineStaysUnhealthy(t *testing.T) {
+	t.Parallel()
+	for name, c := range breakingConfigs {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, 1, 1, func(s *scenario) {
+				b := s.commitBreaking(c)
+				b.slowRecovery(time.Hour)
+				b.awaitReturn()
+				b.commitSetting("valid")
+				waited, healthy := b.timeUntilNextConfig()
+				require.False(t, healthy)
+				require.InDelta(t, 10, waited.Minutes(), 2)
+			}, unreported)
+		})
+	}
+}
+
+// The second try must fail as quickly as the first, which it does only if it starts on a healthy machine.
+func TestRollback_UnrelatedCommitFailsAgainAtTheSameMachine(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 2, func(s *scenario) {
+		b := s.commitBreaking(breakingConfigs["live, control plane"])
+		b.awaitReturn()
+		s.pushLive()
+		_, healthy := b.timeUntilNextConfig()
+		require.True(t, healthy)
+		sent := time.Now()
+		b.awaitReturn()
+		require.Less(t, time.Since(sent), 3*time.Minute, "the rollback was left to Talos")
+		s.requireVerdict(statefile.ResultFailure, "RolloutStopped")
+		require.Equal(t, []string{"cp-1"}, slices.Compact(s.calls("config-try")))
+	})
+}
+
+func TestRecoveryBeforeANewerCommit_AgentKilled(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"live, control plane", "live, worker"} {
+		killAtEachEffect(t, "recovering before a newer commit: "+name, 1, func(s *scenario, arm func()) {
+			b := s.commitBreaking(breakingConfigs[name])
+			b.awaitReturn()
+			arm()
+			b.commitSetting("valid")
+			_, healthy := b.timeUntilNextConfig()
+			require.True(s.t, healthy)
+			s.requireSuccess()
+		})
+	}
+}
