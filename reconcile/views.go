@@ -296,7 +296,7 @@ func (c *Comparer) View(m *schema.TalosMachine, o talos.Observation) ConfigView 
 		c.mu.Unlock()
 	}
 	known.OtherDisk = v.OtherDisk
-	if effect.MovesAPIServer(o.Active, wanted.Config, nodeaddress.Reported(o)) { // The key lacks the addresses.
+	if effect.MovesNode(o.Active, wanted.Config, nodeaddress.Reported(o)) { // The key lacks the addresses.
 		known.NeedsReboot = true
 		known.Why = strings.TrimPrefix(known.Why+", "+effect.NodeAddress, ", ")
 	}

@@ -71,14 +71,14 @@ func TestClassify_FollowsTheConsumer(t *testing.T) {
 	}
 }
 
-func TestMovesAPIServer(t *testing.T) {
+func TestMovesNode(t *testing.T) {
 	addresses := []addressing.Address{addressing.At(netip.MustParseAddr("10.0.1.11")), addressing.At(netip.MustParseAddr("10.0.2.11"))}
 	moves := func(role, to string) bool {
 		const patch = "machine: {type: %s, kubelet: {nodeIP: {validSubnets: [%s]}}}"
-		return MovesAPIServer(patched(t, fmt.Sprintf(patch, role, "10.0.0.0/16")), patched(t, fmt.Sprintf(patch, role, to)), addresses)
+		return MovesNode(patched(t, fmt.Sprintf(patch, role, "10.0.0.0/16")), patched(t, fmt.Sprintf(patch, role, to)), addresses)
 	}
 	require.True(t, moves("controlplane", "10.0.2.0/24"))
 	require.False(t, moves("controlplane", "10.0.1.0/24"))
 	require.False(t, moves("controlplane", "10.0.3.0/24"), "no address matches, which is refused")
-	require.False(t, moves("worker", "10.0.2.0/24"))
+	require.True(t, moves("worker", "10.0.2.0/24"))
 }

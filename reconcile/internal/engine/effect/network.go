@@ -9,13 +9,13 @@ import (
 	"ichor.maesh.dev/internal/machineconfig/addressing"
 )
 
-// NodeAddress is the cause of the reboot that [MovesAPIServer] calls for.
+// NodeAddress is the cause of the reboot that [MovesNode] calls for.
 const NodeAddress = "the Node's address"
 
-// MovesAPIServer reports whether a control plane's config selects another of its addresses for the Node.
-// The API server learns that address when its container starts, and keeps advertising the old one.
-func MovesAPIServer(active, desired config.Provider, reported []addressing.Address) bool {
-	if len(reported) < 2 || active.Machine() == nil || !active.Machine().Type().IsControlPlane() {
+// MovesNode reports whether a config selects another of a machine's addresses for its Node. The API server
+// and other pods on the host's network learn that address when they start, and keep advertising the old one.
+func MovesNode(active, desired config.Provider, reported []addressing.Address) bool {
+	if len(reported) < 2 || active.Machine() == nil {
 		return false
 	}
 	before, after := addressing.Of(active), addressing.Of(desired)
