@@ -290,7 +290,7 @@ func refuseMissing(a Attempt) string {
 		return ""
 	}
 	for _, m := range a.Etcd.Members {
-		if m.ID == a.Action.Member {
+		if m.ID == a.Action.Member || mayAwaitReboot(a, m) {
 			continue
 		}
 		if name := a.Etcd.Machine[m.ID]; name == "" || !a.Etcd.Joined[name] || a.Etcd.Member[name].ID != m.ID {
@@ -298,6 +298,18 @@ func refuseMissing(a Attempt) string {
 		}
 	}
 	return ""
+}
+
+// mayAwaitReboot reports whether a member that adds nothing to the quorum may need this call to become healthy.
+// That is a learner, or the member of the failing machine that the call stops.
+func mayAwaitReboot(a Attempt, m talos.EtcdMember) bool {
+	if CallSpecs[a.Action.Kind].Quorum != stopsMember {
+		return false
+	}
+	if a.Etcd.Machine[m.ID] == a.Action.Machine {
+		return core.RecordedDown(a.State, a.Action.Machine)
+	}
+	return m.Learner
 }
 
 func PartitionLabels(partitions []Wipe) []string {

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/transition"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
@@ -13,13 +12,18 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/handover"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
 )
 
 // These rules require a machine that can take the step, and a cluster that can do without it meanwhile.
 
-func checkEtcd(d *steps.Decision, _ Request) Verdict {
-	if healthy, why := d.Etcd.Healthy(d.Wanted); !healthy {
+func checkEtcd(d *steps.Decision, r Request) Verdict {
+	var excused []string
+	if partOf(r.Step) == statefile.PartTalos { // An image can boot with the config that a joiner waits for.
+		excused = d.LateJoiners()
+	}
+	if healthy, why := d.Etcd.Healthy(d.Wanted, excused...); !healthy {
 		return waitf("etcd is not healthy: %s%s", why, core.DeadMemberHint(d.In, d.Etcd))
 	}
 	return Verdict{}
@@ -59,18 +63,14 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 		// The removal of a surplus member waits for this machine's API server and endpoint, so it cannot go first.
 		members = slices.Concat(members, slices.Sorted(maps.Values(d.Etcd.Machine)))
 	}
-	peers := d.Wanted
-	if seen.Config.Firewall.ClosesEtcd && d.Etcd.VotersIntact() {
-		// A new control plane cannot join until this machine's firewall admits it.
-		peers = xslices.Filter(d.Wanted, d.Etcd.IsVoter)
-	} else if ok, why := d.Etcd.Intact(members); !ok {
+	if ok, why := d.Etcd.Intact(members, d.LateJoiners()...); !ok {
 		return waitf("control planes are changed only while etcd is healthy, but %s%s", why, core.DeadMemberHint(d.In, d.Etcd)).
 			With(surplusRemedy(d.In, d.Etcd, d.Wanted))
 	}
 	if seen.FoundAt != "" && d.Etcd.Voters() == 2 {
 		return stopf("changing its address could cost a two-member etcd its quorum").With(remedy.Edit("add a third control plane first"))
 	}
-	return waitIf(core.OtherAPIServerDown(d.In, d.Next, peers, name))
+	return waitIf(core.OtherAPIServerDown(d.In, d.Next, d.Peers(), name))
 }
 
 // checkReplacement leaves the control planes alone while etcd has a surplus member.

@@ -122,8 +122,8 @@ func (v EtcdView) Find(id uint64) (talos.EtcdMember, bool) {
 }
 
 // Healthy reports whether etcd is intact and accepts writes, and if not, why.
-func (v EtcdView) Healthy(wanted []string) (bool, string) {
-	if ok, why := v.Intact(wanted); !ok || !v.ReadOnly() {
+func (v EtcdView) Healthy(wanted []string, excused ...string) (bool, string) {
+	if ok, why := v.Intact(wanted, excused...); !ok || !v.ReadOnly() {
 		return ok, why
 	}
 	return false, v.DescribeAlarms()
@@ -131,8 +131,8 @@ func (v EtcdView) Healthy(wanted []string) (bool, string) {
 
 // Intact reports whether the members are exactly wanted and all have joined, and if not, why. It
 // accepts a NOSPACE alarm, whose repair interrupts members. With a CORRUPT alarm, a member that
-// restarts may fail its check of the data and stay down.
-func (v EtcdView) Intact(wanted []string) (bool, string) {
+// restarts may fail its check of the data and stay down. The excused machines need not have joined.
+func (v EtcdView) Intact(wanted []string, excused ...string) (bool, string) {
 	switch {
 	case v.Split != "":
 		return false, v.Split
@@ -150,11 +150,14 @@ func (v EtcdView) Intact(wanted []string) (bool, string) {
 			return false, fmt.Sprintf("%s is a member but not a desired control plane", name)
 		case v.Member[name].ID != m.ID:
 			return false, fmt.Sprintf("%s has two members", name)
-		case m.Learner:
+		case m.Learner && !slices.Contains(excused, name):
 			return false, fmt.Sprintf("%s is a learner", name)
 		}
 	}
 	for _, name := range wanted {
+		if slices.Contains(excused, name) {
+			continue
+		}
 		if _, listed := v.Member[name]; !listed {
 			return false, fmt.Sprintf("%s is not a member", name)
 		}
@@ -163,15 +166,6 @@ func (v EtcdView) Intact(wanted []string) (bool, string) {
 		}
 	}
 	return true, ""
-}
-
-// VotersIntact is like Intact for the voters alone, whatever other machines have yet to join.
-func (v EtcdView) VotersIntact() bool {
-	if v.Split != "" || !v.Known || v.Corrupt() {
-		return false
-	}
-	voters, healthy, _ := v.Quorum()
-	return healthy == voters
 }
 
 // Quorum returns the number of voters, the number of healthy voters and the quorum size.

@@ -84,10 +84,10 @@ func notJoined(d *steps.Decision, name string, seen core.Seen) core.Verdict {
 	if v := converge.RemovedMember(d, name); !v.None() {
 		return v
 	}
-	service := cmp.Or(seen.Etcd.Service, "not listed")
 	if !d.Etcd.IsVoter(name) {
-		return core.Verdictf("Joining", "%s has not joined etcd yet (its etcd service is %s)%s", name, service, core.DeadMemberHint(d.In, d.Etcd))
+		return joining(d, name, seen)
 	}
+	service := cmp.Or(seen.Etcd.Service, "not listed")
 	return core.Verdictf("EtcdUnhealthy", "%s is an etcd voter but is not healthy (%s)",
 		name, cmp.Or(strings.Join(seen.Etcd.Errors, ", "), "its etcd service is "+service)).
 		With(core.Logs(name, "etcd").When("if this persists"), converge.RejoinRemedy(d, name))

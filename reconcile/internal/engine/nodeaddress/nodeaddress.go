@@ -102,3 +102,19 @@ func (s selection) describe(own []addressing.Address) string {
 	}
 	return fmt.Sprintf("%s cannot start after a boot, because %s matches none of the machine's addresses (%s)", s.service, s.Setting, listed)
 }
+
+// EtcdListens returns the addresses to which a machine's config confines etcd. It returns none if etcd
+// listens on every address, or if that is not known.
+func EtcdListens(o talos.Observation) (addresses []string) {
+	if !readable(o.Active) {
+		return nil
+	}
+	settings := addressing.Of(o.Active)
+	if len(settings.EtcdListening.Subnets) == 0 {
+		return nil
+	}
+	for _, a := range settings.EtcdListening.Filter(settings.Observed(Reported(o))) {
+		addresses = append(addresses, a.IP().String())
+	}
+	return addresses
+}

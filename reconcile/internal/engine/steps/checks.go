@@ -140,7 +140,7 @@ func (d *Decision) CheckFailing(m *schema.TalosMachine) (refuse, wait diag.Messa
 	if why := core.QuorumWithout(d.Etcd, name); why != "" {
 		return diag.New(why).With(remedy.Do("repair the other members first")), diag.None
 	}
-	return diag.None, core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
+	return diag.None, core.OtherAPIServerDown(d.In, d.Next, d.Peers(), name)
 }
 
 // CheckReboot checks the guards shared by signed and rollout reboots.
@@ -201,14 +201,18 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait diag.Message) {
 	}
 	if why := diag.New(core.QuorumWithout(d.Etcd, name)); why != diag.None {
 		if d.Etcd.Voters() == 2 {
-			why = why.With(remedy.Edit("add a third control plane"))
+			why = why.With(d.leaveTwoVoters(name))
 		}
 		return why, diag.None
 	}
-	if ok, why := d.Etcd.Intact(d.Wanted); !ok {
+	excused := d.LateJoiners()
+	if d.RepairedByReboot(name) {
+		excused = append(excused, name) // Its member may be unhealthy until this reboot.
+	}
+	if ok, why := d.Etcd.Intact(d.Wanted, excused...); !ok {
 		return diag.Newf("%s: %s", core.CountMembers(d.Etcd), why).With(remedy.Do("wait until etcd is healthy, or repair it")), diag.None
 	}
-	return diag.None, core.OtherAPIServerDown(d.In, d.Next, d.Wanted, name)
+	return diag.None, core.OtherAPIServerDown(d.In, d.Next, d.Peers(), name)
 }
 
 // CheckCapacity returns a refusal if no other Ready machine can take the machine's pods.

@@ -28,6 +28,7 @@ const (
 	agentControlPlaneTurn
 	strandingControlPlaneTurn // another machine must first be able to take its pods
 	lastManagerTurn
+	joinerTurn // it may need a config that the voters boot with their upgrade
 	canaryWorkerTurn
 	cordonedTurn // already unavailable, so the other workers may be waiting for it
 	workerTurn
@@ -80,6 +81,8 @@ func turnOf(d *steps.Decision, m *schema.TalosMachine, seen core.Seen) int {
 		return affectedTurn
 	case handover.HasLastManager(d.Next, m.Metadata.Name):
 		return lastManagerTurn
+	case controlPlane && !d.Etcd.IsVoter(m.Metadata.Name):
+		return joinerTurn
 	case controlPlane && isCanary:
 		return canaryControlPlaneTurn
 	case controlPlane && agent:
