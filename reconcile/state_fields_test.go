@@ -58,7 +58,7 @@ var unredacted = map[string]string{
 		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages UntestedPaths",
 	"ManifestSync": "Acknowledged",
 	"NodeMetadata": "Owned",
-	"NodeUpgrade":  "Machine Image Version Schematic Pulled Config ConfigFrom SettingsFrom Operation Phase BootID DrainSettings Reason",
+	"NodeUpgrade":  "Machine Image Version Schematic PreviousTitle Pulled Config ConfigFrom SettingsFrom Operation Phase BootID DrainSettings Reason",
 	"OperationState": "Name Digest Kind Action Target Snapshot Source File Data Signature Signer Phase Step Refusal OnceNonce BootID " +
 		"Member Undo WayOut QueuedBoots",
 	"OperationStep":    "Name",

@@ -21,6 +21,8 @@ type BootEntry struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Image is the entry's installer. In DefaultEntry, it is set only if the machine was paused before it booted the entry.
 	Image string `json:"image,omitempty"`
+	// Replaceable is set in DefaultEntry while an installer of Talos 1.14 or later would replace the entry and keep the running one.
+	Replaceable bool `json:"replaceable,omitempty"`
 }
 
 // Upgrade is the progress of a Talos or Kubernetes upgrade.
@@ -69,6 +71,10 @@ type NodeUpgrade struct {
 	Reinstall bool `json:"reinstall,omitempty"`
 	// AddsKernelArgs is set for a reinstall whose result the kernel's command line shows.
 	AddsKernelArgs bool `json:"addsKernelArgs,omitempty"`
+	// ReplacesDefault is set if another system than the running one was the default entry when the install was sent.
+	ReplacesDefault bool `json:"replacesDefault,omitempty"`
+	// PreviousTitle names the system that ran before the install, as the boot menu does.
+	PreviousTitle string `json:"previousTitle,omitempty"`
 	// Pulled is Image by the digest that the registry had before the drain, if Talos reported it.
 	Pulled string `json:"pulled,omitempty"`
 	// Config is the digest of the config that is staged for the same boot, if any. ConfigFrom is the

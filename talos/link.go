@@ -125,8 +125,8 @@ type link struct {
 	systemDisk   atomic.Pointer[Disk]
 	manifests    atomic.Pointer[knownManifests]
 	kernel       atomic.Pointer[knownKernel]
-	// bootedEntry holds the name of the running entry of systemd-boot.
-	bootedEntry atomic.Value
+	// bootMenu holds the variables of systemd-boot that cannot change during a boot.
+	bootMenu atomic.Pointer[BootEntries]
 	// bootedAt is derived from the machine's uptime.
 	bootedAt atomic.Pointer[time.Time]
 	// installed is set once the unattended install has reached its final phase.

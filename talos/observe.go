@@ -67,6 +67,7 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 	}
 	// Early in a boot, the platform's metadata can be that of the previous boot.
 	observation.Installation.Platform = cmp.Or(look.platform, observation.Installation.Platform)
+	observation.Installation.SDBoot = observation.BootEntries.SystemdBoot(observation.Installation.SDBoot)
 	observation.Problem = strings.Join(look.problems, "; ")
 	return observation
 }

@@ -2,74 +2,157 @@ package talos
 
 import (
 	"context"
-	"regexp"
+	"errors"
+	"io"
+	"path"
 	"strings"
+	"time"
 
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	runtimeres "github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"golang.org/x/text/encoding/unicode"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
-// defaultEntryPath is the EFI variable in which systemd-boot keeps its default entry.
-const defaultEntryPath = "/sys/firmware/efi/efivars/LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
+const (
+	efiDirectory = "/sys/firmware/efi/efivars"
+	// loaderVendor ends the file names of systemd-boot's variables.
+	loaderVendor = "-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
+	// efiAttributes is the length of the header that precedes a variable's value in efivarfs.
+	efiAttributes   = 4
+	maxVariableSize = 16 << 10
+	maxVariables    = 4096
+	// mountSpread bounds the difference between the modification times of variables that existed when efivarfs was mounted.
+	mountSpread = 10 * time.Second
+)
 
-// efiAttributes is the length of the header that precedes a variable's value in efivarfs.
-const efiAttributes = 4
-
-// entryName matches the file of a system, such as talos-v1.14.1~1.efi. The number tells two installs of one version apart.
-var entryName = regexp.MustCompile(`^talos-(v[0-9a-z.-]{1,64}?)(~\d{1,9})?\.efi$`)
-
-// BootEntries names two entries of systemd-boot, in lower case. A name that could not be read is empty, as both are on GRUB.
-type BootEntries struct {
-	Booted, Default string
-}
-
-// RunsDefaultEntry reports whether the next boot starts the system that runs now.
-func (o Observation) RunsDefaultEntry() Fact {
-	booted := entryName.FindStringSubmatch(o.BootEntries.Booted)
-	if booted == nil || o.BootEntries.Default == "" {
-		return Unknown
+// readBootEntries reports no error, because a machine without EFI variables has no problem. kept
+// remembers what cannot change during a boot.
+func (s *Session) readBootEntries(ctx context.Context, kept *link) BootEntries {
+	if kept.bootMenu.Load() == nil {
+		menu, err := s.readBootMenu(ctx)
+		if err != nil {
+			return BootEntries{Unread: true}
+		}
+		kept.bootMenu.Store(&menu)
 	}
-	// Talos infers the booted entry from EFI variables, which can be left over from the boot before a kexec.
-	if booted[1] != o.TalosVersion {
-		return Unknown
-	}
-	return factOf(o.BootEntries.Booted == o.BootEntries.Default, nil)
-}
-
-// readBootEntries reports no error, because a machine without EFI variables has no problem. kept remembers the booted entry.
-func (s *Session) readBootEntries(ctx context.Context, kept *link) (found BootEntries) {
-	if known := kept.installation.Load(); known != nil && known.SDBoot == No {
+	found := *kept.bootMenu.Load()
+	known := kept.installation.Load()
+	if found.Selected == "" && known != nil && known.SDBoot == No {
 		return BootEntries{}
 	}
-	found.Booted, _ = kept.bootedEntry.Load().(string)
-	if found.Booted == "" {
+	if found.Booted == "" { // Talos publishes it during the boot, or never.
 		booted, err := get[*runtimeres.BootedEntry](ctx, s.state, runtimeres.NamespaceName, runtimeres.BootedEntryType, runtimeres.BootedEntryID)
-		if err != nil {
-			return BootEntries{}
+		if err == nil {
+			found.Booted = parseEntryName(booted.TypedSpec().BootedEntry)
+			kept.bootMenu.Store(new(found))
 		}
-		found.Booted = parseEntryName(booted.TypedSpec().BootedEntry)
-		kept.bootedEntry.Store(found.Booted)
+		found.Unread = unlessMissing(err) != nil
 	}
-	variable, err := readFile(ctx, s.machine, defaultEntryPath, 1024)
-	if err == nil {
-		found.Default = parseEntryVariable(variable)
+	name, err := s.readLoaderVariable(ctx, "LoaderEntryDefault")
+	found.setDefault(name)
+	found.Unread = found.Unread || err != nil
+	if found.Default != "" && found.Listed != "" && !found.lists(found.Default) {
+		found.DefaultRewritten = s.defaultRewritten(ctx)
 	}
 	return found
 }
 
-// parseEntryVariable returns the entry that an EFI variable names, or "".
-func parseEntryVariable(variable string) string {
-	if len(variable) < efiAttributes {
-		return ""
-	}
-	text, err := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder().String(variable[efiAttributes:])
+// readBootMenu reads what the last run of systemd-boot has left.
+func (s *Session) readBootMenu(ctx context.Context) (BootEntries, error) {
+	selected, err := s.readLoaderVariable(ctx, "LoaderEntrySelected")
 	if err != nil {
-		return ""
+		return BootEntries{}, err
 	}
-	return parseEntryName(strings.TrimRight(text, "\x00"))
+	// The kernel writes this before a kexec, and systemd-boot deletes it.
+	oneShot, err := s.readLoaderVariable(ctx, "LoaderEntryOneShot")
+	menu := BootEntries{Selected: parseEntryName(selected), Kexec: oneShot == "kexec reboot"}
+	if err != nil || menu.Selected == "" {
+		return menu, err
+	}
+	listed, err := s.readLoaderVariable(ctx, "LoaderEntries")
+	if err != nil {
+		return BootEntries{}, err
+	}
+	menu.Listed = parseEntryList(listed)
+	preferred, err := s.readLoaderVariable(ctx, "LoaderEntryPreferred")
+	menu.Preferred = parseEntryName(preferred)
+	return menu, err
 }
 
-// parseEntryName returns "" for a name that the installer cannot have written, such as a pattern.
+// readLoaderVariable returns the text of one of systemd-boot's variables, or "" if it does not exist.
+func (s *Session) readLoaderVariable(ctx context.Context, name string) (string, error) {
+	content, err := readFile(ctx, s.machine, path.Join(efiDirectory, name+loaderVendor), maxVariableSize)
+	if err == nil {
+		return decodeVariable(content)
+	}
+	// Older releases of Talos return the kernel's error without a code.
+	if status.Code(err) == codes.NotFound || strings.HasSuffix(err.Error(), "no such file or directory") {
+		return "", nil
+	}
+	return "", err
+}
+
+// defaultRewritten reports whether the default entry was set during this boot. efivarfs dates each
+// variable to the mount, until it is written. Talos never writes LoaderEntries.
+func (s *Session) defaultRewritten(ctx context.Context) Fact {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := s.machine.List(ctx, &machineapi.ListRequest{Root: efiDirectory})
+	if err != nil {
+		return Unknown
+	}
+	modified := map[string]time.Time{}
+	for range maxVariables {
+		file, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return Unknown
+		}
+		name := strings.TrimSuffix(file.GetRelativeName(), loaderVendor)
+		if file.GetError() == "" && (name == "LoaderEntryDefault" || name == "LoaderEntries") {
+			modified[name] = time.Unix(file.GetModified(), 0)
+		}
+	}
+	if len(modified) < 2 {
+		return Unknown
+	}
+	return factOf(modified["LoaderEntryDefault"].Sub(modified["LoaderEntries"]).Abs() > mountSpread, nil)
+}
+
+// decodeVariable returns the text in a file of efivarfs.
+func decodeVariable(content string) (string, error) {
+	if len(content) < efiAttributes {
+		return "", nil
+	}
+	text, err := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder().String(content[efiAttributes:])
+	return strings.TrimRight(text, "\x00"), err
+}
+
+// setDefault records the text of LoaderEntryDefault.
+func (e *BootEntries) setDefault(text string) {
+	e.Default = parseEntryName(text)
+	e.DefaultFromMenu = e.Default != "" && !strings.HasPrefix(text, "Talos-")
+	if text != "" && e.Default == "" { // A pattern can match any entry.
+		e.Unread = true
+	}
+}
+
+// parseEntryList returns the Talos entries in the text of LoaderEntries.
+func parseEntryList(text string) string {
+	var names []string
+	for id := range strings.SplitSeq(text, "\x00") {
+		if name := parseEntryName(id); name != "" {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+// parseEntryName returns "" for a name that belongs to no Talos system, such as a pattern.
 func parseEntryName(name string) string {
 	name = strings.ToLower(name)
 	if !entryName.MatchString(name) {

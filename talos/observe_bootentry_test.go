@@ -16,27 +16,64 @@ func efiVariable(value string) string {
 }
 
 func TestRunsDefaultEntry(t *testing.T) {
+	const (
+		older   = "talos-v1.14.0.efi"
+		running = "talos-v1.14.1.efi"
+		twin    = "talos-v1.14.1~1.efi"
+		newer   = "talos-v1.14.2.efi"
+	)
 	for name, c := range map[string]struct {
-		booted, variable string
-		want             Fact
+		variable string
+		entries  BootEntries
+		want     Fact
 	}{
-		"the installer's capitals":      {"talos-v1.14.1.efi", efiVariable("Talos-v1.14.1.efi"), Yes},
-		"another version":               {"talos-v1.14.1.efi", efiVariable("Talos-v1.14.2.efi"), No},
-		"another install of a version":  {"talos-v1.14.1.efi", efiVariable("Talos-v1.14.1~1.efi"), No},
-		"left over from before a kexec": {"talos-v1.14.0.efi", efiVariable("Talos-v1.14.1.efi"), Unknown},
-		"a pattern":                     {"talos-v1.14.1.efi", efiVariable("Talos-*"), Unknown},
-		"no variable":                   {"talos-v1.14.1.efi", "", Unknown},
-		"GRUB":                          {"", "", Unknown},
+		"the installer's capitals":      {"Talos-v1.14.1.efi", BootEntries{Booted: running}, Yes},
+		"another version":               {"Talos-v1.14.2.efi", BootEntries{Booted: running}, No},
+		"another install of a version":  {"Talos-v1.14.1~1.efi", BootEntries{Booted: running}, No},
+		"left over from before a kexec": {"Talos-v1.14.1.efi", BootEntries{Booted: older}, Unknown},
+		"a pattern":                     {"Talos-*", BootEntries{Booted: running, Listed: running}, Unknown},
+		"GRUB":                          {"", BootEntries{}, Unknown},
+		"set in the menu":               {running, BootEntries{Selected: running}, Yes},
+		"set in the menu, then kexec":   {running, BootEntries{Selected: twin, Kexec: true}, Yes},
+		"set in the menu, not started":  {running, BootEntries{Selected: twin}, No},
+		"a reset entry":                 {running + "@reset-maintenance", BootEntries{Selected: running}, No},
+		"no variable and no list":       {"", BootEntries{Booted: running}, Unknown},
+		"no variable, first entry":      {"", BootEntries{Booted: running, Listed: running + " " + older}, Yes},
+		"no variable, second entry":     {"", BootEntries{Booted: running, Listed: newer + " " + running}, No},
+		"no file":                       {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running, DefaultRewritten: No}, Yes},
+		"no file, after a kexec":        {"Talos-v1.14.2.efi", BootEntries{Booted: newer, Selected: running, Listed: running, DefaultRewritten: No, Kexec: true}, Yes},
+		"no file, second entry":         {"Talos-v1.12.0.efi", BootEntries{Booted: running, Listed: newer + " " + running, DefaultRewritten: No}, No},
+		"installed during this boot":    {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running, DefaultRewritten: Yes}, No},
+		"perhaps installed":             {"Talos-v1.14.2.efi", BootEntries{Booted: running, Listed: running}, No},
+		"preferred":                     {"", BootEntries{Booted: running, Preferred: running, Listed: newer + " " + running}, Yes},
+		"another is preferred":          {"Talos-v1.14.1.efi", BootEntries{Booted: running, Preferred: older, Listed: running + " " + older}, No},
+		"a deleted one is preferred":    {"Talos-v1.14.1.efi", BootEntries{Booted: running, Preferred: older, Listed: running}, Yes},
 	} {
-		o := Observation{TalosVersion: "v1.14.1", BootEntries: BootEntries{Booted: parseEntryName(c.booted), Default: parseEntryVariable(c.variable)}}
-		require.Equal(t, c.want, o.RunsDefaultEntry(), name)
+		text, err := decodeVariable(efiVariable(c.variable))
+		require.NoError(t, err)
+		c.entries.setDefault(text)
+		require.Equal(t, c.want, Observation{TalosVersion: "v1.14.1", BootEntries: c.entries}.RunsDefaultEntry(), name)
 	}
+}
+
+func TestRunningEntryTitle(t *testing.T) {
+	o := Observation{TalosVersion: "v1.14.1", BootEntries: BootEntries{Booted: "talos-v1.14.1.efi", Default: "talos-v1.14.2.efi"}}
+	require.Equal(t, "Talos (v1.14.1)", o.RunningEntryTitle(o.OtherEntryVersion()))
+	o.BootEntries.Default = "talos-v1.14.1~1.efi"
+	require.Equal(t, "Talos (v1.14.1) (v1.14.1) (talos-v1.14.1.efi)", o.RunningEntryTitle(o.OtherEntryVersion()))
+}
+
+func TestSystemdBoot_FailedReadIsNotGRUB(t *testing.T) {
+	require.Equal(t, Unknown, BootEntries{Unread: true}.SystemdBoot(No))
+	require.Equal(t, No, BootEntries{}.SystemdBoot(No))
 }
 
 func FuzzParseEntryVariable(f *testing.F) {
 	f.Add(efiVariable("Talos-v1.14.0-rc.1~2.efi"))
-	f.Add(efiVariable("Talos-v1.14.1\x1b[31m.efi"))
+	f.Add(efiVariable("Talos-v1.14.1\x1b[31m.efi\x00talos-v1.14.1.efi@reset-maintenance"))
 	f.Fuzz(func(t *testing.T, variable string) {
-		require.Regexp(t, `^[a-z0-9.~-]{0,90}$`, parseEntryVariable(variable))
+		text, _ := decodeVariable(variable)
+		require.Regexp(t, `^[a-z0-9.~@-]{0,120}$`, parseEntryName(text))
+		require.Regexp(t, `^[a-z0-9.~@ -]*$`, parseEntryList(text))
 	})
 }

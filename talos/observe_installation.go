@@ -27,7 +27,7 @@ type Installation struct {
 	StateEncrypted, EphemeralEncrypted Fact
 	// Extensions names the system extensions, separated by commas.
 	Extensions string
-	// SDBoot is No for GRUB.
+	// SDBoot is No for GRUB. In maintenance mode it is Talos's flag, which BootEntries.SystemdBoot cannot correct.
 	SecureBoot, SDBoot Fact
 	// Dedicated names those of ETCD, CRI, KUBELET and LOG that are partitions, separated by commas.
 	Dedicated string

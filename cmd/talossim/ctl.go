@@ -21,7 +21,7 @@ import (
 func actions() map[string]string {
 	return map[string]string{
 		"boot-other":    "Power-cycle a machine, and select the entry that is not the default in its boot menu",
-		"default-other": "Like boot-other, and press d to make that entry the default",
+		"default-other": "Like boot-other, and press Shift+D to make that entry the default",
 		"power-cycle":   "Power a machine off and on again",
 		"power-off":     "Cut a machine's power",
 		"power-on":      "Power on a machine",

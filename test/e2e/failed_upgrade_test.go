@@ -36,10 +36,11 @@ git commit -qam Upgrade; ichor apply --yes`))
 	boots = cp.Boots()
 	l.paste(firstRemedyIn(block))
 	require.Equal(t, boots, cp.Boots(), "the revert's reboot would start the broken system")
-	require.Regexp(t, `(?s)\(talos-v1.13.6.efi\)\s+in\s+the\s+boot\s+menu,\s+and\s+press\s+d`, l.run(0, "cd fleet; ichor status || true"))
+	require.Regexp(t, `(?s)"Talos\s+\(v1.13.6\)"\s+\(not\s+a\s+"Reset".*Shift\+D`, l.run(0, "cd fleet; ichor status || true"))
 
 	require.NoError(t, cp.BootOtherEntry(true))
 	out := l.run(0, "cd fleet; for try in $(seq 20); do ichor apply --yes && break; sleep 1; done; ichor status --commit HEAD")
 	require.Contains(t, out, "Healthy: 2 of 2")
+	require.NotContains(t, l.run(0, "cd fleet; ichor status"), "BootEntryUnknown")
 	require.Equal(t, boots+1, cp.Boots())
 }

@@ -24,6 +24,8 @@ type bootEntry struct {
 	file                                         string
 	image, version, schematic, kernelArgs, cloud string
 	fault                                        ImageFault
+	// slot is the entry that its installer overwrites.
+	slot int
 }
 
 // bootLoader has two entries. That of the running system is nil, unless it was overwritten.
@@ -34,6 +36,7 @@ type bootLoader struct {
 	bootedFile string
 	// lostDefault is set if systemd-boot's default names a file that does not exist.
 	lostDefault string
+	loaderVariables
 	// atConsole makes the next boot start the entry that works.
 	atConsole bool
 	installs  int
@@ -63,23 +66,13 @@ func (m *Machine) RebootIsBlind() bool {
 	return m.nextEntry().broken() && !untried
 }
 
-// observeEntries returns what the EFI variables show.
-func (m *Machine) observeEntries() talos.BootEntries {
-	if !m.SDBoot || m.EntriesUnreadable {
-		return talos.BootEntries{}
-	}
-	found := talos.BootEntries{Booted: m.runningFile(), Default: cmp.Or(m.lostDefault, m.runningFile())}
-	if next := m.nextEntry(); next != nil && m.lostDefault == "" {
-		found.Default = next.file
-	}
-	return found
-}
-
 // LoseInstall cuts the power just after the installer has set the default entry, so that its file is lost.
 // systemd-boot then selects the highest version.
 func (m *Machine) LoseInstall() {
 	m.lostDefault = m.written.file
 	m.written = nil
+	m.setInMenu = false
+	m.defaultEntry = m.booted
 	if other := m.entries[1-m.booted]; other != nil && semver.Compare(other.version, m.Version) > 0 {
 		m.defaultEntry = 1 - m.booted
 	}
@@ -94,11 +87,15 @@ func (m *Machine) SelectWorkingEntry() {
 	m.PowerOn()
 }
 
-// SelectDefaultEntry also presses d in the menu of systemd-boot.
+// SelectDefaultEntry also presses Shift+D in the menu of systemd-boot.
 func (m *Machine) SelectDefaultEntry() {
-	m.SelectWorkingEntry()
+	m.PowerOff()
+	m.completeInstall()
 	m.defaultEntry = m.booted
 	m.lostDefault = ""
+	m.preferred = ""
+	m.setInMenu = true
+	m.SelectWorkingEntry()
 }
 
 // StuckInBoot reports whether the machine has started a system that does not boot.
@@ -106,8 +103,22 @@ func (m *Machine) StuckInBoot() bool {
 	return m.Powered && m.Stage == StageAway && m.then == nil && m.nextEntry().broken()
 }
 
-// RunsDefault reports whether an install would keep the running system. The installer keeps the
-// default entry and overwrites the other.
+// overwrittenBy returns the entry that the installer of a version overwrites. It keeps the default entry.
+// From Talos 1.14 on, it keeps the entry that systemd-boot has started instead, unless a kexec has followed.
+func (m *Machine) overwrittenBy(version string) int {
+	findsRunning := m.SDBoot && !m.kexecBoot && semver.Compare(version, "v1.14.0") >= 0
+	if findsRunning || m.lostDefault != "" {
+		return 1 - m.booted
+	}
+	return 1 - m.defaultEntry
+}
+
+// InstallKeepsRunning reports whether the installer of an image would leave the running system on the disk.
+func (m *Machine) InstallKeepsRunning(image string) bool {
+	return m.overwrittenBy(talos.ReleaseOf(image)) != m.booted && m.entries[m.booted] == nil
+}
+
+// RunsDefault reports whether the running system is the default entry, and is still on the disk.
 func (m *Machine) RunsDefault() bool {
 	return (m.booted == m.defaultEntry || m.lostDefault != "") && m.entries[m.booted] == nil
 }
@@ -120,12 +131,14 @@ func (m *Machine) Rollback() {
 		m.lostDefault = ""
 	}
 	m.defaultEntry = 1 - m.defaultEntry
+	m.setInMenu = false
 	m.GoDown(StageRebooting, m.BootUp)
 }
 
 // newEntry returns what an installer writes when it reads the config c.
 func (m *Machine) newEntry(image storedImage, c *Config, kernelArgs []string) *bootEntry {
 	e := &bootEntry{image: image.name, version: talos.ReleaseOf(image.name), fault: image.fault}
+	e.slot = m.overwrittenBy(e.version)
 	m.installs++
 	e.file = fmt.Sprintf("talos-%s~%d.efi", e.version, m.installs)
 	if id, _, _ := strings.Cut(path.Base(image.name), ":"); schematic.IsID(id) {
@@ -142,16 +155,20 @@ func (m *Machine) newEntry(image storedImage, c *Config, kernelArgs []string) *b
 // completeInstall makes what this boot's installer wrote the default entry.
 func (m *Machine) completeInstall() {
 	if m.written != nil && m.written.fault != ImageFailsInstall {
-		m.defaultEntry = 1 - m.defaultEntry
+		m.defaultEntry = m.written.slot
 		m.entries[m.defaultEntry] = m.written
+		m.lostDefault = ""
+		m.setInMenu = false
 	}
 	m.written = nil
 }
 
 // bootInstallation starts an entry, and reports whether that boots. Only GRUB falls back to the other by itself.
 func (m *Machine) bootInstallation() (boots bool) {
+	before := m.menu()
 	m.completeInstall()
-	n := m.defaultEntry
+	defer m.noteBoot(before)
+	n := m.startedEntry()
 	if e := m.entries[n]; e.broken() || e != nil && e.fault == ImageFallsBack {
 		m.FailedBoots++
 	}
@@ -160,6 +177,7 @@ func (m *Machine) bootInstallation() (boots bool) {
 	switch e := m.entries[n]; {
 	case e != nil && e.fault == ImageFallsBack:
 		m.defaultEntry = 1 - n
+		m.setInMenu = false
 		n = 1 - n
 	case e.broken() && !chooses:
 		return false

@@ -6,6 +6,8 @@ import "ichor.maesh.dev/talos"
 type firmware struct {
 	// MediumDetached leaves the machine only its disk to boot from.
 	MediumDetached bool
+	// MediumFirst makes the firmware start the medium, whose Talos halts because the disk has one.
+	MediumFirst bool
 	// halfWritten is set from an installer's partitioning until it has written the boot files.
 	halfWritten bool
 	// kexec is set while a boot starts without the firmware.
@@ -23,6 +25,9 @@ func (m *Machine) restart(mode talos.RebootMode) {
 func (m *Machine) kernelStarts() bool {
 	if m.kexec {
 		return true
+	}
+	if m.MediumFirst && !m.MediumDetached {
+		return false
 	}
 	if m.MediumDetached && m.halfWritten {
 		return false

@@ -64,13 +64,14 @@ func (m *Machine) takeHostname() {
 func (m *Machine) bootImage() talos.Installation {
 	contents, known := m.Cluster.Schematics[m.Schematic]
 	return talos.Installation{
-		Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot), SDBoot: fact(m.SDBoot), Platform: cmp.Or(m.Cloud, "metal"),
+		Known: true, Schematic: m.Schematic, SecureBoot: fact(m.SecureBoot), SDBoot: fact(m.SDBoot && !m.flagMissing), Platform: cmp.Or(m.Cloud, "metal"),
 		Boot: schema.SchematicBoot{Known: known, Overlay: contents.Overlay, KernelArgs: strings.Join(contents.KernelArgs, "\n")},
 	}
 }
 
 func (m *Machine) installation() talos.Installation {
 	on := m.bootImage()
+	on.SDBoot = m.observeEntries().SystemdBoot(on.SDBoot)
 	on.Cmdline = "talos.platform=" + on.Platform + " " + m.KernelArgs
 	if m.EtcdPartition {
 		on.Dedicated = "ETCD"

@@ -191,11 +191,13 @@ func (d *day) consoleAbilities() map[string]func() {
 	}
 	for _, m := range d.cluster.c.Machines {
 		able["reboot "+m.Name+" at its console, note"] = at(m, (*model.Machine).SelectWorkingEntry)
-		able["reboot "+m.Name+" at its console, select Talos "+m.Version] = at(m, (*model.Machine).SelectDefaultEntry)
+		able["reboot "+m.Name+" at its console, select \"Talos ("+m.Version+")"] = at(m, (*model.Machine).SelectDefaultEntry)
 		able["talosctl -n "+m.IP+" rollback"] = at(m, (*model.Machine).Rollback)
 	}
 	for _, name := range d.machinesThat((*model.Machine).StuckInBoot) {
-		able["check the console of "+name] = at(d.machine(name), (*model.Machine).SelectWorkingEntry)
+		able["check the console of "+name] = func() {}
+		able["if its new system does not boot, select \"Talos"] = at(d.machine(name), (*model.Machine).SelectWorkingEntry)
+		able["if its new system does not boot, select the system that worked"] = at(d.machine(name), (*model.Machine).SelectWorkingEntry)
 	}
 	return able
 }

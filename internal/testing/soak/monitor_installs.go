@@ -2,7 +2,7 @@ package soak
 
 // wayBack checks that an install leaves the running system on the disk.
 func (o *monitor) wayBack(t taken, what string) {
-	if (t.Action == "install" || t.Action == "legacy-upgrade") && !t.Machine.RunsDefault() {
+	if (t.Action == "install" || t.Action == "legacy-upgrade") && !t.Machine.InstallKeepsRunning(t.Note) {
 		o.violate(ruleInstall, "%s overwrites the running system, which is not the default boot entry", what)
 	}
 }

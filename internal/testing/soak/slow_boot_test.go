@@ -49,7 +49,7 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 		require.Contains(s.t, fmt.Sprint(s.state().Machines["cp-1"].Conditions), "talosctl -n "+s.machine("cp-1").IP+" rollback")
 		remedies := s.read().Problems[0].Remedies
 		require.Len(s.t, remedies, 4, "the revert and the correction precede one remedy for each result of the check")
-		require.Regexp(s.t, "^revert the commit .*detach any boot media, then reboot cp-1 at its console, .*, then if that was preselected, .*--boot-entry-checked[^']*'; "+
+		require.Regexp(s.t, "^revert the commit .*detach any boot media from cp-1, then reboot cp-1 at its console, .*, then if that was preselected, .*--boot-entry-checked[^']*'; "+
 			"if the menu preselected the other system, run 'talosctl .* rollback', then run .*--boot-entry-checked", s.read().Problems[0].Remedy)
 	}, withSlowEtcd)
 }

@@ -57,17 +57,17 @@ func TestBootEntry_RevertStartsNoBrokenSystem(t *testing.T) {
 		remedy string
 		follow func(*scenario)
 	}{
-		"systemd-boot": {withSDBoot, `select Talos v1.13.6 \(talos-v1.13.6~1.efi\) in the boot menu, and press d`, func(s *scenario) {
+		"systemd-boot": {withSDBoot, `select "Talos \(v1.13.6\)" \(not a "Reset" entry, which wipes the machine\), press Shift\+D`, func(s *scenario) {
 			s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
 		}},
 		"a failed read": {func(s *scenario) {
 			withSDBoot(s)
 			s.machine("cp-1").EntriesUnreadable = true
-		}, "start Talos v1.13.6.*press d", func(s *scenario) {
+		}, `start "Talos \(v1.13.6\)" \(not a "Reset".*press Shift\+D`, func(s *scenario) {
 			s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
 			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
 		}},
-		"GRUB": {func(*scenario) {}, "start Talos v1.13.6.*talosctl -n 10.0.1.11 rollback", func(s *scenario) {
+		"GRUB": {func(*scenario) {}, `start "Talos v1.13.6" \(not a "Reset".*talosctl -n 10.0.1.11 rollback`, func(s *scenario) {
 			s.atConsole("cp-1", (*model.Machine).Rollback)
 			s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationCompleted)
 		}},
@@ -103,7 +103,7 @@ func TestBootEntry_RollbackStartsNoBrokenSystem(t *testing.T) {
 		s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
 		s.sleep(time.Hour)
 		require.Len(s.t, s.calls("reboot"), 1)
-		require.Regexp(s.t, "Ichor does not reboot it for the rollback.*press d", s.state().Machines["cp-1"].Ready.Message)
+		require.Regexp(s.t, "Ichor does not reboot it for the rollback.*press Shift", s.state().Machines["cp-1"].Ready.Message)
 
 		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
 		s.commitVersion("v1.13.6", "")
@@ -135,7 +135,7 @@ func TestBootEntry_ReadOutranksTheOperator(t *testing.T) {
 		s.awaitCluster("^InstallFailed")
 		s.breakImage(":v1.13.7", 0)
 		refused := s.awaitOperation(s.signUpgrade(s.cluster, "cp-1", bootEntryChecked), statefile.OperationPaused)
-		require.Contains(s.t, refused.Message, "press d")
+		require.Contains(s.t, refused.Message, "press Shift+D")
 		s.control(s.cluster, refused, false, "")
 
 		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
@@ -158,18 +158,20 @@ func TestBootEntry_MismatchOutlastsAFailedRead(t *testing.T) {
 	}, withSDBoot)
 }
 
-// A power cut has lost the file that the default names. 'talosctl rollback' would then select the broken system.
+// A power cut has lost the file that the default names, so systemd-boot starts its first entry.
 func TestBootEntry_LostDefault(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
-		s.breakImage(":v1.13.8", model.ImageFallsBack)
+		s.breakImage(":v1.13.8", model.ImageUnbootable)
 		s.bump("v1.13.8", "v1.36.2")
-		s.awaitCluster("^RolledBack")
+		s.bypassFailedBoot()
+		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
 		s.bump("v1.13.7", "v1.36.2")
 		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("install")) == 2 }))
 		s.atConsole("cp-1", (*model.Machine).LoseInstall)
+		s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
 		s.sleep(time.Hour)
-		require.Regexp(s.t, `BootEntryUnknown: .*select Talos v1.13.6 .* press d`, s.conditions())
+		require.Regexp(s.t, `BootEntryUnknown: .*talos-v1.13.8.*select "Talos \(v1.13.6\)" .* press Shift`, s.conditions())
 		require.NotContains(s.t, s.conditions()+s.state().Ready.Message, "rollback")
 
 		s.atConsole("cp-1", (*model.Machine).SelectDefaultEntry)
@@ -202,7 +204,7 @@ func TestBootEntry_OperationsWarn(t *testing.T) {
 		s.locked(func() { s.hosts[0].away = "503" }) // The agent must not start the operations.
 		require.True(s.t, s.restore(s.cluster, 0, ""))
 		for _, operation := range []string{"op-1", s.signAction("reboot", "cp-1", ""), s.signAction("shutdown", "cp-1", ""), s.signClusterShutdown(s.cluster)} {
-			require.Regexp(s.t, "cp-1: the default boot entry .* press d", fmt.Sprint(s.planOfOperation(operation).Warnings), operation)
+			require.Regexp(s.t, "cp-1: the default boot entry .* press Shift", fmt.Sprint(s.planOfOperation(operation).Warnings), operation)
 		}
 	}, withSDBoot, withBackups, unreported)
 }
@@ -229,6 +231,6 @@ func TestBootEntry_PowerCutAdvisesTheConsole(t *testing.T) {
 		s.sleep(10 * time.Minute)
 		s.atConsole("cp-1", (*model.Machine).PowerCycle)
 		s.sleep(10 * time.Minute)
-		require.Regexp(s.t, "^check the console of cp-1", s.read().Problems[0].Remedy)
+		require.Regexp(s.t, "^detach any boot media from cp-1.*check the console of cp-1", s.read().Problems[0].Remedy)
 	}, withSDBoot)
 }

@@ -317,13 +317,22 @@ func (n *Node) PowerCycle() error {
 }
 
 // BootOtherEntry power-cycles the machine, and selects the entry that is not the default in the boot menu.
-// pressD also makes it the default, as in the menu of systemd-boot.
-func (n *Node) BootOtherEntry(pressD bool) error {
+// makeDefault also presses Shift+D in the menu of systemd-boot.
+func (n *Node) BootOtherEntry(makeDefault bool) error {
 	if err := n.PowerOff(); err != nil {
 		return err
 	}
 	defer n.PowerOn()
-	return n.store.SelectOtherEntry(pressD)
+	return n.store.SelectOtherEntry(makeDefault)
+}
+
+// KeepForeignDefault power-cycles the machine, whose firmware then has a default entry that names no file.
+func (n *Node) KeepForeignDefault(file string) error {
+	if err := n.PowerOff(); err != nil {
+		return err
+	}
+	defer n.PowerOn()
+	return n.store.KeepForeignDefault(file)
 }
 
 // FreezeKubelet stops the kubelet from responding until it is restarted. The machine must be on.

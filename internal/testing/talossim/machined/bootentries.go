@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
+
+	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/testing/talossim/world"
@@ -22,6 +25,10 @@ type bootEntries struct {
 	Fallback bool `json:"fallback,omitempty"`
 	// OtherOnce makes the next boot start the entry that is not the default.
 	OtherOnce bool `json:"otherOnce,omitempty"`
+	// Variable is the text of LoaderEntryDefault, unless an installer has written that for Image.
+	Variable string `json:"variable,omitempty"`
+	// Written is when an upgrade last set the default entry.
+	Written time.Time `json:"written,omitzero"`
 }
 
 // system is the content of a boot entry. It does not follow its tag.
@@ -53,18 +60,20 @@ func (s *Store) setSystem(image string, content *system) error {
 	return s.changeDisks(func(d *diskState) { d.bootEntries = bootEntries{Image: image, System: content} })
 }
 
-// upgrade overwrites the entry that is not the default, and makes it the default. That is the
-// running system after an earlier call on this boot, or if the default entry did not boot.
-func (s *Store) upgrade(image string, content *system) error {
+// upgrade overwrites the entry that is not the default, and makes it the default.
+func (s *Store) upgrade(content *system, now time.Time) error {
 	return s.changeDisks(func(d *diskState) {
-		d.bootEntries = bootEntries{Image: image, System: content, Previous: new(d.Image), PreviousSystem: d.System, Fallback: true}
+		d.bootEntries = bootEntries{Image: content.ByDigest, System: content, Previous: new(d.Image), PreviousSystem: d.System, Fallback: true, Written: now}
 	})
 }
 
-// SelectOtherEntry selects the entry that is not the default in the menu of the next boot. pressD also makes it the default.
-func (s *Store) SelectOtherEntry(pressD bool) error {
-	if pressD {
-		return s.rollBack()
+// SelectOtherEntry selects the entry that is not the default in the menu of the next boot. makeDefault also presses Shift+D.
+func (s *Store) SelectOtherEntry(makeDefault bool) error {
+	if makeDefault {
+		return s.changeDisks(func(d *diskState) {
+			d.swap()
+			d.Variable = setInMenu
+		})
 	}
 	return s.changeDisks(func(d *diskState) { d.OtherOnce = true })
 }
@@ -128,23 +137,43 @@ func (m *Machine) defaultSystem() system {
 	return entries.defaultSystem(m.cfg)
 }
 
+// installedSystems returns the default entry, and then the other one if it exists.
+func (m *Machine) installedSystems() []system {
+	if !m.cfg.Store.Installed() {
+		return nil
+	}
+	entries := m.cfg.Store.disks().bootEntries
+	systems := []system{entries.defaultSystem(m.cfg)}
+	if entries.Previous != nil {
+		entries.swap()
+		systems = append(systems, entries.defaultSystem(m.cfg))
+	}
+	return systems
+}
+
 func (m *Machine) usesSDBoot() bool { return !m.cfg.GRUB && !m.cfg.Container }
 
-// defaultEntryVariable returns the file of LoaderEntryDefault in efivarfs: its attributes, and then the name in UTF-16.
-func (m *Machine) defaultEntryVariable() []byte {
-	variable := []byte{7, 0, 0, 0}
-	for _, b := range []byte(m.defaultSystem().file() + "\x00") {
-		variable = append(variable, b, 0)
+// writeSystem installs a system beside the default entry. That overwrites the running one after an earlier
+// install on this boot, or if the default entry did not boot. From Talos 1.14 on, the installer first makes
+// the entry that systemd-boot has started the default, unless a kexec has followed.
+func (m *Machine) writeSystem(written *system) error {
+	findsRunning := m.usesSDBoot() && !m.cfg.Kexec && semver.Compare(written.Version, "v1.14.0") >= 0
+	if findsRunning && m.defaultSystem().file() != m.release.file() {
+		if err := m.cfg.Store.rollBack(); err != nil {
+			return err
+		}
 	}
-	return variable
+	return m.cfg.Store.upgrade(written, m.pace.Clock.Now())
 }
 
 // newSystem returns what an installer writes. Only GRUB's own command line keeps the platform and takes
 // the config's arguments, which only the install sequence and the one-call upgrade pass.
 func (m *Machine) newSystem(image world.Image, withKernelArgs bool) *system {
 	written := &system{Image: image}
-	if kept := m.defaultSystem(); m.cfg.Store.Installed() && kept.Version == image.Version {
-		written.Index = kept.Index + 1
+	for _, existing := range m.installedSystems() {
+		if existing.Version == image.Version {
+			written.Index = max(written.Index, existing.Index+1)
+		}
 	}
 	if !m.keepsOwnCmdline() {
 		written.KernelArgs = schematic.Read([]byte(image.SchematicText)).KernelArgs

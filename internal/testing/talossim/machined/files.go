@@ -21,9 +21,8 @@ import (
 )
 
 const (
-	bootIDPath       = "/proc/sys/kernel/random/boot_id"
-	uptimePath       = "/proc/uptime"
-	defaultEntryPath = "/sys/firmware/efi/efivars/LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
+	bootIDPath = "/proc/sys/kernel/random/boot_id"
+	uptimePath = "/proc/uptime"
 )
 
 // keepStatus leaves a gRPC status as it is and rewrites the paths of any other error.
@@ -42,8 +41,8 @@ func (m *Machine) virtualFile(p string) ([]byte, bool) {
 	if p == uptimePath {
 		return fmt.Appendf(nil, "%.2f 0.00\n", m.pace.Clock.Now().Sub(m.bootTime).Seconds()), true
 	}
-	if p == defaultEntryPath && m.usesSDBoot() {
-		return m.defaultEntryVariable(), true
+	if path.Dir(p) == efiDirectory {
+		return m.efiFile(p)
 	}
 	return nil, false
 }
@@ -82,6 +81,9 @@ func (a *api) List(in *machine.ListRequest, srv grpc.ServerStreamingServer[machi
 	}
 	if root == "/" {
 		return a.listRoot(srv)
+	}
+	if root == efiDirectory && a.m.usesSDBoot() {
+		return a.m.listEFIVariables(srv)
 	}
 	real, _, err := a.m.volumes.stat("lstat", root)
 	if err != nil {

@@ -38,14 +38,7 @@ func (m *Machine) hardware(context.Context) {
 	platform.TypedSpec().Platform = m.platform()
 	m.put(platform)
 
-	security := runtime.NewSecurityStateSpec(runtime.NamespaceName)
-	security.TypedSpec().SecureBoot, security.TypedSpec().BootedWithUKI = m.cfg.SecureBoot, m.usesSDBoot()
-	m.put(security)
-	if m.usesSDBoot() {
-		booted := runtime.NewBootedEntrySpec()
-		booted.TypedSpec().BootedEntry = strings.ToLower(m.release.file())
-		m.put(booted)
-	}
+	m.publishBootLoader()
 
 	if !m.cfg.Container {
 		info := hardware.NewSystemInformation(hardware.SystemInformationID)

@@ -110,6 +110,7 @@ func (s *Store) HalfWritten() bool { return s.disks().HalfWritten }
 // diskState is what is known about the disks beyond the partitions' folders.
 type diskState struct {
 	bootEntries
+	Menu       bootMenu `json:"menu,omitzero"`
 	SystemDisk string   `json:"systemDisk,omitempty"`
 	Wiped      []string `json:"wiped,omitempty"`
 	Encrypted  []string `json:"encrypted,omitempty"`

@@ -94,11 +94,11 @@ func (m *Machine) installUpgrade(ctx context.Context, written *system) error {
 		return err
 	}
 	if written.Fault != world.FailsLate {
-		return m.cfg.Store.upgrade(written.ByDigest, written)
+		return m.writeSystem(written)
 	}
 	// Talos sets the default entry before it finishes the boot loader, and arms its fallback last.
 	written.Fault = world.Unbootable
-	return errors.Join(m.cfg.Store.upgrade(written.ByDigest, written), m.cfg.Store.dropFallback(),
+	return errors.Join(m.writeSystem(written), m.cfg.Store.dropFallback(),
 		errors.New("failed to install bootloader: no space left on device"))
 }
 

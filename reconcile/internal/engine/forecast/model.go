@@ -238,7 +238,7 @@ func (w *clusterModel) boot(s *core.Seen) {
 	}
 	s.Stage, s.Ready, s.Unmet = "booting", false, nil
 	s.Services, s.StaticPods = nil, nil
-	s.BootEntries.Booted = s.BootEntries.Default
+	s.BootEntries = talos.BootEntries{}
 	if c := &s.Config; c.Persistent != "" {
 		c.Active = c.Persistent
 		arrive(c)

@@ -5,6 +5,7 @@ import (
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/talos"
 )
 
 // endingBoot are the node actions after which the machine starts its default boot entry. An upgrade has a check of its own.
@@ -24,6 +25,28 @@ func (d *description) bootEntries() {
 			d.warn("%s: %s", m.Metadata.Name, doubt.Diagnose())
 		}
 	}
+}
+
+// overwrittenEntry blocks an upgrade whose install could overwrite the running system.
+func (d *description) overwrittenEntry(name string, node schema.NodeOperation) {
+	if node.BootEntryChecked {
+		d.warn("if the running system is not the default boot entry of %s, the install overwrites it", name)
+		return
+	}
+	if d.state == nil || d.state.Machines[name] == nil {
+		return
+	}
+	memory := d.state.Machines[name]
+	doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown)
+	if doubt == nil {
+		return
+	}
+	replaceable := memory.DefaultEntry != nil && memory.DefaultEntry.Replaceable
+	if replaceable && core.InstallerFindsRunningEntry(talos.ReleaseOf(node.Image)) {
+		d.warn("the install replaces the default boot entry of %s, and keeps the running system", name)
+		return
+	}
+	d.block("%s", doubt.Diagnose())
 }
 
 func (d *description) endsBootOf(m *schema.TalosMachine) bool {

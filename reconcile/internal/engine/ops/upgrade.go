@@ -127,13 +127,7 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 		d.warn("%s reboots through its firmware; detach any boot media first", name)
 	}
 	d.step("it has 20 minutes to be Ready with the new version, and is then uncordoned")
-	if node.BootEntryChecked {
-		d.warn("if the running system is not the default boot entry of %s, the install overwrites it", name)
-	} else if d.state != nil && d.state.Machines[name] != nil {
-		if unknown := core.FindCondition(d.state.Machines[name], core.ConditionBootEntryUnknown); unknown != nil {
-			d.block("%s", unknown.Diagnose())
-		}
-	}
+	d.overwrittenEntry(name, node)
 	if node.AllowDowngrade {
 		d.warn("a downgrade is refused if the older Talos cannot run the current config, Kubernetes version or etcd data")
 	}

@@ -5,7 +5,6 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -42,6 +41,9 @@ func trackBootEntry(d *steps.Decision, name string, seen core.Seen) {
 	case seen.BootID != memory.BootID && semver.Compare(seen.TalosVersion, memory.TalosVersion) < 0:
 		memory.DefaultEntry = &statefile.BootEntry{Version: memory.TalosVersion}
 	}
+	if memory.DefaultEntry != nil {
+		memory.DefaultEntry.Replaceable = core.DefaultEntryReplaceable(memory, seen)
+	}
 }
 
 // entryOf returns the entry that an upgrade installs.
@@ -52,11 +54,16 @@ func entryOf(n *statefile.NodeUpgrade) *statefile.BootEntry {
 	return &statefile.BootEntry{Version: n.Version, Schematic: n.Schematic}
 }
 
-// bootEntryObjection refuses an install that could overwrite the running system.
+// bootEntryObjection refuses an install that could overwrite the running system, or that the firmware would not start.
 func bootEntryObjection(d *steps.Decision, name string, seen core.Seen) core.Verdict {
-	doubt := core.BootEntryDoubt(d.In, name, d.Next.Machines[name], seen)
-	if doubt == diag.None {
-		return core.Verdict{}
+	memory := d.Next.Machines[name]
+	if !core.InstallKeepsRunning(memory, seen) {
+		return core.Verdictf("UpgradeRefused", "an install could overwrite the running Talos %s on %s: %s",
+			seen.TalosVersion, name, core.BootEntryDoubt(d.In, name, memory, seen))
 	}
-	return core.Verdictf("UpgradeRefused", "an install could overwrite the running Talos %s on %s: %s", seen.TalosVersion, name, doubt)
+	if preferred := seen.BootEntries.Preferred; preferred != "" && preferred == seen.RunningEntry() {
+		return core.Verdictf("UpgradeRefused", "the boot menu of %s prefers the running Talos %s, so it would not start a new system", name, seen.TalosVersion).
+			With(core.MakeRunningDefault(name, seen))
+	}
+	return core.Verdict{}
 }

@@ -35,6 +35,7 @@ func RecordIntent(s *statefile.State, a core.Action, intent statefile.Intent) {
 		canary.RecordUnproved(s, a, a.Facts["active"])
 	case core.ActInstall, core.ActLegacyUpgrade:
 		s.Machines[n.Machine].InstalledOn = intent.BootID
+		s.Machines[n.Machine].DefaultEntry = nil
 		if !n.Reinstall {
 			s.Machines[n.Machine].DefaultEntry = entryOf(n)
 		}
@@ -166,15 +167,20 @@ func resolveInstall(d *steps.Decision, intent statefile.Intent) steps.Outcome {
 	case statefile.OutcomeFailed:
 		return n.installFailed(intent)
 	}
+	if n.ReplacesDefault && !n.booted() { // The reboot would start the old default entry if the installer has not run.
+		intent.Message = "its result is unknown"
+		return n.installFailed(intent)
+	}
 	return steps.TimedOut("its result is unknown; it is not repeated before the next boot")
 }
 
 // installFailed stops the upgrade. Unless the installer failed early, it may have changed the default entry.
+// If it did fail early, a default entry that it was to replace is still there.
 func (n node) installFailed(intent statefile.Intent) steps.Outcome {
 	memory := n.Next.Machines[n.Machine]
 	v := core.Verdictf(reasonInstallFailed, "the install of %s on %s failed: %s", withDigest(n.Image, n.Pulled), n.Machine, intent.Message)
 	memory.DefaultEntry = nil
-	if !earlyFailure.MatchString(intent.Message) {
+	if n.ReplacesDefault || !earlyFailure.MatchString(intent.Message) {
 		memory.DefaultEntry = entryOf(n.NodeUpgrade)
 		memory.DefaultEntry.Incomplete = true
 	}

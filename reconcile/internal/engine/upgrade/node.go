@@ -138,7 +138,7 @@ func (n node) wanted() bool {
 		return false
 	case !objection(n.Decision, n.In.Cluster.Machine(n.Machine), seen).None():
 		return false
-	case core.BootEntryInDoubt(n.Next.Machines[n.Machine], seen):
+	case !bootEntryObjection(n.Decision, n.Machine, seen).None():
 		return false
 	case n.signed != nil:
 		return n.signed.Image == n.Image

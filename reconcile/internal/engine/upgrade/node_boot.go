@@ -42,6 +42,8 @@ func (n node) install() steps.Result {
 	if r := n.stageConfig(); !r.None() {
 		return r
 	}
+	n.ReplacesDefault = seen.RunsDefaultEntry() == talos.No
+	n.PreviousTitle = seen.RunningEntryTitle(n.Version)
 	install := n.call(core.ActInstall, "installing Talos %s on %s", withDigest(n.Version, name), n.Machine)
 	if seen.NeedsLegacyUpgrade() {
 		install.Kind = core.ActLegacyUpgrade
@@ -209,7 +211,7 @@ func (n node) awaitHealth(step steps.Step) steps.Result {
 			With(goBack(n.Machine), n.correctConfig(), core.Inspect(n.In, n.Machine).When("to find out why it fails")))
 	case late:
 		return n.stopForRetry(core.Verdictf("UpgradeStopped", "%s is not Ready %s after its reboot was requested (%s)%s",
-			n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).With(core.CheckConsole(n.Machine)))
+			n.Machine, n.In.Timing.Return, step.Wait, n.configNote()).With(core.CheckConsole(n.Machine, n.NodeUpgrade)))
 	case steps.YieldsToReturn(n.Decision, n.Machine, n.In.Elapsed(n.Since)):
 		return waiting(diag.Newf("%s; %s returns to its previous config meanwhile", step.Wait, n.NextReturn))
 	case n.signed == nil && n.arrived() && n.awaitsNewerConfig() && !n.IsPaused(n.Machine):

@@ -34,8 +34,10 @@ func (n node) withWaysOut(cause string) diag.Message {
 		return message.With(retry.When("to try again"))
 	case core.FlightOf(n.Next, n.Machine).Rollback != nil:
 		return diag.Newf("%s, and Ichor does not reboot it for the rollback", message).With(doubt.Remedies()...)
+	case core.InstallKeepsRunning(n.Next.Machines[n.Machine], seen):
+		return message.With(retry.When("to try again"))
 	case seen.RunsDefaultEntry() == talos.No:
-		return message.With(doubt.Remedies()[0].Then(retry).When("to try again"))
+		return message.With(core.MakeRunningDefault(n.Machine, seen).Then(retry).When("to try again"))
 	}
 	return message.With(doubt.Remedies()...) // These end with an install.
 }

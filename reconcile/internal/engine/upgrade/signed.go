@@ -143,7 +143,7 @@ func startSigned(d *steps.Decision, m *schema.TalosMachine, op *statefile.Operat
 	if n := core.FlightOf(d.Next, name).Node; n != nil {
 		steps.ReleaseCordon(d.Next, name, n.Evacuation)
 	}
-	if seen, _ := d.In.Observed(name); core.BootEntryInDoubt(d.Next.Machines[name], seen) {
+	if seen, _ := d.In.Observed(name); !core.InstallKeepsRunning(d.Next.Machines[name], seen) {
 		d.Next.Machines[name].DefaultEntry = nil // CheckSigned has required the operator's word.
 	}
 	if spec.SkipGates && d.In.Promotion().Upstream != nil {

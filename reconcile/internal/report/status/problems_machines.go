@@ -39,7 +39,7 @@ func withPowerCheck(name string, own, general []remedy.Remedy) []remedy.Remedy {
 	switch {
 	case slices.ContainsFunc(own, core.IsKeepOff):
 		return own
-	case len(own) > 0 && remedy.Same(own[0], core.CheckConsole(name)):
+	case len(own) > 0 && core.IsCheckConsole(own[0], name):
 		return remedy.Merge(own[:1], general, own)
 	}
 	return remedy.Merge(general, own)
