@@ -39,6 +39,9 @@ func (store ImageStore) instance() *common.ContainerdInstance {
 func (s *Session) PullImage(ctx context.Context, store ImageStore, image string) (string, error) {
 	doing := "pulling " + s.scrubber.Text(image)
 	name, err := s.pull(ctx, store.instance(), image)
+	if from := status.Convert(err); strings.Contains(from.Message(), image) { // Otherwise the limit on a node's text cuts out the cause.
+		err = status.Error(from.Code(), WithoutImage(s.scrubber.Text(from.Message()), s.scrubber.Text(image)))
+	}
 	if status.Code(err) == codes.NotFound {
 		return "", s.refused(doing, err, true)
 	}
@@ -209,4 +212,9 @@ func (s *Session) startLegacyUpgrade(ctx context.Context, image string, mode Reb
 		return "", s.refused(doing, err, false)
 	}
 	return accepted.GetActorId(), s.failed(doing, err)
+}
+
+// WithoutImage shortens an error of containerd, which repeats the image at each level.
+func WithoutImage(failure, image string) string {
+	return strings.NewReplacer(` "`+image+`"`, "", ": "+image, "", " "+image, "").Replace(failure)
 }

@@ -21,6 +21,7 @@ func TestFailedPull_RebootsNothing(t *testing.T) {
 				s.sleep(3 * time.Minute)
 				require.Regexp(s.t, "^ImagePullFailed: .*not found.*if the pull needs the new config, let the config go first",
 					s.state().Ready.Reason+": "+s.state().Ready.Message)
+				require.Contains(s.t, s.read().Problems[0].Remedy, "git revert --no-edit -m 1 "+s.w.git.Tip()[:12])
 				s.sleep(time.Hour)
 				require.Empty(s.t, s.journal("config-stage", "reboot"))
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
@@ -136,7 +135,7 @@ func awaitPull(d *steps.Decision, job *core.Action) (string, steps.Result) {
 	case result.Failure != "":
 		// The newest commit need not be the one, and the status cannot always tell which is.
 		revert := remedy.Revert.As("revert the commit that introduced %s", job.Image)
-		return "", steps.Resultf(reasonPullFailed, "%s cannot pull %s: %s", job.Machine, job.Image, withoutImage(result.Failure, job.Image)).
+		return "", steps.Resultf(reasonPullFailed, "%s cannot pull %s: %s", job.Machine, job.Image, talos.WithoutImage(result.Failure, job.Image)).
 			With(revert.When("if the version is wrong"), remedy.Do("check the registry"))
 	}
 	return "", working("pulling %s on %s", job.Image, job.Machine)
@@ -163,9 +162,4 @@ func snapshot(d *steps.Decision, occasion string) steps.Result {
 	}
 	u.Snapshot = key
 	return steps.Result{}
-}
-
-// withoutImage shortens an error of containerd, which repeats the image at each level.
-func withoutImage(failure, image string) string {
-	return strings.NewReplacer(` "`+image+`"`, "", ": "+image, "", " "+image, "").Replace(failure)
 }
