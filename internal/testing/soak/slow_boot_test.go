@@ -54,16 +54,35 @@ func TestUpgrade_FallbackAdvisesNoRestore(t *testing.T) {
 	}, withSlowEtcd)
 }
 
-func TestQuorum_WaitingPrecedesTheRestoreDuringABoot(t *testing.T) {
+func TestQuorum_NoRestoreIsOfferedDuringABoot(t *testing.T) {
 	t.Parallel()
 	play(t, 1, 0, func(s *scenario) {
 		s.power(false, "cp-1")
 		s.sleep(10 * time.Minute)
 		s.power(true, "cp-1")
 		s.awaitStatus("cp-1", "boot")
-		require.Regexp(s.t, "wait for the boot of cp-1; if etcd does not return, .*ichor restore", fmt.Sprint(s.state().Machines["cp-1"].Conditions))
+		conditions := fmt.Sprint(s.state().Machines["cp-1"].Conditions)
+		require.Contains(s.t, conditions, "wait for the boot of cp-1")
+		require.NotContains(s.t, conditions, "ichor restore")
 		s.awaitReady()
 	}, withSlowEtcd, withBackups)
+}
+
+func TestQuorum_BootAfterAPowerCutIsNoLoss(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.requireApplied(statefile.ResultSuccess, "")
+		s.power(false, "cp-1")
+		s.power(true, "cp-1")
+		require.True(s.t, s.until(time.Hour, func() (booting bool) {
+			s.locked(func() { booting = s.machine("cp-1").Stage == model.StageBooting })
+			return booting
+		}))
+		s.sleep(20 * time.Second)
+		status, _ := s.readObserving()
+		require.NotEmpty(s.t, status.Problems)
+		require.NotRegexp(s.t, "quorum|ichor restore", fmt.Sprint(status.Problems))
+	}, withSlowEtcd, withBackups, withoutAgent)
 }
 
 func TestBackup_WaitsForAPlannedReboot(t *testing.T) {

@@ -34,6 +34,13 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	if len(members) == 0 || len(members)-len(silent)-len(failing) >= need && !had {
 		return core.Verdict{}
 	}
+	// etcd takes a while to start in each boot, as after a power cut.
+	starting := xslices.Filter(members, func(name string) bool { return justBooted(d, name) })
+	broken := xslices.Filter(failing, func(name string) bool { return !slices.Contains(starting, name) })
+	awaitsBoot := len(starting) > 0 && len(members)-len(silent)-len(broken) >= need
+	if awaitsBoot && !had {
+		return core.Verdict{}
+	}
 	ofChange := changeRemedies(d, members, slices.Concat(silent, failing))
 	if len(silent) == len(members) {
 		v := core.Verdictf("Unreachable", "no control plane responds (%s), so etcd has lost quorum unless Ichor is cut off", plural.List(silent, 7))
@@ -87,6 +94,9 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	// A boot helps only if the members that respond are a quorum.
 	if len(booting) > 0 && len(members)-len(silent) >= need {
 		harmless = append(harmless, remedy.Do("wait for the boot of %s", plural.List(booting, 7)))
+		if awaitsBoot {
+			return v.With(harmless...)
+		}
 		return v.With(append(harmless, restore.When("if etcd does not return"))...)
 	}
 	if len(members)-len(empty) < need {
@@ -97,6 +107,16 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		harmless = append(harmless, readdress.When("if their addresses have changed"))
 	}
 	return v.With(append(harmless, restore.When("otherwise"))...)
+}
+
+// justBooted reports whether a member with etcd data is early in its boot. The uptime tells that even to a
+// reader that has not watched the machine.
+func justBooted(d *steps.Decision, name string) bool {
+	seen, _ := d.In.Observed(name)
+	if !core.Booting(d.In, d.Next, name) || seen.BootedAt.IsZero() || seen.Etcd.Data == talos.No {
+		return false
+	}
+	return core.EtcdLacks(seen) == "" && d.In.Now.Sub(seen.BootedAt) < 2*d.In.Timing.Patience
 }
 
 // giveConfigsBack returns the approvals of the members that have lost only their config. Their data is newer
