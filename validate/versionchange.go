@@ -70,7 +70,7 @@ func (o *options) reviewVersionChange(f *Finding, old, proposed *schema.Fleet) {
 		if v, err := parseSemver(versions[name]); err == nil {
 			known, behind = true, behind || v.Minor+1 < to.Minor
 			if ahead == "" && v.GT(to.Version) {
-				ahead = fmt.Sprintf(" (%s runs v%s)", name, v.Version)
+				ahead = fmt.Sprintf(" (%s was last seen with v%s)", name, v.Version)
 			}
 		}
 	}

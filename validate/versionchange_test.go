@@ -82,5 +82,5 @@ func TestCheck_WithRunningVersions(t *testing.T) {
 	lowered := engine.Check(high, low, WithRunning("prod", runs("v1.34.2", "v1.36.2")))
 	require.Len(t, lowered, 1)
 	require.Equal(t, Warning, lowered[0].Severity)
-	require.Contains(t, lowered[0].Message, "(w-1 runs v1.36.2)")
+	require.Contains(t, lowered[0].Message, "(w-1 was last seen with v1.36.2)")
 }

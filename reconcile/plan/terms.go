@@ -123,7 +123,7 @@ func (c *clusterPlan) describeTerms(in reconcile.Input, f reconcile.Forecast) {
 		c.describeSplitBoots(in)
 		c.describeLiveChanges(in, f)
 		c.describeRefused(in, f)
-		c.noteRollbacks()
+		c.noteRollbacks(in)
 	}
 	c.out.Disruptions = terms.Disruptions
 	c.countOperated()
@@ -138,7 +138,9 @@ func (c *clusterPlan) describeUncertain(in reconcile.Input, end *statefile.State
 			continue
 		}
 		c.out.Terms.Changing = append(c.out.Terms.Changing, name)
-		c.note("%s is in the middle of a config change; if that fails, it is rolled back, which may reboot it", name)
+		if !isNeverRebooted(in, name) {
+			c.note("%s is in the middle of a config change; if that fails, it is rolled back, which may reboot it", name)
+		}
 	}
 	for _, m := range in.Cluster.Machines {
 		name := m.Metadata.Name
@@ -181,9 +183,18 @@ func (c *clusterPlan) describeRollbacksFirst(in reconcile.Input) {
 			continue
 		}
 		c.out.Terms.Changing = append(c.out.Terms.Changing, name)
+		if isNeverRebooted(in, name) {
+			continue
+		}
 		c.note("if an earlier config has broken %s, it is first rolled back, which may reboot it", name)
 		c.mayAlso("to give it the config in Git after that rollback", contract.Reboot, name)
 	}
+}
+
+// isNeverRebooted reports whether a machine's default boot entry rules out a reboot, even for a rollback.
+func isNeverRebooted(in reconcile.Input, name string) bool {
+	memory := in.State.Machines[name]
+	return memory != nil && core.BootEntryInDoubt(memory, in.Seen[name])
 }
 
 // bootedConfigOf returns the digest of the config that a flight boots or is rolling back, or "".
@@ -200,9 +211,11 @@ func bootedConfigOf(f statefile.Flight) string {
 }
 
 // noteRollbacks says that the contract covers the rollback of a config.
-func (c *clusterPlan) noteRollbacks() {
-	reboots := slices.ContainsFunc(c.out.Terms.Disruptions, func(d contract.Disruption) bool { return d.Kind == contract.Reboot && d.Operation == "" })
-	if reboots || len(c.out.Reboots) > 0 {
+func (c *clusterPlan) noteRollbacks(in reconcile.Input) {
+	reboots := slices.ContainsFunc(c.out.Terms.Disruptions, func(d contract.Disruption) bool {
+		return d.Kind == contract.Reboot && d.Operation == "" && !isNeverRebooted(in, d.Machine)
+	})
+	if reboots || slices.ContainsFunc(c.out.Reboots, func(r Reboot) bool { return !isNeverRebooted(in, r.Machine) }) {
 		c.note("a machine that fails with a new config is rolled back, which may reboot it again")
 	}
 }

@@ -172,3 +172,17 @@ func TestBootMenu_MediumIsDetachedFirst(t *testing.T) {
 		s.awaitUpgraded()
 	}, withSDBoot)
 }
+
+func TestBootMenu_PlanAnnouncesNoRebootThatIsRefused(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.breakImage(":v1.13.7", model.ImageUnbootable)
+		s.commitVersion("v1.13.7", fileWith("soak.new: 1, "+model.SettingStopsBoot))
+		s.sleep(10 * time.Minute)
+		s.atConsole("cp-1", (*model.Machine).SelectWorkingEntry)
+		s.commitVersion("v1.13.6", "")
+		plan := s.applyPlanText()
+		require.Regexp(s.t, `does\s+not\s+reboot`, plan)
+		require.NotRegexp(s.t, `which\s+may\s+reboot`, plan)
+	}, withSDBoot)
+}
