@@ -106,7 +106,9 @@ func machineToFollow(machines []initMachine) *initMachine {
 	m := slices.MinFunc(usable, func(a, b initMachine) int {
 		return cmp.Or(semver.Compare(semver.MajorMinor(a.booted), semver.MajorMinor(b.booted)), semver.Compare(b.booted, a.booted))
 	})
-	if semver.MajorMinor(m.booted) == talosrelease.Newest && semver.Compare(m.booted, defaultTalosVersion) <= 0 {
+	// A machine that booted from its disk runs no installer, so a newer default would start with an upgrade.
+	installs := !slices.ContainsFunc(usable, func(m initMachine) bool { return m.seen.Preinstalled == talos.Yes })
+	if installs && semver.MajorMinor(m.booted) == talosrelease.Newest && semver.Compare(m.booted, defaultTalosVersion) <= 0 {
 		return nil
 	}
 	return &m

@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/machineconfig/talosrelease"
+	"ichor.maesh.dev/talos"
 )
 
 func TestInit_FollowsTheBootedVersion(t *testing.T) {
@@ -24,4 +25,9 @@ func TestInit_FollowsTheBootedVersion(t *testing.T) {
 		machines := xslices.Map(strings.Fields(names.Replace(booted)), func(version string) initMachine { return initMachine{booted: version} })
 		require.Equal(t, names.Replace(want), cmp.Or(machineToFollow(machines), &initMachine{}).booted, booted)
 	}
+}
+
+func TestInit_FollowsTheVersionOnADisk(t *testing.T) {
+	onDisk := initMachine{booted: talosrelease.Newest + ".0", seen: talos.Observation{Preinstalled: talos.Yes}}
+	require.Equal(t, onDisk.booted, cmp.Or(machineToFollow([]initMachine{onDisk}), &initMachine{}).booted)
 }
