@@ -155,6 +155,7 @@ func (c *Client) listed(ctx context.Context, node string, force bool) (*drain.Po
 		Ctx:                 ctx,
 		Client:              c.api,
 		Force:               force,
+		PodSelector:         "!" + probeLabel,
 		GracePeriodSeconds:  -1, // the pods' own
 		IgnoreAllDaemonSets: true,
 		DeleteEmptyDirData:  true,

@@ -108,6 +108,7 @@ func (r *workloadReader) addOwnedPod(ctx context.Context, object *corev1.Pod) {
 	owner := r.view.Owners[pod.Owner]
 	if pod.Owner.OfOperator() && !pod.Leaving {
 		owner.Desired++
+		r.noteNeeds(&object.Spec)
 		if pod.Ready {
 			owner.Ready++
 			r.addPlacement(pod.Owner, object.Spec)

@@ -29,7 +29,11 @@ func (r *workloadReader) readNodes(ctx context.Context) error {
 				images[name] = object.Status.Images
 			}
 			if queried || r.query.Cluster {
-				r.view.Nodes[name] = workload.Node{Devices: extendedResources(object.Status.Allocatable)}
+				r.view.Nodes[name] = workload.Node{
+					Devices:  extendedResources(object.Status.Allocatable),
+					Runtimes: runtimeHandlers(&object),
+					PodLimit: object.Status.Allocatable.Pods().Value(),
+				}
 			}
 		}
 	})
@@ -84,7 +88,14 @@ func (r *workloadReader) readNodePods(ctx context.Context, name string, stored [
 	err := eachPage(ctx, r.Client, r.api.CoreV1().Pods(metav1.NamespaceAll).List, options, func(page *corev1.PodList) {
 		for n := range page.Items {
 			object := &page.Items[n]
+			if object.Labels[probeLabel] != "" {
+				continue
+			}
 			images.add(object)
+			if !hasStopped(object) {
+				node.PodCount++
+				r.noteNeeds(&object.Spec)
+			}
 			if pod := workloadPod(object); pod.Owner.Kind != "" {
 				node.Pods = append(node.Pods, r.explain(ctx, pod, object))
 				r.wanted[pod.Owner] = true

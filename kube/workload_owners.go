@@ -25,6 +25,7 @@ func (r *workloadReader) readOwners(ctx context.Context) error {
 	err := eachPage(ctx, r.Client, apps.DaemonSets(metav1.NamespaceAll).List, metav1.ListOptions{}, func(page *appsv1.DaemonSetList) {
 		for _, o := range page.Items {
 			r.addOwner(workload.DaemonSet, o.ObjectMeta, o.Spec.Selector, daemonSetOwner(&o))
+			r.noteNeeds(&o.Spec.Template.Spec)
 			if o.Status.CurrentNumberScheduled < o.Status.DesiredNumberScheduled {
 				r.explainMissing(ctx, workload.DaemonSet, o.ObjectMeta)
 			}
@@ -36,6 +37,7 @@ func (r *workloadReader) readOwners(ctx context.Context) error {
 	err = eachPage(ctx, r.Client, apps.Deployments(metav1.NamespaceAll).List, metav1.ListOptions{}, func(page *appsv1.DeploymentList) {
 		for _, o := range page.Items {
 			r.addOwner(workload.Deployment, o.ObjectMeta, o.Spec.Selector, deploymentOwner(&o))
+			r.noteNeeds(&o.Spec.Template.Spec)
 			r.addPlacement(ownerRef(workload.Deployment, o.ObjectMeta), o.Spec.Template.Spec)
 		}
 	})
@@ -45,6 +47,7 @@ func (r *workloadReader) readOwners(ctx context.Context) error {
 	return eachPage(ctx, r.Client, apps.StatefulSets(metav1.NamespaceAll).List, metav1.ListOptions{}, func(page *appsv1.StatefulSetList) {
 		for _, o := range page.Items {
 			r.addOwner(workload.StatefulSet, o.ObjectMeta, o.Spec.Selector, statefulSetOwner(&o))
+			r.noteNeeds(&o.Spec.Template.Spec)
 			if o.Status.Replicas < ptr.Deref(o.Spec.Replicas, 1) {
 				r.explainMissing(ctx, workload.StatefulSet, o.ObjectMeta)
 			}

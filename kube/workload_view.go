@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -29,6 +30,12 @@ func (c *Client) Workloads(ctx context.Context, q workload.Query) (workload.View
 	if q.Placements {
 		r.view.Placements = map[workload.Ref]workload.Placement{}
 	}
+	if q.NewPods {
+		r.view.Services = map[netip.Addr]bool{}
+		r.view.Runtimes = map[string]bool{}
+		r.view.Schedulers = map[string]bool{}
+		r.runtimeClasses = map[string]bool{}
+	}
 	for _, ref := range q.Owners {
 		r.queried[ref] = true
 		r.wanted[ref] = true
@@ -47,6 +54,11 @@ func (c *Client) Workloads(ctx context.Context, q workload.Query) (workload.View
 	for _, list := range r.podLists() {
 		if err := r.readOwnedPods(ctx, list); err != nil {
 			return workload.View{}, failure("listing the pods of "+list.owners[0].Name, err)
+		}
+	}
+	if q.NewPods {
+		if err := r.readNeeds(ctx); err != nil {
+			return workload.View{}, err
 		}
 	}
 	if q.Manager {
@@ -68,6 +80,8 @@ type workloadReader struct {
 	replicas map[string]int
 	// warnings has the result for each pod or owner whose events were read.
 	warnings map[types.UID]string
+	// runtimeClasses has the names that pods and templates use.
+	runtimeClasses map[string]bool
 }
 
 // eachPage calls visit for each page of a list.

@@ -24,4 +24,8 @@ func TestObserve_KernelSettings(t *testing.T) {
 		"sysctl vm.swappiness": talos.Yes, "sysctl vm.max_map_cuont": talos.No, "sysfs kernel.mm.ksm.run": talos.Yes,
 		"module nvme_tcp": talos.Yes, "module overlay": talos.Unknown,
 	}, o.Kernel)
+
+	values, err := r.session(n).KernelValues(r.soon(), []string{"sysctl vm.swappiness", "sysctl vm.max_map_cuont", "sysfs kernel.mm.ksm.run"})
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"sysctl vm.swappiness": "1\n", "sysfs kernel.mm.ksm.run": "1\n"}, values)
 }

@@ -21,6 +21,8 @@ type request struct {
 	Method, Path string
 	// Lose ends the connection once the API server has answered, so that nobody hears of the answer.
 	Lose bool
+	// Drop refuses it before it reaches the API server.
+	Drop bool
 }
 
 // between stands on the road from a client to the API server, and lets a test act just before a request arrives there.
@@ -58,6 +60,9 @@ func (w *world) between(t *testing.T, before func(*request)) *between {
 		seen := &request{Method: r.Method, Path: r.URL.Path}
 		before(seen)
 		inTurn.Unlock()
+		if seen.Drop {
+			panic(http.ErrAbortHandler)
+		}
 		answer := httptest.NewRecorder()
 		proxy.ServeHTTP(answer, r)
 		b.mu.Lock()

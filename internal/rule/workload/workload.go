@@ -2,6 +2,7 @@
 package workload
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -15,7 +16,21 @@ const (
 	CSIDriver   = "CSI driver"
 	Machine     = "machine"
 	Registry    = "registry"
+	Runtime     = "runtime"
+	Scheduler   = "scheduler"
+	Kernel      = "kernel setting"
+	Check       = "check"
 )
+
+// The names of the kind Check. They are stored, and users can ignore them.
+const (
+	NewPods    = "new-pods"
+	ClusterDNS = "cluster-dns"
+	PodLimit   = "pod-limit"
+)
+
+// KernelSetting is a sysctl or a sysfs value of one machine, with a name such as "sysctl vm.swappiness".
+type KernelSetting struct{ Machine, Name string }
 
 // Ref identifies an owner of pods. Name is NAMESPACE/NAME. The Kind of an operator's object is
 // KIND.GROUP, such as Cluster.postgresql.cnpg.io.
@@ -41,6 +56,10 @@ type Query struct {
 	Owners []Ref
 	// Manager reads the controller manager's lease.
 	Manager bool
+	// NewPods reads the Services, and the runtimes and schedulers that the pods and owners in the view use.
+	NewPods bool
+	// Kernel are the settings that are read from the machines themselves. A View does not have them.
+	Kernel []KernelSetting
 }
 
 // Empty reports whether the query selects nothing.
@@ -60,6 +79,12 @@ func (q Query) Covers(other Query) bool {
 	if other.Manager && !q.Manager {
 		return false
 	}
+	if other.NewPods && !q.NewPods {
+		return false
+	}
+	if len(missing(q.Kernel, other.Kernel)) > 0 {
+		return false
+	}
 	return len(missing(q.Nodes, other.Nodes)) == 0 && len(missing(q.Owners, other.Owners)) == 0
 }
 
@@ -74,6 +99,8 @@ func (q Query) Merge(other Query) Query {
 		Nodes:      nodes,
 		Owners:     slices.Concat(q.Owners, missing(q.Owners, other.Owners)),
 		Manager:    q.Manager || other.Manager,
+		NewPods:    q.NewPods || other.NewPods,
+		Kernel:     slices.Concat(q.Kernel, missing(q.Kernel, other.Kernel)),
 	}
 }
 
@@ -104,6 +131,10 @@ type View struct {
 	Placements map[Ref]Placement
 	// Manager is nil if there is no lease.
 	Manager *Lease
+	// Services has the address of every Service, and Runtimes and Schedulers the runtime handlers and schedulers
+	// that are in use. They are read only for Query.NewPods.
+	Services             map[netip.Addr]bool
+	Runtimes, Schedulers map[string]bool
 }
 
 // ManagerLease is the lease of the controller manager, as NAMESPACE/NAME.
@@ -124,6 +155,10 @@ type Node struct {
 	Devices map[string]int64
 	// Drivers are the registered CSI drivers.
 	Drivers []string
+	// Runtimes are the named runtime handlers. An older kubelet or containerd reports none.
+	Runtimes []string
+	// PodLimit is the most pods that the Node takes. PodCount is how many it has, and is read only for Query.Nodes.
+	PodLimit, PodCount int64
 	// Pods and Images are read only for Query.Nodes. Pods includes those that have ended.
 	Pods []Pod
 	// Images has, by registry host, one small image that a running pod has pulled without a pull secret.

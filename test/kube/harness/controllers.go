@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,13 +15,13 @@ var controllers = []string{
 }
 
 // StartControllers starts a controller manager and a scheduler for the API at url. Like static
-// pods, they are restarted if they exit because the API or their permissions are not ready.
-func StartControllers(t testing.TB, secrets *Secrets, url string) {
+// pods, they are restarted if they exit because the API or their permissions are not ready. more names further controllers.
+func StartControllers(t testing.TB, secrets *Secrets, url string, more ...string) {
 	t.Helper()
 	dir := t.TempDir()
 	keep(t, dir, "kube-controller-manager",
 		"--kubeconfig="+secrets.kubeconfig(t, dir, "system:kube-controller-manager", url),
-		"--controllers="+strings.Join(controllers, ","), "--use-service-account-credentials=true",
+		"--controllers="+strings.Join(slices.Concat(controllers, more), ","), "--use-service-account-credentials=true",
 		"--service-account-private-key-file="+write(t, dir, "service-account.key", secrets.bundle.Certs.K8sServiceAccount.Key),
 		"--root-ca-file="+write(t, dir, "ca.crt", secrets.CA()), "--leader-elect=false", "--secure-port=0", "--profiling=false")
 	keep(t, dir, "kube-scheduler",

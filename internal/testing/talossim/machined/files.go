@@ -44,7 +44,7 @@ func (m *Machine) virtualFile(p string) ([]byte, bool) {
 	if path.Dir(p) == efiDirectory {
 		return m.efiFile(p)
 	}
-	return nil, false
+	return m.kernelFile(p)
 }
 
 // Read streams a file; a missing one is NotFound.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"ichor.maesh.dev/internal/testing/talossim/world"
 	"ichor.maesh.dev/internal/testing/uplink"
@@ -113,6 +116,31 @@ func (i *imageAPI) Pull(in *machine.ImageServicePullRequest, srv grpc.ServerStre
 		return err
 	}
 	return srv.Send(&machine.ImageServicePullResponse{Response: &machine.ImageServicePullResponse_Name{Name: image.ByDigest}})
+}
+
+// listImages sends each name of an image. The time of its pull is its expiry less a constant, so the order is right.
+func (m *Machine) listImages(key imageKey, send func(name string, created *timestamppb.Timestamp) error) error {
+	images := m.images.list(key)
+	for _, name := range slices.Sorted(maps.Keys(images)) {
+		if err := send(name, timestamppb.New(images[name].Expires.Add(-imageLifetime))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ImageList always uses the on-disk containerd.
+func (a *api) ImageList(in *machine.ImageListRequest, srv grpc.ServerStreamingServer[machine.ImageListResponse]) error {
+	return a.m.listImages(imageKey{common.ContainerDriver_CRI, in.GetNamespace(), ""}, func(name string, created *timestamppb.Timestamp) error {
+		return srv.Send(&machine.ImageListResponse{Name: name, CreatedAt: created})
+	})
+}
+
+// List sends the images of one containerd and namespace.
+func (i *imageAPI) List(in *machine.ImageServiceListRequest, srv grpc.ServerStreamingServer[machine.ImageServiceListResponse]) error {
+	return i.m.listImages(keyOf(in.GetContainerd(), ""), func(name string, created *timestamppb.Timestamp) error {
+		return srv.Send(&machine.ImageServiceListResponse{Name: name, CreatedAt: created})
+	})
 }
 
 // Remove deletes one name of an image.

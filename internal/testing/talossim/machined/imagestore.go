@@ -3,6 +3,7 @@ package machined
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"sync"
 	"time"
 
@@ -82,6 +83,19 @@ func (s *imageStore) add(key imageKey, image world.Image, expires time.Time) {
 		images[key.String()] = pulledImage{image, expires}
 		images[imageKey{key.driver, key.namespace, image.ByDigest}.String()] = pulledImage{image, expires}
 	})
+}
+
+// list returns the images of a containerd and namespace, by name. key has no name.
+func (s *imageStore) list(key imageKey) map[string]pulledImage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	found := map[string]pulledImage{}
+	for stored, image := range s.of(key) {
+		if name, matches := strings.CutPrefix(stored, key.String()); matches {
+			found[name] = image
+		}
+	}
+	return found
 }
 
 // remove deletes one name. The image stays under its digest.

@@ -22,23 +22,8 @@ var (
 // publishKernel shows the settings of a config that the kernel accepts. Like Talos, it reports no error for
 // the others, and unloads no module.
 func (m *Machine) publishKernel(old, active config.Provider) {
-	params := func(c config.Provider) map[string]string {
-		found := map[string]string{}
-		if c == nil {
-			return found
-		}
-		for key, value := range c.SysctlConfig() {
-			if name, vm := strings.CutPrefix(key, "vm."); !vm || slices.Contains(vmSysctls, name) {
-				found["proc.sys."+key] = value
-			}
-		}
-		for key, value := range c.SysfsConfig() {
-			found["sys."+key] = value
-		}
-		return found
-	}
-	now := params(active)
-	for id := range params(old) {
+	now := kernelParams(active)
+	for id := range kernelParams(old) {
 		if _, stays := now[id]; !stays {
 			m.drop(runtime.NewKernelParamStatus(runtime.NamespaceName, id))
 		}
@@ -58,4 +43,31 @@ func (m *Machine) publishKernel(old, active config.Provider) {
 			m.put(runtime.NewLoadedKernelModule(runtime.NamespaceName, name))
 		}
 	}
+}
+
+// kernelParams returns the sysctls and sysfs values of a config that the kernel accepts, by their IDs.
+func kernelParams(c config.Provider) map[string]string {
+	found := map[string]string{}
+	if c == nil {
+		return found
+	}
+	for key, value := range c.SysctlConfig() {
+		if name, vm := strings.CutPrefix(key, "vm."); !vm || slices.Contains(vmSysctls, name) {
+			found["proc.sys."+key] = value
+		}
+	}
+	for key, value := range c.SysfsConfig() {
+		found["sys."+key] = value
+	}
+	return found
+}
+
+// kernelFile returns the file of a declared sysctl or sysfs value. The kernel separates numbers with tabs.
+func (m *Machine) kernelFile(path string) ([]byte, bool) {
+	for id, value := range kernelParams(m.conf.current()) {
+		if "/"+strings.ReplaceAll(id, ".", "/") == path {
+			return []byte(strings.ReplaceAll(value, " ", "\t") + "\n"), true
+		}
+	}
+	return nil, false
 }
