@@ -273,7 +273,7 @@ func (a *Agent) Once(ctx context.Context) (Report, error) {
 	// The limit outlasts the longest wait for proof that a call never started.
 	limit := max(a.timing.MendCap, core.LegacyUpgradeTimeout(a.timing)+2*a.timing.Patience)
 	working := func() bool {
-		kinds := []func() bool{a.operating, a.upgrading, a.holdingGate, a.preparingReboot, a.testingRegistry}
+		kinds := []func() bool{a.operating, a.upgrading, a.holdingGate, a.preparingReboot, a.testingChange, a.trying}
 		return slices.ContainsFunc(kinds, func(runs func() bool) bool { return runs() })
 	}
 	for ends := a.clock.Now().Add(limit); working() && ctx.Err() == nil && a.clock.Now().Before(ends); {

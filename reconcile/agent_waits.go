@@ -3,6 +3,7 @@ package reconcile
 import (
 	"slices"
 
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -22,13 +23,15 @@ func (a *Agent) holdingGate() bool {
 	return false
 }
 
-// testingRegistry reports whether the workload check of any cluster awaits a pull, whose result only this process would know.
-func (a *Agent) testingRegistry() bool {
+// testingChange reports whether the workload check of any cluster awaits a pull or a probe pod, whose result only this
+// process would know.
+func (a *Agent) testingChange() bool {
 	return slices.ContainsFunc(a.current(), func(w *worker) bool {
 		r := w.report()
 		if r.State == nil || r.Blocked {
 			return false
 		}
-		return r.State.Trial != nil && w.calls.awaitsJobs()
+		probes := slices.ContainsFunc(w.decided.Jobs, func(job Action) bool { return job.Kind == core.ActProbePod })
+		return (probes || r.State.Trial != nil) && w.calls.awaitsJobs()
 	})
 }

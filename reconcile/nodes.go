@@ -110,3 +110,21 @@ func (n talosNodes) CheckRegistry(ctx context.Context, target talos.Target, imag
 	defer session.Close()
 	return session.CheckRegistry(ctx, image)
 }
+
+func (n talosNodes) SandboxImage(ctx context.Context, target talos.Target) (string, error) {
+	session, err := n.client.Dial(ctx, target, talos.RoleReader)
+	if err != nil {
+		return "", err
+	}
+	defer session.Close()
+	return session.SandboxImage(ctx)
+}
+
+func (n talosNodes) KernelValues(ctx context.Context, target talos.Target, names []string) (map[string]string, error) {
+	session, err := n.client.Dial(ctx, target, talos.RoleAdmin)
+	if err != nil {
+		return nil, err
+	}
+	defer session.Close()
+	return session.KernelValues(ctx, names)
+}

@@ -94,6 +94,7 @@ func (w *worker) decideWithWorkloads(ctx context.Context, desired Cluster, in *c
 	for !plan.NeedWorkloads.Empty() {
 		in.Workloads.Query = in.Workloads.Query.Merge(plan.NeedWorkloads)
 		w.kube.readWorkloads(ctx, desired, &in.Workloads)
+		w.probes.readKernels(ctx, in)
 		plan = decide.Decide(*in)
 	}
 	return plan

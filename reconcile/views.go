@@ -327,6 +327,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 		v.Networks = core.NetworkChange{From: transition.NetworksOf(o.Active), To: transition.NetworksOf(wanted.Config), Refusal: withData}
 	}
 	changes := before.Changes(after)
+	v.Edits = editDigests(changes, wanted)
 	v.ChangesKubernetes = slices.ContainsFunc(changes, meaning.Change.ConfiguresKubernetes)
 	v.ChangesAddresses = slices.ContainsFunc(changes, changesAddresses)
 	v.ChangesTime = slices.ContainsFunc(changes, changesTime)

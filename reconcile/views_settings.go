@@ -2,6 +2,13 @@ package reconcile
 
 import (
 	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
@@ -39,4 +46,31 @@ func (c *Comparer) settingsDigest(digest string, provider config.Provider) strin
 	c.settings[digest] = settings
 	delete(c.earlierSettings, digest)
 	return settings
+}
+
+// listEntry splits the name of a field in a list's entry, such as machine.files[0].path.
+var listEntry = regexp.MustCompile(`^(.*?)(\[\d+\])(\..*)$`)
+
+// editDigests returns ConfigView.Edits. The digests are keyed, because they are stored and a value can be a secret.
+// The fields of a list's entry make one edit, whatever its position, because unrelated entries share fields such as op.
+func editDigests(changes []meaning.Change, wanted *talos.Rendered) string {
+	edits := map[string]string{}
+	for _, change := range changes {
+		if !outsideInstall(change) {
+			continue // It has no effect on a running machine.
+		}
+		edit, name := change.Setting, change.Setting
+		if parts := listEntry.FindStringSubmatch(change.Setting); parts != nil {
+			edit = parts[1] + parts[2]
+			name = parts[1] + parts[3]
+		}
+		edits[edit] += fmt.Sprintf("%q=%q", name, change.After)
+	}
+	var digests []string
+	for _, edit := range slices.Sorted(maps.Keys(edits)) {
+		mac := hmac.New(sha256.New, []byte(wanted.Config.Machine().Security().Token()))
+		mac.Write([]byte(edits[edit]))
+		digests = append(digests, fmt.Sprintf("%.4x", mac.Sum(nil)))
+	}
+	return strings.Join(digests, " ")
 }

@@ -282,7 +282,7 @@ type WorkloadsSpec struct {
 	Timeout Duration `json:"timeout,omitempty"`
 	// Settle is how long the workloads are watched after the last machine has changed, before the commit succeeds. Default 90s.
 	Settle Duration `json:"settle,omitempty"`
-	// Ignore lists what is not compared: workloads as NAMESPACE/NAME, devices such as nvidia.com/gpu, CSI drivers and kernel settings. A * matches any text without a slash.
+	// Ignore lists what is not compared: workloads as NAMESPACE/NAME, devices such as nvidia.com/gpu, CSI drivers, kernel settings, runtimes, schedulers, and the checks new-pods, cluster-dns and pod-limit. A * matches any text without a slash.
 	Ignore []string `json:"ignore,omitempty"`
 	// Accept is the hash of a held commit. Its hold ends, and the check starts again from the workloads as they are.
 	Accept string `json:"accept,omitempty" is:"commit"`

@@ -27,6 +27,8 @@ type Trial struct {
 	Sync SyncPhase `json:"sync,omitempty"`
 	// Pulled lists the Pull.Proof of each pull that has succeeded.
 	Pulled []string `json:"pulled,omitempty"`
+	// Probed identifies each change for which a machine has started, or failed to start, a probe pod.
+	Probed []string `json:"probed,omitempty"`
 	// Findings are what is worse than in the baseline.
 	Findings []Finding `json:"findings,omitempty"`
 	// Sent has the commits that a hold is about, or may be about.
@@ -97,6 +99,8 @@ type TrialMachine struct {
 	Phase MachinePhase `json:"phase"`
 	// Parts has what the machine was sent, from before the trial to its latest change.
 	Parts []Part `json:"parts,omitempty"`
+	// Edits has a keyed digest of each setting that its configs have changed, with the new value, up to a limit.
+	Edits string `json:"edits,omitempty"`
 	// Commit was applied when the machine got its latest part.
 	Commit string `json:"commit,omitempty"`
 	// Before is what worked on the machine, or was starting when it was drained. Only devices and
@@ -111,10 +115,19 @@ type TrialMachine struct {
 	PassedAt time.Time `json:"passedAt,omitzero"`
 	// Pulls must succeed before the machine passes.
 	Pulls []Pull `json:"pulls,omitempty"`
+	// Probe is set if a probe pod started on the machine before its change. Others must then start afterwards.
+	Probe *PodProbe `json:"probe,omitempty"`
 	// PassedHold is set while the machine takes a change that a hold has let through.
 	PassedHold bool `json:"passedHold,omitempty"`
 	// Missed was written by earlier releases, and is no longer used.
 	Missed map[PartKind][]string `json:"missed,omitempty"`
+}
+
+// PodProbe says when a probe pod last started on a changed machine. It is empty until one has.
+type PodProbe struct {
+	// Machine is a digest of the parts that the machine had been sent, and Cluster of those of all machines.
+	Machine string `json:"machine,omitempty"`
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // MachinePhase is the phase of a machine in a Trial.
@@ -199,6 +212,8 @@ type Finding struct {
 	Since  time.Time `json:"since"`
 	Commit string    `json:"commit,omitempty"`
 	Parts  []Part    `json:"parts,omitempty"`
+	// Edits is TrialMachine.Edits as of the held commit. No further machine gets one of them.
+	Edits string `json:"edits,omitempty"`
 	// Working is set for pods that have no Node. It is the most pods of their owner that have worked beside them or, once
 	// Ichor sends a newer commit, those that worked before it. Worsened is set while fewer do, and holds that commit.
 	Working  int  `json:"working,omitempty"`
@@ -209,6 +224,8 @@ type Finding struct {
 	Starting bool `json:"starting,omitempty"`
 	// Refused is set if Kubernetes gives a reason for not creating the missing pods.
 	Refused bool `json:"refused,omitempty"`
+	// Kernel has the changed kernel settings that were seen in effect on Machine during the failure.
+	Kernel []string `json:"kernel,omitempty"`
 	// Amended was written by earlier releases, and is no longer used.
 	Amended bool `json:"amended,omitempty"`
 }

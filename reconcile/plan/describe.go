@@ -79,7 +79,7 @@ func (c *clusterPlan) describe(in reconcile.Input, f reconcile.Forecast, started
 	c.noteRebootPolicy(in)
 	c.noteMoves(in)
 	c.noteEndpoint(in, f)
-	c.noteUnchecked(in, f)
+	c.noteRegistryTest(in)
 	c.noteUntestedTime(in)
 	c.describeTerms(in, f)
 	c.estimate(in, f)

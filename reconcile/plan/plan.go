@@ -228,8 +228,6 @@ type clusterPlan struct {
 	refusedBefore       []contract.Disruption
 	// schematics caches the schematic files of both sides by ID.
 	schematics map[string]schematic.Contents
-	// unchecked grows as each machine is described.
-	unchecked unchecked
 	// plainKeys has the keys that a config without encrypted patches has shown.
 	plainKeys map[string]bool
 	// sharedChanges has the description of each change that several machines get.

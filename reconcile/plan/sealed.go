@@ -100,7 +100,7 @@ func (c *clusterPlan) closedDiffer(name, uuid string) string {
 
 // fileNames returns the files of closed patches, sorted and each once.
 func fileNames(closed []string) []string {
-	return sortedUnique(xslices.Map(closed, func(one string) string { return one[:strings.LastIndex(one, " ")] }))
+	return slices.Compact(slices.Sorted(slices.Values(xslices.Map(closed, func(one string) string { return one[:strings.LastIndex(one, " ")] }))))
 }
 
 // rotatedFiles reports a backup whose spec is unchanged but whose credentials or CA file changed.

@@ -36,7 +36,6 @@ func (c *clusterPlan) settings(host string, seen reconcile.Seen, wanted, before 
 			c.note("%s", danger.Message)
 		}
 	}
-	c.unchecked.addConfig(from, to, diff)
 	// Only a name outside the diff's context needs the whole config. Without it, more names are hidden.
 	whole := sync.OnceValue(func() string {
 		text, _ := talos.DiffSince(nil, wanted, before)

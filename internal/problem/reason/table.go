@@ -182,6 +182,7 @@ var conditions = []Info{
 	{"WorkloadLossAccepted", Notice, 0, "Workloads were worse when their hold was accepted", either{do("check that the loss is the one that you expected")}, "rollouts.md#accept-a-hold"},
 	{"FailingPodExcused", Notice, 0, "A pod began to fail during the last change, which the workload check did not count", either{do("check whether the change has caused that")}, "limits.md#what-the-workload-check-misses"},
 	{"FailingPodsVanished", Notice, 0, "Pods failed on the machine after its change, and were removed before they recovered", either{do("check that new pods of the workload work on the machine")}, "limits.md#what-the-workload-check-misses"},
+	{"NewPodsUntested", Notice, 0, "No probe pod could test the last change, so it may keep new pods from starting", either{do("check that a new pod starts on the machine")}, "rollouts.md#new-pods"},
 	{"PathUntested", Notice, 0, "A network path could not be tested, so the last change may have broken it", either{do("if that change concerns the network or the time, reboot one machine to test it")}, "rollouts.md#paths-that-must-keep-working"},
 	{"WorkloadsUnchecked", Notice, 0, "The workloads could not be read before the last change, which was made without the check", either{do("allow Ichor to reach the Kubernetes API")}, "rollouts.md#other-stops"},
 	{"PortClosed", Warning, 0, "The machine's firewall closes a port that pods or another machine need. Open connections hide that until a boot", either{edit("add the rule that the message gives")}, "rollouts.md#firewalls"},

@@ -65,6 +65,7 @@ type Config struct {
 	settings   sync.Map // caches Has
 	// noRoom is set with SettingNoRoom, and refusesPods with FlagRefusesPods.
 	noRoom, refusesPods bool
+	newPods             newPodSettings
 }
 
 var parsedConfigs sync.Map // Tests apply the same configs many times.

@@ -33,6 +33,10 @@ type Node struct {
 	boot   int // the boot that BootID was computed for
 	// reported is what the kubelet last wrote.
 	reported kube.Fact
+	probes   []*probePod
+	// overwritten is Machine.sysctlsWritten as of the last start of a pod. configSeen is the config of the last tick.
+	overwritten string
+	configSeen  *Config
 }
 
 // Served reports whether the Kubernetes API answers.

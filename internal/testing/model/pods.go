@@ -17,9 +17,12 @@ const (
 
 // startFailures has what a new pod reports, by the hurt that keeps it from starting.
 var startFailures = map[string]string{
-	SettingStopsMounts: "container app waits in ContainerCreating: MountVolume.MountDevice failed",
-	DeadMirror:         "container app waits in ImagePullBackOff: " + DeadMirror + ": no such host",
-	SettingRejectsPods: "it has not started",
+	SettingStopsMounts:    "container app waits in ContainerCreating: MountVolume.MountDevice failed",
+	DeadMirror:            "container app waits in ImagePullBackOff: " + DeadMirror + ": no such host",
+	SettingRejectsPods:    "it has not started",
+	SettingStopsSandboxes: "container app waits in ContainerCreating: Failed to create pod sandbox",
+	SettingLosesRuntime:   "container app waits in ContainerCreating: no runtime for " + Runtime + " is configured",
+	WrongDNS:              "container app is not ready",
 }
 
 // stuck reports whether the pod's machine keeps it from starting.
@@ -29,6 +32,9 @@ func (r replica) stuck() bool { return startFailures[r.hurt] != "" }
 func (w *Workload) runPod(r *replica, now time.Time) {
 	m := r.on
 	rebooted := r.boot != 0 && r.boot != m.Boot
+	if r.boot != m.Boot {
+		m.startSandbox()
+	}
 	r.boot = m.Boot
 	r.lastRan = now
 	r.flapping = w.Flaps && Draw(m.Cluster.seed, "flap", r.name, now.Unix()/flapSeconds)%5 == 0
@@ -42,8 +48,12 @@ func (w *Workload) runPod(r *replica, now time.Time) {
 	case r.stuck() && r.hurt == m.hurt:
 	case rebooted && m.hurt == SettingStopsMounts: // A pod that was not drained mounts its volumes again.
 		r.hurt = SettingStopsMounts
+	case rebooted && m.hurt == SettingStopsSandboxes:
+		r.hurt = SettingStopsSandboxes
 	case m.hurt == SettingFailsLate && min(now.Sub(m.hurtSince), now.Sub(r.scheduled)) >= m.Cluster.LateAfter:
 		r.hurt = SettingFailsLate
+	case m.hurt == Forwarding && now.Sub(m.hurtSince) >= m.Cluster.LateAfter:
+		r.hurt = Forwarding
 	case strings.Contains(m.Cluster.Synced[w.Manifest], SettingStopsWorkload):
 		r.hurt = SettingStopsWorkload
 	case strings.Contains(m.Cluster.Synced[w.Manifest], SettingCrashesWorkload) && now.Sub(r.scheduled) >= m.Cluster.LateAfter:

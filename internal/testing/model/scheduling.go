@@ -46,6 +46,9 @@ type Workload struct {
 	Crashes bool
 	// Operator makes the pods those of an operator's object, of the kind OperatorKind.
 	Operator bool
+	// Sandboxed makes the pods use Runtime. Scheduler, if set, is the scheduler profile that they name.
+	Sandboxed bool
+	Scheduler string
 	// Pull is how long each new pod pulls its image before it starts.
 	Pull time.Duration
 
@@ -223,6 +226,9 @@ func (w *Workload) stepPod(r *replica, now time.Time) {
 func evicts(taint string) bool { return strings.HasSuffix(taint, ":NoExecute") }
 
 func (c *Cluster) bind(w *Workload) {
+	if !c.schedules(w.Scheduler) {
+		return
+	}
 	var open []*Machine
 	for _, m := range c.Machines {
 		if m.RunsPods() && !m.Node.Unschedulable && w.Fits(m) {
@@ -241,6 +247,10 @@ func (c *Cluster) bind(w *Workload) {
 		if r.on != nil || r.name == "" {
 			continue
 		}
+		open = slices.DeleteFunc(open, func(m *Machine) bool { return m.podCount() >= m.maxPods() })
+		if len(open) == 0 {
+			return
+		}
 		r.on = slices.MinFunc(open, func(a, b *Machine) int { return load[a] - load[b] })
 		if r.rejections > stubbornTries {
 			r.on = open[r.rejections%len(open)]
@@ -248,7 +258,7 @@ func (c *Cluster) bind(w *Workload) {
 		r.scheduled = c.now().Add(w.Pull)
 		r.lastRan = c.now()
 		r.fails = w.Fails
-		if startFailures[r.on.hurt] != "" {
+		if r.on.stopsNewPod(w) {
 			r.hurt = r.on.hurt
 		}
 		load[r.on]++

@@ -45,6 +45,10 @@ const (
 func (c *Config) readHurt() {
 	c.noRoom = c.Has(SettingNoRoom)
 	c.refusesPods = c.Has(FlagRefusesPods)
+	c.hurt = c.readNewPods()
+	if c.Provider.SysctlConfig()[Forwarding] == "0" {
+		c.hurt = Forwarding
+	}
 	if n := slices.IndexFunc(Hurts, c.Has); n >= 0 {
 		c.hurt = Hurts[n]
 	} else if c.cannotPull(Registry) {
@@ -74,7 +78,11 @@ func (m *Machine) hurtWith(config *Config, version string) string {
 	if m.HurtsWith != "" && config.Has(m.HurtsWith) {
 		return SettingLosesDevice
 	}
-	return m.Cluster.HurtBy(config, version)
+	hurt := m.Cluster.HurtBy(config, version)
+	if hurt == Forwarding && m.sysctlsOverwritten() {
+		return ""
+	}
+	return hurt
 }
 
 // PluginsReady reports whether the node agent has had its time to start in this boot.
@@ -85,6 +93,8 @@ func (m *Machine) PluginsReady() bool {
 // stepWorkloads starts the node agents, and does what autoscalers and the users of busy workloads do.
 func (c *Cluster) stepWorkloads() {
 	for _, m := range c.Machines {
+		m.stepSysctls()
+		m.stepProbes()
 		if hurt := m.Hurt(); hurt != m.hurt {
 			m.hurt = hurt
 			m.hurtSince = c.now()

@@ -55,6 +55,9 @@ func (c *Cluster) answer(q workload.Query) workload.View {
 		b.view.Placements = map[workload.Ref]workload.Placement{}
 	}
 	b.addNodes(c)
+	if q.NewPods {
+		b.addNeeds(c)
+	}
 	if c.Plugins {
 		b.addNodeAgent(c)
 	}
@@ -75,7 +78,9 @@ func (b *viewBuilder) addNodes(c *Cluster) {
 	for _, m := range c.Machines {
 		if m.Node != nil && (b.query.Cluster || asked[m.Node.Name]) {
 			b.nodes[m.Node.Name] = asked[m.Node.Name]
-			b.view.Nodes[m.Node.Name] = m.plugins()
+			node := m.plugins()
+			m.offer(&node, asked[m.Node.Name])
+			b.view.Nodes[m.Node.Name] = node
 		}
 	}
 }

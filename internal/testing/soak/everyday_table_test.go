@@ -90,6 +90,8 @@ const (
 	harmless changeHarm = iota
 	breaksMachines
 	hurtsWorkloads
+	// hurtsNewPods leaves the running pods alone.
+	hurtsNewPods
 	// closesEtcd admits etcd's peers only on the network that etcd does not use. No machine may get that change.
 	closesEtcd
 	// The others are faults of a Talos image. Talos restores the default entry only after fallsBack.
@@ -120,6 +122,7 @@ func dayTroubles() []dayTrouble {
 		{name: troubleNone},
 		{name: "breaks-machines", harm: breaksMachines},
 		{name: "hurts-workloads", harm: hurtsWorkloads},
+		{name: "hurts-new-pods", harm: hurtsNewPods},
 		{name: "closes-etcd", harm: closesEtcd},
 		{name: "never-ready", harm: neverReady},
 		{name: "falls-back", harm: fallsBack},
@@ -179,6 +182,8 @@ func (c dayCase) senseless() string {
 		return "that is how a schematic breaks machines"
 	case c.trouble.harm == hurtsWorkloads && c.task.name == taskReplace:
 		return "a new machine has no workloads to hurt"
+	case c.trouble.harm == hurtsNewPods && c.task.name != taskLive && c.task.name != taskKubernetes:
+		return "the task starts new pods itself, so that is how it hurts workloads"
 	case c.trouble.name == troubleGit && c.driver == "apply":
 		return "apply reads the user's checkout"
 	case c.trouble.name == troubleMachine && c.shape.controlPlanes == 1:

@@ -41,6 +41,7 @@ const (
 )
 
 const (
+	taskLive       = "live-change"
 	taskReplace    = "replace-control-plane"
 	taskShutdown   = "shutdown"
 	taskKubernetes = "kubernetes-upgrade"
@@ -49,7 +50,7 @@ const (
 
 func dayTasks() []dayTask {
 	return []dayTask{
-		{name: "live-change", declare: (*day).declareLiveChange, underWay: atStage("try"), rollsBack: true},
+		{name: taskLive, declare: (*day).declareLiveChange, underWay: atStage("try"), rollsBack: true},
 		{name: "reboot-change", declare: (*day).declareFile, underWay: atStage("reboot"), rollsBack: true},
 		{name: "talos-upgrade", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, rollsBack: true},
 		{name: "talos-upgrade-sd-boot", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true, rollsBack: true},
@@ -88,6 +89,7 @@ func (d *day) declareLiveChange(attempt int) {
 		closesEtcd:     "}",
 		breaksMachines: "}, kubelet: {extraArgs: {" + model.FlagStopsKubelet + ": '1'}}",
 		hurtsWorkloads: ", " + model.SettingLosesDriver + ": '1'}",
+		hurtsNewPods:   ", " + model.SettingStopsSandboxes + ": '1'}",
 	}[d.trouble.harm]
 	patch := "machine: {sysctls: {" + attemptKey(attempt) + ": '1'" + more + "}\n"
 	if d.trouble.harm == breaksMachines && d.shape.name == "three" { // Ichor rolls this back itself, before Talos would.
@@ -149,6 +151,8 @@ func (d *day) declareKubernetes(attempt int) {
 		d.breakImage("kube-apiserver:"+version, model.ImageNeverReady)
 	case hurtsWorkloads:
 		d.locked(func() { d.cluster.c.HurtingImages["ghcr.io/siderolabs/kubelet:"+version] = model.SettingLosesDriver })
+	case hurtsNewPods:
+		d.locked(func() { d.cluster.c.HurtingImages["ghcr.io/siderolabs/kubelet:"+version] = model.SettingStopsSandboxes })
 	}
 }
 

@@ -77,6 +77,9 @@ func (v *clusterReports) holdHasCause(held *model.Machine) bool {
 	if time.Since(v.disturbed) < steady || len(v.c.DamageSince(v.c.change.baseline)) > 0 {
 		return true
 	}
+	if slices.ContainsFunc(v.c.Machines, (*model.Machine).HarmsNewPods) || held.StopsForwarding() {
+		return true
+	}
 	if v.c.KeepsPodsOut() {
 		return true // Before the first successful commit, no baseline shows that damage.
 	}

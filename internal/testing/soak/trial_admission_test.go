@@ -83,13 +83,24 @@ func TestTrial_NewVersionDoesNotPassAHeldConfig(t *testing.T) {
 	}, onTrial, startingAt("v1.13.6", "v1.35.2"))
 }
 
+// patchSecondPool pushes a patch beside that of patchOnly.
+func (s *scenario) patchSecondPool(patch string, names ...string) {
+	files := s.fleet.files()
+	s.fleet.bad["clusters/prod/second.yaml"] = patch
+	for _, name := range names {
+		file := "clusters/prod/machines/" + name + ".yaml"
+		s.fleet.bad[file] = files[file] + "  patches: [{file: ../second.yaml}]\n"
+	}
+	s.push("a patch for other workers: " + patch)
+}
+
 // No machine awaits the held change, so the newer commit may go to any of them, and is checked like any other.
 func TestTrial_NewerCommitStopsAtItsOwnDamage(t *testing.T) {
 	tryChange(t, 4, func(s *scenario) {
 		s.patchOnly(sysctl(model.SettingCrashesPods), "w-1")
 		s.push("a sysctl for w-1")
 		s.requireVerdict(statefile.ResultFailure, "WorkloadsRegressed")
-		s.commitToWorkers(sysctl(model.SettingCrashesPods))
+		s.patchSecondPool("machine: {sysctls: {"+model.SettingCrashesPods+": '2'}}", "w-2", "w-3", "w-4")
 		s.requireRegressed()
 		require.Equal(s.t, []string{"w-1", "w-2"}, s.hurtMachines())
 		s.pushLive()
@@ -173,8 +184,7 @@ func TestTrial_NewerCommitStopsWhenItWorsensAWorkload(t *testing.T) {
 	tryChange(t, 3, func(s *scenario) {
 		s.startWeb(3)
 		s.exposeEarlierRefusal()
-		s.patchOnly(fileWith("valid"), "w-2", "w-3")
-		s.push("the same file for the others")
+		s.patchSecondPool(fileWith("also-valid"), "w-2", "w-3")
 		s.requireRegressed()
 		s.pushLive()
 		s.requireRegressed()

@@ -104,6 +104,16 @@ var laterHarms = []carrier{
 	}},
 }
 
+// newPodHarms leave the running pods alone, and move none.
+var newPodHarms = []carrier{
+	{"stops-sandboxes", func(s *scenario, _ string) { s.commit(sysctl(model.SettingStopsSandboxes)) }, (*scenario).revertOrCorrect},
+	{"kubelet-stops-sandboxes", func(s *scenario, _ string) { s.hurtingKubelet(model.SettingStopsSandboxes) }, byKubelet.repair},
+	{"wrong-dns", func(s *scenario, _ string) { s.commit(wrongClusterDNS) }, (*scenario).revertOrCorrect},
+	{"pod-limit", func(s *scenario, _ string) { s.commit("machine: {kubelet: {extraConfig: {maxPods: 1}}}") }, (*scenario).revertOrCorrect},
+	{"renamed-scheduler", func(s *scenario, _ string) { s.commit(renamedScheduler) }, (*scenario).revertOrCorrect},
+	{"stopped-scheduler", func(s *scenario, _ string) { s.commit(stoppedScheduler) }, (*scenario).revertOrCorrect},
+}
+
 // refusePodsAndDrain commits a flag that refuses new pods, and then a harmless change that reboots the workers.
 func (s *scenario) refusePodsAndDrain() {
 	s.commit(apiServerFlag(model.FlagRefusesPods))
@@ -145,12 +155,14 @@ func TestHarmfulHistories(t *testing.T) {
 			playHarm(t, seed, harm, by)
 		})
 	}
-	for seed := *first; seed < *first+max(*harmfulSeeds/5, uint64(len(laterHarms))); seed++ {
-		by := laterHarms[seed%uint64(len(laterHarms))]
-		t.Run(fmt.Sprint(seed, "-", by.name), func(t *testing.T) {
-			t.Parallel()
-			playHarm(t, seed, by.name, by)
-		})
+	for _, kinds := range [][]carrier{laterHarms, newPodHarms} {
+		for seed := *first; seed < *first+max(*harmfulSeeds/5, uint64(len(kinds))); seed++ {
+			by := kinds[seed%uint64(len(kinds))]
+			t.Run(fmt.Sprint(seed, "-", by.name), func(t *testing.T) {
+				t.Parallel()
+				playHarm(t, seed, by.name, by)
+			})
+		}
 	}
 }
 

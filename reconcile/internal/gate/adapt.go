@@ -49,7 +49,10 @@ func AdaptNodes(n Nodes) TalosNodes {
 		logs
 		timeServers
 		registries
-	}{n, partOf[caProbes](n, missing{}), partOf[logs](n, missing{}), partOf[timeServers](n, missing{}), partOf[registries](n, missing{})}
+		sandboxImages
+		kernels
+	}{n, partOf[caProbes](n, missing{}), partOf[logs](n, missing{}), partOf[timeServers](n, missing{}), partOf[registries](n, missing{}),
+		partOf[sandboxImages](n, missing{}), partOf[kernels](n, missing{})}
 }
 
 // AdaptKubernetes completes a released Kubernetes in the same way. It returns nil for nil.
@@ -71,11 +74,12 @@ func AdaptKubernetes(k Kubernetes) KubernetesAPI {
 		clientCAs
 		managerLease
 		workloads
+		podProbes
 	}{k, partOf[kubeletPaths](k, missing{}), partOf[healthGates](k, missing{}), partOf[nodeUpdates](k, missing{}), partOf[objects](k, missing{}),
 		partOf[kubeProxy](k, missing{}), partOf[manifestSyncs](k, missing{}), partOf[manifestPreviews](k, missing{}),
 		partOf[drainPreviews](k, missing{}),
 		partOf[podRestarts](k, missing{}), partOf[clientCAs](k, missing{}), partOf[managerLease](k, missing{}),
-		partOf[workloads](k, missing{})}
+		partOf[workloads](k, missing{}), partOf[podProbes](k, missing{})}
 }
 
 func partOf[Part any](client any, fallback Part) Part {
@@ -147,6 +151,14 @@ func (missing) CheckTimeServers(context.Context, talos.Target) (string, error) {
 func (missing) CheckRegistry(context.Context, talos.Target, string) (string, error) {
 	return "", errMissing
 }
+
+func (missing) SandboxImage(context.Context, talos.Target) (string, error) { return "", errMissing }
+
+func (missing) KernelValues(context.Context, talos.Target, []string) (map[string]string, error) {
+	return nil, errMissing
+}
+
+func (missing) ProbePod(context.Context, string, string) error { return errMissing }
 
 func (missing) LastLines(context.Context, talos.Target, health.Log, int) ([]string, error) {
 	return nil, errMissing

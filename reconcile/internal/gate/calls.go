@@ -223,6 +223,10 @@ var CallSpecs = map[core.ActionKind]callSpec{
 		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout,
 		send: sendPreviewDrain,
 	},
+	core.ActProbePod: {
+		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout,
+		send: sendProbePod,
+	},
 	core.ActUncordon: {
 		lock: lockShared, Quorum: LeavesEtcdAlone, class: unlimited, facts: noFacts, timeout: kubernetesTimeout, inObserveMode: true,
 		send: sendUncordon,

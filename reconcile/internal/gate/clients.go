@@ -36,6 +36,8 @@ type TalosNodes interface {
 	logs
 	timeServers
 	registries
+	sandboxImages
+	kernels
 }
 
 // KubernetesAPI is everything that the agent needs from Kubernetes.
@@ -52,6 +54,7 @@ type KubernetesAPI interface {
 	clientCAs
 	managerLease
 	workloads
+	podProbes
 	kubeletPaths
 }
 
@@ -100,6 +103,12 @@ type (
 	registries interface {
 		CheckRegistry(ctx context.Context, target talos.Target, image string) (problem string, err error)
 	}
+	sandboxImages interface {
+		SandboxImage(ctx context.Context, target talos.Target) (string, error)
+	}
+	kernels interface {
+		KernelValues(ctx context.Context, target talos.Target, names []string) (map[string]string, error)
+	}
 	logs interface {
 		LastLines(ctx context.Context, target talos.Target, log health.Log, count int) ([]string, error)
 	}
@@ -137,6 +146,9 @@ type (
 	workloads interface {
 		Workloads(ctx context.Context, q workload.Query) (workload.View, error)
 		ReleaseManagerLease(ctx context.Context, holder string) error
+	}
+	podProbes interface {
+		ProbePod(ctx context.Context, node, image string) error
 	}
 	managerLease interface {
 		ControllerManagerRenewed(ctx context.Context) (time.Time, error)

@@ -150,12 +150,15 @@ func Decide(d *steps.Decision, r Request) Verdict {
 func Check(d *steps.Decision, r Request) Verdict { return evaluate(d, r, rulesOf[r.Step]) }
 
 // Ask is Decide, after a comparison of the workloads if only that can change the answer.
-// It records an objection in the plan's waits.
+// It starts the probe pod that a machine awaits, and records an objection in the plan's waits.
 func Ask(d *steps.Decision, r Request) Verdict {
 	v := Decide(d, r)
 	if v.Reason.OfWorkloads() && !trial.Compared(d) {
 		trial.Compare(d)
 		v = Decide(d, r)
+	}
+	if v.Reason == NotProbed && trial.Probing(d) == "" {
+		trial.StartProbe(d, r.Machine)
 	}
 	noteWait(d, r, v)
 	return v

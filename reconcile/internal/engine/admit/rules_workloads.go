@@ -122,6 +122,36 @@ func checkPodsStarted(d *steps.Decision, r Request) Verdict {
 	return Verdict{}
 }
 
+// checkProbed lets the machine that tests a change start a pod first, so that an earlier fault is not blamed on the change.
+func checkProbed(d *steps.Decision, r Request) Verdict {
+	if first := trial.Probing(d); first != "" && first != r.Machine && r.Step != StagedConfig && !r.drained() {
+		return waitf("%s goes first", first) // Its wait is short, and must not change the order.
+	}
+	if !sendsChange(d, r) || !checkTurn(d, r).Admitted() {
+		return Verdict{}
+	}
+	reverts := partOf(r.Step) == statefile.PartConfig && trial.Reverts(d, r.Machine)
+	if reverts || trial.ProbeFails(d.Next.Trial) {
+		return Verdict{} // The timeout of a further probe must not delay a repair.
+	}
+	if trial.AwaitsProbe(d, r.Machine) {
+		return waitf("a probe pod must start on %s before its change", r.Machine)
+	}
+	return Verdict{}
+}
+
+// sendsChange reports whether a step is the last one before a machine gets a config or a version. A change with a
+// reboot has its probe during the drain, which costs no time.
+func sendsChange(d *steps.Decision, r Request) bool {
+	switch r.Step {
+	case Config:
+		return !d.In.Seen[r.Machine].Config.NeedsReboot && !slices.Contains(r.Exceptions, SignedReboot)
+	case DrainedForConfig, DrainedForTalos, Kubernetes:
+		return true
+	}
+	return false
+}
+
 // WhileDrained returns the function by which a drain asks whether its change may still follow.
 func WhileDrained(d *steps.Decision, r Request) func() (refuse, wait diag.Message) {
 	return func() (diag.Message, diag.Message) { return Ask(d, r).Split() }

@@ -59,6 +59,7 @@ const (
 	WouldStrand
 	WorkloadsUnread
 	WorkloadsNotCompared
+	NotProbed
 	PodsStarting
 )
 
@@ -106,6 +107,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	WouldStrand:          checkStranding,
 	WorkloadsUnread:      checkRead,
 	WorkloadsNotCompared: checkCompared,
+	NotProbed:            checkProbed,
 	PodsStarting:         checkPodsStarted,
 }
 
@@ -116,7 +118,7 @@ var (
 	// clusterRules require a cluster in which nothing else happens.
 	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
 	// workloadRules follow those for the cluster, because only they need further reads.
-	workloadRules = []Reason{WorkloadsWorse, OneAtATime, WouldStrand, WorkloadsUnread, WorkloadsNotCompared, PodsStarting}
+	workloadRules = []Reason{WorkloadsWorse, OneAtATime, WouldStrand, WorkloadsUnread, WorkloadsNotCompared, PodsStarting, NotProbed}
 )
 
 // OfWorkloads reports whether the rule belongs to the workload check.

@@ -22,7 +22,7 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 		return core.OwnWork
 	case Queued, OperationFirst, RollingBack, CanaryFirst, RolloutInFlight, UpgradeInFlight, ConfigFirst, Obstacle:
 		return core.OwnWork
-	case GitUnread, WorkloadsNotCompared, PodsStarting:
+	case GitUnread, WorkloadsNotCompared, NotProbed, PodsStarting:
 		return core.Time
 	case WouldStrand: // An update of the workload may be on its way. Otherwise the commit fails.
 		return core.Time

@@ -83,6 +83,9 @@ const (
 	// ActPreviewDrain is a polled job that succeeds if a dry run evicts each pod of a machine. Its
 	// output has one line of advice for each obstacle.
 	ActPreviewDrain ActionKind = "preview-drain"
+	// ActProbePod is a job that succeeds if a new pod starts on Node. If there is no room for one, it succeeds
+	// too, and its output says why.
+	ActProbePod ActionKind = "probe-pod"
 	// ActSyncManifests is a job that applies the bootstrap manifests.
 	ActSyncManifests ActionKind = "sync-manifests"
 	// ActCreateManifests is a job that creates the missing objects of the initial manifests.
@@ -108,7 +111,7 @@ func Idempotent(k ActionKind) bool {
 	switch k {
 	case ActCordon, ActEvict, ActUncordon, ActUpdateNode, ActPatchStorage,
 		ActPull, ActAwaitInstaller, ActSettleInstall, ActRefreshImage, ActAwaitFirstInstall,
-		ActCreateManifests, ActCheckKubernetes, ActSyncManifests, ActPreviewDrain,
+		ActCreateManifests, ActCheckKubernetes, ActSyncManifests, ActPreviewDrain, ActProbePod,
 		ActProbeCAs, ActRestartPods, ActPruneClientCAs, ActReleaseLease:
 		return true
 	}

@@ -68,6 +68,8 @@ type ConfigView struct {
 	BareSame bool
 	// Replaced is a keyed digest of the running values that Diff hides and Git lacks, or "".
 	Replaced string
+	// Edits has a keyed digest of each changed setting with its new value, separated by spaces.
+	Edits string
 	// Stranded describes a running service that would have no address under the desired config, or is "".
 	Stranded string
 	// BareFields names what differs apart from Ichor's additions, separated by commas.

@@ -17,6 +17,8 @@ type Workloads struct {
 	Query   workload.Query
 	View    workload.View
 	Problem string
+	// Kernel answers Query.Kernel with the content of each setting's file. It lacks those that cannot be read.
+	Kernel map[workload.KernelSetting]string
 	// Reverted has the commits with a finding whose changes Git has undone. It only selects the advice.
 	Reverted []string
 }
@@ -30,6 +32,7 @@ const (
 	WorkloadsUnchecked      = "WorkloadsUnchecked"
 	FailingPodsVanished     = "FailingPodsVanished"
 	FailingPodExcused       = "FailingPodExcused"
+	NewPodsUntested         = "NewPodsUntested"
 )
 
 // RegistryProbe is the component of a pull that only tests a registry.
@@ -69,6 +72,7 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 	c.Absent = slices.Clone(t.Absent)
 	c.Present = slices.Clone(t.Present)
 	c.Pulled = slices.Clone(t.Pulled)
+	c.Probed = slices.Clone(t.Probed)
 	c.Unread = clonePointer(t.Unread)
 	c.Stranding = clonePointer(t.Stranding)
 	if c.Stranding != nil {
@@ -85,6 +89,7 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 	for n, f := range t.Findings {
 		c.Findings[n].Pods = slices.Clone(f.Pods)
 		c.Findings[n].On = slices.Clone(f.On)
+		c.Findings[n].Kernel = slices.Clone(f.Kernel)
 		c.Findings[n].Parts = slices.Clone(f.Parts)
 	}
 	c.Machines = cloneMap(t.Machines, func(m *statefile.TrialMachine) *statefile.TrialMachine {
@@ -92,6 +97,7 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 		clone.Parts = slices.Clone(m.Parts)
 		clone.Before = slices.Clone(m.Before)
 		clone.Pulls = slices.Clone(m.Pulls)
+		clone.Probe = clonePointer(m.Probe)
 		clone.Missed = maps.Clone(m.Missed)
 		for kind, commits := range m.Missed {
 			clone.Missed[kind] = slices.Clone(commits)

@@ -7,8 +7,11 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 )
 
-// jobResult answers the dry run of a drain at once. No other job ends.
+// jobResult answers a probe pod and the dry run of a drain at once. No other job ends.
 func (m *Scripted) jobResult(job core.Action) core.JobResult {
+	if job.Kind == core.ActProbePod {
+		return core.JobResult{Done: true}
+	}
 	if job.Kind != core.ActPreviewDrain {
 		return core.JobResult{}
 	}

@@ -53,8 +53,8 @@ func (s Scene) Arriving(name string) (owners []statefile.Workload) {
 	return owners
 }
 
-// CompareNode returns what no owner's status shows: lost devices and drivers, and pods that are missing,
-// stale or killed.
+// CompareNode returns what no owner's status shows: lost devices and drivers, what new pods need, and
+// pods that are missing, stale or killed.
 func (s Scene) CompareNode(place Place, m *statefile.TrialMachine) (found []statefile.Finding) {
 	for _, w := range m.Before {
 		if s.Ignores(w.Name) {
@@ -65,6 +65,8 @@ func (s Scene) CompareNode(place Place, m *statefile.TrialMachine) (found []stat
 		case workload.Machine:
 		case workload.Device, workload.CSIDriver:
 			message = s.lostPlugin(place, m, w)
+		case workload.Check, workload.Runtime, workload.Scheduler:
+			message = s.lostForNewPods(place, w)
 		case workload.DaemonSet:
 			message = s.lostDaemon(place, m, w)
 		default:

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/config"
+
 	"ichor.maesh.dev/internal/rule/workload"
 	"ichor.maesh.dev/kube"
 )
@@ -43,6 +45,8 @@ type Place struct {
 	// Machine is empty for a Node that is not in Git.
 	Machine  string
 	Standing Standing
+	// Config is the machine's active config, or nil.
+	Config config.Provider
 	// Relabeled is set if the change has given the machine other labels or taints.
 	Relabeled bool
 	// Passed is when the machine passed the check of its own pods, or nil.

@@ -8,6 +8,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
+	"ichor.maesh.dev/internal/rule/workload"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -37,6 +38,9 @@ func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Fin
 	until := "that recovers"
 	if f := holding[0]; movesPods(f.Kind) && f.Symptom != statefile.SymptomElsewhere {
 		until = "such a pod works on " + name
+	}
+	if holding[0].Kind == workload.Kernel {
+		until = "that setting changes in Git"
 	}
 	hold := diag.Newf("%s %s until %s", held, stops, until)
 	// The revert precedes the exits of a wait, because the change that waits may be no repair.

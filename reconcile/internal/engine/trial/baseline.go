@@ -157,7 +157,7 @@ func takeBefore(d *steps.Decision, t *statefile.Trial, name string, scene regres
 			kept[ref] = true
 		}
 	}
-	working := scene.NodeBaseline(node.Name)
+	working := append(scene.NodeBaseline(node.Name), scene.NewPodBaseline(node.Name)...)
 	drains := awaitsDrain(d, d.In.Cluster.Machine(name))
 	if drains { // A drain also displaces the pods that have only just arrived.
 		working = append(working, scene.Arriving(node.Name)...)

@@ -142,13 +142,20 @@ func recordParts(d *steps.Decision, t *statefile.Trial, a core.Action) {
 	if m == nil || core.FlightOf(d.Next, a.Machine).Rollback != nil {
 		return
 	}
-	for _, part := range partsOf(d, a) {
+	parts := partsOf(d, a)
+	if len(parts) > 0 && a.Kind != core.ActUpdateNode {
+		recordProbe(d, t, a.Machine)
+	}
+	for _, part := range parts {
 		earlier := sentPart(t, a.Machine, part)
 		if earlier == nil {
 			m.Parts = append(m.Parts, part)
 		} else if earlier.To != part.To {
 			earlier.To = part.To // Either change may cause a late fault, so a revert must undo both.
 			earlier.Lines = addSettings(earlier.Lines, part.Lines)
+		}
+		if part.Kind == statefile.PartConfig {
+			m.Edits = addEdits(m.Edits, d.In.Seen[a.Machine].Config.Edits)
 		}
 		sentPart(t, a.Machine, part).Commit = d.In.Cluster.Commit
 		recordCommit(d, t)

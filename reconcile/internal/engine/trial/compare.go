@@ -35,7 +35,7 @@ func Compare(d *steps.Decision) {
 	endChanges(d, t)
 	d.Comparison = &steps.Comparison{Changing: inPhase(t, statefile.MachineChanging)}
 	unproved := slices.Concat(inPhase(t, statefile.MachineChecking), inPhase(t, statefile.MachineFailed), inPhase(t, statefile.MachineReverted))
-	query := queryFor(d, t, unproved)
+	query := queryFor(d, t, unproved).Merge(kernelQuery(d, t))
 	if anyRelabelingEvicts(d) {
 		query.Placements = true
 		query.Operators = true
@@ -90,8 +90,12 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 		t.Baseline[n] = scene.Improve(b)
 	}
 	forgetEndedPods(d, t)
+	current := slices.Concat(worseNow(d, t, scene), unobserved(d, t, scene))
+	current = append(current, checkKernel(d, t)...)
+	current = append(current, checkProbes(d, t, scene, current)...)
 	before := t.Findings
-	t.Findings = carryOver(d, t, scene, append(worseNow(d, t, scene), unobserved(d, t, scene)...))
+	t.Findings = carryOver(d, t, scene, current)
+	noteKernel(d, t)
 	noteRecovery(d, t, before)
 	byMachine := map[string][]statefile.Finding{}
 	for n := range t.Findings {
@@ -112,7 +116,7 @@ func compare(d *steps.Decision, t *statefile.Trial, scene regression.Scene) {
 			}
 			node, _ := core.NodeOf(d.In, name)
 			*m = statefile.TrialMachine{
-				Parts: m.Parts, Commit: m.Commit,
+				Parts: m.Parts, Edits: m.Edits, Commit: m.Commit, Probe: m.Probe,
 				PassedAt: cmp.Or(m.PassedAt, scene.Now), Before: scene.Plugins(node.Name, m.Before),
 			}
 		}

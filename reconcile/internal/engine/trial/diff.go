@@ -39,10 +39,23 @@ func settingsOf(diff string) (digests []string) {
 		if !hasKey {
 			key = ""
 		}
-		digests = append(digests, shortDigest(key)[:6])
+		digests = append(digests, keyDigest(key))
 	}
 	slices.Sort(digests)
 	return slices.Compact(digests)
+}
+
+func keyDigest(key string) string { return shortDigest(key)[:6] }
+
+// addEdits returns the value of TrialMachine.Edits after a further change.
+func addEdits(earlier, later string) string {
+	digests := strings.Fields(earlier)
+	for digest := range strings.FieldsSeq(later) {
+		if len(digests) < maxDigests && !slices.Contains(digests, digest) {
+			digests = append(digests, digest)
+		}
+	}
+	return strings.Join(digests, " ")
 }
 
 // joinDigests returns the stored form of a list, which is empty if the list is too long to keep.

@@ -71,7 +71,13 @@ func podsHaveLeft(d *steps.Decision, t *statefile.Trial, scene regression.Scene,
 
 // movesPods reports whether a kind is that of an owner whose pods can run on any machine.
 func movesPods(kind string) bool {
-	return !slices.Contains([]string{workload.Machine, workload.Registry, workload.Device, workload.CSIDriver, workload.DaemonSet}, kind)
+	switch kind {
+	case workload.Machine, workload.Registry, workload.Device, workload.CSIDriver, workload.DaemonSet:
+		return false
+	case workload.Check, workload.Runtime, workload.Scheduler, workload.Kernel:
+		return false
+	}
+	return true
 }
 
 // superseded reports whether a finding's machine runs a newer config or version, and is therefore judged by what is
@@ -165,4 +171,5 @@ func noteExcused(d *steps.Decision, t *statefile.Trial) {
 func dropDoubts(memory *statefile.MachineState) {
 	core.DropCondition(memory, core.FailingPodsVanished)
 	core.DropCondition(memory, core.FailingPodExcused)
+	core.DropCondition(memory, core.NewPodsUntested)
 }

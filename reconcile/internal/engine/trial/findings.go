@@ -123,6 +123,7 @@ func inherit(f, moved statefile.Finding) statefile.Finding {
 	}
 	if f.Machine == moved.Machine {
 		f.Parts = slices.Clone(moved.Parts)
+		f.Edits = moved.Edits
 	} else if moved.Phase.Reported() {
 		return f
 	}
@@ -151,6 +152,7 @@ func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.
 	f.Since = d.In.Timestamp()
 	f.Commit = commitOfNew(t, f)
 	f.Parts = slices.Clone(t.Machines[f.Machine].Parts)
+	f.Edits = editsOfNew(t, f)
 	followReverts(d, &f)
 	// Where many pods flap, each would otherwise extend the wait for the previous one.
 	waitedLong := len(Holding(t)) > 0 && Age(d, t.Since) >= d.In.Timing.Patience
@@ -160,8 +162,10 @@ func open(d *steps.Decision, t *statefile.Trial, f statefile.Finding) statefile.
 	return f
 }
 
-// mayFlap is false for a machine that is down, and for pods that Kubernetes refuses to create.
-func mayFlap(f statefile.Finding) bool { return f.Kind != workload.Machine && !f.Refused }
+// mayFlap is false for a machine that is down, for pods that Kubernetes refuses to create, and for Ichor's own checks.
+func mayFlap(f statefile.Finding) bool {
+	return f.Kind != workload.Machine && f.Kind != workload.Check && !f.Refused
+}
 
 // commitOfNew returns the commit that a new finding holds. That is the latest one, unless the workload was
 // worse before it. Pods that worked on a machine until it got the latest commit are a new failure all the same.
@@ -177,6 +181,19 @@ func commitOfNew(t *statefile.Trial, f statefile.Finding) string {
 		}
 	}
 	return t.Commit
+}
+
+// editsOfNew returns the settings that a new finding holds. Those of a commit after the held one are no suspects.
+func editsOfNew(t *statefile.Trial, f statefile.Finding) string {
+	if f.Commit == t.Commit {
+		return t.Machines[f.Machine].Edits
+	}
+	for _, earlier := range t.Findings {
+		if subjectOf(earlier) == subjectOf(f) && earlier.Commit == f.Commit {
+			return earlier.Edits
+		}
+	}
+	return ""
 }
 
 func factsOf(d *steps.Decision, t *statefile.Trial, f statefile.Finding) findingFacts {
@@ -201,6 +218,9 @@ func knownToFail(d *steps.Decision, f statefile.Finding) bool {
 	}
 	if f.Kind == workload.Machine && d.In.Stabilizing(f.Machine) {
 		return false
+	}
+	if subjectOf(f) == probeSubject && f.Starting {
+		return false // No probe has ended yet.
 	}
 	if f.Kind == workload.Registry && d.In.TimeAsWriter(d.Next) < d.In.Timing.Quiet {
 		return false // This process has only just repeated the pull.

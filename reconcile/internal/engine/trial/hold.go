@@ -2,6 +2,7 @@ package trial
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -93,7 +94,7 @@ type holdFacts struct {
 	newVersion bool
 	// versionHeld is set if any held change has a version.
 	versionHeld bool
-	// waits is set if the part would bring the held commit to the machine.
+	// waits is set if the part would bring the held commit, or one of its settings, to the machine.
 	waits bool
 	// kubernetes is set for a Kubernetes component.
 	kubernetes bool
@@ -129,7 +130,7 @@ func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, nam
 	facts := holdFacts{
 		returns:    part.Kind == statefile.PartConfig && Reverts(d, name),
 		newVersion: changesRelease(d, name, part) && !carriesRepair(d, name, part),
-		waits:      held == d.In.Cluster.Commit || awaits(t, held, name, part),
+		waits:      held == d.In.Cluster.Commit || awaits(t, held, name, part) || repeatsHeldEdit(d, f, name, part),
 		kubernetes: part.Kind == statefile.PartKubernetes,
 		podsFail:   PodsFail(t, name),
 	}
@@ -138,6 +139,15 @@ func factsOfHold(d *steps.Decision, t *statefile.Trial, f statefile.Finding, nam
 		facts.failsWithChange = !awaits(t, held, f.Machine, part) || !lacks(d, other, part)
 	}
 	return facts
+}
+
+// repeatsHeldEdit reports whether a part would give a setting the value that another machine has failed with. A later
+// commit can do that by giving the machine the same patch.
+func repeatsHeldEdit(d *steps.Decision, f statefile.Finding, name string, part statefile.Part) bool {
+	if part.Kind != statefile.PartConfig && part.Kind != statefile.PartTalos { // An image boots with the config in Git.
+		return false
+	}
+	return core.ContainsAny(strings.Fields(d.In.Seen[name].Config.Edits), strings.Fields(f.Edits))
 }
 
 // changesRelease is false for an image that only has other extensions.

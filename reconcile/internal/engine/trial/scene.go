@@ -50,7 +50,7 @@ func readProblem(d *steps.Decision) string {
 // read shows can add owners to the next.
 func queryFor(d *steps.Decision, t *statefile.Trial, machines []string) workload.Query {
 	view := d.In.Workloads.View
-	q := workload.Query{Cluster: true}
+	q := workload.Query{Cluster: true, NewPods: len(machines) > 0}
 	for _, name := range machines {
 		node, registered := core.NodeOf(d.In, name)
 		if !registered {
@@ -136,7 +136,7 @@ func placesOf(d *steps.Decision, t *statefile.Trial) map[string]regression.Place
 		places[node.Name] = place
 	}
 	for name, node := range d.In.Kubernetes.Nodes {
-		place := regression.Place{Node: node, Machine: name, Standing: standingOf(d, t, name)}
+		place := regression.Place{Node: node, Machine: name, Config: d.In.Seen[name].Active, Standing: standingOf(d, t, name)}
 		if m := t.Machines[name]; place.Standing == regression.Changed && m.Placement != "" {
 			place.Relabeled = m.Placement != placementOf(d, name, d.Next.Machines[name])
 		}

@@ -43,6 +43,7 @@ func isVersion(p statefile.Part) bool {
 // recordCommit notes what the machines lack when Ichor begins to send the applied commit.
 func recordCommit(d *steps.Decision, t *statefile.Trial) {
 	if t.Commit != d.In.Cluster.Commit {
+		forgetRunningProbes(t)
 		for n, f := range t.Findings {
 			t.Findings[n].Commit = commitHeldBy(t, f)
 			t.Findings[n].Worsened = false

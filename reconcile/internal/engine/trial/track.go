@@ -203,6 +203,7 @@ func keepOnlyReverted(t *statefile.Trial) {
 	}
 	t.Sync = statefile.SyncNone
 	t.Pulled = nil
+	t.Probed = nil
 }
 
 // dropEmptyMaps makes the record equal to its decoded form, so that an idle pass writes nothing.

@@ -142,7 +142,7 @@ func (c *ClusterStatus) doubts() string {
 func (c *ClusterStatus) doubtfulPods() string {
 	var messages []string
 	for _, m := range c.Machines {
-		for _, kind := range []string{core.WorkloadLossAccepted, core.FailingPodsVanished, core.FailingPodExcused} {
+		for _, kind := range []string{core.WorkloadLossAccepted, core.FailingPodsVanished, core.FailingPodExcused, core.NewPodsUntested} {
 			if condition := m.condition(kind); condition != nil {
 				messages = append(messages, condition.Message)
 			}

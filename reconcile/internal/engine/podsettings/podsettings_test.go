@@ -8,7 +8,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/stretchr/testify/require"
 
-	"ichor.maesh.dev/internal/machineconfig/podsettings"
+	"ichor.maesh.dev/reconcile/internal/engine/podsettings"
 )
 
 func load(t *testing.T, machine, cluster string) config.Provider {
