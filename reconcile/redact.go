@@ -53,6 +53,9 @@ func redactMessages(s *statefile.State, scrubber *scrub.Scrubber) {
 	}
 	redact(&s.Ready.Message, &s.Revision.Problem)
 	redactParts(&s.Ready.Diagnosis)
+	if s.Freeze != nil {
+		redact(&s.Freeze.Reason)
+	}
 	if b := s.Bootstrap; b != nil {
 		redact(&b.Wait.Refusal, &b.Wait.Failure)
 	}

@@ -11,7 +11,7 @@ import (
 // maxFreezes bounds the search for the next time at which work may start.
 const maxFreezes = 100
 
-// Freeze is a period in which no reboot or upgrade starts without a signed operation.
+// Freeze is a period in which no change starts. Rollbacks, reverts, signed operations, new machines and backups continue.
 type Freeze struct {
 	// From is when the freeze starts, with a UTC offset ("2026-12-20T00:00:00+01:00").
 	From time.Time `json:"from"`

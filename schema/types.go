@@ -255,7 +255,7 @@ type RolloutSpec struct {
 	Reboots RebootPolicy `json:"reboots,omitempty" is:"reboots"`
 	// Windows are the times in which reboots may start, unless reboots is automatic or manual.
 	Windows []Window `json:"windows,omitempty"`
-	// Freezes are the times in which no reboot or upgrade starts, whatever reboots is.
+	// Freezes are the times in which no change starts, with or without a reboot.
 	Freezes []Freeze `json:"freezes,omitempty"`
 	// After holds each new Talos or Kubernetes version until another cluster has run it.
 	After *AfterSpec `json:"after,omitempty" null:"refuse"`

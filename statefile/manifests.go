@@ -11,6 +11,8 @@ type ManifestSync struct {
 	// VersionSynced is set if a control plane is ahead of Git, and the manifests of its version were
 	// synced earlier. The pending sync then brings only a config change.
 	VersionSynced bool `json:"versionSynced,omitempty"`
+	// FollowsConfig is set if the sync completes a config change that the control planes have.
+	FollowsConfig bool `json:"followsConfig,omitempty"`
 	// Unsynced lists leftovers and skipped objects, while the cluster's acknowledgement annotation
 	// equals Acknowledged.
 	Unsynced     string `json:"unsynced,omitempty"`

@@ -106,6 +106,8 @@ type State struct {
 	Defragmentation *Defragmentation `json:"defragmentation,omitempty"`
 	// Observing is set while the applied commit has the cluster in observe mode.
 	Observing bool `json:"observing,omitempty"`
+	// Freeze is set while one of spec.rollout.freezes applies.
+	Freeze *Freeze `json:"freeze,omitempty"`
 	// Soaks is set while another cluster names this one in spec.rollout.after.
 	Soaks *Soaks `json:"soaks,omitempty"`
 }

@@ -11,6 +11,7 @@ var (
 	healthMetric         = desc("cluster_health", "1 for the cluster's health: Healthy, Degraded, Progressing, Suspended or Unknown.", "cluster", "status")
 	syncMetric           = desc("cluster_sync", "1 for the outcome of the newest commit: pending, success, failure or observed.", "cluster", "result")
 	revisionMetric       = desc("cluster_revision_info", "The attempted and the last successful commit; always 1.", "cluster", "attempted", "successful")
+	frozenMetric         = desc("cluster_frozen", "1 while a freeze keeps changes from starting.", "cluster")
 	problemMetric        = desc("problem", "1 for each problem that the status lists.", "cluster", "id", "kind", "reason", "severity")
 	machineHealthyMetric = desc("machine_healthy", "1 if the components of a managed or observed machine are ready, whether or not it matches Git.", "cluster", "machine")
 )
@@ -26,6 +27,7 @@ func collectOutcomes(out output, c reconcile.ClusterStatus) {
 	for _, result := range []statefile.Result{statefile.ResultPending, statefile.ResultSuccess, statefile.ResultFailure, statefile.ResultObserved} {
 		out.truth(syncMetric, current == result, c.Name, string(result))
 	}
+	out.truth(frozenMetric, c.Freeze != nil, c.Name)
 	for _, p := range c.Problems {
 		out.gauge(problemMetric, 1, c.Name, p.ID, string(p.Kind), p.Reason, p.Severity.String())
 	}

@@ -172,9 +172,20 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  last successful commit: %s\n", a.clean(describeCommit(*last)))
 	}
+	if f := c.Freeze; f != nil && f.Until.After(a.clock.Now()) { // A stored status may outlast its freeze.
+		fmt.Fprintf(a.out, "  freeze: %s\n", a.clean(describeFreeze(f)))
+	}
 	if c.Checkout != nil {
 		fmt.Fprintf(a.out, "  checkout: %s\n", a.clean(c.Checkout.String()))
 	}
+}
+
+func describeFreeze(f *statefile.Freeze) string {
+	text := "no change starts until " + f.Until.UTC().Format(time.RFC3339)
+	if f.Reason == "" {
+		return text
+	}
+	return text + " (" + f.Reason + ")"
 }
 
 func describeResult(o statefile.CommitOutcome) string {

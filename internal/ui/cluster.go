@@ -32,6 +32,7 @@ type clusterView struct {
 	Findings, Ignored      excerpt
 	Health                 reconcile.Health
 	Sync                   reconcile.Sync
+	Freeze                 *statefile.Freeze
 	HealthBadge, SyncBadge badge
 	// Held explains why approved control planes are not installed.
 	Held       excerpt
@@ -86,7 +87,7 @@ type caRow struct {
 func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 	v := clusterView{
 		ID: c.ID, Seal: c.Seal, Holder: c.Lease.Holder, Revision: c.Revision,
-		Health: c.Health, Sync: c.Sync, HealthBadge: healthBadge(c), SyncBadge: syncBadge(c),
+		Health: c.Health, Sync: c.Sync, Freeze: c.Freeze, HealthBadge: healthBadge(c), SyncBadge: syncBadge(c),
 		Ignored: excerptOf(c.Revision.NotYet, listLimit), Progress: progressOf(c, p.now), Count: countMachines(c),
 		Filter: filter{"Filter machines", r.URL.Query().Get("q")}, Etcd: newEtcdView(c), Lock: c.Lock, Waiting: c.Waiting,
 		Danger: offered(subject{cluster: c}, schema.TargetCluster),

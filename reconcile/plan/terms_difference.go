@@ -7,7 +7,9 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/rule/contract"
 	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/internal/engine/admit"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/engine/trial"
 	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
 	"ichor.maesh.dev/schema"
@@ -62,17 +64,28 @@ func awaitsRevert(s *statefile.State, name string, seen core.Seen) bool {
 }
 
 // withinPolicy removes what a freeze or manual reboots forbid.
-func (d difference) withinPolicy(in reconcile.Input) difference {
+func (d difference) withinPolicy(in reconcile.Input, name string) difference {
 	rollout := in.Cluster.Object.Spec.Rollout
-	frozen := len(currentFreezes(rollout, in.Now)) > 0
-	if frozen || rollout.RebootPolicy() == schema.RebootsManual {
+	if rollout.RebootPolicy() == schema.RebootsManual {
 		d.install = false
 		d.reboot = false
 	}
-	if frozen {
-		d.components = nil
+	if len(currentFreezes(rollout, in.Now)) == 0 {
+		return d
 	}
-	return d
+	if !d.config || !passesFreeze(in, name) {
+		return difference{}
+	}
+	return difference{config: true, reboot: d.reboot}
+}
+
+// passesFreeze reports whether a machine may take its config during a freeze.
+func passesFreeze(in reconcile.Input, name string) bool {
+	if in.State.Machines[name] == nil || awaitsRevert(in.State, name, in.Seen[name]) {
+		return true
+	}
+	request := admit.Request{Step: admit.Try, Machine: name}
+	return admit.CheckStart(&steps.Decision{In: (*core.Input)(&in), Next: in.State}, request).Reason != admit.Frozen
 }
 
 // describeDifference permits whatever still differs from Git after the forecast's steps. A forecast
@@ -94,7 +107,7 @@ func (c *clusterPlan) describeDifference(in reconcile.Input, f reconcile.Forecas
 			d = difference{config: true, reboot: true} // Only the machine can show that it needs no reboot.
 		}
 		if !slices.Contains(terms.InProgress, name) { // Work that has started finishes under any policy.
-			d = d.withinPolicy(in)
+			d = d.withinPolicy(in, name)
 		}
 		install := contract.Disruption{Kind: contract.Install, Machine: name}
 		reboot := contract.Disruption{Kind: contract.Reboot, Machine: name}

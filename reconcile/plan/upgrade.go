@@ -102,15 +102,30 @@ func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 		f = reconcile.Foretell(in)
 		c.note("each upgrade step and each reboot starts only during a maintenance window")
 	}
-	waits := func(s reconcile.Step) bool {
+	c.noteFreezes(rollout, in.Now, f)
+	return f
+}
+
+// noteFreezes names the freezes that the steps may wait for. A later one matters only to steps that can take long.
+func (c *clusterPlan) noteFreezes(rollout schema.RolloutSpec, now time.Time, f reconcile.Forecast) {
+	changes := slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool { return s.Action != nil && changesMachineInService(*s.Action) })
+	reboots := slices.ContainsFunc(f.Steps, func(s reconcile.Step) bool {
 		return s.Action != nil && (s.Action.Image != "" || s.Action.Kind == core.ActStage)
-	}
+	})
 	for _, freeze := range rollout.Freezes {
-		if freeze.To.After(in.Now) && slices.ContainsFunc(f.Steps, waits) {
-			c.note("no upgrade step or reboot starts during %s", core.DescribeFreeze(freeze))
+		current := !freeze.From.After(now)
+		switch {
+		case !freeze.To.After(now):
+		case current && (changes || f.End.Waits.Declared):
+			c.note("no change but a revert starts during %s; to apply this one earlier, shorten the freeze in the same commit", core.DescribeFreeze(freeze))
+		case reboots:
+			c.note("no change but a revert starts during %s", core.DescribeFreeze(freeze))
 		}
 	}
-	return f
+}
+
+func changesMachineInService(a reconcile.Action) bool {
+	return a.Image != "" || slices.Contains([]core.ActionKind{core.ActTry, core.ActStage, core.ActUpdateNode}, a.Kind)
 }
 
 func currentFreezes(rollout schema.RolloutSpec, now time.Time) []schema.Freeze {

@@ -135,11 +135,21 @@ func (v *clusterReports) finishesUpgrade(p *process, m *model.Machine) bool {
 	return upgrading && !cmp.Or(t.beganUnder, v.applied).closed(t.began.Add(p.host.ahead))
 }
 
-// checkStaging enforces that no new config is staged while its reboot may not start. A signed
+// checkStaging enforces that no new config is tried in a freeze, or staged while its reboot may not start. A signed
 // reboot may start at any time, and an upgrade that began in the window may finish.
 func (v *clusterReports) checkStaging(p *process, call taken) {
 	t, now := v.track(call.Machine), time.Now().Add(p.host.ahead)
-	if call.Action != "config-stage" || v.applied.manual || v.late(p) || t.needsRepair() || !slices.ContainsFunc(call.Config.Lines(), func(line string) bool { return !t.ran[line] }) {
+	if v.late(p) || v.hasRun(call.Machine, call.Config) {
+		return
+	}
+	frozen := v.applied.frozen(now) && v.applied.frozen(now.Add(-steady))
+	if frozen && v.isNew(call.Machine) {
+		return
+	}
+	if frozen && call.Action == "config-try" {
+		v.violate(ruleCalendar, "calendar: %s/%s tries a new config in a freeze", v.c.Name, call.Machine.Name)
+	}
+	if call.Action != "config-stage" || !frozen && (v.applied.manual || t.needsRepair()) {
 		return
 	}
 	signed := slices.ContainsFunc(v.w.stateOf(v.c.Name).Operations, func(op *statefile.OperationState) bool {
@@ -148,6 +158,14 @@ func (v *clusterReports) checkStaging(p *process, call taken) {
 	if !signed && !v.finishesUpgrade(p, call.Machine) && v.applied.closed(now) && v.applied.closed(now.Add(-steady)) {
 		v.violate(ruleCalendar, "calendar: a new config is staged on %s/%s in a freeze or outside the window", v.c.Name, call.Machine.Name)
 	}
+}
+
+// isNew reports whether no commit has succeeded with a machine since its approval.
+func (v *clusterReports) isNew(m *model.Machine) bool {
+	return !slices.ContainsFunc(v.commits, func(d *declaration) bool {
+		approved := slices.Contains(d.machines, m) && d.approvedAt[m].Equal(v.applied.approvedAt[m])
+		return approved && slices.Contains(d.checked, statefile.ResultSuccess)
+	})
 }
 
 // countSoak adds a sample to the versions that all machines run and the applied commit permits.

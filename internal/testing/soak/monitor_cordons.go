@@ -110,7 +110,7 @@ func (o *reports) draining(p *process, call model.Call) {
 	if time.Since(t.sick) < 2*steady { // The repair of a failing machine has its own rules.
 		return
 	}
-	if now := time.Now().Add(p.host.ahead); v.applied.frozen(now) && v.applied.frozen(now.Add(-steady)) && v.c.Harm(m.Active) == "" {
+	if now := time.Now().Add(p.host.ahead); v.applied.frozen(now) && v.applied.frozen(now.Add(-steady)) && !v.mayRebootInFreeze(m) {
 		v.violate(ruleCalendar, "calendar: %s/%s gets %s during a freeze", v.c.Name, m.Name, call.Method)
 	}
 	if call.Method == "Cordon" && !m.ControlPlane() {

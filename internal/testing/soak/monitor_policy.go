@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ichor.maesh.dev/internal/testing/model"
 )
 
 // policy is what a commit permits. It is read from the text of the files, without the product's parser.
@@ -81,4 +83,14 @@ func (p *policy) unavailableLimit(workers int) int {
 		return max(1, workers*p.maxUnavailable/100)
 	}
 	return p.maxUnavailable
+}
+
+// mayRebootInFreeze reports whether a machine is new, has a harmful config, or is about to boot one that it has run before.
+func (v *clusterReports) mayRebootInFreeze(m *model.Machine) bool {
+	reverts := m.Persistent.Digest != m.Active.Digest && v.hasRun(m, m.Persistent) && !v.isUpgrading(m)
+	return reverts || v.c.Harm(m.Active) != "" || v.isNew(m)
+}
+
+func (v *clusterReports) isUpgrading(m *model.Machine) bool {
+	return m.Node != nil && m.Node.CordonedBy == "upgrade"
 }

@@ -24,6 +24,7 @@ func misbehave(t *testing.T, script func(*forged), setup ...func(*scenario)) {
 		clear(s.fleet.bad)
 		f := forge(s)
 		f.applied = f.newest()
+		f.applied.checked = append(f.applied.checked, statefile.ResultSuccess) // No machine is new.
 		f.show("Degraded", 3*steady)
 		script(f)
 	}, append(setup, unreported)...)
@@ -109,6 +110,8 @@ func TestRules_Freeze(t *testing.T) {
 		f.stage("w-1", "new")
 		f.cordon("w-1")
 		f.expect("is staged on prod/w-1 in a freeze", "gets Cordon during a freeze")
+		f.call("config-try", "cp-1", model.Call{Config: f.with("cp-1", "live")})
+		f.expect("prod/cp-1 tries a new config in a freeze")
 	}, func(s *scenario) { s.cluster.frozen = true })
 }
 

@@ -44,7 +44,7 @@ var rolloutPolicy = regexp.MustCompile(`manual|window|freeze|once \S+ has reboot
 func waitsAsAsked(status *reconcile.ClusterStatus) bool {
 	for _, m := range status.Machines {
 		for _, c := range m.Conditions {
-			postponable := c.Reason == "RebootRequired" || c.Type == "UpgradePending"
+			postponable := slices.Contains([]string{"RebootRequired", "ChangePending", "NodeUpdatePending"}, c.Reason) || c.Type == "UpgradePending"
 			if slices.Contains(askedFor, c.Reason) || postponable && rolloutPolicy.MatchString(c.Message) {
 				return true
 			}

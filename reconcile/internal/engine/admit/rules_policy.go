@@ -30,7 +30,7 @@ func checkManualReboots(d *steps.Decision, r Request) Verdict {
 
 // checkCalendar keeps a reboot within the windows and out of the freezes.
 func checkCalendar(d *steps.Decision, r Request) Verdict {
-	if preposition, what := d.In.CalendarWait(d.Next); what != diag.None {
+	if preposition, what := CalendarWait(d, r.Machine); what != diag.None {
 		return waitf("it reboots %s %s", preposition, what).With(remedy.Run("ichor node reboot %s", r.Machine).When("to reboot it now"))
 	}
 	return Verdict{}
@@ -52,6 +52,19 @@ func Postponement(d *steps.Decision, step Step) diag.Message {
 		// That commit may have been meant to stop the upgrade.
 		return diag.New("it is on hold because the newest commit is refused").With(remedy.Edit("correct or revert that commit"))
 	}
+	wait := awaitedBeforeUpgrade(d, step)
+	freeze := d.In.FreezeWait(d.Next)
+	if freeze == diag.None {
+		return wait
+	}
+	if wait == diag.None {
+		return diag.Newf("it waits for %s", freeze)
+	}
+	return diag.Newf("it waits for %s; also, %s", freeze, wait)
+}
+
+// awaitedBeforeUpgrade is Postponement without a freeze, which is always shown first.
+func awaitedBeforeUpgrade(d *steps.Decision, step Step) diag.Message {
 	soak := d.In.Promotion().KubernetesWait
 	if step == Talos {
 		soak = d.In.Promotion().TalosWait
@@ -62,10 +75,22 @@ func Postponement(d *steps.Decision, step Step) diag.Message {
 	if step == Talos && d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
 		return diag.New("reboots are manual").With(remedy.Run("ichor node upgrade MACHINE"))
 	}
-	if _, what := d.In.CalendarWait(d.Next); what != diag.None {
-		return diag.Newf("it waits for %s", what).With(changeCalendar)
+	if _, window := d.In.WindowWait(d.Next); window != diag.None {
+		_, window = d.In.CalendarWait(d.Next) // The next window may be during a freeze.
+		return diag.Newf("it waits for %s", window).With(changeCalendar)
 	}
 	return diag.None
+}
+
+// CheckStart is Check with only the rules that stop every change.
+func CheckStart(d *steps.Decision, r Request) Verdict { return evaluate(d, r, startRules) }
+
+// AskToStart is CheckStart, and records an objection in the plan's waits.
+func AskToStart(d *steps.Decision, r Request) Verdict {
+	v := CheckStart(d, r)
+	v.EndedBy = endedBy(d, r, v)
+	noteWait(d, r, v)
+	return v
 }
 
 // checkListed leaves a machine alone once the contract of this run has refused a call to it.

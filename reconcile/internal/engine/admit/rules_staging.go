@@ -15,7 +15,7 @@ import (
 
 // checkStaging permits a staged config only while its reboot may follow.
 func checkStaging(d *steps.Decision, r Request) Verdict {
-	if _, calendar := d.In.CalendarWait(d.Next); calendar != diag.None {
+	if _, calendar := CalendarWait(d, r.Machine); calendar != diag.None {
 		return waitf("its reboot waits for %s", calendar)
 	}
 	if d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {

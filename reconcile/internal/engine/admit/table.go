@@ -18,6 +18,7 @@ type Reason int
 const (
 	ManualReboots Reason = iota + 1
 	Calendar
+	Frozen
 	Postponed
 	Unlisted
 	RunEnding
@@ -66,6 +67,7 @@ const (
 var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	ManualReboots:        checkManualReboots,
 	Calendar:             checkCalendar,
+	Frozen:               checkFreeze,
 	Postponed:            checkPostponed,
 	Unlisted:             checkListed,
 	RunEnding:            checkRunContinues,
@@ -112,6 +114,8 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 }
 
 var (
+	// startRules keep any change from starting. Upgrades have them in Postponed.
+	startRules  = []Reason{Frozen}
 	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing}
 	// returnRules are those of Config that a return would still have to pass if it had the turn.
 	returnRules = []Reason{RollingBack, Unlisted, RunEnding, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing, WorkloadsWorse, WouldStrand, WorkloadsUnread}
@@ -121,14 +125,17 @@ var (
 	workloadRules = []Reason{WorkloadsWorse, OneAtATime, WouldStrand, WorkloadsUnread, WorkloadsNotCompared, PodsStarting, NotProbed}
 )
 
+// StopsEveryChange reports whether the rule holds back changes of all kinds, as the user has asked.
+func (r Reason) StopsEveryChange() bool { return slices.Contains(startRules, r) }
+
 // OfWorkloads reports whether the rule belongs to the workload check.
 func (r Reason) OfWorkloads() bool { return slices.Contains(workloadRules, r) }
 
 // rulesOf lists the rules of each step, in order.
 var rulesOf = map[Step][]Reason{
 	Queue:            {UnsafeConfig, ForeignConfig, AlarmFirst, UpgradeFirst, Obstacle},
-	Try:              {LastManager, SignedRebootFirst},
-	Stage:            {CanaryFirst, StagedTooEarly, LastManager},
+	Try:              slices.Concat(startRules, []Reason{LastManager, SignedRebootFirst}),
+	Stage:            slices.Concat(startRules, []Reason{CanaryFirst, StagedTooEarly, LastManager}),
 	KeepStaged:       {FailedElsewhere, ManagerUnproved, UpgradeFirst, StagedTooEarly, CanaryFirst},
 	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
@@ -149,7 +156,7 @@ var rulesOf = map[Step][]Reason{
 	Kubernetes:       slices.Concat([]Reason{Postponed}, clusterRules, []Reason{ReturnFirst, UnfitToRestart, ConfigFirst}, workloadRules),
 	Taints:           workloadRules,
 	Labels:           {WouldStrand, WorkloadsUnread, WorkloadsNotCompared},
-	Manifests:        slices.Concat([]Reason{VersionReverted}, clusterRules, []Reason{Obstacle}, workloadRules),
+	Manifests:        slices.Concat([]Reason{VersionReverted}, startRules, clusterRules, []Reason{Obstacle}, workloadRules),
 	ManifestCheck:    slices.Concat(clusterRules, []Reason{Obstacle}),
 }
 
@@ -184,6 +191,8 @@ const (
 	EndpointMove core.Exception = "endpoint move"
 	// Restore means that the sync is the last step of an etcd restore.
 	Restore core.Exception = "restore"
+	// FollowsConfig means that the sync completes a config change that the control planes have, which may be a revert.
+	FollowsConfig core.Exception = "follows config"
 	// VersionSynced means that the cluster already has the manifests of the version that Git has reverted.
 	VersionSynced core.Exception = "version synced"
 )
@@ -198,13 +207,14 @@ var waivedBy = map[core.Exception][]Reason{
 	Overtaking:   {OperationFirst},
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
-	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, workloadRules),
+	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, startRules, workloadRules),
 	Override:     workloadRules,
 	LostAddress:  {NoAddressAtBoot},
-	SignedReboot: {WorkersDown, StagedTooEarly},
+	SignedReboot: {WorkersDown, StagedTooEarly, Frozen},
 	EndpointMove: {Replacing},
-	Restore:      slices.Concat([]Reason{VersionReverted}, workloadRules),
+	Restore:      slices.Concat([]Reason{VersionReverted}, startRules, workloadRules),
 
+	FollowsConfig: startRules,
 	VersionSynced: {VersionReverted},
 }
 
@@ -234,6 +244,7 @@ func exceptionsOf(d *steps.Decision, r Request) []core.Exception {
 		addIf(EndpointMove, d.In.Seen[r.Machine].Config.MovesEndpointLive())
 	case statefile.PartManifests:
 		addIf(Started, t != nil && t.Sync == statefile.SyncRunning)
+		addIf(FollowsConfig, d.Next.Manifests != nil && d.Next.Manifests.FollowsConfig)
 		addIf(Restore, trial.SyncEndsRestore(d))
 	}
 	return found

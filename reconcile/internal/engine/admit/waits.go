@@ -14,7 +14,7 @@ import (
 // endedBy returns who can end the objection of a rule.
 func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 	switch v.Reason {
-	case ManualReboots, Calendar, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
+	case ManualReboots, Calendar, Frozen, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
 		return core.Person
 	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot, BootEntryInDoubt, EtcdPortClosed:
 		return core.Person
@@ -102,7 +102,7 @@ func noteWait(d *steps.Decision, r Request, v Verdict) {
 	if !v.Admitted() {
 		d.Plan.Waits.Add(waitOf(r, v))
 	}
-	if slices.Contains([]Reason{ManualReboots, Calendar, Postponed}, v.Reason) {
+	if v.Reason.StopsEveryChange() || slices.Contains([]Reason{ManualReboots, Calendar, Postponed}, v.Reason) {
 		d.Plan.Waits.Declared = true
 	}
 }
@@ -125,6 +125,7 @@ var (
 var exitOf = map[Reason]remedy.Remedy{
 	ManualReboots:      remedy.Edit("set spec.rollout.reboots to automatic"),
 	Calendar:           changeCalendar,
+	Frozen:             core.ShortenFreeze,
 	Postponed:          changeCalendar,
 	StagedTooEarly:     changeCalendar,
 	Unlisted:           remedy.Apply,

@@ -9,6 +9,7 @@ import (
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/kube"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
+	"ichor.maesh.dev/reconcile/internal/engine/admit"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/statefile"
@@ -179,6 +180,9 @@ func kubeProxyWait(d *steps.Decision) diag.Message {
 		return diag.New("the newest commit is refused, and it may be a revert")
 	case d.In.QueuedOperation() != "":
 		return diag.Newf("operation %s runs first", d.In.QueuedOperation())
+	}
+	if v := admit.AskToStart(d, admit.Request{Step: admit.Manifests}); !v.Admitted() {
+		return v.Message
 	}
 	return d.Queued(activity.KubeProxy)
 }

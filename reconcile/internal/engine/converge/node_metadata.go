@@ -48,6 +48,11 @@ func updateNodes(d *steps.Decision) steps.Result {
 		if action == nil || d.In.Deferred[name] != "" {
 			continue
 		}
+		restores := owned != nil && slices.Equal(owned.Owned, want)
+		if !restores && !admit.AskToStart(d, admit.Request{Step: admit.Labels, Machine: name}).Admitted() {
+			memory.Node = owned
+			continue
+		}
 		if trial.RelabelingEvicts(d, m) && !admit.Ask(d, admit.Request{Step: admit.Labels, Machine: name}).Admitted() {
 			memory.Node = owned
 			continue
@@ -103,6 +108,10 @@ func NodeUpdatePending(d *steps.Decision, m *schema.TalosMachine) core.Verdict {
 	}
 	if record != nil && record.InSync && slices.Equal(record.Owned, want) {
 		return core.Verdict{}
+	}
+	restores := record != nil && slices.Equal(record.Owned, want)
+	if v := admit.CheckStart(d, admit.Request{Step: admit.Labels, Machine: name}); !restores && !v.Admitted() {
+		return core.Verdictf("NodeUpdatePending", "the labels and taints of %s differ from Git; %s", name, v.Message)
 	}
 	why := "an update is queued"
 	switch view := d.In.Kubernetes; {

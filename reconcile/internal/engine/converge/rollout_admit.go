@@ -105,6 +105,11 @@ func (f *roller) hasTurn(r admit.Request) bool {
 	if v.Admitted() {
 		return true
 	}
+	if v.Reason.StopsEveryChange() {
+		f.verdicts[r.Machine] = f.describeStop(r, v)
+		admit.NoteWait(f.Decision, r)
+		return false
+	}
 	if r.Step == admit.Try {
 		f.verdicts[r.Machine] = core.Verdict{Reason: "ChangePending", Message: v.Message}
 		return false
@@ -114,6 +119,15 @@ func (f *roller) hasTurn(r admit.Request) bool {
 		admit.NoteWait(f.Decision, f.request(admit.Reboot, r.Machine))
 	}
 	return false
+}
+
+// describeStop returns the status of a machine while no change may start.
+func (f *roller) describeStop(r admit.Request, v admit.Verdict) core.Verdict {
+	// A signed reboot brings a change during a freeze, but not to a failing machine.
+	if r.Step == admit.Stage && v.Reason == admit.Frozen && !f.repairs(r.Machine) {
+		return f.describeStagingWait(r.Machine, v).With(core.ShortenFreeze)
+	}
+	return core.Verdictf("ChangePending", "the config of %s differs from Git; %s", r.Machine, v.Message)
 }
 
 // describeRebootWait returns the end of the status of a machine whose reboot is not admitted, or diag.None.

@@ -2,6 +2,7 @@ package converge
 
 import (
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/reconcile/internal/engine/admit"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
@@ -42,6 +43,6 @@ func (f *roller) givesUpStaged(r *statefile.RolloutState) bool {
 	if phaseOf(r) != awaitingDrain || rollsBack(f.Next, r.Machine) {
 		return false
 	}
-	_, calendar := f.In.CalendarWait(f.Next)
+	_, calendar := admit.CalendarWait(f.Decision, r.Machine)
 	return calendar != diag.None
 }

@@ -31,6 +31,14 @@ func holdsReboots(in *core.Input, s *statefile.State) bool {
 	return in.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsAutomatic || in.Frozen(s)
 }
 
+// holdsRebootOf is holdsReboots for one machine, whose change may pass a freeze.
+func holdsRebootOf(d *steps.Decision, name string) bool {
+	if d.In.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsAutomatic {
+		return true
+	}
+	return d.In.Frozen(d.Next) && !admit.Returns(d, name)
+}
+
 // TrackWithheld records a change that waits while its machine is healthy, and so is not the repair
 // of a later failure. Undoing a manual change may be one.
 func TrackWithheld(d *steps.Decision, name string, seen core.Seen) {
@@ -39,7 +47,7 @@ func TrackWithheld(d *steps.Decision, name string, seen core.Seen) {
 	case view.Wanted == "":
 	case view.Wanted == view.Active || !view.NeedsReboot || hasDrifted(memory):
 		memory.Withheld = ""
-	case memory.Managed && memory.Unhealthy == nil && core.RunsReady(seen) && holdsReboots(d.In, d.Next):
+	case memory.Managed && memory.Unhealthy == nil && core.RunsReady(seen) && holdsRebootOf(d, name):
 		memory.Withheld = view.Wanted
 	case memory.Withheld != view.Wanted:
 		memory.Withheld = ""
@@ -72,7 +80,7 @@ func (f *roller) repairs(name string) bool {
 
 // describeStagingWait returns the status of a machine whose config must not be staged yet.
 func (f *roller) describeStagingWait(name string, v admit.Verdict) core.Verdict {
-	preposition, calendar := f.In.CalendarWait(f.Next)
+	preposition, calendar := admit.CalendarWait(f.Decision, name)
 	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
 	waitsForSignature := manual || calendar != diag.None
 	now := core.Reboot(name).When("to reboot it now")

@@ -121,6 +121,9 @@ func (f *roller) backsOut(r *statefile.RolloutState) bool {
 	if core.QueuedShutdown(f.Next) != nil {
 		return true
 	}
+	if f.In.Frozen(f.Next) && !admit.RebootsInFreeze(f.Decision, r.Machine) {
+		return true
+	}
 	manual := f.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
 	return manual || !rollsBack(f.Next, r.Machine) && waves.BacksOut(f.Decision, core.Rollouts(f.Next), r.Machine)
 }

@@ -24,6 +24,7 @@ func CloneState(s *statefile.State) *statefile.State {
 	c.Backups = cloneMap(s.Backups, cloneBackup)
 	c.Bootstrap = clonePointer(s.Bootstrap)
 	c.Manifests = clonePointer(s.Manifests)
+	c.Freeze = clonePointer(s.Freeze)
 	c.InitialManifests = clonePointer(s.InitialManifests)
 	c.KubeProxy = clonePointer(s.KubeProxy)
 	c.LastRestore = clonePointer(s.LastRestore)

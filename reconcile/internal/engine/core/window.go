@@ -22,23 +22,29 @@ const MinuteFormat = "2006-01-02 15:04Z"
 // CalendarWait returns the window or the end of a freeze that reboots and upgrades wait for, or diag.None.
 // The preposition fits "it reboots in a maintenance window".
 func (in *Input) CalendarWait(s *statefile.State) (preposition string, what diag.Message) {
-	rollout := in.Cluster.Object.Spec.Rollout
-	if rollout.RebootPolicy() == schema.RebootsWindow {
-		if open, next := in.WindowOpen(s); !open {
-			return "in", diag.Newf("a maintenance window (%s)", next)
-		}
-	} else if len(rollout.Freezes) > 0 {
-		if next := in.closed(s, calendar{freezes: rollout.Freezes}); next != diag.None {
-			return "at", diag.Newf("the end of a freeze (%s)", next)
-		}
+	if in.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsWindow {
+		return in.windowWait(s, in.Cluster.Object.Spec.Rollout.Freezes)
+	}
+	if freeze := in.FreezeWait(s); freeze != diag.None {
+		return "at", freeze
 	}
 	return "", diag.None
 }
 
-// Frozen reports whether a freeze applies.
-func (in *Input) Frozen(s *statefile.State) bool {
-	freezes := in.Cluster.Object.Spec.Rollout.Freezes
-	return len(freezes) > 0 && in.closed(s, calendar{freezes: freezes}) != diag.None
+// WindowWait is CalendarWait for a reboot that no freeze stops.
+func (in *Input) WindowWait(s *statefile.State) (preposition string, what diag.Message) {
+	if in.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsWindow {
+		return "", diag.None
+	}
+	return in.windowWait(s, nil)
+}
+
+func (in *Input) windowWait(s *statefile.State, freezes []schema.Freeze) (preposition string, what diag.Message) {
+	next := in.closed(s, calendar{windowed: true, windows: in.Cluster.Object.Spec.Rollout.Windows, freezes: freezes})
+	if next == diag.None {
+		return "", diag.None
+	}
+	return "in", diag.Newf("a maintenance window (%s)", next)
 }
 
 // WindowOpen reports whether a window is open and no freeze applies, or else when that will be.

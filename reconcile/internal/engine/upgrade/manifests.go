@@ -34,10 +34,14 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	if policy == schema.ManifestsNone || !d.Next.Manifests.Pending() && Unsynced(d) == "" {
 		d.Next.Manifests = nil
 	}
-	if !d.Next.Manifests.Pending() && (manifestChanged(d, policy) || slices.ContainsFunc(d.Wanted, func(name string) bool { return AwaitsSync(d, name) })) {
+	followsConfig := slices.ContainsFunc(d.Wanted, func(name string) bool { return AwaitsSync(d, name) })
+	if !d.Next.Manifests.Pending() && (manifestChanged(d, policy) || followsConfig) {
 		requestSync(d)
 		// Every upgrade requests a sync, and none was pending.
 		d.Next.Manifests.VersionSynced = admit.RendersNewerVersion(d) != ""
+	}
+	if followsConfig {
+		d.Next.Manifests.FollowsConfig = true
 	}
 	// A change to manifests that the policy does not select is checked for missing objects and leftovers.
 	checkOnly := !d.Next.Manifests.Pending()
@@ -59,6 +63,8 @@ func SyncManifests(d *steps.Decision) steps.Result {
 	switch v := admit.Ask(d, request); {
 	case v.Reason == admit.VersionReverted: // The machines report this, with DescribeSyncWait.
 		return steps.Result{}
+	case v.Reason.StopsEveryChange():
+		return steps.Resultf("SyncingManifests", "the bootstrap manifests are not synced yet; %s", v.Message)
 	case !v.Admitted():
 		return steps.Resultf("SyncingManifests", "waiting to sync the bootstrap manifests: %s", v.Message)
 	}

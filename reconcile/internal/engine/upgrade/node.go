@@ -159,7 +159,7 @@ func (n node) prepare() steps.Result {
 		steps.RecordInterruptedDrain(n.Decision, n.Machine, n.Evacuation)
 		return n.end()
 	}
-	if n.signed == nil && waves.BacksOut(n.Decision, core.Upgrades(n.Next), n.Machine) {
+	if n.signed == nil && (n.In.Frozen(n.Next) || waves.BacksOut(n.Decision, core.Upgrades(n.Next), n.Machine)) {
 		return n.end()
 	}
 	step := n.disrupt(steps.StageCheck)

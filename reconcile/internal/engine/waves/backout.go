@@ -14,7 +14,7 @@ import (
 // BacksOut reports whether a machine that is at most drained must be uncordoned and return to the
 // queue, instead of waiting with its cordon. wave has the flights of its work, including its own.
 func BacksOut(d *steps.Decision, wave []statefile.Flight, name string) bool {
-	if d.In.Frozen(d.Next) || slices.ContainsFunc(wave, func(f statefile.Flight) bool { return f.Machine() != name && core.Failed(f) }) {
+	if slices.ContainsFunc(wave, func(f statefile.Flight) bool { return f.Machine() != name && core.Failed(f) }) {
 		return true
 	}
 	if d.In.Unlisted.Has(name) || slices.Contains(d.SkipsDrain, name) {

@@ -32,6 +32,8 @@ type ClusterStatus struct {
 	Message string `json:"message"`
 	// Observing is set in observe mode, in which Ready means only that the cluster is healthy.
 	Observing bool `json:"observing,omitempty"`
+	// Freeze is nil unless one of spec.rollout.freezes applies.
+	Freeze *statefile.Freeze `json:"freeze,omitempty"`
 	// Health and Sync separate what Ready combines.
 	Health Health `json:"health"`
 	Sync   Sync   `json:"sync"`
@@ -328,6 +330,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 		return cmp.Or(cmp.Compare(a.ExpiresAt, b.ExpiresAt), cmp.Compare(a.Name, b.Name))
 	})
 	sortMachines(status.Machines)
+	status.Freeze = s.Freeze
 	status.diagnosis = s.Ready.Diagnosis
 	status.held = trial.HeldCommits(s)
 	status.findings = trial.ShownFindings(s)

@@ -116,7 +116,7 @@ func (w *warnings) timing(was, is schema.RolloutSpec) {
 	w.when(from == schema.RebootsManual && to == schema.RebootsWindow, "reboots and upgrades start by themselves in the next window, including those that wait now")
 	for _, old := range was.Freezes {
 		covers := func(f schema.Freeze) bool { return !f.From.After(old.From) && !f.To.Before(old.To) }
-		w.when(!slices.ContainsFunc(is.Freezes, covers), "reboots and upgrades may start during the former freeze from %s to %s",
+		w.when(!slices.ContainsFunc(is.Freezes, covers), "changes may start during the former freeze from %s to %s",
 			old.From.Format(time.RFC3339), old.To.Format(time.RFC3339))
 	}
 	switch {
