@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"ichor.maesh.dev/internal/rule/drain"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
@@ -61,10 +60,12 @@ func (a *Agent) ApplyRun(ctx context.Context, run Run) (Report, error) {
 	}
 	a.mu.Unlock()
 	var group sync.WaitGroup
-	var working atomic.Int64
-	working.Store(int64(len(a.current())))
+	working := &workingClusters{}
 	for _, w := range a.current() {
-		group.Go(func() { w.apply(ctx, &working, run) })
+		working.names = append(working.names, w.name)
+	}
+	for _, w := range a.current() {
+		group.Go(func() { w.apply(ctx, working, run) })
 	}
 	group.Wait()
 	report := a.Report()
@@ -72,13 +73,33 @@ func (a *Agent) ApplyRun(ctx context.Context, run Run) (Report, error) {
 	return report, ctx.Err()
 }
 
+// workingClusters are the clusters of a foreground run that have not come to rest.
+type workingClusters struct {
+	mu    sync.Mutex
+	names []string
+}
+
+func (c *workingClusters) list() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.names)
+}
+
+// remove reports whether the cluster was the last one.
+func (c *workingClusters) remove(name string) (last bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.names = slices.DeleteFunc(c.names, func(other string) bool { return other == name })
+	return len(c.names) == 0
+}
+
 // apply makes passes until the cluster's wait has reached its limit, and its backups have ended. It keeps observing while
 // other clusters are working, because its status counts as live for as long as the lease is held.
-func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
+func (w *worker) apply(ctx context.Context, working *workingClusters, run Run) {
 	defer w.close()
 	a := w.agent
 	finish := sync.OnceFunc(func() {
-		if working.Add(-1) == 0 {
+		if working.remove(w.name) {
 			a.wakeAll()
 		}
 	})
@@ -86,6 +107,7 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 	backups := backgroundBackups{worker: w}
 	defer backups.stop()
 	for {
+		others := working.list() // The pass sees the final state of any cluster that is not among these.
 		pause := w.once(ctx)
 		backups.advance(ctx)
 		if ctx.Err() != nil {
@@ -100,12 +122,12 @@ func (w *worker) apply(ctx context.Context, working *atomic.Int64, run Run) {
 			report.GivesUpAt = end
 		}
 		run.Progress(report)
-		if !timer.Expired() || backups.running() {
+		if !timer.Expired() || backups.running() || w.promotion.awaitsOneOf(others, w.decided.Next) {
 			w.sleep(ctx, min(pause, a.timing.Busy))
 			continue
 		}
 		finish()
-		if working.Load() == 0 {
+		if len(working.list()) == 0 {
 			return
 		}
 		w.sleep(ctx, pause)

@@ -11,6 +11,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/decide"
 	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
@@ -27,6 +28,13 @@ type promotionWatch struct {
 	readAt   statefile.Instant
 	state    StateStore
 	of       string
+
+	// files are the cluster's own, if it is followed, at the commit filesAt.
+	files   map[string]string
+	filesAt string
+	// shared has the changes between the commits in sharedFor.
+	shared    map[string]string
+	sharedFor [2]string
 }
 
 // observe finds out whether a cluster waits for this one, and reads the cluster that this
@@ -39,6 +47,9 @@ func (pw *promotionWatch) observe(ctx context.Context, in *core.Input, identitie
 	facts.Followed = in.State.Soaks != nil && len(fleet.Broken) > 0 || slices.ContainsFunc(fleet.Clusters, func(c *schema.TalosCluster) bool {
 		return c.Spec.Rollout.After != nil && c.Spec.Rollout.After.Cluster == pw.name
 	})
+	if facts.Followed {
+		facts.Files = pw.ownFiles()
+	}
 	after := in.Cluster.Object.Spec.Rollout.After
 	if after == nil {
 		return
@@ -46,16 +57,63 @@ func (pw *promotionWatch) observe(ctx context.Context, in *core.Input, identitie
 	if pw.of != after.Cluster {
 		pw.of, pw.state, pw.upstream = after.Cluster, nil, nil
 	}
-	if pw.upstream == nil || pw.began.Since(pw.readAt) >= pw.agent.timing.Reread {
+	// A foreground run would end before the next regular read.
+	urgent := in.Foreground && in.State.SharedWait != nil
+	if pw.upstream == nil || urgent || pw.began.Since(pw.readAt) >= pw.agent.timing.Reread {
 		pw.upstream, pw.readAt = &core.Upstream{}, pw.began
 		if state, err := pw.readUpstream(ctx, identities); err == nil {
 			pw.upstream.Soaks, pw.upstream.Problem = state.Soaks, status.CommitFailure(state)
+			pw.upstream.Succeeded = state.Succeeded
+			pw.upstream.Standstill = status.Standstill(state)
 		} else if pw.state = nil; !errors.Is(err, statefile.ErrNotFound) {
 			pw.upstream.Problem = "cannot read its state: " + decide.Stable(err.Error())
 		}
 	}
 	pw.upstream.Object = fleet.Cluster(after.Cluster)
 	facts.Upstream = pw.upstream
+	facts.Base, facts.Shared = pw.sharedChanges(in.State)
+	if len(facts.Shared) > 0 {
+		pw.upstream.Uses = revisions.MachineFiles(fleet, after.Cluster)
+	}
+}
+
+func (pw *promotionWatch) ownFiles() map[string]string {
+	contents := pw.revision.contents()
+	if pw.filesAt != contents.Revision.Commit {
+		pw.files = revisions.FileDigests(contents.Fleet, pw.name)
+		pw.filesAt = contents.Revision.Commit
+	}
+	return pw.files
+}
+
+// sharedChanges returns the last commit for which the cluster did not wait, and the shared files that have changed since.
+// A cluster's first commit is no change. Nor is the commit that an older release has begun to roll out.
+func (pw *promotionWatch) sharedChanges(state *statefile.State) (base string, changes map[string]string) {
+	contents := pw.revision.contents()
+	base = state.Revision.Applied
+	var waiting []string
+	if wait := state.SharedWait; wait != nil {
+		base, waiting = wait.Base, wait.Files
+	}
+	if base == "" || base == contents.Revision.Commit {
+		return base, nil
+	}
+	span := [2]string{base, contents.Revision.Commit}
+	if pw.sharedFor == span {
+		return base, pw.shared
+	}
+	revision, err := pw.agent.source.At(base)
+	if err != nil { // After a force-push, any shared file may have changed.
+		return base, revisions.SharedChanges(nil, contents.Fleet, pw.name, waiting)
+	}
+	pw.shared = revisions.SharedChanges(pw.agent.history.LoadToCompare(revision).Fleet, contents.Fleet, pw.name, waiting)
+	pw.sharedFor = span
+	return base, pw.shared
+}
+
+// awaitsOneOf reports whether a decided state, which may be nil, waits for the shared files of one of the clusters.
+func (pw *promotionWatch) awaitsOneOf(clusters []string, state *statefile.State) bool {
+	return state != nil && state.SharedWait != nil && slices.Contains(clusters, pw.of)
 }
 
 // readUpstream authenticates the other cluster's state with that cluster's secrets bundle.

@@ -69,6 +69,8 @@ var unredacted = map[string]string{
 	"RevisionState":    "Observed Applied Verified NotYet",
 	"Rollback":         "Machine Digest To",
 	"RolloutState":     "Machine Digest Phase From Failing Passed DrainSettings BootID",
+	"SharedWait":       "Base Files",
+	"SucceededFiles":   "Digests",
 	"ShutdownMachine":  "Name BootID",
 	"SnapshotCAs":      "Talos Kubernetes",
 	"Soak":             "Version",

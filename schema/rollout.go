@@ -106,8 +106,8 @@ func (r RookCephSpec) NamespaceOrDefault() string { return cmp.Or(r.Namespace, "
 
 // AfterSpec holds a Talos or Kubernetes version until another cluster has run it.
 type AfterSpec struct {
-	// Cluster is the cluster that must run the version first.
+	// Cluster is the cluster in which a version or a change to a shared file must succeed first.
 	Cluster string `json:"cluster" is:"label"`
-	// Soak is how long it must have run the version while healthy ("72h").
+	// Soak is how long it must have run a version while healthy ("72h"). A shared file has no soak.
 	Soak Duration `json:"soak"`
 }

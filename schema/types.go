@@ -257,7 +257,7 @@ type RolloutSpec struct {
 	Windows []Window `json:"windows,omitempty"`
 	// Freezes are the times in which no change starts, with or without a reboot.
 	Freezes []Freeze `json:"freezes,omitempty"`
-	// After holds each new Talos or Kubernetes version until another cluster has run it.
+	// After names a cluster that goes first, with each new Talos or Kubernetes version and each change to a file that both use.
 	After *AfterSpec `json:"after,omitempty" null:"refuse"`
 	// Drain configures the drain before a reboot.
 	Drain DrainSpec `json:"drain,omitempty"`

@@ -110,6 +110,10 @@ type State struct {
 	Freeze *Freeze `json:"freeze,omitempty"`
 	// Soaks is set while another cluster names this one in spec.rollout.after.
 	Soaks *Soaks `json:"soaks,omitempty"`
+	// Succeeded is set with Soaks, once a commit has succeeded.
+	Succeeded *SucceededFiles `json:"succeeded,omitempty"`
+	// SharedWait is set while no change starts, because of the cluster in spec.rollout.after.
+	SharedWait *SharedWait `json:"sharedWait,omitempty"`
 }
 
 // Origin describes how a state was created.

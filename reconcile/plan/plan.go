@@ -109,7 +109,7 @@ func Of(ctx context.Context, change Change, options Options) (*Report, error) {
 	if p.report.Findings == nil {
 		p.report.Findings = []validate.Finding{}
 	}
-	for _, name := range p.clusters() {
+	for _, name := range inRolloutOrder(p.clusters(), change.Proposed) {
 		cluster, err := p.cluster(nodeproxy.Select(ctx, name), name)
 		if err != nil {
 			return nil, options.Scrubber.Error(err)

@@ -2,14 +2,17 @@ package plan
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"ichor.maesh.dev/internal/secret/bundles"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
 	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
 )
 
@@ -40,11 +43,49 @@ func (c *clusterPlan) upstreamProblem(ctx context.Context) string {
 	return ""
 }
 
+// inRolloutOrder moves each cluster behind the one that it follows, and otherwise keeps the order.
+func inRolloutOrder(names []string, fleet *schema.Fleet) (ordered []string) {
+	visited := map[string]bool{}
+	var visit func(name string)
+	visit = func(name string) {
+		if visited[name] || !slices.Contains(names, name) {
+			return
+		}
+		visited[name] = true
+		if c := fleet.Cluster(name); c != nil && c.Spec.Rollout.After != nil {
+			visit(c.Spec.Rollout.After.Cluster)
+		}
+		ordered = append(ordered, name)
+	}
+	for _, name := range names {
+		visit(name)
+	}
+	return ordered
+}
+
+// sharedFiles returns the files whose change must succeed in the other cluster first.
+func (c *clusterPlan) sharedFiles(in reconcile.Input) []string {
+	var waiting []string
+	if wait := in.State.SharedWait; wait != nil {
+		waiting = wait.Files
+	}
+	if !c.hasBase {
+		return waiting
+	}
+	changes := revisions.SharedChanges(c.change.Base, c.change.Proposed, c.name, waiting)
+	files := slices.AppendSeq(slices.Clone(waiting), maps.Keys(changes))
+	slices.Sort(files)
+	return slices.Compact(files)
+}
+
 // promotionNotes adds what spec.rollout.after holds back.
 func (c *clusterPlan) promotionNotes(in reconcile.Input) {
 	after := in.Cluster.Object.Spec.Rollout.After
 	if after == nil {
 		return
+	}
+	if files := c.sharedFiles(in); len(files) > 0 {
+		c.note("%s goes first: no change but a revert starts here until the change to %s has succeeded there", after.Cluster, c.clean(plural.List(files, 3)))
 	}
 	raises := slices.ContainsFunc(in.Cluster.Machines, func(m *schema.TalosMachine) bool { return upgrade.RaisesVersion(in.Seen[m.Metadata.Name]) })
 	if raises {

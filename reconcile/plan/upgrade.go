@@ -88,6 +88,10 @@ func (c *clusterPlan) forecast(in reconcile.Input) reconcile.Forecast {
 	}
 	rollout, object := in.Cluster.Object.Spec.Rollout, *in.Cluster.Object
 	in.Cluster.Object, object.Spec.Rollout.Freezes = &object, nil
+	if in.State.SharedWait != nil { // The other cluster may succeed during a foreground run.
+		in.State = core.CloneState(in.State)
+		in.State.SharedWait = nil
+	}
 	foreground := c.options.Look != nil && c.options.Look.Foreground != nil
 	if foreground {
 		// The plan is a contract, which must not permit what a current freeze forbids.

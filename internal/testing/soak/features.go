@@ -133,6 +133,8 @@ func (r *run) configure(c *wantedCluster) {
 	}
 	if f.promotion {
 		c.addRollout(afterStaging())
+		r.fleet.shared = 1
+		r.fleet.sharesLive = true
 	}
 }
 

@@ -21,6 +21,10 @@ type fleet struct {
 	// operations are the files under operations/, bad what spoils the next commit.
 	operations map[string]string
 	bad        map[string]string
+	// shared is the value of a setting in a patch that the clusters share, or 0 if there is no such patch.
+	shared int
+	// sharesLive also changes that patch with each live change of the first cluster.
+	sharesLive bool
 }
 
 type wantedCluster struct {
@@ -83,6 +87,8 @@ type wantedCluster struct {
 	paused string
 	// network is the value of spec.network, or "".
 	network string
+	// ownPatchesOnly is set if it does not use the shared patch.
+	ownPatchesOnly bool
 	// frozen is set while a freeze is in force.
 	frozen bool
 }
@@ -218,6 +224,7 @@ spec:
 		c.addFeatures(files, folder)
 		c.addMistake(files, folder)
 		c.addIssuer(files, folder)
+		f.addSharedPatch(c, files, folder)
 	}
 	maps.Copy(files, f.operations)
 	maps.Copy(files, f.bad)

@@ -190,6 +190,7 @@ func (v *clusterReports) countSoak() {
 // checkPromotion enforces that the first control plane gets only versions that staging has soaked.
 func (v *clusterReports) checkPromotion(call taken) {
 	m := call.Machine
+	v.checkSharedPatch(call)
 	if !v.applied.follows || !m.ControlPlane() || m.Active == nil {
 		return
 	}

@@ -23,7 +23,9 @@ type declaration struct {
 	opaque   bool
 	versions versions
 	// lines must be in the config of every machine.
-	lines      []string
+	lines []string
+	// shared is the one of them that is from the shared patch, or "".
+	shared     string
 	machines   []*model.Machine
 	approvedAt map[*model.Machine]time.Time
 	// overCap is set if more control planes are approved than the cluster may have.
@@ -56,6 +58,9 @@ func (o *reports) pushed(commit string, f *fleet) {
 		settings := c.settings()
 		for _, key := range slices.Sorted(maps.Keys(settings)) {
 			d.lines = append(d.lines, fmt.Sprintf("%s: %q", key, settings[key]))
+		}
+		if d.shared = f.sharedLine(c); d.shared != "" {
+			d.lines = append(d.lines, d.shared)
 		}
 		if c.reboot > 0 {
 			d.lines = append(d.lines, fmt.Sprintf("content: \"%d\"", c.reboot))

@@ -45,6 +45,9 @@ func policyOf(cluster string, files map[string]string) policy {
 	}
 	spec := files["clusters/"+cluster+"/cluster.yaml"]
 	has := func(field string) bool { return strings.Contains(spec, field) }
+	if has(sharedFile) {
+		text.WriteString(files[sharedFile])
+	}
 	p := policy{text: text.String(), configs: policyLines.ReplaceAllString(text.String(), ""), maxUnavailable: 1,
 		observes: has("mode: observe"), manual: has("reboots: manual"), skipsLoneWorker: has("skipLoneWorker: true"),
 		windows: has("schedule: '*/20 "), follows: has("after: {cluster: " + clusterNames()[1])}

@@ -38,8 +38,8 @@ func (v *clusterReports) checkWait(status *reconcile.ClusterStatus) {
 // askedFor are the reasons of a cluster or a machine that the user has stopped.
 var askedFor = []string{"Paused", "ShutDown"}
 
-// rolloutPolicy matches a wait for manual reboots, a window, a freeze or a soak.
-var rolloutPolicy = regexp.MustCompile(`manual|window|freeze|once \S+ has rebooted|has run it for`)
+// rolloutPolicy matches a wait for manual reboots, a window, a freeze or staging.
+var rolloutPolicy = regexp.MustCompile(`manual|window|freeze|once \S+ has rebooted|has run it for|has succeeded in`)
 
 func waitsAsAsked(status *reconcile.ClusterStatus) bool {
 	for _, m := range status.Machines {

@@ -65,6 +65,9 @@ func Postponement(d *steps.Decision, step Step) diag.Message {
 
 // awaitedBeforeUpgrade is Postponement without a freeze, which is always shown first.
 func awaitedBeforeUpgrade(d *steps.Decision, step Step) diag.Message {
+	if shared := d.In.SharedWait(d.Next); shared != diag.None {
+		return shared
+	}
 	soak := d.In.Promotion().KubernetesWait
 	if step == Talos {
 		soak = d.In.Promotion().TalosWait

@@ -19,6 +19,7 @@ const (
 	ManualReboots Reason = iota + 1
 	Calendar
 	Frozen
+	SharedFiles
 	Postponed
 	Unlisted
 	RunEnding
@@ -68,6 +69,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	ManualReboots:        checkManualReboots,
 	Calendar:             checkCalendar,
 	Frozen:               checkFreeze,
+	SharedFiles:          checkSharedFiles,
 	Postponed:            checkPostponed,
 	Unlisted:             checkListed,
 	RunEnding:            checkRunContinues,
@@ -115,7 +117,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 
 var (
 	// startRules keep any change from starting. Upgrades have them in Postponed.
-	startRules  = []Reason{Frozen}
+	startRules  = []Reason{Frozen, SharedFiles}
 	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing}
 	// returnRules are those of Config that a return would still have to pass if it had the turn.
 	returnRules = []Reason{RollingBack, Unlisted, RunEnding, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing, WorkloadsWorse, WouldStrand, WorkloadsUnread}
@@ -136,11 +138,11 @@ var rulesOf = map[Step][]Reason{
 	Queue:            {UnsafeConfig, ForeignConfig, AlarmFirst, UpgradeFirst, Obstacle},
 	Try:              slices.Concat(startRules, []Reason{LastManager, SignedRebootFirst}),
 	Stage:            slices.Concat(startRules, []Reason{CanaryFirst, StagedTooEarly, LastManager}),
-	KeepStaged:       {FailedElsewhere, ManagerUnproved, UpgradeFirst, StagedTooEarly, CanaryFirst},
+	KeepStaged:       {FailedElsewhere, ManagerUnproved, UpgradeFirst, SharedFiles, StagedTooEarly, CanaryFirst},
 	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
-	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, EtcdPortClosed, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
+	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, EtcdPortClosed, SharedFiles, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
 	LiveReturn:       returnRules,
 	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, EtcdPortClosed, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
 	OwnReboot:        {BootEntryInDoubt, EtcdPortClosed},

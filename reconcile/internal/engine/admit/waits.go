@@ -14,7 +14,7 @@ import (
 // endedBy returns who can end the objection of a rule.
 func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 	switch v.Reason {
-	case ManualReboots, Calendar, Frozen, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
+	case ManualReboots, Calendar, Frozen, SharedFiles, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
 		return core.Person
 	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot, BootEntryInDoubt, EtcdPortClosed:
 		return core.Person
@@ -126,6 +126,7 @@ var exitOf = map[Reason]remedy.Remedy{
 	ManualReboots:      remedy.Edit("set spec.rollout.reboots to automatic"),
 	Calendar:           changeCalendar,
 	Frozen:             core.ShortenFreeze,
+	SharedFiles:        core.RemoveAfter,
 	Postponed:          changeCalendar,
 	StagedTooEarly:     changeCalendar,
 	Unlisted:           remedy.Apply,

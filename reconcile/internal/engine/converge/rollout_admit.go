@@ -124,7 +124,7 @@ func (f *roller) hasTurn(r admit.Request) bool {
 // describeStop returns the status of a machine while no change may start.
 func (f *roller) describeStop(r admit.Request, v admit.Verdict) core.Verdict {
 	// A signed reboot brings a change during a freeze, but not to a failing machine.
-	if r.Step == admit.Stage && v.Reason == admit.Frozen && !f.repairs(r.Machine) {
+	if r.Step == admit.Stage && f.Next.SharedWait == nil && !f.repairs(r.Machine) {
 		return f.describeStagingWait(r.Machine, v).With(core.ShortenFreeze)
 	}
 	return core.Verdictf("ChangePending", "the config of %s differs from Git; %s", r.Machine, v.Message)
@@ -132,7 +132,7 @@ func (f *roller) describeStop(r admit.Request, v admit.Verdict) core.Verdict {
 
 // describeRebootWait returns the end of the status of a machine whose reboot is not admitted, or diag.None.
 func describeRebootWait(v admit.Verdict) diag.Message {
-	if v.Admitted() || slices.Contains([]admit.Reason{admit.ManualReboots, admit.Calendar, admit.BootEntryInDoubt, admit.EtcdPortClosed}, v.Reason) {
+	if v.Admitted() || slices.Contains([]admit.Reason{admit.SharedFiles, admit.ManualReboots, admit.Calendar, admit.BootEntryInDoubt, admit.EtcdPortClosed}, v.Reason) {
 		return v.Message
 	}
 	return diag.Newf("waiting: %s", v.Message)

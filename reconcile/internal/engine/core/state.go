@@ -25,6 +25,12 @@ func CloneState(s *statefile.State) *statefile.State {
 	c.Bootstrap = clonePointer(s.Bootstrap)
 	c.Manifests = clonePointer(s.Manifests)
 	c.Freeze = clonePointer(s.Freeze)
+	if c.SharedWait = clonePointer(s.SharedWait); c.SharedWait != nil {
+		c.SharedWait.Files = slices.Clone(s.SharedWait.Files)
+	}
+	if c.Succeeded = clonePointer(s.Succeeded); c.Succeeded != nil {
+		c.Succeeded.Digests = cloneMap(s.Succeeded.Digests, slices.Clone[[]string])
+	}
 	c.InitialManifests = clonePointer(s.InitialManifests)
 	c.KubeProxy = clonePointer(s.KubeProxy)
 	c.LastRestore = clonePointer(s.LastRestore)

@@ -46,11 +46,13 @@ func Decide(in core.Input) core.Plan {
 	ops.TrackOwnership(d)
 	noteWaits(d)
 	upgrade.TrackSoaks(d, status.Soaking)
+	trackSucceededFiles(d)
 	return d.Plan
 }
 
 // decide fills in the plan. A step that blocks records why, and the later steps are skipped.
 func decide(d *steps.Decision) {
+	trackSharedWait(d)
 	canary.ForgetProof(d)
 	handover.Track(d)
 	upgrade.TrackRequests(d)

@@ -106,6 +106,8 @@ func (d remedyCheck) gateOf(name, action string, command []string) string {
 	}
 	request := admit.Request{Machine: name, Signed: signed}
 	switch {
+	case action == schema.ActionUpgrade && upgrade.NeedsImageFirst(d.Decision, name) && admit.SharedWait(d.Decision, name) != diag.None:
+		return "the change has succeeded in " + d.In.Cluster.Object.Spec.Rollout.After.Cluster
 	case signed.SkipGates:
 		return ""
 	case action == schema.ActionUpgrade && upgrade.AwaitsSoak(d.Decision, name):

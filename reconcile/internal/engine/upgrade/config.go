@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -84,7 +85,7 @@ func configToStage(d *steps.Decision, m *schema.TalosMachine, signed bool) (dige
 	own := core.FlightOf(d.Next, name)
 	failedHere := own.Rollback != nil || own.Rollout != nil && own.Rollout.Stopped != "" && own.Rollout.Digest == seen.Config.Wanted
 	paired := core.ChangesContents(d.Next.Machines[name], seen)
-	objection = admit.Send(d, *stageCall(d, m)).Message
+	objection = cmp.Or(admit.Send(d, *stageCall(d, m)).Message, admit.SharedWait(d, name))
 	switch {
 	case seen.Config.Unsafe != "":
 		objection = diag.Newf("the config in Git is unsafe for %s: %s", name, diag.Load(seen.Config.Unsafe, seen.Config.Diagnosis)).With(remedy.Revert, remedy.Correct)

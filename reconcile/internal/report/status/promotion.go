@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ichor.maesh.dev/internal/problem/reason"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -20,6 +21,32 @@ func Soaking(s *statefile.State) bool {
 func CommitFailure(s *statefile.State) string {
 	if sync := StatusOf(s, nil).Sync; sync.Result == statefile.ResultFailure {
 		return fmt.Sprintf("its commit %.12s has failed with %s", sync.Attempted.Hash, sync.Reason)
+	}
+	return ""
+}
+
+// AppliedCommitSucceeded reports whether a cluster's machines have shown what its applied commit declares.
+func AppliedCommitSucceeded(s *statefile.State) bool {
+	c := StatusOf(s, nil)
+	return c.OutcomeOf(s.Revision.Applied).Result == statefile.ResultSuccess
+}
+
+// Standstill returns why no change can succeed in a cluster now, or "". It leaves out the steps of a rollout,
+// because each would change the status of the clusters that wait.
+func Standstill(s *statefile.State) string {
+	switch c := StatusOf(s, nil); {
+	case c.Observing:
+		return "it is in observe mode"
+	case c.Reason == "Paused":
+		return "it is paused"
+	case c.Freeze != nil:
+		return "it is frozen until " + c.Freeze.Until.UTC().Format(core.MinuteFormat)
+	case s.SharedWait != nil:
+		return "it waits for another cluster itself"
+	case c.Health.Status != reason.HealthHealthy:
+		return "it is not healthy"
+	case c.anyMember(func(m MachineStatus) bool { return needsPerson(m.Reason) }):
+		return "one of its machines waits for a person"
 	}
 	return ""
 }

@@ -122,7 +122,7 @@ func (w *warnings) timing(was, is schema.RolloutSpec) {
 	switch {
 	case was.After == nil:
 	case is.After == nil || is.After.Cluster != was.After.Cluster:
-		w.add("new versions no longer wait until cluster %s has run them", was.After.Cluster)
+		w.add("new versions and changes to shared files no longer wait until cluster %s has run them", was.After.Cluster)
 	default:
 		w.when(is.After.Soak < was.After.Soak, "new versions follow cluster %s sooner, including one that waits now", was.After.Cluster)
 	}
