@@ -3,6 +3,7 @@ package soak
 import (
 	"context"
 	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -30,7 +31,8 @@ func (s *scenario) startApply(starting func(*process), result **reconcile.Cluste
 		report, stopped, err := s.w.planAndApply(ctx, p, func(reconcile.ClusterReport) { idle.check() })
 		s.stopped = stopped
 		if err == nil && !p.isDead() {
-			*result = new(report.Clusters[0].Status(time.Now()))
+			prod := slices.IndexFunc(report.Clusters, func(c reconcile.ClusterReport) bool { return c.Name == "prod" })
+			*result = new(report.Clusters[prod].Status(time.Now()))
 		}
 	}
 	return s.hosts[0].start()

@@ -134,6 +134,8 @@ func dayTroubles() []dayTrouble {
 		{name: troubleConfig, set: (*day).setConfigLost},
 		{name: troubleStorage, set: (*day).setStorageDegraded},
 		{name: troublePaused, set: (*day).setSparePaused},
+		{name: troubleFreeze, set: (*day).setFrozen},
+		{name: troubleStaging, set: (*day).setStagingPaused},
 		{name: troublePowerCut, set: (*day).setPowerCut, midway: true},
 	}
 }
@@ -196,6 +198,8 @@ func (c dayCase) senseless() string {
 		return "there is nothing to fix"
 	case c.move == movePause && (!bad || c.trouble.harm == closesEtcd):
 		return "no machine is harmed"
+	case (c.trouble.name == troubleFreeze || c.trouble.name == troubleStaging) && c.move == moveWrongFix:
+		return "a change that only waits needs no fix"
 	case c.trouble.harm == closesEtcd && !c.shape.twoNetworks:
 		return "the cluster has no other network"
 	case c.shape.twoNetworks:

@@ -59,6 +59,9 @@ func playDay(t *testing.T, c dayCase) (failure dayFailure, history string) {
 	if c.task.name == taskUndo {
 		setup = append(setup, startingAt(undoTalos, undoFrom))
 	}
+	if c.trouble.name == troubleStaging {
+		setup = append(setup, withUnfollowedStaging)
+	}
 	if c.driver == "apply" {
 		setup = append(setup, withoutAgent)
 	}

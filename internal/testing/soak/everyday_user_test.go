@@ -192,7 +192,7 @@ func (d *day) followRemedies() {
 			said = problem.Reason
 			since = time.Now()
 		}
-		first := d.firstRemedy(problem, time.Since(since))
+		first := d.chooseRemedy(problem, time.Since(since))
 		if time.Since(since) > longestWait || time.Since(began) > longestDay {
 			d.failf(waitsInVain, "%s", cmp.Or(problem.String(), text))
 		}

@@ -42,7 +42,7 @@ func (v *clusterReports) checkRepair(m *model.Machine, able bool) {
 		t.rollbackDue = false // Pausing a machine ends the rollout there.
 	}
 	due := t.rollbackDue || v.reverted(harm) && !v.applied.breaks(m)
-	waits := v.applied.manual || v.applied.closed(time.Now()) && !t.rollbackDue
+	waits := v.applied.manual || (v.applied.closed(time.Now()) || v.awaitsStaging()) && !t.rollbackDue
 	waits = waits || m.RebootIsBlind() || !m.SDBoot && m.FailedBoots > 0 // Only the console shows the default entry of GRUB.
 	if !able || !due || waits || !m.Up() || m.LockedOut() || m.Partitioned || v.c.ReadOnly() || v.controlPlaneFails(m) {
 		return

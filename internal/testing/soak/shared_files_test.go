@@ -55,7 +55,7 @@ func (s *scenario) requireWaitsForStaging(wait time.Duration, cause string) {
 	require.Equal(s.t, statefile.ResultPending, c.Sync.Result)
 	require.Empty(s.t, c.Problems)
 	require.NotNil(s.t, c.WaitsOn, c.Sync.Message)
-	require.Regexp(s.t, `it waits until the change to patches/shared.yaml has succeeded in staging \(`+cause, c.WaitsOn.Cause)
+	require.Regexp(s.t, `it waits until the change to patches/shared.yaml has succeeded in edge \(`+cause, c.WaitsOn.Cause)
 	require.Regexp(s.t, "revert the change to patches/shared.yaml.*remove spec.rollout.after", fmt.Sprint(c.WaitsOn.Remedies))
 }
 
@@ -182,13 +182,13 @@ func TestSharedFile_SchematicWaits(t *testing.T) {
 	playWithStaging(t, func(s *scenario) {
 		s.stagingCluster().paused = clusterNames()[1]
 		s.fleet.bad["schematic.yaml"] = "customization: {systemExtensions: {officialExtensions: [siderolabs/iscsi-tools]}}\n"
-		for _, file := range []string{"clusters/prod/cluster.yaml", "clusters/staging/cluster.yaml"} {
+		for _, file := range []string{"clusters/prod/cluster.yaml", "clusters/edge/cluster.yaml"} {
 			s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "install: {", "install: {schematic: {file: ../../schematic.yaml}, ", 1)
 		}
 		s.push("a shared schematic")
 		s.sleep(15 * time.Minute)
 		require.Empty(s.t, s.calls("install"))
-		require.Contains(s.t, s.read().Sync.Message, "until the change to schematic.yaml has succeeded in staging (it is paused)")
+		require.Contains(s.t, s.read().Sync.Message, "until the change to schematic.yaml has succeeded in edge (it is paused)")
 	})
 }
 
