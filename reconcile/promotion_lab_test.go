@@ -415,6 +415,70 @@ func TestPromotion_ApplyEndsPending(t *testing.T) {
 	})
 }
 
+func TestPromotion_SoakHidesNoFreeze(t *testing.T) {
+	onTwoShards(t, 1, 0, func(t *testing.T, l *promotionLab) {
+		l.replace(labCluster, "rollout: {", "rollout: {freezes: [{from: 2000-01-01T00:00:00Z, to: 2100-01-01T00:00:00Z}], ")
+		l.declare("v1.13.7", "v1.36.2", labCluster)
+		l.waits("it waits for the end of a freeze .*; also, Talos v1.13.7 waits until staging .*shorten the freeze")
+	})
+}
+
+// Each cluster has its own agent, so the record of staging's files passes through the store.
+func TestPromotion_SharedPatchSurvivesCrashes(t *testing.T) {
+	onTwoShards(t, 1, 0, func(t *testing.T, l *promotionLab) {
+		for _, file := range []string{labCluster, stagingFile} {
+			l.replace(file, "  install:", "  patches: {all: [{file: ../../shared.yaml}]}\n  install:")
+		}
+		for n, point := range []string{"before state", "after state"} {
+			l.stopStaging()
+			l.stopProd()
+			calls := l.mutating()
+			l.fleet.write("shared.yaml", fmt.Sprintf("machine: {sysctls: {vm.swappiness: '%d'}}", n))
+			commit := l.source.Push(l.fleet.files)
+			for writes := 1; l.state("prod").Revision.Applied != commit; writes++ {
+				left := writes
+				p := newTap(func(at string) bool {
+					if at == point {
+						left--
+					}
+					return left == 0
+				})
+				_, stop := start(l.shardConfig(l.lab, "prod", p))
+				l.turn(3 * time.Minute)
+				stop()
+			}
+			l.prod, l.stopProd = start(l.shardConfig(l.lab, "prod", newTap(nil)))
+			l.turn(10 * time.Minute)
+			require.Equal(t, calls, l.mutating())
+			require.Equal(t, []string{"shared.yaml"}, l.state("prod").SharedWait.Files)
+
+			l.startStaging(newTap(nil))
+			l.synced("prod")
+			require.Greater(t, l.mutating(), calls)
+		}
+	})
+}
+
+func TestPromotion_SharedPatchWaitsForAnUnreadableState(t *testing.T) {
+	onTwoShards(t, 1, 0, func(t *testing.T, l *promotionLab) {
+		l.stopProd()
+		l.stopStaging()
+		l.fleet.write("shared.yaml", "machine: {sysctls: {vm.swappiness: '1'}}")
+		for _, file := range []string{labCluster, stagingFile} {
+			l.replace(file, "  install:", "  patches: {all: [{file: ../../shared.yaml}]}\n  install:")
+		}
+		waitOfApply := func() string {
+			require.Equal(t, statefile.ResultPending, l.apply(l.shardConfig(l.lab, "prod", newTap(nil))).Result)
+			return l.state("prod").Machines["cp-1"].Ready.Message
+		}
+		require.Contains(t, waitOfApply(), "run 'ichor apply staging'")
+
+		const key = "staging/state.json"
+		l.put(key, regexp.MustCompile(`"version":"v1.13.6"`).ReplaceAll(l.object(key), []byte(`"version":"v1.13.7"`)))
+		require.Regexp(t, "cannot read its state.*remove spec.rollout.after", waitOfApply())
+	})
+}
+
 func TestFreeze_HoldsRebootsAndUpgrades(t *testing.T) {
 	t.Parallel()
 	onModel(t, 1, 1, func(t *testing.T, l *lab) {

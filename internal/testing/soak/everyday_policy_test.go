@@ -20,8 +20,8 @@ func (d *day) setFrozen(on bool) {
 func (d *day) setStagingPaused(on bool) {
 	if on {
 		d.cluster.addRollout(afterStaging())
-		d.fleet.shared++
 	}
+	d.fleet.shared++
 	d.pauseStaging(on)
 }
 
@@ -34,7 +34,10 @@ func withUnfollowedStaging(s *scenario) {
 // chooseRemedy is firstRemedy for a user who does not sit out a declared wait.
 func (d *day) chooseRemedy(p jsonProblem, lasted time.Duration) jsonRemedy {
 	exits := map[string]func(){
-		"shorten the freeze":        func() { d.cluster.frozen = false },
+		"shorten the freeze": func() {
+			d.cluster.frozen = false
+			d.troubled = false
+		},
 		"remove spec.rollout.after": func() { d.cluster.removeRollout(afterStaging()) },
 	}
 	for _, x := range p.Remedies {

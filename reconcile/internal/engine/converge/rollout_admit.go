@@ -74,6 +74,10 @@ func (f *roller) describeExclusion(name string, v admit.Verdict) core.Verdict {
 	case admit.Obstacle:
 		return f.obstacle(name)
 	}
+	// The upgrade waits for the same freeze or cluster, and its own message has no exit from that.
+	if stop := admit.CheckStart(f.Decision, f.request(admit.Try, name)); !stop.Admitted() {
+		return core.Verdictf("ChangePending", "the config of %s differs from Git; %s; also, %s", name, stop.Message, v.Message)
+	}
 	return core.Verdictf("ChangePending", "the config of %s differs from Git; %s", name, v.Message)
 }
 

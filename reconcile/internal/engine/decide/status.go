@@ -166,8 +166,8 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 		return kubeProxy
 	case !quorum.None():
 		return core.Verdictf("EtcdUnhealthy", "%s%s", quorum.Message, statusSuffix(d))
-	case ready < total && rollingOut(d) && changesStopped(d):
-		return core.Verdictf("MachinesNotReady", "a change waits, and %d of %d machines are done; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
+	case ready < total && rollingOut(d) && whyNoChangeStarts(d) != "":
+		return core.Verdictf("MachinesNotReady", "%d of %d machines have a change, and %s; remaining: %s%s", ready, total, whyNoChangeStarts(d), strings.Join(notReady, ", "), statusSuffix(d))
 	case ready < total && rollingOut(d):
 		return core.Verdictf("MachinesNotReady", "a change is rolling out, and %d of %d machines are done; remaining: %s%s", ready, total, strings.Join(notReady, ", "), statusSuffix(d))
 	case ready < total:
@@ -216,10 +216,13 @@ func rollingOut(d *steps.Decision) (changing bool) {
 	return changing
 }
 
-// changesStopped reports whether no change may start, and none is under way.
-func changesStopped(d *steps.Decision) bool {
-	stopped := !admit.CheckStart(d, admit.Request{Step: admit.Manifests}).Admitted()
-	return stopped && d.Plan.Waits.Declared && len(d.Next.AllFlights()) == 0
+// whyNoChangeStarts returns the freeze or the other cluster that a change waits for, or "" while one is under way.
+func whyNoChangeStarts(d *steps.Decision) string {
+	underWay := slices.ContainsFunc(d.Next.AllFlights(), func(f statefile.Flight) bool { return f.Machine() != "" })
+	if underWay || !d.Plan.Waits.Declared {
+		return ""
+	}
+	return admit.CheckStart(d, admit.Request{Step: admit.Manifests}).Message.Cause()
 }
 
 // readySummary claims that the machines match Git only if every change is in effect.
