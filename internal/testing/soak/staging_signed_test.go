@@ -72,7 +72,8 @@ func TestStaging_TryWaitsForASignedRebootAtAGate(t *testing.T) {
 		s.await("the gate", func(state *statefile.State) bool { return len(state.GateWaits) > 0 })
 
 		s.fleet.bad["clusters/prod/all.yaml"] = sysctl("vm.swappiness")
-		s.push("a live setting")
+		s.cluster.rollout = databaseGate
+		s.push("a live setting, which ends the freeze")
 		s.sleep(3 * time.Minute)
 		s.setDatabase("ready: true")
 		s.awaitOperation(reboot, statefile.OperationCompleted)

@@ -66,7 +66,8 @@ func TestCalendarWait_Freezes(t *testing.T) {
 	wait := func(now, latest string) string { return calendarWait(rollout, utc(now), utc(latest)) }
 	const holidays = `, after the freeze "holidays" from 2026-12-20 00:00Z to 2027-01-03 00:00Z)`
 	require.Empty(t, wait("2026-12-19 23:59", "2026-12-19 23:59"))
-	require.Equal(t, "the end of a freeze (work resumes at 2027-01-04 03:00Z"+holidays, wait("2026-12-20 00:00", "2026-12-01 00:00"))
+	const exit = "; to continue earlier, shorten the freeze in spec.rollout.freezes"
+	require.Equal(t, "the end of a freeze (work resumes at 2027-01-04 03:00Z"+holidays+exit, wait("2026-12-20 00:00", "2026-12-01 00:00"))
 	require.Contains(t, wait("2026-12-19 23:59", "2026-12-20 00:00"), holidays, "the last writer's clock counts too")
 	require.Contains(t, wait("2026-12-01 00:00", "2026-12-21 00:00"), "cannot tell whether one applies")
 	require.Empty(t, wait("2027-01-04 03:00", "2027-01-04 03:00"))
