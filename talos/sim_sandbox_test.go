@@ -20,7 +20,7 @@ func TestSandboxImage_IsTheNewestPauseImage(t *testing.T) {
 			require.NoError(t, err)
 			require.Empty(t, image)
 
-			for _, image := range []string{"registry.k8s.io/pause:3.9", "mirror.example.com/k8s/pause:3.10", "example.com/no-pause:1"} {
+			for _, image := range []string{"registry.k8s.io/pause:3.9", "mirror.example.com/k8s/pause:3.10", "registry.k8s.io/unpause:v1.2.3"} {
 				_, err := r.session(n).PullImage(r.soon(), talos.CRIImages, image)
 				require.NoError(t, err)
 			}
