@@ -16,7 +16,7 @@ import (
 	"ichor.maesh.dev/schema"
 )
 
-// limitConstants has the constants, as FILE:NAME, that enforce each row of "Other input" in limits.md.
+// limitConstants has the constants, as FILE:NAME, that enforce each row of "Other input" in dev/sizes.md.
 var limitConstants = map[string][]string{
 	"The agent's token, URL and web secret files; an `.ichorignore`; a prompt's answer; a UI form": {
 		"web/secretfile.go:largestSecrets", "schema/limits.go:maxIgnoreSize", "cmd/ichor/state.go:maxPromptAnswer",
@@ -39,7 +39,7 @@ var limitConstants = map[string][]string{
 }
 
 func TestLimits_MatchTheCode(t *testing.T) {
-	_, table, found := strings.Cut(pages(t, "limits.md")["limits.md"], "\n### Other input\n")
+	_, table, found := strings.Cut(pages(t, "dev/sizes.md")["dev/sizes.md"], "\n## Other input\n")
 	require.True(t, found)
 	rows := regexp.MustCompile(`(?m)^\| (.+) \| (\d.*) \|$`).FindAllStringSubmatch(table, -1)
 	require.Len(t, rows, len(limitConstants))
@@ -53,7 +53,7 @@ func TestLimits_MatchTheCode(t *testing.T) {
 }
 
 func TestLimits_DocumentsMatchTheSchema(t *testing.T) {
-	page := pages(t, "limits.md")["limits.md"]
+	page := pages(t, "dev/sizes.md")["dev/sizes.md"]
 	for what, limits := range map[string][]string{
 		"A YAML file": {mebibytes(schema.MaxFileSize), withCommas(schema.MaxDocuments) + " documents",
 			withCommas(schema.MaxMarks) + " marks", withCommas(schema.MaxFileValues) + " values"},

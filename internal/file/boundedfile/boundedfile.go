@@ -9,7 +9,7 @@ import (
 	"os"
 )
 
-// MaxSize is the limit in bytes. docs/limits.md states it.
+// MaxSize is the limit in bytes. docs/dev/sizes.md states it.
 const MaxSize = 16 << 20
 
 var errTooLarge = fmt.Errorf("the file is larger than %d MiB; check that it is the right file", MaxSize>>20)

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// MaxOutput is the limit of a program's standard output in bytes. docs/limits.md states it.
+	// MaxOutput is the limit of a program's standard output in bytes. docs/dev/sizes.md states it.
 	MaxOutput = 64 << 20
 	// maxErrors is how much of its standard error is kept.
 	maxErrors = 4 << 10

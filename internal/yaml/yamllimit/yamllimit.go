@@ -1,7 +1,7 @@
 // Package yamllimit bounds YAML from users before anything expands it.
 //
 // Call [Parse] to get nodes, or [Check] before handing a text to another decoder. Errors never
-// quote the input, so they are safe for decrypted files. docs/limits.md states the main limits.
+// quote the input, so they are safe for decrypted files. docs/dev/sizes.md states the main limits.
 package yamllimit
 
 import (
