@@ -85,7 +85,9 @@ func (a *app) chooseVersions(f *initFlags, machines []initMachine) {
 		f.talosVersion = defaultTalosVersion
 		if m := machineToFollow(machines); m != nil {
 			f.talosVersion = m.booted
-			fmt.Fprintf(a.err, "Using Talos %s, which %s booted. For %s, boot every machine from that version.\n", a.clean(m.booted), a.clean(m.name), defaultTalosVersion)
+			if m.booted != defaultTalosVersion {
+				fmt.Fprintf(a.err, "Using Talos %s, which %s booted. For %s, boot every machine from that version.\n", a.clean(m.booted), a.clean(m.name), defaultTalosVersion)
+			}
 		}
 	}
 	if f.untested() != "" {
