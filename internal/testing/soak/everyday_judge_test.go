@@ -84,8 +84,8 @@ type dayWatch struct {
 	backupDue time.Duration
 	// firstHarmed is the machine that the bad change reached first.
 	firstHarmed *model.Machine
-	// statesEntry is set while the user states a boot entry that Ichor cannot read. That takes an install and its reboot.
-	statesEntry bool
+	// repairsEntry is set while the user replaces a broken default entry, or states one that Ichor cannot read. That takes an install and its reboot.
+	repairsEntry bool
 }
 
 // running is what a machine runs in one boot.
@@ -113,7 +113,7 @@ func (d *day) watchModel() {
 func (d *day) watchReboot(m *model.Machine) {
 	was, leaving := d.leaving[m.Name]
 	switch {
-	case !leaving && m.DownBy == "reboot" && !isHarmed(m) && !d.statesEntry && restoreOf(d.w.stateOf("prod")) == nil:
+	case !leaving && m.DownBy == "reboot" && !isHarmed(m) && !d.repairsEntry && restoreOf(d.w.stateOf("prod")) == nil:
 		d.leaving[m.Name] = running{m.Boot, m.FailedBoots, m.Image, m.Active}
 	case !leaving, m.Boot == was.boot, !m.Up():
 	case m.FailedBoots > was.failedBoots: // The reboot was for an image that did not start.
@@ -130,7 +130,7 @@ func (d *day) watchReboot(m *model.Machine) {
 func (d *day) isAheadOfImage(m *model.Machine) bool {
 	for _, attempt := range []int{1, 2} {
 		if d.task.image == newVersion && m.Active.Has(attemptKey(attempt)) {
-			return lower(m.Version, addPatch(upgradePath[0].talos, attempt))
+			return lower(m.Version, d.talosOf(attempt))
 		}
 	}
 	return false

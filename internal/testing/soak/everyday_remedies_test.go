@@ -98,7 +98,9 @@ func (p jsonProblem) String() string {
 
 // try follows a remedy, if the user is able to.
 func (d *day) try(problem jsonProblem, x jsonRemedy) {
-	d.locked(func() { d.statesEntry = strings.Contains(fmt.Sprint(x.Steps), "--boot-entry-checked") })
+	steps := fmt.Sprint(x.Steps)
+	replacesDefault := strings.Contains(steps, "ichor node upgrade") && d.otherDefault() != nil
+	d.locked(func() { d.repairsEntry = replacesDefault || strings.Contains(steps, "--boot-entry-checked") })
 	d.w.say("the user follows %s: %v", problem.Reason, x.Steps)
 	x.Steps = slices.Clone(x.Steps)
 	for n, step := range x.Steps {
@@ -208,7 +210,7 @@ const repaired = 3
 // newestTalos returns the highest attempt whose Talos version a machine runs.
 func (d *day) newestTalos() (attempt int) {
 	for n := range 3 {
-		if len(d.machinesThat(func(m *model.Machine) bool { return m.Version == addPatch(upgradePath[0].talos, n) })) > 0 {
+		if len(d.machinesThat(func(m *model.Machine) bool { return m.Version == d.talosOf(n) })) > 0 {
 			attempt = n
 		}
 	}

@@ -180,6 +180,8 @@ func (c dayCase) senseless() string {
 		return "an operation has no change that could be bad"
 	case bootFaults[c.trouble.harm] != 0 && c.task.image == noImage:
 		return "the task installs no Talos image on a running machine"
+	case c.task.name == taskNewInstaller && bootFaults[c.trouble.harm] == 0:
+		return "the installers differ only after a failed boot"
 	case c.trouble.harm == neverReady && c.task.image == newSchematic:
 		return "that is how a schematic breaks machines"
 	case c.trouble.harm == hurtsWorkloads && c.task.name == taskReplace:

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,7 +46,9 @@ const (
 	taskReplace    = "replace-control-plane"
 	taskShutdown   = "shutdown"
 	taskKubernetes = "kubernetes-upgrade"
-	taskUndo       = "undo-kubernetes"
+	// taskNewInstaller upgrades within Talos 1.14, whose installer can replace a broken default entry.
+	taskNewInstaller = "talos-1.14-upgrade-sd-boot"
+	taskUndo         = "undo-kubernetes"
 )
 
 func dayTasks() []dayTask {
@@ -54,6 +57,7 @@ func dayTasks() []dayTask {
 		{name: "reboot-change", declare: (*day).declareFile, underWay: atStage("reboot"), rollsBack: true},
 		{name: "talos-upgrade", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, rollsBack: true},
 		{name: "talos-upgrade-sd-boot", declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true, rollsBack: true},
+		{name: taskNewInstaller, declare: (*day).declareTalos, underWay: atStage("install"), image: newVersion, sdBoot: true, rollsBack: true},
 		{name: "first-schematic", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic},
 		{name: "first-schematic-sd-boot", declare: (*day).declareSchematic, underWay: atStage("install"), image: newSchematic, sdBoot: true},
 		{name: taskKubernetes, declare: (*day).declareKubernetes, underWay: atStage("Kubernetes step")},
@@ -121,11 +125,16 @@ func (d *day) declareFile(attempt int) {
 	d.declarePatch(attemptFile(attempt, d.trouble.harm))
 }
 
+// talosOf returns the Talos version of an attempt.
+func (d *day) talosOf(attempt int) string {
+	return addPatch(cmp.Or(d.cluster.versions, upgradePath[0]).talos, attempt)
+}
+
 // declareTalos raises the version together with a config that needs a reboot. Only a boot fault is the image's.
 func (d *day) declareTalos(attempt int) {
 	d.cluster.patches.talos = attempt
 	if fault := bootFaults[d.trouble.harm]; fault != 0 {
-		d.breakImage(":"+addPatch(upgradePath[0].talos, attempt), fault)
+		d.breakImage(":"+d.talosOf(attempt), fault)
 	}
 	d.declareFile(attempt)
 }

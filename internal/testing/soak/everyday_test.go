@@ -56,6 +56,9 @@ func playDay(t *testing.T, c dayCase) (failure dayFailure, history string) {
 	if c.task.sdBoot {
 		setup = append(setup, withSDBoot)
 	}
+	if c.task.name == taskNewInstaller {
+		setup = append(setup, func(s *scenario) { s.cluster.versions = upgradePath[1] })
+	}
 	if c.task.name == taskUndo {
 		setup = append(setup, startingAt(undoTalos, undoFrom))
 	}
