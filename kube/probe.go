@@ -59,6 +59,8 @@ type podProbe struct {
 	// owner and created are set as the objects are created.
 	owner   *batchv1.Job
 	created bool
+	// ran is set once the kubelet has started the pod.
+	ran bool
 }
 
 // advance takes the steps that remain. Unless done is set, err is why the pod does not run yet.
@@ -139,6 +141,7 @@ func (p *podProbe) observe(ctx context.Context) (done bool, err error) {
 		return false, failure("reading it", err)
 	}
 	if object.Status.Phase == corev1.PodRunning {
+		p.ran = true
 		return true, nil
 	}
 	cause := workloadPod(object).Cause
@@ -162,7 +165,11 @@ func (p *podProbe) remove(ctx context.Context) {
 	defer stop()
 	ctx, cancel := p.call(ctx)
 	defer cancel()
-	_ = p.api.CoreV1().Pods(probeNamespace).Delete(ctx, p.owner.Name, metav1.DeleteOptions{})
+	var options metav1.DeleteOptions
+	if !p.ran { // The kubelet may be down, and would never confirm the deletion.
+		options.GracePeriodSeconds = new(int64(0))
+	}
+	_ = p.api.CoreV1().Pods(probeNamespace).Delete(ctx, p.owner.Name, options)
 	// By default, the deletion of a Job orphans its pods.
 	_ = p.api.BatchV1().Jobs(probeNamespace).Delete(ctx, p.owner.Name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
 }

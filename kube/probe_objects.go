@@ -63,8 +63,8 @@ func probeSpec(node, image string) corev1.PodSpec {
 		}},
 		Tolerations:   []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
 		RestartPolicy: corev1.RestartPolicyNever,
-		// Its deletion must not wait for a kubelet, which may be down.
-		TerminationGracePeriodSeconds: new(int64(0)),
+		// Without a grace period, the pod would vanish while it runs, and a kubelet can crash on that.
+		TerminationGracePeriodSeconds: new(int64(1)),
 		AutomountServiceAccountToken:  new(false),
 		EnableServiceLinks:            new(false),
 		SecurityContext: &corev1.PodSecurityContext{

@@ -38,6 +38,7 @@ func TestLong_ProbePod(t *testing.T) {
 	}{
 		{"restricted Pod Security", probeUnderPodSecurity},
 		{"a cordoned, tainted and fully booked control plane", probeOnUnwelcomingNode},
+		{"a pod that runs", probeEndsThroughKubelet},
 		{"a full Node", probeOnFullNode},
 		{"a quota", probeUnderQuota},
 		{"a pod that does not start", probeWithoutKubelet},
@@ -46,7 +47,7 @@ func TestLong_ProbePod(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.test(t, w)
-			require.NoError(t, w.probeLeftovers(t))
+			harness.Eventually(t, "the deletion of the probe", func() error { return w.probeLeftovers(t) })
 		})
 	}
 }
@@ -88,6 +89,21 @@ func probeOnUnwelcomingNode(t *testing.T, w *world) {
 		node.Status.Allocatable = corev1.ResourceList{corev1.ResourcePods: resource.MustParse("110")}
 	})
 	require.NoError(t, w.client(t).ProbePod(within(t), "booked", pauseImage))
+}
+
+// A kubelet of Kubernetes 1.34 can crash if a running pod with limits is deleted by force.
+func probeEndsThroughKubelet(t *testing.T, w *world) {
+	changes, err := w.api.CoreV1().Pods(metav1.NamespaceSystem).Watch(within(t), metav1.ListOptions{})
+	require.NoError(t, err)
+	defer changes.Stop()
+	require.NoError(t, w.client(t).ProbePod(within(t), "probe-1", pauseImage))
+	for change := range changes.ResultChan() {
+		if pod, is := change.Object.(*corev1.Pod); is && pod.DeletionGracePeriodSeconds != nil {
+			require.Positive(t, *pod.DeletionGracePeriodSeconds)
+			return
+		}
+	}
+	t.Fatal("the pod was not deleted")
 }
 
 func probeOnFullNode(t *testing.T, w *world) {
@@ -203,6 +219,6 @@ func probeOfDeadCaller(t *testing.T, w *world) {
 		_ = w.client(t, between.address).ProbePod(ctx, "probe-1", pauseImage) // A dead caller gets no result.
 		cancel()
 	}
-	require.EqualError(t, w.probeLeftovers(t), "1 pods and 3 Jobs are left")
+	require.Eventually(t, func() bool { return fmt.Sprint(w.probeLeftovers(t)) == "1 pods and 3 Jobs are left" }, 20*time.Second, 100*time.Millisecond)
 	require.Eventually(t, func() bool { return w.probeLeftovers(t) == nil }, 3*time.Minute, time.Second)
 }
