@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 )
@@ -26,7 +27,7 @@ func (n node) watchDrain() steps.Result {
 			return n.resumeInstalled()
 		}
 	}
-	if why := steps.AwaitDrainRetry(n.Decision, n.Machine, core.Upgrade(n.Machine)); why != diag.None {
+	if why := steps.AwaitDrainRetry(n.Decision, n.Machine, n.undrainedExit()); why != diag.None {
 		n.SetStopped(why)
 		return n.stayStopped()
 	}
@@ -34,6 +35,15 @@ func (n node) watchDrain() steps.Result {
 		return n.resumeInstalled()
 	}
 	return n.end()
+}
+
+// undrainedExit returns the operation that can pass the failed drain. A signed upgrade would wait for a config
+// that is staged without the image, and that config waits for the same drain.
+func (n node) undrainedExit() remedy.Remedy {
+	if steps.HasStaged(n.seen()) && !StagedForInstall(n.Decision, n.Machine) {
+		return core.Reboot(n.Machine)
+	}
+	return core.Upgrade(n.Machine)
 }
 
 func (n node) resumeInstalled() steps.Result {
