@@ -199,6 +199,8 @@ type MachineState struct {
 	ConfigSentFor string `json:"configSentFor,omitempty"`
 	// ConfigSentTo is the fingerprint of the maintenance certificate when the config was sent.
 	ConfigSentTo string `json:"configSentTo,omitempty"`
+	// ConfigSentAt is when the initial config was last sent.
+	ConfigSentAt time.Time `json:"configSentAt,omitzero"`
 	// Managed is true once Ichor configured or adopted the machine.
 	Managed bool `json:"managed,omitempty"`
 	// TakenFrom is the [LocationHash] of the state that managed the machine before a signed adopt.

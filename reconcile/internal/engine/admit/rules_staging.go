@@ -18,6 +18,9 @@ func checkStaging(d *steps.Decision, r Request) Verdict {
 	if _, calendar := CalendarWait(d, r.Machine); calendar != diag.None {
 		return waitf("its reboot waits for %s", calendar)
 	}
+	if d.Etcd.Voters() == 2 && core.QuorumWithout(d.Etcd, r.Machine) != "" {
+		return waitf("etcd has two voters, and would lose quorum during the reboot").With(d.LeaveTwoVoters(r.Machine))
+	}
 	if d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
 		return Verdict{} // An operator may reboot any machine next.
 	}

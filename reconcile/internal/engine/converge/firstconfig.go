@@ -181,13 +181,14 @@ func Trusted(m *schema.TalosMachine, fingerprint string, networks []netip.Prefix
 	return slices.ContainsFunc(networks, func(network netip.Prefix) bool { return network.Contains(address.Unmap()) })
 }
 
-func recordFirstConfig(s *statefile.State, a core.Action, _ statefile.Intent) {
+func recordFirstConfig(s *statefile.State, a core.Action, intent statefile.Intent) {
 	m := s.Machines[a.Machine]
 	if m.ConfigDigest != a.Digest { // A refusal stays in the status while the same config is retried.
 		core.DropCondition(m, conditionRefused)
 	}
 	m.ConfigSentFor = a.Approval
 	m.ConfigSentTo = a.Boot
+	m.ConfigSentAt = intent.At
 	m.ConfigDigest = a.Digest
 	m.PersistentDigest = a.Digest
 	m.TalosVersion, m.PreviousSchematic, m.DefaultEntry = "", "", nil // They describe the system that is replaced.
@@ -220,6 +221,7 @@ func resolveFirstConfig(d *steps.Decision, intent statefile.Intent) (outcome ste
 	case ok && seen.Mode == talos.ModeMaintenance && steps.NoEffect(d.In, d.Next, intent, d.In.Timing.WriterQuiet):
 		memory.ConfigSentFor = ""
 		memory.ConfigSentTo = ""
+		memory.ConfigSentAt = time.Time{}
 		if intent.Outcome == statefile.OutcomeRefused && !intent.Withdrawn() {
 			core.DropCondition(memory, conditionRefused) // Its time starts the wait for the next retry.
 			core.RaiseCondition(d.In, memory, conditionRefused,

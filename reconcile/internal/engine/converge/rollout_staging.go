@@ -33,10 +33,11 @@ func holdsReboots(in *core.Input, s *statefile.State) bool {
 
 // holdsRebootOf is holdsReboots for one machine, whose change may pass a freeze.
 func holdsRebootOf(d *steps.Decision, name string) bool {
-	if d.In.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsAutomatic {
-		return true
+	policy := d.In.Cluster.Object.Spec.Rollout.RebootPolicy()
+	if policy != schema.RebootsManual && d.In.Frozen(d.Next) {
+		return !admit.Returns(d, name)
 	}
-	return d.In.Frozen(d.Next) && !admit.Returns(d, name)
+	return policy != schema.RebootsAutomatic
 }
 
 // TrackWithheld records a change that waits while its machine is healthy, and so is not the repair
@@ -73,7 +74,8 @@ func (f *roller) repairs(name string) bool {
 		if m == nil || !f.Excluded(m).None() {
 			return false
 		}
-		return memory != nil && memory.Unhealthy != nil && !core.NeedsRepair(f.In, f.Next, peer)
+		isMember := memory != nil && memory.MemberID != ""
+		return isMember && memory.Unhealthy != nil && !core.NeedsRepair(f.In, f.Next, peer)
 	}
 	return !slices.ContainsFunc(f.Wanted, absent)
 }

@@ -201,7 +201,7 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait diag.Message) {
 	}
 	if why := diag.New(core.QuorumWithout(d.Etcd, name)); why != diag.None {
 		if d.Etcd.Voters() == 2 {
-			why = why.With(d.leaveTwoVoters(name))
+			why = why.With(d.LeaveTwoVoters(name))
 		}
 		return why, diag.None
 	}

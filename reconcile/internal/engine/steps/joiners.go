@@ -22,7 +22,13 @@ func (d *Decision) mayJoinSoon(name string) bool {
 		join := d.Next.Joins[core.HexID(member.ID)]
 		return join == nil || d.In.Elapsed(join.FirstSeen) < d.In.Timing.Patience
 	}
-	return core.RecentlyUnhealthy(d.In, d.Next, name)
+	return d.isBeingInstalled(name) || core.RecentlyUnhealthy(d.In, d.Next, name)
+}
+
+// isBeingInstalled reports whether a machine has just got its first config, and has not failed with it.
+func (d *Decision) isBeingInstalled(name string) bool {
+	sent := d.Next.Machines[name].ConfigSentAt
+	return !sent.IsZero() && d.In.Elapsed(sent) < d.In.Timing.ComeBack && !core.NeedsRepair(d.In, d.Next, name)
 }
 
 // Peers returns the control planes that must be healthy before one of them changes.
@@ -31,8 +37,8 @@ func (d *Decision) Peers() []string {
 	return xslices.Filter(d.Wanted, func(name string) bool { return !slices.Contains(late, name) })
 }
 
-// leaveTwoVoters is the remedy for a voter of two that must be interrupted.
-func (d *Decision) leaveTwoVoters(name string) remedy.Remedy {
+// LeaveTwoVoters is the remedy for a voter of two that must be interrupted.
+func (d *Decision) LeaveTwoVoters(name string) remedy.Remedy {
 	late := d.LateJoiners()
 	if len(late) == 0 {
 		return remedy.Edit("add a third control plane")
