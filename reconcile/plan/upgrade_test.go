@@ -40,7 +40,7 @@ func TestPlan_Upgrades(t *testing.T) {
 		"closed window": {rollout: "reboots: window, windows: [{schedule: '0 2 * * *', duration: 2h}]", from: "v1.13.6", to: "v1.13.7",
 			reboots: "cp-1 cp-2 cp-3 w-1 w-2", text: []string{"only during a maintenance window"}},
 		"freeze": {rollout: "freezes: [{from: 2020-01-01T00:00:00Z, to: 2099-01-01T00:00:00Z, reason: audit}]", from: "v1.13.6", to: "v1.13.7",
-			reboots: "cp-1 cp-2 cp-3 w-1 w-2", text: []string{`no upgrade step or reboot starts during the freeze "audit" from 2020-01-01 00:00Z to 2099-01-01 00:00Z`}},
+			reboots: "cp-1 cp-2 cp-3 w-1 w-2", text: []string{`no change but a revert starts during the freeze "audit" from 2020-01-01 00:00Z to 2099-01-01 00:00Z`}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			base := fleet.copy()

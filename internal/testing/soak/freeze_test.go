@@ -199,3 +199,21 @@ func TestFreeze_EndsAnApplyPending(t *testing.T) {
 		s.requireApplied(statefile.ResultSuccess, "")
 	}, withoutAgent)
 }
+
+// An older release records the revert as withheld, as this one does while reboots are manual.
+func TestFreeze_KeepsTheWaitingRevertInAWindow(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.commit(fileWith(liveKey))
+		s.requireSuccess()
+		s.cluster.reboots = "manual"
+		s.freezeFor(aWeek)
+		s.commit("")
+		s.await("the record", func(state *statefile.State) bool { return state.Machines["cp-1"].Withheld != "" })
+		s.cluster.reboots = "window"
+		s.cluster.addRollout("windows: [{schedule: '0 * * * *', duration: 59m}]")
+		s.push("a window")
+		s.sleep(10 * time.Minute)
+		require.Len(t, s.calls("reboot"), 1)
+	}, unreported)
+}

@@ -21,9 +21,14 @@ func checkFreeze(d *steps.Decision, r Request) Verdict {
 
 func passesFreeze(d *steps.Decision, r Request) bool {
 	if partOf(r.Step) != statefile.PartConfig || !d.In.Seen[r.Machine].Config.NeedsReboot {
-		return !bringsChange(d, r)
+		return !bringsChange(d, r) || endsAdoption(d, r)
 	}
 	return RebootsInFreeze(d, r.Machine)
+}
+
+// endsAdoption reports whether a step replaces the mark of the state from which a signed operation took the machine.
+func endsAdoption(d *steps.Decision, r Request) bool {
+	return partOf(r.Step) == statefile.PartConfig && d.Next.Machines[r.Machine].TakenFrom != ""
 }
 
 // bringsChange reports whether a step gives a machine in service something that it has not had before.
@@ -37,7 +42,11 @@ func bringsChange(d *steps.Decision, r Request) bool {
 	if partOf(r.Step) == statefile.PartNode {
 		return !trial.RevertsNode(d, r.Machine)
 	}
-	undoesManualChange := d.In.Seen[r.Machine].Config.Wanted == d.Next.Machines[r.Machine].ConfigDigest
+	view, memory := d.In.Seen[r.Machine].Config, d.Next.Machines[r.Machine]
+	if view.BareSame {
+		return false // Only Ichor's own mark is missing.
+	}
+	undoesManualChange := view.Wanted == memory.ConfigDigest
 	return !undoesManualChange && !Returns(d, r.Machine)
 }
 
@@ -53,8 +62,8 @@ func RebootsInFreeze(d *steps.Decision, name string) bool {
 		return true
 	}
 	// Older releases held a revert back, and installing this one must not reboot the machines that they left waiting.
-	automatic := d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsAutomatic
-	leftWaiting := automatic && d.Next.Machines[name].Withheld != ""
+	manual := d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
+	leftWaiting := !manual && d.Next.Machines[name].Withheld != ""
 	return Returns(d, name) && !leftWaiting
 }
 
