@@ -93,7 +93,11 @@ func (p *podProbe) checkRoom(ctx context.Context) error {
 	if err != nil {
 		return failure(doing, err)
 	}
-	if limit := node.Status.Allocatable.Pods().Value(); pods >= limit {
+	limit := node.Status.Allocatable.Pods().Value()
+	if limit == 0 {
+		return &ProbeSkippedError{"the Node reports no capacity for pods"}
+	}
+	if pods >= limit {
 		return &ProbeSkippedError{"the Node is at its limit of " + plural.Count(int(limit), "pod")}
 	}
 	return nil

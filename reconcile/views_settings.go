@@ -66,11 +66,14 @@ func editDigests(changes []meaning.Change, wanted *talos.Rendered) string {
 		}
 		edits[edit] += fmt.Sprintf("%q=%q", name, change.After)
 	}
+	keyed := func(text string) string {
+		mac := hmac.New(sha256.New, []byte(wanted.Config.Machine().Security().Token()))
+		mac.Write([]byte(text))
+		return fmt.Sprintf("%.4x", mac.Sum(nil))
+	}
 	var digests []string
 	for _, edit := range slices.Sorted(maps.Keys(edits)) {
-		mac := hmac.New(sha256.New, []byte(wanted.Config.Machine().Security().Token()))
-		mac.Write([]byte(edits[edit]))
-		digests = append(digests, fmt.Sprintf("%.4x", mac.Sum(nil)))
+		digests = append(digests, keyed(edit)+":"+keyed(edits[edit]))
 	}
 	return strings.Join(digests, " ")
 }

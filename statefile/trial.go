@@ -99,7 +99,7 @@ type TrialMachine struct {
 	Phase MachinePhase `json:"phase"`
 	// Parts has what the machine was sent, from before the trial to its latest change.
 	Parts []Part `json:"parts,omitempty"`
-	// Edits has a keyed digest of each setting that its configs have changed, with the new value, up to a limit.
+	// Edits has NAME:VALUE, as keyed digests, for the latest value of each setting that its configs have changed, up to a limit.
 	Edits string `json:"edits,omitempty"`
 	// Commit was applied when the machine got its latest part.
 	Commit string `json:"commit,omitempty"`

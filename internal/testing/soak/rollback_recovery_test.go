@@ -120,3 +120,59 @@ func TestRecoveryBeforeANewerCommit_AgentKilled(t *testing.T) {
 		})
 	}
 }
+
+func TestRollback_RecoveryYieldsToOtherWork(t *testing.T) {
+	t.Parallel()
+	for name, act := range map[string]func(*scenario){
+		"signed reboot": func(s *scenario) {
+			s.awaitOperation(s.signAction("reboot", "w-1", "    skipDrain: true\n"), statefile.OperationCompleted)
+		},
+		"pause": func(s *scenario) {
+			s.pauseMachine("w-1")
+			s.sleep(30 * time.Minute)
+			s.pauseMachine("")
+		},
+		"observe mode": func(s *scenario) {
+			s.enterObserveMode()
+			s.sleep(20 * time.Minute)
+			s.setSpec("")
+		},
+		"shutdown": func(s *scenario) { s.powerCycleCluster(s.signClusterShutdown(s.cluster)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 2, func(s *scenario) {
+				b := s.commitBreaking(breakingConfigs["live, worker"])
+				s.locked(func() { s.machine("w-1").Delays[model.DelayKubeletRecovery] = 8 * time.Minute })
+				b.awaitReturn()
+				b.commitSetting("valid")
+				s.await("the recovery", func(state *statefile.State) bool { return state.Rollout != nil && state.Rollout.Phase == "recover" })
+				act(s)
+				require.True(t, s.succeedsWithin(time.Hour), s.describeMachines())
+			}, unreported)
+		})
+	}
+}
+
+// Without a CNI, a machine is never healthy, so it is enough that nothing new fails.
+func TestRollback_WithoutACNI(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.sleep(15 * time.Minute)
+		b := s.commitBreaking(breakingConfigs["live, control plane"])
+		b.awaitReturn()
+		s.sleep(15 * time.Minute)
+		require.NotContains(t, s.describeMachines(), "did not recover")
+	}, beforeReady, unreported, func(s *scenario) { s.cluster.c.InstallCNIAfter = 24 * time.Hour })
+}
+
+func TestRollback_CorrectionWithoutACNI(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.sleep(15 * time.Minute)
+		b := s.commitBreaking(breakingConfigs["live, control plane"])
+		b.awaitReturn()
+		b.commitSetting("valid")
+		waited, _ := b.timeUntilNextConfig()
+		require.Less(t, waited, 6*time.Minute)
+	}, beforeReady, unreported, func(s *scenario) { s.cluster.c.InstallCNIAfter = 24 * time.Hour })
+}

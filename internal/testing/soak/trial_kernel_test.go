@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -131,4 +132,26 @@ func TestKernel_RecoveryWithTheSettingInEffectEndsTheHold(t *testing.T) {
 		s.locked(func() { web.FailWhere(func(int, *model.Machine, time.Duration) bool { return false }) })
 		s.requireSuccessWith(web)
 	}, unreported)
+}
+
+// The second commit guesses the wrong setting, and leaves the harmful one in Git.
+func TestKernel_WrongFixEndsNoHold(t *testing.T) {
+	t.Parallel()
+	patch := func(level int) string {
+		return fmt.Sprintf("machine: {sysctls: {%s: '0'}, kubelet: {extraArgs: {v: '%d'}}}", model.Forwarding, level)
+	}
+	for _, workers := range []int{1, 2} {
+		t.Run(fmt.Sprint(workers), func(t *testing.T) {
+			tryChange(t, workers, func(s *scenario) {
+				s.startWeb(4)
+				s.commitToWorkers(patch(1))
+				s.awaitFindingOf("shop/web")
+				s.startPodOn("w-1")
+				require.Contains(t, s.requireRegressed(), overwritten)
+				s.commitToWorkers(patch(2))
+				require.False(t, s.succeedsWithin(20*time.Minute), "the commit succeeds with the harmful setting")
+				require.Equal(t, []string{"w-1"}, s.having(model.Forwarding))
+			}, failingAfter(10*time.Second), unreported)
+		})
+	}
 }

@@ -311,3 +311,40 @@ func timeRollout(t *testing.T, change waveChange, ignore string) (r timedRollout
 	}, withPlugins, unreported, func(s *scenario) { s.cluster.addRollout(fmt.Sprintf("workloads: {ignore: [%s]}", ignore)) })
 	return r
 }
+
+// A pause prevents the probe, and must not let the change pass for that reason.
+func TestNewPods_PauseHidesNoHarm(t *testing.T) {
+	t.Parallel()
+	for _, workers := range []int{1, 2} {
+		for _, paused := range []string{"prod", "w-1"} {
+			t.Run(fmt.Sprint(paused, workers), func(t *testing.T) {
+				tryChange(t, workers, func(s *scenario) {
+					s.commitToWorkers(sysctl(model.SettingStopsSandboxes))
+					s.awaitCallTo("config-try", "w-1")
+					s.awaitFindingOf("new-pods")
+					repause := func(name string) {
+						s.cluster.paused = name
+						s.commitToWorkers(sysctl(model.SettingStopsSandboxes))
+					}
+					if paused == "prod" {
+						s.pauseCluster()
+					} else {
+						clear(s.fleet.bad)
+						repause(paused)
+					}
+					s.sleep(20 * time.Minute)
+					repause("")
+					require.False(t, s.succeedsWithin(30*time.Minute), "%s; harmed: %s", s.read().OutcomeOf(s.w.git.Tip()).Message, s.harmingNewPods())
+				}, unreported)
+			})
+		}
+	}
+}
+
+func TestNewPods_UndrainedRebootIsProbed(t *testing.T) {
+	tryChange(t, 0, func(s *scenario) {
+		s.cluster.reboot = 1
+		s.commit(stoppedScheduler)
+		require.False(t, s.succeedsWithin(30*time.Minute), s.read().Sync.Message)
+	}, unreported)
+}

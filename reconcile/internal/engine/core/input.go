@@ -68,7 +68,7 @@ type ConfigView struct {
 	BareSame bool
 	// Replaced is a keyed digest of the running values that Diff hides and Git lacks, or "".
 	Replaced string
-	// Edits has a keyed digest of each changed setting with its new value, separated by spaces.
+	// Edits has NAME:VALUE for each changed setting, separated by spaces. Both are keyed digests, and VALUE covers the name too.
 	Edits string
 	// Stranded describes a running service that would have no address under the desired config, or is "".
 	Stranded string

@@ -47,15 +47,26 @@ func settingsOf(diff string) (digests []string) {
 
 func keyDigest(key string) string { return shortDigest(key)[:6] }
 
-// addEdits returns the value of TrialMachine.Edits after a further change.
+// addEdits returns the value of TrialMachine.Edits after a further change. A value that it replaces is no longer a suspect.
 func addEdits(earlier, later string) string {
-	digests := strings.Fields(earlier)
-	for digest := range strings.FieldsSeq(later) {
-		if len(digests) < maxDigests && !slices.Contains(digests, digest) {
-			digests = append(digests, digest)
+	edits := strings.Fields(earlier)
+	for edit := range strings.FieldsSeq(later) {
+		name, _, _ := strings.Cut(edit, ":")
+		edits = slices.DeleteFunc(edits, func(other string) bool { return strings.HasPrefix(other, name+":") })
+		if len(edits) < maxDigests {
+			edits = append(edits, edit)
 		}
 	}
-	return strings.Join(digests, " ")
+	return strings.Join(edits, " ")
+}
+
+// valuesOf returns the second half of each edit. It is the same for a list's entry at any position.
+func valuesOf(edits string) (values []string) {
+	for edit := range strings.FieldsSeq(edits) {
+		_, value, _ := strings.Cut(edit, ":")
+		values = append(values, value)
+	}
+	return values
 }
 
 // joinDigests returns the stored form of a list, which is empty if the list is too long to keep.

@@ -2,7 +2,6 @@ package trial
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile/internal/engine/core"
@@ -147,7 +146,7 @@ func repeatsHeldEdit(d *steps.Decision, f statefile.Finding, name string, part s
 	if part.Kind != statefile.PartConfig && part.Kind != statefile.PartTalos { // An image boots with the config in Git.
 		return false
 	}
-	return core.ContainsAny(strings.Fields(d.In.Seen[name].Config.Edits), strings.Fields(f.Edits))
+	return core.ContainsAny(valuesOf(d.In.Seen[name].Config.Edits), valuesOf(f.Edits))
 }
 
 // changesRelease is false for an image that only has other extensions.

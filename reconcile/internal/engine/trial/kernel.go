@@ -89,7 +89,7 @@ func startsAfterBoot(d *steps.Decision, t *statefile.Trial, f statefile.Finding)
 // findings, and the ones that cannot end because their settings were not read.
 func checkKernel(d *steps.Decision, t *statefile.Trial) (found []statefile.Finding) {
 	for _, f := range slices.Clone(t.Findings) {
-		if len(f.Kernel) == 0 || reverted(f) || superseded(d, t, f) {
+		if len(f.Kernel) == 0 || reverted(f) {
 			continue
 		}
 		declared := changedKernelSettings(d, t, f.Machine)
@@ -97,7 +97,7 @@ func checkKernel(d *steps.Decision, t *statefile.Trial) (found []statefile.Findi
 			value, isDeclared := declared[setting]
 			content, read := d.In.Workloads.Kernel[workload.KernelSetting{Machine: f.Machine, Name: setting}]
 			switch {
-			case !isDeclared:
+			case !isDeclared, changedAgain(d, t, f, kernelsettings.Key(setting)):
 			case !read:
 				f.Unobserved = true
 				found = append(found, f)
@@ -132,8 +132,23 @@ func recordOverwrite(t *statefile.Trial, failure statefile.Finding, setting stri
 func stillDeclared(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
 	for setting := range changedKernelSettings(d, t, f.Machine) {
 		if kernelsettings.Key(setting) == f.Name {
-			return !superseded(d, t, f)
+			return !changedAgain(d, t, f, f.Name)
 		}
 	}
 	return false
+}
+
+// changedAgain reports whether a machine has got another value for a setting since a finding. A change
+// of any other setting proves nothing, because the overwritten one is no longer in effect.
+func changedAgain(d *steps.Decision, t *statefile.Trial, f statefile.Finding, key string) bool {
+	if !superseded(d, t, f) {
+		return false
+	}
+	sent := sentPart(t, f.Machine, ConfigPart)
+	then := xslices.Find(f.Parts, func(p statefile.Part) bool { return p.Kind == statefile.PartConfig })
+	if then == nil || sent.Lines == "" {
+		return true // The record does not say which settings have changed.
+	}
+	since := strings.TrimPrefix(sent.Lines, then.Lines)
+	return slices.Contains(strings.Fields(since), keyDigest(key))
 }

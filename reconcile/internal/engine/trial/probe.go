@@ -157,9 +157,7 @@ func checkProbes(d *steps.Decision, t *statefile.Trial, scene regression.Scene, 
 		if earlier == nil && !probeIsDue(d, t, name, passed, others) {
 			continue
 		}
-		hasFailed := earlier != nil && !earlier.Starting
-		if !mayProbe(d, name) && !hasFailed {
-			skipProbe(d, t, name)
+		if earlier == nil && !mayProbe(d, name) && skipProbe(d, t, name) {
 			continue
 		}
 		job := probeJob(d, name, passed.Cluster)
@@ -177,16 +175,19 @@ func checkProbes(d *steps.Decision, t *statefile.Trial, scene regression.Scene, 
 	return found
 }
 
-// skipProbe keeps a pause or observe mode from holding a change whose probe has not failed.
-func skipProbe(d *steps.Decision, t *statefile.Trial, name string) {
+// skipProbe gives up a probe that a pause or observe mode prevents, unless the change would then pass untested.
+func skipProbe(d *steps.Decision, t *statefile.Trial, name string) (skipped bool) {
 	if t.Machines[name].Probe.Machine == partsDigest(t, name) {
-		return // Only the last probe of the trial is missing.
+		return true // Only the last probe of the trial is missing.
 	}
-	noteUntested(d, name, "Ichor starts no pod during a pause or in observe mode")
-	if setAside(d, name) { // The next machine tests the change instead.
-		t.Machines[name].Probe = nil
-		t.Probed = nil
+	if !setAside(d, name) {
+		return false
 	}
+	// The next machine tests the change instead.
+	noteUntested(d, name, "Ichor starts no pod on a paused machine")
+	t.Machines[name].Probe = nil
+	t.Probed = nil
+	return true
 }
 
 // partsDigest identifies what some machines were sent.
