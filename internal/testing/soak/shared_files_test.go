@@ -240,3 +240,30 @@ func TestSharedFile_RolloutOfAnOlderReleaseContinues(t *testing.T) {
 		s.requireBreaches(rulePromotion, "prod/cp-1 gets soak.shared-2", "prod/w-1 gets soak.shared-2")
 	})
 }
+
+func TestSharedFile_ClusterThatIsShutDownProvesNothing(t *testing.T) {
+	t.Parallel()
+	playWithStaging(t, func(s *scenario) {
+		s.signClusterShutdown(s.stagingCluster())
+		s.sleep(15 * time.Minute)
+		s.share(2)
+		s.sleep(30 * time.Minute)
+		require.Empty(t, s.having(sharedKey(2)))
+	}, unreported)
+}
+
+func TestSharedFile_SignedUpgradeLeavesOutASchematic(t *testing.T) {
+	t.Parallel()
+	playWithStaging(t, func(s *scenario) {
+		s.stagingCluster().paused = clusterNames()[1]
+		s.fleet.bad["schematic.yaml"] = "customization: {systemExtensions: {officialExtensions: [siderolabs/iscsi-tools]}}\n"
+		for _, file := range []string{"clusters/prod/cluster.yaml", "clusters/edge/cluster.yaml"} {
+			s.fleet.bad[file] = strings.Replace(s.fleet.files()[file], "install: {", "install: {schematic: {file: ../../schematic.yaml}, ", 1)
+		}
+		s.push("a shared schematic")
+		s.sleep(5 * time.Minute)
+		op := s.typed("ichor node upgrade w-1")
+		s.sleep(30 * time.Minute)
+		require.Empty(t, s.calls("install"), "%+v", s.operationNamed(op))
+	}, unreported)
+}

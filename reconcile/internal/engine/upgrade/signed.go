@@ -45,7 +45,7 @@ func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.Nod
 		if _, why := configToStage(d, m, true); why != diag.None {
 			return diag.Newf("its new image boots with the config in Git, but %s", why)
 		}
-		if why := talosSoakWait(d, name); why != diag.None && !spec.SkipGates {
+		if why := cmp.Or(talosSoakWait(d, name), sharedImageWait(d, name)); why != diag.None && !spec.SkipGates {
 			return why
 		}
 	}
@@ -53,6 +53,14 @@ func signedObjection(d *steps.Decision, m *schema.TalosMachine, spec *schema.Nod
 		return objection(d, m, seen).Message
 	}
 	return cmp.Or(objection(d, m, seen), bootEntryObjection(d, name, seen)).Message
+}
+
+// sharedImageWait returns why an image with other contents waits for another cluster, or diag.None.
+func sharedImageWait(d *steps.Decision, name string) diag.Message {
+	if !core.ChangesContents(d.Next.Machines[name], d.In.Seen[name]) {
+		return diag.None
+	}
+	return d.In.SharedWait(d.Next)
 }
 
 // AdvanceSigned takes the next step of a signed upgrade, which holds the cluster lock. It returns
