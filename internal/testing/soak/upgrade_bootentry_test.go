@@ -203,10 +203,32 @@ func TestBootEntry_OperationsWarn(t *testing.T) {
 		s.failBootWithConfig()
 		s.locked(func() { s.hosts[0].away = "503" }) // The agent must not start the operations.
 		require.True(s.t, s.restore(s.cluster, 0, ""))
-		for _, operation := range []string{"op-1", s.signAction("reboot", "cp-1", ""), s.signAction("shutdown", "cp-1", ""), s.signClusterShutdown(s.cluster)} {
+		for _, operation := range []string{"op-1", s.signAction("reboot", "cp-1", "    skipGates: true\n"), s.signAction("shutdown", "cp-1", ""), s.signClusterShutdown(s.cluster)} {
 			require.Regexp(s.t, "cp-1: the default boot entry .* press Shift", fmt.Sprint(s.planOfOperation(operation).Warnings), operation)
 		}
 	}, withSDBoot, withBackups, unreported)
+}
+
+func TestBootEntry_SignedRebootNeedsSkipGates(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.failBootWithConfig()
+		boot := s.machine("cp-1").BootID()
+		for action, more := range map[string]string{"reboot": "", "etcd-rejoin": "    confirm: cp-1\n"} {
+			name := s.signAction(action, "cp-1", more)
+			s.awaitOperation(name, statefile.OperationPaused)
+			require.Regexp(t, "the default boot entry .* press Shift", s.operationNamed(name).Message)
+			s.typed("ichor operation cancel " + name)
+			s.awaitOperation(name, statefile.OperationCancelled)
+		}
+		require.Contains(t, fmt.Sprint(s.blockers("ichor node reboot cp-1")), "the default boot entry")
+		require.Equal(t, boot, s.machine("cp-1").BootID())
+
+		reboots := len(s.calls("reboot"))
+		s.typed("ichor node reboot cp-1 --skip-gates")
+		s.sleep(10 * time.Minute)
+		require.Len(t, s.calls("reboot"), reboots+1)
+	}, withSDBoot, unreported)
 }
 
 func TestBootEntry_RollbackOnGRUBWaitsForTheConsole(t *testing.T) {

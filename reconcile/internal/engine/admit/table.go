@@ -146,7 +146,7 @@ var rulesOf = map[Step][]Reason{
 	LiveReturn:       returnRules,
 	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, EtcdPortClosed, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
 	OwnReboot:        {BootEntryInDoubt, EtcdPortClosed},
-	RequestedReboot:  {NoAddressAtBoot, UnfitToReboot},
+	RequestedReboot:  {BootEntryInDoubt, NoAddressAtBoot, UnfitToReboot},
 	StagedConfig:     workloadRules,
 	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{ReturnFirst, EtcdPortClosed, NoAddressAtBoot, UnfitToInstall}, workloadRules),
 	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, NoAddressAtBoot, UnfitToInstall}, workloadRules, []Reason{ImageRefused}),
@@ -185,8 +185,8 @@ const (
 	Started core.Exception = "started"
 	// Override means that an operator has signed with --skip-gates or --allow-downgrade.
 	Override core.Exception = "override"
-	// LostAddress means that an operator has signed a reboot with --skip-gates, because a boot restores an address.
-	LostAddress core.Exception = "lost address"
+	// RiskyBoot means that an operator has signed a reboot with --skip-gates, although the machine may not come back.
+	RiskyBoot core.Exception = "risky boot"
 	// SignedReboot means that an operation reboots the machine at any time, and has its own check of the other workers.
 	SignedReboot core.Exception = "signed reboot"
 	// EndpointMove means that a change without a reboot moves the cluster endpoint, which a replacement may need first.
@@ -211,7 +211,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, startRules, workloadRules),
 	Override:     workloadRules,
-	LostAddress:  {NoAddressAtBoot},
+	RiskyBoot:    {BootEntryInDoubt, NoAddressAtBoot},
 	SignedReboot: {WorkersDown, StagedTooEarly, Frozen},
 	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, startRules, workloadRules),

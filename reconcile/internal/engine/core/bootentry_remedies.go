@@ -51,7 +51,7 @@ func otherDefaultDoubt(in *Input, name string, memory *statefile.MachineState, s
 		doubt = doubt.With(remedy.Do("select the other system there %s, and %s", notReset, pressShiftD).When("if the running system is the broken one"))
 	}
 	if entry := memory.DefaultEntry; entry == nil || entry.Version == "" && !entry.Incomplete { // No install of Ichor has failed.
-		doubt = doubt.With(Reboot(name).When("to start the default entry anyway"))
+		doubt = doubt.With(Reboot(name).Flag("--skip-gates").When("to start the default entry anyway"))
 	}
 	return doubt
 }

@@ -11,7 +11,7 @@ import (
 // endingBoot are the node actions after which the machine starts its default boot entry. An upgrade has a check of its own.
 var endingBoot = []string{schema.ActionReboot, schema.ActionShutdown, schema.ActionEtcdRejoin, schema.ActionRemove, schema.ActionReclaim}
 
-// bootEntries warns of each machine whose next boot, which the operation causes, may start a broken system.
+// bootEntries names each machine whose next boot, which the operation causes, may start a broken system.
 func (d *description) bootEntries() {
 	if d.state == nil {
 		return
@@ -21,10 +21,20 @@ func (d *description) bootEntries() {
 		if memory == nil || !d.endsBootOf(m) {
 			continue
 		}
-		if doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown); doubt != nil {
+		doubt := core.FindCondition(memory, core.ConditionBootEntryUnknown)
+		switch {
+		case doubt == nil:
+		case needsWorkingDefault(d.spec.Node):
+			d.block("%s: %s", m.Metadata.Name, doubt.Diagnose())
+		default:
 			d.warn("%s: %s", m.Metadata.Name, doubt.Diagnose())
 		}
 	}
+}
+
+// needsWorkingDefault reports whether an operation, which may be nil, restarts a machine and expects it back.
+func needsWorkingDefault(node *schema.NodeOperation) bool {
+	return node != nil && !node.SkipGates && (node.Action == schema.ActionReboot || node.Action == schema.ActionEtcdRejoin)
 }
 
 // overwrittenEntry blocks an upgrade whose install could overwrite the running system.

@@ -23,7 +23,7 @@ func refuseReboot(s Situation) (refuse, wait diag.Message) {
 	}
 	request := admit.Request{Step: admit.RequestedReboot, Machine: m.Metadata.Name, SkipDrain: s.skipsDrain()}
 	if s.Spec.Node.SkipGates {
-		request.Exceptions = []core.Exception{admit.LostAddress}
+		request.Exceptions = []core.Exception{admit.RiskyBoot}
 	}
 	refuse, wait = admit.Check(s.Decision, request).Split()
 	return refuse, cmp.Or(wait, s.awaitWrites(m))

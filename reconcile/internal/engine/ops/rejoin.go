@@ -21,6 +21,10 @@ func refuseRejoin(s Situation) (refuse, wait diag.Message) {
 	if refuse != diag.None {
 		return refuse, diag.None
 	}
+	doubt := core.BootEntryDoubt(s.In, m.Metadata.Name, s.Next.Machines[m.Metadata.Name], s.In.Seen[m.Metadata.Name])
+	if doubt != diag.None && needsWorkingDefault(s.Spec.Node) {
+		return diag.Newf("a rejoin reboots %s, but %s", m.Metadata.Name, doubt), diag.None
+	}
 	if wait = converge.RejoinWaits(s.Decision, m.Metadata.Name); wait != diag.None {
 		return s.waitWithDeadline(wait)
 	}

@@ -27,7 +27,11 @@ func (n node) failure() steps.Result {
 func (n node) withWaysOut(cause string) diag.Message {
 	seen := n.seen()
 	doubt := core.BootEntryDoubt(n.In, n.Machine, n.Next.Machines[n.Machine], seen)
-	message := diag.Join(diag.New(cause).With(remedy.Revert, remedy.Correct), diag.New(doubt.Cause()))
+	correct := remedy.Correct
+	if seen.RunsDefaultEntry() == talos.No && !core.InstallKeepsRunning(n.Next.Machines[n.Machine], seen) {
+		correct = core.MakeRunningDefault(n.Machine, seen).Then(correct)
+	}
+	message := diag.Join(diag.New(cause).With(remedy.Revert, correct), diag.New(doubt.Cause()))
 	retry := remedy.Do("repair the image or the disk").Then(core.Upgrade(n.Machine))
 	switch {
 	case doubt == diag.None:
