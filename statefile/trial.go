@@ -224,8 +224,8 @@ type Finding struct {
 	Starting bool `json:"starting,omitempty"`
 	// Refused is set if Kubernetes gives a reason for not creating the missing pods.
 	Refused bool `json:"refused,omitempty"`
-	// Kernel has the changed kernel settings that were seen in effect on Machine during the failure.
-	Kernel []string `json:"kernel,omitempty"`
+	// Kernel has the changed kernel settings that were seen in effect on Machine during the failure, with keyed digests of their values.
+	Kernel map[string]string `json:"kernel,omitempty"`
 	// Amended was written by earlier releases, and is no longer used.
 	Amended bool `json:"amended,omitempty"`
 }

@@ -155,3 +155,23 @@ func TestKernel_WrongFixEndsNoHold(t *testing.T) {
 		})
 	}
 }
+
+// A failed correction is rolled back, so the overwritten setting keeps its harmful value.
+func TestKernel_RolledBackFixEndsNoHold(t *testing.T) {
+	patch := func(value, flags string) string {
+		return fmt.Sprintf("machine: {sysctls: {%s: '%s'}, kubelet: {extraArgs: {%s}}}", model.Forwarding, value, flags)
+	}
+	tryChange(t, 2, func(s *scenario) {
+		s.startWeb(4)
+		s.commitToWorkers(patch("0", "v: '1'"))
+		s.awaitFindingOf("shop/web")
+		s.startPodOn("w-1")
+		require.Contains(t, s.requireRegressed(), overwritten)
+		s.commitToWorkers(patch("1", model.FlagStopsKubelet+": '1'"))
+		s.sleep(20 * time.Minute)
+		s.startWorkload(model.Workload{Name: "other", Pinned: "w-1"}, 1) // The rollback has set the value again.
+		s.commitToWorkers(patch("0", "v: '2'"))
+		require.False(t, s.succeedsWithin(20*time.Minute), s.describeCommit())
+		require.NotContains(t, s.having(model.Forwarding), "w-2", s.describeCommit())
+	}, failingAfter(10*time.Second), unreported)
+}

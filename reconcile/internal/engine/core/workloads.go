@@ -89,7 +89,7 @@ func cloneTrial(t *statefile.Trial) *statefile.Trial {
 	for n, f := range t.Findings {
 		c.Findings[n].Pods = slices.Clone(f.Pods)
 		c.Findings[n].On = slices.Clone(f.On)
-		c.Findings[n].Kernel = slices.Clone(f.Kernel)
+		c.Findings[n].Kernel = maps.Clone(f.Kernel)
 		c.Findings[n].Parts = slices.Clone(f.Parts)
 	}
 	c.Machines = cloneMap(t.Machines, func(m *statefile.TrialMachine) *statefile.TrialMachine {

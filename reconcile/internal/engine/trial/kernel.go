@@ -38,7 +38,7 @@ func changedKernelSettings(d *steps.Decision, t *statefile.Trial, name string) m
 func kernelQuery(d *steps.Decision, t *statefile.Trial) (q workload.Query) {
 	machines := map[string]bool{}
 	for _, f := range t.Findings {
-		machines[f.Machine] = machines[f.Machine] || mayFollowFromKernel(f) || len(f.Kernel) > 0
+		machines[f.Machine] = machines[f.Machine] || mayFollowFromKernel(f) || len(f.Kernel) > 0 && f.Kind != workload.Kernel
 	}
 	for _, name := range slices.Sorted(maps.Keys(machines)) {
 		if !machines[name] || !runsPods(d, name) {
@@ -70,8 +70,11 @@ func noteKernel(d *steps.Decision, t *statefile.Trial) {
 		declared := changedKernelSettings(d, t, f.Machine)
 		for _, setting := range slices.Sorted(maps.Keys(declared)) {
 			content, read := d.In.Workloads.Kernel[workload.KernelSetting{Machine: f.Machine, Name: setting}]
-			if read && kernelsettings.InEffect(declared[setting], content) && !slices.Contains(f.Kernel, setting) {
-				t.Findings[n].Kernel = append(t.Findings[n].Kernel, setting)
+			if read && kernelsettings.InEffect(declared[setting], content) {
+				if t.Findings[n].Kernel == nil {
+					t.Findings[n].Kernel = map[string]string{}
+				}
+				t.Findings[n].Kernel[setting] = valueDigest(d, f.Machine, declared[setting])
 			}
 		}
 	}
@@ -89,15 +92,15 @@ func startsAfterBoot(d *steps.Decision, t *statefile.Trial, f statefile.Finding)
 // findings, and the ones that cannot end because their settings were not read.
 func checkKernel(d *steps.Decision, t *statefile.Trial) (found []statefile.Finding) {
 	for _, f := range slices.Clone(t.Findings) {
-		if len(f.Kernel) == 0 || reverted(f) {
+		if len(f.Kernel) == 0 || f.Kind == workload.Kernel || reverted(f) {
 			continue
 		}
 		declared := changedKernelSettings(d, t, f.Machine)
-		for _, setting := range f.Kernel {
+		for _, setting := range slices.Sorted(maps.Keys(f.Kernel)) {
 			value, isDeclared := declared[setting]
 			content, read := d.In.Workloads.Kernel[workload.KernelSetting{Machine: f.Machine, Name: setting}]
 			switch {
-			case !isDeclared, changedAgain(d, t, f, kernelsettings.Key(setting)):
+			case !isDeclared, f.Kernel[setting] != valueDigest(d, f.Machine, value):
 			case !read:
 				f.Unobserved = true
 				found = append(found, f)
@@ -120,6 +123,7 @@ func recordOverwrite(t *statefile.Trial, failure statefile.Finding, setting stri
 	f := statefile.Finding{
 		Machine: failure.Machine, Kind: workload.Kernel, Name: kernelsettings.Key(setting), Symptom: statefile.SymptomFails,
 		Phase: failure.Phase, Since: failure.Since, Commit: failure.Commit, Parts: slices.Clone(failure.Parts), Edits: failure.Edits,
+		Kernel: map[string]string{setting: failure.Kernel[setting]},
 	}
 	f.Message = fmt.Sprintf("%s %s failed while %s was in effect on %s, and another program has overwritten that setting since",
 		failure.Kind, failure.Name, setting, f.Machine)
@@ -129,26 +133,17 @@ func recordOverwrite(t *statefile.Trial, failure statefile.Finding, setting stri
 }
 
 // stillDeclared reports whether a machine's config still has an overwritten setting, as it was during the failure.
+// A change of any other setting proves nothing, because the overwritten one is no longer in effect.
 func stillDeclared(d *steps.Decision, t *statefile.Trial, f statefile.Finding) bool {
-	for setting := range changedKernelSettings(d, t, f.Machine) {
-		if kernelsettings.Key(setting) == f.Name {
-			return !changedAgain(d, t, f, f.Name)
+	for setting, value := range changedKernelSettings(d, t, f.Machine) {
+		if f.Kernel[setting] == valueDigest(d, f.Machine, value) {
+			return true
 		}
 	}
 	return false
 }
 
-// changedAgain reports whether a machine has got another value for a setting since a finding. A change
-// of any other setting proves nothing, because the overwritten one is no longer in effect.
-func changedAgain(d *steps.Decision, t *statefile.Trial, f statefile.Finding, key string) bool {
-	if !superseded(d, t, f) {
-		return false
-	}
-	sent := sentPart(t, f.Machine, ConfigPart)
-	then := xslices.Find(f.Parts, func(p statefile.Part) bool { return p.Kind == statefile.PartConfig })
-	if then == nil || sent.Lines == "" {
-		return true // The record does not say which settings have changed.
-	}
-	since := strings.TrimPrefix(sent.Lines, then.Lines)
-	return slices.Contains(strings.Fields(since), keyDigest(key))
+// valueDigest is keyed, because it is stored and the value can come from an encrypted patch.
+func valueDigest(d *steps.Decision, name, value string) string {
+	return shortDigest(d.In.Seen[name].Active.Machine().Security().Token(), value)
 }

@@ -160,19 +160,37 @@ func checkProbes(d *steps.Decision, t *statefile.Trial, scene regression.Scene, 
 		if earlier == nil && !mayProbe(d, name) && skipProbe(d, t, name) {
 			continue
 		}
-		job := probeJob(d, name, passed.Cluster)
+		job := probeJob(d, name, momentOf(d, passed, earlier))
 		result := d.In.LastJobResult(job)
-		if !result.Done {
+		skipped := result.Output != ""
+		if !result.Done || skipped && probeHasFailed(earlier) {
 			found = append(found, awaitProbe(d, job, result, earlier))
 			continue
 		}
-		t.Machines[name].Probe = &passed
 		core.DropCondition(d.Next.Machines[name], core.NewPodsUntested)
-		if result.Output != "" {
+		if skipped {
 			noteUntested(d, name, result.Output)
 		}
+		if skipped && t.Machines[name].Probe.Machine != passed.Machine {
+			t.Probed = nil // The next machine tests the change instead.
+		}
+		t.Machines[name].Probe = &passed
 	}
 	return found
+}
+
+func probeHasFailed(probe *statefile.Finding) bool { return probe != nil && !probe.Starting }
+
+// momentOf identifies a probe. After a failure it changes from time to time, because a skipped probe is not repeated.
+func momentOf(d *steps.Decision, passed statefile.PodProbe, earlier *statefile.Finding) string {
+	if !probeHasFailed(earlier) {
+		return passed.Cluster
+	}
+	round := Age(d, earlier.Since) / core.PollInterval(d.In.Timing)
+	if round == 0 {
+		return passed.Cluster
+	}
+	return shortDigest(passed.Cluster, int(round))
 }
 
 // skipProbe gives up a probe that a pause or observe mode prevents, unless the change would then pass untested.
@@ -183,10 +201,9 @@ func skipProbe(d *steps.Decision, t *statefile.Trial, name string) (skipped bool
 	if !setAside(d, name) {
 		return false
 	}
-	// The next machine tests the change instead.
 	noteUntested(d, name, "Ichor starts no pod on a paused machine")
 	t.Machines[name].Probe = nil
-	t.Probed = nil
+	t.Probed = nil // The next machine tests the change instead.
 	return true
 }
 
@@ -240,7 +257,7 @@ func awaitProbe(d *steps.Decision, job core.Action, result core.JobResult, earli
 	switch {
 	case result.Failure != "":
 		f.Message = fmt.Sprintf("a new pod does not start on %s: %s", job.Machine, result.Failure)
-	case earlier != nil && !earlier.Starting:
+	case probeHasFailed(earlier):
 		f.Message = earlier.Message // The failure lasts until a probe passes.
 	default:
 		f.Message = "a probe pod has yet to start on " + job.Machine
