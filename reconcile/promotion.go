@@ -87,7 +87,7 @@ func (pw *promotionWatch) ownFiles() map[string]string {
 }
 
 // sharedChanges returns the last commit for which the cluster did not wait, and the shared files that have changed since.
-// A cluster's first commit is no change. Nor is the commit that an older release has begun to roll out.
+// A new cluster's first commit is no change. Nor is the commit that an older release has begun to roll out.
 func (pw *promotionWatch) sharedChanges(state *statefile.State) (base string, changes map[string]string) {
 	contents := pw.revision.contents()
 	base = state.Revision.Applied
@@ -95,8 +95,11 @@ func (pw *promotionWatch) sharedChanges(state *statefile.State) (base string, ch
 	if wait := state.SharedWait; wait != nil {
 		base, waiting = wait.Base, wait.Files
 	}
-	if base == "" || base == contents.Revision.Commit {
+	if base == contents.Revision.Commit || base == "" && state.Origin == statefile.OriginNew {
 		return base, nil
+	}
+	if base == "" { // The machines may run any earlier content.
+		return base, revisions.SharedChanges(nil, contents.Fleet, pw.name, waiting)
 	}
 	span := [2]string{base, contents.Revision.Commit}
 	if pw.sharedFor == span {

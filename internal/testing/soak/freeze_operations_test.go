@@ -103,3 +103,48 @@ func TestFreeze_AdoptionTakesOver(t *testing.T) {
 		})
 	}
 }
+
+// adoptWithAWaitingReboot takes the cluster over from a state in which a change waits for its reboot.
+func (s *scenario) adoptWithAWaitingReboot() {
+	s.commit(fileWith(liveKey))
+	s.sleep(time.Minute)
+	s.switchComputer()
+	s.awaitManagedElsewhere()
+	s.awaitOperation(s.typed("ichor cluster adopt prod"), statefile.OperationCompleted)
+	s.sleep(30 * time.Minute)
+}
+
+// The machines keep the mark of their previous state until they reboot, and only one state may run an operation.
+func TestFreeze_OneStateRunsAnOperationAfterAnAdoption(t *testing.T) {
+	t.Parallel()
+	for name, hold := range map[string]func(*scenario){
+		"freeze":         func(s *scenario) { s.freezeFor(aWeek) },
+		"manual reboots": func(s *scenario) { s.cluster.reboots = "manual" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				hold(s)
+				s.adoptWithAWaitingReboot()
+				name := s.signAction("restart-service", "w-1", "    service: kubelet\n")
+				s.sleep(10 * time.Minute)
+				first := s.operationNamed(name).Phase
+				s.switchComputer()
+				s.sleep(15 * time.Minute)
+				second := s.operationNamed(name).Phase
+				require.False(t, first == statefile.OperationCompleted && second == statefile.OperationCompleted, "both states ran it")
+			}, unreported)
+		})
+	}
+}
+
+// The adoption was signed before this commit, so it cannot take the commit through the freeze.
+func TestFreeze_AdoptionLetsNoLaterCommitThrough(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		s.freezeFor(aWeek)
+		s.adoptWithAWaitingReboot()
+		s.commit(sysctl(swappiness))
+		s.sleep(30 * time.Minute)
+		require.Empty(t, s.having(swappiness), s.describeCommit())
+	}, unreported)
+}

@@ -21,14 +21,9 @@ func checkFreeze(d *steps.Decision, r Request) Verdict {
 
 func passesFreeze(d *steps.Decision, r Request) bool {
 	if partOf(r.Step) != statefile.PartConfig || !d.In.Seen[r.Machine].Config.NeedsReboot {
-		return !bringsChange(d, r) || endsAdoption(d, r)
+		return !bringsChange(d, r)
 	}
 	return RebootsInFreeze(d, r.Machine)
-}
-
-// endsAdoption reports whether a step replaces the mark of the state from which a signed operation took the machine.
-func endsAdoption(d *steps.Decision, r Request) bool {
-	return partOf(r.Step) == statefile.PartConfig && d.Next.Machines[r.Machine].TakenFrom != ""
 }
 
 // bringsChange reports whether a step gives a machine in service something that it has not had before.
