@@ -48,7 +48,10 @@ func rolloutTime(t *testing.T, workers int, checked bool, change func(*scenario)
 func TestCheckTimes(t *testing.T) {
 	live := func(s *scenario) { s.pushLive() }
 	if flag.Lookup("test.bench").Value.String() == "" {
-		require.InEpsilon(t, rolloutTime(t, 2, false, live), rolloutTime(t, 2, true, live), 0.05)
+		unchecked := rolloutTime(t, 2, false, live)
+		withoutProbes := func(s *scenario) { s.cluster.rollout = "workloads: {ignore: [new-pods]}" }
+		require.InEpsilon(t, unchecked, rolloutTime(t, 2, true, live, withoutProbes), 0.05)
+		require.LessOrEqual(t, rolloutTime(t, 2, true, live)-unchecked, 20*time.Second)
 		return
 	}
 	for name, change := range map[string]func(*scenario){"live": live, "upgrade": func(s *scenario) { s.bump("v1.13.7", "v1.36.2") }} {
