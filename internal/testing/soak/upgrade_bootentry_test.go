@@ -221,7 +221,9 @@ func TestBootEntry_SignedRebootNeedsSkipGates(t *testing.T) {
 			s.typed("ichor operation cancel " + name)
 			s.awaitOperation(name, statefile.OperationCancelled)
 		}
-		require.Contains(t, fmt.Sprint(s.blockers("ichor node reboot cp-1")), "the default boot entry")
+		blockers := s.blockers("ichor node reboot cp-1")
+		require.Contains(t, blockers, "the default boot entry")
+		require.NotContains(t, blockers, "--boot-entry-checked")
 		require.Equal(t, boot, s.machine("cp-1").BootID())
 
 		reboots := len(s.calls("reboot"))

@@ -29,7 +29,9 @@ func (d *description) rehearse(m *schema.TalosMachine) {
 	if !core.Bootstrapped(d.state) {
 		return
 	}
-	refuse, wait := checkRecorded(Situation{Decision: steps.NewDecision(d.recordedInput()), Op: &statefile.OperationState{}, Spec: d.spec})
+	decision := steps.NewDecision(d.recordedInput())
+	decision.Next.Machines[name].DefaultEntry = nil // The state lacks the boot entries, so bootEntries reports that doubt.
+	refuse, wait := checkRecorded(Situation{Decision: decision, Op: &statefile.OperationState{}, Spec: d.spec})
 	switch {
 	case refuse != diag.None && d.state.Lock == nil && d.state.Intent == nil:
 		d.refuse(refuse)
@@ -46,6 +48,7 @@ func Refuses(cluster core.Cluster, state *statefile.State, now time.Time, node s
 	spec := schema.OperationSpec{Kind: schema.OperationNode, CreatedAt: now, Node: &node}
 	d := &description{cluster: cluster, state: state, spec: spec}
 	procedures()[keyOf(spec.Type())].describe(d)
+	d.bootEntries()
 	return len(d.plan.Blockers) > 0
 }
 

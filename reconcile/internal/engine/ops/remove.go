@@ -374,12 +374,14 @@ func (s Situation) identity(r removed) diag.Message {
 	if memory.MemberID == id {
 		return diag.None
 	}
-	if memory.MemberID == "" && strings.EqualFold(r.member.Name, s.In.Hostname(r.name)) && core.ContainsAny(core.MemberHosts(r.member), s.In.Addresses(r.name)) {
+	// A learner has no name until its etcd has started.
+	nameFits := strings.EqualFold(r.member.Name, s.In.Hostname(r.name)) || r.member.Learner && r.member.Name == ""
+	if memory.MemberID == "" && nameFits && core.ContainsAny(core.MemberHosts(r.member), s.In.Addresses(r.name)) {
 		return diag.None
 	}
 	return diag.Newf("cannot confirm that member %s (%s) belongs to %s (recorded member: %s)",
 		id, cmp.Or(r.member.Name, "unnamed"), r.name, cmp.Or(memory.MemberID, "none")).
-		With(remedy.Run("talosctl etcd remove-member %s", id).As("remove it manually"))
+		With(remedy.Run("talosctl -n %s etcd remove-member %s", core.Host(s.In.Endpoint(s.Etcd.Source)), id).As("remove it manually"))
 }
 
 // off reports whether the machine was already found to be off after its wipe.
