@@ -55,7 +55,7 @@ var unredacted = map[string]string{
 	"LeftCordon":       "Machine",
 	"Lock":             "Holder",
 	"MachineState": "UUID Role Address Hostname BootID MemberID TalosVersion Kubernetes ConfigDigest ConfigSentFor ConfigSentTo " +
-		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages UntestedPaths",
+		"TakenFrom StaleMember PersistentDigest StagedDigest Withheld LeftWaiting PreviousSettings PreviousSchematic FailedVolumes PreviousAddress InstalledOn HeldCommit HeldImages UntestedPaths",
 	"ManifestSync": "Acknowledged",
 	"NodeMetadata": "Owned",
 	"NodeUpgrade":  "Machine Image Version Schematic PreviousTitle Pulled Config ConfigFrom SettingsFrom Operation Phase BootID DrainSettings Reason",
@@ -67,7 +67,7 @@ var unredacted = map[string]string{
 	"ReplicaEviction":  "Machine Namespace Node UID",
 	"RestoreRecord":    "Snapshot Target Backup Pinned",
 	"RevisionState":    "Observed Applied Verified NotYet",
-	"Rollback":         "Machine Digest To",
+	"Rollback":         "Machine Digest To Commit",
 	"RolloutState":     "Machine Digest Phase From Failing Passed DrainSettings BootID",
 	"SharedWait":       "Base Files",
 	"SucceededFiles":   "Digests",

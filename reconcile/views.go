@@ -330,6 +330,7 @@ func (c *Comparer) compare(v *ConfigView, m *schema.TalosMachine, o talos.Observ
 	v.Edits = editDigests(changes, wanted)
 	v.ChangesKubernetes = slices.ContainsFunc(changes, meaning.Change.ConfiguresKubernetes)
 	v.ChangesAddresses = slices.ContainsFunc(changes, changesAddresses)
+	v.ChangesEtcdProcess = slices.ContainsFunc(changes, changesEtcdProcess)
 	v.ChangesTime = slices.ContainsFunc(changes, changesTime)
 	v.OnlyInstallOptions = talos.InstallOptionsOf(o.Active) != wanted.Installer.Options && !slices.ContainsFunc(changes, outsideInstall)
 	v.Registries = strings.Join(before.ChangedRegistries(after), " ")

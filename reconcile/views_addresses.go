@@ -21,6 +21,10 @@ func changesTime(c meaning.Change) bool {
 	return strings.HasPrefix(c.Setting, "TimeSyncConfig") || strings.HasPrefix(c.Setting, "ResolverConfig") || strings.HasPrefix(c.Setting, "StaticHostConfig")
 }
 
+func changesEtcdProcess(c meaning.Change) bool {
+	return strings.HasPrefix(c.Setting, "cluster.etcd.extraArgs") || c.Setting == "cluster.etcd.image"
+}
+
 // changesPathToRegistry includes the time, because a wrong clock makes certificates invalid.
 func changesPathToRegistry(c meaning.Change) bool {
 	return changesAddresses(c) || changesTime(c) || strings.HasPrefix(c.Setting, "TrustedRootsConfig") || strings.HasPrefix(c.Setting, "EnvironmentConfig")

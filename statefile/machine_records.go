@@ -21,6 +21,8 @@ type Rollback struct {
 	To     string `json:"to"`
 	// Cause names the failing component.
 	Cause string `json:"cause"`
+	// Commit is the last one with which the machine was compared. A later one may have corrected the config.
+	Commit string `json:"commit,omitempty"`
 	// Superseded is set while Git has replaced the failed config. The rollback then fails no commit.
 	Superseded bool `json:"superseded,omitempty"`
 }

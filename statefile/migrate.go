@@ -1,14 +1,47 @@
 package statefile
 
-import "slices"
+import (
+	"regexp"
+	"slices"
+)
 
-// migrate drops what earlier releases stored and this one does not report. The status would show a
-// condition that it does not know as a fault.
+// EarlierWait is what an earlier release waited for, and this one does not.
+type EarlierWait string
+
+// The waits that this release no longer has.
+const (
+	ForMember    EarlierWait = "member"
+	ForBootEntry EarlierWait = "bootEntry"
+)
+
+// Earlier releases recorded those waits only in messages, with words that this one does not use.
+var (
+	waitedForMember    = regexp.MustCompile(`etcd is (healthy, but|not healthy:) \S+ is (not a member|a learner)`)
+	waitedForBootEntry = regexp.MustCompile(`, and (press d\b|start Talos)`)
+)
+
+// migrate converts what earlier releases stored.
 func (s *State) migrate() {
 	for _, m := range s.Machines {
+		// The status would show a condition that it does not know as a fault.
 		m.Conditions = slices.DeleteFunc(m.Conditions, func(c Condition) bool { return c.Type == "StorageUngated" })
 		if len(m.Conditions) == 0 {
 			m.Conditions = nil
 		}
+		if wait := s.earlierWaitOf(m); wait != "" {
+			m.LeftWaiting = wait
+		}
 	}
+}
+
+func (s *State) earlierWaitOf(m *MachineState) EarlierWait {
+	for _, c := range m.Conditions {
+		if c.Type == "BootEntryUnknown" && waitedForBootEntry.MatchString(c.Message) {
+			return ForBootEntry
+		}
+	}
+	if waitedForMember.MatchString(m.Ready.Message) || m.Upgrade != nil && waitedForMember.MatchString(s.Ready.Message) {
+		return ForMember
+	}
+	return ""
 }

@@ -199,7 +199,7 @@ type MachineState struct {
 	ConfigSentFor string `json:"configSentFor,omitempty"`
 	// ConfigSentTo is the fingerprint of the maintenance certificate when the config was sent.
 	ConfigSentTo string `json:"configSentTo,omitempty"`
-	// ConfigSentAt is when the initial config was last sent.
+	// ConfigSentAt is when a control plane was last sent its initial config, until it is an etcd voter.
 	ConfigSentAt time.Time `json:"configSentAt,omitzero"`
 	// Managed is true once Ichor configured or adopted the machine.
 	Managed bool `json:"managed,omitempty"`
@@ -220,6 +220,8 @@ type MachineState struct {
 	Unproved *UnprovedChange `json:"unproved,omitempty"`
 	// Withheld is the digest of a config that waited for its reboot while the machine was last healthy.
 	Withheld string `json:"withheld,omitempty"`
+	// LeftWaiting is set while only an operation may reboot the machine, because an earlier release held that back.
+	LeftWaiting EarlierWait `json:"leftWaiting,omitempty"`
 	// PreviousSettings is the settings digest of the config with which the machine was healthy before its last
 	// change. It is kept until the machine has that config again, or gets another Talos image.
 	PreviousSettings string `json:"previousSettings,omitempty"`

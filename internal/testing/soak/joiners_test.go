@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -52,14 +53,7 @@ func TestJoiners_OnlyVoterAwaitsNewControlPlanes(t *testing.T) {
 func TestJoiners_NothingIsStagedOnOneOfTwoVoters(t *testing.T) {
 	t.Parallel()
 	play(t, 3, 1, func(s *scenario) {
-		s.die("cp-3")
-		s.awaitOperation(s.signAction("remove", "cp-3", "    gone: true\n"), statefile.OperationCompleted)
-		s.locked(func() {
-			s.want(s.cluster, "cp-4", schema.RoleControlPlane, true)
-			s.machine("cp-4").PowerOff()
-		})
-		s.deleteFile("cp-3")
-		s.sleep(5 * time.Minute)
+		s.twoVoters()
 		s.commit(etcdFlag(model.FlagStopsEtcd))
 		s.sleep(2 * time.Hour)
 		staged := s.having(model.FlagStopsEtcd)
@@ -68,5 +62,161 @@ func TestJoiners_NothingIsStagedOnOneOfTwoVoters(t *testing.T) {
 		}
 		s.sleep(time.Hour)
 		require.Empty(t, staged, "an hour after a power cut: %s", s.describeMachines())
+	}, unreported)
+}
+
+// twoVoters leaves cp-1 and cp-2 as voters, and a third control plane that never joins.
+func (s *scenario) twoVoters() {
+	s.die("cp-3")
+	s.awaitOperation(s.signAction("remove", "cp-3", "    gone: true\n"), statefile.OperationCompleted)
+	s.locked(func() {
+		s.want(s.cluster, "cp-4", schema.RoleControlPlane, true)
+		s.machine("cp-4").PowerOff()
+	})
+	s.deleteFile("cp-3")
+	s.sleep(5 * time.Minute)
+}
+
+func TestJoiners_OperationStagesNothingOnTwoVoters(t *testing.T) {
+	t.Parallel()
+	for name, sign := range map[string]func(*scenario){
+		"reboot":  func(s *scenario) { s.signAction("reboot", "cp-1", "") },
+		"upgrade": func(s *scenario) { s.signUpgrade(s.cluster, "cp-1", "") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 3, 1, func(s *scenario) {
+				s.twoVoters()
+				s.commit(etcdFlag(model.FlagStopsEtcd))
+				s.sleep(5 * time.Minute)
+				sign(s)
+				s.sleep(30 * time.Minute)
+				require.Empty(t, s.having(model.FlagStopsEtcd), s.describeCommit())
+			}, unreported)
+		})
+	}
+}
+
+// A voter whose kubelet fails still runs its etcd member, so it cannot reboot either.
+func TestJoiners_RepairStagesNothingOnTwoVoters(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 1, func(s *scenario) {
+		s.twoVoters()
+		s.hangKubelet("cp-2")
+		s.sleep(5 * time.Minute)
+		s.commit(etcdFlag(model.FlagStopsEtcd))
+		s.sleep(time.Hour)
+		staged := s.having(model.FlagStopsEtcd)
+		for _, name := range staged {
+			s.locked(s.machine(name).PowerCycle)
+		}
+		s.sleep(time.Hour)
+		require.Empty(t, staged, s.describeCommit())
+	}, unreported)
+}
+
+// breakOnlyVoterAsAMemberJoins gives the only voter a config that stops its kubelet, and that lets cp-2 join.
+func (s *scenario) breakOnlyVoterAsAMemberJoins() {
+	s.commitFile("controlplane.yaml", s.firewallFor("cp-1", "w-1"))
+	s.requireResult(statefile.ResultSuccess)
+	s.cluster.count = 3
+	s.locked(func() {
+		s.want(s.cluster, "cp-2", schema.RoleControlPlane, true)
+		s.want(s.cluster, "cp-3", schema.RoleControlPlane, true)
+		s.machine("cp-3").PowerOff()
+	})
+	s.push("two more control planes")
+	s.sleep(20 * time.Minute)
+	s.fleet.bad["clusters/prod/controlplane.yaml"] = s.firewallFor("cp-1", "cp-2", "cp-3", "w-1")
+	s.patchOnly("machine: {kubelet: {extraArgs: {"+model.FlagStopsKubelet+": '1'}}, files: [{path: /var/f, op: create, permissions: 0o644, content: a}]}", "cp-1")
+	s.push("the firewall, and a faulty flag")
+	s.sleep(40 * time.Minute)
+}
+
+// The rollback cannot reboot one of two voters, so each printed exit must end its wait.
+func TestJoiners_JoinStrandsNoRollback(t *testing.T) {
+	t.Parallel()
+	for name, exit := range map[string]func(*scenario){
+		"correct the commit": func(s *scenario) {
+			s.fleet.bad["clusters/prod/pool.yaml"] = "machine: {files: [{path: /var/f, op: create, permissions: 0o644, content: a}]}"
+			s.push("the correction, which needs no reboot")
+		},
+		"shrink to one": func(s *scenario) {
+			s.cluster.count = 1
+			s.signAction("remove", "cp-3", "    gone: true\n")
+			s.sleep(5 * time.Minute)
+			s.signAction("remove", "cp-2", "")
+		},
+		"let cp-3 join": func(s *scenario) { s.powerUp("cp-3") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				s.breakOnlyVoterAsAMemberJoins()
+				exit(s)
+				s.sleep(time.Hour)
+				operations := ""
+				for _, op := range s.state().Operations {
+					operations += fmt.Sprintln(op.Name, op.Phase, op.Message)
+				}
+				require.Empty(t, s.having(model.FlagStopsKubelet), operations+s.describeCommit())
+			}, unreported)
+		})
+	}
+}
+
+func TestJoiners_TheirFailureSparesTheOnlyVoter(t *testing.T) {
+	t.Parallel()
+	for name, exit := range map[string]func(*scenario){
+		"correction": func(s *scenario) {
+			s.commit("")
+			require.True(s.t, s.succeedsWithin(time.Hour), s.describeCommit())
+		},
+		"signed reboot": func(s *scenario) {
+			s.typed("ichor node reboot cp-1")
+			s.awaitCallTo("reboot", "cp-1")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				s.cluster.count = 3
+				s.locked(func() {
+					s.want(s.cluster, "cp-2", schema.RoleControlPlane, true)
+					s.want(s.cluster, "cp-3", schema.RoleControlPlane, true)
+				})
+				s.commit(etcdFlag(model.FlagStopsEtcd))
+				s.sleep(time.Hour)
+				require.NotContains(t, s.having(model.FlagStopsEtcd), "cp-1")
+				require.Empty(t, s.calls("reboot"))
+				require.Contains(t, s.describeMachines(), "etcd fails on cp-2")
+				exit(s)
+			}, unreported)
+		})
+	}
+}
+
+// The stored message is that of a release which changed no control plane until all had joined.
+func TestJoiners_NewerIchorStartsNoWaitingReboot(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.cluster.count = 3
+		s.locked(func() {
+			for _, name := range []string{"cp-2", "cp-3"} {
+				s.want(s.cluster, name, schema.RoleControlPlane, true)
+				s.machine(name).PowerOff()
+			}
+		})
+		s.push("two more control planes")
+		s.sleep(10 * time.Minute)
+		s.hosts[0].process.kill("for an upgrade")
+		s.commit(fileWith(liveKey))
+		s.editState(func(state *statefile.State) {
+			state.Machines["cp-1"].Ready.Message = "waiting: control planes are changed only while etcd is healthy, but cp-2 is not a member"
+		})
+		s.sleep(time.Hour)
+		require.Empty(t, s.having(liveKey))
+		require.Contains(t, s.describeMachines(), "an earlier release of Ichor has held the reboot of cp-1 back")
+
+		s.awaitOperation(s.typed("ichor node reboot cp-1"), statefile.OperationCompleted)
+		require.Contains(t, s.having(liveKey), "cp-1")
+		require.Empty(t, s.state().Machines["cp-1"].LeftWaiting)
 	}, unreported)
 }

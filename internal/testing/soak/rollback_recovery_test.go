@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -175,4 +176,33 @@ func TestRollback_CorrectionWithoutACNI(t *testing.T) {
 		waited, _ := b.timeUntilNextConfig()
 		require.Less(t, waited, 6*time.Minute)
 	}, beforeReady, unreported, func(s *scenario) { s.cluster.c.InstallCNIAfter = 24 * time.Hour })
+}
+
+// An unrelated commit still has the faulty flag, and a recovering worker must keep it from the others.
+func TestRollback_RecoveryKeepsAFaultOnOneWorker(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 3, func(s *scenario) {
+		s.locked(func() { s.machine("w-1").Delays[model.DelayKubeletRecovery] = 8 * time.Minute })
+		s.commitToWorkers(kubeletArg(model.FlagStopsKubelet))
+		require.True(t, s.until(time.Hour, func() bool { return len(s.having(model.FlagStopsKubelet)) == 1 }))
+		require.True(t, s.until(time.Hour, func() bool { return len(s.having(model.FlagStopsKubelet)) == 0 }))
+		s.pushLive()
+		s.sleep(time.Hour)
+		require.NotContains(t, fmt.Sprint(s.calls("config-try")), "w-2", s.describeCommit())
+	}, unreported, anyWorkersUnavailable)
+}
+
+func TestRollback_CorrectionDuringItsRebootDoesNotFail(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 1, func(s *scenario) {
+		files := "files: [{path: /var/f, op: create, permissions: 0o644, content: a}]"
+		s.commitToWorkers("machine: {kubelet: {extraArgs: {" + model.FlagStopsKubelet + ": '1'}}, " + files + "}")
+		require.True(t, s.until(time.Hour, func() bool { return len(s.calls("reboot")) == 2 }))
+		s.locked(s.machine("w-1").PowerOff)
+		s.commitToWorkers("machine: {" + files + "}")
+		s.sleep(3 * time.Minute)
+		require.Equal(t, statefile.ResultPending, s.read().OutcomeOf(s.w.git.Tip()).Result, s.describeCommit())
+		s.powerUp("w-1")
+		require.True(t, s.succeedsWithin(time.Hour), s.describeCommit())
+	}, unreported)
 }

@@ -18,9 +18,6 @@ func checkStaging(d *steps.Decision, r Request) Verdict {
 	if _, calendar := CalendarWait(d, r.Machine); calendar != diag.None {
 		return waitf("its reboot waits for %s", calendar)
 	}
-	if d.Etcd.Voters() == 2 && core.QuorumWithout(d.Etcd, r.Machine) != "" {
-		return waitf("etcd has two voters, and would lose quorum during the reboot").With(d.LeaveTwoVoters(r.Machine))
-	}
 	if d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual {
 		return Verdict{} // An operator may reboot any machine next.
 	}
@@ -34,6 +31,14 @@ func checkStaging(d *steps.Decision, r Request) Verdict {
 		return Verdict{}
 	}
 	return waitIf(d.CheckCapacity(r.Machine, schema.ActionReboot, false))
+}
+
+// checkTwoVoters stages nothing on a member without which etcd would have no quorum.
+func checkTwoVoters(d *steps.Decision, r Request) Verdict {
+	if !d.IsOneOfTwoVoters(r.Machine) {
+		return Verdict{}
+	}
+	return waitf("etcd has two voters, and would lose quorum during the reboot").With(d.LeaveTwoVoters(r.Machine))
 }
 
 // checkLastManager leaves alone the only old controller manager that would survive a power cut.

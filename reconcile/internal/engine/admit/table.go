@@ -30,6 +30,8 @@ const (
 	FailedElsewhere
 	CanaryFirst
 	StagedTooEarly
+	TwoVoters
+	LeftWaiting
 	LastManager
 	ManagerUnproved
 	SignedRebootFirst
@@ -80,6 +82,8 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	FailedElsewhere:      checkNoFailure,
 	CanaryFirst:          checkCanary,
 	StagedTooEarly:       checkStaging,
+	TwoVoters:            checkTwoVoters,
+	LeftWaiting:          checkLeftWaiting,
 	LastManager:          checkLastManager,
 	ManagerUnproved:      checkHandover,
 	SignedRebootFirst:    checkSignedReboots,
@@ -137,18 +141,18 @@ func (r Reason) OfWorkloads() bool { return slices.Contains(workloadRules, r) }
 var rulesOf = map[Step][]Reason{
 	Queue:            {UnsafeConfig, ForeignConfig, AlarmFirst, UpgradeFirst, Obstacle},
 	Try:              slices.Concat(startRules, []Reason{LastManager, SignedRebootFirst}),
-	Stage:            slices.Concat(startRules, []Reason{CanaryFirst, StagedTooEarly, LastManager}),
-	KeepStaged:       {FailedElsewhere, ManagerUnproved, UpgradeFirst, SharedFiles, StagedTooEarly, CanaryFirst},
+	Stage:            slices.Concat(startRules, []Reason{CanaryFirst, StagedTooEarly, TwoVoters, LeftWaiting, LastManager}),
+	KeepStaged:       {FailedElsewhere, ManagerUnproved, UpgradeFirst, SharedFiles, StagedTooEarly, TwoVoters, CanaryFirst},
 	Config:           slices.Concat(configRules, workloadRules, []Reason{OutOfTurn}),
 	SendTry:          {FailedElsewhere},
 	SendStaged:       {FailedElsewhere, CanaryFirst},
-	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, EtcdPortClosed, SharedFiles, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
+	Reboot:           slices.Concat([]Reason{BootEntryInDoubt, LeftWaiting, EtcdPortClosed, SharedFiles, ManualReboots, Calendar}, configRules, []Reason{NoAddressAtBoot, UnfitToReboot}, workloadRules, []Reason{OutOfTurn}),
 	LiveReturn:       returnRules,
-	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, EtcdPortClosed, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
+	ReturnWithReboot: slices.Concat([]Reason{BootEntryInDoubt, LeftWaiting, EtcdPortClosed, ManualReboots, Calendar}, returnRules, []Reason{NoAddressAtBoot, UnfitToReboot}),
 	OwnReboot:        {BootEntryInDoubt, EtcdPortClosed},
 	RequestedReboot:  {BootEntryInDoubt, NoAddressAtBoot, UnfitToReboot},
 	StagedConfig:     workloadRules,
-	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{ReturnFirst, EtcdPortClosed, NoAddressAtBoot, UnfitToInstall}, workloadRules),
+	Talos:            slices.Concat([]Reason{Postponed}, clusterRules, []Reason{LeftWaiting, ReturnFirst, EtcdPortClosed, NoAddressAtBoot, UnfitToInstall}, workloadRules),
 	SignedTalos:      slices.Concat([]Reason{UpgradeInFlight, NoAddressAtBoot, UnfitToInstall}, workloadRules, []Reason{ImageRefused}),
 	InstalledTalos:   clusterRules,
 	SecondDrain:      {Postponed},
@@ -207,12 +211,12 @@ var waivedBy = map[core.Exception][]Reason{
 	Return:       {FailedElsewhere},
 	SafeReturn:   {WorkersDown},
 	Overtaking:   {OperationFirst},
-	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
+	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing, TwoVoters}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, startRules, workloadRules),
 	Override:     workloadRules,
 	RiskyBoot:    {BootEntryInDoubt, NoAddressAtBoot},
-	SignedReboot: {WorkersDown, StagedTooEarly, Frozen},
+	SignedReboot: {WorkersDown, StagedTooEarly, LeftWaiting, Frozen},
 	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, startRules, workloadRules),
 

@@ -14,9 +14,9 @@ import (
 // endedBy returns who can end the objection of a rule.
 func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 	switch v.Reason {
-	case ManualReboots, Calendar, Frozen, SharedFiles, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing:
+	case ManualReboots, Calendar, Frozen, SharedFiles, Postponed, Unlisted, RunEnding, FailedElsewhere, VersionReverted, Replacing, LeftWaiting:
 		return core.Person
-	case StagedTooEarly, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot, BootEntryInDoubt, EtcdPortClosed:
+	case StagedTooEarly, TwoVoters, ManagerUnproved, UnsafeConfig, ForeignConfig, AlarmFirst, ImageRefused, NoAddressAtBoot, BootEntryInDoubt, EtcdPortClosed:
 		return core.Person
 	case LastManager, SignedRebootFirst, OutOfTurn, UpgradeFirst, ReturnFirst:
 		return core.OwnWork
@@ -129,6 +129,8 @@ var exitOf = map[Reason]remedy.Remedy{
 	SharedFiles:        core.RemoveAfter,
 	Postponed:          changeCalendar,
 	StagedTooEarly:     changeCalendar,
+	TwoVoters:          core.SeeStatus,
+	LeftWaiting:        core.SeeStatus,
 	Unlisted:           remedy.Apply,
 	RunEnding:          remedy.Apply,
 	FailedElsewhere:    remedy.Revert,

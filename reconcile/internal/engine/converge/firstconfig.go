@@ -188,7 +188,9 @@ func recordFirstConfig(s *statefile.State, a core.Action, intent statefile.Inten
 	}
 	m.ConfigSentFor = a.Approval
 	m.ConfigSentTo = a.Boot
-	m.ConfigSentAt = intent.At
+	if m.Role == string(schema.RoleControlPlane) {
+		m.ConfigSentAt = intent.At
+	}
 	m.ConfigDigest = a.Digest
 	m.PersistentDigest = a.Digest
 	m.TalosVersion, m.PreviousSchematic, m.DefaultEntry = "", "", nil // They describe the system that is replaced.

@@ -74,17 +74,20 @@ func FollowRollbacks(d *steps.Decision) {
 func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
 	seen, _ := d.In.Observed(b.Machine)
 	compared := seen.Config.Wanted != "" && seen.Config.Active != ""
+	if compared || b.Commit == "" {
+		b.Commit = d.In.Cluster.Commit
+	}
 	if compared {
 		b.Superseded = seen.Config.Wanted != b.Digest
-	} else if d.In.Seen[b.Machine].Reverted || trial.Reverts(d, b.Machine) {
-		b.Superseded = true // The revert would otherwise fail while the rollback reboots the machine.
+	} else if b.Commit != d.In.Cluster.Commit || d.In.Seen[b.Machine].Reverted || trial.Reverts(d, b.Machine) {
+		b.Superseded = true // A correction would otherwise fail while the rollback reboots the machine.
 	}
 	switch {
 	case d.Leaves(b.Machine, !returnsTo(d, b.Machine, b.To)), d.In.Seen[b.Machine].Reverted && !core.Advances(r):
 		setRollback(d.Next, b.Machine, nil)
 	case !compared, d.PausedItself(b.Machine):
 		// Wait until the machine responds, and may be changed.
-	case b.Superseded && !precedesNewerConfig(b, r, seen):
+	case b.Superseded && !precedesNewerConfig(d, b, r, seen):
 		setRollback(d.Next, b.Machine, nil)
 		if upgrade := core.FlightOf(d.Next, b.Machine).Node; upgrade != nil {
 			upgrade.ConfigFrom = "" // It would otherwise start the same rollback again.
@@ -123,9 +126,12 @@ func finishRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 }
 
 // precedesNewerConfig reports whether a rollback continues although Git no longer has the failed config.
-func precedesNewerConfig(b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
+func precedesNewerConfig(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
 	if seen.Previous == nil || seen.Previous.Unsafe != "" {
 		return false // The previous config cannot be sent.
+	}
+	if seen.Previous.NeedsReboot && d.IsOneOfTwoVoters(b.Machine) {
+		return false // Its reboot would cost the quorum.
 	}
 	if r != nil && r.Stopped != "" {
 		return false // Only a newer config can still repair the machine.

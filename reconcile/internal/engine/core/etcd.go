@@ -151,7 +151,7 @@ func (v EtcdView) Intact(wanted []string, excused ...string) (bool, string) {
 		case v.Member[name].ID != m.ID:
 			return false, fmt.Sprintf("%s has two members", name)
 		case m.Learner && !slices.Contains(excused, name):
-			return false, fmt.Sprintf("%s is a learner", name)
+			return false, fmt.Sprintf("%s is still a learner", name)
 		}
 	}
 	for _, name := range wanted {
@@ -159,7 +159,7 @@ func (v EtcdView) Intact(wanted []string, excused ...string) (bool, string) {
 			continue
 		}
 		if _, listed := v.Member[name]; !listed {
-			return false, fmt.Sprintf("%s is not a member", name)
+			return false, fmt.Sprintf("%s has not joined", name)
 		}
 		if !v.Joined[name] {
 			return false, fmt.Sprintf("%s is an unhealthy member", name)

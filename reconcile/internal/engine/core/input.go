@@ -88,6 +88,8 @@ type ConfigView struct {
 	RestartsAPIServer bool
 	// EtcdChanges is set if the desired config has another etcd version.
 	EtcdChanges bool
+	// ChangesEtcdProcess is set if it has other arguments or another image for etcd.
+	ChangesEtcdProcess bool
 	// Unsafe is why the desired config must not be applied to this machine.
 	Unsafe string
 	// Misfit is set if that is because it does not fit the machine's addresses or links, or shuts out another machine.

@@ -3,6 +3,7 @@ package decide
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/activity"
@@ -153,6 +154,10 @@ func recordObservations(d *steps.Decision) {
 		converge.TrackStaged(d.Next, name, seen.Config)
 		converge.TrackDrift(d, name, seen)
 		converge.TrackWithheld(d, name, seen)
+		admit.TrackLeftWaiting(d, name, seen)
+		if d.Etcd.IsVoter(name) {
+			memory.ConfigSentAt = time.Time{}
+		}
 		if memory.VIPMoves > 0 && memory.Unhealthy == nil && d.Next.Intent == nil && virtualip.HeldBy(seen) == "" {
 			memory.VIPMoves = 0
 		}

@@ -6,6 +6,7 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/talos"
 )
 
 // A change to one control plane may be what lets another one join etcd, so it cannot wait for that join.
@@ -37,11 +38,32 @@ func (d *Decision) Peers() []string {
 	return xslices.Filter(d.Wanted, func(name string) bool { return !slices.Contains(late, name) })
 }
 
+// IsOneOfTwoVoters reports whether a machine runs a working member of an etcd that needs both of its voters.
+func (d *Decision) IsOneOfTwoVoters(name string) bool {
+	return d.Etcd.Voters() == 2 && d.Etcd.IsVoter(name) && d.Etcd.Joined[name]
+}
+
+// FailedJoiner returns a new control plane whose etcd has failed with the settings that a voter is about to get, or "".
+func (d *Decision) FailedJoiner(voter string) string {
+	if !d.In.Seen[voter].Config.ChangesEtcdProcess || !d.Etcd.Joined[voter] {
+		return ""
+	}
+	for _, name := range d.LateJoiners() {
+		seen, _ := d.In.Observed(name)
+		// A crashing etcd counts as running for a moment after each restart.
+		started := seen.Etcd.CrashLooping() || seen.Etcd.Service == "Running"
+		if started && seen.Etcd.ServiceHealthy != talos.Yes && !seen.Config.ChangesEtcdProcess {
+			return name
+		}
+	}
+	return ""
+}
+
 // LeaveTwoVoters is the remedy for a voter of two that must be interrupted.
 func (d *Decision) LeaveTwoVoters(name string) remedy.Remedy {
 	late := d.LateJoiners()
 	if len(late) == 0 {
 		return remedy.Edit("add a third control plane")
 	}
-	return remedy.Do("let %s join etcd, or remove the voter other than %s", late[0], name)
+	return remedy.Do("let %[1]s join etcd, or set spec.controlPlane.count to 1, remove %[1]s, and then remove the voter other than %[2]s", late[0], name)
 }
