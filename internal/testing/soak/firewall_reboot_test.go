@@ -163,19 +163,15 @@ func TestFirewall_PatchRepairsEtcdInsteadOfARollback(t *testing.T) {
 	})
 }
 
-// Only an operation reboots a member whose etcd runs but is unhealthy.
-func TestFirewall_PatchWithARevertNeedsASignedReboot(t *testing.T) {
+// The member is unhealthy until this reboot, so the reboot cannot wait for it.
+func TestFirewall_PatchWithARevertRebootsTheMember(t *testing.T) {
 	t.Parallel()
 	behindClosedEtcd(t, func(s *scenario) {
 		name := s.rebootBehindClosedEtcd()
 		s.cluster.reboot--
 		s.addPrintedPatch(s.conditions())
 		s.push("the revert and the patch")
-		require.Contains(s.t, s.messagesAfterWork(), "ichor node reboot "+name)
-		require.Contains(s.t, s.applyPlanText(), "etcd has 2 of 3 members during the reboot")
-
-		s.signAction("reboot", name, "")
-		s.messagesAfterWork()
 		s.requireResult(statefile.ResultSuccess)
+		require.Equal(s.t, []string{name, name}, s.calls("reboot"))
 	})
 }

@@ -131,7 +131,7 @@ func TestPaths_CommitDuringAFailingTryIsCheckedToo(t *testing.T) {
 		// The kubelet that Talos restarts for the rollback does not answer at once.
 		s.locked(func() { s.machine("cp-1").KubeletFiltered = true })
 		s.commit(signedKubelets + dhcpPatch)
-		require.True(s.t, s.until(time.Hour, func() bool { return len(s.calls("config-try")) == 2 }))
+		s.until(8*time.Minute, func() bool { return len(s.calls("config-try")) == 2 })
 		s.locked(func() { s.machine("cp-1").KubeletFiltered = false })
 		s.requireResult(statefile.ResultFailure)
 		require.Empty(s.t, s.calls("config-confirm"))

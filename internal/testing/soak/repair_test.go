@@ -132,9 +132,12 @@ func TestRepair_OrdersRebootAfterRejoin(t *testing.T) {
 		s.awaitOperation(s.follow("node reboot cp-2"), statefile.OperationCompleted)
 		s.awaitStatus("cp-3", "a config change is staged")
 		s.awaitStatus("cp-1", "reboot it with 'ichor [^']*reboot cp-1[^']*'$")
-		s.locked(func() { m := s.machine("cp-3"); m.Etcd.Remove(m.Member); m.TouchedAt = time.Now() })
+		s.hang("etcd", "cp-3")
 		s.sleep(5 * time.Minute)
 		s.awaitStatus("cp-1", `reboot cp-1[^']*' \(once etcd on cp-3 is healthy\)$`)
+		s.locked(func() { m := s.machine("cp-3"); m.Etcd.Remove(m.Member); m.TouchedAt = time.Now() })
+		s.sleep(5 * time.Minute)
+		s.awaitStatus("cp-1", "etcd has two voters.*let cp-3 join etcd")
 	}, manualReboots)
 }
 

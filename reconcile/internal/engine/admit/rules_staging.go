@@ -38,6 +38,9 @@ func checkTwoVoters(d *steps.Decision, r Request) Verdict {
 	if !d.IsOneOfTwoVoters(r.Machine) {
 		return Verdict{}
 	}
+	if replacing := checkReplacement(d, r); !replacing.Admitted() {
+		return waitIf(replacing.Message)
+	}
 	return waitf("etcd has two voters, and would lose quorum during the reboot").With(d.LeaveTwoVoters(r.Machine))
 }
 

@@ -1,6 +1,8 @@
 package converge
 
 import (
+	"cmp"
+
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
@@ -12,7 +14,12 @@ import (
 // mustRecover reports whether a machine has its previous config again, and is not yet as healthy as it was with it.
 func (f *roller) mustRecover(r *statefile.RolloutState) bool {
 	returned := r.From != r.Digest && f.In.Seen[r.Machine].Config.Active == r.From
-	return returned && r.WasReady && core.Unhealthy(f.In, f.Next, r.Machine) != ""
+	return returned && r.WasReady && f.unrecovered(r.Machine) != ""
+}
+
+// unrecovered includes the paths, because the next config would not have to keep one that is still missing.
+func (f *roller) unrecovered(name string) string {
+	return cmp.Or(core.Unhealthy(f.In, f.Next, name), core.MissingPath(f.In, name))
 }
 
 // startRecovery leads to the end of the rollout on a machine that must recover.
@@ -31,7 +38,7 @@ func (f *roller) startRecovery(r *statefile.RolloutState) (done bool) {
 
 // awaitRecovery reports whether a machine still has time to become healthy with its previous config.
 func (f *roller) awaitRecovery(r *statefile.RolloutState) (waits bool) {
-	why := core.Unhealthy(f.In, f.Next, r.Machine)
+	why := f.unrecovered(r.Machine)
 	if why == "" || f.late(r) && !f.In.Stabilizing(r.Machine) {
 		return false
 	}

@@ -74,7 +74,7 @@ func FollowRollbacks(d *steps.Decision) {
 func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState) {
 	seen, _ := d.In.Observed(b.Machine)
 	compared := seen.Config.Wanted != "" && seen.Config.Active != ""
-	if compared || b.Commit == "" {
+	if compared || b.Commit == "" || d.PausedItself(b.Machine) { // A pause corrects nothing.
 		b.Commit = d.In.Cluster.Commit
 	}
 	if compared {

@@ -36,6 +36,17 @@ func WorkingPaths(in *Input, s *statefile.State, a Action, earlier []string) (wo
 	return working
 }
 
+// MissingPath names a path that worked before a machine's change and fails now, or is "".
+func MissingPath(in *Input, name string) string {
+	working := strings.Fields(in.Record(name).Paths.Working)
+	for _, n := range needs() {
+		if in.outside != nil && slices.Contains(working, n.name) && n.prove(in, name).Works == talos.No {
+			return "its path " + n.title + " has not returned"
+		}
+	}
+	return ""
+}
+
 // RecordsPaths reports whether an action sends a config, or boots a staged one.
 func RecordsPaths(in *Input, a Action) bool {
 	if a.Kind == ActReboot || a.Kind == ActLegacyUpgrade {

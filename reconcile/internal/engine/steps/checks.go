@@ -206,7 +206,9 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait diag.Message) {
 		return why, diag.None
 	}
 	excused := d.LateJoiners()
-	if d.RepairedByReboot(name) {
+	// A rollback opens no port that was closed before the change.
+	futile := core.FlightOf(d.Next, name).Rollback != nil && len(core.ClosingEtcd(d.In)) > 0
+	if d.RepairedByReboot(name) && !futile {
 		excused = append(excused, name) // Its member may be unhealthy until this reboot.
 	}
 	if ok, why := d.Etcd.Intact(d.Wanted, excused...); !ok {

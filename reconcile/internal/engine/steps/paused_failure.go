@@ -2,6 +2,7 @@ package steps
 
 import (
 	"cmp"
+	"slices"
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
@@ -76,6 +77,11 @@ func (d *Decision) WhilePaused(name string, failure core.Verdict) core.Verdict {
 	if failure.None() || !d.PausedItself(name) {
 		return failure
 	}
-	failure.Message = diag.Newf("%s; its pause does not end this failure", d.PastPause(name, failure.Message)).With(d.ContinueWithout(name))
+	message := diag.Newf("%s; its pause does not end this failure", d.PastPause(name, failure.Message))
+	hasExit := slices.ContainsFunc(message.Remedies(), func(r remedy.Remedy) bool { return r.Condition == "" })
+	if !hasExit && core.FlightOf(d.Next, name).Rollback != nil {
+		message = message.With(core.Unpause)
+	}
+	failure.Message = message.With(d.ContinueWithout(name))
 	return failure
 }
