@@ -163,31 +163,68 @@ func TestJoiners_JoinStrandsNoRollback(t *testing.T) {
 	}
 }
 
+// addJoinersWhoseEtcdFails commits two control planes together with a flag that stops etcd.
+func (s *scenario) addJoinersWhoseEtcdFails() {
+	s.cluster.count = 3
+	s.locked(func() {
+		s.want(s.cluster, "cp-2", schema.RoleControlPlane, true)
+		s.want(s.cluster, "cp-3", schema.RoleControlPlane, true)
+	})
+	s.commit(etcdFlag(model.FlagStopsEtcd))
+	s.sleep(time.Hour)
+	require.NotContains(s.t, s.having(model.FlagStopsEtcd), "cp-1")
+	require.Empty(s.t, s.calls("reboot"))
+	require.Contains(s.t, s.describeMachines(), "etcd fails on cp-2")
+}
+
 func TestJoiners_TheirFailureSparesTheOnlyVoter(t *testing.T) {
 	t.Parallel()
+	bringsTheFlag := func(s *scenario, command string) {
+		require.Contains(s.t, s.describeMachines(), command)
+		s.typed(command)
+		s.awaitCallTo("reboot", "cp-1")
+		require.Contains(s.t, s.having(model.FlagStopsEtcd), "cp-1", s.describeCommit())
+	}
 	for name, exit := range map[string]func(*scenario){
 		"correction": func(s *scenario) {
 			s.commit("")
 			require.True(s.t, s.succeedsWithin(time.Hour), s.describeCommit())
 		},
-		"signed reboot": func(s *scenario) {
-			s.typed("ichor node reboot cp-1")
-			s.awaitCallTo("reboot", "cp-1")
+		"signed reboot": func(s *scenario) { bringsTheFlag(s, "ichor node reboot cp-1") },
+		"signed upgrade": func(s *scenario) {
+			s.bump("v1.13.7", "v1.36.2")
+			s.sleep(10 * time.Minute)
+			bringsTheFlag(s, "ichor node upgrade cp-1")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, 1, 1, func(s *scenario) {
-				s.cluster.count = 3
-				s.locked(func() {
-					s.want(s.cluster, "cp-2", schema.RoleControlPlane, true)
-					s.want(s.cluster, "cp-3", schema.RoleControlPlane, true)
-				})
-				s.commit(etcdFlag(model.FlagStopsEtcd))
-				s.sleep(time.Hour)
-				require.NotContains(t, s.having(model.FlagStopsEtcd), "cp-1")
-				require.Empty(t, s.calls("reboot"))
-				require.Contains(t, s.describeMachines(), "etcd fails on cp-2")
+				s.addJoinersWhoseEtcdFails()
 				exit(s)
+			}, unreported)
+		})
+	}
+}
+
+// A machine that is down or booting does not show that its etcd fails.
+func TestJoiners_TheirOutageReleasesNoEtcdSettings(t *testing.T) {
+	t.Parallel()
+	for name, interrupt := range map[string]func(*model.Machine){
+		"reboot":    (*model.Machine).PowerCycle,
+		"power off": (*model.Machine).PowerOff,
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				s.addJoinersWhoseEtcdFails()
+				s.locked(func() {
+					for _, joiner := range []string{"cp-2", "cp-3"} {
+						s.machine(joiner).TouchedAt = time.Now()
+						interrupt(s.machine(joiner))
+					}
+				})
+				s.sleep(30 * time.Minute)
+				require.NotContains(t, s.calls("config-stage"), "cp-1", s.describeCommit())
+				require.Contains(t, s.describeMachines(), "ichor node reboot cp-1")
 			}, unreported)
 		})
 	}

@@ -26,17 +26,7 @@ func checkEtcd(d *steps.Decision, r Request) Verdict {
 	if healthy, why := d.Etcd.Healthy(d.Wanted, excused...); !healthy {
 		return waitf("etcd is not healthy: %s%s", why, core.DeadMemberHint(d.In, d.Etcd))
 	}
-	return checkJoiners(d, r.Machine)
-}
-
-// checkJoiners keeps a working voter from getting etcd settings with which a new control plane has failed.
-func checkJoiners(d *steps.Decision, name string) Verdict {
-	joiner := d.FailedJoiner(name)
-	if joiner == "" {
-		return Verdict{}
-	}
-	return waitf("etcd fails on %s, which already has the new settings for etcd", joiner).
-		With(core.Logs(joiner, "etcd"), remedy.Correct, core.Reboot(name).When("if they are not the cause"))
+	return Verdict{}
 }
 
 func checkRunning(d *steps.Decision, r Request) Verdict {
@@ -76,9 +66,6 @@ func checkControlPlane(d *steps.Decision, r Request) Verdict {
 	if ok, why := d.Etcd.Intact(members, d.LateJoiners()...); !ok {
 		return waitf("control planes are changed only while etcd is healthy, but %s%s", why, core.DeadMemberHint(d.In, d.Etcd)).
 			With(surplusRemedy(d.In, d.Etcd, d.Wanted))
-	}
-	if v := checkJoiners(d, name); !v.Admitted() && !Returns(d, name) {
-		return v
 	}
 	if seen.FoundAt != "" && d.Etcd.Voters() == 2 {
 		return stopf("changing its address could cost a two-member etcd its quorum").With(remedy.Edit("add a third control plane first"))

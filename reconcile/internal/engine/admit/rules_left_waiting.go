@@ -14,11 +14,7 @@ func checkLeftWaiting(d *steps.Decision, r Request) Verdict {
 	if memory == nil || memory.LeftWaiting == "" {
 		return Verdict{}
 	}
-	exit := core.Reboot(r.Machine)
-	if partOf(r.Step) == statefile.PartTalos {
-		exit = core.Upgrade(r.Machine)
-	}
-	return waitf("an earlier release of Ichor has held the reboot of %s back", r.Machine).With(exit.When("to continue"))
+	return waitf("an earlier release of Ichor has held the reboot of %s back", r.Machine).With(rebootingOperation(r).When("to continue"))
 }
 
 // TrackLeftWaiting ends that wait when the earlier release would have. It must run before the boot ID is recorded.

@@ -50,6 +50,7 @@ const (
 	Obstacle
 	NotRunning
 	ControlPlaneNeeded
+	JoinerFailed
 	Replacing
 	WorkersDown
 	NoAddressAtBoot
@@ -102,6 +103,7 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 	Obstacle:             func(_ *steps.Decision, r Request) Verdict { return waitIf(r.Obstacle) },
 	NotRunning:           checkRunning,
 	ControlPlaneNeeded:   checkControlPlane,
+	JoinerFailed:         checkJoiners,
 	Replacing:            checkReplacement,
 	WorkersDown:          checkWorkers,
 	NoAddressAtBoot:      checkBootAddresses,
@@ -122,11 +124,11 @@ var checks = map[Reason]func(*steps.Decision, Request) Verdict{
 var (
 	// startRules keep any change from starting. Upgrades have them in Postponed.
 	startRules  = []Reason{Frozen, SharedFiles}
-	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing}
+	configRules = []Reason{RollingBack, Unlisted, RunEnding, Queued, OperationFirst, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, JoinerFailed, Replacing}
 	// returnRules are those of Config that a return would still have to pass if it had the turn.
 	returnRules = []Reason{RollingBack, Unlisted, RunEnding, Obstacle, NotRunning, WorkersDown, ControlPlaneNeeded, Replacing, WorkloadsWorse, WouldStrand, WorkloadsUnread}
 	// clusterRules require a cluster in which nothing else happens.
-	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, Queued}
+	clusterRules = []Reason{GitUnread, OperationFirst, RollingBack, RolloutInFlight, EtcdUnhealthy, JoinerFailed, Queued}
 	// workloadRules follow those for the cluster, because only they need further reads.
 	workloadRules = []Reason{WorkloadsWorse, OneAtATime, WouldStrand, WorkloadsUnread, WorkloadsNotCompared, PodsStarting, NotProbed}
 )
@@ -208,7 +210,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Unchecked:    workloadRules,
 	Alarm:        workloadRules,
 	Repair:       slices.Concat([]Reason{CanaryFirst, StagedTooEarly, LastManager, SignedRebootFirst}, workloadRules),
-	Return:       {FailedElsewhere},
+	Return:       {FailedElsewhere, JoinerFailed},
 	SafeReturn:   {WorkersDown},
 	Overtaking:   {OperationFirst},
 	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing, TwoVoters}, workloadRules),
@@ -216,7 +218,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, startRules, workloadRules),
 	Override:     workloadRules,
 	RiskyBoot:    {BootEntryInDoubt, NoAddressAtBoot},
-	SignedReboot: {WorkersDown, StagedTooEarly, LeftWaiting, Frozen},
+	SignedReboot: {WorkersDown, StagedTooEarly, LeftWaiting, Frozen, JoinerFailed},
 	EndpointMove: {Replacing},
 	Restore:      slices.Concat([]Reason{VersionReverted}, startRules, workloadRules),
 

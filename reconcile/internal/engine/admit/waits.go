@@ -28,7 +28,7 @@ func endedBy(d *steps.Decision, r Request, v Verdict) core.Awaited {
 		return core.Time
 	case NotRunning:
 		return core.Recovery
-	case EtcdUnhealthy, ControlPlaneNeeded, WorkersDown, UnfitToRestart:
+	case EtcdUnhealthy, ControlPlaneNeeded, JoinerFailed, WorkersDown, UnfitToRestart:
 		return endOfUnfitness(d, r)
 	case UnfitToReboot, UnfitToInstall:
 		if roomMayReturn(d, r.Machine) {
@@ -149,6 +149,7 @@ var exitOf = map[Reason]remedy.Remedy{
 	WorkersDown:        remedy.Edit("raise spec.rollout.maxUnavailableWorkers"),
 	EtcdUnhealthy:      core.SeeStatus,
 	ControlPlaneNeeded: core.SeeStatus,
+	JoinerFailed:       core.SeeStatus,
 	UnfitToRestart:     core.SeeStatus,
 	UnfitToReboot:      makeRoom,
 	UnfitToInstall:     makeRoom,

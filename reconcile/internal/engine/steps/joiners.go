@@ -6,7 +6,6 @@ import (
 	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
-	"ichor.maesh.dev/talos"
 )
 
 // A change to one control plane may be what lets another one join etcd, so it cannot wait for that join.
@@ -41,22 +40,6 @@ func (d *Decision) Peers() []string {
 // IsOneOfTwoVoters reports whether a machine runs a working member of an etcd that needs both of its voters.
 func (d *Decision) IsOneOfTwoVoters(name string) bool {
 	return d.Etcd.Voters() == 2 && d.Etcd.IsVoter(name) && d.Etcd.Joined[name]
-}
-
-// FailedJoiner returns a new control plane whose etcd has failed with the settings that a voter is about to get, or "".
-func (d *Decision) FailedJoiner(voter string) string {
-	if !d.In.Seen[voter].Config.ChangesEtcdProcess || !d.Etcd.Joined[voter] {
-		return ""
-	}
-	for _, name := range d.LateJoiners() {
-		seen, _ := d.In.Observed(name)
-		// A crashing etcd counts as running for a moment after each restart.
-		started := seen.Etcd.CrashLooping() || seen.Etcd.Service == "Running"
-		if started && seen.Etcd.ServiceHealthy != talos.Yes && !seen.Config.ChangesEtcdProcess {
-			return name
-		}
-	}
-	return ""
 }
 
 // LeaveTwoVoters is the remedy for a voter of two that must be interrupted.
