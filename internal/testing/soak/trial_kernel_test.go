@@ -9,6 +9,7 @@ import (
 
 	"ichor.maesh.dev/internal/testing/model"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 const (
@@ -174,4 +175,33 @@ func TestKernel_RolledBackFixEndsNoHold(t *testing.T) {
 		require.False(t, s.succeedsWithin(20*time.Minute), s.describeCommit())
 		require.NotContains(t, s.having(model.Forwarding), "w-2", s.describeCommit())
 	}, failingAfter(10*time.Second), unreported)
+}
+
+func TestKernel_UnreadConfigEndsNoHold(t *testing.T) {
+	t.Parallel()
+	for name, overwrittenFirst := range map[string]bool{"after the overwrite": true, "during the overwrite": false} {
+		t.Run(name, func(t *testing.T) {
+			tryChange(t, 2, func(s *scenario) {
+				s.startWeb(4)
+				s.commitToWorkers(noForwarding)
+				s.awaitFindingOf("shop/web")
+				if overwrittenFirst {
+					s.startPodOn("w-1")
+					s.requireRegressed()
+				}
+				readable := time.Now().Add(90 * time.Second)
+				s.misreport("w-1", func() bool { return time.Now().Before(readable) }, func(o *talos.Observation) {
+					o.Active = nil
+					o.ActiveDigest = ""
+				})
+				if !overwrittenFirst {
+					s.startPodOn("w-1")
+				}
+				s.sleep(30 * time.Minute)
+				require.Equal(t, []string{"w-1"}, s.having(model.Forwarding), s.describeCommit())
+				s.commit("")
+				require.True(t, s.succeedsWithin(time.Hour), s.describeCommit())
+			}, failingAfter(10*time.Second), unreported)
+		})
+	}
 }

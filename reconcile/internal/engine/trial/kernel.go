@@ -92,7 +92,15 @@ func startsAfterBoot(d *steps.Decision, t *statefile.Trial, f statefile.Finding)
 // findings, and the ones that cannot end because their settings were not read.
 func checkKernel(d *steps.Decision, t *statefile.Trial) (found []statefile.Finding) {
 	for _, f := range slices.Clone(t.Findings) {
-		if len(f.Kernel) == 0 || f.Kind == workload.Kernel || reverted(f) {
+		if len(f.Kernel) == 0 || reverted(f) {
+			continue
+		}
+		if d.In.Seen[f.Machine].Active == nil && runsPods(d, f.Machine) { // An unread config may still have the settings.
+			f.Unobserved = true
+			found = append(found, f)
+			continue
+		}
+		if f.Kind == workload.Kernel {
 			continue
 		}
 		declared := changedKernelSettings(d, t, f.Machine)
