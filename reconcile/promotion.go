@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"ichor.maesh.dev/internal/secret/bundles"
@@ -98,20 +99,37 @@ func (pw *promotionWatch) sharedChanges(state *statefile.State) (base string, ch
 	if base == contents.Revision.Commit || base == "" && state.Origin == statefile.OriginNew {
 		return base, nil
 	}
-	if base == "" { // The machines may run any earlier content.
-		return base, revisions.SharedChanges(nil, contents.Fleet, pw.name, waiting)
+	if base == "" {
+		return base, pw.possibleChanges(contents.Fleet, waiting)
 	}
 	span := [2]string{base, contents.Revision.Commit}
 	if pw.sharedFor == span {
 		return base, pw.shared
 	}
 	revision, err := pw.agent.source.At(base)
-	if err != nil { // After a force-push, any shared file may have changed.
-		return base, revisions.SharedChanges(nil, contents.Fleet, pw.name, waiting)
+	if err != nil { // A force-push has removed that commit.
+		return base, pw.possibleChanges(contents.Fleet, waiting)
 	}
 	pw.shared = revisions.SharedChanges(pw.agent.history.LoadToCompare(revision).Fleet, contents.Fleet, pw.name, waiting)
 	pw.sharedFor = span
 	return base, pw.shared
+}
+
+// possibleChanges is for machines that may run any earlier commit. Every shared file may have changed, and the
+// cluster may have used any file that the other one has dropped since its last success.
+func (pw *promotionWatch) possibleChanges(fleet *schema.Fleet, waiting []string) map[string]string {
+	changes := revisions.SharedChanges(nil, fleet, pw.name, waiting)
+	earlier := slices.Clone(waiting)
+	if succeeded := pw.upstream.Succeeded; succeeded != nil {
+		earlier = slices.AppendSeq(earlier, maps.Keys(succeeded.Digests))
+	}
+	used := slices.Concat(revisions.MachineFiles(fleet, pw.name), revisions.MachineFiles(fleet, pw.of))
+	for _, file := range earlier {
+		if !slices.Contains(used, file) {
+			changes[file] = ""
+		}
+	}
+	return changes
 }
 
 // awaitsOneOf reports whether a decided state, which may be nil, waits for the shared files of one of the clusters.

@@ -27,6 +27,26 @@ func TestSharedFile_AdoptionLeavesItOut(t *testing.T) {
 	}, unreported)
 }
 
+// Only the record of staging still shows that the clusters have used the file.
+func TestSharedFile_AdoptionKeepsADroppedFile(t *testing.T) {
+	t.Parallel()
+	playWithStaging(t, func(s *scenario) {
+		s.pauseStaging(true)
+		s.share(0)
+		s.requireWaitsForStaging(5*time.Minute, "it is paused")
+		s.loseState()
+		s.sleep(5 * time.Minute)
+		s.awaitOperation(s.typed("ichor node adopt w-1"), statefile.OperationCompleted)
+		s.awaitOperation(s.typed("ichor node adopt cp-1 --cluster prod"), statefile.OperationCompleted)
+		s.sleep(30 * time.Minute)
+		require.Len(t, s.having(sharedKey(1)), 2, s.describeCommit())
+
+		s.pauseStaging(false)
+		require.True(t, s.succeedsWithin(time.Hour), s.describeCommit())
+		require.Empty(t, s.having(sharedKey(1)))
+	}, unreported)
+}
+
 func TestSharedFile_WaitOutlastsOtherWork(t *testing.T) {
 	t.Parallel()
 	for name, act := range map[string]func(*scenario){
