@@ -76,10 +76,10 @@ events:
     after: 58.889643s
     with: {machine: w-3, retry instead: set}
   - do: etcd fills
-    after: 46.7291676s
+    after: 1.7291676s
     with: {machine: cp-1}
   - do: network fault
-    after: 15.611022075s
+    after: 1m0.611022075s
     with: {fault: hangs, machine: cp-1}
   - do: shut down cluster
     after: 5.067600899s
