@@ -26,6 +26,9 @@ func (a *app) importCommand() *cobra.Command {
 		Long: `Writes a fleet that renders the same machine configs as an existing cluster. Secrets are encrypted
 with age. An import only reads from nodes, and writes nothing if it fails.
 
+Without --recipient and --age-identity-out, a fleet that has an agent keeps the recipients that its
+clusters share. Any other gets a new identity.
+
 Without --observe, Ichor takes control of the machines when you run 'ichor apply' or the agent.
 
 If you are not sure which command reads a file, run 'ichor import FILE'.`,
@@ -129,6 +132,9 @@ func (a *app) writeImport(ctx context.Context, f *initFlags, out, online string,
 	}
 	dir, err := filepath.Abs(out)
 	if err != nil {
+		return err
+	}
+	if err := a.inheritRecipients(ctx, f, dir); err != nil {
 		return err
 	}
 	keys, written, err := a.addCluster(ctx, f, dir, func(keys *initKeys) (map[string][]byte, error) { return fleet.Files(keys.recipients) })
