@@ -38,11 +38,14 @@ func (a *app) printStart(f *initFlags, keys *initKeys, uncommitted bool) {
 		}
 	}
 	fmt.Fprintf(a.err, "  ichor apply%s\n\nTo keep it running, with scheduled backups:\n", a.clean(flags))
-	if s.remote != "" {
+	if s.remote != "" && !f.approvalPushes() {
 		fmt.Fprintln(a.err, "  git push")
 	}
 	fmt.Fprintf(a.err, "  ichor check%s\n  ichor agent%[1]s\n", a.clean(agentFlags+flags))
 }
+
+// approvalPushes reports whether the printed steps approve the machines with --push.
+func (f *initFlags) approvalPushes() bool { return !f.imports && !f.approve && f.setup.commit }
 
 // serviceDir is where the systemd unit reads its settings.
 const serviceDir = "/etc/ichor"

@@ -32,6 +32,8 @@ var foreignCommands = map[string]string{
 	"ichor cluster list":  "run 'ichor status'",
 	"ichor cluster pause": pauseAdvice,
 	"ichor diff":          "run 'ichor plan'",
+	"ichor get":           "run 'ichor status', which lists the clusters and machines",
+	"ichor node add":      "write the machine's file with 'ichor discover', and then run 'ichor approve'; see docs/machines.md",
 	"ichor node list":     "run 'ichor status', which lists the machines",
 	"ichor node pause":    pauseAdvice,
 	"ichor pause":         pauseAdvice + "; to pause a running operation, use 'ichor operation pause'",

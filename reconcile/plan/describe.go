@@ -133,6 +133,9 @@ func (c *clusterPlan) machine(in reconcile.Input, f reconcile.Forecast, name str
 		switch {
 		case view.Problem != "":
 			m.Outcome, m.Message = OutcomeUnknown, c.clean(view.Problem)
+			if c.closedDiffer(name, declared.Spec.UUID) != "" {
+				m.Reason = "Unknown" // Nothing is known to be wrong with the patch.
+			}
 			m.Settings = strings.Join(c.schematicChanges(seen), "\n")
 		case view.Active == "":
 			m.Outcome, m.Message = OutcomeUnknown, fmt.Sprintf("cannot render the base config of %s, so its changes are unknown", name)

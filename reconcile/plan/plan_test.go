@@ -351,7 +351,7 @@ func TestASealedPatchThatCantBeOpened(t *testing.T) {
 	same.edit("clusters/prod/cluster.yaml", "vm.swappiness: \"1\"", "vm.swappiness: \"7\"")
 	report := same.planned(base, nil)
 	require.Equal(t, 5, report.Clusters[0].Counts.Live)
-	require.Contains(t, text(t, report.WriteText), "cannot decrypt clusters/prod/patch.age, so its settings are omitted from both sides; pass --age-identity")
+	require.Contains(t, text(t, report.WriteText), "cannot decrypt clusters/prod/patch.age, so its settings are omitted from both sides; a plan with --age-identity includes them")
 
 	changed.seal("clusters/prod/patch.age", sealedPatch(canaries))
 	report = changed.planned(base, nil)

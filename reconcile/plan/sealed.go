@@ -69,7 +69,7 @@ func (c *clusterPlan) noteClosed() {
 	if len(names) == 1 {
 		whose = "its"
 	}
-	c.note("cannot decrypt %s, so %s settings are omitted from both sides; pass --age-identity", plural.List(names, maxFiles), whose)
+	c.note("cannot decrypt %s, so %s settings are omitted from both sides; a plan with --age-identity includes them", plural.List(names, maxFiles), whose)
 }
 
 // assumeDisk gives a machine a placeholder if no disk is declared, because an omitted patch may select it.
@@ -94,7 +94,7 @@ func (c *clusterPlan) closedDiffer(name, uuid string) string {
 	if slices.Equal(before, after) {
 		return ""
 	}
-	return fmt.Sprintf("encrypted patches of %s changed and cannot be decrypted (%s); pass --age-identity", name,
+	return fmt.Sprintf("encrypted patches of %s changed and cannot be decrypted (%s); only a plan with --age-identity compares them", name,
 		strings.Join(fileNames(slices.Concat(before, after)), ", "))
 }
 

@@ -25,7 +25,7 @@ func Unhealthy(in *Input, s *statefile.State, name string) string {
 		return ""
 	}
 	if AwaitsLease(in, s, name) {
-		return leaseNotRenewed
+		return "its kubelet has not renewed its Node's lease since the machine became ready"
 	}
 	return fmt.Sprintf("its components are ready and must stay ready for %s", in.Timing.Quiet)
 }
