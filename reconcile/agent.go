@@ -75,6 +75,8 @@ type Config struct {
 	// Skew, if set, returns the last measured offset between the local clock and the state
 	// backend's.
 	Skew func() time.Duration
+	// CacheDir, if set, is where the agent remembers which cluster endpoints have answered this computer.
+	CacheDir string
 	// Mark is the hash of the state's location.
 	Mark            string
 	TrustedNetworks []netip.Prefix

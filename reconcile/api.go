@@ -92,6 +92,8 @@ type (
 	Status              = status.Status
 	StatusReader        = status.StatusReader
 	UpgradeStatus       = status.UpgradeStatus
+	Verdict             = status.Verdict
+	VerdictStatus       = status.VerdictStatus
 )
 
 // Notification is a message for people about a cluster or the agent.
@@ -211,3 +213,15 @@ func Untrusted(m *schema.TalosMachine, seen talos.Observation, networks []netip.
 
 // GoalTalos is the goal of a Talos upgrade in MachineStatus.Work.
 const GoalTalos = status.GoalTalos
+
+// The verdicts of a cluster.
+const (
+	VerdictOK      = status.VerdictOK
+	VerdictPending = status.VerdictPending
+	VerdictFault   = status.VerdictFault
+)
+
+// WithDeclared adds the clusters of a checkout that have no status. ids has their IDs by name.
+func WithDeclared(clusters []ClusterStatus, ids map[string]string) []ClusterStatus {
+	return status.WithDeclared(clusters, ids)
+}

@@ -118,6 +118,8 @@ func (w *worker) store(ctx context.Context, state *statefile.State, plan Plan, i
 	w.machines.noteStored()
 	details := status.DetailsOf(in, plan.Waits)
 	details.Workloads = status.FailingWorkloads(in, plan.Next.Trial, w.agent.scrubber.Text)
+	details.Standstill = status.StandstillOf(plan, w.agent.timing)
+	details.LacksBackup = details.LacksBackup && w.agent.config.Backups != nil // Otherwise the agent would refuse one.
 	details.Revision = w.revision.unstoredDetails()
 	w.backups.addLabels(details)
 	w.reports.noteObserved(in, details)

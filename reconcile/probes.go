@@ -42,11 +42,23 @@ type endpointProbe struct {
 	api    gate.KubernetesAPI
 
 	problem string
-	// answered is set once the endpoint has answered this process.
-	answered bool
+	// answered is set once the endpoint has answered this process, and answeredEarlier if it has answered another one here.
+	answered, answeredEarlier bool
 	// failing is when the current failure began, and probed when the last probe ended.
 	failing, probed statefile.Instant
 	slow            bool
+}
+
+// isDown reports whether an endpoint has stopped answering. If that was before this process started, there is no
+// quiet period to watch.
+func (e *endpointProbe) isDown(now statefile.Instant, quiet time.Duration) bool {
+	if e.problem == "" {
+		return false
+	}
+	if !e.answered {
+		return e.answeredEarlier
+	}
+	return now.Passed(e.failing) >= quiet
 }
 
 // observeOutside reads the Nodes and probes the paths of clients. It returns nil before the bootstrap,
@@ -64,12 +76,12 @@ func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *c
 	}
 	nodes := &KubernetesView{Problem: "no API server is ready"}
 	if !direct && !blocked {
-		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem, EndpointAnswered: e.answered}
+		return &core.Outside{Nodes: nodes, EndpointProblem: nodes.Problem, EndpointAnswered: e.answered || e.answeredEarlier}
 	}
 	began := pp.agent.clocks.Now()
 	var probes sync.WaitGroup
 	for url, endpoint := range pp.endpoints {
-		probes.Go(func() { pp.probeEndpoint(ctx, url, endpoint) })
+		probes.Go(func() { pp.probeEndpoint(ctx, in.Cluster.Object.Spec.ID, url, endpoint) })
 	}
 	if direct {
 		nodes = pp.kube.look(ctx, desired, in)
@@ -83,8 +95,8 @@ func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *c
 	}
 	now := pp.agent.clocks.Now()
 	outside := &core.Outside{
-		Nodes: nodes, Renewed: pp.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered,
-		EndpointDown: e.problem != "" && e.answered && now.Passed(e.failing) >= pp.agent.timing.Quiet,
+		Nodes: nodes, Renewed: pp.leases.Update(nodes, began, now), EndpointProblem: e.problem, EndpointAnswered: e.answered || e.answeredEarlier,
+		EndpointDown: e.isDown(now, pp.agent.timing.Quiet),
 		Endpoints:    map[string]talos.Fact{},
 	}
 	for url, endpoint := range pp.endpoints {
@@ -107,7 +119,12 @@ func (pp *pathProbes) observeOutside(ctx context.Context, desired Cluster, in *c
 // followEndpoints keeps a probe for the cluster endpoint, and for each other endpoint that a machine still uses.
 func (pp *pathProbes) followEndpoints(in *core.Input) {
 	probes := map[string]*endpointProbe{}
-	keep := func(url string) { probes[url] = cmp.Or(probes[url], pp.endpoints[url], &endpointProbe{}) }
+	keep := func(url string) {
+		probes[url] = cmp.Or(probes[url], pp.endpoints[url])
+		if probes[url] == nil {
+			probes[url] = &endpointProbe{answeredEarlier: pp.memory().hasAnswered(in.Cluster.Object.Spec.ID, url)}
+		}
+	}
 	keep(in.Cluster.Endpoint())
 	for _, seen := range in.Seen {
 		if seen.Config.Wanted != "" {
@@ -117,10 +134,12 @@ func (pp *pathProbes) followEndpoints(in *core.Input) {
 	pp.endpoints = probes
 }
 
+func (pp *pathProbes) memory() endpointMemory { return endpointMemory{pp.agent.config.CacheDir} }
+
 // probeEndpoint makes a read through the endpoint that only a working API server can answer.
-func (pp *pathProbes) probeEndpoint(ctx context.Context, url string, e *endpointProbe) {
+func (pp *pathProbes) probeEndpoint(ctx context.Context, clusterID, url string, e *endpointProbe) {
 	began := pp.agent.clocks.Now()
-	if !e.answered && e.slow && began.Passed(e.probed) < unroutedRetry {
+	if !e.answered && !e.answeredEarlier && e.slow && began.Passed(e.probed) < unroutedRetry {
 		return
 	}
 	var err error
@@ -136,6 +155,11 @@ func (pp *pathProbes) probeEndpoint(ctx context.Context, url string, e *endpoint
 	e.probed = pp.agent.clocks.Now()
 	// During a move, only the changed API servers have the new name in their certificates.
 	if err == nil || errors.Is(err, kube.ErrOtherName) {
+		if !e.answered {
+			if err := pp.memory().noteAnswer(clusterID, url); err != nil {
+				pp.log.Warn("cannot record that the cluster endpoint answers", "error", err)
+			}
+		}
 		e.problem, e.answered = "", true
 		return
 	}

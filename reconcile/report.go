@@ -1,10 +1,6 @@
 package reconcile
 
 import (
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"ichor.maesh.dev/gitsource"
@@ -93,61 +89,19 @@ func (a *Agent) reportOf(w *worker) ClusterReport {
 	return cluster
 }
 
-// Status returns the status of State, which must not be nil, expired if it is too old at now.
+// Status returns the cluster's status, expired if it is too old at now.
 func (c ClusterReport) Status(now time.Time) ClusterStatus {
+	if c.State == nil {
+		return status.WithoutRecord(c.Name, c.Ready)
+	}
 	result := status.StatusOf(c.State, &c.Lease)
 	if c.Heartbeat != nil {
 		result.Freshness = status.FreshnessOf(c.State, *c.Heartbeat, now)
 		status.AddHeartbeat(&result, *c.Heartbeat)
 	}
-	return result.Expire(0)
-}
-
-// machines are sentences on the machines that aren't Ready, where the cluster's own doesn't say it already.
-func (c ClusterReport) machines() []string {
-	if c.Blocked || c.State == nil {
-		return nil
+	result = result.Expire(0)
+	if c.Blocked {
+		result.Block(c.Ready)
 	}
-	var list []string
-	for _, name := range slices.Sorted(maps.Keys(c.State.Machines)) {
-		if m := c.State.Machines[name].Ready; !m.Status && m.Message != "" && m.Message != c.Ready.Message {
-			list = append(list, m.Message)
-		}
-	}
-	return list
-}
-
-// backups are sentences on the backups that aren't Ready.
-func (c ClusterReport) backups() []string {
-	if c.State == nil {
-		return nil
-	}
-	var list []string
-	for _, name := range slices.Sorted(maps.Keys(c.State.Backups)) {
-		if b := c.State.Backups[name].Ready; !b.Status {
-			list = append(list, fmt.Sprintf("%s: backup %s: %s: %s", c.Name, name, b.Reason, b.Message))
-		}
-	}
-	return list
-}
-
-// Problems returns a message for a Git failure, for each refused commit, and for each cluster,
-// machine and backup that is not Ready. Machines are listed only if their cluster is not Ready.
-func (r Report) Problems() []string {
-	var list []string
-	if r.Git != "" {
-		list = append(list, r.Git)
-	}
-	for _, c := range r.Clusters {
-		if !c.Ready.Status && c.Ready.Reason != "NoCluster" {
-			list = append(list, fmt.Sprintf("%s: %s: %s", c.Name, c.Ready.Reason, c.Ready.Message))
-			list = append(list, c.machines()...)
-		}
-		list = append(list, c.backups()...)
-		if c.State != nil && c.State.Revision.Refused != nil {
-			list = append(list, fmt.Sprintf("%s: commit %.12s is refused: %s", c.Name, c.State.Revision.Refused.Commit,
-				strings.Join(c.State.Revision.Refused.Findings, "; ")))
-		}
-	}
-	return list
+	return result
 }

@@ -25,8 +25,10 @@ type reportBoard struct {
 	passes PassCount
 	// observed means that the current pass has stored its observation.
 	observed bool
-	sizes    status.Sizes
-	reasons  status.Reasons
+	// head is the newest commit at the start of the current pass, or "".
+	head    string
+	sizes   status.Sizes
+	reasons status.Reasons
 	// logged is the state that the log last described.
 	logged *statefile.State
 
@@ -45,9 +47,16 @@ type reportBoard struct {
 	// observedAt is the time of the last stored observation, and failure why a later pass stored none.
 	observedAt time.Time
 	failure    string
+	// blocked is nil unless that failure needs a person, or no pass of this process has succeeded.
+	blocked *statefile.Blocked
 }
 
-func (rb *reportBoard) beginPass() { rb.observed = false }
+func (rb *reportBoard) beginPass() {
+	rb.observed = false
+	if head, _ := rb.agent.head(); head != nil {
+		rb.head = head.Commit
+	}
+}
 
 // hasObserved reports whether the current pass has stored its observation.
 func (rb *reportBoard) hasObserved() bool { return rb.observed }
@@ -70,6 +79,7 @@ func (rb *reportBoard) noteObserved(in *core.Input, details *statefile.Details) 
 	rb.observed = true
 	rb.observedAt = in.Now
 	rb.failure = ""
+	rb.blocked = nil
 	rb.details = details
 }
 
@@ -119,9 +129,12 @@ func logKey(c statefile.Condition, err error) string {
 
 // noteFailure records why a pass ended before it stored an observation. The caller holds rb.mu.
 func (rb *reportBoard) noteFailure(why statefile.Condition) {
-	if !rb.observed && why.Reason != "Standby" {
-		rb.failure = fmt.Sprintf("%s: %.300s", why.Reason, decide.Stable(why.Message))
+	if rb.observed || why.Reason == "Standby" {
+		return
 	}
+	rb.failure = fmt.Sprintf("%s: %.300s", why.Reason, decide.Stable(why.Message))
+	why.Message = decide.Stable(why.Message)
+	rb.blocked = status.BlockedBy(why, rb.head, !rb.observedAt.IsZero())
 }
 
 // noteHistory publishes the journal, and what the status derives from it.
@@ -196,6 +209,7 @@ func (rb *reportBoard) progress() statefile.Progress {
 	p := statefile.Progress{Details: rb.details, LastSuccess: rb.lastSuccess, Suspect: rb.toRevert, ForgeProblem: forge, Starts: rb.starts, Stop: rb.stop}
 	p.HeldChanges = rb.heldChanges
 	p.Changed = rb.changed
+	p.Blocked = rb.blocked
 	p.Current = !rb.agent.single && rb.failure == "" && rb.agent.clock.Since(rb.observedAt) <= passOverdue
 	if !p.Current {
 		p.ObservedAt, p.Once, p.Problem = rb.observedAt.UTC(), rb.agent.single && !rb.observedAt.IsZero(), rb.failure

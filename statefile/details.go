@@ -24,6 +24,27 @@ type Details struct {
 	Deadlines []Deadline `json:"deadlines,omitempty"`
 	// Workloads are the first few that are worse than before a change.
 	Workloads []FailingWorkload `json:"workloads,omitempty"`
+	// Versions holds those in Git for each machine that differs, by machine.
+	Versions map[string]Versions `json:"versions,omitempty"`
+	// LacksBackup is set if the applied revision has no TalosEtcdBackup for the cluster.
+	LacksBackup bool `json:"lacksBackup,omitempty"`
+	// Standstill is nil unless work is due that cannot continue now.
+	Standstill *Standstill `json:"standstill,omitempty"`
+}
+
+// Versions are a machine's releases of Talos and Kubernetes.
+type Versions struct {
+	Talos      string `json:"talos,omitempty"`
+	Kubernetes string `json:"kubernetes,omitempty"`
+}
+
+// Standstill says for how long the work on a cluster cannot continue.
+type Standstill struct {
+	// Commit is the applied one, and Reason that of the cluster. If the state has others, the record is outdated.
+	Commit string `json:"commit"`
+	Reason string `json:"reason"`
+	// Until is the earliest end of a freeze, a closed window or a soak. It is zero if only a person can continue the work.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // FailingWorkload is something that worked before a change, and does not now.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/rule/contract"
 )
 
@@ -24,6 +25,8 @@ type Progress struct {
 	Once bool `json:"once,omitempty"`
 	// Problem is why the last pass failed.
 	Problem string `json:"problem,omitempty"`
+	// Blocked is nil unless that failure lasts until a person acts. The cluster may have no state.
+	Blocked *Blocked `json:"blocked,omitempty"`
 	// Details are from the last successful pass, or nil.
 	Details *Details `json:"details,omitempty"`
 	// LastSuccess is the newest commit that the nodes have shown, or nil.
@@ -40,6 +43,15 @@ type Progress struct {
 	Starts *Starts `json:"starts,omitempty"`
 	// Stop is nil unless a foreground run ended at a call that its plan had not listed.
 	Stop *contract.Stop `json:"stop,omitempty"`
+}
+
+// Blocked is why an agent cannot manage a cluster.
+type Blocked struct {
+	Reason    string       `json:"reason"`
+	Message   string       `json:"message"`
+	Diagnosis diag.Message `json:"diagnosis,omitzero"`
+	// Commit was the head of the branch.
+	Commit string `json:"commit,omitempty"`
 }
 
 // HeldChanges maps a held commit to the commits that have changed machines between its last success
@@ -250,6 +262,19 @@ func (h Heartbeats) Of(cluster string) Heartbeat {
 		h.shared.Progress, h.shared.Branch = h.progress.Clusters[cluster], h.progress.Branch
 	}
 	return h.shared
+}
+
+// Blocked returns the clusters that the agent cannot manage, in no order.
+func (h Heartbeats) Blocked() (names []string) {
+	if h.progress == nil {
+		return nil
+	}
+	for name, p := range h.progress.Clusters {
+		if p.Blocked != nil && clusterName.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // ReadHeartbeats reads the lease and the progress of a shard. [ErrNotFound] means that no agent ever

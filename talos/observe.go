@@ -59,6 +59,9 @@ func (c *Client) Observe(ctx context.Context, target Target) (seen Observation) 
 	if err != nil || look.broken {
 		c.forget(target)
 	}
+	if errors.Is(err, errSlow) {
+		return Observation{At: observation.At, Mode: observation.Mode, Problem: "reading its stage: timed out"}
+	}
 	if err != nil {
 		return Observation{At: observation.At, Problem: "it became unreachable during the observation: " + err.Error()}
 	}
@@ -91,6 +94,9 @@ func (l *look) dependent(ctx context.Context) {
 	l.wg.Wait()
 }
 
+// errSlow means that a machine has answered earlier reads of an observation, and has not answered the last one in time.
+var errSlow = errors.New("timed out")
+
 // finish reads the stage, last of all. The connection that it is read over was there before everything else was read and
 // never spans two boots, so with this answer all that was read, also over other connections, is of one boot. Without it the
 // parts may be of two, and together say what never was.
@@ -100,6 +106,9 @@ func (l *look) finish(ctx context.Context) error {
 	stage, err := l.session.stage(ctx)
 	if errors.Is(err, errMissing) {
 		return nil
+	}
+	if err != nil && ctx.Err() != nil && l.observation.UUID != "" {
+		return errSlow
 	}
 	if err != nil {
 		return l.session.failed("reading its stage", err)

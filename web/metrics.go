@@ -140,12 +140,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 
 // cluster gives the metrics of a cluster that this agent works for.
 func (c *collector) cluster(out output, r reconcile.ClusterReport) {
-	stale := false
-	if r.State != nil {
-		status := r.Status(c.server.config.Clock.Now())
-		stale = status.Freshness != nil && status.Freshness.Stale
-		collectOutcomes(out, status)
-	}
+	status := r.Status(c.server.config.Clock.Now())
+	stale := status.Freshness != nil && status.Freshness.Stale
+	collectOutcomes(out, status)
 	out.truth(clusterReadyMetric, r.Ready.Status && !stale, r.Name)
 	c.attention(out, reason.Status.Of(r.Ready.Reason), r.Name, "cluster", r.Name)
 	out.truth(clusterWorkedMetric, !r.Blocked, r.Name)

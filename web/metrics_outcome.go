@@ -6,8 +6,9 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// These metrics report health and sync separately.
+// These metrics report the verdict, and health and sync separately.
 var (
+	verdictMetric        = desc("cluster_verdict", "1 for the cluster's verdict: ok, pending or fault.", "cluster", "verdict")
 	healthMetric         = desc("cluster_health", "1 for the cluster's health: Healthy, Degraded, Progressing, Suspended or Unknown.", "cluster", "status")
 	syncMetric           = desc("cluster_sync", "1 for the outcome of the newest commit: pending, success, failure or observed.", "cluster", "result")
 	revisionMetric       = desc("cluster_revision_info", "The attempted and the last successful commit; always 1.", "cluster", "attempted", "successful")
@@ -17,6 +18,9 @@ var (
 )
 
 func collectOutcomes(out output, c reconcile.ClusterStatus) {
+	for _, verdict := range []reconcile.VerdictStatus{reconcile.VerdictOK, reconcile.VerdictPending, reconcile.VerdictFault} {
+		out.truth(verdictMetric, c.Verdict.Status == verdict, c.Name, string(verdict))
+	}
 	for _, status := range []string{reason.HealthHealthy, reason.HealthDegraded, reason.HealthProgressing, reason.HealthSuspended, reason.HealthUnknown} {
 		out.truth(healthMetric, c.Health.Status == status, c.Name, status)
 	}

@@ -134,24 +134,19 @@ func (s *Server) readCluster(ctx context.Context, name string) (*sources, *recon
 
 // clusterStatus is a cluster's status from what the agent says of it and, where it doesn't work for it, what the store holds.
 func clusterStatus(c reconcile.ClusterReport, stored *reconcile.ClusterStatus, now time.Time) reconcile.ClusterStatus {
-	if !c.Blocked && c.State != nil {
-		one := c.Status(now)
+	one := c.Status(now)
+	switch {
+	case !c.Blocked && c.State != nil:
 		one.Seal = "checked"
 		return one
-	}
-	one := reconcile.ClusterStatus{Name: c.Name, Seal: "not checked: the state has not been read", Machines: []reconcile.MachineStatus{},
-		Backups: []reconcile.BackupStatus{}, Operations: []reconcile.OperationStatus{}}
-	switch {
 	case stored != nil:
 		one = *stored
+		// That another agent works for the cluster is no fault of it: what that one wrote is the truth.
+		if c.Ready.Reason != "Standby" {
+			one.Block(c.Ready)
+		}
 	case c.State != nil:
-		one = c.Status(now)
 		one.Seal = "checked at the last read"
-	}
-	// That another agent works for the cluster is no fault of it: what that one wrote is the truth.
-	if c.Ready.Reason != "Standby" || stored == nil {
-		one.Ready, one.Reason, one.Message = false, c.Ready.Reason, c.Ready.Message
-		one.Assess()
 	}
 	one.Lease = reconcile.LeaseStatus{Holder: c.Lease.Holder, Token: c.Lease.Token}
 	return one

@@ -256,7 +256,7 @@ func (f *agentFlags) config(ctx context.Context, a *app, store statefile.Store, 
 		Identities: f.identities(), StateEndpoint: access.StoreHost(store), Mark: statefile.LocationHash(store), SingleAgent: f.single,
 		Timing: reconcile.DefaultTiming().Scaled(f.timeScale), RecoveryTiming: recovery.DefaultTiming().Scaled(f.timeScale), RecoverFlags: f.recoverFlags(),
 		Clock: a.clock, Clocks: statefile.SystemClocks(), Log: log, Scrubber: scrubber,
-		WatchesCheckout: watched.Checkout(f.git.URL) != nil,
+		WatchesCheckout: watched.Checkout(f.git.URL) != nil, CacheDir: f.git.Cache,
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
 			return reconcile.TalosNodes(talos.NewClient(bundle, talos.ClientOptions{Clock: a.clock, Scrubber: scrubber}))
 		},
@@ -432,21 +432,17 @@ func (a *app) agentOnce(ctx context.Context, agent *reconcile.Agent) error {
 	if len(report.Clusters) == 0 {
 		return answerNo(errors.New("the repository contains no TalosCluster"), "create one with 'ichor init'")
 	}
-	problems := report.Problems()
-	said := map[string]bool{}
+	status := reconcile.Status{}
 	for _, c := range report.Clusters {
-		line := fmt.Sprintf("%s: %s: %s", c.Name, c.Ready.Reason, c.Ready.Message)
-		said[line] = true
-		fmt.Fprintln(a.out, a.clean(line))
-	}
-	if len(problems) == 0 {
-		return nil
-	}
-	// What each cluster says of itself stands above already.
-	for _, problem := range problems {
-		if !said[problem] {
-			fmt.Fprintln(a.err, a.clean(problem))
+		fmt.Fprintln(a.out, a.clean(fmt.Sprintf("%s: %s: %s", c.Name, c.Ready.Reason, c.Ready.Message)))
+		one := c.Status(a.clock.Now())
+		status.Clusters = append(status.Clusters, one)
+		for _, line := range one.Findings() {
+			fmt.Fprintln(a.err, a.clean(line))
 		}
+	}
+	if status.Verdict() == reconcile.VerdictOK {
+		return nil
 	}
 	return answerNo(errors.New("the fleet does not match the repository"), "see the messages above, or run 'ichor status'")
 }

@@ -49,8 +49,8 @@ listed change. If it needs one, it shows a new plan and asks again, or exits 3.
 
 After Ctrl-C, the next run or an agent continues.
 
-Exits 0 if the commit succeeded or was observed, 1 if it, a backup or an operation failed, and 3 if it
-waits for a window, a signature or another action of yours.`,
+Exits as 'ichor status' does: 1 for a fault, 3 if work is left, and otherwise 0. An operation that the
+run refuses is a fault too.`,
 		Example: "  ichor apply\n  ichor apply prod --yes --timeout 2h --state s3://ichor/prod",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.apply(cmd.Context(), f, args) },
@@ -62,7 +62,7 @@ waits for a window, a signature or another action of yours.`,
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation prompt")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing; exit 1 if the commit is refused")
-	flags.DurationVar(&f.timeout, "timeout", 0, "stop after this long, and exit 3 (default: no limit)")
+	flags.DurationVar(&f.timeout, "timeout", 0, "stop after this long (default: no limit)")
 	flags.StringVar(&f.agent.logLevel, "log", "error", "minimum level of the reconciler's log: debug, info, warn or error, which needs --verbose")
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName { // The agent's flag is --log-level.
 		return pflag.NormalizedName(strings.Replace(name, "log-level", "log", 1))

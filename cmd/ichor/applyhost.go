@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"path/filepath"
 
@@ -66,11 +65,7 @@ func (h applyHost) AwaitCommit(ctx context.Context, commit string, clusters []st
 	follow := &statusFlags{state: f.agent.state, output: "table", fleet: f.fleet, paths: h.app.paths, commit: commit, wait: cmp.Or(f.timeout, noLimit),
 		head: h.app.headOptions(f.fleet)}
 	follow.protectedBranch = h.app.branchIsProtected
-	err := h.app.waitForStatus(ctx, follow, clusters)
-	if errors.Is(err, foreground.ErrAgentGone) {
-		return &foreground.WaitError{Err: err, Hint: asExit(err).hint}
-	}
-	return err
+	return h.app.waitForStatus(ctx, follow, clusters)
 }
 
 func (h applyHost) WithAgent(ctx context.Context, options foreground.AgentOptions, run func(context.Context, *reconcile.Agent) error) error {

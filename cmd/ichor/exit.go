@@ -10,14 +10,16 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
 
 // How a command ends. A script can tell "the answer is no" from "there is no answer".
 const (
-	exitOK     = 0 // it ran, and all is well
-	exitNo     = 1 // it ran, and the answer is no
-	exitCannot = 2 // it could not run
+	exitOK      = 0 // it ran, and all is well
+	exitNo      = 1 // it ran, and the answer is no
+	exitCannot  = 2 // it could not run
+	exitWaiting = 3 // it ran, and work is under way or waits
 )
 
 // exitError is an error that knows how the command ends and what the person can do next.
@@ -96,5 +98,18 @@ func (a *app) fail(err error) int {
 	return exit.code
 }
 
-// exitWaiting is how apply ends if the commit has no outcome yet.
-const exitWaiting = 3
+// exitCodes has the code of each verdict.
+var exitCodes = map[reconcile.VerdictStatus]int{reconcile.VerdictOK: exitOK, reconcile.VerdictPending: exitWaiting, reconcile.VerdictFault: exitNo}
+
+// exitFor ends a command that has printed its verdict.
+func exitFor(verdict reconcile.VerdictStatus) error {
+	if verdict == reconcile.VerdictOK {
+		return nil
+	}
+	return exitWith(verdict, nil, "")
+}
+
+// exitWith ends a command with the code of a verdict other than ok, for the reason in err.
+func exitWith(verdict reconcile.VerdictStatus, err error, hint string) error {
+	return &exitError{code: exitCodes[verdict], err: err, hint: hint}
+}

@@ -50,7 +50,9 @@ func (a *app) observerConfig(state *stateFlags, dir string, scrubber *scrub.Scru
 	if err != nil {
 		return reconcile.Config{}, nil, fmt.Errorf("%w; set --fleet to one", err)
 	}
+	cache, _ := cacheFolder(a.getenv(environmentName("cache"))) // Without one, an endpoint that is down is only a notice.
 	return reconcile.Config{
+		CacheDir:   cache,
 		Identities: func() (*sealed.Identities, error) { return identities, nil },
 		Clock:      a.clock, Clocks: statefile.SystemClocks(), Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {

@@ -119,7 +119,7 @@ func TestScreens_Status(t *testing.T) {
 	require.NoError(t, err)
 	for name, situation := range map[string]soak.Situation{
 		"healthy": soak.Healthy, "refused-commit": soak.RefusedCommit, "hold": soak.Hold,
-		"failed-upgrade": soak.FailedUpgrade, "dead-machine": soak.DeadMachine, "history": soak.RevertedHold,
+		"failed-upgrade": soak.FailedUpgrade, "dead-machine": soak.DeadMachine, "frozen-upgrade": soak.FrozenUpgrade, "history": soak.RevertedHold,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

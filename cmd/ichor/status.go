@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,11 +13,8 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
-	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
-	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
-	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 	"ichor.maesh.dev/talos"
@@ -53,18 +49,22 @@ func (a *app) statusCommand() *cobra.Command {
 		Use:   "status --state URL [CLUSTER...]",
 		Short: "Show the status of clusters, machines and backups",
 		Long: `Reads the status from the state. With --age-identity and a checkout, it also verifies the state's
-integrity. Exits 1 unless all clusters in Git are Ready.
+integrity. Several clusters get one row each, and details only if they need attention.
+
+Exits 1 if a cluster has a fault, 3 if work is under way or waits, and otherwise 0.
 
 If no agent is running, this command observes the machines, which needs --age-identity and a checkout:
 the current one, or else the saved one. If it cannot, health is Unknown: at once after 'ichor apply',
-a minute after an agent has stopped, and after 'ichor agent --once' only if --max-age is set. It also
-exits 1 if the agent has been down for a minute.
+a minute after an agent has stopped, and after 'ichor agent --once' only if --max-age is set. That is
+a fault, and so is an agent that has been down for a minute.
 
 If the state's bucket does not respond, it observes the machines that HEAD of the checkout declares,
 reports everything else as unknown, and exits 2.
 
-With --commit, it exits 0 only once the nodes show that commit, and 1 as soon as the commit fails. If
-a later commit supersedes it, the outcome of that one counts.`,
+With --commit, only that commit counts as work, and its failure as a fault. If it rolls out together
+with a later commit, the outcome of that one counts.
+
+--wait ends early if the commit fails, needs a person, or cannot start before the time is up.`,
 		Example: "  ichor status --state s3://ichor/prod\n  ichor status --wait 30m --commit HEAD\n  ichor status --state s3://ichor/prod prod --follow",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.paths = a.paths
@@ -95,7 +95,7 @@ a later commit supersedes it, the outcome of that one counts.`,
 	flags := cmd.Flags()
 	addOutput(flags, &f.output, "table", "json", "yaml")
 	flags.BoolVarP(&f.follow, "follow", "f", false, "print the status again whenever it changes")
-	flags.DurationVar(&f.wait, "wait", 0, "wait up to this long for the clusters to be Ready at the branch's head, and each backup to have a snapshot")
+	flags.DurationVar(&f.wait, "wait", 0, "wait up to this long until all is well at the head of the branch")
 	flags.StringVar(&f.commit, "commit", "", "report the outcome of this commit: a revision of the checkout, such as HEAD, or a full hash")
 	flags.DurationVar(&f.maxAge, "max-age", 0, "report Unknown if the status is older than this (default 1m; no limit after 'agent --once')")
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
@@ -103,7 +103,9 @@ a later commit supersedes it, the outcome of that one counts.`,
 }
 
 func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string) error {
-	status, err := a.readOrObserve(ctx, f, clusters)
+	source := f.source()
+	defer source.close()
+	status, err := a.readOrObserve(ctx, source, clusters)
 	if err != nil {
 		return err
 	}
@@ -113,29 +115,18 @@ func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string)
 	if slices.ContainsFunc(status.Clusters, lacksState) {
 		return cannot(errors.New("the status is incomplete, because the state cannot be read"), "")
 	}
-	if !allReady(status, clusters) {
-		return errNo
-	}
-	return nil
-}
-
-// allReady ignores a retired cluster, which keeps its state, unless it was named.
-func allReady(status *reconcile.Status, named []string) bool {
-	return !slices.ContainsFunc(status.Clusters, func(c reconcile.ClusterStatus) bool {
-		if c.Freshness != nil && c.Freshness.AgentDown {
-			return true
-		}
-		return !c.Ready && (c.Reason != "NoCluster" || len(named) > 0)
-	})
+	return exitFor(status.Verdict())
 }
 
 // followStatus prints the status whenever it differs from what was printed last.
 func (a *app) followStatus(ctx context.Context, f *statusFlags, clusters []string) error {
 	ticker := a.clock.NewTicker(2 * time.Second)
 	defer ticker.Stop()
+	source := f.source()
+	defer source.close()
 	last, failed := "", ""
 	for {
-		status, err := a.readOrObserve(ctx, f, clusters)
+		status, err := a.readOrObserve(ctx, source, clusters)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -170,76 +161,6 @@ func withoutAge(status *reconcile.Status) []reconcile.ClusterStatus {
 	}
 	return clusters
 }
-
-// read reads the state of the named clusters, or of all.
-func (f *statusFlags) read(ctx context.Context, clusters []string, now func() time.Time) (*reconcile.Status, error) {
-	scrubber := scrub.New()
-	store, err := f.state.open(ctx, scrubber, false)
-	if err != nil {
-		return nil, err
-	}
-	defer store.Close()
-	if len(clusters) == 0 {
-		if clusters, err = statefile.Clusters(ctx, store); err != nil {
-			return nil, cannot(scrubber.Error(err), "")
-		}
-	}
-	if len(clusters) == 0 {
-		return nil, answerNo(errors.New("the state contains no cluster"), f.emptyStateHint())
-	}
-	reader := reconcile.StatusReader{Store: store, Sealer: f.sealer, Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
-	reader.ProtectedBranch = f.protectedBranch
-	head := localhead.Read(f.head)
-	reader.Checkout = func(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
-		return cmp.Or(head.Compare(c), head.Behind(c))
-	}
-	if f.observer != nil {
-		reader.Observe = f.observer(store, &f.state, f.fleet, scrubber)
-	}
-	status, err := reader.Read(ctx, clusters)
-	if errors.Is(err, statefile.ErrNotFound) {
-		if unknown := checkClusterNames(ctx, store, clusters); unknown != nil {
-			return nil, unknown
-		}
-	}
-	if err != nil {
-		return nil, cannot(scrubber.Error(err), "")
-	}
-	submit.AddQueued(ctx, status, store, f.fleet, now())
-	submit.MarkReported(ctx, status, store)
-	return status, nil
-}
-
-// emptyStateHint advises a run only if the checkout has a cluster to apply.
-func (f *statusFlags) emptyStateHint() string {
-	if checkout, err := gitsource.OpenCheckout(f.fleet); err == nil && !declaresClusters(checkout) {
-		return "the checkout has none either; create one with 'ichor init' or 'ichor import', and commit it"
-	}
-	return "run 'ichor apply' or start 'ichor agent' with this --state; " +
-		"for a running cluster, pass the --state that manages it, or if that is lost, run 'ichor cluster adopt CLUSTER --follow'"
-}
-
-// checkClusterNames returns an error for the first name that the state is known to lack.
-func checkClusterNames(ctx context.Context, store statefile.Store, names []string) error {
-	known, err := statefile.Clusters(ctx, store)
-	n := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(known, name) })
-	if err != nil || n < 0 {
-		return nil //nolint:nilerr // A failed listing does not prove that a name is missing.
-	}
-	return cannot(unknownClusterError{names[n], known}, "check the name and --state; a new cluster appears after 'ichor apply', or once an agent has read it")
-}
-
-// unknownClusterError is a [statefile.ErrNotFound] that lists the clusters of the state.
-type unknownClusterError struct {
-	name  string
-	known []string
-}
-
-func (e unknownClusterError) Error() string {
-	return fmt.Sprintf("the state contains no cluster %q; it has %s", e.name, cmp.Or(plural.List(e.known, 10), "none"))
-}
-
-func (unknownClusterError) Unwrap() error { return statefile.ErrNotFound }
 
 // sealer makes the sealer of a cluster from a checkout and an identity.
 func (f *statusFlags) sealer(name string) (*statefile.Sealer, error) {
@@ -285,11 +206,10 @@ func (a *app) printStatus(output string, status *reconcile.Status) error {
 	if output == "json" || output == "yaml" {
 		return a.encode(output, status)
 	}
-	for n, c := range status.Clusters {
-		if n > 0 {
-			fmt.Fprintln(a.out)
-		}
-		a.printCluster(c)
+	if len(status.Clusters) == 1 {
+		a.printCluster(status.Clusters[0])
+	} else {
+		a.printFleet(status.Clusters)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func TestStatus_Text(t *testing.T) {
 
 	code, out, _ := b.run("status", "--state", "file://"+b.state)
 	require.Equal(t, exitNo, code, out)
-	require.Contains(t, out, "cluster prod\n  health: Unknown: ")
+	require.Contains(t, out, "cluster prod: fault\n  health: Unknown: ")
 	require.Contains(t, out, "\n  sync: unknown (last reported as pending) for commit ")
 	require.Regexp(t, `\n  w-1 +unknown +Unknown\n`, out)
 	require.Regexp(t, `\n  hourly +unknown +Unknown `, out)

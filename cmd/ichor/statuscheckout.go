@@ -3,19 +3,19 @@ package main
 import (
 	"os"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localpath"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/watched"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/schema"
 )
 
-func declaresClusters(checkout *gitsource.Checkout) bool {
+func declaresClusters(checkout *gitsource.Checkout, paths []string) bool {
 	head, err := checkout.Revision("HEAD")
 	if err != nil {
 		return false
 	}
-	fleet, _ := schema.Load(head.Tree, []string{"."})
+	fleet, _ := access.LoadFleet(head.Tree, paths)
 	return len(fleet.Clusters) > 0
 }
 

@@ -48,7 +48,7 @@ func TestStatus_HoldFitsOneScreen(t *testing.T) {
 		require.LessOrEqual(t, strings.Count(text, "\n"), 30, text)
 		crowded := holdScreen(protected, false, "shop/web", "shop/cache") // A cause names at most three.
 		require.LessOrEqual(t, strings.Count(crowded, "\n"), 30, crowded)
-		require.Regexp(t, `^cluster prod\n  health: Degraded: StatefulSet shop/db has 2 of 4 pods down on w-1 since \d{4}-`, text)
+		require.Regexp(t, `^cluster prod: fault\n  health: Degraded: StatefulSet shop/db has 2 of 4 pods down on w-1 since \d{4}-`, text)
 		require.Regexp(t, `times out in \w+: the commit then fails and stays held; Ichor rolls nothing back`, text)
 		require.Contains(t, text, " git revert --no-edit -m 1 711570397f71\n")
 		require.Contains(t, text, push)

@@ -13,12 +13,12 @@ import (
 )
 
 // readOrObserve reads the status or, if the store does not respond, observes the machines instead.
-func (a *app) readOrObserve(ctx context.Context, f *statusFlags, clusters []string) (*reconcile.Status, error) {
-	status, unread := f.read(ctx, clusters, a.clock.Now)
+func (a *app) readOrObserve(ctx context.Context, source *statusSource, clusters []string) (*reconcile.Status, error) {
+	status, unread := source.read(ctx, clusters, a.clock.Now)
 	if !errors.Is(unread, statefile.ErrUnavailable) || ctx.Err() != nil {
 		return status, unread
 	}
-	status, err := a.observeWithoutState(ctx, f, clusters, unread)
+	status, err := a.observeWithoutState(ctx, source.flags, clusters, unread)
 	if err != nil {
 		return nil, cannot(unread, "cannot observe the machines instead: "+diag.Of(err).Cause())
 	}

@@ -16,18 +16,22 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// printCluster prints a cluster's two verdicts, its problems, and a line for each machine. Without
+// printCluster prints a cluster's verdict, its problems, and a line for each machine. Without
 // --verbose, it omits the details that are as they should be.
 func (a *app) printCluster(c reconcile.ClusterStatus) {
 	a.printSummary(c)
+	if len(c.Machines) == 0 {
+		return
+	}
 	fmt.Fprintln(a.out)
-	table := a.table("ADDRESS", "KUBERNETES", "ROLE")
+	table := a.table("ADDRESS", "ROLE", "KUBERNETES")
 	fmt.Fprintln(table, "  MACHINE\tROLE\tADDRESS\tTALOS\tKUBERNETES\tHEALTHY\tREASON")
 	for _, m := range c.Machines {
 		if m.Cordoned {
 			m.Reason += ", cordoned"
 		}
-		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(m.TalosVersion), a.clean(m.KubernetesVersion),
+		talos, kubernetes := m.Versions()
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.clean(m.Name), a.clean(m.Role), a.clean(m.Address), a.clean(talos), a.clean(kubernetes),
 			truthText(m.Healthy, m.HealthUnknown), a.clean(m.Reason))
 	}
 	table.Flush()
@@ -65,7 +69,7 @@ func mayConcernEtcd(c reconcile.ClusterStatus) bool {
 
 // printOutcome prints a cluster at the end of a run. The progress has shown machines that are all well.
 func (a *app) printOutcome(c reconcile.ClusterStatus) {
-	if a.verbose || !c.Ready || c.Observing || len(c.Problems)+len(c.Remarks()) > 0 || c.Sync.Result != statefile.ResultSuccess ||
+	if a.verbose || c.Verdict.Status != reconcile.VerdictOK || c.Observing || len(c.Remarks()) > 0 ||
 		slices.ContainsFunc(c.Backups, func(b reconcile.BackupStatus) bool { return !settledBackup(b) }) {
 		a.printCluster(c)
 		return
@@ -97,13 +101,21 @@ func undrilledNote(b reconcile.BackupStatus) string {
 	return "; not drilled yet"
 }
 
+func (a *app) printHeading(c reconcile.ClusterStatus) {
+	fmt.Fprintf(a.out, "cluster %s: %s\n", a.clean(c.Name), c.Verdict.Status)
+}
+
 func (a *app) printSummary(c reconcile.ClusterStatus) {
 	line := func(format string, args ...any) { fmt.Fprintf(a.out, "  %s\n", a.clean(fmt.Sprintf(format, args...))) }
-	fmt.Fprintf(a.out, "cluster %s\n", a.clean(c.Name))
+	a.printHeading(c)
 	a.printHealthAndSync(c)
 	// A plain Ready repeats the two lines above. Anything further follows a semicolon.
 	if detail := c.Detail(); detail != "" && detail != c.Health.Message && (a.verbose || !c.Ready || c.Observing || strings.Contains(detail, ";")) {
 		line("%s", detail)
+	}
+	if c.ID == "" && len(c.Machines) == 0 { // It has no state.
+		a.printProblems(c)
+		return
 	}
 	if c.Freshness != nil {
 		line("%s", describeAge(*c.Freshness))
@@ -160,6 +172,10 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 		fmt.Fprintf(a.out, "  sync: %s: %s\n", c.Sync.Result, c.Sync.Message)
 		return
 	}
+	if c.Sync.Attempted.Hash == "" && len(c.Machines) == 0 {
+		fmt.Fprintf(a.out, "  sync: %s: no commit is applied\n", c.Sync.Result)
+		return
+	}
 	sync := c.Sync.CommitOutcome
 	sync.Reason = cmp.Or(c.Sync.WaitingFor, sync.Reason)
 	if last := c.Sync.LastReported; last != "" && last != sync.Result {
@@ -172,8 +188,8 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  last successful commit: %s\n", a.clean(describeCommit(*last)))
 	}
-	if f := c.Freeze; f != nil && f.Until.After(a.clock.Now()) { // A stored status may outlast its freeze.
-		fmt.Fprintf(a.out, "  freeze: %s\n", a.clean(describeFreeze(f)))
+	if a.isFrozen(c) {
+		fmt.Fprintf(a.out, "  freeze: %s\n", a.clean(describeFreeze(c.Freeze)))
 	}
 	if c.Checkout != nil {
 		fmt.Fprintf(a.out, "  checkout: %s\n", a.clean(c.Checkout.String()))

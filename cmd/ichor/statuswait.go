@@ -12,9 +12,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/explain"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/foreground"
 	"ichor.maesh.dev/cmd/ichor/internal/operate/progress"
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -23,38 +21,30 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 	if _, err := statefile.ParseStoreURL(f.state.url); err != nil {
 		return a.showStatus(ctx, f, clusters) // Waiting cannot correct a flag.
 	}
-	goal, err := await.NewGoal(f.fleet, f.commit, len(clusters) == 0)
+	goal, err := await.NewGoal(f.fleet, f.paths, f.commit, len(clusters) == 0)
 	if err != nil {
 		return usageError(err, "run it in a checkout, set --fleet to one, or pass the commit's full hash")
 	}
 	f.history = f.commit != ""
+	source := f.source()
+	defer source.close()
 	ticker := a.clock.NewTicker(time.Second)
 	defer ticker.Stop()
-	start, shown := a.clock.Now(), a.startWaitProgress(f.wait)
+	start, shown := a.clock.Now(), a.startWaitProgress(f.wait, goal)
 	defer shown.stop()
 	for {
-		status, err := f.read(ctx, clusters, a.clock.Now)
+		status, err := source.read(ctx, clusters, a.clock.Now)
 		if ctx.Err() != nil {
 			return waitInterrupted()
 		}
-		var verdict await.Verdict
-		if err != nil {
-			verdict.Pending = "the agent: " + err.Error()
-		} else {
-			verdict = goal.Check(status)
-		}
-		if err == nil && f.wait > 0 && verdict.Failure == "" && verdict.Pending != "" {
-			if gone := nobodyContinues(goal, status, a.clock.Since(start)); gone != nil {
-				shown.stop()
-				return cmp.Or(a.printStatus(f.output, status), gone)
-			}
-		}
 		late := a.clock.Since(start) >= f.wait
-		if shown.show(status, verdict.Pending, late); late && err != nil {
+		if err != nil && late {
 			return err
-		} else if late || verdict.Failure != "" || verdict.Pending == "" {
-			shown.stop()
-			return a.endWait(f, status, verdict)
+		}
+		if err != nil {
+			shown.show(nil, "the agent: "+err.Error())
+		} else if ended, result := a.checkWait(f, shown, status, start); ended {
+			return result
 		}
 		select {
 		case <-ctx.Done():
@@ -62,6 +52,28 @@ func (a *app) waitForStatus(ctx context.Context, f *statusFlags, clusters []stri
 		case <-ticker.C():
 		}
 	}
+}
+
+// checkWait shows the progress of a wait, or ends it with its result.
+func (a *app) checkWait(f *statusFlags, shown *waitProgress, status *reconcile.Status, start time.Time) (ended bool, result error) {
+	waited := a.clock.Since(start)
+	p := shown.goal.Check(status, shown.givesUp)
+	if f.wait == noLimit && !shown.goal.HasWork(status) {
+		p.Final = true // A fault that no work repairs may last forever.
+	}
+	if !p.Reached() && !p.Failed && f.wait > 0 {
+		if hint, why := nobodyContinues(shown.goal, status, waited); why != nil {
+			shown.stop()
+			return true, cmp.Or(a.printStatus(f.output, status), exitWith(p.Verdict, why, hint))
+		}
+	}
+	if !p.Reached() && !p.Final && waited < f.wait {
+		shown.show(status, p.Message)
+		return false, nil
+	}
+	shown.show(status, "")
+	shown.stop()
+	return true, a.endWait(f, status, p)
 }
 
 // noLimit is a wait that only an outcome ends.
@@ -74,6 +86,7 @@ func waitInterrupted() error {
 // waitProgress shows what a wait is for. stop may be called twice.
 type waitProgress struct {
 	app     *app
+	goal    *await.Goal
 	display *progress.Display
 	tracker progress.Tracker
 	stop    func()
@@ -83,8 +96,8 @@ type waitProgress struct {
 	givesUp time.Time
 }
 
-func (a *app) startWaitProgress(limit time.Duration) *waitProgress {
-	w := &waitProgress{app: a, stop: func() {}}
+func (a *app) startWaitProgress(limit time.Duration, goal *await.Goal) *waitProgress {
+	w := &waitProgress{app: a, goal: goal, tracker: progress.Tracker{Lacks: goal.Lacks}, stop: func() {}}
 	if limit != noLimit {
 		w.givesUp = a.clock.Now().Add(limit)
 	}
@@ -95,13 +108,13 @@ func (a *app) startWaitProgress(limit time.Duration) *waitProgress {
 }
 
 // show takes a nil status if that could not be read. Without --verbose, it prints only the first cause.
-func (w *waitProgress) show(status *reconcile.Status, pending string, late bool) {
-	if pending != "" && !late && pending != w.last && (w.display == nil || w.last == "") {
+func (w *waitProgress) show(status *reconcile.Status, pending string) {
+	if pending != "" && pending != w.last && (w.display == nil || w.last == "") {
 		fmt.Fprintln(w.app.err, "Waiting for", w.app.clean(pending))
 	}
 	w.last = cmp.Or(pending, w.last)
 	var events []progress.Event
-	if status != nil && pending != "" && !late {
+	if status != nil && pending != "" {
 		for _, c := range status.Clusters {
 			if text := w.absence.Notice(&c); text != "" {
 				events = append(events, progress.Event{Text: text, Kind: progress.Failed})
@@ -116,7 +129,7 @@ func (w *waitProgress) show(status *reconcile.Status, pending string, late bool)
 	}
 	var frame progress.Frame
 	if status != nil {
-		w.tracker.Named = len(status.Clusters) > 1
+		w.tracker.Clusters = len(status.Clusters)
 		for _, c := range status.Clusters {
 			var more []progress.Event
 			frame, more = w.tracker.Observe(c, w.app.clock.Now(), w.givesUp)
@@ -129,62 +142,66 @@ func (w *waitProgress) show(status *reconcile.Status, pending string, late bool)
 	w.display.Show(frame, events...)
 }
 
-func (a *app) endWait(f *statusFlags, status *reconcile.Status, verdict await.Verdict) error {
-	for _, note := range verdict.Notes {
+// endWait prints the result of a wait that has reached its goal, cannot reach it, or is out of time.
+func (a *app) endWait(f *statusFlags, status *reconcile.Status, p await.Progress) error {
+	for _, note := range p.Notes {
 		fmt.Fprintln(a.err, a.clean(note))
 	}
 	var result error
 	switch {
-	case verdict.Failure != "":
-		failed := xslices.Find(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == verdict.Current })
-		if failed == nil {
-			result = answerNo(errors.New(verdict.Failure), "")
-			break
+	case p.Reached():
+	case p.Final && p.Cluster != nil:
+		stop := explain.OfVerdict(*p.Cluster)
+		if p.Failed {
+			stop = explain.FailedCommit(*p.Cluster)
 		}
-		result = answerNo(&explain.Ending{Stops: []explain.Stop{explain.FailedCommit(*failed)}}, "")
+		result = exitWith(p.Verdict, &explain.Ending{Stops: []explain.Stop{stop}}, "")
 		if f.output == "table" && !a.verbose {
 			return result
 		}
-	case verdict.Pending != "" && f.wait == 0:
-		result = answerNo(errors.New("still waiting for "+verdict.Pending), "add --wait 30m")
-	case verdict.Pending != "":
-		hint := "wait longer or follow that message; if the agent has not seen the commit, run 'ichor check'"
-		if verdict.Paused {
-			hint = "to end the pause, remove the annotation " + schema.AnnotationPaused + ", and commit that"
-		}
-		for _, c := range cmp.Or(status, &reconcile.Status{}).Clusters {
-			if c.Freshness != nil {
-				hint = cmp.Or(c.Freshness.Problem, hint)
-			}
-			if c.Checkout != nil && c.Checkout.Unpushed && f.commit != "" {
-				hint = "the agent applies only the commits of the branch that it watches"
-			}
-		}
-		result = answerNo(errors.New("timed out waiting for "+verdict.Pending), hint)
+	case p.Final, f.wait == 0 && p.Verdict == reconcile.VerdictFault:
+		result = exitWith(p.Verdict, errors.New(p.Message), "")
+	case f.wait == 0:
+		result = exitWith(p.Verdict, errors.New("still waiting for "+p.Message), "add --wait 30m")
+	default:
+		result = exitWith(p.Verdict, errors.New("timed out waiting for "+p.Message), timeoutHint(status, f.commit != ""))
 	}
 	return cmp.Or(a.printStatus(f.output, status), result)
 }
 
+func timeoutHint(status *reconcile.Status, forCommit bool) string {
+	hint := "wait longer or follow that message; if the agent has not seen the commit, run 'ichor check'"
+	for _, c := range status.Clusters {
+		if c.Freshness != nil {
+			hint = cmp.Or(c.Freshness.Problem, hint)
+		}
+		if c.Checkout != nil && c.Checkout.Unpushed && forCommit {
+			hint = "the agent applies only the commits of the branch that it watches"
+		}
+	}
+	return hint
+}
+
 // nobodyContinues returns an error if a cluster's wait needs a process that is not running.
-func nobodyContinues(goal *await.Goal, status *reconcile.Status, waited time.Duration) error {
+func nobodyContinues(goal *await.Goal, status *reconcile.Status, waited time.Duration) (hint string, why error) {
 	for _, c := range status.Clusters {
 		if goal.Reached(&c) {
 			continue
 		}
 		if err := foreground.AgentGone(&c, waited); err != nil {
-			return answerNo(errors.Unwrap(err), asExit(err).hint)
+			return asExit(err).hint, errors.Unwrap(err)
 		}
 		f := c.Freshness
 		if f == nil || !f.Agentless || f.Shared {
 			continue
 		}
 		if f.NotObserved != "" {
-			return answerNo(fmt.Errorf("cannot observe the machines of %s: %s", c.Name, f.NotObserved), "")
+			return "", fmt.Errorf("cannot observe the machines of %s: %s", c.Name, f.NotObserved)
 		}
 		// A machine can recover by itself, and the next observation shows that.
 		if !f.Observed || !goal.AwaitsOnlyHealth(&c) {
-			return answerNo(fmt.Errorf("%s has no agent, so nothing applies or continues its commit", c.Name), "run 'ichor apply'")
+			return "run 'ichor apply'", fmt.Errorf("%s has no agent, so nothing applies or continues its commit", c.Name)
 		}
 	}
-	return nil
+	return "", nil
 }

@@ -47,6 +47,20 @@ func badgeOf(kind reason.Kind, ready bool, name string) badge {
 // problemBadge returns the badge of a problem.
 func problemBadge(p reconcile.Problem) badge { return badge{p.Reason, severityTones[p.Severity]} }
 
+// verdictBadge has the word of the status's JSON. Its tone also tells whether a person has something to do.
+func verdictBadge(c *reconcile.ClusterStatus) badge {
+	b := badge{string(c.Verdict.Status), toneOK}
+	switch {
+	case c.Verdict.Status == reconcile.VerdictFault:
+		b.Tone = toneBad
+	case c.NeedsAttention():
+		b.Tone = toneWarn
+	case c.Verdict.Status == reconcile.VerdictPending:
+		b.Tone = toneBusy
+	}
+	return b
+}
+
 func healthBadge(c *reconcile.ClusterStatus) badge {
 	tones := map[string]tone{reason.HealthHealthy: toneOK, reason.HealthProgressing: toneBusy, reason.HealthSuspended: toneWarn, reason.HealthDegraded: toneBad}
 	if t, known := tones[c.Health.Status]; known {

@@ -94,7 +94,7 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 	}
 	v.ByApply = c.Freshness != nil && c.Freshness.ByApply
 	v.Problems, v.MoreProblems = problemRows(c, p.now)
-	v.Talos, v.Kubernetes = versions(c)
+	v.Talos, v.Kubernetes = c.Versions()
 	v.Downloads = s.downloads(c.Name)
 	if refused := c.Revision.Refused; refused != nil {
 		v.Applied, v.Refused = c.Commit(c.Revision.Applied), c.Commit(refused.Commit)

@@ -18,11 +18,13 @@ type fleetView struct {
 	Stored                      int
 	Clusters, Machines, Backups count
 	Attention, Active, Stale    int
-	Filter                      filter
-	Rows                        []clusterRow
-	Pager                       pager
-	Agent                       *Agent
-	LastPoll                    instant
+	// Verdict is the worst of all clusters.
+	Verdict  reconcile.VerdictStatus
+	Filter   filter
+	Rows     []clusterRow
+	Pager    pager
+	Agent    *Agent
+	LastPoll instant
 }
 
 // count is how many of some objects are in a good state.
@@ -36,8 +38,8 @@ func (c *count) add(ready bool) {
 }
 
 type clusterRow struct {
-	Health, Sync badge
-	Name, URL    string
+	Verdict, Health, Sync badge
+	Name, URL             string
 	// Message is the cause of the worst problem, or else what keeps the cluster from being Ready.
 	Message string
 	// Flags are the reasons of the problems, and a pending approval.
@@ -49,8 +51,6 @@ type clusterRow struct {
 	Heartbeat         instant
 	Stale             bool
 	Agentless         bool
-
-	urgency tone
 }
 
 // maxFlags is how many reasons a cluster's row shows.
@@ -64,14 +64,14 @@ type flag struct {
 func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 	data := s.Read(r.Context(), "")
 	p := s.newPage(r, data)
-	v := fleetView{Filter: filter{"Filter clusters", r.URL.Query().Get("q")}, Agent: data.Agent}
+	v := fleetView{Filter: filter{"Filter clusters", r.URL.Query().Get("q")}, Agent: data.Agent, Verdict: reconcile.VerdictOK}
 	if data.Agent != nil {
 		v.LastPoll = parseInstant(data.Agent.LastPoll, p.now)
 	}
 	for n := range data.Clusters {
 		row := newClusterRow(&data.Clusters[n], p.now)
 		v.tally(&data.Clusters[n], row)
-		fields := []string{row.Name, data.Clusters[n].Reason, row.Health.Text, row.Sync.Text, row.Talos, row.Kubernetes}
+		fields := []string{row.Name, data.Clusters[n].Reason, row.Verdict.Text, row.Health.Text, row.Sync.Text, row.Talos, row.Kubernetes}
 		for _, f := range row.Flags {
 			fields = append(fields, f.Text, inWords(f.Text))
 		}
@@ -80,7 +80,7 @@ func (s *Site) fleetPage(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	slices.SortFunc(v.Rows, func(a, b clusterRow) int {
-		return cmp.Or(cmp.Compare(b.urgency, a.urgency), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(b.Verdict.Tone, a.Verdict.Tone), cmp.Compare(a.Name, b.Name))
 	})
 	v.Rows, v.Pager = paginate(v.Rows, clustersPerPage, r.URL.Query(), "page")
 	title := "Fleet"
@@ -105,7 +105,8 @@ func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
 			v.Active++
 		}
 	}
-	if row.urgency >= toneWarn {
+	v.Verdict = v.Verdict.Worse(c.Verdict.Status)
+	if c.NeedsAttention() {
 		v.Attention++
 	}
 	if row.Stale {
@@ -118,16 +119,18 @@ func (v *fleetView) tally(c *reconcile.ClusterStatus, row clusterRow) {
 
 func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 	row := clusterRow{
-		Name: c.Name, URL: ClusterURL(c.Name), Health: healthBadge(c), Sync: syncBadge(c), Machines: countMachines(c),
+		Name: c.Name, URL: ClusterURL(c.Name), Verdict: verdictBadge(c), Health: healthBadge(c), Sync: syncBadge(c), Machines: countMachines(c),
 		HasBackup: len(c.Backups) > 0, Heartbeat: heartbeat(c, now), Stale: c.Freshness != nil && c.Freshness.Stale,
 	}
-	row.Talos, row.Kubernetes = versions(c)
+	row.Talos, row.Kubernetes = c.Versions()
 	if leadsWithHold(c) {
 		row.Message = c.Health.Message
 	} else if len(c.Problems) > 0 {
 		row.Message = c.Problems[0].Cause
 	} else if !c.Ready {
 		row.Message = c.Message
+	} else if c.Verdict.Message != "" {
+		row.Message = c.Verdict.Message
 	} else if c.Checkout != nil {
 		row.Message = c.Checkout.Message
 	}
@@ -141,21 +144,10 @@ func newClusterRow(c *reconcile.ClusterStatus, now time.Time) clusterRow {
 	if slices.ContainsFunc(c.Machines, awaitsApproval) {
 		row.Flags = append(row.Flags, flag{badge{"Approval pending", toneWarn}, row.URL})
 	}
-	var newest time.Time
-	for _, b := range c.Backups {
-		if at := parseTime(b.LastSuccess); at.After(newest) {
-			newest = at
-		}
+	if c.Freeze != nil {
+		row.Flags = append(row.Flags, flag{badge{"Frozen", toneIdle}, row.URL})
 	}
-	row.LastBackup, row.urgency = instantOf(newest, now), max(row.Health.Tone, row.Sync.Tone)
-	if reason.Status.Of(c.Reason).Severity == reason.Progress {
-		row.urgency = max(row.urgency, toneBusy)
-	} else if reason.Status.Of(c.Reason).Is(reason.NeedsOperator) { // A pause is no problem, but someone must end it.
-		row.urgency = max(row.urgency, toneWarn)
-	}
-	for _, f := range row.Flags {
-		row.urgency = max(row.urgency, f.Tone)
-	}
+	row.LastBackup = instantOf(c.LastBackup(), now)
 	return row
 }
 
@@ -167,14 +159,4 @@ func countMachines(c *reconcile.ClusterStatus) (machines count) {
 		}
 	}
 	return machines
-}
-
-func versions(c *reconcile.ClusterStatus) (talos, kubernetes string) {
-	var talosVersions, kubernetesVersions []string
-	for _, m := range c.Machines {
-		if !m.Removed {
-			talosVersions, kubernetesVersions = append(talosVersions, m.TalosVersion), append(kubernetesVersions, m.KubernetesVersion)
-		}
-	}
-	return versionRange(talosVersions), versionRange(kubernetesVersions)
 }

@@ -3,13 +3,10 @@ package ui
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
-
-	"github.com/blang/semver/v4"
 
 	"ichor.maesh.dev/internal/text/printable"
 )
@@ -73,22 +70,6 @@ func shorten(limit int, text string) string { return printable.Shorten(text, lim
 
 // abbreviate shortens a commit hash or digest.
 func abbreviate(hash string) string { return fmt.Sprintf("%.12s", hash) }
-
-// versionRange returns the one version in a list, or its lowest and highest.
-func versionRange(versions []string) string {
-	versions = slices.DeleteFunc(slices.Clone(versions), func(v string) bool { return v == "" })
-	slices.Sort(versions)
-	versions = slices.Compact(versions)
-	slices.SortStableFunc(versions, func(a, b string) int {
-		x, _ := semver.ParseTolerant(a)
-		y, _ := semver.ParseTolerant(b)
-		return x.Compare(y)
-	})
-	if len(versions) < 2 {
-		return strings.Join(versions, "")
-	}
-	return versions[0] + " – " + versions[len(versions)-1]
-}
 
 var simpleCron = regexp.MustCompile(`^(\d+|\*/\d+) (\*|\d+|\*/\d+) \* \* \*$`)
 

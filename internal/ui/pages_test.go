@@ -89,7 +89,7 @@ func TestLists_OrderAndFilter(t *testing.T) {
 	backupFails.Backups[0].Ready, backupFails.Backups[0].Reason = false, "Stale"
 	backupFails.Assess()
 	f := newFixture(healthy("a", 0), upgrading("b"), stale("c"), failing("z"), backupFails)
-	require.Equal(t, []string{"quiet", "z", "c", "b", "a"}, rows(f.get(t, "/"), "/clusters/"))
+	require.Equal(t, []string{"c", "quiet", "z", "b", "a"}, rows(f.get(t, "/"), "/clusters/"))
 	require.Equal(t, []string{"b"}, rows(f.get(t, "/?q=V1.13.7+upgrading"), "/clusters/"))
 	require.Contains(t, f.get(t, "/?q=nothing").text(), "No cluster matches")
 	require.Equal(t, []string{"cp-3", "cp-5", "w-9", "cp-1", "cp-2", "w-1", "w-2", "w-3"}, rows(f.get(t, "/clusters/z"), "/clusters/z/machines/"))
@@ -193,7 +193,6 @@ func TestFormat(t *testing.T) {
 	} {
 		require.Equal(t, want, describeCron(schedule), schedule)
 	}
-	require.Equal(t, "v1.9.0 – v1.13.10", versionRange([]string{"v1.13.10", "", "v1.9.0", "v1.13.2"}))
 	require.Equal(t, "ää…", clip(5, "äää"))
 }
 

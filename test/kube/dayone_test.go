@@ -59,7 +59,7 @@ func TestDayOne(t *testing.T) {
 	a := startAgent(t, w, farm, endpoint, 1, "  network: {cni: none, kubeProxy: false}\n  initialManifests: [{file: cni.yaml}, {file: cni.age}]\n")
 	harness.Eventually(t, "the cluster is Ready", func() error {
 		if report := a.agent.Report(); len(report.Clusters) == 0 || !report.Clusters[0].Ready.Status {
-			return errors.New(strings.Join(report.Problems(), "; "))
+			return errors.New(findingsOf(report))
 		}
 		return nil
 	})

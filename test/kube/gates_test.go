@@ -84,7 +84,7 @@ func TestGates(t *testing.T) {
 `)
 	harness.Eventually(t, "the cluster is Ready", func() error {
 		if report := a.agent.Report(); len(report.Clusters) == 0 || !report.Clusters[0].Ready.Status {
-			return errors.New(strings.Join(report.Problems(), "; "))
+			return errors.New(findingsOf(report))
 		}
 		return nil
 	})

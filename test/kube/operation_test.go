@@ -239,7 +239,7 @@ func (a *agent) until(name, what string, is func(*statefile.OperationState) bool
 				}
 			}
 		}
-		return errors.New("it is not known yet: " + strings.Join(report.Problems(), "; "))
+		return errors.New("it is not known yet: " + findingsOf(report))
 	})
 	return found
 }
@@ -265,7 +265,7 @@ func TestLong_ASignedRebootIsHeldByABudgetAndResumed(t *testing.T) {
 	harness.Eventually(t, "the cluster is Ready", func() error {
 		report := a.agent.Report()
 		if len(report.Clusters) == 0 || !report.Clusters[0].Ready.Status {
-			return errors.New(strings.Join(report.Problems(), "; "))
+			return errors.New(findingsOf(report))
 		}
 		return nil
 	})

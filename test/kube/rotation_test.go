@@ -48,7 +48,7 @@ func TestLong_Rotation_KubernetesCA(t *testing.T) {
 	a := startAgent(t, w, farm, endpoint, 1)
 	harness.Eventually(t, "the cluster is Ready", func() error {
 		if report := a.agent.Report(); len(report.Clusters) == 0 || !report.Clusters[0].Ready.Status {
-			return errors.New(strings.Join(report.Problems(), "; "))
+			return errors.New(findingsOf(report))
 		}
 		return nil
 	})

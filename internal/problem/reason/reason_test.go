@@ -33,3 +33,12 @@ func TestRemedyFor(t *testing.T) {
 	require.Equal(t, "run 'ichor approve w-1 --cluster prod'", info.RemedyFor("prod", "w-1"))
 	require.Equal(t, "run 'ichor approve MACHINE --cluster prod'", info.RemedyFor("prod", ""))
 }
+
+// A cluster that is Degraded must not exit 0.
+func TestTable_WhatDegradesIsAFault(t *testing.T) {
+	for _, kind := range []Kind{Status, Condition} {
+		for _, info := range kind.All() {
+			require.False(t, info.Is(Degrades) && info.Severity < Fault, info.Name)
+		}
+	}
+}

@@ -15,6 +15,7 @@ type day struct {
 	*reader
 	dayCase
 	dayWatch
+	verdictWatch
 	workloads []*model.Workload
 	edits     edits
 	commits   []editCommit
@@ -178,6 +179,7 @@ func (d *day) followRemedies() {
 		status, text := d.look()
 		d.w.say("status: %s", text)
 		d.judgeAdvice(status)
+		d.judgeVerdict(status)
 		if d.failed() {
 			return
 		}
@@ -203,6 +205,7 @@ func (d *day) followRemedies() {
 			continue
 		}
 		followed++
+		d.stuckAt = ""
 		failedBoots := d.machinesThat(func(m *model.Machine) bool { return m.FailedBoots > 0 })
 		if followed > mostRemedies*max(1, len(failedBoots)) {
 			d.failf(endlessRemedies, "%s", problem)
@@ -218,6 +221,7 @@ func (d *day) tidyUp() bool {
 		d.commitEdit("resume the machine", func(e *edits) { e.paused = "" })
 		return true
 	}
+	d.stuckAt = ""
 	troubled := d.troubled
 	d.setTrouble(false)
 	return troubled

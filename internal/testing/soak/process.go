@@ -30,6 +30,8 @@ import (
 
 // host is what an agent runs on: its network, its clock, its clone of the repository. Processes come and go on it.
 type host struct {
+	// cache is its cache directory, or "".
+	cache  string
 	w      *World
 	name   string
 	number int
@@ -339,6 +341,7 @@ func (p *process) config() reconcile.Config {
 		Source: &clone{Branch: w.git, p: p}, Validator: w.keys.Validator,
 		// The clone paces the polls. The agent's jitter is not seeded, and rounds to zero here.
 		PollInterval: time.Nanosecond,
+		CacheDir:     p.host.cache,
 		Leases:       []reconcile.ShardLease{lease}, Mark: statefile.LocationHash(store), Timing: agentTiming(), Clock: wall, Clocks: clocks,
 		TrustedNetworks: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, Scrubber: scrubber, Log: slog.New(scrubber.Handler(slog.NewTextHandler(p.log, nil))),
 		Identities: func() (*sealed.Identities, error) { return w.keys.Identities, nil },

@@ -17,6 +17,10 @@ import (
 // These types are the status as a stranger's program would declare it.
 type (
 	jsonStatus struct {
+		Verdict struct {
+			Status, Reason, Message string
+			NeedsPerson             bool
+		}
 		Health   struct{ Status string }
 		Sync     struct{ Result string }
 		Problems []jsonProblem

@@ -23,6 +23,8 @@ const (
 	Hold
 	FailedUpgrade
 	DeadMachine
+	// FrozenUpgrade is an upgrade that waits for the end of a freeze.
+	FrozenUpgrade
 	// RevertedHold is a cluster that is well again, with a hold and an upgrade in its history.
 	RevertedHold
 )
@@ -95,6 +97,10 @@ func (s *stage) enter(situation Situation) {
 		s.locked(func() { s.cluster.c.Machine("w-2").PowerOff() })
 		s.sleep(15 * time.Minute)
 		s.await("the dead machine", func(c reconcile.ClusterStatus) bool { return !c.Ready })
+	case FrozenUpgrade:
+		s.cluster.frozen = true
+		s.upgrade()
+		s.await("the wait", func(c reconcile.ClusterStatus) bool { return !c.Verdict.NotBefore.IsZero() })
 	case RevertedHold:
 		s.hold()
 		s.patchAll("", `Revert "tune the workers"`)

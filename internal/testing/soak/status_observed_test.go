@@ -38,7 +38,7 @@ func (s *scenario) readObservingWith(timing reconcile.Timing) (reconcile.Cluster
 	c := s.cluster.c
 	state, _, err := reconcile.ObserveState(s.t.Context(), reconcile.Config{
 		Identities: func() (*sealed.Identities, error) { return s.keys.Identities, nil }, Mark: s.w.planAccess(c).Mark,
-		Timing: timing, Clock: clock.RealClock{}, Clocks: hostClocks{s.hosts[0]}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
+		CacheDir: s.hosts[0].cache, Timing: timing, Clock: clock.RealClock{}, Clocks: hostClocks{s.hosts[0]}, Log: slog.New(slog.DiscardHandler), Scrubber: scrub.New(),
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {
 			return observingNodes{model.Nodes[reconcile.Session]{Client: s.w.reader(c, bundle)}}
 		},

@@ -63,6 +63,9 @@ const ConditionAhead = "Ahead"
 // ConditionKubeletTooNew marks a machine whose kubelet has a newer minor version than an API server.
 const ConditionKubeletTooNew = "KubeletTooNew"
 
+// ConditionMembersMissing marks the control planes while Git approves fewer of them than it declares.
+const ConditionMembersMissing = "EtcdMembersMissing"
+
 // ConditionUnschedulable marks a machine that someone other than Ichor has cordoned.
 const ConditionUnschedulable = "Unschedulable"
 

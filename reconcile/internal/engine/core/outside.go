@@ -23,7 +23,7 @@ type Outside struct {
 	Renewed map[string]time.Duration
 	// EndpointProblem is why the cluster endpoint does not answer, or "".
 	EndpointProblem string
-	// EndpointAnswered reports that it has answered this agent, so that a missing route explains no
+	// EndpointAnswered reports that it has answered this computer, so that a missing route explains no
 	// problem. EndpointDown reports that it has then failed for the quiet period.
 	EndpointAnswered, EndpointDown bool
 	// Endpoints says whether it and the endpoints in the active configs answer.

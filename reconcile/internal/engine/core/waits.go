@@ -105,6 +105,9 @@ type Waits struct {
 	Preparing bool
 	// Declared is set while a step waits as the user has asked: for manual reboots, a window, a freeze or a soak.
 	Declared bool
+	// NotBefore is the earliest end of such a wait, or zero. ForUpstream is set if another cluster must go first.
+	NotBefore   time.Time
+	ForUpstream bool
 	// EtcdNeedsPerson is set if etcd cannot start by itself, so that no machine can become Ready.
 	EtcdNeedsPerson bool
 }

@@ -54,6 +54,18 @@ func (in *Input) WindowOpen(s *statefile.State) (open bool, next diag.Message) {
 	return next == diag.None, next
 }
 
+// CalendarOpens returns the end of the current freeze, or else the start of the next window. It is zero if neither applies.
+func (in *Input) CalendarOpens(s *statefile.State) time.Time {
+	if freeze := in.CurrentFreeze(s); freeze != nil {
+		return freeze.Until
+	}
+	rollout := in.Cluster.Object.Spec.Rollout
+	if next := nextOpen(rollout.Windows, in.Now); rollout.RebootPolicy() == schema.RebootsWindow && next.After(in.Now) {
+		return next
+	}
+	return time.Time{}
+}
+
 // closed checks both the local clock and the last writer's, so that one wrong clock cannot cause
 // a reboot at a forbidden time.
 func (in *Input) closed(s *statefile.State, c calendar) diag.Message {

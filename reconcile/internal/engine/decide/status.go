@@ -189,7 +189,7 @@ func clusterStatus(d *steps.Decision, ready, total int, notReady []string, quoru
 	if v := cmp.Or(kubeProxy, d.Results[activity.Manifests].Verdict, trial.SettlingVerdict(d)); !v.None() {
 		return v
 	}
-	return core.Verdictf("Ready", "%s%s%s%s", readySummary(d, total), missingMembers(d), caveats(d.Next.Machines), statusSuffix(d))
+	return core.Verdictf("Ready", "%s%s%s", readySummary(d, total), caveats(d.Next.Machines), statusSuffix(d))
 }
 
 // apiServerRuns is false if the machines' own failures explain why Kubernetes cannot be read.

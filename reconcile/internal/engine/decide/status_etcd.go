@@ -62,21 +62,24 @@ func oldestControlPlane(d *steps.Decision) string {
 	})
 }
 
-// missingMembers returns a message suffix if etcd is healthy, but smaller than Git declares.
+// missingMembers describes an etcd that stays smaller than Git declares, or returns diag.None. A control plane
+// that is approved and has not joined has a status of its own.
 func missingMembers(d *steps.Decision) diag.Message {
 	count := d.In.Cluster.Object.Spec.ControlPlane.Count
-	missing := count - len(d.Etcd.Members)
+	members := len(d.Etcd.Members)
+	missing := count - max(members, len(d.Wanted))
 	if missing <= 0 {
 		return diag.None
 	}
-	suffix := diag.Newf("; spec.controlPlane.count is %d", count)
-	if d.In.Observes() {
-		return suffix // An approval would install nothing.
+	message := diag.Newf("etcd has %s, and spec.controlPlane.count is %d", plural.Count(members, "member"), count)
+	lower := remedy.Edit("lower spec.controlPlane.count").When("if the smaller cluster is intended")
+	if d.In.Observes() { // An approval would install nothing.
+		return message.With(remedy.Do("add %s with your own tools, and to Git", plural.Count(missing, "control plane")), lower)
 	}
 	if approve := d.ApproveAgain(d.TakenOut()); len(approve.Steps) > 0 {
-		return suffix.With(approve)
+		return message.With(approve, lower)
 	}
-	return diag.Newf("%s, so approve %s", suffix, plural.Count(missing, "more control plane"))
+	return message.With(remedy.Edit("add and approve %s", plural.Count(missing, "more control plane")), lower)
 }
 
 // notJoined is the status of a control plane that is not a healthy etcd voter.

@@ -128,6 +128,9 @@ func recordClusterFaults(d *steps.Decision, planned core.Downtime, quorum core.V
 		when(conditionEtcdCorrupt, d.Etcd.Corrupt(), describeAlarm)
 		when(conditionEtcdNoSpace, d.Etcd.ReadOnly() && !d.Etcd.Corrupt(), describeAlarm)
 	}
+	if d.Etcd.Known {
+		when(core.ConditionMembersMissing, missingMembers(d) != diag.None, missingMembers)
+	}
 	had := recordedFault(d.Next, conditionEndpointDown)
 	switch outside := d.In.Outside(); {
 	case outside == nil:

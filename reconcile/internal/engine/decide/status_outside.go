@@ -47,7 +47,7 @@ func outsideConditions(d *steps.Decision, m *schema.TalosMachine, seen core.Seen
 // describeEndpoint returns the problem of an endpoint that does not answer.
 func describeEndpoint(d *steps.Decision) diag.Message {
 	outside := d.In.Outside()
-	state := "has not answered since Ichor started"
+	state := "has never answered this computer"
 	check := remedy.Do("check spec.endpoint and Ichor's route to it")
 	if outside.EndpointAnswered {
 		state = "no longer answers"

@@ -24,6 +24,9 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 	var silent, failing []string
 	members := steps.RecordedMembers(d)
 	for _, name := range members {
+		if answersInPart(d, name) && !had {
+			continue // A read that has timed out says nothing about etcd.
+		}
 		if seen, responds := d.In.Observed(name); !responds {
 			silent = append(silent, name)
 		} else if seen.Mode == talos.ModeMaintenance || core.EtcdFails(seen) {
@@ -107,6 +110,12 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		harmless = append(harmless, readdress.When("if their addresses have changed"))
 	}
 	return v.With(append(harmless, restore.When("otherwise"))...)
+}
+
+// answersInPart reports whether a machine of this cluster responds, although its observation has lost a reply.
+func answersInPart(d *steps.Decision, name string) bool {
+	seen := d.In.Seen[name]
+	return seen.Mode == talos.ModeConfigured && seen.UUID == ""
 }
 
 // justBooted reports whether a member with etcd data is early in its boot. The uptime tells that even to a

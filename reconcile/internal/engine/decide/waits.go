@@ -26,6 +26,7 @@ func noteWaits(d *steps.Decision) {
 		waits.Add(core.Wait{Message: surplus, EndedBy: core.Person})
 	}
 	trial.NoteWaits(d)
+	noteDeclaredWaits(d)
 	for n, wait := range waits.Steps {
 		if wait.Message == diag.None {
 			waits.Steps[n].Message = statusOf(d.Next, wait.Machine)

@@ -80,6 +80,33 @@ func soakWait(d *steps.Decision, stage, version, machine string) diag.Message {
 		With(remedy.Run("ichor node upgrade %s --skip-gates", machine).When("to skip the wait"))
 }
 
+// soakPrecision keeps the end of a soak that has not started from changing in every pass.
+const soakPrecision = 10 * time.Minute
+
+// EarliestSoakEnd returns a time before which no soak lets an upgrade start, or zero.
+func EarliestSoakEnd(d *steps.Decision) time.Time {
+	p, spec := d.In.Promotion(), d.In.Cluster.Object.Spec
+	if p.Upstream == nil || p.Upstream.Soaks == nil {
+		return time.Time{}
+	}
+	var soaked []int64
+	if p.TalosWait != diag.None {
+		soaked = append(soaked, p.Upstream.Soaks.Talos.Millis[spec.TalosVersion])
+	}
+	if p.KubernetesWait != diag.None {
+		soaked = append(soaked, p.Upstream.Soaks.Kubernetes.Millis[kubernetesTarget(d)])
+	}
+	if len(soaked) == 0 {
+		return time.Time{}
+	}
+	left := time.Duration(spec.Rollout.After.Soak) - time.Duration(slices.Max(soaked))*time.Millisecond
+	end := p.Upstream.Soaks.ObservedAt.Add(left).Truncate(soakPrecision)
+	if !end.After(d.In.Now) {
+		return time.Time{}
+	}
+	return end
+}
+
 // declared returns the version of a stage in a cluster's document.
 func declared(cluster *schema.TalosCluster, stage string) string {
 	if stage == stageKubernetes {

@@ -2,6 +2,9 @@ package upgrade
 
 import (
 	"cmp"
+	"strings"
+
+	"golang.org/x/mod/semver"
 
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/remedy"
@@ -10,6 +13,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // A difference between Git and a node is not enough to start an upgrade. It may predate adoption
@@ -180,7 +184,22 @@ func Conditions(d *steps.Decision, name string, seen core.Seen) (pending, newer 
 		next = diag.New("no new commit requested it, so it starts with the next version change").
 			With(remedy.Run("ichor node adopt MACHINE").When("to start it now"))
 	}
-	return diag.Newf("an upgrade is needed (%s); %s", cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image), next), newer
+	return diag.Newf("%s; %s", describeNeed(seen), next), newer
+}
+
+// describeNeed has the same words for both roles, so that the status shows one line for all machines.
+func describeNeed(seen core.Seen) string {
+	var targets []string
+	if semver.Compare(seen.Config.Installer.Version, seen.TalosVersion) > 0 {
+		targets = append(targets, "Talos "+seen.Config.Installer.Version)
+	}
+	if hasComponent(seen, behind) {
+		targets = append(targets, "Kubernetes "+talos.ReleaseOf(cmp.Or(seen.Config.Targets.APIServer, seen.Config.Targets.Kubelet)))
+	}
+	if len(targets) == 0 {
+		return "an upgrade is needed (" + cmp.Or(seen.Config.Upgrade, seen.Config.Installer.Image) + ")"
+	}
+	return "an upgrade to " + strings.Join(targets, " and ") + " is needed"
 }
 
 // ForVersion adds --allow-downgrade to the upgrades that a message advises for a machine that is

@@ -117,7 +117,7 @@ func FreshnessOf(s *statefile.State, h statefile.Heartbeat, now time.Time) *Fres
 // means DefaultMaxAge, and no limit for the result of a finished `agent --once`. The result of 'ichor apply'
 // then expires as soon as an attempt to observe the machines fails.
 func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
-	if c.Freshness == nil || c.Freshness.Stale || c.Freshness.Observed || c.Reason == "NoCluster" {
+	if c.Freshness == nil || c.Freshness.Stale || c.Freshness.Observed || c.Reason == "NoCluster" || c.Reason == "Starting" {
 		return c
 	}
 	f, limit := *c.Freshness, cmp.Or(maxAge, DefaultMaxAge)
@@ -126,6 +126,7 @@ func (c ClusterStatus) Expire(maxAge time.Duration) ClusterStatus {
 	}
 	f.Stale, c.Freshness, c.Etcd = true, &f, nil
 	c.Sync.LastReported = c.Sync.Result
+	c.standstill = nil
 	unknown := func(ready *bool, reason, message *string) {
 		*ready, *reason, *message = false, reasonUnknown, "last reported as "+cmp.Or(*reason, reasonUnknown)
 	}

@@ -15,13 +15,13 @@ import (
 
 // Health is whether a cluster works, regardless of whether it matches Git.
 type Health struct {
-	// Status is Healthy, Degraded, Progressing (it is being created or restored), Suspended (it is
-	// shut down) or Unknown.
+	// Status is Healthy, Degraded, Progressing (it is being created, restored or started), Suspended
+	// (it is shut down) or Unknown.
 	Status  string `json:"status"`
 	Message string `json:"message"`
 }
 
-// Assess derives Problems, Health and Sync from the other fields. Call it after changing those. It
+// Assess derives Problems, Health, Sync and Verdict from the other fields. Call it after changing those. It
 // is the only place that decides what is wrong with a cluster; every report reads its result.
 func (c *ClusterStatus) Assess() {
 	if len(c.Unknown) > 0 {
@@ -46,6 +46,7 @@ func (c *ClusterStatus) Assess() {
 		}
 	}
 	c.WaitsOn = c.waitsOn()
+	c.Verdict = c.verdict()
 }
 
 // problems returns what is wrong, worst first.
@@ -53,9 +54,9 @@ func (c *ClusterStatus) problems() []Problem {
 	if c.Reason == "NoCluster" {
 		return []Problem{}
 	}
-	list := slices.Concat(c.agentProblems(), c.refusedCommit(), c.expiringCAs())
+	list := slices.Concat(c.agentProblems(), c.refusedCommit(), c.expiringCAs(), c.interruptedOperations())
 	if !c.stale() {
-		list = slices.Concat(list, c.downMachines(), c.reportedProblems(), c.pausedOperations(), c.backupProblems())
+		list = slices.Concat(list, c.downMachines(), c.reportedProblems(), c.pausedOperations(), c.backupProblems(), c.missingBackup())
 	}
 	for n, p := range list {
 		if p.Since == "" && c.starts != nil {
@@ -118,11 +119,17 @@ func (c *ClusterStatus) health() Health {
 	if c.stale() || c.Reason == "NoCluster" || c.Reason == "" {
 		return Health{reason.HealthUnknown, "no agent observes the cluster"}
 	}
+	if c.Revision.Observed == "" && len(c.Machines) == 0 {
+		return Health{reason.HealthUnknown, "its machines have not been observed"}
+	}
 	worst := slices.IndexFunc(c.Problems, func(p Problem) bool { return p.Degrades })
 	ofCluster := worst >= 0 && c.Problems[worst].Kind != KindMachine
+	shutDown := c.Reason == "ShutDown" || c.Reason == "ShuttingDown"
 	switch {
-	case (c.Reason == "ShutDown" || c.Reason == "ShuttingDown") && (worst < 0 || !c.poweredOn()):
+	case shutDown && !c.poweredOn():
 		return Health{reason.HealthSuspended, c.Message}
+	case shutDown && worst < 0:
+		return Health{reason.HealthProgressing, c.Message}
 	case worst < 0 && c.allShutDown():
 		return Health{reason.HealthSuspended, "no machine runs, because of a signed shutdown"}
 	case c.Reason == "Restoring", !ofCluster && c.beingCreated():
@@ -178,6 +185,9 @@ func (c *ClusterStatus) countMachines() string {
 		}
 	}
 	text := fmt.Sprintf("%d of %d machines are healthy", healthy, total)
+	if total > 0 && len(planned) == total {
+		text = "no machine has failed"
+	}
 	for n, names := range [][]string{down, planned, waiting} {
 		if len(names) > 0 {
 			text += [...]string{"; not healthy: ", "; being changed: ", "; not installed: "}[n] + plural.List(names, 10)

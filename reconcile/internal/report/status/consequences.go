@@ -13,7 +13,7 @@ import (
 )
 
 // needEtcd are the reasons that a fault of all of etcd explains.
-var needEtcd = []string{core.ConditionEtcdOverQuota, "EndpointDown", core.WorkloadsUnchecked}
+var needEtcd = []string{core.ConditionEtcdOverQuota, "EndpointDown", core.WorkloadsUnchecked, core.ConditionMembersMissing}
 
 // needQuorum are those that only its loss explains. An alarm leaves the members and Nodes healthy.
 var needQuorum = []string{"EtcdUnhealthy", "NotReady", "NodeNotReady"}

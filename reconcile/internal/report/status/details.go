@@ -10,6 +10,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 // RolloutStatus is the config change that is being applied to one machine.
@@ -62,6 +63,8 @@ type BackupRequestStatus struct {
 // DetailsOf returns what an agent publishes about a cluster in addition to its state.
 func DetailsOf(in *core.Input, waits core.Waits) *statefile.Details {
 	details := &statefile.Details{Backups: map[string]statefile.BackupSettings{}, Volumes: volumesOf(in), Deadlines: deadlinesOf(in.State, waits)}
+	details.Versions = declaredVersions(in)
+	details.LacksBackup = len(in.Cluster.Backups) == 0
 	for _, b := range in.Cluster.Backups {
 		settings := statefile.BackupSettings{Schedule: b.Spec.Cron(), DrillSchedule: b.Spec.DrillCron(), Suspended: b.Spec.Suspend}
 		settings.Retention.KeepLast, settings.Retention.KeepDaily, settings.Retention.KeepWeekly = b.Spec.Kept()
@@ -94,6 +97,33 @@ func DetailsOf(in *core.Input, waits core.Waits) *statefile.Details {
 	details.Etcd.Alarms = slices.Compact(details.Etcd.Alarms)
 	slices.SortStableFunc(details.Etcd.Members, func(a, b statefile.EtcdMemberSummary) int { return cmp.Compare(a.Machine, b.Machine) })
 	return details
+}
+
+// declaredVersions returns the versions in Git of the machines that run others.
+func declaredVersions(in *core.Input) map[string]statefile.Versions {
+	var versions map[string]statefile.Versions
+	for name := range in.Seen {
+		seen, _ := in.Observed(name)
+		if !core.ImagesCompared(seen) || seen.Config.Upgrade == "" {
+			continue
+		}
+		if versions == nil {
+			versions = map[string]statefile.Versions{}
+		}
+		targets := seen.Config.Targets
+		versions[name] = statefile.Versions{Talos: seen.Config.Installer.Version, Kubernetes: talos.ReleaseOf(cmp.Or(targets.APIServer, targets.Kubelet))}
+	}
+	return versions
+}
+
+// addPending keeps only the versions that differ, because the state can be newer than the details.
+func (m *MachineStatus) addPending(declared statefile.Versions) {
+	if declared.Talos != m.TalosVersion {
+		m.PendingTalosVersion = declared.Talos
+	}
+	if declared.Kubernetes != talos.ReleaseOf("image:"+m.KubernetesVersion) {
+		m.PendingKubernetesVersion = declared.Kubernetes
+	}
 }
 
 func volumesOf(in *core.Input) map[string][]statefile.VolumeSummary {
@@ -133,11 +163,14 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 	c.Etcd, c.NextCA = details.Etcd, details.NextCA
 	c.deadlines = details.Deadlines
 	AddWorkloads(c, details)
+	c.addStandstill(details.Standstill)
 	if r := details.Revision; r != nil && r.Stored == c.Revision.Applied && c.Revision.Refused == nil {
 		c.Revision.Applied, c.Revision.Observed = r.Applied, r.Applied
+		c.addStandstill(details.Standstill)
 	}
 	for n := range c.Machines {
 		c.Machines[n].Volumes = details.Volumes[c.Machines[n].Name]
+		c.Machines[n].addPending(details.Versions[c.Machines[n].Name])
 	}
 	for n := range c.Operations {
 		c.Operations[n].Reason = details.Reasons[c.Operations[n].Digest]
@@ -156,10 +189,11 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 	}
 }
 
-// AddWorkloads adds only the details that describe a hold. details may be nil. Call Assess afterwards.
+// AddWorkloads adds only the details that problems need. details may be nil. Call Assess afterwards.
 func AddWorkloads(c *ClusterStatus, details *statefile.Details) {
 	if details != nil {
 		c.workloads = details.Workloads
+		c.lacksBackup = details.LacksBackup
 	}
 }
 

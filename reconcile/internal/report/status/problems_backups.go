@@ -47,6 +47,18 @@ func (c *ClusterStatus) snapshotProblem(b BackupStatus) *Problem {
 	return p
 }
 
+const reasonNoBackup = "NoBackup"
+
+// missingBackup returns the warning that a cluster has no backup. A suspended one says that this is intended.
+func (c *ClusterStatus) missingBackup() []Problem {
+	if !c.lacksBackup {
+		return nil
+	}
+	info := reason.Status.Of(reasonNoBackup)
+	return []Problem{{ID: info.Name, Kind: KindBackup, Severity: info.Severity, Reason: info.Name, Title: "the cluster has no backup",
+		Cause: "Git declares no TalosEtcdBackup for it, so a lost etcd cannot be restored", Remedies: info.Remedies}}
+}
+
 // neverOverdue are the reasons for which this agent owes no snapshot: the user has stopped the backup or
 // etcd, or another instance takes them.
 var neverOverdue = []string{"Suspended", "ShutDown", "WaitingForEtcd", "ManagedElsewhere"}

@@ -22,10 +22,11 @@ func AgentProblem(reasonName, cause, cluster string) Problem {
 }
 
 func (c *ClusterStatus) agentProblems() (list []Problem) {
+	stopped := reason.Status.Of(c.Reason).Is(reason.StopsAgent)
 	switch {
-	case c.unconfirmed():
+	case c.unconfirmed() && (!stopped || !c.Freshness.Running):
 		list = append(list, c.unconfirmedProblem())
-	case reason.Status.Of(c.Reason).Is(reason.StopsAgent):
+	case stopped:
 		p := AgentProblem(c.Reason, c.Message, c.Name)
 		p.Since = OptionalTime(c.since)
 		list = append(list, p)
@@ -74,6 +75,25 @@ func (c *ClusterStatus) pausedOperations() (list []Problem) {
 			p.Machines = []string{op.Target}
 		}
 		list = append(list, p)
+	}
+	return list
+}
+
+const reasonInterrupted = "OperationInterrupted"
+
+// interruptedOperations returns the operations that a run has left unfinished, and that nothing continues.
+func (c *ClusterStatus) interruptedOperations() (list []Problem) {
+	if !c.unattended() {
+		return nil
+	}
+	info := reason.Status.Of(reasonInterrupted)
+	for _, op := range c.Operations {
+		if op.Phase != string(statefile.OperationRunning) {
+			continue
+		}
+		list = append(list, Problem{ID: OperationID(op.Name), Kind: KindOperation, Severity: info.Severity, Reason: info.Name,
+			Title: fmt.Sprintf("operation %s was interrupted", op.Name), Cause: "the run that started it has ended, and no agent continues it",
+			Since: c.Freshness.ConfirmedAt, Subject: Subject{SubjectOperation, op.Name}, Remedies: info.Remedies})
 	}
 	return list
 }

@@ -26,6 +26,8 @@ func (c *ClusterStatus) downMachines() (list []Problem) {
 		case "Unreachable":
 			p.Title = m.Name + " is unreachable"
 			p.Remedies = withPowerCheck(m.Name, p.Remedies, info.Remedies)
+		case "IdentityUnknown":
+			p.Title = m.Name + " does not answer every read"
 		case "Stabilizing":
 			p.Remedies = []remedy.Remedy{remedy.Do("wait until it has stayed healthy")}
 		}
@@ -118,7 +120,7 @@ func (c *ClusterStatus) nameMachines(p *Problem) {
 	switch {
 	case p.Reason == core.ConditionNoQuorum && c.quorumUnobserved():
 		p.Title, p.Machines = "no control plane responds, so etcd may have lost quorum", nil
-	case p.Kind == KindEtcd, p.Reason == "EndpointDown", p.Reason == "ManifestPodsFailing":
+	case p.Kind == KindEtcd, p.Reason == "EndpointDown", p.Reason == "ManifestPodsFailing", p.Reason == core.ConditionMembersMissing:
 		p.Machines = nil
 	case len(p.Machines) > 0:
 		slices.Sort(p.Machines)

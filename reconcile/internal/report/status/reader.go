@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,14 +40,61 @@ type StatusReader struct {
 	Checkout func(*ClusterStatus) *CheckoutStatus
 }
 
-// Read reads the status of the named clusters.
-func (r StatusReader) Read(ctx context.Context, clusters []string) (*Status, error) {
+// Clusters returns the sorted names of the clusters that have a state, and of those that an agent cannot give one.
+func (r StatusReader) Clusters(ctx context.Context) ([]string, error) {
+	names, err := statefile.Clusters(ctx, r.Store)
+	if err != nil {
+		return nil, err
+	}
+	r = r.withDefaults()
+	blocked, err := r.Shards.blocked(ctx, r.Store, r.Now)
+	if err != nil {
+		return nil, err
+	}
+	names = append(names, blocked...)
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// ReadFleet reads the status of all [StatusReader.Clusters].
+func (r StatusReader) ReadFleet(ctx context.Context) (*Status, error) {
+	r = r.withDefaults()
+	names, err := r.Clusters(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.Read(ctx, names)
+}
+
+// WithDeclared adds the clusters of a checkout that have no status, unless the checkout is that of another fleet.
+func WithDeclared(clusters []ClusterStatus, ids map[string]string) []ClusterStatus {
+	if !slices.ContainsFunc(clusters, func(c ClusterStatus) bool { return c.ID != "" && ids[c.Name] == c.ID }) {
+		return clusters
+	}
+	for name := range ids {
+		if !slices.ContainsFunc(clusters, func(c ClusterStatus) bool { return c.Name == name }) {
+			missing := WithoutRecord(name, notStarted())
+			missing.Freshness = &Freshness{}
+			clusters = append(clusters, missing)
+		}
+	}
+	slices.SortFunc(clusters, func(a, b ClusterStatus) int { return cmp.Compare(a.Name, b.Name) })
+	return clusters
+}
+
+func (r StatusReader) withDefaults() StatusReader {
 	if r.Shards == nil {
 		r.Shards = &ShardCache{}
 	}
 	if r.Now == nil {
 		r.Now = time.Now
 	}
+	return r
+}
+
+// Read reads the status of the named clusters.
+func (r StatusReader) Read(ctx context.Context, clusters []string) (*Status, error) {
+	r = r.withDefaults()
 	status := &Status{Clusters: []ClusterStatus{}}
 	for _, name := range clusters {
 		one, err := r.cluster(ctx, name)
@@ -68,6 +117,9 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 		return ClusterStatus{}, err
 	}
 	state, err := handle.Load(ctx)
+	if errors.Is(err, statefile.ErrNotFound) {
+		return r.blockedCluster(ctx, name, err)
+	}
 	if err != nil {
 		return ClusterStatus{}, err
 	}
@@ -106,11 +158,32 @@ func (r StatusReader) cluster(ctx context.Context, name string) (ClusterStatus, 
 	}
 	if r.Checkout != nil {
 		one.Checkout = r.Checkout(&one)
+		one.Verdict = one.verdict()
 	}
 	if freshness.Agentless {
 		return one.Expire(cmp.Or(r.MaxAge, r.Grace)), nil
 	}
-	return one.Expire(r.MaxAge), nil
+	one = one.Expire(r.MaxAge)
+	if heartbeat.Blocked != nil && freshness.Running {
+		one.addBlock(heartbeat.Blocked)
+	}
+	return one, nil
+}
+
+// blockedCluster returns why a cluster has no state, or else the error notFound.
+func (r StatusReader) blockedCluster(ctx context.Context, name string, notFound error) (ClusterStatus, error) {
+	h := r.Shards.heartbeat(ctx, r.Store, name, r.Now)
+	if h.Blocked == nil {
+		return ClusterStatus{}, notFound
+	}
+	c := WithoutRecord(name, notStarted())
+	h.Current = true // The heartbeat confirms the reason.
+	h.Problem = ""
+	c.Freshness = FreshnessOf(&statefile.State{}, h, r.Now())
+	c.Lease = LeaseStatus{Holder: h.Lease.Holder, Token: h.Lease.Token}
+	AddHeartbeat(&c, h)
+	c.addBlock(h.Blocked)
+	return c, nil
 }
 
 // shouldObserve reports whether the reader must stand in for an agent.

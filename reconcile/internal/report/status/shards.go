@@ -26,27 +26,58 @@ type ShardCache struct {
 func (c *ShardCache) heartbeat(ctx context.Context, store statefile.Store, cluster string, now func() time.Time) statefile.Heartbeat {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	count, _ := c.readCount(ctx, store, now) // Most states have one shard, and its lease shows whether the store works.
+	heartbeats, err := c.readShard(ctx, store, statefile.ShardOf(cluster, count), now)
+	if err != nil {
+		return statefile.Heartbeat{Lease: statefile.LeaseStatus{Problem: err.Error()}}
+	}
+	return heartbeats.Of(cluster)
+}
+
+// blocked returns the clusters that the agents of all shards cannot manage.
+func (c *ShardCache) blocked(ctx context.Context, store statefile.Store, now func() time.Time) (names []string, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	count, err := c.readCount(ctx, store, now)
+	if err != nil {
+		return nil, err
+	}
+	for shard := range count {
+		heartbeats, err := c.readShard(ctx, store, shard, now)
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, heartbeats.Blocked()...)
+	}
+	return names, nil
+}
+
+// readCount returns the number of shards, or 1 with an error. It first forgets what is too old.
+func (c *ShardCache) readCount(ctx context.Context, store statefile.Store, now func() time.Time) (int, error) {
 	if c.shards == nil || now().Sub(c.readAt).Abs() >= shardMaxAge {
 		c.shards, c.count = map[int]statefile.Heartbeats{}, 0
 	}
-	count := c.count
-	if count == 0 {
-		var err error
-		if count, err = statefile.ReadShards(ctx, store); err == nil || errors.Is(err, statefile.ErrNotFound) {
-			c.count = max(count, 1)
+	if c.count == 0 {
+		count, err := statefile.ReadShards(ctx, store)
+		if err != nil && !errors.Is(err, statefile.ErrNotFound) {
+			return 1, err
 		}
+		c.count = max(count, 1)
 	}
-	shard := statefile.ShardOf(cluster, max(count, 1))
-	heartbeats, known := c.shards[shard]
-	if !known {
-		var err error
-		if heartbeats, err = statefile.ReadHeartbeats(ctx, store, shard); err != nil && !errors.Is(err, statefile.ErrNotFound) {
-			return statefile.Heartbeat{Lease: statefile.LeaseStatus{Problem: err.Error()}}
-		}
-		if len(c.shards) == 0 {
-			c.readAt = now()
-		}
-		c.shards[shard] = heartbeats
+	return c.count, nil
+}
+
+func (c *ShardCache) readShard(ctx context.Context, store statefile.Store, shard int, now func() time.Time) (statefile.Heartbeats, error) {
+	if heartbeats, known := c.shards[shard]; known {
+		return heartbeats, nil
 	}
-	return heartbeats.Of(cluster)
+	heartbeats, err := statefile.ReadHeartbeats(ctx, store, shard)
+	if err != nil && !errors.Is(err, statefile.ErrNotFound) {
+		return statefile.Heartbeats{}, err
+	}
+	if len(c.shards) == 0 {
+		c.readAt = now()
+	}
+	c.shards[shard] = heartbeats
+	return heartbeats, nil
 }

@@ -44,6 +44,7 @@ func (c *ClusterStatus) assessWithoutState() {
 	}
 	c.Health = Health{reason.HealthUnknown, "the state cannot be read; " + c.countMachines()}
 	c.Sync = Sync{CommitOutcome: outcome(resultUnknown, c.Reason, "the applied commit, operations, backups and work in progress are not known")}
+	c.Verdict = c.verdict()
 }
 
 func observedMachine(d *steps.Decision, m *schema.TalosMachine, redact func(string) string) MachineStatus {

@@ -30,6 +30,8 @@ type ClusterStatus struct {
 	Ready   bool   `json:"ready"`
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
+	// Verdict sums up the other fields.
+	Verdict Verdict `json:"verdict"`
 	// Observing is set in observe mode, in which Ready means only that the cluster is healthy.
 	Observing bool `json:"observing,omitempty"`
 	// Freeze is nil unless one of spec.rollout.freezes applies.
@@ -108,6 +110,13 @@ type ClusterStatus struct {
 	// deadlines are published too. skew is how far the reader's clock is ahead of the agent's.
 	deadlines []statefile.Deadline
 	skew      time.Duration
+	// standstill is published too, and may be nil. lacksBackup is set if the applied commit declares none.
+	standstill  *statefile.Standstill
+	lacksBackup bool
+	// blockedAt is the commit at which the agent cannot manage the cluster, or "".
+	blockedAt string
+	// uncordonPending is set while Ichor has yet to undo one of its cordons.
+	uncordonPending bool
 }
 
 // CAStatus is a certificate authority in a ClusterStatus.
@@ -163,6 +172,9 @@ type MachineStatus struct {
 	UUID              string                `json:"uuid,omitempty"`
 	Hostname          string                `json:"hostname,omitempty"`
 	KubernetesVersion string                `json:"kubernetesVersion,omitempty"`
+	// PendingTalosVersion and PendingKubernetesVersion are those in Git. They are empty if the machine runs them, or does not respond.
+	PendingTalosVersion      string `json:"pendingTalosVersion,omitempty"`
+	PendingKubernetesVersion string `json:"pendingKubernetesVersion,omitempty"`
 	// Healthy reports whether its components are ready, whether or not it matches Git.
 	Healthy bool `json:"healthy"`
 	// HealthUnknown means that Healthy is false only because nothing observes the machine.
@@ -331,6 +343,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	})
 	sortMachines(status.Machines)
 	status.Freeze = s.Freeze
+	status.uncordonPending = len(s.Cordons) > 0
 	status.diagnosis = s.Ready.Diagnosis
 	status.held = trial.HeldCommits(s)
 	status.findings = trial.ShownFindings(s)

@@ -30,6 +30,9 @@ func (c *ClusterStatus) markOverdueBackups(now time.Time) {
 	}
 }
 
+// unattended reports whether nothing works on the cluster until a person starts a run.
+func (c *ClusterStatus) unattended() bool { return c.Freshness != nil && c.Freshness.Agentless }
+
 // unconfirmed reports whether the status has expired, or is current only because its reader stood in for the agent.
 func (c *ClusterStatus) unconfirmed() bool {
 	return c.stale() || c.Freshness != nil && c.Freshness.AgentDown

@@ -135,11 +135,15 @@ func (h *Head) report(predicate, command string) *reconcile.CheckoutStatus {
 	}
 }
 
-// declares is false in the checkout of another fleet, even if that has a cluster of the same name.
-func (h *Head) declares(c *reconcile.ClusterStatus) bool {
+func (h *Head) load() {
 	if h.fleet == nil {
 		h.fleet, h.problems = schema.Load(h.revision.Tree, []string{"."})
 	}
+}
+
+// declares is false in the checkout of another fleet, even if that has a cluster of the same name.
+func (h *Head) declares(c *reconcile.ClusterStatus) bool {
+	h.load()
 	if cluster := h.fleet.Cluster(c.Name); cluster != nil {
 		return cluster.Spec.ID == c.ID
 	}

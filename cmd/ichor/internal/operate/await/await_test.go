@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,6 +22,7 @@ func readyAt(commits ...string) *reconcile.Status {
 	for _, hash := range commits {
 		c.Branch.Commits = append(c.Branch.Commits, statefile.Commit{Hash: hash})
 	}
+	c.Assess()
 	return &reconcile.Status{Clusters: []reconcile.ClusterStatus{c}}
 }
 
@@ -29,6 +31,7 @@ func refusing(commits ...string) *reconcile.Status {
 	status := readyAt(commits...)
 	r := &status.Clusters[0].Revision
 	r.Applied, r.Refused = commits[len(commits)-1], &reconcile.RefusedRevision{Commit: commits[0], Findings: []string{"a typo"}}
+	status.Clusters[0].Assess()
 	return status
 }
 
@@ -41,20 +44,63 @@ func TestCheck_Commit(t *testing.T) {
 	stale.Clusters[0] = stale.Clusters[0].Expire(0)
 	for name, c := range map[string]struct {
 		status *reconcile.Status
-		want   Verdict
+		want   string
 	}{
-		"not seen":   {readyAt("a"), Verdict{Pending: "cluster prod: the agent has not applied it yet, and is at commit a"}},
-		"applied":    {readyAt("b", "a"), Verdict{}},
-		"stale":      {stale, Verdict{Pending: "cluster prod: no agent has confirmed the status within 1m0s; last reported as Ready"}},
-		"superseded": {readyAt("c", "b", "a"), Verdict{Notes: []string{"cluster prod: commit b was superseded by c"}}},
-		"refused":    {refusing("b", "a"), Verdict{Failure: "commit b failed on cluster prod: RevisionRefused: a typo"}},
-		"skipped":    {refusing("c", "b", "a"), Verdict{Failure: "commit b failed on cluster prod: RevisionRefused: it was skipped, and commit c after it is refused too"}},
-		"before one": {refusing("c", "b"), Verdict{}},
-		"corrected":  {failed, Verdict{Failure: "commit b failed on cluster prod: RolloutStopped: it crashed"}},
+		"not seen":   {readyAt("a"), "pending: cluster prod: the agent has not applied it yet, and is at commit a"},
+		"applied":    {readyAt("b", "a"), "ok"},
+		"stale":      {stale, "fault: cluster prod: the last reported status is too old to trust"},
+		"superseded": {readyAt("c", "b", "a"), "ok (cluster prod: commit b was superseded by c)"},
+		"refused":    {refusing("b", "a"), "final fault: commit b failed on cluster prod: RevisionRefused: a typo"},
+		"skipped":    {refusing("c", "b", "a"), "final fault: commit b failed on cluster prod: RevisionRefused: it was skipped, and commit c after it is refused too"},
+		"before one": {refusing("c", "b"), "final fault: cluster prod: commit c is refused"},
+		"corrected":  {failed, "final fault: commit b failed on cluster prod: RolloutStopped: it crashed"},
+		"a remedy":   {refusing("a", "older"), "fault: cluster prod: the agent has not applied it yet, and is at commit a"},
 	} {
-		require.Equal(t, c.want, (&Goal{commit: "b"}).Check(c.status), name)
+		require.Equal(t, c.want, check(&Goal{commit: "b"}, c.status), name)
 	}
-	require.Contains(t, (&Goal{commit: "b", clusters: []string{"new"}}).Check(readyAt("b")).Pending, "cluster new: it has no state yet")
+	require.Contains(t, check(&Goal{commit: "b", clusters: []string{"new"}}, readyAt("b")), "pending: cluster new: it has no state yet")
+}
+
+var timeout = time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+
+// check describes the progress on one line.
+func check(g *Goal, status *reconcile.Status) string {
+	p := g.Check(status, timeout)
+	text := string(p.Verdict)
+	if p.Final {
+		text = "final " + text
+	}
+	if !p.Reached() {
+		text += ": " + p.Message
+	}
+	if len(p.Notes) > 0 {
+		text += " (" + strings.Join(p.Notes, "; ") + ")"
+	}
+	return text
+}
+
+func TestCheck_EndsAWaitThatCannotSucceed(t *testing.T) {
+	for name, c := range map[string]struct {
+		verdict reconcile.Verdict
+		commit  string
+		final   bool
+	}{
+		"work":                     {reconcile.Verdict{}, "b", false},
+		"a person":                 {reconcile.Verdict{NeedsPerson: true}, "b", true},
+		"a person, without commit": {reconcile.Verdict{NeedsPerson: true}, "", true},
+		"a person who has pushed":  {reconcile.Verdict{NeedsPerson: true}, "c", false},
+		"a short freeze":           {reconcile.Verdict{NotBefore: timeout.Add(-time.Minute)}, "b", false},
+		"a long freeze":            {reconcile.Verdict{NotBefore: timeout.Add(time.Minute)}, "b", true},
+	} {
+		status := readyAt("b", "a")
+		status.Clusters[0].Ready = false
+		status.Clusters[0].Sync.LastSuccessful = nil
+		status.Clusters[0].Verdict = c.verdict
+		status.Clusters[0].Verdict.Status = reconcile.VerdictPending
+		p := (&Goal{commit: c.commit}).Check(status, timeout)
+		require.Equal(t, reconcile.VerdictPending, p.Verdict, name)
+		require.Equal(t, c.final, p.Final, name)
+	}
 }
 
 func TestCheck_FollowsThePushedBranch(t *testing.T) {
@@ -72,19 +118,19 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	}
 	git("init", "-b", "main")
 	old, head := push(), push()
-	goal, err := NewGoal(dir, "", true)
+	goal, err := NewGoal(dir, nil, "", true)
 	require.NoError(t, err)
-	require.Contains(t, goal.Check(readyAt(old)).Pending, "and the branch at "+head[:12])
-	require.Zero(t, goal.Check(readyAt(head, old)))
-	require.Zero(t, goal.Check(readyAt("newer", head, old)))
-	require.Zero(t, goal.Check(readyAt("of another repository")))
-	require.Contains(t, goal.Check(refusing(head, old)).Failure, "a typo")
-	require.Contains(t, goal.Check(refusing(old, "older")).Pending, "is refused", "its correction is on its way")
+	require.Contains(t, check(goal, readyAt(old)), "and the branch at "+head[:12])
+	require.Equal(t, "ok", check(goal, readyAt(head, old)))
+	require.Equal(t, "ok", check(goal, readyAt("newer", head, old)))
+	require.Equal(t, "ok", check(goal, readyAt("of another repository")))
+	require.Contains(t, check(goal, refusing(head, old)), "a typo")
+	require.Contains(t, check(goal, refusing(old, "older")), "is refused", "its correction is on its way")
 
-	goal, err = NewGoal(dir, "HEAD~1", true)
+	goal, err = NewGoal(dir, nil, "HEAD~1", true)
 	require.NoError(t, err)
 	require.Equal(t, old, goal.commit)
-	_, err = NewGoal(dir, "no-such-branch", true)
+	_, err = NewGoal(dir, nil, "no-such-branch", true)
 	require.ErrorContains(t, err, "no-such-branch")
 }
 
@@ -99,18 +145,18 @@ func TestCheck_WaitsForEveryClusterInTheCommit(t *testing.T) {
 		dir := t.TempDir()
 		out, err := exec.Command("git", append([]string{"clone", "file://" + server.Dir, dir}, flags...)...).CombinedOutput()
 		require.NoError(t, err, string(out))
-		goal, err := NewGoal(dir, "HEAD", true)
+		goal, err := NewGoal(dir, nil, "HEAD", true)
 		require.NoError(t, err)
 		status := readyAt(goal.commit)
-		require.Contains(t, goal.Check(status).Pending, "cluster new: it has no state yet", name)
+		require.Contains(t, check(goal, status), "cluster new: it has no state yet", name)
 
 		status.Clusters = append(status.Clusters, status.Clusters[0])
 		status.Clusters[1].Name = "new"
-		require.Zero(t, goal.Check(status), name)
+		require.Equal(t, "ok", check(goal, status), name)
 
-		goal, err = NewGoal(dir, "HEAD", false)
+		goal, err = NewGoal(dir, nil, "HEAD", false)
 		require.NoError(t, err)
-		require.Zero(t, goal.Check(readyAt(goal.commit)), "only the named clusters count")
+		require.Equal(t, "ok", check(goal, readyAt(goal.commit)), "only the named clusters count")
 	}
 }
 

@@ -13,6 +13,39 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
+// OfVerdict returns the stop of a cluster whose verdict is not ok.
+func OfVerdict(c reconcile.ClusterStatus) Stop {
+	if c.Sync.Result == statefile.ResultFailure {
+		return FailedCommit(c)
+	}
+	fault := c.Fault()
+	// The commit's wait names a machine's fault, or the step that repairs it.
+	waitExplains := fault == nil || c.Sync.WaitingFor != "" && (fault.Degrades || fault.Reason == c.Sync.WaitingFor)
+	if c.Sync.Undecided() && waitExplains {
+		return pendingCommit(c)
+	}
+	if fault != nil {
+		stop := OfProblem(c, *fault)
+		if fault.Degrades {
+			stop.Problem.Remedies = thenApply(c, fault.Remedies)
+		}
+		return stop
+	}
+	for _, op := range c.Operations {
+		if op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning) {
+			return Operation(c, op)
+		}
+	}
+	remedies := c.Diagnose().Remedies()
+	if len(remedies) == 0 {
+		remedies = reason.Status.Of(c.Verdict.Reason).Remedies
+	}
+	return Stop{
+		Cluster: c, Headline: fmt.Sprintf("%s waits (%s)", c.Name, c.Verdict.Reason),
+		Problem: reconcile.Problem{Cause: c.Verdict.Message, Remedies: thenApply(c, c.Renderer("").Complete(remedies))},
+	}
+}
+
 // FailedCommit returns the stop of a cluster whose newest commit has failed.
 func FailedCommit(c reconcile.ClusterStatus) Stop {
 	stop := Stop{Cluster: c, Headline: fmt.Sprintf("commit %.12s failed on cluster %s: %s", c.Sync.Attempted.Hash, c.Name, c.Sync.Reason)}
@@ -52,8 +85,8 @@ func failedSinceAdoption(c reconcile.ClusterStatus) bool {
 	return adoption != nil && c.Sync.LastSuccessful == nil && c.Suspect == ""
 }
 
-// PendingCommit returns the stop of a cluster whose newest commit waits.
-func PendingCommit(c reconcile.ClusterStatus) Stop {
+// pendingCommit returns the stop of a cluster whose newest commit waits.
+func pendingCommit(c reconcile.ClusterStatus) Stop {
 	stop := Stop{Cluster: c, Headline: fmt.Sprintf("%s waits (%s)", c.Name, c.Sync.WaitingFor)}
 	stop.Problem = reconcile.Problem{Cause: c.Sync.Message}
 	if c.WaitsOn != nil {
@@ -71,16 +104,6 @@ func Blocked(report reconcile.ClusterReport) Stop {
 		Headline: report.Name + ": " + report.Ready.Reason,
 		Problem:  reconcile.Problem{Cause: report.Ready.Diagnose().Cause(), Remedies: thenApply(c, remedies)},
 	}
-}
-
-// Unfinished returns the stop of a run that could not undo all that it did to the machines.
-func Unfinished(c reconcile.ClusterStatus, left []string) Stop {
-	return OfProblem(c, reconcile.Problem{Title: "an uncordon is pending", Cause: strings.Join(left, "; "), Remedies: thenApply(c, nil)})
-}
-
-// Locked returns the stop of a run that found another process holding the cluster lock.
-func Locked(c reconcile.ClusterStatus) Stop {
-	return OfProblem(c, reconcile.Problem{Title: "the cluster is locked", Cause: c.Message, Remedies: thenApply(c, reason.Status.Of(c.Reason).Remedies)})
 }
 
 // OfProblem returns the stop for one of a cluster's problems.

@@ -1,6 +1,7 @@
 package foreground
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,15 +60,15 @@ func (r *Runner) outcome(ctx context.Context, run result) error {
 			continue
 		}
 		c := cluster.Status(r.Clock.Now())
-		stop := applyFailure(c, started)
-		wait := applyWait(c, cluster.State)
-		if stop != nil {
+		verdict, stop := endOfRun(c, started)
+		switch verdict {
+		case reconcile.VerdictFault:
 			stop.Logs = cluster.Logs
-			failed = append(failed, *stop)
-		} else if wait != nil {
-			waiting = append(waiting, *wait)
+			failed = append(failed, stop)
+		case reconcile.VerdictPending:
+			waiting = append(waiting, stop)
 		}
-		if r.Verbose || stop == nil && wait == nil {
+		if r.Verbose || verdict == reconcile.VerdictOK {
 			r.printStatus(c)
 		}
 		if b := cluster.State.Bootstrap; b != nil && !b.Done.Before(started) {
@@ -98,6 +99,7 @@ func (r *Runner) printStatus(c reconcile.ClusterStatus) {
 func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error {
 	var known []reconcile.OperationStatus
 	settling := 0
+	var fault *reconcile.Problem
 	for _, cluster := range report.Clusters {
 		if cluster.Blocked || cluster.State == nil {
 			continue
@@ -106,6 +108,7 @@ func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error
 		r.printStatus(c)
 		r.warnUnfinished(cluster.State)
 		known = append(known, c.Operations...)
+		fault = cmp.Or(fault, c.Fault())
 		if !c.SettlesAt().IsZero() {
 			settling++
 		}
@@ -113,6 +116,9 @@ func (r *Runner) interrupted(ctx context.Context, report reconcile.Report) error
 	cause := r.whyStopped(ctx)
 	if open := openOperations(known, r.operations); len(open) > 0 {
 		return interruptedOperations(cause, open)
+	}
+	if fault != nil && len(r.operations) == 0 {
+		return failure.Refuse(fmt.Errorf("%s before the work had an outcome, and there is a fault: %s", cause, fault.Title), "'ichor apply' or an agent continues from here")
 	}
 	if settling > 0 && settling == len(report.Clusters) {
 		return &WaitError{Err: fmt.Errorf("%s after the last machine; only the workload check is left", cause), Hint: "'ichor apply' or an agent finishes it"}
@@ -145,41 +151,19 @@ func (r *Runner) unlisted(report reconcile.Report, agreed agreement) *unlistedEr
 	return &unlistedError{needed}
 }
 
-// applyFailure returns the failure of the commit, of a backup, or of an operation, or nil.
-func applyFailure(c reconcile.ClusterStatus, started time.Time) *explain.Stop {
-	if c.Sync.Result == statefile.ResultFailure {
-		return new(explain.FailedCommit(c))
-	}
-	for _, p := range c.Problems {
-		if p.Kind == "backup" || p.Kind == "operation" {
-			return new(explain.OfProblem(c, p))
-		}
-	}
+// endOfRun returns a cluster's verdict, and its cause unless it is ok. An operation that this run has refused is a fault too.
+func endOfRun(c reconcile.ClusterStatus, started time.Time) (reconcile.VerdictStatus, explain.Stop) {
 	for _, op := range c.Operations {
-		if ended, _ := time.Parse(time.RFC3339, op.FinishedAt); op.Phase == string(statefile.OperationRefused) && !ended.Before(started) {
-			return new(explain.Operation(c, op))
+		ended, _ := time.Parse(time.RFC3339, op.FinishedAt)
+		refused := op.Phase == string(statefile.OperationRefused) && !ended.Before(started)
+		if refused && c.Sync.Result != statefile.ResultFailure {
+			return reconcile.VerdictFault, explain.Operation(c, op)
 		}
 	}
-	return nil
-}
-
-// applyWait returns the wait of the commit, of an operation, for the lock or for an uncordon, or nil.
-func applyWait(c reconcile.ClusterStatus, s *statefile.State) *explain.Stop {
-	if c.Sync.Undecided() {
-		return new(explain.PendingCommit(c))
+	if c.Verdict.Status == reconcile.VerdictOK {
+		return reconcile.VerdictOK, explain.Stop{}
 	}
-	for _, op := range c.Operations {
-		if op.Phase == string(statefile.OperationPending) || op.Phase == string(statefile.OperationRunning) {
-			return new(explain.Operation(c, op))
-		}
-	}
-	if c.Reason == "Locked" {
-		return new(explain.Locked(c))
-	}
-	if len(s.Cordons) > 0 {
-		return new(explain.Unfinished(c, reconcile.Unfinished(s)))
-	}
-	return nil
+	return c.Verdict.Status, explain.OfVerdict(c)
 }
 
 // warnUnfinished names what an interrupted run leaves on the machines.

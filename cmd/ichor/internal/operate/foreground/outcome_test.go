@@ -20,21 +20,45 @@ func TestApply_ProgressOmitsAdvice(t *testing.T) {
 	}
 }
 
-func TestApply_FailsForBackupsAndOperations(t *testing.T) {
+func TestApply_EndsWithTheVerdict(t *testing.T) {
 	started := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
-	refusedAt := func(at string) reconcile.ClusterStatus {
-		return reconcile.ClusterStatus{Operations: []reconcile.OperationStatus{{Name: "op", Phase: "Refused", FinishedAt: at}}}
+	refusedAt := func(at string) func(*reconcile.ClusterStatus) {
+		return func(c *reconcile.ClusterStatus) {
+			c.Operations = []reconcile.OperationStatus{{Name: "op", Phase: "Refused", FinishedAt: at}}
+		}
 	}
-	require.Contains(t, applyFailure(refusedAt("2026-12-01T10:00:00Z"), started).Headline, "operation op is refused")
-	require.Nil(t, applyFailure(refusedAt("2026-12-01T09:00:00Z"), started), "an earlier run has reported it")
-
-	backup := reconcile.ClusterStatus{Problems: []reconcile.Problem{{Kind: "backup", Title: "backup hourly is failing"}}}
-	require.Contains(t, applyFailure(backup, started).Headline, "backup hourly is failing")
-	require.Nil(t, applyFailure(reconcile.ClusterStatus{Problems: []reconcile.Problem{{Kind: "machine"}}}, started))
+	for name, c := range map[string]struct {
+		change   func(*reconcile.ClusterStatus)
+		verdict  reconcile.VerdictStatus
+		headline string
+	}{
+		"refused now":     {refusedAt("2026-12-01T10:00:00Z"), reconcile.VerdictFault, "prod: operation op is refused"},
+		"refused earlier": {refusedAt("2026-12-01T09:00:00Z"), reconcile.VerdictOK, ""},
+		"backup": {func(c *reconcile.ClusterStatus) {
+			c.Backups = []reconcile.BackupStatus{{Name: "hourly", Reason: "Failed"}}
+		}, reconcile.VerdictFault, "prod: backup hourly is failing"},
+		"dead machine": {func(c *reconcile.ClusterStatus) {
+			c.Ready = false
+			c.Reason = "MachinesNotReady"
+			c.Machines = []reconcile.MachineStatus{{Name: "cp-1", Managed: true, Reason: "Unreachable"}}
+		}, reconcile.VerdictFault, "prod: cp-1 is unreachable"},
+		"lock": {func(c *reconcile.ClusterStatus) {
+			c.Ready = false
+			c.Reason = "Locked"
+		}, reconcile.VerdictPending, "prod waits (Locked)"},
+	} {
+		status := reconcile.ClusterStatus{Name: "prod", Ready: true, Reason: "Ready", Revision: reconcile.RevisionStatus{Applied: "a"}}
+		status.Assess() // The commit succeeds.
+		c.change(&status)
+		status.Assess()
+		verdict, stop := endOfRun(status, started)
+		require.Equal(t, c.verdict, verdict, name)
+		require.Equal(t, c.headline, stop.Headline, name)
+	}
 }
 
 // The report is that old after a slow last pass, or if the computer has slept.
-func TestApply_WaitsIfItsLastReportHasExpired(t *testing.T) {
+func TestApply_FailsIfItsLastReportHasExpired(t *testing.T) {
 	observed := time.Date(2026, 12, 1, 10, 0, 0, 0, time.UTC)
 	now := observed.Add(2 * time.Minute)
 	state := &statefile.State{Ready: statefile.Condition{Reason: "MachinesNotReady"}}
@@ -44,7 +68,7 @@ func TestApply_WaitsIfItsLastReportHasExpired(t *testing.T) {
 		Progress: statefile.Progress{ObservedAt: observed, Once: true},
 		Lease:    statefile.LeaseStatus{Held: true}, RenewedAt: now, Runner: statefile.RunnerApply,
 	}}
-	wait := applyWait(report.Status(now), state)
-	require.NotNil(t, wait, "without a wait, the command reports success")
-	require.Equal(t, "prod waits (Unknown)", wait.Headline)
+	verdict, stop := endOfRun(report.Status(now), observed)
+	require.Equal(t, reconcile.VerdictFault, verdict)
+	require.Equal(t, "prod waits (Unknown)", stop.Headline)
 }

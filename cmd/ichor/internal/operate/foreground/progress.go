@@ -26,7 +26,7 @@ func (r *Runner) startRunProgress(target applyTarget, agreed agreement) runProgr
 		return runProgress{printer.show, func() {}}
 	}
 	display, stop := r.StartDisplay(r.Err)
-	d := progress.NewClusterDisplay(display, r.Clock, progress.Tracker{Only: agreed.only, Named: len(target.clusters) > 1, Foreground: true})
+	d := progress.NewClusterDisplay(display, r.Clock, progress.Tracker{Only: agreed.only, Clusters: len(target.clusters), Foreground: true})
 	for _, name := range target.names() {
 		d.Wait(name, "reading the machines and taking any backup that is due", time.Time{})
 	}

@@ -20,12 +20,16 @@ import (
 type Tracker struct {
 	// Only, if set, are the digests of the operations to follow. Other work is then not shown.
 	Only []string
-	// Named puts the cluster's name before each subject.
-	Named bool
+	// Clusters is how many are followed. With several, each subject gets its cluster's name.
+	Clusters int
+	// Lacks, if set, reports whether a cluster has yet to begin with the awaited commit.
+	Lacks func(*reconcile.ClusterStatus) bool
 	// Foreground is set if this process does the work, which then stops with it.
 	Foreground bool
 
 	clusters map[string]*cluster
+	// released is set once the user was told to stop watching, until there is a machine to change again.
+	released bool
 }
 
 type cluster struct {
@@ -43,8 +47,8 @@ type cluster struct {
 	faultyAtFirst []string
 	// bootstrapWait is the last reason that was printed for an etcd that has not started.
 	bootstrapWait string
-	// settling is the last commit whose settling time was announced.
-	settling *string
+	// finishing is set while no machine of the cluster is left to change.
+	finishing bool
 }
 
 type change struct {
@@ -96,19 +100,34 @@ func (t *Tracker) Observe(c reconcile.ClusterStatus, now, givesUp time.Time) (Fr
 // followSettling shows the time after the last machine, and says once that nobody has to watch it.
 func (t *Tracker) followSettling(c reconcile.ClusterStatus, k *cluster) []Event {
 	end := c.SettlesAt()
-	if end.IsZero() || len(k.frame.Rows) > 0 {
+	settles := !end.IsZero() && len(k.frame.Rows) == 0
+	lacksCommit := t.Lacks != nil && t.Lacks(&c)
+	k.finishing = !lacksCommit && (settles || c.Verdict.Status == reconcile.VerdictOK)
+	if !k.finishing {
+		t.released = false
+	}
+	if !settles {
 		return nil
 	}
 	k.frame.Rows = []Row{{Subject: c.Name, Step: stepWatching, Limit: Limit{end, "done"}}}
-	if k.settling != nil && *k.settling == c.Revision.Applied {
+	if t.released || !t.allFinishing() {
 		return nil
 	}
-	k.settling = new(c.Revision.Applied)
+	t.released = true
 	events := []Event{{"no machine is left to change, so you can stop watching", Started}}
 	if t.Foreground {
 		events = append(events, Event{"after Ctrl-C, the next 'ichor apply' finishes the workload check", Started})
 	}
 	return events
+}
+
+func (t *Tracker) allFinishing() bool {
+	for _, k := range t.clusters {
+		if !k.finishing {
+			return false
+		}
+	}
+	return len(t.clusters) >= t.Clusters
 }
 
 // waitLimit returns whichever ends a cluster's wait first.
@@ -155,7 +174,7 @@ func (t *Tracker) cluster(name string) (known *cluster, first bool) {
 }
 
 func (t *Tracker) prefix(name string) string {
-	if t.Named {
+	if t.Clusters > 1 {
 		return name + ": "
 	}
 	return ""

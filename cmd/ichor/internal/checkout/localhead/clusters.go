@@ -1,0 +1,16 @@
+package localhead
+
+// Clusters returns the IDs of the clusters that HEAD declares, by name. h may be nil.
+func (h *Head) Clusters() map[string]string {
+	if h == nil {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.load()
+	ids := map[string]string{}
+	for _, c := range h.fleet.Clusters {
+		ids[c.Metadata.Name] = c.Spec.ID
+	}
+	return ids
+}

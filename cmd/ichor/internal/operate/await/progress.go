@@ -1,0 +1,144 @@
+package await
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// Progress is how far a fleet is from a goal.
+type Progress struct {
+	// Verdict is ok once the goal is reached. Otherwise Message says what has failed, or what is left.
+	Verdict reconcile.VerdictStatus
+	Message string
+	// Final is set if more waiting cannot reach the goal.
+	Final bool
+	// Failed is set if the commit has failed.
+	Failed bool
+	// Cluster is nil unless its own verdict or its newest commit explains the result.
+	Cluster *reconcile.ClusterStatus
+	Notes   []string
+}
+
+// Reached reports whether the goal is reached.
+func (p Progress) Reached() bool { return p.Verdict == reconcile.VerdictOK }
+
+// Check returns the progress of the cluster that decides the result. givesUp is when the wait ends at the latest.
+func (g *Goal) Check(status *reconcile.Status, givesUp time.Time) Progress {
+	all := []Progress{{Verdict: reconcile.VerdictOK}}
+	for _, name := range g.clusters {
+		if !slices.ContainsFunc(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Name == name }) {
+			message := fmt.Sprintf("cluster %s: it has no state yet; if it uses another state, name the clusters to wait for", name)
+			all = append(all, Progress{Verdict: reconcile.VerdictPending, Message: message})
+		}
+	}
+	for n := range status.Clusters {
+		all = append(all, g.checkCluster(&status.Clusters[n], givesUp))
+	}
+	result := slices.MaxFunc(all, func(a, b Progress) int { return cmp.Compare(a.weight(), b.weight()) })
+	result.Notes = nil
+	for _, p := range all {
+		result.Verdict = result.Verdict.Worse(p.Verdict)
+		result.Notes = append(result.Notes, p.Notes...)
+	}
+	return result
+}
+
+// weight orders results by how much they explain.
+func (p Progress) weight() int {
+	switch {
+	case p.Failed:
+		return 4
+	case p.Final:
+		return 3
+	case p.Verdict == reconcile.VerdictFault:
+		return 2
+	case p.Verdict == reconcile.VerdictPending:
+		return 1
+	}
+	return 0
+}
+
+// Reached reports whether nothing is left to wait for in a cluster.
+func (g *Goal) Reached(c *reconcile.ClusterStatus) bool {
+	return g.checkCluster(c, time.Time{}).Reached()
+}
+
+func (g *Goal) checkCluster(c *reconcile.ClusterStatus, givesUp time.Time) Progress {
+	if c.Reason == "NoCluster" && !slices.Contains(g.clusters, c.Name) {
+		return Progress{Verdict: reconcile.VerdictOK}
+	}
+	commit, outcome := g.outcome(c)
+	p := Progress{Verdict: c.Verdict.Status, Message: fmt.Sprintf("cluster %s: %s", c.Name, c.Verdict.Message)}
+	if g.commit != "" && commit != g.commit {
+		p.Notes = append(p.Notes, fmt.Sprintf("cluster %s: commit %.12s was superseded by %.12s", c.Name, g.commit, commit))
+	}
+	switch outcome.Result {
+	case statefile.ResultFailure:
+		if g.commit != "" || c.Verdict.NeedsPerson { // Otherwise an operation may repair the cluster.
+			return p.failed(c, commit, outcome)
+		}
+	case statefile.ResultObserved, statefile.ResultSuccess:
+		if outcome.Message != "" && outcome.Reason == "" {
+			p.Notes = append(p.Notes, fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message))
+		}
+		if g.commit != "" && p.Verdict == reconcile.VerdictPending && !c.AwaitsSnapshot() {
+			p.Verdict = reconcile.VerdictOK // That work belongs to another commit, or to an operation.
+		}
+	default:
+		p.Verdict = p.Verdict.Worse(reconcile.VerdictPending)
+		if !c.HasReached(commit) { // The verdict predates the commit, which may be the remedy.
+			p.Message = fmt.Sprintf("cluster %s: %s", c.Name, outcome.Message)
+			return p
+		}
+	}
+	if !p.Reached() {
+		p.Cluster = c
+		p.Final = c.Verdict.NeedsPerson || c.Verdict.NotBefore.After(givesUp)
+	}
+	return p
+}
+
+func (p Progress) failed(c *reconcile.ClusterStatus, commit string, outcome statefile.CommitOutcome) Progress {
+	p.Verdict = reconcile.VerdictFault
+	p.Message = fmt.Sprintf("commit %.12s failed on cluster %s: %s: %s", commit, c.Name, outcome.Reason, outcome.Message)
+	p.Final = true
+	p.Failed = true
+	if commit == c.Sync.Attempted.Hash {
+		p.Cluster = c
+	}
+	return p
+}
+
+// Lacks reports whether a cluster has yet to begin with the goal's commit.
+func (g *Goal) Lacks(c *reconcile.ClusterStatus) bool {
+	commit, _ := g.outcome(c)
+	return !c.HasReached(commit)
+}
+
+// AwaitsOnlyHealth reports whether a cluster has had the goal's commit, and only has to become Ready again.
+func (g *Goal) AwaitsOnlyHealth(c *reconcile.ClusterStatus) bool {
+	commit, _ := g.outcome(c)
+	last := c.Sync.LastSuccessful
+	operates := slices.ContainsFunc(c.Operations, func(op reconcile.OperationStatus) bool { return op.Phase == string(statefile.OperationRunning) })
+	delivered := last != nil && last.Hash == commit
+	if c.Observing { // No commit succeeds in observe mode.
+		delivered = c.Revision.Applied == commit
+	}
+	if !delivered || operates {
+		return false
+	}
+	return !c.AwaitsSnapshot() && c.Health.Status != "Healthy"
+}
+
+// HasWork reports whether the goal's commit has yet to get an outcome in any cluster.
+func (g *Goal) HasWork(status *reconcile.Status) bool {
+	return len(status.Clusters) < len(g.clusters) || slices.ContainsFunc(status.Clusters, func(c reconcile.ClusterStatus) bool {
+		_, outcome := g.outcome(&c)
+		return outcome.Result == statefile.ResultPending || c.AwaitsSnapshot()
+	})
+}

@@ -1,0 +1,54 @@
+//go:build !unit
+
+package main
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	testingclock "k8s.io/utils/clock/testing"
+
+	"ichor.maesh.dev/internal/testing/soak"
+	"ichor.maesh.dev/reconcile"
+)
+
+func TestScreens_FleetOfTen(t *testing.T) {
+	t.Parallel()
+	keys, err := soak.NewKeys()
+	require.NoError(t, err)
+	now := time.Date(2026, 11, 29, 10, 30, 0, 0, time.UTC)
+	fleet := &reconcile.Status{}
+	for situation, names := range map[soak.Situation][]string{
+		soak.Healthy:       {"ci", "dev", "edge-1", "edge-2", "edge-3", "lab", "qa", "staging"},
+		soak.FrozenUpgrade: {"billing"},
+		soak.DeadMachine:   {"prod"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			require.NoError(t, soak.Reach(situation, keys, func(status *reconcile.Status) {
+				for _, name := range names {
+					c := status.Clusters[0]
+					c.Name = name
+					c.Backups = []reconcile.BackupStatus{{Name: name, Ready: true, LastSuccess: now.Add(-25 * time.Minute).Format(time.RFC3339)}}
+					fleet.Clusters = append(fleet.Clusters, c)
+				}
+			}))
+		})
+	}
+	slices.SortFunc(fleet.Clusters, func(a, b reconcile.ClusterStatus) int { return cmp.Compare(a.Name, b.Name) })
+	r := newScreenRecording(t)
+	r.clock = testingclock.NewFakeClock(now)
+
+	r.typed("status")
+	require.NoError(t, r.app().printStatus("table", fleet))
+	require.Equal(t, exitNo, asExit(exitFor(fleet.Verdict())).code)
+	r.compare("fleet")
+
+	fleet.Clusters[0] = fleet.Clusters[1]
+	require.NoError(t, r.app().printStatus("table", fleet))
+	require.LessOrEqual(t, strings.Count(r.text.String(), "\n"), 25, "ten clusters with one problem fit one screen")
+}

@@ -1,0 +1,20 @@
+package decide
+
+import (
+	"ichor.maesh.dev/internal/problem/diag"
+	"ichor.maesh.dev/reconcile/internal/engine/steps"
+	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
+)
+
+// noteDeclaredWaits records when a freeze, a window or another cluster can let the work continue.
+func noteDeclaredWaits(d *steps.Decision) {
+	waits, p := &d.Plan.Waits, d.In.Promotion()
+	soaks := p.TalosWait != diag.None || p.KubernetesWait != diag.None
+	waits.ForUpstream = soaks || d.Next.SharedWait != nil
+	if waits.Declared || waits.ForUpstream {
+		waits.NotBefore = d.In.CalendarOpens(d.Next)
+	}
+	if end := upgrade.EarliestSoakEnd(d); end.After(waits.NotBefore) {
+		waits.NotBefore = end
+	}
+}
