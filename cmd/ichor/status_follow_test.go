@@ -103,13 +103,13 @@ func TestStatus_WaitSaysHowToEndAPause(t *testing.T) {
 
 	var out, stderr bytes.Buffer
 	a := &app{terminal: &terminal{in: strings.NewReader(""), out: &out, err: &stderr}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
-	require.Equal(t, exitNo, a.execute(t.Context(), []string{"status", "--wait", "1s", "--state", "file://" + b.state}))
-	require.Contains(t, stderr.String(), "to end the pause, remove the annotation ichor.maesh.dev/paused")
+	require.Equal(t, exitWaiting, a.execute(t.Context(), []string{"status", "--wait", "1000h", "--state", "file://" + b.state}))
+	require.Contains(t, stderr.String(), "remove the annotation ichor.maesh.dev/paused")
 
 	// A commit that the agent has yet to see may already end the pause.
 	stderr.Reset()
 	a = &app{terminal: a.terminal, clock: a.clock, getenv: a.getenv}
-	require.Equal(t, exitNo, a.execute(t.Context(), []string{"status", "--wait", "1s", "--commit", strings.Repeat("a", 40), "--state", "file://" + b.state}))
+	require.Equal(t, exitWaiting, a.execute(t.Context(), []string{"status", "--wait", "1s", "--commit", strings.Repeat("a", 40), "--state", "file://" + b.state}))
 	require.Contains(t, stderr.String(), "if the agent has not seen the commit")
 }
 

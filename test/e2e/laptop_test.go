@@ -54,7 +54,7 @@ func TestLaptop_ApplyDoesOnlyWhatItShowed(t *testing.T) {
 	before := l.changes()
 
 	restore := signed(t, l.run(0, "cd fleet; ichor restore --live --follow=false --confirm prod --local-data-loss accepted"))
-	require.Regexp(t, `"name": "`+restore+`",[^}]*"phase": "Pending"`, l.run(0, "cd fleet; ichor status -o json"))
+	require.Regexp(t, `"name": "`+restore+`",[^}]*"phase": "Pending"`, l.run(3, "cd fleet; ichor status -o json"))
 	out := l.run(0, "cd fleet; ichor apply --dry-run")
 	require.Regexp(t, `^DATA LOSS in cluster prod: operation \S+ will restore etcd from a snapshot, and may wipe cp-1\n`, out)
 	require.NotContains(t, out, "with a signature")
@@ -64,7 +64,7 @@ func TestLaptop_ApplyDoesOnlyWhatItShowed(t *testing.T) {
 	removal := signed(t, l.run(0, "cd fleet; ichor node remove w-1 --via-state --confirm w-1"))
 	require.Regexp(t, `^DATA LOSS in cluster prod: operation \S+ will wipe w-1\n`, l.run(0, "cd fleet; ichor apply --dry-run"))
 	l.run(0, "cd fleet; ichor backup now --yes --follow")
-	require.Contains(t, l.brief().run(0, "cd fleet; ichor status"), removal+": queued until")
+	require.Contains(t, l.brief().run(3, "cd fleet; ichor status"), removal+": queued until")
 	l.run(0, "cd fleet; ichor operation cancel "+removal+" --yes; ichor backup now --yes --follow")
 	out = l.run(0, "cd fleet; ichor apply --yes")
 	require.Contains(t, out, "operation "+removal+" does not run (Cancelled)")
@@ -73,8 +73,8 @@ func TestLaptop_ApplyDoesOnlyWhatItShowed(t *testing.T) {
 
 	require.Contains(t, l.run(0, "cd fleet; ichor plan"), "nothing would change")
 	require.Contains(t, l.run(0, "cd fleet; "+addSysctl+"; ichor plan"), "2 machines change without a reboot")
-	require.Contains(t, l.run(0, "cd fleet; ichor status"), "is not applied to prod")
-	require.Contains(t, l.run(1, "cd fleet; ichor status --wait 30m --commit HEAD"), "run 'ichor apply'")
+	require.Contains(t, l.run(3, "cd fleet; ichor status"), "is not applied to prod")
+	require.Contains(t, l.run(3, "cd fleet; ichor status --wait 30m --commit HEAD"), "run 'ichor apply'")
 	require.Equal(t, before, l.changes())
 
 	l.brief().operateBesideUnappliedCommit(t)
@@ -91,7 +91,7 @@ func TestLaptop_ObservesTheMachines(t *testing.T) {
 	require.Contains(t, l.run(1, "cd fleet/clusters/prod/machines; ichor status --verbose"), "state integrity checked")
 	require.Regexp(t, `(?s)health: Unknown.*cannot be observed`, l.run(1, "ichor status --fleet nas"))
 	require.NotContains(t, l.run(0, "cd fleet; ichor node remove w-1 --gone --dry-run"), "responds")
-	l.run(0, "cd fleet; ichor apply --yes")
+	require.Contains(t, l.run(1, "cd fleet; ichor apply --yes"), "w-1 is unreachable")
 	l.farm.Node("w-1").PowerOn()
 	require.Contains(t, l.run(0, "cd fleet; ichor status --wait 5m"), "Healthy: 2 of 2")
 	l.run(0, "cd fleet; ichor node reboot w-1 --dry-run")
@@ -103,7 +103,7 @@ func TestLaptop_ObservesTheMachines(t *testing.T) {
 	require.Contains(t, l.run(0, "ichor status --wait 2m"), "Healthy: 2 of 2")
 
 	l.run(0, "cd fleet; echo change >> README.md; git commit -qam change")
-	command := regexp.MustCompile(`"command": "(ichor apply .*)"`).FindStringSubmatch(l.run(0, "ichor status -o json"))
+	command := regexp.MustCompile(`"command": "(ichor apply .*)"`).FindStringSubmatch(l.run(3, "ichor status -o json"))
 	require.NotNil(t, command)
 	require.NotContains(t, l.run(0, command[1]+" --yes; ichor status"), "checkout:")
 
@@ -112,7 +112,7 @@ cd fleet; git remote add origin ../remote.git; git push -qu origin main; git com
 	agent := l.startProcess("agent", []string{"agent", "--listen", "none", "--log-format", "json"}, l.env)
 	agent.awaitSaying(0, `"held":true`)
 	l.run(0, `until ichor status -o json | grep -q '"unpushed": true'; do sleep 1; done`)
-	require.Regexp(t, `Waiting for .*HEAD \(\w+\) is not pushed; run: git push`, l.run(1, "cd fleet; ichor status --wait 2s --commit HEAD"))
+	require.Regexp(t, `Waiting for .*HEAD \(\w+\) is not pushed; run: git push`, l.run(3, "cd fleet; ichor status --wait 2s --commit HEAD"))
 	agent.stop(syscall.SIGTERM)
 	require.NoError(t, l.farm.Node("w-1").PowerOff())
 	require.Regexp(t, `(?s)Degraded: 1 of 2.*observed just now`, l.run(1, "ichor status"))

@@ -72,7 +72,7 @@ func TestQuickStart_Paths(t *testing.T) {
 	fleet := filepath.Join(home, "fleet")
 	run(0, fleet, "validate")
 	require.Contains(t, run(3, fleet, "apply", "--yes", "--time-scale", "20"), "no control plane is approved")
-	require.Contains(t, run(1, fleet, "status", "--verbose"), "state integrity checked")
+	require.Contains(t, run(3, fleet, "status", "--verbose"), "state integrity checked")
 	require.Contains(t, run(0, fleet, "plan"), "compared with the applied commit")
 	require.Contains(t, run(0, fleet, "backup", "now", "--yes"), "Committed")
 	require.Contains(t, run(1, fleet, "agent", "--once"), "prod: OriginUnknown")

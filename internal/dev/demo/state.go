@@ -37,7 +37,7 @@ func (d *demo) status(ctx context.Context) (reconcile.ClusterStatus, error) {
 	args := append([]string{"status", "-o", "json", "--age-identity", d.path("age.key"), "--fleet", d.path("fleet")}, d.stateArguments()...)
 	data, err := exec.CommandContext(ctx, filepath.Join(d.opts.binaries, "ichor"), args...).Output()
 	var exit *exec.ExitError
-	if err != nil && !(errors.As(err, &exit) && exit.ExitCode() == 1) {
+	if err != nil && !(errors.As(err, &exit) && exit.ExitCode() != 2) { // The other codes are verdicts.
 		if exit != nil {
 			err = fmt.Errorf("ichor status: %w: %s", err, exit.Stderr)
 		}

@@ -248,9 +248,9 @@ func TestShutdown_SuspendedUpgradeExcusesNoMachineForever(t *testing.T) {
 		s.awaitCall("reboot", "w-1")
 		s.die("w-1")
 		s.submitShutdown(time.Hour)
-		s.timeUntilOff("w-1")
+		s.timeUntilOff()
 		s.powerUp("cp-1", "w-2")
 		s.sleep(25 * time.Minute)
 		require.Contains(s.t, s.problems(), "Degraded machine/w-1")
-	})
+	}, withInbox)
 }
