@@ -139,6 +139,8 @@ func TestJoiners_JoinStrandsNoRollback(t *testing.T) {
 		"correct the commit": func(s *scenario) {
 			s.fleet.bad["clusters/prod/pool.yaml"] = "machine: {files: [{path: /var/f, op: create, permissions: 0o644, content: a}]}"
 			s.push("the correction, which needs no reboot")
+			s.sleep(15 * time.Minute)
+			require.Nil(s.t, s.state().Rollback, s.describeCommit())
 		},
 		"shrink to one": func(s *scenario) {
 			s.cluster.count = 1
@@ -158,6 +160,34 @@ func TestJoiners_JoinStrandsNoRollback(t *testing.T) {
 					operations += fmt.Sprintln(op.Name, op.Phase, op.Message)
 				}
 				require.Empty(t, s.having(model.FlagStopsKubelet), operations+s.describeCommit())
+			}, unreported)
+		})
+	}
+}
+
+// The commit may be what lets a third member join, so the machine takes it. It repairs nothing.
+func TestJoiners_UnrelatedCommitKeepsAWaitingRollback(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		patch   string
+		arrives bool
+	}{"live": {livePatch, true}, "reboot": {fileWith(liveKey), false}} {
+		t.Run(name, func(t *testing.T) {
+			play(t, 1, 1, func(s *scenario) {
+				s.breakOnlyVoterAsAMemberJoins()
+				s.fleet.bad["clusters/prod/all.yaml"] = c.patch
+				s.push("an unrelated commit")
+				s.sleep(30 * time.Minute)
+				require.Equal(t, c.arrives, slices.Contains(s.having(liveKey), "cp-1"), s.describeCommit())
+				require.Contains(t, s.describeMachines(), "kubelet is not healthy")
+				require.Contains(t, s.describeMachines(), "let cp-3 join etcd")
+				if c.arrives {
+					require.Contains(t, s.shownRemedies(), "revert", s.describeCommit())
+				}
+
+				s.powerUp("cp-3")
+				recovered := func() bool { return !slices.Contains(s.unhealthyMachines(), "cp-1") }
+				require.True(t, s.until(90*time.Minute, recovered), s.describeCommit())
 			}, unreported)
 		})
 	}

@@ -213,7 +213,7 @@ var waivedBy = map[core.Exception][]Reason{
 	Return:       {FailedElsewhere, JoinerFailed},
 	SafeReturn:   {WorkersDown},
 	Overtaking:   {OperationFirst},
-	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing, TwoVoters}, workloadRules),
+	Rollback:     slices.Concat([]Reason{Calendar, RunEnding, FailedElsewhere, CanaryFirst, Replacing}, workloadRules),
 	Correction:   {VersionReverted, WorkloadsWorse, WorkloadsUnread},
 	Started:      slices.Concat([]Reason{VersionReverted, SignedRebootFirst}, startRules, workloadRules),
 	Override:     workloadRules,

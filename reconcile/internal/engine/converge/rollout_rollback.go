@@ -77,6 +77,9 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 	if compared || b.Commit == "" || d.PausedItself(b.Machine) { // A pause corrects nothing.
 		b.Commit = d.In.Cluster.Commit
 	}
+	if compared && rollsOutNewerConfig(b, r, seen) && phaseOf(r).stopped() {
+		b.Digest = r.Digest // The newer config has failed too.
+	}
 	if compared {
 		b.Superseded = seen.Config.Wanted != b.Digest
 	} else if b.Commit != d.In.Cluster.Commit || d.In.Seen[b.Machine].Reverted || trial.Reverts(d, b.Machine) {
@@ -87,7 +90,9 @@ func followRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 		setRollback(d.Next, b.Machine, nil)
 	case !compared, d.PausedItself(b.Machine):
 		// Wait until the machine responds, and may be changed.
-	case b.Superseded && !precedesNewerConfig(d, b, r, seen):
+	case b.Superseded && triesNewerConfig(d, b, r, seen):
+		// The record stays, because that config may not repair the machine.
+	case b.Superseded && (worksWithNewerConfig(d, b, r, seen) || !precedesNewerConfig(b, r, seen)):
 		setRollback(d.Next, b.Machine, nil)
 		if upgrade := core.FlightOf(d.Next, b.Machine).Node; upgrade != nil {
 			upgrade.ConfigFrom = "" // It would otherwise start the same rollback again.
@@ -126,12 +131,9 @@ func finishRollback(d *steps.Decision, b *statefile.Rollback, r *statefile.Rollo
 }
 
 // precedesNewerConfig reports whether a rollback continues although Git no longer has the failed config.
-func precedesNewerConfig(d *steps.Decision, b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
+func precedesNewerConfig(b *statefile.Rollback, r *statefile.RolloutState, seen core.Seen) bool {
 	if seen.Previous == nil || seen.Previous.Unsafe != "" {
 		return false // The previous config cannot be sent.
-	}
-	if seen.Previous.NeedsReboot && d.IsOneOfTwoVoters(b.Machine) {
-		return false // Its reboot would cost the quorum.
 	}
 	if r != nil && r.Stopped != "" {
 		return false // Only a newer config can still repair the machine.
@@ -171,7 +173,7 @@ func RollingBack(d *steps.Decision, b *statefile.Rollback, step core.Verdict) co
 		return pausedFailure(d, b.Machine, b.Superseded, message.With(remedy.Revert, remedy.Correct))
 	}
 	if b.Superseded {
-		return returningFirst(b, step)
+		return returningFirst(b, d.In.Seen[b.Machine], step)
 	}
 	message := diag.Newf("the new config failed on %s and is being rolled back: %s", b.Machine, b.Cause).
 		With(remedy.Revert, remedy.Correct)
@@ -182,8 +184,11 @@ func RollingBack(d *steps.Decision, b *statefile.Rollback, step core.Verdict) co
 }
 
 // returningFirst is the status of a machine whose rollback precedes a newer config. That config has not failed.
-func returningFirst(b *statefile.Rollback, step core.Verdict) core.Verdict {
+func returningFirst(b *statefile.Rollback, seen core.Seen, step core.Verdict) core.Verdict {
 	message := diag.Newf("%s first returns to the config that worked, because an earlier commit has broken it: %s", b.Machine, b.Cause)
+	if seen.Previous != nil && seen.Config.Wanted != "" && seen.Config.Wanted != b.To { // See triesNewerConfig.
+		message = diag.Newf("%s tries the newer config before its rollback; an earlier commit has broken it: %s", b.Machine, b.Cause)
+	}
 	if step.Reason == "RollingOut" || step.Reason == "Ready" {
 		return core.Verdict{Reason: "RollingOut", Message: message}
 	}
