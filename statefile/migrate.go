@@ -12,6 +12,7 @@ type EarlierWait string
 const (
 	ForMember    EarlierWait = "member"
 	ForBootEntry EarlierWait = "bootEntry"
+	ForFreeze    EarlierWait = "freeze"
 )
 
 // Earlier releases recorded those waits only in messages, with words that this one does not use.
@@ -44,4 +45,13 @@ func (s *State) earlierWaitOf(m *MachineState) EarlierWait {
 		return ForMember
 	}
 	return ""
+}
+
+var waitedForFreeze = regexp.MustCompile(`(end of a|after the) freeze`)
+
+// HeldForUnrecordedFreeze reports whether a machine's reboot waits for a freeze that the state does not record. For the
+// reboot of a revert, only an earlier release stores that.
+func (s *State) HeldForUnrecordedFreeze(name string) bool {
+	m := s.Machines[name]
+	return s.Freeze == nil && m != nil && m.Withheld != "" && waitedForFreeze.MatchString(m.Ready.Message)
 }

@@ -122,22 +122,41 @@ func TestFreeze_LetsARevertThrough(t *testing.T) {
 	}
 }
 
-// An older release has recorded the revert as withheld.
+// The edited state is that of a release which held a revert's reboot back for a freeze.
 func TestFreeze_KeepsTheRevertThatAnOlderReleaseLeftWaiting(t *testing.T) {
 	t.Parallel()
-	play(t, 1, 0, func(s *scenario) {
-		s.commit(fileWith(liveKey))
-		s.requireSuccess()
-		s.cluster.reboots = "manual"
-		s.freezeFor(aWeek)
-		s.commit("")
-		s.await("the record", func(state *statefile.State) bool { return state.Machines["cp-1"].Withheld != "" })
-		s.cluster.reboots = "automatic"
-		s.push("automatic reboots")
-		s.sleep(10 * time.Minute)
-		require.Len(s.t, s.calls("reboot"), 1)
-		s.requireWaitsForFreeze()
-	})
+	for policy, wait := range map[string]string{
+		"automatic": "at the end of a freeze (work resumes at 2027-01-04 00:00Z)",
+		"window":    "in a maintenance window (the next opens at 2027-01-04 00:00Z, after the freeze)",
+	} {
+		t.Run(policy, func(t *testing.T) {
+			play(t, 1, 0, func(s *scenario) {
+				s.commit(fileWith(liveKey))
+				s.requireSuccess()
+				s.cluster.reboots = "manual"
+				s.freezeFor(aWeek)
+				s.commit("")
+				s.await("the record", func(state *statefile.State) bool { return state.Machines["cp-1"].Withheld != "" })
+				s.hosts[0].process.kill("for an upgrade")
+				s.cluster.reboots = policy
+				if policy == "window" {
+					s.cluster.addRollout("windows: [{schedule: '0 * * * *', duration: 59m}]")
+				}
+				s.push("the policy")
+				s.editState(func(state *statefile.State) {
+					state.Freeze = nil
+					state.Machines["cp-1"].Ready.Message = "cp-1 has a config change that needs a reboot; it reboots " + wait
+				})
+				s.sleep(30 * time.Minute)
+				require.Len(t, s.calls("reboot"), 1)
+				require.Contains(t, s.describeMachines(), "shorten the freeze")
+				s.cluster.reboots = "automatic" // The next step drops the window.
+				s.shortenFreeze()
+				s.requireSuccess()
+				require.Empty(t, s.state().Machines["cp-1"].LeftWaiting)
+			}, unreported)
+		})
+	}
 }
 
 func TestFreeze_RollsBackAndThenHoldsTheCorrection(t *testing.T) {
@@ -200,20 +219,18 @@ func TestFreeze_EndsAnApplyPending(t *testing.T) {
 	}, withoutAgent)
 }
 
-// An older release records the revert as withheld, as this one does while reboots are manual.
-func TestFreeze_KeepsTheWaitingRevertInAWindow(t *testing.T) {
+func TestFreeze_ContinuesARevertThatWaitedForAWindow(t *testing.T) {
 	t.Parallel()
-	play(t, 1, 0, func(s *scenario) {
+	play(t, 1, 2, func(s *scenario) {
 		s.commit(fileWith(liveKey))
 		s.requireSuccess()
-		s.cluster.reboots = "manual"
-		s.freezeFor(aWeek)
-		s.commit("")
-		s.await("the record", func(state *statefile.State) bool { return state.Machines["cp-1"].Withheld != "" })
 		s.cluster.reboots = "window"
-		s.cluster.addRollout("windows: [{schedule: '0 * * * *', duration: 59m}]")
-		s.push("a window")
+		s.cluster.addRollout(fmt.Sprintf("windows: [{schedule: '0 %d * * *', duration: 2h}]", time.Now().UTC().Add(2*time.Hour).Hour()))
+		s.commit("")
+		s.await("the record", func(state *statefile.State) bool { return state.Machines["w-2"].Withheld != "" })
+		s.freezeFor(aWeek)
 		s.sleep(10 * time.Minute)
-		require.Len(t, s.calls("reboot"), 1)
+		require.Len(t, s.having(liveKey), 3)
+		require.True(t, s.succeedsWithin(3*time.Hour), s.describeCommit())
 	}, unreported)
 }

@@ -5,7 +5,6 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/engine/trial"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -56,10 +55,7 @@ func RebootsInFreeze(d *steps.Decision, name string) bool {
 	if isNew(d, name) || core.FlightOf(d.Next, name).Rollback != nil {
 		return true
 	}
-	// Older releases held a revert back, and installing this one must not reboot the machines that they left waiting.
-	manual := d.In.Cluster.Object.Spec.Rollout.RebootPolicy() == schema.RebootsManual
-	leftWaiting := !manual && d.Next.Machines[name].Withheld != ""
-	return Returns(d, name) && !leftWaiting
+	return Returns(d, name) && d.Next.Machines[name].LeftWaiting != statefile.ForFreeze
 }
 
 // CalendarWait is [core.Input.CalendarWait] for the reboot that a machine's config needs.

@@ -14,7 +14,27 @@ func checkLeftWaiting(d *steps.Decision, r Request) Verdict {
 	if memory == nil || memory.LeftWaiting == "" {
 		return Verdict{}
 	}
+	if memory.LeftWaiting == statefile.ForFreeze {
+		return Verdict{} // The rules of the freeze hold that reboot.
+	}
 	return waitf("an earlier release of Ichor has held the reboot of %s back", r.Machine).With(rebootingOperation(r).When("to continue"))
+}
+
+// TrackLeftForFreeze marks the reboots that an earlier release has held back for the current freeze, until that ends.
+// It must run before the freeze is recorded.
+func TrackLeftForFreeze(d *steps.Decision) {
+	frozen := d.In.Frozen(d.Next)
+	for name, memory := range d.Next.Machines {
+		if memory.LeftWaiting == "" && d.Next.HeldForUnrecordedFreeze(name) {
+			memory.LeftWaiting = statefile.ForFreeze
+		}
+		view := d.In.Seen[name].Config
+		compared := view.Wanted != "" && view.Active != ""
+		sameRevert := !compared || view.Wanted == memory.Withheld && Returns(d, name)
+		if memory.LeftWaiting == statefile.ForFreeze && (!frozen || !sameRevert) {
+			memory.LeftWaiting = ""
+		}
+	}
 }
 
 // TrackLeftWaiting ends that wait when the earlier release would have. It must run before the boot ID is recorded.

@@ -33,11 +33,8 @@ func holdsReboots(in *core.Input, s *statefile.State) bool {
 
 // holdsRebootOf is holdsReboots for one machine, whose change may pass a freeze.
 func holdsRebootOf(d *steps.Decision, name string) bool {
-	policy := d.In.Cluster.Object.Spec.Rollout.RebootPolicy()
-	if policy != schema.RebootsManual && d.In.Frozen(d.Next) {
-		return !admit.Returns(d, name)
-	}
-	return policy != schema.RebootsAutomatic
+	frozen := d.In.Frozen(d.Next) && !admit.RebootsInFreeze(d, name)
+	return frozen || d.In.Cluster.Object.Spec.Rollout.RebootPolicy() != schema.RebootsAutomatic
 }
 
 // TrackWithheld records a change that waits while its machine is healthy, and so is not the repair

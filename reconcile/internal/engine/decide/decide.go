@@ -133,6 +133,7 @@ func foreignLock(d *steps.Decision) bool {
 // recordObservations stores the facts that later passes need if a machine is unreachable.
 func recordObservations(d *steps.Decision) {
 	d.Next.AgentOn, d.Next.Observing = agentOn(d), d.In.Observes()
+	admit.TrackLeftForFreeze(d)
 	d.Next.Freeze = d.In.CurrentFreeze(d.Next)
 	converge.TrackRemovedMembers(d)
 	converge.TrackExclusions(d)
