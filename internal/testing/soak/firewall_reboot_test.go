@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/testing/fleettest"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -174,4 +175,17 @@ func TestFirewall_PatchWithARevertRebootsTheMember(t *testing.T) {
 		s.requireResult(statefile.ResultSuccess)
 		require.Equal(s.t, []string{name, name}, s.calls("reboot"))
 	})
+}
+
+// The last member finds every port closed, and its previous config opens its own.
+func TestFirewall_RollsBackTheChangeThatClosedEtcd(t *testing.T) {
+	t.Parallel()
+	play(t, 3, 0, func(s *scenario) {
+		s.allowLostPath()
+		s.fleet.bad["clusters/prod/controlplane.yaml"] = firewallWithout(fleettest.EtcdPeerPort)
+		changeWithReboot(s)
+		s.sleep(90 * time.Minute)
+		require.Empty(t, s.unhealthyMachines(), s.describeCommit())
+		require.Contains(t, s.describeMachines(), "was rolled back")
+	}, unreported)
 }

@@ -207,7 +207,7 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait diag.Message) {
 	}
 	excused := d.LateJoiners()
 	// A rollback opens no port that was closed before the change.
-	futile := core.FlightOf(d.Next, name).Rollback != nil && len(core.ClosingEtcd(d.In)) > 0
+	futile := core.FlightOf(d.Next, name).Rollback != nil && d.etcdWasClosedBefore()
 	if d.RepairedByReboot(name) && !futile {
 		excused = append(excused, name) // Its member may be unhealthy until this reboot.
 	}
@@ -215,6 +215,14 @@ func (d *Decision) CheckControlPlane(name string) (refuse, wait diag.Message) {
 		return diag.Newf("%s: %s", core.CountMembers(d.Etcd), why).With(remedy.Do("wait until etcd is healthy, or repair it")), diag.None
 	}
 	return diag.None, core.OtherAPIServerDown(d.In, d.Next, d.Peers(), name)
+}
+
+// etcdWasClosedBefore reports whether a control plane that has yet to get the config in Git closes a port of etcd.
+func (d *Decision) etcdWasClosedBefore() bool {
+	return slices.ContainsFunc(core.ClosingEtcd(d.In), func(name string) bool {
+		view := d.In.Seen[name].Config
+		return view.Active != view.Wanted
+	})
 }
 
 // CheckCapacity returns a refusal if no other Ready machine can take the machine's pods.
