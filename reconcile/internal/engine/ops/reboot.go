@@ -139,7 +139,11 @@ func describeReboot(d *description, m *schema.TalosMachine, node schema.NodeOper
 	d.evacuates(name)
 	d.step("%s is rebooted once", name)
 	if d.state != nil && d.state.SharedWait == nil && d.state.Machines[name] != nil && d.state.Machines[name].Withheld != "" {
-		d.warn("%s boots the config change that has been waiting for its reboot", name)
+		unlessHeld := ""
+		if d.state.Trial != nil {
+			unlessHeld = ", unless the workload check holds it"
+		}
+		d.warn("%s boots the config change that has been waiting for its reboot%s", name, unlessHeld)
 	}
 	back := "be Ready"
 	if controlPlane {
