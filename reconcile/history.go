@@ -12,6 +12,7 @@ import (
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/report/announce"
 	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -27,14 +28,13 @@ func (a *Agent) describeBranch(head *gitsource.Revision) {
 	if named, is := a.source.(interface{ Branch() string }); is {
 		branch.Name = named.Branch()
 	}
-	text := func(s string) string { return printable.Truncate(printable.Text(a.scrubber.Text(s)), 120) }
 	known := a.branch.Load()
 	for at := head; len(branch.Commits) < publishedCommits; {
 		if known != nil && known.Commits[0].Hash == at.Commit {
 			branch.Commits = append(branch.Commits, known.Commits[:min(len(known.Commits), publishedCommits-len(branch.Commits))]...)
 			break
 		}
-		branch.Commits = append(branch.Commits, statefile.Commit{Hash: at.Commit, Subject: text(at.Subject), Author: text(at.Author)})
+		branch.Commits = append(branch.Commits, a.describeCommit(at))
 		if len(at.Parents) == 0 {
 			break
 		}
@@ -44,6 +44,11 @@ func (a *Agent) describeBranch(head *gitsource.Revision) {
 		}
 	}
 	a.branch.Store(branch)
+}
+
+func (a *Agent) describeCommit(commit *gitsource.Revision) statefile.Commit {
+	text := func(s string) string { return printable.Truncate(printable.Text(a.scrubber.Text(s)), 120) }
+	return statefile.Commit{Hash: commit.Commit, Subject: text(commit.Subject), Author: text(commit.Author)}
 }
 
 // journalStore is a StateStore that keeps a journal; *statefile.Cluster is one.
@@ -90,8 +95,13 @@ type historyKeeper struct {
 	machines *machineObserver
 	reports  *reportBoard
 
-	journal historyLog
-	suspect suspect
+	journal  historyLog
+	unproved unproved
+	// changes caches the result of changeBetween.
+	changes map[[2]string]revisions.Change
+	// fates caches the result of fatesOf while the newest entry is that of fatesAt.
+	fates   map[string]status.Fate
+	fatesAt string
 	// origins caches what brought the change of each commit that the workloads hold.
 	origins map[string]origin
 	// described caches the result of changedSettings.
@@ -152,8 +162,13 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 	c.Branch = hk.agent.branch.Load()
 	var applied status.Applied
 	if hk.reports.hasObserved() {
-		applied = status.Applied{Files: fmt.Sprintf("%.8x", hk.revision.contents().Declared(hk.name)), Versions: describeVersions(hk.revision.contents().Cluster(hk.name))}
+		head := hk.revision.contents().Revision
+		next.Entries = status.AddCommits(next.Entries, hk.newCommits(next.Entries, state.Revision.Refused), head.Commit, now)
+		applied = status.Applied{Files: hk.filesOf(head), Versions: describeVersions(hk.revision.contents().Cluster(hk.name))}
+		applied.Fates = hk.fatesOf(next.Entries)
+		applied.InheritsRefusal = hk.inheritsRefusal(state.Revision.Refused)
 		hk.traceHolds(state, next.Entries)
+		c.Suspects = hk.suspects(next.Entries)
 		applied.Held = hk.heldCommits(state)
 		applied.Workloads = hk.revision.contents().Cluster(hk.name).Object.Spec.Rollout.Workloads
 		status.AddWorkloads(&c, hk.reports.lastDetails())
@@ -165,8 +180,8 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 	c.History, c.Reverts, c.Sync.LastSuccessful = next.Entries, next.Reverts, lastSuccess
 	c.Freshness, c.ForgeProblem = &status.Freshness{ConfirmedAt: status.OptionalTime(now)}, hk.agent.forgeProblem()
 	c.Runner = status.RunnerOf(hk.agent.runner, c.Branch)
-	c.Suspect = hk.suspectCommit(next.Entries)
-	c.HeldChanges = hk.changesOfHeld()
+	c.Suspects = hk.suspects(next.Entries)
+	c.HeldChanges = hk.revertsOfHolds()
 	c.Assess()
 	changed := hk.changedSettings(&c)
 	if hk.agent.config.Notify != nil {

@@ -1,22 +1,28 @@
 package reconcile
 
 import (
+	"cmp"
+	"context"
 	"slices"
 
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/engine/trial"
 	"ichor.maesh.dev/reconcile/internal/report/status"
-	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 )
 
-// origin is what brought the change of a held commit.
+// origin is what brought the change of a held commit. That commit is the one that was applied when
+// the change was sent, so it may have changed nothing itself.
 type origin struct {
 	// files identifies the cluster's files at that commit, as its history does.
 	files string
-	// changes are the commits that have changed machines between the last success and that one, the newest first.
-	// Any of them may be the cause, because a fault can show late, and an accept changes no machine itself.
-	changes []string
-	// revert is what undoes those changes at the applied commit.
+	// candidates have changed machines between the last success and that commit, the newest first.
+	candidates []edit
+	// causes are the candidates that the failing machines have been sent. Any of them may be at
+	// fault, because a fault can show late.
+	causes []edit
+	// revert is what undoes the causes at the applied commit.
 	revert revert
 }
 
@@ -29,6 +35,11 @@ func (hk *historyKeeper) traceHolds(state *statefile.State, history []statefile.
 		found, traced := known[commit]
 		if !traced {
 			found = hk.originOf(commit, history)
+		}
+		causes := causesAmong(found.candidates, trial.MachinesHolding(state.Trial, commit), status.UpgradeWaits(state))
+		if !slices.Equal(commitsOf(causes), commitsOf(found.causes)) {
+			found.causes = causes
+			found.revert = revert{}
 		}
 		hk.origins[commit] = hk.withRevert(found)
 	}
@@ -45,52 +56,84 @@ func (hk *historyKeeper) originOf(hash string, history []statefile.HistoryEntry)
 	if previous == "" {
 		return found
 	}
-	pushed := hk.changesSince(previous, commit)
-	candidates := hk.changesSince(good, commit)
-	if candidates == nil {
-		candidates = pushed
+	pushed := hk.editsSince(previous, commit)
+	edits := hk.editsSince(good, commit)
+	if edits == nil {
+		edits = pushed
 	}
-	for _, candidate := range candidates {
+	// If nothing else is left, the held commit is a revert that has not repaired the workloads.
+	if left := hk.withoutReverts(edits); slices.ContainsFunc(left, func(e edit) bool { return len(e.Edits()) > 0 }) {
+		edits = left
+	}
+	found.candidates = xslices.Filter(edits, func(e edit) bool {
 		// A revert must not undo a pause, a retention or a CA rotation that was committed in the meantime.
-		change := hk.changeOf(candidate)
-		if len(change.Machines) > 0 && (!change.Management || slices.Contains(pushed, candidate)) {
-			found.changes = append(found.changes, candidate)
-		}
-	}
+		return len(e.Edits()) > 0 && (len(e.Management) == 0 || slices.Contains(commitsOf(pushed), e.commit))
+	})
 	return found
 }
 
-// changeOf compares a commit, which has a parent, with the first one. It returns the zero Change if either is missing.
-func (hk *historyKeeper) changeOf(hash string) revisions.Change {
-	commit, err := hk.agent.source.At(hash)
-	if err != nil {
-		return revisions.Change{}
+// causesAmong returns the edits that have been sent to any of the machines. If there is none, the
+// fault has spread from another machine, so it returns all that have been sent.
+func causesAmong(edits []edit, machines []string, upgradeWaits bool) []edit {
+	sentTo := func(e edit) []string {
+		if upgradeWaits {
+			return e.Config
+		}
+		return e.Machines()
 	}
-	parent, err := hk.agent.source.At(commit.Parents[0])
-	if err != nil {
-		return revisions.Change{}
+	if own := xslices.Filter(edits, func(e edit) bool { return core.ContainsAny(sentTo(e), machines) }); len(own) > 0 {
+		return own
 	}
-	return hk.agent.history.Load(commit).ChangeSince(hk.agent.history.LoadToCompare(parent), hk.name)
+	return xslices.Filter(edits, func(e edit) bool { return len(sentTo(e)) > 0 })
 }
 
-// filesBefore returns the files that were applied just before the held ones, and those that had last succeeded
-// then. If none had, as after an adoption, good are the first ones that were applied.
+func commitsOf(edits []edit) []string {
+	return xslices.Map(edits, func(e edit) string { return e.commit })
+}
+
+// filesBefore returns the files that were applied before the push of the held ones, and those that had last
+// succeeded then. If none had, as after an adoption, good are the first ones that were applied.
 func filesBefore(history []statefile.HistoryEntry, held string) (previous, good string) {
-	var last, lastGood string
-	for _, e := range history {
-		if e.Files == "" {
-			continue
-		}
+	var lastGood string
+	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
+	for n, e := range applied {
 		if e.Files == held {
-			previous, good = last, lastGood
-			continue
-		}
-		last = e.Files
-		if lastGood == "" || e.Result == statefile.ResultSuccess {
+			previous, good = filesBeforePush(applied[:n], cmp.Or(e.Tip, e.Hash)), lastGood
+		} else if lastGood == "" || e.Result == statefile.ResultSuccess {
 			lastGood = e.Files
 		}
 	}
 	return previous, good
+}
+
+// filesBeforePush returns the files of the last entry that did not arrive with tip, or "".
+func filesBeforePush(applied []statefile.HistoryEntry, tip string) string {
+	for _, e := range slices.Backward(applied) {
+		if e.Tip == "" || e.Tip != tip {
+			return e.Files
+		}
+	}
+	return ""
+}
+
+// explainHolds tells a decision which commits its advice is to name, and which of them Git has reverted.
+func (hk *historyKeeper) explainHolds(ctx context.Context, state *statefile.State, in *core.Input) {
+	if hk.origins == nil && len(trial.SuspectCommits(state.Trial)) > 0 {
+		// Without the history, the advice names the held commit itself until the next pass.
+		if history, err := readJournal(ctx, hk.secrets.state()); err == nil {
+			hk.traceHolds(state, history)
+		}
+	}
+	in.Workloads.Origins = map[string]string{}
+	for commit, found := range hk.origins {
+		hk.origins[commit] = hk.withRevert(found)
+		if hk.origins[commit].revert.done {
+			in.Workloads.Reverted = append(in.Workloads.Reverted, commit)
+		}
+		if len(found.causes) > 0 {
+			in.Workloads.Origins[commit] = found.causes[0].commit
+		}
+	}
 }
 
 // heldCommits returns the commits that the status shows as held, if their files are known.
@@ -103,13 +146,23 @@ func (hk *historyKeeper) heldCommits(state *statefile.State) (held []status.Held
 	return held
 }
 
-// changesOfHeld returns what the agent publishes about the origins, or nil if there are none.
-func (hk *historyKeeper) changesOfHeld() *statefile.HeldChanges {
-	changes := statefile.HeldChanges{}
-	_, held := hk.origins[hk.suspect.applied]
-	if len(hk.suspect.commits) > 1 && !held {
-		changes[hk.suspect.applied] = hk.suspect.commits
+// causesOfHolds returns the value of Suspects.Held.
+func (hk *historyKeeper) causesOfHolds() map[string][]string {
+	causes := map[string][]string{}
+	for commit, found := range hk.origins {
+		if len(found.causes) > 0 {
+			causes[commit] = commitsOf(found.causes)
+		}
 	}
+	if len(causes) == 0 {
+		return nil
+	}
+	return causes
+}
+
+// revertsOfHolds returns the commits to revert for each hold, or nil if there are none.
+func (hk *historyKeeper) revertsOfHolds() *statefile.HeldChanges {
+	changes := statefile.HeldChanges{}
 	for commit, found := range hk.origins {
 		if len(found.revert.commits) > 0 {
 			changes[commit] = found.revert.commits

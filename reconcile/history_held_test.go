@@ -14,6 +14,8 @@ func TestFilesBefore(t *testing.T) {
 	}
 	good := entry("good", statefile.ResultSuccess)
 	held := entry("held", statefile.ResultFailure)
+	pushed := statefile.HistoryEntry{Files: "pushed", Tip: "tip"}
+	last := statefile.HistoryEntry{Files: "held", Commit: statefile.Commit{Hash: "tip"}}
 	upgrade := entry("", statefile.ResultSuccess)
 	for name, c := range map[string]struct {
 		history        []statefile.HistoryEntry
@@ -22,6 +24,7 @@ func TestFilesBefore(t *testing.T) {
 		"the previous commit":     {[]statefile.HistoryEntry{entry("old", statefile.ResultSuccess), good, upgrade, held}, "good", "good"},
 		"after an earlier hold":   {[]statefile.HistoryEntry{good, entry("accepted", statefile.ResultFailure), held}, "accepted", "good"},
 		"before a later commit":   {[]statefile.HistoryEntry{good, held, entry("later", statefile.ResultSuccess)}, "good", "good"},
+		"in a longer push":        {[]statefile.HistoryEntry{good, pushed, last}, "good", "good"},
 		"no success yet":          {[]statefile.HistoryEntry{entry("adopted", statefile.ResultSuperseded), held}, "adopted", "adopted"},
 		"the history has no more": {[]statefile.HistoryEntry{held}, "", ""},
 	} {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/machineconfig/meaning"
 	"ichor.maesh.dev/internal/machineconfig/noderestriction"
+	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/internal/report/settingtext"
 	"ichor.maesh.dev/reconcile/internal/report/status"
@@ -15,30 +17,24 @@ import (
 	"ichor.maesh.dev/talos"
 )
 
-// The bounds of statefile.ChangedSettings.
+// The bounds of statefile.ChangedSettings and statefile.Changes.
 const (
 	maxChangedSettings = 20
 	maxSettingLength   = 300
+	maxNamedMachines   = 10
+	maxSamples         = 5
 )
 
 // changedSettings returns what the suspected commits have changed for the machine that shows their
 // failure, or nil. It renders two configs for each failure, and none while there is no failure.
 func (hk *historyKeeper) changedSettings(c *status.ClusterStatus) *statefile.ChangedSettings {
-	machine := status.FailingMachine(c)
-	commits := hk.suspect.commits
-	if c.Sync.Held != nil {
-		commits = hk.origins[c.Sync.Held.Hash].changes
-	}
+	machine, commits := status.FailingMachine(c)
 	if machine == "" || len(commits) == 0 || hk.machines.comparer() == nil {
 		return nil
 	}
 	if hk.described == nil || hk.described.Machine != machine || !slices.Equal(hk.described.Commits, commits) {
-		lines := hk.describeSettings(commits, machine)
-		shown := lines[:min(len(lines), maxChangedSettings)]
-		for n, line := range shown {
-			shown[n] = printable.Truncate(printable.Text(hk.agent.scrubber.Text(line)), maxSettingLength)
-		}
-		hk.described = &statefile.ChangedSettings{Commits: commits, Machine: machine, Settings: shown, More: len(lines) - len(shown)}
+		hk.described = &statefile.ChangedSettings{Commits: commits, Machine: machine}
+		hk.described.Settings, hk.described.More = hk.bounded(hk.settingsOfCommits(commits, machine))
 	}
 	if len(hk.described.Settings) == 0 {
 		return nil
@@ -46,9 +42,49 @@ func (hk *historyKeeper) changedSettings(c *status.ClusterStatus) *statefile.Cha
 	return hk.described
 }
 
-// describeSettings compares a machine's config before some commits and after them. It returns nil
-// if the clone lacks a commit, or if either config cannot be rendered.
-func (hk *historyKeeper) describeSettings(commits []string, machine string) (lines []string) {
+// bounded returns the first lines without secrets, and how many are left.
+func (hk *historyKeeper) bounded(lines []string) (shown []string, more int) {
+	for _, line := range lines[:min(len(lines), maxChangedSettings)] {
+		shown = append(shown, printable.Truncate(printable.Text(hk.agent.scrubber.Text(line)), maxSettingLength))
+	}
+	return shown, len(lines) - len(shown)
+}
+
+// describeChanges returns what a commit has changed since the one that was applied before it.
+func (hk *historyKeeper) describeChanges(base, commit *gitsource.Revision) *statefile.Changes {
+	change := hk.changeBetween(base.Commit, commit.Commit)
+	before, after := hk.agent.history.LoadToCompare(base), hk.agent.history.Load(commit)
+	changes := &statefile.Changes{Machines: plural.List(change.Machines(), maxNamedMachines), Upgrade: hk.describeUpgrade(before, after, change)}
+	var lines []string
+	for _, machine := range samples(after.Cluster(hk.name), change.Config) {
+		lines = append(lines, settingtext.Without(hk.describeSettings(base, commit, machine), lines)...)
+	}
+	for _, setting := range change.Management {
+		lines = append(lines, setting+" is changed")
+	}
+	changes.Settings, changes.More = hk.bounded(lines)
+	return changes
+}
+
+// samples returns the first few of the named machines that differ in their role or their own patches,
+// because rendering every machine twice would delay a large cluster.
+func samples(cluster Cluster, names []string) (picked []string) {
+	seen := map[string]bool{}
+	for _, name := range names {
+		m := cluster.Machine(name)
+		if m == nil || len(picked) == maxSamples {
+			continue
+		}
+		if kind := fmt.Sprint(m.Spec.Role, m.Spec.Patches, m.Spec.Values, m.Spec.Labels, m.Spec.Taints); !seen[kind] {
+			seen[kind] = true
+			picked = append(picked, name)
+		}
+	}
+	return picked
+}
+
+// settingsOfCommits compares a machine's config before some commits and after them. It returns nil if the clone lacks one.
+func (hk *historyKeeper) settingsOfCommits(commits []string, machine string) []string {
 	newest, err := hk.agent.source.At(commits[0])
 	if err != nil {
 		return nil
@@ -57,8 +93,13 @@ func (hk *historyKeeper) describeSettings(commits []string, machine string) (lin
 	if err != nil {
 		return nil
 	}
-	parent, err := hk.agent.source.At(oldest.Parents[0])
-	if err != nil {
+	return hk.describeSettings(hk.parentOf(oldest), newest, machine)
+}
+
+// describeSettings compares a machine's config at two commits. It returns nil if parent is nil, or if either
+// config cannot be rendered.
+func (hk *historyKeeper) describeSettings(parent, newest *gitsource.Revision, machine string) (lines []string) {
+	if parent == nil || hk.machines.comparer() == nil {
 		return nil
 	}
 	before, had := hk.declaredAt(parent, machine)

@@ -1,85 +1,128 @@
 package reconcile
 
 import (
-	"fmt"
 	"slices"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/statefile"
 )
 
 // maxSuspectSearch is how many commits are searched for the ones to revert.
 const maxSuspectSearch = 20
 
-// suspect caches the search for the commits that may have caused a failure.
-type suspect struct {
-	applied string
-	// commits have changed the cluster's files since they last succeeded, the newest first.
-	commits []string
+// edit is a commit, and what it has changed since its first parent.
+type edit struct {
+	commit, parent string
+	revisions.Change
 }
 
-// suspectCommit finds the suspects, if the applied files have not succeeded. It returns the commit if there
-// is exactly one, and else "". They are published before any failure, because a reader sees the state
-// sooner than the heartbeat.
-func (hk *historyKeeper) suspectCommit(history []statefile.HistoryEntry) string {
-	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
-	if hk.revision.contents() == nil || len(applied) < 2 || applied[len(applied)-1].Result == statefile.ResultSuccess {
-		hk.suspect = suspect{}
-		return ""
-	}
-	head, bad := hk.revision.contents().Revision, applied[len(applied)-1]
-	if hk.suspect.applied != head.Commit {
-		hk.suspect = suspect{applied: head.Commit}
-		good := lastGoodFiles(applied)
-		if good != "" && good != bad.Files && hk.filesOf(head) == bad.Files {
-			hk.suspect.commits = hk.changesSince(good, head)
+func (hk *historyKeeper) editOf(commit *gitsource.Revision) edit {
+	return edit{commit.Commit, commit.Parents[0], hk.changeBetween(commit.Parents[0], commit.Commit)}
+}
+
+// unproved caches the edits between the files that last succeeded and the applied ones.
+type unproved struct {
+	good, applied string
+	edits         []edit
+}
+
+// suspects returns the commits that may cause a failure, or nil. They are published before any
+// failure, because a reader sees the state sooner than the heartbeat.
+func (hk *historyKeeper) suspects(history []statefile.HistoryEntry) *statefile.Suspects {
+	var found statefile.Suspects
+	for _, e := range hk.unprovedEdits(history) {
+		landed := slices.ContainsFunc(history, func(h statefile.HistoryEntry) bool { return h.Hash == e.commit && !h.LandedAt.IsZero() })
+		if parts := hk.partsOf(e.Change); len(parts) > 0 && !landed {
+			found.Commits = append(found.Commits, statefile.SuspectCommit{Commit: e.commit, Parts: parts})
 		}
 	}
-	if len(hk.suspect.commits) != 1 {
-		return ""
+	found.Held = hk.causesOfHolds()
+	if found.Commits == nil && found.Held == nil {
+		return nil
 	}
-	return hk.suspect.commits[0]
+	return &found
+}
+
+// partsOf returns the value of SuspectCommit.Parts.
+func (hk *historyKeeper) partsOf(change revisions.Change) map[statefile.PartKind][]string {
+	all := hk.revision.contents().Cluster(hk.name).Machines
+	parts := map[statefile.PartKind][]string{}
+	for kind, names := range map[statefile.PartKind][]string{
+		statefile.PartConfig: change.Config, statefile.PartTalos: change.Talos, statefile.PartKubernetes: change.Kubernetes,
+	} {
+		switch {
+		case len(names) == 0:
+		case len(names) == len(all):
+			parts[kind] = []string{}
+		default:
+			parts[kind] = names
+		}
+	}
+	return parts
+}
+
+// unprovedEdits returns the edits since the last success, the newest first.
+func (hk *historyKeeper) unprovedEdits(history []statefile.HistoryEntry) []edit {
+	if hk.revision.contents() == nil {
+		return nil
+	}
+	head := hk.revision.contents().Revision
+	good, applied := lastGoodFiles(history), hk.filesOf(head)
+	if good == "" || applied == "" || good == applied {
+		return nil
+	}
+	if hk.unproved.good != good || hk.unproved.applied != applied {
+		hk.unproved = unproved{good, applied, hk.withoutReverts(hk.editsSince(good, head))}
+	}
+	return hk.unproved.edits
 }
 
 // lastGoodFiles returns the files that last succeeded, or "".
 func lastGoodFiles(history []statefile.HistoryEntry) string {
 	for _, e := range slices.Backward(history) {
-		if e.Result == statefile.ResultSuccess {
+		if e.Result == statefile.ResultSuccess && e.Files != "" {
 			return e.Files
 		}
 	}
 	return ""
 }
 
-// changesSince returns the commits that have changed the cluster's files since they were good, from
+// editsSince returns the commits that have changed the cluster's files since they were good, from
 // commit backwards. It returns nil if it does not find those files.
-func (hk *historyKeeper) changesSince(good string, commit *gitsource.Revision) (changes []string) {
+func (hk *historyKeeper) editsSince(good string, commit *gitsource.Revision) (edits []edit) {
 	for range maxSuspectSearch {
-		if len(commit.Parents) == 0 {
-			return nil
-		}
-		parent, err := hk.agent.source.At(commit.Parents[0])
-		if err != nil {
+		parent := hk.parentOf(commit)
+		if parent == nil {
 			return nil
 		}
 		before := hk.filesOf(parent)
 		if before != hk.filesOf(commit) {
-			changes = append(changes, commit.Commit)
+			edits = append(edits, hk.editOf(commit))
 		}
 		if before == good {
-			return changes
+			return edits
 		}
 		commit = parent
 	}
 	return nil
 }
 
-// filesOf identifies the cluster's files as its history does. It returns "" if the commit lacks the cluster.
-func (hk *historyKeeper) filesOf(commit *gitsource.Revision) string {
-	contents := hk.agent.history.Load(commit)
-	if contents.Fleet.Cluster(hk.name) == nil {
-		return ""
+// withoutReverts drops each commit that a later one has undone, together with that one. Both lists have the newest first.
+func (hk *historyKeeper) withoutReverts(edits []edit) (left []edit) {
+	for _, e := range slices.Backward(edits) {
+		n := slices.IndexFunc(left, func(earlier edit) bool { return core.ContainsAny(earlier.Edits(), e.Edits()) })
+		if n >= 0 && slices.Equal(left[n].Edits(), e.Edits()) && hk.restores(e.commit, left[n].parent, e.Edits()) {
+			left = slices.Delete(left, n, n+1)
+			continue
+		}
+		left = slices.Insert(left, 0, e)
 	}
-	return fmt.Sprintf("%.8x", contents.Declared(hk.name))
+	return left
+}
+
+// restores reports whether a commit has none of some edits that were made since an earlier one.
+func (hk *historyKeeper) restores(commit, earlier string, edits []string) bool {
+	return !core.ContainsAny(hk.changeBetween(earlier, commit).Edits(), edits)
 }

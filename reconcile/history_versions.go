@@ -6,7 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/machineconfig/installs"
+	"ichor.maesh.dev/internal/machineconfig/schematic"
 	"ichor.maesh.dev/internal/text/plural"
+	"ichor.maesh.dev/internal/text/printable"
+	"ichor.maesh.dev/reconcile/internal/report/settingtext"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/schema"
 )
 
 // describeVersions names the versions that Git declares, including those of single machines.
@@ -32,4 +38,52 @@ func describeVersions(c Cluster) string {
 		versions = append(versions, spec.TalosVersion+" elsewhere")
 	}
 	return fmt.Sprintf("Talos %s, Kubernetes %s", strings.Join(versions, " and "), spec.KubernetesVersion)
+}
+
+// describeUpgrade returns the value of Changes.Upgrade.
+func (hk *historyKeeper) describeUpgrade(before, after *revisions.Contents, change revisions.Change) (phrases []string) {
+	was, is := before.Cluster(hk.name), after.Cluster(hk.name)
+	described := map[[2]schema.InstallTarget]bool{}
+	for _, name := range change.Talos {
+		from, to := was.Object.Spec.Target(was.Machine(name).Spec), is.Object.Spec.Target(is.Machine(name).Spec)
+		if described[[2]schema.InstallTarget{from, to}] {
+			continue
+		}
+		described[[2]schema.InstallTarget{from, to}] = true
+		own := describeInstaller(from, to, extensionsOf(before, was, name), extensionsOf(after, is, name))
+		phrases = append(phrases, settingtext.Without(own, phrases)...)
+	}
+	if len(change.Kubernetes) > 0 {
+		phrases = append(phrases, "to Kubernetes "+is.Object.Spec.KubernetesVersion)
+	}
+	return phrases[:min(len(phrases), maxChangedSettings)]
+}
+
+// describeInstaller returns at least one phrase for the change of an installer. Extensions are not redacted: a
+// schematic is never encrypted, but their names recur in their encrypted configs.
+func describeInstaller(from, to schema.InstallTarget, had, has []string) (phrases []string) {
+	if from.Version != to.Version {
+		phrases = append(phrases, "to Talos "+to.Version)
+	}
+	note := func(verb string, extensions []string) {
+		if len(extensions) > 0 {
+			phrases = append(phrases, printable.Truncate(printable.Text("to "+verb+" the extension "+plural.List(extensions, 5)), maxSettingLength))
+		}
+	}
+	note("add", settingtext.Without(has, had))
+	note("remove", settingtext.Without(had, has))
+	if len(phrases) == 0 {
+		return []string{"to another image of Talos " + to.Version}
+	}
+	return phrases
+}
+
+// extensionsOf returns the extensions in the file of a machine's schematic, if it has one.
+func extensionsOf(contents *revisions.Contents, c Cluster, machine string) []string {
+	file, declared := installs.SchematicOf(c.Object, c.Machine(machine))
+	if !declared {
+		return nil
+	}
+	_, data := file.Read(contents.Fleet)
+	return schematic.Read(data).Extensions
 }

@@ -28,7 +28,7 @@ func (w *worker) observe(ctx context.Context, desired Cluster, state, next *stat
 	in.NextBundle, in.OnlyOperations = w.secrets.next(w.revision.contents()), w.onlyOperations
 	in.Foreground = w.agent.runner == statefile.RunnerApply
 	in.Workloads.Readable = w.agent.config.OpenKubernetes != nil
-	in.Workloads.Reverted = w.history.revertedSuspects()
+	w.history.explainHolds(ctx, state, &in)
 	in.SetAges(w.known.Update(state, w.agent.clocks.Now()))
 	w.promotion.observe(ctx, &in, identities)
 	in.SetPrevious(w.machines.previous(state))

@@ -37,7 +37,7 @@ type reportBoard struct {
 	// details are published with the progress.
 	details     *statefile.Details
 	lastSuccess *statefile.Commit
-	toRevert    string
+	suspects    *statefile.Suspects
 	heldChanges *statefile.HeldChanges
 	changed     *statefile.ChangedSettings
 	starts      *statefile.Starts
@@ -144,7 +144,7 @@ func (rb *reportBoard) noteHistory(c *ClusterStatus, journal statefile.Journal, 
 	rb.last.History = journal.Entries
 	rb.last.Reverts = journal.Reverts
 	rb.lastSuccess = lastSuccess
-	rb.toRevert = c.Suspect
+	rb.suspects = c.Suspects
 	rb.heldChanges = c.HeldChanges
 	rb.changed = changed
 	rb.starts = status.AdvanceStarts(rb.starts, c, now)
@@ -206,7 +206,7 @@ func (rb *reportBoard) progress() statefile.Progress {
 	forge := rb.agent.forgeProblem()
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
-	p := statefile.Progress{Details: rb.details, LastSuccess: rb.lastSuccess, Suspect: rb.toRevert, ForgeProblem: forge, Starts: rb.starts, Stop: rb.stop}
+	p := statefile.Progress{Details: rb.details, LastSuccess: rb.lastSuccess, Suspects: rb.suspects, ForgeProblem: forge, Starts: rb.starts, Stop: rb.stop}
 	p.HeldChanges = rb.heldChanges
 	p.Changed = rb.changed
 	p.Blocked = rb.blocked

@@ -43,6 +43,14 @@ type selectedRevision struct {
 
 func (sr *selectedRevision) contents() *revisions.Contents { return sr.good }
 
+// steps returns the commits that were validated on the way to the selected revision and beyond, oldest first.
+func (sr *selectedRevision) steps() []revisions.Step {
+	if sr.selection.Good != sr.good {
+		return nil
+	}
+	return sr.selection.Steps
+}
+
 // forget makes the next pass select a revision again, so that a newer commit can correct this one.
 func (sr *selectedRevision) forget() { sr.good = nil }
 

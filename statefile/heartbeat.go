@@ -31,9 +31,9 @@ type Progress struct {
 	Details *Details `json:"details,omitempty"`
 	// LastSuccess is the newest commit that the nodes have shown, or nil.
 	LastSuccess *Commit `json:"lastSuccess,omitempty"`
-	// Suspect is the one commit that has changed the files since they last succeeded, or "".
-	Suspect string `json:"suspect,omitempty"`
-	// HeldChanges is nil unless the workloads hold a commit, or several have changed the files since the last success.
+	// Suspects is nil unless commits have changed machines since the last success, or one is held.
+	Suspects *Suspects `json:"suspects,omitempty"`
+	// HeldChanges is nil unless the workloads hold a commit.
 	HeldChanges *HeldChanges `json:"heldChanges,omitempty"`
 	// Changed is nil unless a commit is held or has failed, and its settings are known.
 	Changed *ChangedSettings `json:"changed,omitempty"`
@@ -54,8 +54,22 @@ type Blocked struct {
 	Commit string `json:"commit,omitempty"`
 }
 
-// HeldChanges maps a held commit to the commits that have changed machines between its last success
-// and that one, the newest first. It maps an applied commit that is not held to its suspects.
+// Suspects are the commits that a failure can come from. Each list has the newest first.
+type Suspects struct {
+	// Commits have changed machines since the last success, and have not landed.
+	Commits []SuspectCommit `json:"commits,omitempty"`
+	// Held maps a commit that the workloads hold to those that made its changes to the failing machines.
+	Held map[string][]string `json:"held,omitempty"`
+}
+
+// SuspectCommit is a commit that changes machines.
+type SuspectCommit struct {
+	Commit string `json:"commit"`
+	// Parts has the machines for each part that it changes. An empty list stands for all of them.
+	Parts map[PartKind][]string `json:"parts"`
+}
+
+// HeldChanges maps a held commit to the commits whose revert undoes its change, the newest first.
 type HeldChanges map[string][]string
 
 // ChangedSettings is what the commits that are suspected of a failure have changed for one machine.

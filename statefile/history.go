@@ -1,11 +1,13 @@
 package statefile
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -41,6 +43,9 @@ const (
 	ResultObserved Result = "observed"
 )
 
+// ReasonReverted is the reason of a superseded commit that Git has undone before it landed.
+const ReasonReverted = "Reverted"
+
 // CommitOutcome is a result with its cause.
 type CommitOutcome struct {
 	Result  Result `json:"result"`
@@ -48,9 +53,12 @@ type CommitOutcome struct {
 	Message string `json:"message,omitempty"`
 }
 
-// HistoryEntry is a commit that affected a cluster, or an upgrade.
+// WasReverted reports whether Git has undone the commit before it landed.
+func (o CommitOutcome) WasReverted() bool { return o.Reason == ReasonReverted }
+
+// HistoryEntry is a commit that changed a cluster's files, or an upgrade.
 type HistoryEntry struct {
-	// Commit is, for an upgrade, the one that was applied when it started.
+	// Commit is, for an upgrade, the one that asked for it.
 	Commit
 	CommitOutcome
 	// Upgrade names the target versions of an upgrade. It is empty for a commit.
@@ -59,6 +67,12 @@ type HistoryEntry struct {
 	Files      string    `json:"files,omitempty"`
 	StartedAt  time.Time `json:"startedAt"`
 	FinishedAt time.Time `json:"finishedAt,omitzero"`
+	// LandedAt is when the commit's own change took effect. Earlier releases did not record it; see [HistoryEntry.Landed].
+	LandedAt time.Time `json:"landedAt,omitzero"`
+	// Tip is the commit at which the agent applied or refused this one, if that is a later one.
+	Tip string `json:"tip,omitempty"`
+	// Changes is nil if they are not known. Copies of an entry share it, so it is never modified.
+	Changes *Changes `json:"changes,omitempty"`
 	// Machines and Fields, separated by commas, describe a manual change. They are set only in
 	// [Journal.Reverts].
 	Machines string `json:"machines,omitempty"`
@@ -67,9 +81,63 @@ type HistoryEntry struct {
 	Hold *Hold `json:"hold,omitempty"`
 }
 
+// Landed returns when the entry's change took effect, or the zero time.
+func (e HistoryEntry) Landed() time.Time {
+	if e.LandedAt.IsZero() && e.Result == ResultSuccess {
+		return e.FinishedAt
+	}
+	return e.LandedAt
+}
+
+// Verdict returns the result in the terms of the commit's own change: "landed" or "reverted" if that says more.
+func (e HistoryEntry) Verdict() string {
+	switch {
+	case e.WasReverted():
+		return "reverted"
+	case !e.LandedAt.IsZero() && e.Result != ResultSuccess && e.Result != ResultObserved:
+		return "landed"
+	}
+	return string(e.Result)
+}
+
+// DescribeUpgrade says what an upgrade changes, or else which versions it leads to.
+func (e HistoryEntry) DescribeUpgrade() string {
+	if e.Changes == nil || len(e.Changes.Upgrade) == 0 {
+		return "to " + e.Upgrade
+	}
+	return strings.Join(e.Changes.Upgrade, ", ")
+}
+
+// Changes is what a commit has changed for a cluster. It has no secrets.
+type Changes struct {
+	// Machines names the first few machines that it changes. It is empty if there is none.
+	Machines string `json:"machines,omitempty"`
+	// Upgrade has a phrase for each change that needs an upgrade, such as "to Talos v1.13.7".
+	Upgrade []string `json:"upgrade,omitempty"`
+	// Settings has a line for each of the first few other changes. More counts the rest.
+	Settings []string `json:"settings,omitempty"`
+	More     int      `json:"more,omitempty"`
+}
+
+// Lines returns the changes for a person. c may be nil.
+func (c *Changes) Lines() (lines []string) {
+	if c == nil {
+		return nil
+	}
+	lines = []string{"machines: " + cmp.Or(c.Machines, "none")}
+	for _, upgrade := range c.Upgrade {
+		lines = append(lines, "upgrade "+upgrade)
+	}
+	lines = append(lines, c.Settings...)
+	if c.More > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more", c.More))
+	}
+	return lines
+}
+
 // Hold is the record of a commit that was held because workloads were worse.
 type Hold struct {
-	// Commit is the hash that the status showed. It has the same files as the entry's commit.
+	// Commit is the one that was applied when the change was sent, which spec.rollout.workloads.accept must name.
 	Commit string `json:"commit"`
 	// Cause is what was worse when the hold was first shown.
 	Cause     string    `json:"cause"`

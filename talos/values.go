@@ -47,6 +47,17 @@ func (r *renderer) applies(ref patchRef) (bool, error) {
 	return applies, at(ref.source, ref.field+".when", err)
 }
 
+// PatchApplies reports whether a machine gets a patch. A condition that fails counts as true, because it stops the rendering.
+func PatchApplies(cluster *schema.TalosCluster, machine *schema.TalosMachine, patch schema.Patch) bool {
+	if patch.When == "" {
+		return true
+	}
+	variables := (&renderer{cluster: cluster, machine: machine}).variables()
+	variables.Warn = nil
+	applies, err := expand.Condition(patch.When, variables)
+	return applies || err != nil
+}
+
 // resolve returns a patch as it applies to the machine, or nil if its condition is false.
 func (r *renderer) resolve(ref patchRef) (*loadedPatch, error) {
 	if applies, err := r.applies(ref); !applies {

@@ -2,16 +2,13 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"ichor.maesh.dev/cmd/ichor/internal/screen"
 	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/statefile"
 )
@@ -32,26 +29,38 @@ type historyRow struct {
 	Message    string    `json:"message,omitempty"`
 	StartedAt  time.Time `json:"startedAt"`
 	FinishedAt time.Time `json:"finishedAt,omitzero"`
+	// LandedAt is when the change took effect. It is zero for an operation.
+	LandedAt time.Time `json:"landedAt,omitzero"`
+	// Changes is nil if they are not known.
+	Changes *statefile.Changes `json:"changes,omitempty"`
 	// Hold is nil unless the workloads have held the commit.
 	Hold *statefile.Hold `json:"hold,omitempty"`
+
+	// verdict and title replace Outcome and Summary in the table, unless they are empty.
+	verdict, title string
 }
 
 func (a *app) historyCommand() *cobra.Command {
-	f, limit := &statusFlags{history: true}, 0
+	f, limit, since := &statusFlags{history: true}, 0, ""
 	cmd := &cobra.Command{
 		Use:   "history --state URL [CLUSTER...]",
 		Short: "List commits, upgrades and operations with their outcomes",
-		Long: `Lists the commits that affected each cluster, its upgrades, its operations and the manual changes that
-were undone, newest first. The agent keeps the last 100 commits and upgrades of a cluster.`,
-		Example: "  ichor history --state s3://ichor/prod\n  ichor history prod -o json",
+		Long: `Lists the commits that changed each cluster's files, its upgrades, its operations and the manual changes that
+were undone, newest first. --verbose adds the changed machines and settings. Times are in UTC. The agent keeps the last
+100 commits and upgrades of a cluster.`,
+		Example: "  ichor history --state s3://ichor/prod\n  ichor history prod --since tuesday --verbose\n  ichor history prod -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			start, err := parseSince(since, a.clock.Now())
+			if err != nil {
+				return err
+			}
 			f.paths = a.paths
 			status, err := f.read(cmd.Context(), args, a.clock.Now)
 			if err != nil {
 				return err
 			}
-			rows := historyRows(status)
-			if limit > 0 {
+			rows := slices.DeleteFunc(historyRows(status), func(row historyRow) bool { return row.precedes(start) })
+			if limit > 0 && (since == "" || cmd.Flags().Changed("limit")) {
 				rows = rows[:min(len(rows), limit)]
 			}
 			if f.output == "json" {
@@ -63,30 +72,25 @@ were undone, newest first. The agent keeps the last 100 commits and upgrades of 
 	f.state.add(cmd)
 	flags := cmd.Flags()
 	addOutput(flags, &f.output, "table", "json")
-	flags.IntVar(&limit, "limit", 30, "show at most this many entries; 0 shows all")
+	flags.IntVar(&limit, "limit", 30, "show at most this many entries; 0, the default with --since, shows all")
+	flags.StringVar(&since, "since", "", "show what has started, ended or landed since then, such as 36h, 2d, tuesday or 2026-11-29")
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	return cmd
 }
 
+// precedes reports whether all that has happened to the row happened before a time.
+func (row historyRow) precedes(start time.Time) bool {
+	return row.StartedAt.Before(start) && row.FinishedAt.Before(start) && row.LandedAt.Before(start)
+}
+
+// historyRows returns the rows of all clusters, the newest first.
 func historyRows(status *reconcile.Status) []historyRow {
 	rows := []historyRow{}
-	parse := func(text string) time.Time { at, _ := time.Parse(time.RFC3339, text); return at }
 	for _, c := range status.Clusters {
-		for _, e := range c.History {
-			row := historyRow{c.Name, "commit", e.Hash, e.Subject, e.Author, string(e.Result), e.Reason, e.Message, e.StartedAt.Truncate(time.Second), e.FinishedAt.Truncate(time.Second), e.Hold}
-			if e.Upgrade != "" {
-				row.Type, row.Summary = "upgrade", e.Upgrade
-			}
+		own := slices.Concat(xslices.Map(c.History, rowOfEntry), xslices.Map(c.Reverts, rowOfEntry), xslices.Map(c.Operations, rowOfOperation))
+		for _, row := range own {
+			row.Cluster = c.Name
 			rows = append(rows, row)
-		}
-		for _, e := range c.Reverts {
-			rows = append(rows, historyRow{Cluster: c.Name, Type: "revert", Name: e.Machines, Summary: "manual change to " + e.Fields, Outcome: string(e.Result),
-				StartedAt: e.StartedAt.Truncate(time.Second), FinishedAt: e.FinishedAt.Truncate(time.Second)})
-		}
-		for _, op := range c.Operations {
-			summary := strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " ")
-			signer, _, _ := strings.Cut(op.Signer, " (")
-			rows = append(rows, historyRow{c.Name, "operation", op.Name, summary, signer, op.Phase, "", op.Message, parse(cmp.Or(op.StartedAt, op.FirstSeen)), parse(op.FinishedAt), nil})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b historyRow) int { return a.StartedAt.Compare(b.StartedAt) })
@@ -94,63 +98,34 @@ func historyRows(status *reconcile.Status) []historyRow {
 	return rows
 }
 
-func (a *app) printHistory(rows []historyRow) error {
-	started, layout := "STARTED", time.RFC3339
-	compact := screen.Columns(a.out) > 0 && !a.verbose
-	if compact {
-		started, layout = "STARTED (UTC)", "Jan 02 15:04"
+func rowOfEntry(e statefile.HistoryEntry) historyRow {
+	row := historyRow{
+		Type: "commit", Name: e.Hash, Summary: e.Subject, Author: e.Author,
+		Outcome: string(e.Result), Reason: e.Reason, Message: e.Message, verdict: e.Verdict(),
+		StartedAt: e.StartedAt.Truncate(time.Second), FinishedAt: e.FinishedAt.Truncate(time.Second), LandedAt: e.Landed().Truncate(time.Second),
+		Changes: e.Changes, Hold: e.Hold,
 	}
-	optional := []string{"DURATION", "TYPE", "AUTHOR", started}
-	if !slices.ContainsFunc(rows, func(row historyRow) bool { return row.Cluster != rows[0].Cluster }) {
-		optional = slices.Insert(optional, 0, "CLUSTER")
+	switch {
+	case e.Upgrade != "":
+		row.Type = "upgrade"
+		row.Summary = e.Upgrade
+		row.title = "upgrade " + e.DescribeUpgrade()
+	case e.Machines != "":
+		row.Type = "revert"
+		row.Name = e.Machines
+		row.Summary = "manual change to " + e.Fields
 	}
-	table := a.table(optional...)
-	fmt.Fprintln(table, started+"\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY")
-	for _, row := range rows {
-		name, outcome, duration := row.Name, row.Outcome, "-"
-		switch row.Type {
-		case "commit", "upgrade":
-			name = shortCommit(name)
-		case "revert":
-			name = plural.List(strings.Split(name, ", "), 3)
-		}
-		reason := row.Reason
-		if reason == "" && row.Hold != nil {
-			reason = "held"
-		}
-		switch {
-		case reason == "":
-		case compact: // Only the last column can wrap.
-			row.Summary = "(" + reason + ") " + row.Summary
-		default:
-			outcome += " (" + reason + ")"
-		}
-		if !row.FinishedAt.IsZero() {
-			duration = row.FinishedAt.Sub(row.StartedAt).String()
-		}
-		cells := []string{row.StartedAt.UTC().Format(layout), row.Cluster, row.Type, name, outcome, duration, cmp.Or(row.Author, "-"), row.Summary}
-		fmt.Fprintln(table, strings.Join(xslices.Map(cells, a.clean), "\t"))
-	}
-	if err := table.Flush(); err != nil {
-		return err
-	}
-	a.printHistoryNotes(rows)
-	return nil
+	return row
 }
 
-// printHistoryNotes prints the holds, and what each success has accepted or left in doubt.
-func (a *app) printHistoryNotes(rows []historyRow) {
-	gap := "\n"
-	note := func(row historyRow, text string) {
-		fmt.Fprintf(a.out, "%s%s: %s\n", gap, shortCommit(row.Name), a.clean(text))
-		gap = ""
+func rowOfOperation(op reconcile.OperationStatus) historyRow {
+	parse := func(text string) time.Time {
+		at, _ := time.Parse(time.RFC3339, text) // An empty text is the zero time.
+		return at
 	}
-	for _, row := range rows {
-		if row.Hold != nil {
-			note(row, row.Hold.String())
-		}
-		if row.Type == "commit" && row.Outcome == string(statefile.ResultSuccess) && row.Message != "" {
-			note(row, row.Message)
-		}
+	signer, _, _ := strings.Cut(op.Signer, " (")
+	return historyRow{
+		Type: "operation", Name: op.Name, Summary: strings.Join(strings.Fields(op.Kind+" "+op.Action+" "+op.Target), " "), Author: signer,
+		Outcome: op.Phase, Message: op.Message, StartedAt: parse(cmp.Or(op.StartedAt, op.FirstSeen)), FinishedAt: parse(op.FinishedAt),
 	}
 }

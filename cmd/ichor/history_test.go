@@ -19,15 +19,22 @@ func TestHistory(t *testing.T) {
 	require.NoError(t, agent.Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Operations: []*statefile.OperationState{{Name: "reboot-w-1", Kind: "node", Action: "reboot",
 		Target: "w-1", Phase: statefile.OperationCompleted, Signer: "ops (SHA256:x)", StartedAt: at.Add(time.Hour), FinishedAt: at.Add(62 * time.Minute)}}}))
 	require.NoError(t, agent.StoreHistory(t.Context(), []statefile.HistoryEntry{
-		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RolledBack"}, StartedAt: at, FinishedAt: at.Add(90 * time.Second)},
+		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RolledBack"}, StartedAt: at, FinishedAt: at.Add(90 * time.Second),
+			Changes: &statefile.Changes{Machines: "w-1"}},
 		{Commit: commit, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultPending}, Upgrade: "Talos v1.14.1", StartedAt: at},
 	}))
 	code, out, errText := b.run("history", "--state", "file://"+b.state)
 	require.Equal(t, exitOK, code, errText)
-	require.Equal(t, "STARTED CLUSTER TYPE NAME OUTCOME DURATION AUTHOR SUMMARY "+
-		"2026-11-30T13:00:00Z prod operation reboot-w-1 Completed 2m0s ops node reboot w-1 "+
-		"2026-11-30T12:00:00Z prod upgrade abababababab pending - Test Talos v1.14.1 "+
-		"2026-11-30T12:00:00Z prod commit abababababab failure (RolledBack) 1m30s Test Talos 1.14", strings.Join(strings.Fields(out), " "))
+	require.Equal(t, "STARTED CLUSTER TYPE NAME OUTCOME DURATION LANDED AUTHOR SUMMARY "+
+		"2026-11-30T13:00:00Z prod operation reboot-w-1 Completed 2m0s - ops node reboot w-1 "+
+		"2026-11-30T12:00:00Z prod upgrade abababababab pending - - Test upgrade to Talos v1.14.1 "+
+		"2026-11-30T12:00:00Z prod commit abababababab failure (RolledBack) 1m30s - Test Talos 1.14 abababababab: prod: machines: w-1", strings.Join(strings.Fields(out), " "))
+
+	_, out, _ = b.run("history", "--state", "file://"+b.state, "--since", "2026-11-30 12:01")
+	require.Regexp(t, `^STARTED.*\n.* reboot-w-1 .*\n.* failure .*\n\n`, out, "the commit has ended since then")
+	code, _, errText = b.run("history", "--state", "file://"+b.state, "--since", "soon")
+	require.NotEqual(t, exitOK, code)
+	require.Contains(t, errText, `--since: "soon" is neither a duration`)
 
 	code, _, errText = b.run("status", "--state", "file://"+b.state, "--commit", commit.Hash)
 	require.Equal(t, exitNo, code)
@@ -36,15 +43,31 @@ func TestHistory(t *testing.T) {
 
 func TestHistory_StaysATableWithLongNamesAndReasons(t *testing.T) {
 	var out strings.Builder
-	a := &app{terminal: &terminal{out: screen.New(&out, func() (int, int) { return 80, 24 })}}
+	a := &app{terminal: &terminal{out: screen.New(&out, func() (int, int) { return 100, 24 })}}
 	at := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	require.NoError(t, a.printHistory([]historyRow{
-		{Cluster: "prod", Type: "operation", Name: "20261130-etcd-restore-prod-2", Outcome: "Completed", Summary: "etcd-restore prod", StartedAt: at},
-		{Cluster: "prod", Type: "commit", Name: strings.Repeat("ab", 20), Outcome: "failure", Reason: "WorkloadsRegressed", Summary: "tune", StartedAt: at},
+		{Cluster: "prod", Type: "operation", Name: "20261130-etcd-restore-prod-2", Outcome: "Completed", Summary: "etcd-restore prod", Author: "ops", StartedAt: at},
+		{Cluster: "prod", Type: "commit", Name: strings.Repeat("ab", 20), Outcome: "failure", Reason: "WorkloadsRegressed", Summary: "tune", Author: "Alice Liddell", StartedAt: at},
 	}))
-	require.Equal(t, `STARTED (UTC)  NAME                          OUTCOME    SUMMARY
-Nov 30 12:00   20261130-etcd-restore-prod-2  Completed  etcd-restore prod
-Nov 30 12:00   abababababab                  failure    (WorkloadsRegressed)
-                                                        tune
+	require.Equal(t, `STARTED (UTC)  NAME                          OUTCOME    AUTHOR         SUMMARY
+Nov 30 12:00   20261130-etcd-restore-prod-2  Completed  ops            etcd-restore prod
+Nov 30 12:00   abababababab                  failure    Alice Liddell  (WorkloadsRegressed) tune
 `, out.String())
+}
+
+func TestHistory_Since(t *testing.T) {
+	now := time.Date(2026, 12, 3, 12, 30, 0, 0, time.UTC) // A Thursday.
+	for value, want := range map[string]string{
+		"90m": "12-03 11:00", "1d": "12-02 12:30", "2w": "11-19 12:30", "3 hours ago": "12-03 09:30", "2.days": "12-01 12:30",
+		"today": "12-03 00:00", "yesterday": "12-02 00:00", "Tuesday": "12-01 00:00", "friday": "11-27 00:00",
+		"2026-11-29": "11-29 00:00", "2026-11-29 10:15": "11-29 10:15", "2026-11-29T10:15:00+01:00": "11-29 09:15",
+	} {
+		got, err := parseSince(value, now)
+		require.NoError(t, err)
+		require.Equal(t, want, got.UTC().Format("01-02 15:04"), value)
+	}
+	for _, value := range []string{"-1h", "1", "d", "2026-13-01"} {
+		_, err := parseSince(value, now)
+		require.Error(t, err, value)
+	}
 }

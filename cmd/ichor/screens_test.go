@@ -120,14 +120,14 @@ func TestScreens_Status(t *testing.T) {
 	for name, situation := range map[string]soak.Situation{
 		"healthy": soak.Healthy, "refused-commit": soak.RefusedCommit, "hold": soak.Hold,
 		"failed-upgrade": soak.FailedUpgrade, "dead-machine": soak.DeadMachine, "frozen-upgrade": soak.FrozenUpgrade, "history": soak.RevertedHold,
+		"history-fleet": soak.SharedFleet,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newScreenRecording(t)
 				require.NoError(t, soak.Reach(situation, keys, func(status *reconcile.Status) {
-					if name == "history" {
-						r.typed("history")
-						require.NoError(t, r.app().printHistory(historyRows(status)))
+					if strings.HasPrefix(name, "history") {
+						r.history(status, situation == soak.SharedFleet)
 						return
 					}
 					r.typed("status")
@@ -136,6 +136,18 @@ func TestScreens_Status(t *testing.T) {
 				r.compare(name)
 			})
 		})
+	}
+}
+
+// history shows the table and, if verbose is set, also the details of the last three rows.
+func (r *screenRecording) history(status *reconcile.Status, verbose bool) {
+	a, rows := r.app(), historyRows(status)
+	r.typed("history")
+	require.NoError(r.t, a.printHistory(rows))
+	if verbose {
+		a.verbose = true
+		r.typed("history --verbose --limit 3")
+		require.NoError(r.t, a.printHistory(rows[:3]))
 	}
 }
 

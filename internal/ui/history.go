@@ -3,6 +3,7 @@ package ui
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"ichor.maesh.dev/reconcile"
@@ -24,13 +25,15 @@ type changeRow struct {
 	Status   badge
 	At       instant
 	Duration string
+	// LandedAt is nil unless the change has taken effect.
+	LandedAt *instant
 	// Note describes the hold, or else the outcome.
 	Note string
 }
 
-var resultBadges = map[statefile.Result]badge{
-	statefile.ResultSuccess: {"Succeeded", toneOK}, statefile.ResultFailure: {"Failed", toneBad}, statefile.ResultSuperseded: {"Superseded", toneIdle},
-	statefile.ResultObserved: {"Observed", toneIdle},
+var verdictBadges = map[string]badge{
+	"success": {"Succeeded", toneOK}, "landed": {"Landed", toneOK}, "failure": {"Failed", toneBad},
+	"superseded": {"Superseded", toneIdle}, "reverted": {"Reverted", toneIdle}, "observed": {"Observed", toneIdle},
 }
 
 func (s *Site) historyPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
@@ -40,7 +43,7 @@ func (s *Site) historyPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 		v.Problem = err.Error()
 	}
 	for _, e := range slices.Backward(entries) {
-		if row := newChangeRow(e, p.now); v.Filter.matches(e.Hash, e.Subject, e.Author, row.Kind(), e.Upgrade, e.Machines, e.Fields, row.Status.Text, e.Reason) {
+		if row := newChangeRow(e, p.now); v.Filter.matches(e.Hash, e.Subject, e.Author, row.Kind(), e.Upgrade, e.Machines, e.Fields, row.Status.Text, e.Reason, strings.Join(e.Changes.Lines(), "\n")) {
 			v.Rows = append(v.Rows, row)
 		}
 	}
@@ -51,7 +54,7 @@ func (s *Site) historyPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 
 func newChangeRow(e statefile.HistoryEntry, now time.Time) changeRow {
 	row := changeRow{HistoryEntry: e, Status: badge{"Pending", toneBusy}, At: instantOf(e.StartedAt, now)}
-	if b, ended := resultBadges[e.Result]; ended {
+	if b, ended := verdictBadges[e.Verdict()]; ended {
 		row.Status = b
 	}
 	if e.Reason == "RevisionRefused" {
@@ -61,11 +64,16 @@ func newChangeRow(e statefile.HistoryEntry, now time.Time) changeRow {
 	if e.Hold != nil {
 		row.Note = capitalize(e.Hold.String()) // The message of a failure has remedies, which may no longer apply.
 	}
-	if e.Hold != nil && (e.Result == statefile.ResultPending || e.Result == statefile.ResultSuperseded) {
+	if e.Hold != nil && (e.Verdict() == "pending" || e.Verdict() == "superseded") {
 		row.Status = badge{"Held", toneWarn}
 	}
-	if !e.FinishedAt.IsZero() {
-		row.Duration = duration(e.FinishedAt.Sub(e.StartedAt))
+	end := e.FinishedAt
+	if landed := e.Landed(); !landed.IsZero() {
+		end = landed
+		row.LandedAt = new(instantOf(landed, now))
+	}
+	if !end.IsZero() {
+		row.Duration = duration(end.Sub(e.StartedAt))
 	}
 	return row
 }

@@ -57,3 +57,17 @@ func TestPages_SpellReasonsAsWords(t *testing.T) {
 	require.Equal(t, "etcd no space", inWords("EtcdNoSpace"))
 	require.Equal(t, "Expiring CA", inWords("ExpiringCA"))
 }
+
+func TestPages_NameTheCommitThatChangedTheCluster(t *testing.T) {
+	c := failing("edge")
+	c.Sync.Failed = &holdfixture.Held
+	f := newFixture(c)
+	require.Contains(t, f.get(t, "/clusters/edge").text(), "Failed commit 711570397f71 Lower vm.max_map_count by Alice Newest commit")
+
+	f.history = []statefile.HistoryEntry{{
+		Commit: holdfixture.Held, CommitOutcome: statefile.CommitOutcome{Result: statefile.ResultSuperseded},
+		StartedAt: noon.Add(-3 * time.Hour), LandedAt: noon.Add(-2 * time.Hour),
+		Changes: &statefile.Changes{Machines: "w-1", Settings: []string{"machine.sysctls.vm.max_map_count: 1024"}},
+	}}
+	require.Contains(t, f.get(t, "/clusters/edge/history").text(), "machines: w-1 machine.sysctls.vm.max_map_count: 1024 Landed 711570397f71 Alice 3 h ago 2 h ago")
+}

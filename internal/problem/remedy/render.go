@@ -31,9 +31,7 @@ type Renderer struct {
 	Commits []string
 	// RevertText, if set, replaces the text of [Revert].
 	RevertText string
-	// Suspects are named instead, if only a person can tell which of them to revert.
-	Suspects []string
-	Runner   Runner
+	Runner     Runner
 	// ReviewBranch, if set, is the branch to push, because the watched one is protected.
 	ReviewBranch string
 	// WatchedBranch is where ReviewBranch starts.
@@ -46,6 +44,9 @@ func (c Renderer) Complete(remedies []Remedy) (complete []Remedy) {
 		r = c.name(r)
 		var steps []Step
 		for n, step := range r.Steps {
+			if step.Text == Correct.Steps[0].Text { // A choice on a line of its own has nothing for "it" to refer to.
+				step.Text = "correct the change in the cluster's files"
+			}
 			steps = append(steps, step)
 			if step.ChangesFiles() && n+1 < len(r.Steps) && r.Steps[n+1].ChangesFiles() {
 				continue // They are delivered together.
@@ -81,18 +82,14 @@ func (c Renderer) Text(remedies ...Remedy) string {
 
 // name fills in the names and flags of each command.
 func (c Renderer) name(r Remedy) Remedy {
-	if len(c.Commits) > 1 && Same(r, Revert) {
-		r = r.As("revert the commits that have changed machines since the last success")
-	}
-	if c.RevertText != "" && Same(r, Revert) {
-		r = r.As("%s", c.RevertText)
-	}
 	r = r.Bind(Cluster, c.Cluster).Bind(Machine, c.Machine).Bind(Backup, c.Backup).Bind(Commit, c.Commits...)
 	r.Steps = slices.Clone(r.Steps)
 	for n, step := range r.Steps {
+		if c.RevertText != "" && step.Text == Revert.Steps[0].Text { // Any other text says which commit it means.
+			step.Text = c.RevertText
+			r.Steps[n] = step
+		}
 		switch {
-		case step.needs(Commit) && len(c.Suspects) > 1 && step.Text == Revert.Steps[0].Text: // Any other text says which commit it means.
-			r.Steps[n] = Step{Kind: KindEdit, Text: "revert whichever commits are at fault, of " + strings.Join(c.Suspects, ", ")}
 		case step.needs(Commit):
 			r.Steps[n] = Step{Kind: KindEdit, Text: step.Text}
 		case step.needs(Operation):

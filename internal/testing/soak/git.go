@@ -17,7 +17,7 @@ import (
 func (w *World) commit(subject string, tree fstest.MapFS) string {
 	n := w.git.Len()
 	return w.git.Add(gitsource.Revision{Commit: fmt.Sprintf("%016x%024x", w.draw("commit", n), n+1), Tree: tree,
-		Committed: time.Now().UTC().Truncate(time.Second), Subject: subject, Author: "alice"})
+		Committed: time.Now().UTC().Truncate(time.Second), Subject: subject, Author: cmp.Or(w.author, "alice")})
 }
 
 // clone is a host's clone of the branch; what it holds outlives the process.

@@ -16,10 +16,7 @@ import (
 
 // withStaging adds a cluster of one machine that prod follows, and a patch that both use.
 func withStaging(s *scenario) {
-	staging := &wantedCluster{c: s.w.addCluster(clusterNames()[1], 2, s.keys.Clusters[1]),
-		endpoint: "10.0.2.10", count: 1, reboots: "automatic", machines: map[string]*wantedMachine{}}
-	s.want(staging, "cp-1", schema.RoleControlPlane, true)
-	s.fleet.clusters = append(s.fleet.clusters, staging)
+	s.addSecondCluster()
 	s.fleet.shared = 1
 	s.cluster.addRollout(afterStaging())
 }

@@ -3,6 +3,7 @@ package soak
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,6 +28,8 @@ const (
 	FrozenUpgrade
 	// RevertedHold is a cluster that is well again, with a hold and an upgrade in its history.
 	RevertedHold
+	// SharedFleet has two clusters, which two people have changed in one push.
+	SharedFleet
 )
 
 // newScriptedRun returns a run with one agent and one cluster, neither of which has started.
@@ -47,11 +50,22 @@ func newScriptedRun(keys *Keys, controlPlanes, workers int) (*run, *wantedCluste
 	return r, cluster
 }
 
+// addSecondCluster adds a cluster of one machine.
+func (r *run) addSecondCluster() {
+	second := &wantedCluster{c: r.w.addCluster(clusterNames()[1], 2, r.keys.Clusters[1]),
+		endpoint: "10.0.2.10", count: 1, reboots: "automatic", machines: map[string]*wantedMachine{}}
+	r.want(second, "cp-1", schema.RoleControlPlane, true)
+	r.fleet.clusters = append(r.fleet.clusters, second)
+}
+
 // Reach brings a cluster of five machines into a situation, and calls show with its status at that time.
 // It must run inside of a bubble of testing/synctest.
 func Reach(situation Situation, keys *Keys, show func(*reconcile.Status)) error {
 	r, cluster := newScriptedRun(keys, 3, 2)
 	cluster.dedicated = true
+	if situation == SharedFleet {
+		r.addSecondCluster()
+	}
 	var world sync.WaitGroup
 	world.Go(func() { r.w.run(r.stopping) })
 	r.push("create prod")
@@ -107,7 +121,25 @@ func (s *stage) enter(situation Situation) {
 		s.awaitSuccess()
 		s.upgrade()
 		s.awaitSuccess()
+	case SharedFleet:
+		s.changeBothClusters()
 	}
+}
+
+// changeBothClusters pushes a commit for each cluster, and then one that changes no machine.
+func (s *stage) changeBothClusters() {
+	s.w.author = "bob"
+	s.fleet.clusters[1].live = 262144
+	s.push("map more memory")
+	s.w.author = "alice"
+	s.cluster.live = 524288
+	s.push("tune the database")
+	s.w.author = "bob"
+	s.cluster.addRollout(`freezes: [{from: "2026-12-24T00:00:00Z", to: "2027-01-02T00:00:00Z"}]`)
+	s.push("holiday freeze")
+	s.awaitSuccess()
+	s.sleep(time.Minute)
+	s.awaitSuccess()
 }
 
 // hold pushes a setting with which the pods of the first worker fail.
@@ -145,10 +177,13 @@ func (s *stage) await(what string, reached func(reconcile.ClusterStatus) bool) {
 	if s.err != nil {
 		return
 	}
-	sealer := func(string) (*statefile.Sealer, error) { return s.cluster.c.keys.Sealer, nil }
+	names := clusterNames()[:len(s.fleet.clusters)]
+	sealer := func(name string) (*statefile.Sealer, error) {
+		return s.fleet.clusters[slices.Index(names, name)].c.keys.Sealer, nil
+	}
 	reader := reconcile.StatusReader{Store: s.w.store, History: true, Sealer: sealer}
 	done := s.until(2*time.Hour, func() bool {
-		s.status, s.err = reader.Read(context.Background(), []string{"prod"})
+		s.status, s.err = reader.Read(context.Background(), names)
 		return s.err == nil && reached(s.status.Clusters[0])
 	})
 	if !done && s.err == nil {

@@ -122,9 +122,9 @@ func TestHold_ExplainsTheRevertOfAnEarlierCommit(t *testing.T) {
 		s.push("no change to the cluster")
 		s.requireRegressed()
 		c := s.read()
-		require.Equal(s.t, s.w.git.Tip(), c.Sync.Held.Hash)
+		require.Equal(s.t, harmful, c.Sync.Held.Hash)
 		require.Contains(s.t, c.Problems[0].Remedy, `revert the earlier commit "`)
-		require.Contains(s.t, c.Problems[0].Remedy, "which made the change with 'git revert --no-edit -m 1 "+harmful[:12]+"'")
+		require.Contains(s.t, c.Problems[0].Remedy, "(by alice) with 'git revert --no-edit -m 1 "+harmful[:12]+"'")
 		require.NotNil(s.t, c.Roots()[0].Changed)
 	}, unreported)
 }

@@ -102,7 +102,7 @@ func TestTrial_RevertNamesEveryCommitOfTheHeldPush(t *testing.T) {
 		harmless := s.w.git.Tip()
 		s.push("no change to the cluster")
 		s.requireRegressed()
-		require.Equal(s.t, s.w.git.Tip(), s.read().Sync.Held.Hash)
+		require.Equal(s.t, harmless, s.read().Sync.Held.Hash)
 		require.Contains(s.t, s.read().Problems[0].Remedy, "'git revert --no-edit -m 1 "+harmless[:12]+" "+harmful[:12]+"'")
 	}, unreported)
 }

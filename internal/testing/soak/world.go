@@ -23,6 +23,8 @@ var epoch = time.Date(2026, 11, 29, 10, 0, 0, 0, time.UTC)
 type World struct {
 	seed uint64
 	keys *Keys
+	// author is that of the next commits, or "" for alice.
+	author string
 	// began is when the history began. grid is how often a clone of the repository answers.
 	began time.Time
 	grid  time.Duration

@@ -127,8 +127,13 @@ func (c *Contents) Digest(cluster string) Digest {
 	return c.parts[cluster].digest
 }
 
-// Declared is Digest without the operations of a cluster that exists.
-func (c *Contents) Declared(cluster string) Digest { return c.parts[cluster].declared }
+// Declared is Digest without the operations.
+func (c *Contents) Declared(cluster string) Digest {
+	if c.parts[cluster] == nil {
+		return Digest{}
+	}
+	return c.parts[cluster].declared
+}
 
 // fleet returns the whole fleet, or nil if c is nil.
 func (c *Contents) fleet() *schema.Fleet {

@@ -39,6 +39,8 @@ type Selection struct {
 	Ignored []string
 	// Verified is as in Position. It is empty if commits need no signature.
 	Verified string
+	// Steps are the commits after the position that were validated, oldest first.
+	Steps []Step
 
 	// head is the newest commit that was validated, or empty, and findings are its findings.
 	head     string
@@ -49,6 +51,21 @@ type Selection struct {
 	unsigned    *gitsource.Revision
 	unsignedWhy string
 }
+
+// Step is a commit on a cluster's way to the newest one.
+type Step struct {
+	// Base is the last commit before Revision that was not refused.
+	Base, Revision *gitsource.Revision
+	// Findings are why the commit is refused, if it is.
+	Findings []string
+	// Touches is set if the commit changes the cluster's files, or begins or ends a refusal.
+	Touches bool
+
+	declared Digest
+}
+
+// Refused reports whether the cluster has skipped the commit.
+func (s Step) Refused() bool { return len(s.Findings) > 0 }
 
 // ErrRewound means that the newest revision does not descend from a cluster's commit.
 var ErrRewound = errors.New("the branch was force-pushed")
@@ -101,16 +118,25 @@ func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gits
 	if last.Good != nil && last.Good.Revision.Commit == base.Commit {
 		if n := slices.IndexFunc(commits, func(r *gitsource.Revision) bool { return r.Commit == last.head }); n >= 0 {
 			result = Selection{head: last.head, findings: last.findings, evidence: last.evidence, Ignored: last.Ignored, Verified: h.verified(last.head)}
+			result.Steps = slices.Clone(last.Steps[max(0, len(last.Steps)-n-1):])
 			commits = commits[n+1:]
 		}
 	}
 	good := base
+	previous := Step{declared: h.Load(base).Declared(cluster)}
+	if n := len(result.Steps); n > 0 {
+		previous = result.Steps[n-1]
+	}
 	for _, revision := range commits {
 		findings, provisional := h.refusals(cluster, good, revision, at)
 		if provisional {
 			result.evidence = at.Evidence
 		}
 		result.head, result.findings, result.Verified = revision.Commit, describe(findings), h.verified(revision.Commit)
+		step := Step{Base: good, Revision: revision, Findings: result.findings, declared: h.Load(revision).Declared(cluster)}
+		step.Touches = step.declared != previous.declared || step.Refused() != previous.Refused()
+		result.Steps = append(result.Steps, step)
+		previous = step
 		if len(findings) == 0 {
 			good, result.Ignored = revision, ignored(h.Validate(good, revision), cluster)
 		}

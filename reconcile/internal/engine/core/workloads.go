@@ -21,6 +21,8 @@ type Workloads struct {
 	Kernel map[workload.KernelSetting]string
 	// Reverted has the commits with a finding whose changes Git has undone. It only selects the advice.
 	Reverted []string
+	// Origins maps a commit with a finding to the one that made its change, if that is known. Only the advice names it.
+	Origins map[string]string
 }
 
 // The reasons and conditions of the workload check.

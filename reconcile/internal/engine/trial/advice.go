@@ -25,7 +25,7 @@ func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Fin
 	if len(holding) == 0 || revertedInGit(d, holding) {
 		return adviceAfterRevert(d, name, findings)
 	}
-	held := fmt.Sprintf("commit %.12s", commitHeldBy(t, holding[0]))
+	held := describeHeld(d, holding[0])
 	stops := "goes no further"
 	if !anyAwaits(t, commitHeldBy(t, holding[0])) {
 		stops = "stays held"
@@ -46,6 +46,12 @@ func adviceWithoutPause(d *steps.Decision, name string, findings []statefile.Fin
 	// The revert precedes the exits of a wait, because the change that waits may be no repair.
 	message := diag.Join(hold, unusedAccept(d), hiddenBy(d, holding)).With(remedy.Revert, remedy.Correct)
 	return diag.Join(message, possibleRepair(d, name, holding)).With(choices(d, holding)...)
+}
+
+// describeHeld names the commit that made the change which a finding holds.
+func describeHeld(d *steps.Decision, f statefile.Finding) string {
+	held := commitHeldBy(d.Next.Trial, f)
+	return fmt.Sprintf("commit %.12s", cmp.Or(d.In.Workloads.Origins[held], held))
 }
 
 // revertedInGit reports whether no commit is left to revert. The findings still hold, if other changes have come too.
@@ -122,11 +128,11 @@ func choices(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
 	if hasNoNode(findings[0]) { // A drain is the first thing that asks for new pods.
 		remedies = append(remedies, remedy.Edit("revert the older commit").When("if an older commit keeps new pods from starting"))
 	}
-	return append(remedies, acceptRemedy(d, findings), ignoreRemedy(findings))
+	return append(remedies, acceptOrIgnore(d, findings)...)
 }
 
 func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Finding) diag.Message {
-	change := fmt.Sprintf("commit %.12s", commitHeldBy(d.Next.Trial, findings[0]))
+	change := describeHeld(d, findings[0])
 	if m := d.In.Cluster.Machine(name); m != nil && lacks(d, m, ConfigPart) {
 		return orWait(d, pendingChange(d, name, "the revert of "+change))
 	}
@@ -146,7 +152,7 @@ func adviceAfterRevert(d *steps.Decision, name string, findings []statefile.Find
 	default:
 		message = orWait(d, message)
 	}
-	return message.With(acceptRemedy(d, findings), ignoreRemedy(findings))
+	return message.With(acceptOrIgnore(d, findings)...)
 }
 
 // orWait advises waiting if nobody has to act.
@@ -160,10 +166,16 @@ func orWait(d *steps.Decision, message diag.Message) diag.Message {
 	return message.With(remedy.Do("wait for the workloads to recover"))
 }
 
-func ignoreRemedy(findings []statefile.Finding) remedy.Remedy {
-	names := "their names"
-	if len(worseIn(findings)) == 1 {
-		names = findings[0].Name
+// acceptOrIgnore returns the ways to live with a loss. A machine that is down is never an intended one.
+func acceptOrIgnore(d *steps.Decision, findings []statefile.Finding) []remedy.Remedy {
+	remedies := []remedy.Remedy{acceptRemedy(d, findings)}
+	ignorable := xslices.Filter(findings, func(f statefile.Finding) bool { return f.Kind != workload.Machine })
+	if len(ignorable) == 0 {
+		return remedies
 	}
-	return remedy.Edit("add %s to spec.rollout.workloads.ignore", names).When("if the loss is intended on every machine")
+	names := "the workloads' names"
+	if len(worseIn(ignorable)) == 1 {
+		names = ignorable[0].Name
+	}
+	return append(remedies, remedy.Edit("add %s to spec.rollout.workloads.ignore", names).When("if the loss is intended on every machine"))
 }

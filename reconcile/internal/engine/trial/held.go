@@ -14,6 +14,20 @@ func SuspectCommits(t *statefile.Trial) []string { return commitsOf(t, Holding(t
 // HeldCommits returns the commits whose hold the status shows. The one with the oldest report is first.
 func HeldCommits(s *statefile.State) []string { return commitsOf(s.Trial, shown(s, Holding(s.Trial))) }
 
+// MachinesHolding returns the machines whose findings hold a commit. It returns nil if a finding may come from any machine.
+func MachinesHolding(t *statefile.Trial, commit string) (machines []string) {
+	for _, f := range Holding(t) {
+		switch {
+		case commitHeldBy(t, f) != commit:
+		case f.Symptom == statefile.SymptomElsewhere:
+			return nil
+		default:
+			machines = append(machines, f.Machine)
+		}
+	}
+	return machines
+}
+
 // ShownFindings returns the findings that the status shows, whether or not they still hold a commit.
 func ShownFindings(s *statefile.State) []statefile.Finding {
 	if s.Trial == nil {

@@ -68,6 +68,9 @@ func (b *bench) expect(d time.Duration, want ...string) {
 	var got []string
 	for end := b.now.Add(d); b.now.Before(end); b.now = b.now.Add(max(20*time.Second, d/200)) {
 		c, applied := status.StatusOf(b.state, nil), b.state.Revision.Applied
+		if last := status.LastCommit(b.history); last == nil || c.Revision.Refused == nil && last.Files != applied {
+			b.history = status.AddCommits(b.history, []statefile.HistoryEntry{{Commit: c.Commit(applied), Files: applied}}, applied, b.now)
+		}
 		b.history = status.AdvanceHistory(b.history, &c, status.Applied{Files: applied}, b.now)
 		c.History, c.Sync.LastSuccessful = b.history, status.LastSuccess(b.history, c.Commit(applied), applied)
 		c.Freshness = &status.Freshness{ConfirmedAt: status.OptionalTime(b.now)}

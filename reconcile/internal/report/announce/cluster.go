@@ -92,9 +92,10 @@ func findings(o Observation) (list []finding) {
 func blameCommit(f *finding, c *status.ClusterStatus) {
 	commit := c.Sync.Attempted
 	if f.ID != status.RefusedID {
-		applied := appliedEntry(c)
-		if f.Reason == core.WorkloadsRegressed {
-			applied = lastDecided(c) // The problem stays open while its correction is pending.
+		applied := status.LastApplied(c.History)
+		// A later commit may have changed no machine, and a hold stays open while its correction is pending.
+		if decided := lastDecided(c); f.Reason == core.WorkloadsRegressed || decided != nil && decided.Result == statefile.ResultFailure {
+			applied = decided
 		}
 		if applied == nil || applied.Result == statefile.ResultSuccess {
 			return
@@ -107,17 +108,7 @@ func blameCommit(f *finding, c *status.ClusterStatus) {
 	f.wait, f.Title, f.context = 0, fmt.Sprintf("commit %.12s failed", commit.Hash), []string{describeCommit(commit)}
 }
 
-// appliedEntry returns the newest commit that changed the cluster's files and was accepted, or nil.
-func appliedEntry(c *status.ClusterStatus) *statefile.HistoryEntry {
-	for n, e := range slices.Backward(c.History) {
-		if e.Files != "" {
-			return &c.History[n]
-		}
-	}
-	return nil
-}
-
-// lastDecided is appliedEntry for the commits that have succeeded or failed.
+// lastDecided returns the newest applied commit that has succeeded or failed, or nil.
 func lastDecided(c *status.ClusterStatus) *statefile.HistoryEntry {
 	for n, e := range slices.Backward(c.History) {
 		if e.Files != "" && (e.Result == statefile.ResultSuccess || e.Result == statefile.ResultFailure) {

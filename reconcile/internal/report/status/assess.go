@@ -35,6 +35,7 @@ func (c *ClusterStatus) Assess() {
 	}
 	c.Health, c.Sync.Attempted, c.Sync.CommitOutcome = c.health(), c.Commit(attempted), c.OutcomeOf(attempted)
 	c.Sync.Held = c.heldCommit()
+	c.Sync.Failed = c.failedCommit()
 	c.Sync.WaitingFor = ""
 	switch c.Sync.Result {
 	case statefile.ResultSuccess:

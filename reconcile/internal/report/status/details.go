@@ -149,7 +149,7 @@ func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	c.starts = h.Starts
 	c.skew = h.Skew
 	c.Runner = RunnerOf(h.Runner, h.Branch)
-	c.Suspect = h.Suspect
+	c.Suspects = h.Suspects
 	c.HeldChanges = h.HeldChanges
 	c.changed = h.Changed
 	c.renderMessages()

@@ -19,36 +19,55 @@ const (
 type Applied struct {
 	// Files is a digest of the cluster's files, and Versions names its Talos and Kubernetes versions.
 	Files, Versions string
+	// Fates has what it has left of the earlier commits that have not landed, by their hashes.
+	Fates map[string]Fate
+	// InheritsRefusal is set if the newest commit is refused only for the mistake of an earlier one.
+	InheritsRefusal bool
 	// Held are the commits that the workloads hold.
 	Held []HeldCommit
 	// Workloads are the settings of the workload check, or nil.
 	Workloads *schema.WorkloadsSpec
 }
 
-// AdvanceHistory returns the history after an observation. It does not modify its argument. A
-// pending entry has no cause, so that the history changes only when a result does.
+// AddCommits returns the history with the entries of new commits, oldest first. tip is the applied commit.
+// It does not modify its arguments.
+func AddCommits(history, commits []statefile.HistoryEntry, tip string, now time.Time) []statefile.HistoryEntry {
+	h := recorder{slices.Clone(history), now}
+	for _, e := range commits {
+		if !isApplied(e) {
+			h.settle(h.add(e), e.CommitOutcome)
+			continue
+		}
+		if e.Hash != tip {
+			e.Tip = tip
+		}
+		h.supersede(h.last(isApplied))
+		h.add(e)
+	}
+	return h.entries
+}
+
+// AdvanceHistory returns the history after an observation. It does not modify its argument, which must have
+// the applied files. A pending entry has no cause, so that the history changes only when a result does.
 func AdvanceHistory(history []statefile.HistoryEntry, c *ClusterStatus, applied Applied, now time.Time) []statefile.HistoryEntry {
 	h := recorder{slices.Clone(history), now}
-	refused := c.Revision.Refused
 	if applied.Files != "" {
-		// A commit that only reverts a refused one has the files of the applied one, and needs an answer too.
-		newest := h.last(func(e statefile.HistoryEntry) bool { return e.Upgrade == "" })
-		repaired := refused == nil && newest != nil && newest.Files == ""
-		if current := h.last(isApplied); current == nil || current.Files != applied.Files || repaired {
-			h.supersede(current)
-			h.add(statefile.HistoryEntry{Commit: c.Commit(c.Revision.Applied), Files: applied.Files})
+		result := c.OutcomeOf(c.Revision.Applied)
+		h.markReverted(applied.Fates)
+		h.land(c, result.Result, applied.Fates)
+		if result.Result == statefile.ResultFailure {
+			h.fail(c, result)
+		} else {
+			h.settle(h.last(isApplied), result)
 		}
-		h.settle(h.last(isApplied), c.OutcomeOf(c.Revision.Applied))
 		h.failHeld(c, applied.Held)
 		h.endHolds(c, applied.Workloads)
 		h.acceptEndedHolds(c, applied.Workloads)
 		h.startHolds(c, applied.Held)
-		h.followUpgrade(c, applied.Versions)
+		h.followUpgrade(c, applied)
 	}
-	if refused != nil {
-		if newest := h.last(func(e statefile.HistoryEntry) bool { return e.Upgrade == "" }); newest == nil || newest.Hash != refused.Commit {
-			h.settle(h.add(statefile.HistoryEntry{Commit: c.Commit(refused.Commit)}), c.OutcomeOf(refused.Commit))
-		}
+	if refused := c.Revision.Refused; refused != nil {
+		h.noteRefusal(c, refused.Commit, applied.InheritsRefusal)
 	}
 	// The applied commit stays, however many refused ones follow it.
 	for len(h.entries) > maxHistory {
@@ -73,6 +92,16 @@ func LastSuccess(history []statefile.HistoryEntry, applied statefile.Commit, fil
 	default:
 		return new(e.Commit)
 	}
+}
+
+// LastApplied returns the newest entry of a commit that was not refused, or nil.
+func LastApplied(history []statefile.HistoryEntry) *statefile.HistoryEntry {
+	return (&recorder{entries: history}).last(isApplied)
+}
+
+// LastCommit returns the newest entry of a commit, or nil.
+func LastCommit(history []statefile.HistoryEntry) *statefile.HistoryEntry {
+	return (&recorder{entries: history}).last(func(e statefile.HistoryEntry) bool { return e.Upgrade == "" })
 }
 
 func isApplied(e statefile.HistoryEntry) bool { return e.Files != "" }
@@ -102,6 +131,20 @@ func (h *recorder) settle(e *statefile.HistoryEntry, o statefile.CommitOutcome) 
 	if o.Result != statefile.ResultPending && e.Result != statefile.ResultSuccess && e.Result != o.Result {
 		o.Message = printable.Truncate(o.Message, maxCause)
 		e.CommitOutcome, e.FinishedAt = o, h.now
+		if o.Result == statefile.ResultFailure {
+			e.LandedAt = time.Time{} // A fault can show late.
+		}
+	}
+}
+
+// noteRefusal records the refusal of the newest commit, unless its entry exists.
+func (h *recorder) noteRefusal(c *ClusterStatus, commit string, inherited bool) {
+	switch newest := LastCommit(h.entries); {
+	case newest != nil && (newest.Hash == commit || newest.Tip == commit):
+	case newest != nil && !isApplied(*newest) && inherited:
+		newest.Tip = commit
+	default:
+		h.settle(h.add(statefile.HistoryEntry{Commit: c.Commit(commit)}), c.OutcomeOf(commit))
 	}
 }
 
@@ -112,9 +155,9 @@ func (h *recorder) supersede(e *statefile.HistoryEntry) {
 }
 
 // followUpgrade keeps one entry for each pair of target versions that an upgrade has worked on.
-func (h *recorder) followUpgrade(c *ClusterStatus, versions string) {
+func (h *recorder) followUpgrade(c *ClusterStatus, applied Applied) {
 	e := h.last(func(e statefile.HistoryEntry) bool { return e.Upgrade != "" })
-	if e != nil && e.Upgrade != versions {
+	if e != nil && e.Upgrade != applied.Versions {
 		h.supersede(e)
 		e = nil
 	}
@@ -124,10 +167,24 @@ func (h *recorder) followUpgrade(c *ClusterStatus, versions string) {
 	case u == nil || u.Stage == "":
 	case e == nil || e.Result == statefile.ResultSuccess || e.Result == statefile.ResultSuperseded:
 		if u.Reason != "" {
-			h.add(statefile.HistoryEntry{Commit: c.Commit(c.Revision.Applied), Upgrade: versions})
-			h.followUpgrade(c, versions)
+			h.add(h.newUpgrade(applied))
+			h.followUpgrade(c, applied)
 		}
 	case c.fails(u.Reason):
 		h.settle(e, outcome(statefile.ResultFailure, u.Reason, c.Message))
 	}
+}
+
+// newUpgrade returns the entry of an upgrade, with the changes that wait for it and the newest of their commits.
+func (h *recorder) newUpgrade(applied Applied) statefile.HistoryEntry {
+	upgrade := statefile.HistoryEntry{Commit: h.last(isApplied).Commit, Upgrade: applied.Versions}
+	var phrases []string
+	for _, e := range h.open() {
+		if e.Changes != nil && len(e.Changes.Upgrade) > 0 && applied.Fates[e.Hash] == Kept {
+			phrases = append(phrases, e.Changes.Upgrade...)
+			upgrade.Commit = e.Commit
+			upgrade.Changes = &statefile.Changes{Machines: e.Changes.Machines, Upgrade: phrases}
+		}
+	}
+	return upgrade
 }

@@ -15,7 +15,11 @@ import (
 // HeldCommit is a commit that the status shows as held, and the digest of the cluster's files at it.
 type HeldCommit struct{ Hash, Files string }
 
-func (h *recorder) entryOfHeld(held HeldCommit) *statefile.HistoryEntry {
+// entryOfHeld returns the entry of the commit that made a held change, or else the one with its files, or nil.
+func (h *recorder) entryOfHeld(c *ClusterStatus, held HeldCommit) *statefile.HistoryEntry {
+	if e := h.last(func(e statefile.HistoryEntry) bool { return isApplied(e) && e.Hash == c.originOf(held.Hash) }); e != nil {
+		return e
+	}
 	return h.last(func(e statefile.HistoryEntry) bool { return e.Files == held.Files })
 }
 
@@ -26,7 +30,7 @@ func (h *recorder) failHeld(c *ClusterStatus, commits []HeldCommit) {
 		return
 	}
 	for _, held := range commits {
-		e := h.entryOfHeld(held)
+		e := h.entryOfHeld(c, held)
 		if e != nil && e.Result == statefile.ResultSuperseded {
 			h.settle(e, c.failureBy(*p))
 		}
@@ -36,7 +40,7 @@ func (h *recorder) failHeld(c *ClusterStatus, commits []HeldCommit) {
 // startHolds records each hold once, so that pods which flap do not rewrite the history.
 func (h *recorder) startHolds(c *ClusterStatus, commits []HeldCommit) {
 	for _, held := range commits {
-		e := h.entryOfHeld(held)
+		e := h.entryOfHeld(c, held)
 		if e == nil || e.Hold != nil && e.Hold.EndedAt.IsZero() {
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 
 func TestAdvanceHistory_IsBoundedAndKeepsTheAppliedCommit(t *testing.T) {
 	c := &ClusterStatus{Ready: true, Reason: "Ready", Revision: RevisionStatus{Applied: "good"}}
-	var history []statefile.HistoryEntry
+	history := AddCommits(nil, []statefile.HistoryEntry{{Commit: c.Commit("good"), Files: "1"}}, "good", time.Unix(0, 0))
 	for n := range 3 * maxHistory {
 		history = AdvanceHistory(history, c, Applied{Files: "1"}, time.Unix(int64(n), 0))
 		require.Equal(t, history, AdvanceHistory(history, c, Applied{Files: "1"}, time.Now()), "the same observation changes nothing")

@@ -6,31 +6,34 @@ import (
 	"slices"
 	"time"
 
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/reason"
-	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/statefile"
 )
-
-// maxSubject bounds the subject of a commit in a remedy.
-const maxSubject = 50
 
 // isHold reports whether a problem is that workloads are worse, before or after the timeout.
 func isHold(p Problem) bool {
 	return p.Reason == core.WorkloadsWorse || p.Reason == core.WorkloadsRegressed
 }
 
-// heldCommit returns the first commit that the workloads hold, or nil.
+// heldCommit returns the commit that made the first change which the workloads hold, or nil.
 func (c *ClusterStatus) heldCommit() *statefile.Commit {
 	if len(c.held) == 0 {
 		return nil
 	}
-	return new(c.Commit(c.held[0]))
+	return new(c.Commit(c.originOf(c.held[0])))
 }
 
-// heldChanges returns the commits whose revert undoes the held ones, or nil if the agent has not published them.
-func (c *ClusterStatus) heldChanges() (longest []string) {
+// originOf returns the newest commit that made the change of a held one, or that one if the agent has not published it.
+func (c *ClusterStatus) originOf(held string) string {
+	if c.Suspects == nil || len(c.Suspects.Held[held]) == 0 {
+		return held
+	}
+	return c.Suspects.Held[held][0]
+}
+
+// heldChanges returns the commits whose revert undoes the held ones, the newest first, or nil if the agent has not published them.
+func (c *ClusterStatus) heldChanges() (commits []string) {
 	if c.HeldChanges == nil {
 		return nil
 	}
@@ -39,24 +42,15 @@ func (c *ClusterStatus) heldChanges() (longest []string) {
 		if len(changes) == 0 {
 			return nil // A part of the revert would leave the hold in place.
 		}
-		if len(changes) > len(longest) {
-			longest = changes // It includes those of the earlier commits.
+		for _, commit := range changes {
+			if !slices.Contains(commits, commit) {
+				commits = append(commits, commit)
+			}
 		}
 	}
-	return longest
-}
-
-// explainRevert returns "" unless the one commit to revert is not the held one, which came later in the same push.
-func (c *ClusterStatus) explainRevert() string {
-	changes := c.heldChanges()
-	if len(changes) != 1 || slices.Contains(c.held, changes[0]) {
-		return ""
-	}
-	commit := c.Commit(changes[0])
-	if commit.Subject == "" {
-		return "revert the earlier commit that made the change"
-	}
-	return fmt.Sprintf(`revert the earlier commit "%s", which made the change`, printable.Truncate(commit.Subject, maxSubject))
+	// A commit that is too old to have a position stays last.
+	slices.SortStableFunc(commits, func(a, b string) int { return cmp.Compare(uint(c.position(a)), uint(c.position(b))) })
+	return commits
 }
 
 // describeHolds gives the problems of a hold their commit, their workloads and their deadline.
@@ -73,7 +67,7 @@ func (c *ClusterStatus) describeHold(p *Problem) {
 	p.Workloads = workloads[:min(len(workloads), maxWorkloads)]
 	p.Title = reason.Condition.Of(core.WorkloadsRegressed).Summary()
 	if len(c.held) > 0 {
-		p.Title = fmt.Sprintf("commit %.12s is held", c.held[0])
+		p.Title = fmt.Sprintf("commit %.12s is held", c.originOf(c.held[0]))
 	}
 	p.Since = earlier(p.Since, OptionalTime(c.worseSince())) // The condition is raised minutes later.
 	if len(c.held) > 0 && c.appliedOutcome().Result == statefile.ResultFailure {
@@ -135,13 +129,4 @@ func (c ClusterStatus) waitsForHold(m MachineStatus) bool {
 // blamesCommit reports whether a problem is the failure of a machine or of its workloads after a change.
 func blamesCommit(p Problem) bool {
 	return len(p.Machines) > 0 && (isHold(p) || p.Kind == KindChange)
-}
-
-// FailingMachine returns a machine that fails with the suspected commits, or "".
-func FailingMachine(c *ClusterStatus) string {
-	p := xslices.Find(c.Problems, blamesCommit)
-	if p == nil {
-		return ""
-	}
-	return p.Machines[0]
 }

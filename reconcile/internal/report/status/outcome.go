@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/text/plural"
@@ -21,6 +22,8 @@ type Sync struct {
 	LastSuccessful *statefile.Commit `json:"lastSuccessful"`
 	// Held is the commit that goes no further because workloads are worse, or nil. It may be older than Attempted.
 	Held *statefile.Commit `json:"held,omitempty"`
+	// Failed is the newest commit behind a failure, or nil if that is Attempted or is not known.
+	Failed *statefile.Commit `json:"failed,omitempty"`
 	// WaitingFor is the reason or condition that keeps a pending commit from succeeding.
 	WaitingFor string `json:"waitingFor,omitempty"`
 	// LastReported is the result before the status expired. It is empty while the status is current.
@@ -37,7 +40,7 @@ func (c *ClusterStatus) Commit(hash string) statefile.Commit {
 	if n := c.position(hash); n >= 0 {
 		return c.Branch.Commits[n]
 	}
-	if entry := c.entryOf(hash); entry != nil {
+	if entry := c.entryOf(hash); entry != nil && entry.Hash == hash {
 		return entry.Commit
 	}
 	return statefile.Commit{Hash: hash}
@@ -51,10 +54,10 @@ func (c *ClusterStatus) position(hash string) int {
 	return slices.IndexFunc(c.Branch.Commits, func(commit statefile.Commit) bool { return commit.Hash == hash })
 }
 
-// entryOf returns the newest history entry of a commit, or nil.
+// entryOf returns the newest history entry of a commit, or of one that arrived with it, or nil.
 func (c *ClusterStatus) entryOf(hash string) *statefile.HistoryEntry {
 	for n, entry := range slices.Backward(c.History) {
-		if entry.Hash == hash && entry.Upgrade == "" {
+		if (entry.Hash == hash || entry.Tip == hash) && hash != "" && entry.Upgrade == "" {
 			return &c.History[n]
 		}
 	}
@@ -71,6 +74,10 @@ func (c *ClusterStatus) OutcomeOf(hash string) statefile.CommitOutcome {
 		return outcome(statefile.ResultFailure, "RevisionRefused", strings.Join(refused.Findings, "; "))
 	case hash == c.Revision.Applied && hash != "":
 		return c.appliedOutcome()
+	case entry != nil && entry.WasReverted():
+		return outcome(statefile.ResultFailure, entry.Reason, entry.Message)
+	case entry != nil && c.awaitsHistory(entry):
+		return outcome(statefile.ResultPending, "", "the agent has yet to record whether it has landed")
 	case entry != nil && entry.Result != statefile.ResultPending:
 		return entry.CommitOutcome
 	case entry != nil, applied >= 0 && at > applied:
@@ -83,15 +90,23 @@ func (c *ClusterStatus) OutcomeOf(hash string) statefile.CommitOutcome {
 	return outcome(statefile.ResultPending, "", cmp.Or(c.Revision.Problem, fmt.Sprintf("the agent has not applied it yet, and is at commit %.12s", c.Revision.Observed)))
 }
 
+// awaitsHistory reports whether the history is behind a success of the applied commit, which may have reverted the entry's.
+func (c *ClusterStatus) awaitsHistory(entry *statefile.HistoryEntry) bool {
+	undecided := entry.Result == statefile.ResultPending || entry.Result == statefile.ResultSuperseded
+	if !undecided || !entry.LandedAt.IsZero() || entry.Tip == c.Revision.Applied || c.Reason == "NoCluster" {
+		return false
+	}
+	newest := LastApplied(c.History)
+	return newest != nil && newest.Result != statefile.ResultSuccess && c.appliedOutcome().Result == statefile.ResultSuccess
+}
+
 // appliedOutcome returns the outcome of the applied commit.
 func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	if c.Reason == "NoCluster" {
 		return outcome(statefile.ResultSuccess, c.Reason, c.Message)
 	}
-	for _, p := range c.reportedProblems() {
-		if p.Kind == KindChange && (p.Reason != core.WorkloadsRegressed || c.blamedForWorkloads()) {
-			return c.failureBy(p)
-		}
+	if p := c.failingProblem(); p != nil {
+		return c.failureBy(*p)
 	}
 	if c.Observing && !c.stale() {
 		return outcome(statefile.ResultObserved, "", "the cluster is in observe mode, so no machine is changed")
@@ -111,11 +126,18 @@ func (c *ClusterStatus) appliedOutcome() statefile.CommitOutcome {
 	return pending
 }
 
+// failingProblem returns the problem that fails the applied commit, or nil.
+func (c *ClusterStatus) failingProblem() *Problem {
+	return xslices.Find(c.reportedProblems(), func(p Problem) bool {
+		return p.Kind == KindChange && (p.Reason != core.WorkloadsRegressed || c.blamedForWorkloads())
+	})
+}
+
 // failureBy returns the outcome of a commit that a problem fails.
 func (c *ClusterStatus) failureBy(p Problem) statefile.CommitOutcome {
 	renderer := remedy.Renderer{Cluster: c.Name}
 	if isHold(p) {
-		renderer.Commits = c.commitsToRevert(p)
+		renderer.Commits = shortHashes(c.commitsToRevert(p))
 	}
 	return outcome(statefile.ResultFailure, p.Reason, p.message.Text(renderer))
 }

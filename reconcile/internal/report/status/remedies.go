@@ -130,40 +130,13 @@ func (c *ClusterStatus) complete(p Problem) Problem {
 	if c.Observing && p.Reason == core.ReasonManagedElsewhere {
 		p.Remedies = core.ObserveElsewhere
 	}
-	renderer.Commits = c.commitsToRevert(p)
-	if isHold(p) {
-		renderer.RevertText = c.explainRevert()
-	}
-	if c.HeldChanges != nil && !isHold(p) && p.ID != RefusedID {
-		renderer.Suspects = shortHashes((*c.HeldChanges)[c.Revision.Applied])
-	}
+	renderer = c.withRevert(renderer, p)
 	p.Remedies = slices.DeleteFunc(renderer.Complete(p.Remedies), func(r remedy.Remedy) bool { return r.Needs(remedy.Machine) })
 	if len(p.Remedies) == 0 {
 		p.Remedies = []remedy.Remedy{remedy.Do("fix the cause")}
 	}
 	p.Remedy = remedy.Sentence(p.Remedies)
 	return p
-}
-
-// commitsToRevert returns short hashes, or nil if only a person can tell.
-func (c *ClusterStatus) commitsToRevert(p Problem) []string {
-	var commits []string
-	switch {
-	case p.ID == RefusedID:
-		refused := c.Revision.Refused.Commit
-		if at := c.position(refused); at >= 0 && c.position(c.Revision.Applied) == at+1 {
-			commits = []string{refused}
-		}
-	case isHold(p):
-		commits = c.heldChanges()
-	case c.Suspect != "":
-		commits = []string{c.Suspect}
-	}
-	return shortHashes(commits)
-}
-
-func shortHashes(commits []string) []string {
-	return xslices.Map(commits, func(hash string) string { return fmt.Sprintf("%.12s", hash) })
 }
 
 // waitsOn returns the wait of the pending commit, or nil if it has no remedy.

@@ -51,8 +51,8 @@ type ClusterStatus struct {
 	Runner remedy.Runner `json:"-"`
 	// ProtectedBranch is set if the reader knows that the branch refuses pushes. Call Assess after changing it.
 	ProtectedBranch bool `json:"-"`
-	// Suspect is the commit that a remedy reverts, or "".
-	Suspect string `json:"-"`
+	// Suspects are the commits that a failure can come from. It may be nil.
+	Suspects *statefile.Suspects `json:"-"`
 	// HeldChanges has the commits that the remedy of a hold reverts. It may be nil.
 	HeldChanges *statefile.HeldChanges `json:"-"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
@@ -99,6 +99,8 @@ type ClusterStatus struct {
 	since time.Time
 	// held are the commits that the workloads hold.
 	held []string
+	// upgradeWaits is the result of UpgradeWaits.
+	upgradeWaits bool
 	// findings are those that the status shows, and suspects the commits that any finding holds.
 	findings []statefile.Finding
 	suspects []string
@@ -346,6 +348,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	status.uncordonPending = len(s.Cordons) > 0
 	status.diagnosis = s.Ready.Diagnosis
 	status.held = trial.HeldCommits(s)
+	status.upgradeWaits = UpgradeWaits(s)
 	status.findings = trial.ShownFindings(s)
 	status.suspects = trial.SuspectCommits(s.Trial)
 	status.renderMessages()

@@ -40,6 +40,9 @@ func (c *Client) StatusOf(o statefile.CommitOutcome) Status {
 	case statefile.ResultFailure:
 		return Status{State: pick("failure", "failed", "failure"), Description: "Failed: " + o.Reason + "; " + remedy.Renderer{}.Text(seeStatus)}
 	case statefile.ResultSuperseded:
+		if o.WasReverted() {
+			return Status{State: pick("failure", "failed", "failure"), Description: "Reverted before it landed"}
+		}
 		return Status{State: pick("error", "canceled", "warning"), Description: "Superseded by a later commit"}
 	}
 	description := "Not in effect yet"

@@ -44,7 +44,12 @@ func (c cluster) observe(report reconcile.ClusterReport, now time.Time) (cluster
 			c.wait = wait{commit: newest.Hash}
 		}
 		if report.State != nil && c.passes != report.Passes.Count {
-			c.passes, c.wait = report.Passes.Count, c.wait.advance(report.Status(now).Sync.WaitingFor, now)
+			sync := report.Status(now).Sync
+			waitsFor := sync.WaitingFor
+			if sync.Result == statefile.ResultFailure { // The failure is that of an earlier commit.
+				waitsFor = sync.Reason
+			}
+			c.passes, c.wait = report.Passes.Count, c.wait.advance(waitsFor, now)
 		}
 		commits[len(commits)-1].Reason = c.wait.shown
 	}

@@ -178,6 +178,18 @@ func TestStatuses_OvertakenCommitTakesTheLaterOutcome(t *testing.T) {
 	})
 }
 
+func TestStatuses_RevertedCommitAndItsTipAreNoSuccess(t *testing.T) {
+	_, updates := diffStatuses(posted{}, []statefile.HistoryEntry{
+		{Commit: statefile.Commit{Hash: "a"}, Tip: "readme", Files: "1", CommitOutcome: statefile.CommitOutcome{Result: superseded, Reason: statefile.ReasonReverted}},
+		{Commit: statefile.Commit{Hash: "revert"}, Files: "0", CommitOutcome: statefile.CommitOutcome{Result: success}},
+	}, time.Time{})
+	states := map[string]string{}
+	for _, u := range updates {
+		states[u.commit] = (&forge.Client{}).StatusOf(u.outcome).Description
+	}
+	require.Equal(t, map[string]string{"a": "Reverted before it landed", "readme": "Reverted before it landed", "revert": "The nodes run this commit"}, states)
+}
+
 func TestStatuses_PendingCommitNamesItsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -39,7 +39,7 @@ type statusUpdate struct {
 
 // diffStatuses returns the updates, oldest first, that bring the forge from before to a cluster's
 // commits. Before is nil after a takeover, which happened at since. A superseded commit takes the
-// outcome of the one that replaced it, as with 'ichor status --commit'.
+// outcome of the one that replaced it unless it was reverted, as with 'ichor status --commit'.
 func diffStatuses(before posted, commits []statefile.HistoryEntry, since time.Time) (posted, []statusUpdate) {
 	after := posted{}
 	var updates []statusUpdate
@@ -47,18 +47,22 @@ func diffStatuses(before posted, commits []statefile.HistoryEntry, since time.Ti
 	for _, e := range slices.Backward(commits) {
 		v := verdict{outcome: statefile.CommitOutcome{Result: e.Result, Reason: e.Reason}}
 		switch {
+		case e.WasReverted():
 		case e.Result == statefile.ResultSuperseded && successor.by != "":
 			v = successor
 		case e.Result != statefile.ResultSuperseded && e.Files != "":
 			successor = verdict{v.outcome, e.Hash}
 		}
-		if _, later := after[e.Hash]; later { // A refused commit may be accepted later.
-			continue
-		}
-		after[e.Hash] = v
 		old := before == nil && e.StartedAt.Before(since) && e.FinishedAt.Before(since)
-		if before[e.Hash] != v && (!old || len(after) <= repairedCommits) {
-			updates = append(updates, statusUpdate{commit: e.Hash, verdict: v, repair: old, newest: len(after) == 1})
+		// A forge shows the status of a push at its tip.
+		for _, commit := range []string{e.Tip, e.Hash} {
+			if _, later := after[commit]; later || commit == "" { // A refused commit may be accepted later.
+				continue
+			}
+			after[commit] = v
+			if before[commit] != v && (!old || len(after) <= repairedCommits) {
+				updates = append(updates, statusUpdate{commit: commit, verdict: v, repair: old, newest: len(after) == 1})
+			}
 		}
 	}
 	slices.Reverse(updates)

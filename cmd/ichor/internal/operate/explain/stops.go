@@ -82,7 +82,7 @@ func failedSinceAdoption(c reconcile.ClusterStatus) bool {
 	adoption := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool {
 		return schema.OperationKind(op.Kind).IsAdoption()
 	})
-	return adoption != nil && c.Sync.LastSuccessful == nil && c.Suspect == ""
+	return adoption != nil && c.Sync.LastSuccessful == nil && (c.Suspects == nil || len(c.Suspects.Commits) == 0)
 }
 
 // pendingCommit returns the stop of a cluster whose newest commit waits.

@@ -1,0 +1,170 @@
+package reconcile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+// maxOriginSearch is how many commits are searched for the last one that changed a cluster, if its history lacks that.
+const maxOriginSearch = 1000
+
+// newCommits returns an entry for each commit that has changed the cluster's files, and that the history
+// lacks, oldest first. refused is that of the state.
+func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, refused *statefile.RefusedRevision) (entries []statefile.HistoryEntry) {
+	applied := hk.revision.contents().Revision
+	for _, step := range unrecorded(hk.revision.steps(), history) {
+		if !step.Touches {
+			continue
+		}
+		e := statefile.HistoryEntry{Commit: hk.agent.describeCommit(step.Revision)}
+		if step.Refused() {
+			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: hk.agent.scrubber.Text(strings.Join(step.Findings, "; "))}
+		} else {
+			e.Files = hk.filesOf(step.Revision)
+			e.Changes = hk.describeChanges(step.Base, step.Revision)
+		}
+		entries = append(entries, e)
+	}
+	all := slices.Concat(history, entries)
+	switch last := status.LastApplied(all); {
+	case last == nil || last.Files != hk.filesOf(applied):
+		entries = append(entries, hk.lastChange(applied))
+	case refused == nil && status.LastCommit(all).Files == "": // The end of a refusal needs an answer too.
+		entries = append(entries, statefile.HistoryEntry{Commit: hk.agent.describeCommit(applied), Files: last.Files})
+	}
+	return entries
+}
+
+// unrecorded returns the steps after the one that the history has last recorded.
+func unrecorded(steps []revisions.Step, history []statefile.HistoryEntry) []revisions.Step {
+	last := status.LastCommit(history)
+	if last == nil {
+		return steps
+	}
+	n := slices.IndexFunc(steps, func(s revisions.Step) bool {
+		return s.Revision.Commit == last.Hash && s.Refused() == (last.Files == "") // A refused commit may be accepted later.
+	})
+	return steps[n+1:]
+}
+
+// lastChange returns the entry of the commit that gave the cluster its applied files. It is for a new
+// history, and for one that has missed commits. It lists no settings, because the commit's parent may
+// have been refused for a secret in plain text.
+func (hk *historyKeeper) lastChange(applied *gitsource.Revision) statefile.HistoryEntry {
+	files, commit := hk.filesOf(applied), applied
+	for range maxOriginSearch {
+		parent := hk.parentOf(commit)
+		if parent == nil || hk.filesOf(parent) != files || hk.isBroken(parent) {
+			break
+		}
+		commit = parent
+	}
+	return statefile.HistoryEntry{Commit: hk.agent.describeCommit(commit), Files: files}
+}
+
+// isBroken reports whether a commit has a file that stops the cluster, which its digest need not show.
+func (hk *historyKeeper) isBroken(commit *gitsource.Revision) bool {
+	return slices.ContainsFunc(hk.agent.history.Load(commit).Problems, func(p schema.Problem) bool {
+		return p.Kind != schema.KindOperation && (p.Cluster == "" || p.Cluster == hk.name)
+	})
+}
+
+// inheritsRefusal reports whether the newest commit is refused only for the mistake of an earlier one.
+func (hk *historyKeeper) inheritsRefusal(refused *statefile.RefusedRevision) bool {
+	steps := hk.revision.steps()
+	if refused == nil || len(steps) == 0 {
+		return false
+	}
+	newest := steps[len(steps)-1]
+	return newest.Revision.Commit == refused.Commit && !newest.Touches
+}
+
+// fatesOf returns what the applied commit has left of each commit that has yet to land.
+func (hk *historyKeeper) fatesOf(history []statefile.HistoryEntry) map[string]status.Fate {
+	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
+	newest := applied[len(applied)-1]
+	if hk.fatesAt == newest.Hash {
+		return hk.fates
+	}
+	hk.fatesAt = newest.Hash
+	hk.fates = map[string]status.Fate{}
+	for n := len(applied) - 2; n > 0 && applied[n].Result != statefile.ResultSuccess; n-- {
+		if e := applied[n]; e.LandedAt.IsZero() && e.Result != statefile.ResultObserved {
+			hk.fates[e.Hash] = hk.fateOf(applied[n-1].Hash, e.Hash, newest.Hash)
+		}
+	}
+	return hk.fates
+}
+
+// fateOf compares the change from before to commit with a later commit.
+func (hk *historyKeeper) fateOf(before, commit, later string) status.Fate {
+	edits := func(from, to string) []string {
+		change := hk.changeBetween(from, to)
+		return append(change.Edits(), change.Management...)
+	}
+	own := edits(before, commit)
+	switch {
+	case !core.ContainsAny(edits(commit, later), own):
+		return status.Kept
+	case !core.ContainsAny(edits(before, later), own):
+		return status.Reverted
+	}
+	return status.Edited
+}
+
+// changeBetween compares two commits. It returns the zero Change if the clone lacks either.
+func (hk *historyKeeper) changeBetween(from, to string) revisions.Change {
+	span := [2]string{from, to}
+	if change, known := hk.changes[span]; known {
+		return change
+	}
+	earlier, err := hk.agent.source.At(from)
+	if err != nil {
+		return revisions.Change{}
+	}
+	later, err := hk.agent.source.At(to)
+	if err != nil {
+		return revisions.Change{}
+	}
+	if hk.changes == nil || len(hk.changes) >= maxCachedChanges {
+		hk.changes = map[[2]string]revisions.Change{}
+	}
+	hk.changes[span] = hk.agent.history.LoadToCompare(later).ChangeSince(hk.agent.history.LoadToCompare(earlier), hk.name)
+	return hk.changes[span]
+}
+
+// maxCachedChanges bounds historyKeeper.changes.
+const maxCachedChanges = 200
+
+// parentOf returns the first parent of a commit, or nil if the clone has none.
+func (hk *historyKeeper) parentOf(commit *gitsource.Revision) *gitsource.Revision {
+	if len(commit.Parents) == 0 {
+		return nil
+	}
+	parent, err := hk.agent.source.At(commit.Parents[0])
+	if err != nil {
+		return nil
+	}
+	return parent
+}
+
+// filesOf identifies the cluster's files as its history does. It returns "" if the commit lacks the cluster.
+func (hk *historyKeeper) filesOf(commit *gitsource.Revision) string {
+	contents := hk.revision.contents()
+	if contents == nil || contents.Revision.Commit != commit.Commit { // Each pass asks for the applied commit, which the cache may have dropped.
+		contents = hk.agent.history.Load(commit)
+	}
+	if contents.Fleet.Cluster(hk.name) == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.8x", contents.Declared(hk.name))
+}
