@@ -194,7 +194,7 @@ func (d *description) restores(restore schema.RestoreOperation) {
 		}
 		switch {
 		case s.Drill == nil:
-			say("it has not been tested; 'ichor backup drill %s' tests it on this machine", s.Name)
+			say("it has not been tested; 'ichor backup drill %s %s' tests it on this machine", s.Name, d.backupFlags())
 		case s.Drill.Passed:
 			say("it passed a drill at %s (%d keys)", s.Drill.At.UTC().Format(time.RFC3339), s.Drill.Keys)
 		default:
@@ -460,4 +460,13 @@ func inDays(d time.Duration) string {
 		return fmt.Sprintf("%dh%02dm", hours, minutes%60)
 	}
 	return fmt.Sprintf("%dd%dh", hours/24, hours%24)
+}
+
+// backupFlags returns the flags that select the restore's backup in a fleet of any size.
+func (d *description) backupFlags() string {
+	flags := "--cluster " + d.cluster.Name()
+	if len(d.cluster.Backups) > 1 {
+		flags += " --backup " + d.spec.EtcdRestore.BackupRef.Name
+	}
+	return flags
 }

@@ -109,6 +109,9 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 	case after != nil && node.SkipGates:
 		d.warn("the other machines then follow without waiting for %s; if %s already runs this version, only the wait for Kubernetes ends", after.Cluster, name)
 	}
+	if version := talos.TagOf(node.Image); d.runsDeclared(name, version) {
+		d.warn("%s already runs Talos %s, so this only reinstalls and reboots it; for another version, first commit and push spec.talosVersion", name, version)
+	}
 	d.step("%s pulls %s", name, node.Image)
 	if m != nil && core.IsControlPlane(m) {
 		d.away(name, "down", "until it is back")
@@ -131,4 +134,13 @@ func describeUpgrade(d *description, m *schema.TalosMachine, node schema.NodeOpe
 	if node.AllowDowngrade {
 		d.warn("a downgrade is refused if the older Talos cannot run the current config, Kubernetes version or etcd data")
 	}
+}
+
+// runsDeclared reports whether a machine ran this version, with no other image due, when it was last observed.
+func (d *description) runsDeclared(name, version string) bool {
+	if d.state == nil || d.state.Machines[name] == nil {
+		return false
+	}
+	m := d.state.Machines[name]
+	return version != "" && m.TalosVersion == version && m.Upgrade == nil && core.FindCondition(m, "UpgradePending") == nil
 }

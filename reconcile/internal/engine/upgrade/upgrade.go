@@ -134,6 +134,7 @@ func start(d *steps.Decision) steps.Result {
 		return r
 	case len(machines) > 0:
 		enterStage(u, stageTalos, len(machines))
+		countOnce(d)
 		r := startTalos(d, machines)
 		r.Stalled = stalled && !r.Active
 		return r
@@ -204,7 +205,14 @@ func recount(d *steps.Decision) {
 			}
 		}
 		u.Left = len(left)
+		countOnce(d)
 	}
+}
+
+// countOnce keeps a machine that is installed again from counting as both done and left.
+func countOnce(d *steps.Decision) {
+	u := d.Next.Upgrade
+	u.Done = max(0, min(u.Done, len(d.In.Cluster.Machines)-u.Left))
 }
 
 // Report puts the result of a machine's turn into its status and the cluster's.
