@@ -42,6 +42,9 @@ type (
 	Timing         = core.Timing
 )
 
+// QueuedOperation is a signed operation that the state may not have yet.
+type QueuedOperation = status.QueuedOperation
+
 // The plan that is shown before an operation is signed.
 type (
 	OperationPlan = ops.OperationPlan

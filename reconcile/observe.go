@@ -41,13 +41,6 @@ func (s extraCommits) At(commit string) (*gitsource.Revision, error) {
 func ObserveState(ctx context.Context, config Config, at func(commit string) (*gitsource.Revision, error),
 	stored *statefile.State) (*statefile.State, *statefile.Details, error) {
 	config.Source = WithCommits(nil, at)
-	agent := New(config)
-	if !mayFinishChange(stored) {
-		agent.timing.Quiet = 0 // One observation cannot watch a quiet period. It must not finish a change for that.
-	}
-	w := newWorker(agent, stored.Cluster.Name)
-	defer w.close()
-	ctx = nodeproxy.Select(ctx, w.name)
 	if stored.Revision.Applied == "" {
 		return nil, nil, errors.New("no commit has been applied yet")
 	}
@@ -55,6 +48,16 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	if err != nil {
 		return nil, nil, fmt.Errorf("the checkout lacks the applied commit %.12s", stored.Revision.Applied)
 	}
+	agent, err := newObserver(config, revision, stored.Cluster.Name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !mayFinishChange(stored) {
+		agent.timing.Quiet = 0 // One observation cannot watch a quiet period. It must not finish a change for that.
+	}
+	w := newWorker(agent, stored.Cluster.Name)
+	defer w.close()
+	ctx = nodeproxy.Select(ctx, w.name)
 	desired, err := w.readOnly(revision, stored)
 	if err != nil {
 		return nil, nil, err
@@ -77,6 +80,26 @@ func ObserveState(ctx context.Context, config Config, at func(commit string) (*g
 	details.Workloads = status.FailingWorkloads(&in, observed.Trial, w.agent.scrubber.Text)
 	return observed, details, nil
 }
+
+// newObserver returns an agent that can read a cluster from a revision. It searches the whole
+// repository if config.Paths lack the cluster, because another fleet may share the state.
+func newObserver(config Config, revision *gitsource.Revision, cluster string) (*Agent, error) {
+	agent := New(config)
+	contents := agent.history.Load(revision)
+	switch {
+	case contents.Fleet.Cluster(cluster) != nil:
+	case len(config.Paths) > 0:
+		config.Paths = nil
+		return newObserver(config, revision, cluster)
+	case contents.Fleet.Incomplete:
+		return nil, fmt.Errorf("cannot read all of commit %.12s: %w", revision.Commit, ErrIncompleteFleet)
+	}
+	return agent, nil
+}
+
+// ErrIncompleteFleet explains a fleet whose Incomplete is set.
+var ErrIncompleteFleet = errors.New("it has too much YAML, or a directory that cannot be read; " +
+	"'ichor validate' has the details, and 'ichor config set path DIR' limits the search to the fleet's directory")
 
 // mayFinishChange reports whether a machine's health could complete its change. A rollback has ended that change.
 func mayFinishChange(s *statefile.State) bool {

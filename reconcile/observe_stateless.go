@@ -16,7 +16,10 @@ import (
 // and needs no OpenState.
 func ObserveWithoutState(ctx context.Context, config Config, revision *gitsource.Revision, cluster string, unread error) (ClusterStatus, error) {
 	config.OpenState = func(string, *talos.Bundle) (StateStore, error) { return nil, nil } // Nothing below uses the state.
-	agent := New(config)
+	agent, err := newObserver(config, revision, cluster)
+	if err != nil {
+		return ClusterStatus{}, err
+	}
 	w := newWorker(agent, cluster)
 	defer w.close()
 	empty := &statefile.State{Machines: map[string]*statefile.MachineState{}}

@@ -117,6 +117,24 @@ func (src *operationSource) gather(ctx context.Context, desired Cluster, state *
 	return known
 }
 
+// queued returns the signed files that were read last and that the state lacks, as during a clock skew.
+func (src *operationSource) queued(state *statefile.State) (queued []QueuedOperation) {
+	// A foreground run reports only the operations of its plan. Unlisted refusals would look as if they waited.
+	if state == nil || src.agent.runner == statefile.RunnerApply || state.RefusedMore > 0 {
+		return nil
+	}
+	now := src.agent.clock.Now()
+	for _, f := range slices.Concat(src.inGit.files, src.inbox.files) {
+		if len(f.Signature) == 0 || !now.Before(f.ExpiresAt) || core.OperationOf(state, f.Digest) != nil {
+			continue
+		}
+		if op, refusal := operation.Read(f.File, f.Data); refusal == nil {
+			queued = append(queued, QueuedOperation{TalosOperation: op, From: f.Source})
+		}
+	}
+	return queued
+}
+
 // signers reads who may sign, anew each time, so that a corrected file is used without a restart.
 func (src *operationSource) signers(ops *Operations) {
 	if src.agent.config.Signers == nil {

@@ -50,6 +50,8 @@ type ClusterReport struct {
 
 	// historyProblem is why the history is not being kept, or "".
 	historyProblem string
+	// queued are the signed operations that this process has read and has not admitted.
+	queued []QueuedOperation
 }
 
 // PassCount counts the reconcile passes of a cluster.
@@ -98,6 +100,10 @@ func (c ClusterReport) Status(now time.Time) ClusterStatus {
 	if c.Heartbeat != nil {
 		result.Freshness = status.FreshnessOf(c.State, *c.Heartbeat, now)
 		status.AddHeartbeat(&result, *c.Heartbeat)
+	}
+	if len(c.queued) > 0 {
+		result.AddQueued(c.queued, now)
+		result.Assess()
 	}
 	result = result.Expire(0)
 	if c.Blocked {

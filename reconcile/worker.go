@@ -135,6 +135,7 @@ func (w *worker) reportPass(err error) {
 		state, _ := store.Known()
 		report.State = w.revision.withCommit(state)
 	}
+	report.queued = w.operations.queued(report.State)
 	w.reports.notePass(report, err)
 }
 

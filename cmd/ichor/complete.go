@@ -8,6 +8,7 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 )
 
@@ -32,8 +33,15 @@ func (a *app) complete(f *workspaceFlags, words func(fleet *schema.Fleet, cluste
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		fleet, _ := access.LoadFleet(head.Tree, f.Paths)
+		paths := f.Paths
+		if len(paths) == 0 { // The flags are not filled for a completion.
+			paths = a.defaultOf("path")
+		}
 		cluster, _ := cmd.Flags().GetString("cluster")
+		fleet, _ := access.FleetsIn(head.Tree, paths).Of(cluster) // A file that does not decode offers no name.
+		if fleet.Incomplete {
+			cobra.CompErrorln("cannot read all of HEAD: " + reconcile.ErrIncompleteFleet.Error())
+		}
 		return words(fleet, cluster), cobra.ShellCompDirectiveNoFileComp
 	}
 }

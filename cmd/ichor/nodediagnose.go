@@ -16,7 +16,7 @@ import (
 // nodeFlags select a machine for the commands that only read from it.
 type nodeFlags struct {
 	fleet, cluster string
-	identities     []string
+	state          stateFlags
 	// paths returns the saved directories of the fleet, which are known once the command runs.
 	paths func() []string
 }
@@ -26,20 +26,30 @@ func (a *app) addNodeFlags(cmd *cobra.Command, f *nodeFlags) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.fleet, "fleet", ".", "checkout of the fleet repository")
 	flags.StringVar(&f.cluster, "cluster", "", "the cluster, if several have a machine with this name")
-	flags.StringSliceVar(&f.identities, "age-identity", nil, "age identity or SSH key file that decrypts secrets (may be repeated)")
+	f.state.add(cmd)
 	cmd.ValidArgsFunction = a.completeMachines(&workspaceFlags{}, false)
 }
 
 // withNode connects to a machine for the duration of use.
 func (f *nodeFlags) withNode(ctx context.Context, name string, role talos.Role, use func(*diagnose.Node) error) error {
 	fleet, machine, err := loadMachine(f.fleet, f.cluster, name, f.paths())
+	if err != nil && !access.Declares(fleet, f.cluster, name) {
+		applied, _, unread := revealApplied(ctx, &f.state, f.fleet, f.paths(), fleet, f.cluster, name)
+		if unread != nil {
+			return cannot(err, unread.Error())
+		}
+		if applied != nil {
+			fleet = applied
+			machine, err = access.FindMachine(fleet, f.cluster, name)
+		}
+	}
 	if err != nil {
 		return err
 	}
 	if err := access.CheckProxy(ctx, fleet); err != nil {
 		return err
 	}
-	cluster, err := diagnose.Open(fleet, machine.Spec.ClusterRef.Name, f.identities)
+	cluster, err := diagnose.Open(fleet, machine.Spec.ClusterRef.Name, f.state.identities)
 	if err != nil {
 		return err
 	}
@@ -68,7 +78,8 @@ func (a *app) nodeLogsCommand() *cobra.Command {
 		Long: `SERVICE is a Talos service such as etcd or kubelet, or a container such as kube-apiserver. Without
 it, the log of the failing component is printed, or the kernel log if none fails.
 
-It needs no agent, state or Kubernetes API. The cluster's secrets are hidden.`,
+It needs no agent, state or Kubernetes API. With --state, it also finds a machine that only the applied
+commit declares. The cluster's secrets are hidden.`,
 		Example: "  ichor node logs cp-1\n  ichor node logs cp-1 etcd --tail 50 --follow\n  ichor node logs cp-1 kube-apiserver --previous",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {

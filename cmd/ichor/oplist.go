@@ -145,7 +145,13 @@ func (l *opLook) readState(ctx context.Context, f *opLookFlags) (err error) {
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if f.cluster == "" || name == f.cluster {
-			l.inbox = append(l.inbox, submit.SignedInInbox(ctx, l.store, name)...)
+			signed, err := submit.SignedInInbox(ctx, l.store, name)
+			if err != nil {
+				return cannot(l.scrubber.Error(err), "")
+			}
+			for _, op := range signed {
+				l.inbox = append(l.inbox, op.TalosOperation)
+			}
 		}
 	}
 	return nil

@@ -53,6 +53,7 @@ func (a *app) observerConfig(state *stateFlags, dir string, scrubber *scrub.Scru
 	cache, _ := cacheFolder(a.getenv(environmentName("cache"))) // Without one, an endpoint that is down is only a notice.
 	return reconcile.Config{
 		CacheDir:   cache,
+		Paths:      a.paths,
 		Identities: func() (*sealed.Identities, error) { return identities, nil },
 		Clock:      a.clock, Clocks: statefile.SystemClocks(), Log: slog.New(slog.DiscardHandler), Scrubber: scrubber,
 		OpenNodes: func(bundle *talos.Bundle) reconcile.Nodes {

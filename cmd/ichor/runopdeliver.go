@@ -109,6 +109,8 @@ func (r *runOpRun) printNext() {
 	}
 	if r.route.NoAgent && !r.route.Running {
 		fmt.Fprintln(r.out, "No agent is running; the next 'ichor apply' or agent runs it")
+	} else if r.route.AgentDown {
+		fmt.Fprintln(r.out, "No agent is running; the operation waits for one")
 	}
 	state := cmp.Or(r.f.state.url, "URL")
 	name := r.Draft.Operation.Metadata.Name

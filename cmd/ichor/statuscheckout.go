@@ -29,7 +29,7 @@ func (a *app) headOptions(dir string) localhead.Options {
 	if a.branchIsProtected {
 		push += " origin HEAD:refs/heads/" + a.reviewBranch()
 	}
-	options := localhead.Options{Dir: dir, Watched: watched.AgentWatches(a.getenv, dir), Apply: a.nextCommand("apply"), Push: "git " + push}
+	options := localhead.Options{Dir: dir, Paths: a.paths, Watched: watched.AgentWatches(a.getenv, dir), Apply: a.nextCommand("apply"), Push: "git " + push}
 	options.Pull = "git pull"
 	if here, err := os.Getwd(); err == nil && localpath.Resolved(here) == localpath.Resolved(checkout.Dir) {
 		return options

@@ -21,8 +21,9 @@ import (
 type statusSource struct {
 	flags    *statusFlags
 	scrubber *scrub.Scrubber
-	// store is nil until it could be opened.
+	// store and queue are nil until the store could be opened.
 	store   statefile.Store
+	queue   *submit.Queue
 	sealers map[string]*statefile.Sealer
 }
 
@@ -51,13 +52,12 @@ func (s *statusSource) read(ctx context.Context, clusters []string, now func() t
 			return nil, err
 		}
 		s.store = store
+		s.queue = &submit.Queue{Store: store, Dir: f.fleet, Paths: f.paths}
 	}
 	reader := reconcile.StatusReader{Store: s.store, Sealer: s.sealer, Now: now, MaxAge: f.maxAge, History: f.history, Grace: f.grace}
 	reader.ProtectedBranch = f.protectedBranch
 	head := localhead.Read(f.head)
-	reader.Checkout = func(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
-		return cmp.Or(head.Compare(c), head.Behind(c))
-	}
+	reader.Checkout = head.Status
 	if f.observer != nil {
 		reader.Observe = f.observer(s.store, &f.state, f.fleet, s.scrubber)
 	}
@@ -65,8 +65,10 @@ func (s *statusSource) read(ctx context.Context, clusters []string, now func() t
 	if err != nil {
 		return nil, err
 	}
-	submit.AddQueued(ctx, status, s.store, f.fleet, now())
 	submit.MarkReported(ctx, status, s.store)
+	if err := submit.AddQueued(ctx, status, s.queue, now()); err != nil {
+		return nil, cannot(s.scrubber.Error(err), "")
+	}
 	return status, nil
 }
 

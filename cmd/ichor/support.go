@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +31,8 @@ type supportFlags struct {
 	recipients, machines []string
 	plain                bool
 	tail                 int
+	// caveats say why the archive may lack machines. They go into errors.txt.
+	caveats []string
 }
 
 // The bounds of what a support bundle reads.
@@ -80,11 +82,14 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	if err := cmp.Or(checkTail(f.tail), mustNotExist(f.out)); err != nil {
 		return err
 	}
-	fleet, _ := loadTree(f.fleet, a.paths...)
+	fleet := f.loadFleet(ctx, name)
 	if err := access.CheckProxy(ctx, fleet); err != nil {
 		return err
 	}
 	cluster, err := diagnose.Open(fleet, name, f.state.identities)
+	if err != nil && fleet.Cluster(name) == nil && len(f.caveats) > 0 {
+		return cannot(err, strings.Join(f.caveats, "; "))
+	}
 	if err != nil {
 		return err
 	}
@@ -93,7 +98,7 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	if err != nil {
 		return err
 	}
-	recipients, err := f.encryptTo(cluster)
+	recipients, err := f.encryptTo(cluster, fleet.Tree)
 	if err != nil {
 		return err
 	}
@@ -111,6 +116,23 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	return nil
 }
 
+// loadFleet reads the checkout, or the applied commit if the checkout lacks one of its machines.
+func (f *supportFlags) loadFleet(ctx context.Context, cluster string) *schema.Fleet {
+	fleet, problems := loadTree(f.fleet, f.paths...)
+	if len(problems) > 0 {
+		f.caveats = append(f.caveats, access.DescribeProblems(problems))
+	}
+	applied, commit, err := revealApplied(ctx, &f.state, f.fleet, f.paths, fleet, cluster, "")
+	if err != nil && len(problems) > 0 { // The archive reports an unreadable state anyway.
+		f.caveats = append(f.caveats, err.Error())
+	}
+	if applied == nil {
+		return fleet
+	}
+	f.caveats = append(f.caveats, fmt.Sprintf("using the applied commit %.12s, because the checkout lacks a machine of %s", commit, cluster))
+	return applied
+}
+
 func (a *app) supportName(cluster string) string {
 	return cluster + "-support-" + a.clock.Now().UTC().Format("20060102-150405") + ".zip"
 }
@@ -119,6 +141,9 @@ func (a *app) supportName(cluster string) string {
 func (a *app) writeSupport(ctx context.Context, w io.Writer, f *supportFlags, cluster *diagnose.Cluster, name string, machines []*schema.TalosMachine) (int, []string, error) {
 	bundle := cluster.NewSupport(w, a.clock.Now())
 	bundle.AddJSON("version.json", readVersion())
+	for _, caveat := range f.caveats {
+		bundle.Note("the list of machines", errors.New(caveat))
+	}
 	a.addStateToBundle(ctx, f, cluster, bundle, name)
 	reached := bundle.AddMachines(ctx, machines, f.tail)
 	problems, err := bundle.Close()
@@ -154,13 +179,13 @@ func (f *supportFlags) selectMachines(fleet *schema.Fleet, cluster string) (mach
 	return machines, nil
 }
 
-func (f *supportFlags) encryptTo(cluster *diagnose.Cluster) (recipients []sealed.Recipient, err error) {
+func (f *supportFlags) encryptTo(cluster *diagnose.Cluster, tree fs.FS) (recipients []sealed.Recipient, err error) {
 	switch {
 	case f.plain:
 	case len(f.recipients) > 0:
 		recipients, err = sealed.ParseRecipients("--recipient", []byte(strings.Join(f.recipients, "\n")))
 	default:
-		recipients, err = cluster.Recipients(os.DirFS(f.fleet))
+		recipients, err = cluster.Recipients(tree)
 	}
 	if err != nil {
 		return nil, cannot(err, "set --recipient to a public key, or pass --plain")

@@ -62,7 +62,7 @@ func (a *app) downloadSupport(f *uiFlags) operator.Download {
 		if err != nil {
 			return operator.File{}, cannot(err, "commit a recipients.txt beside the secrets bundle, or run 'ichor support "+name+" --plain'")
 		}
-		options := &supportFlags{statusFlags: statusFlags{state: f.state, fleet: w.Dir(), paths: a.paths}, tail: supportTail}
+		options := &supportFlags{statusFlags: statusFlags{state: f.state, fleet: w.Dir(), paths: a.paths}, tail: supportTail, caveats: w.Warnings}
 		machines, file := w.Fleet.MachinesOf(name), operator.File{Name: a.supportName(name) + ".age"}
 		out := &boundedBuffer{limit: maxDownload}
 		err = writeEncrypted(out, recipients, func(w io.Writer) error {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"ichor.maesh.dev/internal/text/printable"
 	"ichor.maesh.dev/operation"
@@ -52,6 +54,9 @@ type Options struct {
 
 // Write drafts an operation file in memory.
 func Write(target *Target, request Request, options Options) (*Draft, error) {
+	if !utf8.ValidString(request.Reason) || strings.ContainsFunc(request.Reason, unicode.IsControl) {
+		return nil, usage("write it as one line of text", "the reason contains a line break, a control character or invalid UTF-8")
+	}
 	override, err := target.complete(&request, options.State)
 	if err != nil {
 		return nil, err
@@ -69,9 +74,6 @@ func Write(target *Target, request Request, options Options) (*Draft, error) {
 	op, refusal := operation.Read(name+".yaml", data)
 	if refusal != nil {
 		return nil, usage("correct the arguments", "cannot create the operation: %s", refusal.Message)
-	}
-	if op.Spec.Reason != request.Reason {
-		return nil, usage("write it on one line", "the reason contains a line break")
 	}
 	if refusal := operation.CheckTimes(op.Spec, override, options.Now); refusal != nil {
 		return nil, usage("change --expires", "%s", refusal.Message)

@@ -47,6 +47,17 @@ spec:
 	require.Equal(t, `the "old" one: # 7 \ done`, draft.Operation.Spec.Reason)
 }
 
+func TestWrite_EscapesTheReason(t *testing.T) {
+	const reason = "Lüfter 交換 🔧"
+	draft, err := write(load(t, files()), node("reboot", "cp-1", func(r *runop.Request) { r.Reason = reason }))
+	require.NoError(t, err)
+	require.Contains(t, string(draft.Data), `reason: "L\u00fcfter \u4ea4\u63db \U0001f527"`)
+	require.Equal(t, reason, draft.Operation.Spec.Reason)
+
+	_, err = write(load(t, files()), node("reboot", "cp-1", func(r *runop.Request) { r.Reason = "two\nlines" }))
+	require.ErrorContains(t, err, "the reason contains a line break")
+}
+
 func TestEveryKindIsWrittenAsItIsRead(t *testing.T) {
 	digest := strings.Repeat("0123456789abcdef", 4)
 	for name, r := range map[string]runop.Request{
@@ -120,7 +131,7 @@ func TestHostileNamesStayNames(t *testing.T) {
 			}
 		})
 	}
-	for _, reason := range []string{"two\nlines", "\x1b[31m", "schön", "tab\there", strings.Repeat("x", 20<<10)} {
+	for _, reason := range []string{"two\nlines", "\x1b[31m", "\xff", "tab\there", strings.Repeat("x", 20<<10)} {
 		_, err := write(load(t, files()), node("reboot", "cp-1", func(r *runop.Request) { r.Reason = reason }))
 		var usage *runop.UsageError
 		require.ErrorAs(t, err, &usage, "%q", reason)

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -73,5 +74,5 @@ func scalar(value string) string {
 	if safe.MatchString(value) && !slices.Contains(words, strings.ToLower(value)) {
 		return value
 	}
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(value) + `"`
+	return strconv.QuoteToASCII(value) // YAML has all of Go's escapes.
 }

@@ -96,12 +96,20 @@ type Target struct {
 }
 
 // UsageError reports a request with an unknown name or a missing value.
-type UsageError struct{ Message, Hint string }
+type UsageError struct {
+	Message, Hint string
+	// Ambiguous is set if the request matches several objects.
+	Ambiguous bool
+}
 
 func (e *UsageError) Error() string { return e.Message }
 
 func usage(hint, format string, args ...any) error {
 	return &UsageError{Message: fmt.Sprintf(format, args...), Hint: hint}
+}
+
+func ambiguous(hint, format string, args ...any) error {
+	return &UsageError{Message: fmt.Sprintf(format, args...), Hint: hint, Ambiguous: true}
 }
 
 // Find resolves a request against the fleet that was loaded from commit.
@@ -147,11 +155,11 @@ func findCluster(fleet *schema.Fleet, request Request) (*schema.TalosCluster, er
 	found := clustersWith(fleet, request)
 	switch {
 	case request.Type().Target == schema.TargetCluster:
-		return nil, usage("choose one with --cluster", "the repository has several clusters: %s", has)
+		return nil, ambiguous("choose one with --cluster", "the repository has several clusters: %s", has)
 	case len(found) == 1 && fleet.Cluster(found[0]) != nil:
 		return fleet.Cluster(found[0]), nil
 	case len(found) > 1:
-		return nil, usage("choose one with --cluster", "%s is in several clusters: %s", printable.Text(request.Target), strings.Join(found, ", "))
+		return nil, ambiguous("choose one with --cluster", "%s is in several clusters: %s", printable.Text(request.Target), strings.Join(found, ", "))
 	}
 	return nil, usage("specify the cluster with --cluster", "none of the clusters (%s) has %s", has, what(request))
 }
@@ -210,7 +218,7 @@ func findBackup(cluster reconcile.Cluster, name string) (*schema.TalosEtcdBackup
 	case len(names) == 0:
 		return nil, usage("add one; see docs/fields.md#talosetcdbackup", "%s has no TalosEtcdBackup", cluster.Name())
 	case name == "":
-		return nil, usage("choose one of them", "%s has %d backups: %s", cluster.Name(), len(names), strings.Join(names, ", "))
+		return nil, ambiguous("choose one of them", "%s has %d backups: %s", cluster.Name(), len(names), strings.Join(names, ", "))
 	}
 	return nil, usage("choose one of them", "%s has no TalosEtcdBackup %s; it has %s", cluster.Name(), printable.Text(name), strings.Join(names, ", "))
 }

@@ -116,6 +116,8 @@ func find(status *reconcile.ClusterStatus, digest string) *reconcile.OperationSt
 func unseen(status *reconcile.ClusterStatus) string {
 	const waits = "no agent has seen the operation yet"
 	switch {
+	case status.WhyNoAdmission() != "":
+		return waits + ": " + status.WhyNoAdmission()
 	case status.Revision.Problem != "":
 		return fmt.Sprintf("%s: cannot read the repository: %s", waits, status.Revision.Problem)
 	case status.Revision.Observed != "":

@@ -151,3 +151,11 @@ func TestAListHoldsWhatTheStateKnowsAndTheFilesThatItDoesNot(t *testing.T) {
 		require.Empty(t, runop.Next("prod", reconcile.OperationStatus{Name: "a", Digest: name, Phase: "Paused"}), name)
 	}
 }
+
+func TestFollow_NamesAClockSkew(t *testing.T) {
+	skewed := looked(nil)
+	skewed.Reason, skewed.Message = "ClockSkew", "the local clock is behind the state; run 'ichor state accept prod'"
+	said, _, err := follow(t, skewed)
+	require.ErrorIs(t, err, context.Canceled)
+	require.Equal(t, []string{"10:00:02 no agent has seen the operation yet: ClockSkew: " + skewed.Message}, said)
+}

@@ -5,11 +5,9 @@ func (h *Head) Clusters() map[string]string {
 	if h == nil {
 		return nil
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.load()
+	fleet, _ := h.fleets.Of("")
 	ids := map[string]string{}
-	for _, c := range h.fleet.Clusters {
+	for _, c := range fleet.Clusters {
 		ids[c.Metadata.Name] = c.Spec.ID
 	}
 	return ids

@@ -2,20 +2,23 @@
 package localhead
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
 // Options locate a checkout.
 type Options struct {
 	Dir string
+	// Paths are the saved directories of the fleet.
+	Paths []string
 	// Watched is set if the agent reads this checkout instead of its remote.
 	Watched bool
 	// Apply, Push and Pull are the shell commands that apply, push and update HEAD.
@@ -27,11 +30,10 @@ type Head struct {
 	options  Options
 	checkout *gitsource.Checkout
 	revision *gitsource.Revision
+	fleets   access.Fleets
 
 	// The clusters of a fleet mostly ask the same questions, so the answers are kept.
 	mu        sync.Mutex
-	fleet     *schema.Fleet
-	problems  []schema.Problem
 	relations map[string]relation
 	sameFiles map[string]bool
 }
@@ -49,7 +51,13 @@ func Read(options Options) *Head {
 	if err != nil {
 		return nil
 	}
-	return &Head{options: options, checkout: checkout, revision: revision, relations: map[string]relation{}, sameFiles: map[string]bool{}}
+	return &Head{options: options, checkout: checkout, revision: revision, fleets: access.FleetsIn(revision.Tree, options.Paths),
+		relations: map[string]relation{}, sameFiles: map[string]bool{}}
+}
+
+// Status returns what a status says about the checkout, or nil. h may be nil.
+func (h *Head) Status(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
+	return cmp.Or(h.Compare(c), h.Behind(c))
 }
 
 // Compare returns nil unless HEAD is known not to have reached the cluster. h may be nil.
@@ -135,23 +143,18 @@ func (h *Head) report(predicate, command string) *reconcile.CheckoutStatus {
 	}
 }
 
-func (h *Head) load() {
-	if h.fleet == nil {
-		h.fleet, h.problems = schema.Load(h.revision.Tree, []string{"."})
-	}
-}
-
 // declares is false in the checkout of another fleet, even if that has a cluster of the same name.
 func (h *Head) declares(c *reconcile.ClusterStatus) bool {
-	h.load()
-	if cluster := h.fleet.Cluster(c.Name); cluster != nil {
+	fleet, _ := h.fleets.Of(c.Name)
+	if cluster := fleet.Cluster(c.Name); cluster != nil {
 		return cluster.Spec.ID == c.ID
 	}
 	// HEAD may have broken or deleted the cluster's file.
 	return c.Reason != "NoCluster" && h.relationOf(c.Sync.Attempted.Hash) == lacksHead
 }
 
-// deletes reports whether HEAD lacks a cluster, and has no broken file that may declare it. It must follow declares.
+// deletes reports whether HEAD lacks a cluster, and has no broken file that may declare it.
 func (h *Head) deletes(c *reconcile.ClusterStatus) bool {
-	return h.fleet.Cluster(c.Name) == nil && len(h.problems) == 0
+	fleet, problems := h.fleets.Of(c.Name)
+	return fleet.Cluster(c.Name) == nil && len(problems) == 0
 }

@@ -3,9 +3,12 @@ package submit
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
+	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/rule/controlplanes"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
@@ -18,8 +21,12 @@ import (
 func findTarget(ctx context.Context, sources Sources, request runop.Request) (target *runop.Target, atApplied bool, err error) {
 	w := sources.Workspace
 	newest, err := runop.Find(w.Fleet, w.revision.Commit, request)
-	// An agent stays on the applied commit too, if a later one has broken the cluster's file.
-	useApplied := sources.PreferApplied || !declaresCluster(w.Fleet, request.Cluster)
+	if usage, is := errors.AsType[*runop.UsageError](err); is && usage.Ambiguous {
+		return nil, false, err // An earlier commit may have only one of the matches.
+	}
+	// An agent stays on the applied commit too, if a later one has a mistake.
+	broken := slices.ContainsFunc(w.problems, func(p schema.Problem) bool { return p.Kind != schema.KindOperation })
+	useApplied := sources.PreferApplied || broken || err != nil
 	if !useApplied || sources.State == nil || w.checkout == nil {
 		return newest, false, err
 	}
@@ -35,7 +42,7 @@ func findTarget(ctx context.Context, sources Sources, request runop.Request) (ta
 		clusters, _ = statefile.Clusters(ctx, store)
 	}
 	for _, name := range clusters {
-		fleet, state := w.appliedFleet(ctx, store, name)
+		fleet, state, _ := w.applied(store).Load(ctx, name) // Without it, the newest commit decides.
 		if fleet == nil {
 			continue
 		}
@@ -59,28 +66,34 @@ func findTarget(ctx context.Context, sources Sources, request runop.Request) (ta
 	return newest, false, err
 }
 
-// declaresCluster reports whether a fleet has the named cluster, or any if the name is empty.
-func declaresCluster(fleet *schema.Fleet, name string) bool {
-	if name == "" {
-		return len(fleet.Clusters) > 0
-	}
-	return fleet.Cluster(name) != nil
+func (w *Workspace) applied(store statefile.Store) access.Applied {
+	return access.Applied{Store: store, Checkout: w.checkout, Paths: w.roots, Newest: w.newest}
 }
 
-// appliedFleet returns the fleet at a cluster's applied commit, with the newest operations. It
-// returns nil if there is no such commit. The state's integrity is checked later, with that fleet's secrets.
-func (w *Workspace) appliedFleet(ctx context.Context, store statefile.Store, cluster string) (*schema.Fleet, *statefile.State) {
-	state, err := access.LoadState(ctx, store, cluster, nil)
-	if err != nil || state.Revision.Applied == "" {
-		return nil, nil
+// Reveal switches the workspace to a cluster's applied commit if the newest one lacks a machine of
+// it. An empty name matches any machine. If the newest has errors and the applied one cannot be read,
+// it adds a warning.
+func (w *Workspace) Reveal(ctx context.Context, store statefile.Store, cluster, machine string) {
+	if access.Declares(w.newest, cluster, machine) {
+		return
 	}
-	revision, err := w.checkout.Revision(state.Revision.Applied)
-	if err != nil {
-		return nil, nil
+	fleet, commit, err := w.applied(store).Reveal(ctx, cluster, machine)
+	if err != nil && len(w.problems) > 0 {
+		w.Warnings = append(w.Warnings, err.Error())
 	}
-	fleet := access.LoadEarlier(revision, w.Fleet, w.roots)
-	fleet.Operations = w.Fleet.Operations
-	return fleet, state
+	if fleet != nil {
+		w.Fleet = fleet
+		w.ReadAt = fmt.Sprintf("the applied commit %.12s", commit)
+		w.Warnings = append(w.Warnings, "using "+w.ReadAt+", because the newest one lacks a machine of "+cluster)
+	}
+}
+
+// ExplainMissing makes the broken file, if there is one, the hint of a failed lookup.
+func (w *Workspace) ExplainMissing(err error) error {
+	if len(w.problems) == 0 {
+		return err
+	}
+	return failure.New(err, access.DescribeProblems(w.problems))
 }
 
 // declaration is an operation's target at one commit.

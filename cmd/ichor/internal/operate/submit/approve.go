@@ -25,6 +25,8 @@ import (
 type ApprovalRequest struct {
 	Cluster, Machine string
 	Decision         schema.ApprovalDecision
+	// Again permits the approval of a machine that Git has approved, as after its removal.
+	Again bool
 	// Branch replaces the watched branch.
 	Branch string
 	// Identities decrypt the patches, which may select the install disk.
@@ -49,6 +51,9 @@ func PrepareApproval(w *Workspace, rules *validate.Engine, request ApprovalReque
 	if err != nil {
 		return nil, err
 	}
+	if machines[0].Spec.Approved && !request.Again {
+		return nil, failure.Refuse(fmt.Errorf("%s is already approved", request.Machine), "")
+	}
 	candidate, err := approval.Inspect(w.Fleet, machines[0], approval.Locate(machines[0], request.Observe), request.Identities)
 	if err != nil {
 		return nil, err
@@ -72,7 +77,7 @@ func (a *Approval) Push(ctx context.Context, key ssh.Signer) (Receipt, error) {
 	case errors.Is(err, gitsource.ErrTaken):
 		return Receipt{}, failure.Refuse(fmt.Errorf("%s has changed on branch %s; nothing was pushed", a.Edit.File, a.Branch), "")
 	case err != nil:
-		return Receipt{}, failure.New(err, "if the branch is protected, use --branch")
+		return Receipt{}, failure.New(&PushError{a.Branch, err}, "if the branch is protected, use --branch")
 	}
 	return Receipt{Path: a.Edit.File, Commit: added.Commit}, nil
 }

@@ -36,6 +36,7 @@ func ChooseRoute(ctx context.Context, clock clock.PassiveClock, getenv func(stri
 		if beat, err = access.ReadHeartbeat(ctx, store, r.Cluster); err == nil { // Reading the state reports an error.
 			route.NoAgent = hasNoAgent(store, beat)
 			route.Running = route.NoAgent && beat.Running(clock.Now())
+			route.AgentDown = !route.NoAgent && !beat.Running(clock.Now())
 		}
 	}
 	if r.Branch+r.Workspace.Remote != "" || strings.Contains(r.Workspace.Repo, "://") {

@@ -18,7 +18,6 @@ import (
 	"ichor.maesh.dev/internal/problem/remedy"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/text/plural"
-	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
@@ -106,6 +105,7 @@ type preparer struct {
 	target  *runop.Target
 	store   statefile.Store  // nil without a state backend
 	state   *statefile.State // nil if the cluster has no state
+	queued  []reconcile.QueuedOperation
 
 	// disks is what the machine's disks add to the plan of a reclaim or a removal.
 	disks reconcile.OperationPlan
@@ -129,7 +129,7 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	}
 	target, atApplied, err := findTarget(ctx, sources, request.Request)
 	if err != nil {
-		return nil, requestError(err)
+		return nil, w.ExplainMissing(requestError(err))
 	}
 	ctx = nodeproxy.Select(ctx, target.Cluster.Name())
 	if request.At.IsZero() {
@@ -139,9 +139,10 @@ func Prepare(ctx context.Context, sources Sources, request Request) (*Proposal, 
 	if err := p.loadState(ctx); err != nil {
 		return nil, err
 	}
-	if err := p.findInInbox(ctx); err != nil {
+	if err := p.readQueue(ctx); err != nil {
 		return nil, err
 	}
+	p.findQueued()
 	if target.Machine != nil || request.Kind == schema.OperationEtcdRestore {
 		target.Cluster.RenderedEndpoint = p.renderedEndpoint()
 	}
@@ -208,19 +209,6 @@ func (p *preparer) renderedEndpoint() string {
 	return reconcile.NewComparer(p.Workspace.Fleet, p.target.Cluster.Object, bundle, identities, "").Endpoint()
 }
 
-// interrupted returns the operation that a draft would repeat, if no process is left to finish it.
-func (p *preparer) interrupted(draft *runop.Draft) *statefile.OperationState {
-	if p.Observe == nil || p.state == nil || draft.Target.Machine == nil {
-		return nil
-	}
-	for _, op := range p.state.Operations {
-		if op.Phase == statefile.OperationRunning && op.Action == p.request.Action && op.Target == draft.Target.Machine.Metadata.Name {
-			return op
-		}
-	}
-	return nil
-}
-
 // plan returns the plan for a draft, redacted because it quotes machines.
 func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationPlan, error) {
 	engine, err := p.Rules()
@@ -239,9 +227,7 @@ func (p *preparer) plan(draft *runop.Draft, now time.Time) (reconcile.OperationP
 	if p.store != nil {
 		plan.Blockers = append(plan.Blockers, runop.StateBlockers(draft, p.state, access.StoreHost(p.store))...)
 	}
-	if op := p.interrupted(draft); op != nil {
-		plan.Blockers = append(plan.Blockers, fmt.Sprintf("operation %s does the same and was interrupted; run 'ichor apply' to continue it", op.Name))
-	}
+	p.refuseRepetition(&plan, draft, now)
 	if why := ignoredDelivery(p.state, p.request.Destination); why != "" {
 		plan.Blockers = append(plan.Blockers, why)
 	}
@@ -296,28 +282,16 @@ func (p *preparer) loadState(ctx context.Context) (err error) {
 	return nil
 }
 
-// findInInbox finds the operation that a cancel names, if it waits in the inbox.
-func (p *preparer) findInInbox(ctx context.Context) error {
-	if p.request.Kind != schema.OperationCancel || p.target.Named != nil || p.store == nil {
-		return nil
-	}
-	files, _, err := statefile.ReadInbox(ctx, p.store, p.target.Cluster.Name())
-	if err != nil {
-		return failure.New(p.Scrubber.Error(err), "")
-	}
-	for _, file := range files {
-		if op, refusal := operation.Read(file.Key, file.Data); refusal == nil && file.Name == p.request.Target {
-			op.Raw, p.target.Named = file.Data, op
-		}
-	}
-	return nil
-}
-
 // taken returns a test for operation names that are used in Git, the state or the destination.
 func (p *preparer) taken(ctx context.Context) (func(string) bool, error) {
 	used := map[string]bool{}
 	for _, op := range p.Workspace.Fleet.Operations {
 		used[op.Metadata.Name] = true
+	}
+	for _, op := range p.queued {
+		if op.Branch != "" {
+			used[op.Metadata.Name] = true
+		}
 	}
 	if p.state != nil {
 		for _, op := range p.state.Operations {

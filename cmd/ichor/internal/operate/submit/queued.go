@@ -1,87 +1,145 @@
 package submit
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
+	"sync"
 	"time"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
-// AddQueued lists the signed operations in the checkout and the inbox that the state does not have yet.
-func AddQueued(ctx context.Context, status *reconcile.Status, store statefile.Store, dir string, now time.Time) {
-	inCheckout := signedInCheckout(dir)
-	for n := range status.Clusters {
-		c := &status.Clusters[n]
-		for _, op := range inCheckout {
-			if op.Spec.StateID == "" || op.Spec.StateID == statefile.LocationHash(store) {
-				listQueued(c, op, "git", now)
-			}
-		}
-		for _, op := range SignedInInbox(ctx, store, c.Name) {
-			listQueued(c, op, "inbox", now)
-		}
-	}
+// Queue finds the signed operations that no agent has seen. It is safe for concurrent use.
+type Queue struct {
+	Store statefile.Store
+	// Dir is the checkout, if there is one, and Paths are the saved directories of its fleet.
+	Dir   string
+	Paths []string
+	// OnServer, if set, returns the signed operations on the Git server.
+	OnServer func(context.Context) ([]reconcile.QueuedOperation, error)
+
+	mu sync.Mutex
+	// commits holds the commit that each name of the checkout had last.
+	commits map[string]*decodedCommit
 }
 
-// SignedInInbox returns the operations in a cluster's inbox that have a signature file. A reader may
-// lack the right to list the inbox, and then gets none.
-func SignedInInbox(ctx context.Context, store statefile.Store, cluster string) (signed []*schema.TalosOperation) {
-	files, _, _ := statefile.ReadInbox(ctx, store, cluster)
-	for _, file := range files {
-		op, refusal := operation.Read(file.Key, file.Data)
-		if refusal != nil || len(file.Signature) == 0 {
-			continue
+type decodedCommit struct {
+	hash   string
+	fleets access.Fleets
+}
+
+// AddQueued lists the queued operations of each cluster, and assesses it again. After an error, the
+// status has those that could be read.
+func AddQueued(ctx context.Context, status *reconcile.Status, q *Queue, now time.Time) (failed error) {
+	checkout, err := gitsource.OpenCheckout(q.Dir)
+	if err != nil || q.Dir == "" {
+		checkout = nil // The status needs no checkout.
+	}
+	for n := range status.Clusters {
+		c := &status.Clusters[n]
+		inGit, gitErr := q.inGit(ctx, checkout, c)
+		inInbox, inboxErr := unseenInInbox(ctx, q.Store, c.Name, c.Operations, now)
+		c.AddQueued(slices.Concat(inGit, inInbox), now)
+		c.Assess()
+		if failed == nil {
+			failed = errors.Join(gitErr, inboxErr)
 		}
-		op.Raw = file.Data
-		op.Source.File = file.Key
-		signed = append(signed, op)
+	}
+	return failed
+}
+
+// inGit returns the signed operations in the commits that a cluster may come to apply.
+func (q *Queue) inGit(ctx context.Context, checkout *gitsource.Checkout, c *reconcile.ClusterStatus) ([]reconcile.QueuedOperation, error) {
+	if c.Reason == "NoCluster" {
+		return nil, nil
+	}
+	byApply := c.Freshness != nil && c.Freshness.ByApply
+	followsServer := !byApply || c.Freshness.Shared
+	queued, failed := q.committed(checkout, "HEAD", c.Name)
+	// A push updates the remote-tracking branch even if HEAD cannot follow it.
+	if followsServer && c.Branch != nil && c.Branch.Name != "" {
+		pushed, err := q.committed(checkout, "refs/remotes/origin/"+c.Branch.Name, c.Name)
+		queued = append(queued, pushed...)
+		failed = cmp.Or(failed, err)
+	}
+	if followsServer && q.OnServer != nil {
+		pushed, err := q.OnServer(ctx)
+		queued = append(queued, pushed...)
+		failed = cmp.Or(failed, err)
+	}
+	// An agent may know the state under another address, so only a run's ID can be compared.
+	forAnotherState := func(op reconcile.QueuedOperation) bool {
+		return byApply && op.Spec.StateID != "" && op.Spec.StateID != statefile.LocationHash(q.Store)
+	}
+	return slices.DeleteFunc(queued, forAnotherState), failed
+}
+
+// committed returns the signed operations of a cluster's fleet at a revision, if the checkout has that.
+func (q *Queue) committed(checkout *gitsource.Checkout, name, cluster string) ([]reconcile.QueuedOperation, error) {
+	if checkout == nil {
+		return nil, nil
+	}
+	revision, err := checkout.Revision(name)
+	if err != nil {
+		return nil, nil //nolint:nilerr // A new checkout has no commit, and one without a remote has no such branch.
+	}
+	fleet, _ := q.decode(name, revision).Of(cluster) // A file that does not decode never runs.
+	if fleet.Incomplete {
+		return signedIn(fleet), fmt.Errorf("cannot read the operations of commit %.12s: %w", revision.Commit, reconcile.ErrIncompleteFleet)
+	}
+	return signedIn(fleet), nil
+}
+
+// decode lets the clusters, and the names of one commit, share its decoded files.
+func (q *Queue) decode(name string, revision *gitsource.Revision) access.Fleets {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, known := range q.commits {
+		if known.hash == revision.Commit {
+			return known.fleets
+		}
+	}
+	if q.commits == nil {
+		q.commits = map[string]*decodedCommit{}
+	}
+	q.commits[name] = &decodedCommit{revision.Commit, access.FleetsIn(revision.Tree, q.Paths)}
+	return q.commits[name].fleets
+}
+
+// signedIn returns the operations of a fleet that have a signature file.
+func signedIn(fleet *schema.Fleet) (signed []reconcile.QueuedOperation) {
+	for _, op := range fleet.Operations {
+		if _, err := fs.Stat(fleet.Tree, op.Source.File+operation.SignatureSuffix); err == nil {
+			signed = append(signed, reconcile.QueuedOperation{TalosOperation: op, From: "git"})
+		}
 	}
 	return signed
 }
 
-// signedInCheckout returns the operations at HEAD that have a signature file. A run reads no uncommitted ones.
-func signedInCheckout(dir string) []*schema.TalosOperation {
-	checkout, err := gitsource.OpenCheckout(dir)
-	if err != nil {
-		return nil
+// Signed returns the signed operations of the workspace, and those that await the merge of a
+// branch, which may be "".
+func (w *Workspace) Signed(ctx context.Context, branch string) ([]reconcile.QueuedOperation, error) {
+	signed := signedIn(w.newest)
+	if branch == "" || branch == w.Watched || w.remote == nil {
+		return signed, nil
 	}
-	head, err := checkout.Revision("HEAD")
-	if err != nil {
-		return nil
+	tip, err := w.remote.Tip(ctx, branch)
+	if err != nil || tip == nil {
+		return signed, err
 	}
-	fleet, _ := access.LoadFleet(head.Tree, nil) // A file that does not decode never runs.
-	return xslices.Filter(fleet.Operations, func(op *schema.TalosOperation) bool {
-		_, err := fs.Stat(head.Tree, op.Source.File+operation.SignatureSuffix)
-		return err == nil
-	})
-}
-
-// listQueued adds an operation unless it is another cluster's, has expired, or is already listed.
-func listQueued(c *reconcile.ClusterStatus, op *schema.TalosOperation, source string, now time.Time) {
-	if op.Spec.ClusterRef.ID != c.ID || !now.Before(op.Spec.ExpiresAt) {
-		return
+	fleet, _ := schema.Load(tip.Tree, w.roots) // A file that does not decode never runs.
+	for _, op := range signedIn(fleet) {
+		op.Branch = branch
+		signed = append(signed, op)
 	}
-	digest := operation.Digest(op.Raw)
-	if slices.ContainsFunc(c.Operations, func(known reconcile.OperationStatus) bool { return known.Digest == digest }) {
-		return
-	}
-	expires := op.Spec.ExpiresAt.UTC().Format(time.RFC3339)
-	queued := reconcile.OperationStatus{
-		Name: op.Metadata.Name, Digest: digest, Kind: string(op.Spec.Kind), Target: operation.TargetOf(op.Spec), Reason: op.Spec.Reason,
-		Phase: string(statefile.OperationPending), Source: source, File: op.Source.File, ExpiresAt: expires,
-		Message: "queued until " + expires + " for the next apply or agent, which verifies its signature",
-		Steps:   []reconcile.OperationStepStatus{},
-	}
-	if op.Spec.Node != nil {
-		queued.Action = op.Spec.Node.Action
-	}
-	c.Operations = append(c.Operations, queued)
+	return signed, nil
 }

@@ -9,6 +9,8 @@ type Route struct {
 	Local bool
 	// NoAgent means that 'ichor apply' manages the cluster, and Running that such a run is in progress.
 	NoAgent, Running bool
+	// AgentDown means that the cluster is left to an agent, and none is running.
+	AgentDown bool
 	// Alone means that such runs use a state on this host, so that no other computer can continue them.
 	Alone bool
 }

@@ -49,6 +49,15 @@ type Receipt struct {
 	NotifyErr error
 }
 
+// PushError means that a commit did not reach a branch. Its text is Git's own.
+type PushError struct {
+	Branch string
+	Err    error
+}
+
+func (e *PushError) Error() string { return e.Err.Error() }
+func (e *PushError) Unwrap() error { return e.Err }
+
 // Submit delivers a signed proposal to the destination that it was prepared for. It refuses a
 // blocked proposal and never replaces another operation. The agent verifies the signature.
 func Submit(ctx context.Context, p *Proposal, signature Signature) (Receipt, error) {
@@ -94,7 +103,7 @@ func (p *Proposal) push(ctx context.Context, signature Signature) (Receipt, erro
 	case errors.Is(err, gitsource.ErrTaken):
 		return Receipt{}, failure.Refuse(fmt.Errorf("nothing was pushed: %w", err), "rerun the command to generate a new name")
 	case err != nil:
-		return Receipt{}, failure.New(err, "retry, use --branch to push to another branch, or use --via-state to bypass Git; "+
+		return Receipt{}, failure.New(&PushError{p.Branch, err}, "retry, use --branch to push to another branch, or use --via-state to bypass Git; "+
 			"for a protected branch, 'ichor config set via-state true' saves that")
 	}
 	return Receipt{Path: p.Draft.Path, Commit: added.Commit}, nil

@@ -14,10 +14,10 @@ import (
 
 	"k8s.io/utils/clock"
 
+	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/worktree"
 	"ichor.maesh.dev/gitsource"
 	"ichor.maesh.dev/internal/problem/failure"
-	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/schema"
 )
 
@@ -55,12 +55,17 @@ type Workspace struct {
 	ReadAt string
 	// Warnings report that the fleet may be stale or incomplete.
 	Warnings []string
+	// Unreached is why the checkout was read in place of its server, or nil.
+	Unreached error
 
 	remote    *gitsource.Remote // nil if remoteErr is set
 	remoteErr error
 	checkout  *gitsource.Checkout // nil if opened by URL
 	revision  *gitsource.Revision
 	roots     []string
+	// newest is the fleet of revision, and problems are its files that do not decode.
+	newest   *schema.Fleet
+	problems []schema.Problem
 	// leavesChanges is set if Fleet is that of the applied commit, and later commits change the cluster.
 	leavesChanges bool
 }
@@ -106,13 +111,14 @@ func OpenWorkspace(ctx context.Context, o WorkspaceOptions) (*Workspace, error) 
 			return nil, err
 		}
 		if !o.Local && !(worktree.Tree{Dir: w.checkout.Dir}).IsLocal(ctx) {
+			w.Unreached = w.remoteErr
 			w.Warnings = append(w.Warnings, fmt.Sprintf("the Git server was not queried (%s); using %s, which may be out of date", w.remoteErr, w.ReadAt))
 		}
 	}
-	var problems []schema.Problem
-	w.Fleet, problems = schema.Load(w.revision.Tree, w.roots)
-	if len(problems) > 0 {
-		w.Warnings = append(w.Warnings, fmt.Sprintf("the fleet has %s; the first is in %s: %s", plural.Of(len(problems), "error", "errors"), problems[0].File, problems[0].Message))
+	w.newest, w.problems = schema.Load(w.revision.Tree, w.roots)
+	w.Fleet = w.newest
+	if len(w.problems) > 0 {
+		w.Warnings = append(w.Warnings, access.DescribeProblems(w.problems))
 	}
 	return w, nil
 }

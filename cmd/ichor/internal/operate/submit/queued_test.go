@@ -1,0 +1,179 @@
+package submit
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	testclock "k8s.io/utils/clock/testing"
+
+	"ichor.maesh.dev/internal/problem/failure"
+	"ichor.maesh.dev/internal/testing/gittest"
+	"ichor.maesh.dev/operation"
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/reconcile/runop"
+	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
+)
+
+var tenOClock = time.Date(2026, 11, 30, 10, 0, 0, 0, time.UTC)
+
+// withState creates the state of an agent that has applied the first commit.
+func (f *fixture) withState(t *testing.T) (change func(func(*statefile.State))) {
+	sealer, err := statefile.NewSealer("cluster id", "an encryption secret of the bundle", "")
+	require.NoError(t, err)
+	state, err := statefile.OpenCluster(f.store, statefile.Options{Name: "prod", Sealer: sealer, WriterID: "agent"})
+	require.NoError(t, err)
+	tip := f.server.Tip("main")
+	require.NoError(t, state.Create(t.Context(), &statefile.State{
+		SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod"}, OperationsFrom: tip, Revision: statefile.RevisionState{Applied: tip},
+		Machines: map[string]*statefile.MachineState{"cp-1": {Managed: true}, "w-1": {Managed: true}},
+	}))
+	return func(change func(*statefile.State)) {
+		require.NoError(t, state.Swap(t.Context(), func(s *statefile.State) error { change(s); return nil }))
+	}
+}
+
+func (f *fixture) submit(t *testing.T, request Request) *Proposal {
+	t.Helper()
+	proposal := f.prepare(t, request)
+	_, err := Submit(t.Context(), proposal, signed)
+	require.NoError(t, err, proposal.Plan.Blockers)
+	return proposal
+}
+
+func TestPrepare_RefusesAnEqualOperation(t *testing.T) {
+	for name, deliver := range map[string]func(*Request){
+		"git":    func(*Request) {},
+		"inbox":  func(r *Request) { r.Destination = Inbox },
+		"review": func(r *Request) { r.Branch = "review" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.withState(t)
+			reboot := nodeRequest(schema.ActionReboot, "w-1")
+			deliver(&reboot)
+			first := f.submit(t, reboot).Draft.Operation.Metadata.Name
+
+			reboot.Reason = "another reason"
+			require.Contains(t, strings.Join(f.prepare(t, reboot).Plan.Blockers, ""), first+" does the same and is still waiting")
+			other, later := reboot, reboot
+			other.SkipDrain = true
+			later.At = tenOClock.Add(reboot.Life)
+			require.Empty(t, f.prepare(t, other).Plan.Blockers, "its options differ")
+			require.Empty(t, f.prepare(t, later).Plan.Blockers, "the first has expired")
+
+			cancel := Request{Request: runop.Request{Kind: schema.OperationCancel, Target: first}}
+			deliver(&cancel)
+			f.submit(t, cancel)
+			require.Equal(t, first+"-2", f.submit(t, reboot).Draft.Operation.Metadata.Name)
+		})
+	}
+}
+
+func TestPrepare_EqualOperationFollowsTheState(t *testing.T) {
+	f := newFixture(t)
+	change := f.withState(t)
+	backup := Request{Request: runop.Request{Kind: schema.OperationEtcdBackup}}
+	first := f.submit(t, backup).Draft
+
+	// The inbox is the way around a repository that the agent cannot read.
+	change(func(s *statefile.State) { s.Revision.Problem = "connection refused" })
+	backup.Destination = Inbox
+	plan := f.prepare(t, backup).Plan
+	require.Empty(t, plan.Blockers)
+	require.Contains(t, strings.Join(plan.Warnings, ""), "if it has not run yet, both will")
+
+	for phase, blockers := range map[statefile.OperationPhase]int{statefile.OperationPending: 1, statefile.OperationCompleted: 0} {
+		change(func(s *statefile.State) {
+			s.Operations = []*statefile.OperationState{{Name: first.Operation.Metadata.Name, Digest: operation.Digest(first.Data), Data: string(first.Data), Phase: phase}}
+		})
+		require.Len(t, f.prepare(t, backup).Plan.Blockers, blockers, phase)
+	}
+}
+
+func TestPrepare_UsesTheAppliedCommitAfterATypo(t *testing.T) {
+	f := newFixture(t)
+	f.server.Commit(gittest.Files{"fleet.yaml": strings.Replace(fleet, "role: worker", "role: worker, typo: 1", 1), "secrets.age": "unreadable"})
+	_, err := Prepare(t.Context(), f.sources(t), nodeRequest(schema.ActionReboot, "w-1"))
+	require.ErrorContains(t, err, "has no machine w-1")
+	require.Contains(t, hintOf(t, err), "the first is in fleet.yaml")
+
+	f = newFixture(t)
+	f.withState(t)
+	f.server.Commit(gittest.Files{"fleet.yaml": strings.Replace(fleet, "role: worker", "role: worker, typo: 1", 1), "secrets.age": "unreadable"})
+	require.True(t, f.submit(t, nodeRequest(schema.ActionReboot, "w-1")).AtApplied)
+
+	w := f.sources(t).Workspace
+	w.Reveal(t.Context(), f.store, "prod", "cp-1")
+	require.Len(t, w.Fleet.Machines, 1, "the newest commit has that machine")
+	w.Reveal(t.Context(), f.store, "prod", "")
+	require.Len(t, w.Fleet.Machines, 2)
+}
+
+func TestPrepare_AppliedCommitResolvesNoAmbiguity(t *testing.T) {
+	f := newFixture(t)
+	f.withState(t)
+	lab := strings.NewReplacer("name: prod", "name: lab", "1f3a9c0d", "2f3a9c0d", "4c4c4544", "5c4c4544").Replace(fleet)
+	f.server.Commit(gittest.Files{"fleet.yaml": fleet, "lab.yaml": lab, "secrets.age": "unreadable"})
+	_, err := Prepare(t.Context(), f.sources(t), nodeRequest(schema.ActionReboot, "w-1"))
+	require.ErrorContains(t, err, "w-1 is in several clusters")
+}
+
+func hintOf(t *testing.T, err error) string {
+	var failed *failure.Error
+	require.ErrorAs(t, err, &failed)
+	return failed.Hint
+}
+
+// unlistable fails every listing.
+type unlistable struct {
+	statefile.Store
+	err error
+}
+
+func (s unlistable) List(context.Context, string, string, func(statefile.ObjectInfo) error) error {
+	return s.err
+}
+
+func agentStatus() *reconcile.Status {
+	return &reconcile.Status{Clusters: []reconcile.ClusterStatus{{
+		Name: "prod", ID: "1f3a9c0d2b4e6f78", Branch: &statefile.Branch{Name: "main"}, Backups: []reconcile.BackupStatus{{Name: "hourly"}},
+	}}}
+}
+
+func TestAddQueued(t *testing.T) {
+	f := newFixture(t)
+	f.submit(t, nodeRequest(schema.ActionReboot, "w-1")) // HEAD does not follow the push.
+	f.submit(t, Request{Request: runop.Request{Kind: schema.OperationEtcdBackup}, Destination: Inbox})
+	queue := &Queue{Store: f.store, Dir: f.options.Repo}
+
+	status := agentStatus()
+	require.NoError(t, AddQueued(t.Context(), status, queue, tenOClock))
+	var listed []string
+	for _, op := range status.Clusters[0].Operations {
+		listed = append(listed, op.Name+" "+op.Source+" "+op.Phase)
+	}
+	require.Equal(t, []string{"20261130-reboot-w-1 git Pending", "20261130-etcd-backup-hourly inbox Pending"}, listed)
+	require.Equal(t, "20261130-etcd-backup-hourly", status.Clusters[0].Backups[0].PendingRequest.Operation)
+
+	queue.Store = unlistable{f.store, statefile.ErrUnavailable}
+	require.ErrorIs(t, AddQueued(t.Context(), agentStatus(), queue, tenOClock), statefile.ErrUnavailable)
+	queue.Store = unlistable{f.store, statefile.ErrPermission}
+	require.NoError(t, AddQueued(t.Context(), agentStatus(), queue, tenOClock))
+}
+
+func TestChooseRoute_ReportsAStoppedAgent(t *testing.T) {
+	f := newFixture(t)
+	lease, err := statefile.NewLease(f.store, statefile.LeaseOptions{Holder: "agent", Clocks: statefile.SystemClocks()})
+	require.NoError(t, err)
+	_, err = lease.Tick(t.Context())
+	require.NoError(t, err)
+	for age, down := range map[time.Duration]bool{0: false, time.Hour: true} {
+		route, err := ChooseRoute(t.Context(), testclock.NewFakeClock(time.Now().Add(age)), func(string) string { return "" }, f.store, RouteRequest{Workspace: f.options})
+		require.NoError(t, err)
+		require.Equal(t, down, route.AgentDown)
+	}
+}
