@@ -38,7 +38,7 @@ type action struct {
 
 var actions = []action{
 	{id: approveID, on: schema.TargetMachine, label: "Approve", title: "Approve %s", help: "Let the agent install this machine and give it the cluster's secrets",
-		applies: func(s subject) bool { return awaitsApproval(*s.machine) }},
+		applies: func(s subject) bool { return awaitsApproval(*s.machine) || s.machine.Reason == "Removed" }},
 	{id: "adopt", kind: schema.OperationAdopt, on: schema.TargetMachine, label: "Adopt", title: "Adopt %s",
 		applies: func(s subject) bool { return reason.Status.Of(s.machine.Reason).Is(reason.Adoptable) }},
 	{id: schema.ActionRetry, kind: schema.OperationNode, on: schema.TargetMachine, label: "Retry", title: "Retry the change of %s", applies: mayRetry},
@@ -148,15 +148,28 @@ func awaitsApproval(m reconcile.MachineStatus) bool {
 	return m.Reason == "NotApproved" && !m.Managed || reason.Status.Of(m.Reason).Is(reason.Approvable)
 }
 
+// MayApproveAgain reports whether a machine that Git has approved may need a new approval.
+func MayApproveAgain(c *reconcile.ClusterStatus, machine string) bool {
+	return slices.ContainsFunc(c.Machines, func(m reconcile.MachineStatus) bool {
+		return m.Name == machine && (m.Removed || reason.Status.Of(m.Reason).Is(reason.Approvable))
+	})
+}
+
 func actionByID(id string) *action {
 	return xslices.Find(actions, func(a action) bool { return a.id == id })
 }
 
 func (a *action) operationType() schema.OperationType { return a.kind.Type(a.id) }
 
-func (a *action) titleFor(cluster, target string) string {
-	if a.on == schema.TargetCluster {
-		target = cluster
+// titleFor describes the action. One on another operation quotes that operation's title, if the status has it.
+func (a *action) titleFor(c *reconcile.ClusterStatus, target string) string {
+	switch a.on {
+	case schema.TargetCluster:
+		target = c.Name
+	case schema.TargetOperation:
+		if op := findOperation(c, target, ""); op != nil && typeOf(*op).Target != schema.TargetOperation {
+			target = "“" + operationTitle(c, *op) + "”"
+		}
 	}
 	return fmt.Sprintf(a.title, target)
 }

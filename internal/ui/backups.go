@@ -27,10 +27,12 @@ type backupView struct {
 	// Cron is the schedule, and Schedule describes it if it is a common one.
 	Cron, Schedule, DrillCron, Retention string
 	Next, LastSuccess, LastAttempt       instant
-	Failures                             int
-	Drill                                *statefile.BackupDrill
-	DrillAt                              instant
-	LastRequest, PendingRequest          *requestView
+	// NoNext is why the schedule is not followed, or empty.
+	NoNext                      string
+	Failures                    int
+	Drill                       *statefile.BackupDrill
+	DrillAt                     instant
+	LastRequest, PendingRequest *requestView
 
 	Actions   []actionLink
 	Chart     *chart
@@ -83,7 +85,8 @@ func newBackupView(c *reconcile.ClusterStatus, b *reconcile.BackupStatus, now ti
 		Actions: offered(subject{cluster: c, backup: b}, schema.TargetBackup), Chart: newChart(b.Snapshots),
 		Remedies: remediesFor(c, b.Name, reason.Backup.Of(b.Reason), diag.None),
 	}
-	if schedule, err := backup.ParseSchedule(b.Schedule); err == nil && !b.Suspended {
+	v.NoNext = whyNoSnapshot(c, b)
+	if schedule, err := backup.ParseSchedule(b.Schedule); err == nil {
 		v.Next = instantOf(schedule.Next(now), now)
 	}
 	if b.Drill != nil {

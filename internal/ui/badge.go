@@ -94,16 +94,13 @@ func phaseBadge(phase string) badge {
 		b.Tone = toneOK
 	case statefile.OperationCancelled, statefile.OperationSkipped:
 		b.Tone = toneIdle
-	case PhaseSubmitted, statefile.OperationPending, statefile.OperationRunning:
+	case statefile.OperationPending, statefile.OperationRunning:
 		b.Tone = toneBusy
 	case "", statefile.OperationPaused, statefile.OperationShutDown:
 		b.Tone = toneWarn
 	}
 	return b
 }
-
-// PhaseSubmitted is the phase of an operation that was delivered and that no agent has seen yet.
-const PhaseSubmitted = "Submitted"
 
 func ended(op reconcile.OperationStatus) bool { return statefile.OperationPhase(op.Phase).Over() }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/testing/browser"
 	"ichor.maesh.dev/reconcile"
 )
@@ -25,6 +26,8 @@ func TestBrowser(t *testing.T) {
 	t.Run("keyboard", func(t *testing.T) { testKeyboard(t, tab.For(t)) })
 	t.Run("stale plan", func(t *testing.T) { testStalePlan(t, tab.For(t)) })
 	t.Run("unticked check", func(t *testing.T) { testUntickedCheck(t, tab.For(t)) })
+	t.Run("confirmation and notices", func(t *testing.T) { testConfirmation(t, tab.For(t)) })
+	t.Run("failed plan", func(t *testing.T) { testFailedPlan(t, tab.For(t)) })
 }
 
 func serve(t *testing.T, handler http.Handler) string {
@@ -211,4 +214,65 @@ func testUntickedCheck(t *testing.T, tab *browser.Page) {
 	tab.Resize(390, 480)
 	tab.Wait(visible)
 	tab.Screenshot("unticked-390")
+}
+
+// testConfirmation checks that a reason keeps the confirmation, that another plan does not, and that
+// notices go away.
+func testConfirmation(t *testing.T, tab *browser.Page) {
+	f := newFixture(healthy("prod", 1))
+	f.Signer = signer
+	f.mux.HandleFunc("POST /clusters/{cluster}/actions/{action}", func(w http.ResponseWriter, r *http.Request) {
+		f.WriteReview(w, Review{SubmitURL: "/submit", Key: signer.Key, Plan: &Plan{
+			OperationPlan: reconcile.OperationPlan{Steps: []string{"skip: " + r.FormValue("skipDrain")}, Confirm: "w-1"},
+			Lines:         []string{r.FormValue("reason")}, Checks: []Check{{Name: "override", Label: "Sign as an override"}},
+		}})
+	})
+	f.mux.HandleFunc("POST /submit", func(w http.ResponseWriter, _ *http.Request) {
+		f.WriteNotice(w, Notice{Title: "Submitted", Link: "View", URL: "/"})
+	})
+	const confirmation = "document.querySelector('[value=override]').checked + ' ' + document.querySelector('#confirm').value"
+	open := func() {
+		tab.Click("#actions summary")
+		tab.Click("[data-dialog=shutdown]")
+		tab.Wait("document.querySelector('#review[data-submit]')")
+	}
+	tab.Resize(1440, 900)
+	tab.Open(serve(t, f) + "/clusters/prod/machines/w-1")
+	open()
+	tab.Click("[value=override]")
+	tab.Fill("#confirm", "w-1")
+	tab.Fill("[name=reason]", "new fan")
+	tab.Wait("document.querySelector('#review pre').textContent.includes('new fan')")
+	require.Equal(t, "true w-1", tab.Eval(confirmation))
+	tab.Click("[name=skipDrain]")
+	tab.WaitText("#errors", "The plan has changed")
+	require.Equal(t, "false ", tab.Eval(confirmation))
+
+	tab.Eval("void (window.timers = [], window.setTimeout = (set => (run, ms) => ms >= 30000 ? timers.push(run) : set(run, ms))(setTimeout))")
+	tab.Click("#submit")
+	tab.WaitText(".notice", "Submitted")
+	open()
+	tab.Click("#submit")
+	tab.Wait("timers.length === 2")
+	require.EqualValues(t, 1, tab.Eval("document.querySelectorAll('.notice').length"))
+	tab.Eval("timers.forEach(run => run())")
+	require.EqualValues(t, 0, tab.Eval("document.querySelectorAll('.notice').length"))
+}
+
+// testFailedPlan checks that a phone shows the advice of an error, and no command.
+func testFailedPlan(t *testing.T, tab *browser.Page) {
+	f := newFixture(healthy("prod", 1))
+	f.Signer = signer
+	f.mux.HandleFunc("POST /clusters/{cluster}/actions/{action}", func(w http.ResponseWriter, _ *http.Request) {
+		raw := &DetailedError{Summary: "cannot push to branch main", Err: errors.New(strings.Repeat("remote: declined ", 100))}
+		f.WriteError(w, http.StatusUnprocessableEntity, failure.New(raw, "use --via-state"))
+	})
+	tab.Resize(390, 660)
+	tab.Open(serve(t, f) + "/clusters/prod/machines/w-1")
+	tab.Click("#actions summary")
+	tab.Click("[data-dialog=reboot]")
+	tab.WaitText("#errors", "use --via-state")
+	require.Equal(t, true, tab.Eval("(e => e.scrollHeight <= e.clientHeight)(document.querySelector('#errors'))"))
+	require.NotContains(t, tab.Text("dialog"), "ichor node reboot")
+	tab.Screenshot("failed-plan-390")
 }

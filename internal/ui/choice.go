@@ -11,6 +11,7 @@ import (
 
 	"ichor.maesh.dev/backup"
 	"ichor.maesh.dev/internal/text/spelling"
+	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/reconcile/runop"
 	"ichor.maesh.dev/schema"
 )
@@ -140,7 +141,9 @@ func ParseChoice(cluster, id string, form url.Values) (Choice, error) {
 func (c Choice) IsApproval() bool { return c.action.id == approveID }
 
 // Title describes the choice, as in "Reboot w-1".
-func (c Choice) Title() string { return c.action.titleFor(c.Request.Cluster, c.Request.Target) }
+func (c Choice) Title(cluster *reconcile.ClusterStatus) string {
+	return c.action.titleFor(cluster, c.Request.Target)
+}
 
 // Confirmation returns the name that the user must type, or "".
 func (c Choice) Confirmation() string {

@@ -66,6 +66,8 @@ type machineRow struct {
 	// Message explains a status other than Ready.
 	Message string
 	Leader  bool
+	// Cordoned is set if the Node takes no new pods.
+	Cordoned bool
 	// Differs is set if the status shows that the machine differs from Git.
 	Differs bool
 	Approve []actionLink
@@ -119,6 +121,7 @@ func (s *Site) clusterPage(p *page, r *http.Request, c *reconcile.ClusterStatus)
 			held = append(held, m.Message)
 		}
 		if row := newMachineRow(c, &c.Machines[n]); v.Filter.matches(m.Name, m.Role, row.Role, m.Address, m.Reason, inWords(row.Status.Text), m.TalosVersion, m.KubernetesVersion) {
+			row.Message = countDown(row.Message, c.MachineDeadline(m), p.now)
 			if c.Explains(m) {
 				row.Message = ""
 			}
@@ -153,6 +156,7 @@ func newMachineRow(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) machi
 	row := machineRow{
 		Name: m.Name, URL: MachineURL(c.Name, m.Name), Role: m.Role, Address: m.Address, Talos: m.TalosVersion,
 		Kubernetes: m.KubernetesVersion, Status: badgeOf(reason.Status, m.Ready, m.Reason), Leader: leader(c) == m.Name,
+		Cordoned: m.Cordoned,
 	}
 	switch schema.Role(m.Role) {
 	case schema.RoleControlPlane:

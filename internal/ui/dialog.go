@@ -73,9 +73,18 @@ type Notice struct {
 // ErrStale means that a plan must be reviewed again. The dialog then requests a new one.
 var ErrStale = errors.New("the plan is out of date")
 
+// DetailedError is shown as its summary, with the whole text folded below the hint.
+type DetailedError struct {
+	Summary string
+	Err     error
+}
+
+func (e *DetailedError) Error() string { return e.Err.Error() }
+func (e *DetailedError) Unwrap() error { return e.Err }
+
 type errorView struct {
-	Message, Hint string
-	Stale         bool
+	Message, Hint, Details string
+	Stale                  bool
 }
 
 // WriteReview responds with the review part of a dialog.
@@ -97,6 +106,9 @@ func (s *Site) WriteError(w http.ResponseWriter, code int, err error) {
 	if failed, ok := errors.AsType[*failure.Error](err); ok {
 		view.Hint = failed.Hint
 	}
+	if detailed, ok := errors.AsType[*DetailedError](err); ok {
+		view.Message, view.Details = detailed.Summary, err.Error()
+	}
 	s.write(w, code, "dialog", "error", view)
 }
 
@@ -110,11 +122,11 @@ func (s *Site) actionPage(p *page, r *http.Request, c *reconcile.ClusterStatus) 
 	}
 	on, found := findSubject(c, a.on, query)
 	if !found || !a.appliesTo(on) {
-		p.explain(http.StatusConflict, "Action not available", "“"+a.titleFor(c.Name, query.Get("target"))+"” does not apply now. "+withheld(c, on.machine))
+		p.explain(http.StatusConflict, "Action not available", "“"+a.titleFor(c, query.Get("target"))+"” does not apply now. "+withheld(c, on.machine))
 		return
 	}
 	v := dialogView{
-		Title: on.name(a.titleFor(c.Name, on.target())), Help: a.summary(), Button: on.name(a.label), URL: actionURL(c.Name, a.id), Back: on.pageURL(),
+		Title: on.name(a.titleFor(c, on.target())), Help: a.summary(), Button: on.name(a.label), URL: actionURL(c.Name, a.id), Back: on.pageURL(),
 		Danger: a.danger, Signing: s.Signer != nil, Subject: on.query(), Options: a.options(), HasReason: a.id != approveID,
 	}
 	if a.kind == schema.OperationEtcdRestore {

@@ -9,7 +9,9 @@ import (
 
 type etcdView struct {
 	// Known is false if Members are only the last ones recorded.
-	Known           bool
+	Known bool
+	// Restoring is set while a restore has stopped the members on purpose.
+	Restoring       bool
 	Members         []memberRow
 	Voters, Healthy int
 	Quorum          int
@@ -33,7 +35,7 @@ func newEtcdView(c *reconcile.ClusterStatus) etcdView {
 		}
 		return v
 	}
-	v := etcdView{Known: true, Alarms: c.Etcd.Alarms}
+	v := etcdView{Known: true, Restoring: c.Reason == "Restoring", Alarms: c.Etcd.Alarms}
 	for _, m := range c.Etcd.Members {
 		row := memberRow{ID: m.ID, Machine: m.Machine, URL: MachineURL(c.Name, m.Machine), Leader: m.Leader, Database: databaseSize(m), Status: badge{"Unhealthy", toneBad}}
 		switch {
@@ -42,6 +44,8 @@ func newEtcdView(c *reconcile.ClusterStatus) etcdView {
 		case m.Healthy:
 			row.Status = badge{"Healthy", toneOK}
 			v.Healthy++
+		case v.Restoring:
+			row.Status = badge{"Restoring", toneBusy}
 		}
 		if !m.Learner {
 			v.Voters++

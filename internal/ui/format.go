@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
-
-	"ichor.maesh.dev/internal/text/printable"
 )
 
 // instant is a time formatted for display. The zero value means never.
@@ -65,8 +63,20 @@ func clip(limit int, text string) string {
 	return text[:limit] + "…"
 }
 
-// shorten is clip for a message, whose cause may be at its end.
-func shorten(limit int, text string) string { return printable.Shorten(text, limit) }
+// shorten is clip for a message, whose cause may be at its end. It drops whole words from the middle.
+func shorten(limit int, text string) string {
+	if len(text) <= limit {
+		return text
+	}
+	head, tail := text[:limit/3], text[len(text)-limit*2/3:]
+	if n := strings.LastIndexByte(head, ' '); n > 0 {
+		head = head[:n]
+	}
+	if _, rest, found := strings.Cut(tail, " "); found {
+		tail = rest
+	}
+	return strings.ToValidUTF8(head, "") + " … " + strings.ToValidUTF8(tail, "")
+}
 
 // abbreviate shortens a commit hash or digest.
 func abbreviate(hash string) string { return fmt.Sprintf("%.12s", hash) }

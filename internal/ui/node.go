@@ -26,6 +26,7 @@ func (s *Site) newNodeHeader(c *reconcile.ClusterStatus, m *reconcile.MachineSta
 	if s.Signer == nil {
 		h.Approve = nil
 	} else {
+		h.Approve = offeredByID(subject{cluster: c, machine: m}, approveID)
 		h.Actions = slices.DeleteFunc(offered(subject{cluster: c, machine: m}, schema.TargetMachine), func(a actionLink) bool { return a.ID == approveID })
 	}
 	return h
@@ -73,7 +74,7 @@ func (s *Site) nodePage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 		p.notFound("Machine", name)
 		return
 	}
-	v := nodeView{nodeHeader: s.newNodeHeader(c, m, ""), Withheld: withheld(c, m), Machine: *m, Cause: m.Diagnose().Cause()}
+	v := nodeView{nodeHeader: s.newNodeHeader(c, m, ""), Withheld: withheld(c, m), Machine: *m, Cause: countDown(m.Diagnose().Cause(), c.MachineDeadline(*m), p.now)}
 	v.Remedies = machineRemedies(c, name, reason.Status.Of(m.Reason), m.Diagnose())
 	var shown []remedy.Remedy
 	if !m.Ready && !p.Cluster.Stale {

@@ -32,6 +32,8 @@ type operationRow struct {
 	Detail   string
 	At       instant
 	Duration string
+	// Interrupted is set if the operation has started, and no process is left to run it.
+	Interrupted bool
 }
 
 type operationView struct {
@@ -48,41 +50,6 @@ type operationView struct {
 	Steps                            []stepRow
 	Actions                          []actionLink
 }
-
-type stepRow struct {
-	Name, Message, Duration string
-	At                      instant
-	Tone                    tone
-}
-
-// stepNames translates the step names that are stored in the state. Others are capitalized.
-var stepNames = map[string]string{
-	"evacuate":        "Cordon and drain",
-	"lift the cordon": "Uncordon",
-	"held up":         "Wait for preconditions",
-	"gates":           "Wait for health gates",
-	"snapshot":        "Take a snapshot",
-	"shutdown":        "Shut down",
-	"forfeit":         "Transfer leadership",
-	"preparing":       "Verify the snapshot",
-	"looking":         "Observe the control planes",
-	"leaving":         "Remove etcd members",
-	"configuring":     "Wipe etcd data",
-	"recovering":      "Recover etcd from the snapshot",
-	"joining":         "Rejoin control planes",
-	"workers":         "Shut down workers",
-	"storage workers": "Shut down storage workers",
-	"control planes":  "Shut down control planes",
-	"agent's machine": "Shut down the agent's machine",
-	"accept":          "Accept the new CA",
-	"issue":           "Issue certificates from the new CA",
-	"drop":            "Drop the old CA",
-	"off":             "Powered off",
-	"returning":       "Wait for the machines to return",
-	"reconciling":     "Restart kubelets and network pods",
-}
-
-func stepName(stored string) string { return cmp.Or(stepNames[stored], capitalize(stored)) }
 
 func (s *Site) operationsPage(p *page, r *http.Request, c *reconcile.ClusterStatus) {
 	v := operationsView{Filter: filter{"Filter operations", r.URL.Query().Get("q")}, RefusedMore: c.OperationsRefusedMore}
@@ -104,7 +71,7 @@ func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatu
 		return
 	}
 	v := operationView{
-		operationRow: newOperationRow(c, *op, p.now), Operation: *op, Steps: stepRows(*op, p.now),
+		operationRow: newOperationRow(c, *op, p.now), Operation: *op, Steps: stepRows(*op, interrupted(c, *op), p.now),
 		Seen: parseInstant(op.FirstSeen, p.now), Started: parseInstant(op.StartedAt, p.now), Finished: parseInstant(op.FinishedAt, p.now),
 		SnapshotTime: parseInstant(op.SnapshotTime, p.now), Actions: offered(subject{cluster: c, operation: op}, schema.TargetOperation),
 	}
@@ -126,7 +93,7 @@ func (s *Site) operationPage(p *page, r *http.Request, c *reconcile.ClusterStatu
 		v.TargetURL = OperationURL(c.Name, op.Target, "")
 	}
 	p.Crumbs = append(p.Crumbs, link{name, v.URL})
-	p.show("operation", v.Title+" · "+op.Phase, v)
+	p.show("operation", v.Title+" · "+v.Status.Text, v)
 }
 
 // findOperation prefers an accepted operation to a refused one of the same name.
@@ -165,12 +132,17 @@ func newOperationRow(c *reconcile.ClusterStatus, op reconcile.OperationStatus, n
 		Status: phaseBadge(op.Phase), At: parseInstant(cmp.Or(op.StartedAt, op.FirstSeen), now),
 	}
 	switch {
+	case interrupted(c, op):
+		row.Interrupted = true
+		row.Status = badge{"Interrupted", toneWarn}
+		row.Detail = unattended(c)
+		return row
 	case paused(op):
 		row.Detail = cmp.Or(op.FailureReason, op.Message)
 	case !ended(op) || op.Phase == string(statefile.OperationRefused):
 		row.Detail = cmp.Or(op.Message, op.FailureReason)
 	}
-	if op.StartedAt != "" {
+	if op.StartedAt != "" && (op.FinishedAt != "" || unattended(c) == "") {
 		row.Duration = duration(cmp.Or(parseTime(op.FinishedAt), now).Sub(parseTime(op.StartedAt)))
 	}
 	return row
@@ -185,7 +157,7 @@ func operationTitle(c *reconcile.ClusterStatus, op reconcile.OperationStatus) st
 		return op.Kind != "" && string(a.kind) == op.Kind && a.operationType().Action == op.Action
 	})
 	if a != nil {
-		return a.titleFor(c.Name, op.Target)
+		return a.titleFor(c, op.Target)
 	}
 	return cmp.Or(capitalize(strings.TrimSpace(cmp.Or(op.Action, op.Kind)+" "+op.Target)), op.Name)
 }
@@ -196,20 +168,8 @@ func principal(signer string) string {
 	return name
 }
 
-func stepRows(op reconcile.OperationStatus, now time.Time) (rows []stepRow) {
-	for n, step := range op.Steps {
-		at := parseTime(step.At)
-		row := stepRow{Name: stepName(step.Name), At: instantOf(at, now)}
-		end := cmp.Or(parseTime(op.FinishedAt), now)
-		if n+1 < len(op.Steps) {
-			end = parseTime(op.Steps[n+1].At)
-		} else if row.Tone = phaseBadge(op.Phase).Tone; !ended(op) && !paused(op) {
-			row.Message = op.Message
-		}
-		row.Duration = duration(end.Sub(at))
-		rows = append(rows, row)
-	}
-	return rows
+func interrupted(c *reconcile.ClusterStatus, op reconcile.OperationStatus) bool {
+	return op.Phase == string(statefile.OperationRunning) && unattended(c) != ""
 }
 
 func capitalize(text string) string {

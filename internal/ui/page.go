@@ -57,6 +57,10 @@ type clusterHeader struct {
 	NotObserved string
 	// Agentless is set if 'ichor apply' manages the cluster, and Observed if this process has read the machines.
 	Agentless, Observed bool
+	// Starting is set until a run has reported, and AgentStopped while the cluster's agent is down.
+	Starting, AgentStopped bool
+	// Unattended says that nothing advances the cluster's work, or is empty.
+	Unattended string
 	// Checkout is the local commit that has not reached the cluster, or nil.
 	Checkout *reconcile.CheckoutStatus
 }
@@ -104,6 +108,8 @@ func (p *page) enter(c *reconcile.ClusterStatus) {
 	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
 	p.Cluster.Summary = c.Detail()
 	p.Cluster.Checkout = c.Checkout
+	p.Cluster.Starting = starting(c)
+	p.Cluster.Unattended = unattended(c)
 	if leadsWithHold(c) {
 		p.Cluster.Summary = c.Health.Message
 	}
@@ -112,6 +118,7 @@ func (p *page) enter(c *reconcile.ClusterStatus) {
 	}
 	if f := c.Freshness; f != nil {
 		p.Cluster.Agentless = f.Agentless
+		p.Cluster.AgentStopped = f.AgentStopped
 		p.Cluster.Observed = f.Observed
 		p.Cluster.Stale, p.Cluster.StaleBecause = f.Stale, f.Problem
 		p.Cluster.Stored, p.Cluster.NotObserved, p.ShowsStored = f.Stored(), f.NotObserved, f.Stored()

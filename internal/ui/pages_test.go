@@ -39,7 +39,7 @@ func TestPages_Content(t *testing.T) {
 		"/clusters/staging": {"Talos upgrade w-2 to v1.13.7 4 of 7 machines"},
 		"/clusters/lab":     {"This status is stale An agent last confirmed it 60 min ago : no agent is running", "The leader is not known"},
 		"/clusters/edge": {
-			"to finish the replacement Health Degraded Sync Failed", "cp-3 is unreachable Unreachable, 3 h ago", "What to do: check its power", "Held approvals cp-5 is held", "Refused: commit b4dc0de5a1b2 Add a control plane by Bob", "The cluster stays on 7d1e5ca0c0ff Add two workers by Alice", "count must be odd",
+			"to finish the replacement Health Degraded Sync Failed", "cp-3 is unreachable (Unreachable, 3 h ago )", "What to do: check its power", "Held approvals cp-5 is held", "Refused: commit b4dc0de5a1b2 Add a control plane by Bob", "The cluster stays on 7d1e5ca0c0ff Add two workers by Alice", "count must be odd",
 			"Config rollout stopped at w-2 Stopped: w-2 did not become Ready", "2 of 3 healthy", "Upgrade pending (w-1): Talos v1.13.7 is desired",
 		},
 		"/clusters/edge/machines/w-1": {

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -87,6 +88,16 @@ func describeStep(c *reconcile.ClusterStatus, machine string, now time.Time) str
 		return text
 	}
 	return ""
+}
+
+var finalLimit = regexp.MustCompile(`within [0-9][0-9hms]*$`)
+
+// countDown replaces the limit at the end of a machine's message with the time that its step has left.
+func countDown(message string, deadline, now time.Time) string {
+	if deadline.IsZero() {
+		return message
+	}
+	return finalLimit.ReplaceAllString(message, "within "+max(deadline.Sub(now), 0).Truncate(time.Second).String())
 }
 
 // callNames has the calls whose stored names are not plain words.

@@ -42,7 +42,7 @@ func duringRestore(c reconcile.ClusterStatus) reconcile.ClusterStatus {
 	}
 	c.Machines = slices.Clone(c.Machines)
 	for n := range c.Machines {
-		if m := &c.Machines[n]; m.Reason == "NotReady" {
+		if m := &c.Machines[n]; downForRestore(*m) {
 			m.Reason, m.Message = "Restoring", m.Name+" is not Ready while etcd is restored"
 			if m.Conditions = slices.Clone(m.Conditions); len(m.Conditions) > 0 {
 				m.Conditions[0].Message = m.Message
@@ -50,4 +50,15 @@ func duringRestore(c reconcile.ClusterStatus) reconcile.ClusterStatus {
 		}
 	}
 	return c
+}
+
+// downForRestore reports whether a restore explains a machine's status. It reboots only control planes.
+func downForRestore(m reconcile.MachineStatus) bool {
+	switch m.Reason {
+	case "NotReady", "EtcdUnhealthy":
+		return true
+	case "Unreachable", "IdentityUnknown":
+		return m.Role == string(schema.RoleControlPlane)
+	}
+	return false
 }

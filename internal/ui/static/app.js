@@ -3,6 +3,7 @@
 const refreshInterval = 3000;
 const refreshTimeout = 10000;
 const typingDelay = 400;
+const noticeLife = 30000;
 const keyName = "ichor-request-key";
 
 /**
@@ -152,6 +153,36 @@ function valuesOf(form) {
   return new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]));
 }
 
+/**
+ * Shows a notice in place of the earlier ones, apart from downloads that are being prepared.
+ * @param {HTMLElement} notice
+ */
+function showNotice(notice) {
+  for (const old of notices.querySelectorAll(".notice:not(.busy)")) old.remove();
+  notices.append(notice);
+}
+
+/**
+ * Removes a notice after a while, unless the pointer is on it.
+ * @param {HTMLElement} notice
+ */
+function expire(notice) {
+  setTimeout(() => (notice.matches(":hover") ? expire(notice) : notice.remove()), noticeLife);
+}
+
+/**
+ * Returns what a confirmation covers. It omits the file and the command, which quote the reason.
+ * @param {Element} review
+ */
+function substance(review) {
+  return [...review.querySelectorAll(":scope > :is(section, dl, .confirm)")].map((part) => part.textContent).join("\n");
+}
+
+/** @param {Element} review */
+function confirmations(review) {
+  return [...review.querySelectorAll("input")];
+}
+
 /** The form of one action, from its options to its submission. */
 class ActionForm {
   /** @param {HTMLFormElement} form */
@@ -234,12 +265,33 @@ class ActionForm {
     if (signal.aborted) return;
     const review = result?.content.getElementById("review");
     if (review) {
-      this.review.replaceWith(review);
+      this.replaceReview(review, errors.length > 0);
     } else {
-      if (!this.review.querySelector(".unplanned")) this.review.replaceChildren();
+      if (this.signing) this.review.replaceChildren();
       this.errors.replaceChildren(result?.content.querySelector("#error, #message") ?? errorElement("Ichor did not return a plan."));
     }
     this.setBusy("");
+  }
+
+  /**
+   * Shows a new plan. The ticks and the typed name stay if it does the same as the old one.
+   * @param {HTMLElement} review
+   * @param {boolean} rejected whether the server has rejected the old plan, and has said so
+   */
+  replaceReview(review, rejected) {
+    const old = this.review;
+    const given = confirmations(old);
+    const focused = given.findIndex((input) => input === document.activeElement);
+    old.replaceWith(review);
+    if (rejected) return;
+    if (substance(old) === substance(review)) {
+      confirmations(review).forEach((input, n) => {
+        Object.assign(input, { checked: given[n]?.checked, value: given[n]?.value });
+        if (n === focused) input.focus();
+      });
+    } else if (given.some((input) => (input.type === "checkbox" ? input.checked : input.value))) {
+      this.errors.replaceChildren(Object.assign(errorElement("The plan has changed, so confirm it again."), { className: "alert warn" }));
+    }
   }
 
   async submit() {
@@ -254,7 +306,8 @@ class ActionForm {
       location.assign(must(notice, "a", HTMLAnchorElement).getAttribute("href") ?? "/");
     } else if (notice) {
       notice.removeAttribute("id");
-      notices.append(notice);
+      showNotice(notice);
+      expire(notice);
       if (dialog.contains(this.form)) dialog.close();
       must(notice, "a", HTMLElement).focus({ preventScroll: true });
       refresh();
@@ -362,7 +415,7 @@ async function download(url) {
   const text = Object.assign(document.createElement("div"), { textContent: "Preparing the download…" });
   const notice = Object.assign(document.createElement("div"), { className: "notice busy" });
   notice.append(text);
-  notices.append(notice);
+  showNotice(notice);
   try {
     const response = await request(url, { body: new URLSearchParams() });
     const name = response.ok && /filename="(.+)"/.exec(response.headers.get("Content-Disposition") ?? "")?.[1];

@@ -66,5 +66,5 @@ func TestWrites_NeedLoginAndOrigin(t *testing.T) {
 func TestReadOnly(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Key = nil })
 	require.Contains(t, f.get("/clusters/prod/actions/reboot?target=w-1"), "This page is read-only")
-	f.post("/clusters/prod/actions/reboot", "target=w-1", http.StatusNotFound)
+	f.post("/clusters/prod/actions/reboot", "target=w-1", http.StatusForbidden)
 }

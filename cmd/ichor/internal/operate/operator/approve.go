@@ -22,6 +22,7 @@ func (s *Server) prepareApproval(ctx context.Context, p *prepared, choice ui.Cho
 	cluster, name := choice.Request.Cluster, choice.Request.Target
 	approval, err := submit.PrepareApproval(p.workspace, rules, submit.ApprovalRequest{
 		Cluster: cluster, Machine: name, Branch: s.config.Branch, Decision: schema.ApprovalDecision{At: at, By: s.config.Approver},
+		Again:      ui.MayApproveAgain(s.source.shown(ctx, cluster), name),
 		Identities: func() (*sealed.Identities, error) { return access.LoadIdentities(s.config.IdentityFiles) },
 		Observe: func(address string) talos.Observation {
 			return s.config.Observe(nodeproxy.Select(ctx, cluster), address)
@@ -45,9 +46,15 @@ func (s *Server) prepareApproval(ctx context.Context, p *prepared, choice ui.Cho
 		p.plan.Facts = append(p.plan.Facts, ui.Fact{Label: "Disk", Value: disk})
 	}
 	p.plan.Warnings = c.Warnings()
+	installer := "the agent"
+	if p.route.NoAgent {
+		installer = "the next 'ichor apply'"
+	} else if p.route.AgentDown {
+		p.notes = append(p.notes, "no agent is running, so the install waits until one starts")
+	}
 	p.plan.Steps = []string{
 		"commit the fingerprint and the approval by " + s.config.Approver + " to " + approval.Edit.File,
-		"the agent installs Talos on " + name + " and adds it to " + cluster,
+		installer + " installs Talos on " + name + " and adds it to " + cluster,
 	}
 	p.deliver = func(ctx context.Context) (ui.Notice, error) {
 		if p.route.Destination == submit.Local {

@@ -20,25 +20,31 @@ type cached[T any] struct {
 	loaded, tried time.Time
 	// loading is closed when the load in progress ends. It is nil if there is none.
 	loading chan struct{}
+	// expired is set if the value, and the load in progress, predate a change.
+	expired bool
 }
 
 // get returns the last value, its age, and the error of the last attempt. If that was more than ttl
 // ago, it loads first. A load outlives ctx, so that the next call sees the result of a slow one.
 func (c *cached[T]) get(ctx context.Context, clock clock.PassiveClock, ttl time.Duration, load func(context.Context) (T, error)) (T, time.Duration, error) {
-	c.mu.Lock()
-	if c.loading == nil && (c.tried.IsZero() || elapsed(clock, c.tried) >= ttl) {
-		c.loading = make(chan struct{})
-		go c.load(context.WithoutCancel(ctx), clock, load)
-	}
-	loading := c.loading
-	c.mu.Unlock()
-
 	slow := false
-	if loading != nil {
-		select {
-		case <-loading:
-		case <-ctx.Done():
-			slow = true
+	for again := true; again && !slow; {
+		c.mu.Lock()
+		if c.loading == nil && (c.expired || c.tried.IsZero() || elapsed(clock, c.tried) >= ttl) {
+			c.loading = make(chan struct{})
+			c.expired = false
+			go c.load(context.WithoutCancel(ctx), clock, load)
+		}
+		loading := c.loading
+		again = c.expired
+		c.mu.Unlock()
+
+		if loading != nil {
+			select {
+			case <-loading:
+			case <-ctx.Done():
+				slow = true
+			}
 		}
 	}
 	c.mu.Lock()
@@ -48,6 +54,13 @@ func (c *cached[T]) get(ctx context.Context, clock clock.PassiveClock, ttl time.
 		err = errSlow
 	}
 	return c.value, elapsed(clock, c.loaded), err
+}
+
+// expire makes the next get return a value that was loaded after this call.
+func (c *cached[T]) expire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expired = true
 }
 
 func (c *cached[T]) load(ctx context.Context, clock clock.PassiveClock, load func(context.Context) (T, error)) {

@@ -9,7 +9,6 @@ import (
 
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/network/nodeproxy"
-	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/schema"
 )
 
@@ -42,14 +41,14 @@ func (s *Server) serveDownload(create Download) http.HandlerFunc {
 }
 
 func (s *Server) createFile(ctx context.Context, name string, create Download) (File, error) {
-	workspace, err := s.openFleet(ctx)
+	workspace, err := s.openFleet(ctx, name, "")
 	if err != nil {
 		return File{}, err
 	}
 	defer workspace.Close()
 	cluster := workspace.Fleet.Cluster(name)
-	if cluster == nil || !ui.ValidName(name) {
-		return File{}, fmt.Errorf("the repository has no TalosCluster %s", name)
+	if cluster == nil {
+		return File{}, workspace.ExplainMissing(fmt.Errorf("the repository has no TalosCluster %s", name))
 	}
 	return create(ctx, workspace, cluster)
 }

@@ -116,6 +116,15 @@ func newFixture(t *testing.T, change func(*Config)) *fixture {
 	if change != nil {
 		change(&config)
 	}
+	f.start(config)
+	return f
+}
+
+// start starts a server, which knows nothing of an earlier one, and signs in.
+func (f *fixture) start(config Config) {
+	t := f.t
+	var err error
+	f.links = nil
 	f.server, err = Listen(config)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.server.listener.Close() })
@@ -123,7 +132,6 @@ func newFixture(t *testing.T, change func(*Config)) *fixture {
 	login := f.do(httptest.NewRequest(http.MethodGet, f.links[0], nil))
 	require.Equal(t, http.StatusSeeOther, login.Code)
 	f.cookie, f.requestKey = login.Result().Cookies()[0], strings.TrimPrefix(login.Header().Get("Location"), "/#key=")
-	return f
 }
 
 func (f *fixture) createState() {
@@ -137,7 +145,7 @@ func (f *fixture) createState() {
 	require.NoError(f.t, err)
 	ready := statefile.Condition{Status: true, Reason: "Ready"}
 	require.NoError(f.t, f.state.Create(f.t.Context(), &statefile.State{
-		SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: ready,
+		SchemaVersion: 1, Cluster: statefile.ClusterIdentity{Name: "prod", ID: "1f3a9c0d2b4e6f78"}, Ready: ready, OperationsFrom: f.repo.Tip("main"),
 		Machines: map[string]*statefile.MachineState{
 			"cp-1": {Role: "controlplane", Managed: true, MemberID: "1f", Ready: ready}, "w-1": {Role: "worker", Managed: true, Ready: ready},
 		},

@@ -40,12 +40,17 @@ func (s *Server) runsItself(route submit.Route, kind schema.OperationKind) bool 
 
 // start runs an operation in the background. If it does not start, its page says why.
 func (s *Server) start(p *submit.Proposal, receipt submit.Receipt) {
+	digest := operation.Digest(p.Draft.Data)
+	s.source.queue.explain(digest, "it is about to run from this computer")
 	s.runs.Go(func() {
 		s.running.Lock()
 		defer s.running.Unlock()
+		message := ""
 		if err := s.config.Foreground.Run(s.life, p, receipt); err != nil {
-			s.source.explain(p.Draft.Target.Cluster.Name(), operation.Digest(p.Draft.Data), s.config.Scrubber.Text(withHint(err)))
+			message = s.config.Scrubber.Text(withHint(err))
 		}
+		s.source.expire(p.Draft.Target.Cluster.Name())
+		s.source.queue.explain(digest, message)
 	})
 }
 

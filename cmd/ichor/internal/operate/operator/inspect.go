@@ -26,14 +26,25 @@ const fleetTimeout = 10 * time.Second
 
 var errNoIdentity = failure.New(errors.New("this needs the cluster's secrets"), "start 'ichor ui' with --age-identity")
 
-// openFleet reads the watched branch for a request that needs a cluster's secrets.
-func (s *Server) openFleet(ctx context.Context) (*submit.Workspace, error) {
+// openFleet reads the watched branch for a request that needs a cluster's secrets, or the applied
+// commit if the branch lacks the machine. An empty name stands for all machines.
+func (s *Server) openFleet(ctx context.Context, cluster, machine string) (*submit.Workspace, error) {
 	if len(s.config.IdentityFiles) == 0 {
 		return nil, errNoIdentity
 	}
-	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
+	if !ui.ValidName(cluster) {
+		return nil, fmt.Errorf("%q is not a valid name", cluster)
+	}
+	gitCtx, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
-	return submit.OpenWorkspace(ctx, s.config.Workspace)
+	workspace, err := submit.OpenWorkspace(gitCtx, s.config.Workspace)
+	if err != nil {
+		return nil, err
+	}
+	stateCtx, cancel := context.WithTimeout(ctx, fleetTimeout)
+	defer cancel()
+	workspace.Reveal(stateCtx, s.config.Store, cluster, machine)
+	return workspace, nil
 }
 
 // inspection is one request for a view of a machine.
@@ -78,12 +89,14 @@ func (s *Server) handleInspect(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) openInspection(ctx context.Context, cluster, machine string) (*inspection, error) {
-	workspace, err := s.openFleet(ctx)
+	workspace, err := s.openFleet(ctx, cluster, machine)
 	if err != nil {
 		return nil, err
 	}
 	i := &inspection{workspace: workspace}
-	if i.machine, err = access.FindMachine(workspace.Fleet, cluster, machine); err == nil {
+	if i.machine, err = access.FindMachine(workspace.Fleet, cluster, machine); err != nil {
+		err = workspace.ExplainMissing(fmt.Errorf("the repository has no machine %s of %s", machine, cluster))
+	} else {
 		i.cluster, err = diagnose.Open(workspace.Fleet, cluster, s.config.IdentityFiles)
 	}
 	if err != nil {

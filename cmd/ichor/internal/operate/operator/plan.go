@@ -69,12 +69,9 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 	}
 	sources := submit.Sources{
 		Workspace: p.workspace, IdentityFiles: s.config.IdentityFiles, Rules: s.config.Rules,
-		Scrubber: s.config.Scrubber, Clock: s.config.Clock, Restore: s.config.Restore,
+		Scrubber: s.config.Scrubber, Clock: s.config.Clock, Restore: s.config.Restore, OpenKubernetes: reconcile.OpenKubernetes(s.config.Clock.Now),
 		State: func(context.Context) (statefile.Store, error) { return s.config.Store, nil },
 		Warn:  func(message string) { p.notes = append(p.notes, message) },
-	}
-	if choice.Request.Type().Override { // The plans of wipes name the volumes that they erase.
-		sources.OpenKubernetes = reconcile.OpenKubernetes(s.config.Clock.Now)
 	}
 	if p.route.NoAgent && !p.route.Running {
 		sources.Observe = s.config.Foreground.Observe
@@ -99,6 +96,9 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 	if proposal.AtApplied {
 		p.notes = append(p.notes, "it runs against "+p.workspace.ReadAt)
 	}
+	if p.route.AgentDown {
+		p.notes = append(p.notes, "no agent is running, so the operation waits until one starts")
+	}
 	if runs {
 		p.notes = append(p.notes, "there is no agent, so 'ichor ui' runs the operation itself; keep it open until the end")
 		if err := s.config.Foreground.Check(ctx, proposal); err != nil {
@@ -119,16 +119,16 @@ func (s *Server) prepareOperation(ctx context.Context, p *prepared, choice ui.Ch
 		}
 		outcome := s.afterDelivery(ctx, p, proposal.Branch, receipt)
 		if runs {
-			defer s.start(proposal, receipt) // After announce, whose message it may replace.
+			s.start(proposal, receipt)
 		}
-		return s.announce(choice, draft.Operation, p.plan.File, p.content, outcome, runs), nil
+		return s.announce(ctx, choice, draft.Operation, p.content, outcome), nil
 	}
 	p.arrived = func(ctx context.Context, r *review) bool {
 		op, refusal := operation.Read(r.plan.File, r.content)
 		if refusal != nil || !s.delivered(ctx, p, op.Spec.ClusterRef.Name, r.plan.File, r.content) {
 			return false
 		}
-		r.notice = new(s.announce(choice, op, r.plan.File, r.content, "An earlier attempt had already delivered it.", false))
+		r.notice = new(s.announce(ctx, choice, op, r.content, "An earlier attempt had already delivered it."))
 		return true
 	}
 	return nil
@@ -184,19 +184,13 @@ func (s *Server) afterDelivery(ctx context.Context, p *prepared, branch string, 
 	return text
 }
 
-// announce lists a delivered operation on the pages and returns its notice.
-func (s *Server) announce(choice ui.Choice, op *schema.TalosOperation, file string, content []byte, outcome string, runs bool) ui.Notice {
-	cluster, next := op.Spec.ClusterRef.Name, " The agent has not picked it up yet."
-	if runs {
-		next = " It is about to run from this computer."
+// announce returns the notice of a delivered operation.
+func (s *Server) announce(ctx context.Context, choice ui.Choice, op *schema.TalosOperation, content []byte, outcome string) ui.Notice {
+	cluster := op.Spec.ClusterRef.Name
+	return ui.Notice{
+		Title: "Submitted: " + choice.Title(s.source.shown(ctx, cluster)), Text: outcome,
+		Link: "View the operation", URL: ui.OperationURL(cluster, op.Metadata.Name, operation.Digest(content)),
 	}
-	status := reconcile.OperationStatus{
-		Name: op.Metadata.Name, Digest: operation.Digest(content), Kind: string(op.Spec.Kind), Action: choice.Request.Action,
-		Target: operation.TargetOf(op.Spec), Reason: op.Spec.Reason, Phase: ui.PhaseSubmitted, Message: outcome + next, File: file,
-		FirstSeen: s.config.Clock.Now().UTC().Format(time.RFC3339), ExpiresAt: op.Spec.ExpiresAt.UTC().Format(time.RFC3339),
-	}
-	s.source.remember(cluster, status)
-	return ui.Notice{Title: "Submitted: " + choice.Title(), Text: outcome, Link: "View the operation", URL: ui.OperationURL(cluster, status.Name, status.Digest)}
 }
 
 func lines(data []byte) []string { return strings.Split(strings.TrimSuffix(string(data), "\n"), "\n") }

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
+	"ichor.maesh.dev/internal/problem/failure"
 	"ichor.maesh.dev/internal/ui"
 )
 
@@ -96,10 +98,20 @@ func (s *Server) handleSubmit(w http.ResponseWriter, r *http.Request) {
 	case errors.Is(err, ui.ErrStale):
 		s.site.WriteError(w, http.StatusConflict, err)
 	case err != nil:
-		s.site.WriteError(w, http.StatusUnprocessableEntity, err)
+		s.site.WriteError(w, http.StatusUnprocessableEntity, inDialog(err))
 	default:
 		s.site.WriteNotice(w, *notice)
 	}
+}
+
+// inDialog puts the advice about a failed push before Git's output, and names the flags of 'ichor ui'.
+func inDialog(err error) error {
+	push, failed := errors.AsType[*submit.PushError](err)
+	if !failed {
+		return err
+	}
+	return failure.New(&ui.DetailedError{Summary: "cannot push to branch " + push.Branch, Err: err},
+		"try again; if the branch is protected, restart 'ichor ui' with --branch NAME, or with --via-state for operations")
 }
 
 // submit delivers a review at most once. It plans the action again as of the time of the review,
@@ -135,7 +147,8 @@ func (s *Server) submit(ctx context.Context, r *review, form url.Values) (*ui.No
 		}
 		r.notice = &notice
 	}
-	s.config.Log.Info("submitted", "action", r.choice.Title(), "cluster", r.choice.Request.Cluster, "file", r.plan.File)
+	s.source.expire(r.choice.Request.Cluster)
+	s.config.Log.Info("submitted", "command", r.choice.Command(), "cluster", r.choice.Request.Cluster, "file", r.plan.File)
 	return r.notice, nil
 }
 

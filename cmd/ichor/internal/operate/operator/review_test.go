@@ -14,6 +14,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/operation"
 	"ichor.maesh.dev/statefile"
+	"ichor.maesh.dev/talos"
 )
 
 const rebootFile = "operations/20261130-reboot-w-1.yaml"
@@ -46,7 +47,7 @@ func TestSubmit_SignsReviewedBytesOnce(t *testing.T) {
 	require.NoError(t, err)
 	_, refusal := allowed.Verify([]byte(review.file), []byte(f.file("main", rebootFile+".sig")), f.clock.Now(), operation.Namespace("prod"))
 	require.Nil(t, refusal)
-	require.Contains(t, f.get(match(`href="(.*?)"`, notices[0])), "The agent has not picked it up yet")
+	require.Contains(t, f.get(match(`href="(.*?)"`, notices[0])), "for the next apply or agent")
 }
 
 func TestSubmit_Destinations(t *testing.T) {
@@ -114,7 +115,7 @@ func TestSubmit_ControlsAndClusterShutdown(t *testing.T) {
 		link := match(`href="([^"]*)" data-dialog="`+action+`"`, f.get("/clusters/prod/operations/drain"))
 		path, form, _ := strings.Cut(link, "?")
 		require.NotEmpty(t, path, action)
-		f.post(match(`data-submit="(.*?)"`, f.post(path, form, http.StatusOK)), "", http.StatusOK)
+		require.Contains(t, f.post(match(`data-submit="(.*?)"`, f.post(path, form, http.StatusOK)), "", http.StatusOK), " “Reboot w-1”")
 		require.Contains(t, f.file("main", "operations/20261130-"+action+"-drain.yaml"), op.Digest)
 	}
 	require.Contains(t, f.file("main", "operations/20261130-resume-drain.yaml"), "pause: 2")
@@ -158,9 +159,9 @@ func TestSubmit_RejectedPush(t *testing.T) {
 	review := f.review("reboot", "w-1")
 	response := f.do(f.request(http.MethodPost, review.submitURL, ""))
 	require.Equal(t, http.StatusUnprocessableEntity, response.Code)
-	require.Contains(t, response.Body.String(), "&lt;b&gt;main is protected")
+	require.Regexp(t, `(?s)cannot push to branch main.*--via-state.*<details>.*&lt;b&gt;main is protected`, response.Body.String())
 	require.Equal(t, "1", f.commits())
-	require.NotContains(t, f.get("/clusters/prod/operations"), "Submitted")
+	require.NotContains(t, f.get("/clusters/prod/operations"), "Reboot w-1")
 
 	// The push arrives after all. Trying again must not draft a second reboot.
 	f.files[rebootFile] = review.file
@@ -186,6 +187,16 @@ func TestApprove(t *testing.T) {
 	for _, want := range []string{"approved: true", newFingerprint, "test@example.com"} {
 		require.Contains(t, f.file("main", "w-9.yaml"), want)
 	}
+	f.seen = talos.Observation{} // It is rebooting into its installation.
+	require.Contains(t, f.post("/clusters/prod/actions/approve", "target=w-9", http.StatusUnprocessableEntity), "w-9 is already approved")
+
+	f.changeState(func(s *statefile.State) {
+		s.Machines["w-9"] = &statefile.MachineState{Removed: true, Ready: statefile.Condition{Reason: "Removed"}}
+	})
+	f.clock.Step(statusTTL)
+	f.seen = talos.Observation{Mode: talos.ModeMaintenance, UUID: newUUID, Fingerprint: newFingerprint, Disks: []talos.Disk{{Path: "/dev/sda", Size: 1 << 40}}}
+	require.Contains(t, f.get("/clusters/prod/machines/w-9"), `data-dialog="approve"`)
+	require.NotEmpty(t, f.review("approve", "w-9").submitURL)
 }
 
 func TestApprove_KeepsChangesOnBranch(t *testing.T) {

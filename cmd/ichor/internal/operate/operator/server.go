@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -140,8 +141,17 @@ func (s *Server) handler() http.Handler {
 		writes.HandleFunc("POST /clusters/{cluster}/downloads/"+ui.DownloadKubeconfig, s.serveDownload(s.config.Kubeconfig))
 		writes.HandleFunc("POST /clusters/{cluster}/actions/{action}", s.handleReview)
 		writes.HandleFunc("POST /reviews/{id}", s.handleSubmit)
+	} else { // A dialog may have stayed open since a start with a key.
+		writes.HandleFunc("POST /clusters/{cluster}/actions/{action}", s.refuseWrite)
+		writes.HandleFunc("POST /reviews/{id}", s.refuseWrite)
 	}
 	return s.guard(pages, writes)
+}
+
+var errReadOnly = failure.New(errors.New("this site is read-only; nothing was signed"), "start 'ichor ui' without --read-only")
+
+func (s *Server) refuseWrite(w http.ResponseWriter, _ *http.Request) {
+	s.site.WriteError(w, http.StatusForbidden, errReadOnly)
 }
 
 func isLoopback(host string) bool {

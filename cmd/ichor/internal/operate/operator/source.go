@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +12,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
+	"ichor.maesh.dev/cmd/ichor/internal/operate/submit"
 	"ichor.maesh.dev/internal/ui"
 	"ichor.maesh.dev/reconcile"
-	"ichor.maesh.dev/schema"
 	"ichor.maesh.dev/statefile"
 )
 
@@ -38,19 +39,26 @@ type source struct {
 	names   cached[[]string]
 	head    cached[*localhead.Head]
 	shards  reconcile.ShardCache
+	queue   *queue
 	reads   *semaphore.Weighted
 
 	mu        sync.Mutex
-	clusters  map[string]*cached[*reconcile.ClusterStatus]
+	clusters  map[string]*cached[reading]
 	histories map[string]*cached[[]statefile.HistoryEntry]
-	// submitted holds the operations that this process delivered, by cluster.
-	submitted map[string][]reconcile.OperationStatus
+}
+
+// reading is the result of one read of a cluster.
+type reading struct {
+	// status is nil if the cluster has no state.
+	status *reconcile.ClusterStatus
+	// queueErr is why the status may lack operations that no agent has seen.
+	queueErr error
 }
 
 func newSource(config Config) *source {
 	return &source{
 		config: config, sealers: &sealers{config: config}, reads: semaphore.NewWeighted(parallelReads),
-		clusters: map[string]*cached[*reconcile.ClusterStatus]{}, submitted: map[string][]reconcile.OperationStatus{},
+		clusters: map[string]*cached[reading]{}, queue: newQueue(config),
 		histories: map[string]*cached[[]statefile.HistoryEntry]{},
 	}
 }
@@ -79,8 +87,9 @@ func (s *source) read(ctx context.Context, cluster string) (data ui.Data) {
 		if status != nil {
 			data.Clusters = append(data.Clusters, *status)
 		}
-		if errs[n] != nil && len(data.Problems) < 3 { // A backend that is down fails for all of them.
-			data.Problems = append(data.Problems, "cannot read the state: "+errs[n].Error())
+		// A backend that is down fails for all of them.
+		if errs[n] != nil && len(data.Problems) < 3 && !slices.Contains(data.Problems, errs[n].Error()) {
+			data.Problems = append(data.Problems, errs[n].Error())
 		}
 	}
 	return data
@@ -92,23 +101,11 @@ func (s *source) cluster(ctx context.Context, name string, ttl time.Duration) (*
 	if !ui.ValidName(name) {
 		return nil, nil
 	}
-	s.mu.Lock()
-	entry := s.clusters[name]
-	if entry == nil {
-		entry = &cached[*reconcile.ClusterStatus]{}
-		s.clusters[name] = entry
-	}
-	now := s.config.Clock.Now().UTC().Format(time.RFC3339)
-	s.submitted[name] = slices.DeleteFunc(s.submitted[name], func(op reconcile.OperationStatus) bool { return op.ExpiresAt < now })
-	submitted := slices.Clone(s.submitted[name])
-	s.mu.Unlock()
-
-	last, age, err := entry.get(ctx, s.config.Clock, ttl, func(ctx context.Context) (*reconcile.ClusterStatus, error) {
-		return s.load(ctx, name)
-	})
+	read, age, err := s.entry(name).get(ctx, s.config.Clock, ttl, func(ctx context.Context) (reading, error) { return s.load(ctx, name) })
+	last := read.status
 	switch {
 	case last == nil && err != nil:
-		return &reconcile.ClusterStatus{Name: name, Reason: "StateUnavailable", Message: err.Error()}, err
+		return &reconcile.ClusterStatus{Name: name, Reason: "StateUnavailable", Message: err.Error()}, fmt.Errorf("cannot read the state: %w", err)
 	case last == nil:
 		return nil, nil
 	}
@@ -116,18 +113,46 @@ func (s *source) cluster(ctx context.Context, name string, ttl time.Duration) (*
 	freshness.AgeSeconds += int64(age / time.Second)
 	if err != nil {
 		freshness.Problem = "the state cannot be read"
+		err = fmt.Errorf("cannot read the state: %w", err)
+	} else if read.queueErr != nil {
+		err = fmt.Errorf("operations that no agent has seen may be missing: %w", read.queueErr)
 	}
 	if freshness.Observed && age > maxObservationAge {
 		freshness.Observed, freshness.NotObserved = false, "they have not answered yet"
 	}
 	status.Freshness = &freshness
-	status = withSubmitted(status.Expire(0), submitted)
+	status = s.queue.annotate(status.Expire(0))
 	return &status, err
 }
 
-func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatus, error) {
+func (s *source) entry(cluster string) *cached[reading] {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.clusters[cluster] == nil {
+		s.clusters[cluster] = &cached[reading]{}
+	}
+	return s.clusters[cluster]
+}
+
+// shown returns the status that the pages have shown lately. It has only the name if there is none.
+func (s *source) shown(ctx context.Context, cluster string) *reconcile.ClusterStatus {
+	ctx, cancel := context.WithTimeout(ctx, pageWait)
+	defer cancel()
+	status, _ := s.cluster(ctx, cluster, listTTL) // The pages report a failed read.
+	return cmp.Or(status, &reconcile.ClusterStatus{Name: cluster})
+}
+
+// expire makes the next page of a cluster show what was just submitted.
+func (s *source) expire(cluster string) {
+	s.queue.server.expire()
+	s.head.expire()
+	s.entry(cluster).expire()
+}
+
+// load reads a cluster as 'ichor status' does.
+func (s *source) load(ctx context.Context, name string) (reading, error) {
 	if err := s.reads.Acquire(ctx, 1); err != nil {
-		return nil, errSlow
+		return reading{}, errSlow
 	}
 	defer s.reads.Release(1)
 	reader := reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards, Sealer: func(name string) (*statefile.Sealer, error) {
@@ -140,15 +165,17 @@ func (s *source) load(ctx context.Context, name string) (*reconcile.ClusterStatu
 	head, _, _ := s.head.get(ctx, s.config.Clock, statusTTL, func(context.Context) (*localhead.Head, error) {
 		return localhead.Read(s.config.Head), nil
 	})
-	reader.Checkout = head.Compare
+	reader.Checkout = head.Status
 	status, err := reader.Read(ctx, []string{name})
 	if errors.Is(err, statefile.ErrNotFound) {
-		return nil, nil
+		return reading{}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cluster %w", err)
+		return reading{}, fmt.Errorf("cluster %w", err)
 	}
-	return &status.Clusters[0], nil
+	submit.MarkReported(ctx, status, s.config.Store)
+	queueErr := submit.AddQueued(ctx, status, &s.queue.Queue, s.config.Clock.Now())
+	return reading{&status.Clusters[0], queueErr}, nil
 }
 
 // history is read only for its own page, because it costs another request.
@@ -172,39 +199,4 @@ func (s *source) history(ctx context.Context, name string) ([]statefile.HistoryE
 		return journal.Changes(), err
 	})
 	return entries, err
-}
-
-// remember shows an operation until the agent has recorded it, or it expires.
-func (s *source) remember(cluster string, op reconcile.OperationStatus) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.submitted[cluster] = append(s.submitted[cluster], op)
-}
-
-// explain replaces the message of an operation that the state does not have yet.
-func (s *source) explain(cluster, digest, message string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for n, op := range s.submitted[cluster] {
-		if op.Digest == digest {
-			s.submitted[cluster][n].Message = message
-		}
-	}
-}
-
-// withSubmitted adds the operations that the status does not have yet.
-func withSubmitted(c reconcile.ClusterStatus, submitted []reconcile.OperationStatus) reconcile.ClusterStatus {
-	c.Operations, c.Backups = slices.Clone(c.Operations), slices.Clone(c.Backups)
-	for _, op := range submitted {
-		if slices.ContainsFunc(c.Operations, func(known reconcile.OperationStatus) bool { return known.Digest == op.Digest }) {
-			continue
-		}
-		c.Operations = append(c.Operations, op)
-		for n, b := range c.Backups {
-			if op.Kind == string(schema.OperationEtcdBackup) && op.Target == b.Name && b.PendingRequest == nil {
-				c.Backups[n].PendingRequest = &reconcile.BackupRequestStatus{Operation: op.Name, Digest: op.Digest, Phase: op.Phase, RequestedAt: op.FirstSeen}
-			}
-		}
-	}
-	return c
 }
