@@ -224,6 +224,9 @@ const (
 	VerdictFault   = status.VerdictFault
 )
 
+// Unreadable returns the status of a cluster whose state has never been read.
+func Unreadable(name string, err error) ClusterStatus { return status.Unreadable(name, err) }
+
 // WithDeclared adds the clusters of a checkout that have no status. ids has their IDs by name.
 func WithDeclared(clusters []ClusterStatus, ids map[string]string) []ClusterStatus {
 	return status.WithDeclared(clusters, ids)

@@ -171,7 +171,7 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 		c.Suspects = hk.suspects(next.Entries)
 		applied.Held = hk.heldCommits(state)
 		applied.Workloads = hk.revision.contents().Cluster(hk.name).Object.Spec.Rollout.Workloads
-		status.AddWorkloads(&c, hk.reports.lastDetails())
+		status.AddProblemDetails(&c, hk.reports.lastDetails())
 		next.Reverts = status.AdvanceReverts(next.Reverts, &c, now)
 		status.AddSchedules(&c, hk.revision.contents().Cluster(hk.name).Backups)
 	}

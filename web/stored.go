@@ -51,6 +51,7 @@ type stored struct {
 type storedStatus struct {
 	read   time.Time
 	status *reconcile.ClusterStatus // nil: it could not be read
+	err    error
 }
 
 // at returns the status with the time in the cache added to its age.
@@ -86,8 +87,12 @@ func (s *stored) get(ctx context.Context, others []string, working map[string]bo
 	defer s.mu.Unlock()
 	found := map[string]*reconcile.ClusterStatus{}
 	for name, one := range s.known {
-		if one.status != nil && !working[name] {
+		switch {
+		case working[name]:
+		case one.status != nil:
 			found[name] = one.at(s.clock.Now())
+		case one.err != nil && !slices.Contains(others, name): // The agent has its own status of those.
+			found[name] = new(reconcile.Unreadable(name, one.err))
 		}
 	}
 	return found
@@ -122,7 +127,7 @@ func (s *stored) read(others []string, working map[string]bool, list bool) {
 	defer cancel()
 	s.readAll(ctx, others)
 	if list {
-		names, err := statefile.Clusters(ctx, s.store)
+		names, err := reconcile.StatusReader{Store: s.store, Now: s.clock.Now}.Clusters(ctx)
 		s.mu.Lock()
 		if err == nil {
 			s.names = names
@@ -150,32 +155,35 @@ func (s *stored) readAll(ctx context.Context, names []string) {
 	group.SetLimit(readAtOnce)
 	for _, name := range old {
 		group.Go(func() error {
-			status := s.readOne(ctx, reader, name)
+			status, err := s.readOne(ctx, reader, name)
 			if ctx.Err() != nil {
 				return nil // what was known of it stays, and it is read first the next time
 			}
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.known[name] = storedStatus{read: s.clock.Now(), status: status}
+			s.known[name] = storedStatus{read: s.clock.Now(), status: status, err: err}
 			return nil
 		})
 	}
 	_ = group.Wait() // none fails
 }
 
-// readOne reads one cluster; nil where it can't be read.
-func (s *stored) readOne(ctx context.Context, reader reconcile.StatusReader, name string) (one *reconcile.ClusterStatus) {
+// readOne reads one cluster. It returns nil and no error if the cluster has no state.
+func (s *stored) readOne(ctx context.Context, reader reconcile.StatusReader, name string) (one *reconcile.ClusterStatus, err error) {
 	defer func() {
 		if value := recover(); value != nil {
 			s.failed(value)
-			one = nil
+			one, err = nil, errors.New("the state is malformed")
 		}
 	}()
 	status, err := reader.Read(ctx, []string{name})
-	if err != nil {
-		return nil
+	if errors.Is(err, statefile.ErrNotFound) {
+		return nil, nil
 	}
-	return &status.Clusters[0]
+	if err != nil {
+		return nil, err
+	}
+	return &status.Clusters[0], nil
 }
 
 // old are those of the clusters that are to be read, the oldest first. The lock is held.

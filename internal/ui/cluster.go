@@ -154,10 +154,10 @@ func recent(c *reconcile.ClusterStatus, operations []reconcile.OperationStatus, 
 
 func newMachineRow(c *reconcile.ClusterStatus, m *reconcile.MachineStatus) machineRow {
 	row := machineRow{
-		Name: m.Name, URL: MachineURL(c.Name, m.Name), Role: m.Role, Address: m.Address, Talos: m.TalosVersion,
-		Kubernetes: m.KubernetesVersion, Status: badgeOf(reason.Status, m.Ready, m.Reason), Leader: leader(c) == m.Name,
-		Cordoned: m.Cordoned,
+		Name: m.Name, URL: MachineURL(c.Name, m.Name), Role: m.Role, Address: m.Address,
+		Status: badgeOf(reason.Status, m.Ready, m.Reason), Leader: leader(c) == m.Name, Cordoned: m.Cordoned,
 	}
+	row.Talos, row.Kubernetes = m.Versions()
 	switch schema.Role(m.Role) {
 	case schema.RoleControlPlane:
 		row.Role = "Control plane"

@@ -42,8 +42,8 @@ type link struct{ Text, URL string }
 
 // clusterHeader is what all pages of a cluster show.
 type clusterHeader struct {
-	Name, URL    string
-	Health, Sync badge
+	Name, URL             string
+	Verdict, Health, Sync badge
 	// Summary is the status message, unless the alert of a problem has it.
 	Summary string
 	// Active counts the operations that have not ended.
@@ -105,7 +105,7 @@ func (p *page) Link(c statefile.Commit) commitLink {
 
 // enter makes p a page of a cluster.
 func (p *page) enter(c *reconcile.ClusterStatus) {
-	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
+	p.Cluster = &clusterHeader{Name: c.Name, URL: ClusterURL(c.Name), Verdict: verdictBadge(c), Health: healthBadge(c), Sync: syncBadge(c), Confirmed: heartbeat(c, p.now)}
 	p.Cluster.Summary = c.Detail()
 	p.Cluster.Checkout = c.Checkout
 	p.Cluster.Starting = starting(c)

@@ -3,7 +3,6 @@ package kubetest
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"testing/fstest"
 

@@ -16,6 +16,15 @@ func WithoutRecord(name string, why statefile.Condition) ClusterStatus {
 	return c
 }
 
+// Unreadable returns the status of a cluster whose state has never been read.
+func Unreadable(name string, err error) ClusterStatus {
+	why := statefile.Condition{Reason: "StateUnavailable"}
+	why.SetMessage(diag.New(err.Error()))
+	c := WithoutRecord(name, why)
+	c.Freshness = &Freshness{}
+	return c
+}
+
 // Block records why the agent's last pass has ended before a decision, which the state cannot show.
 func (c *ClusterStatus) Block(why statefile.Condition) {
 	c.Ready = false

@@ -162,7 +162,7 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 	}
 	c.Etcd, c.NextCA = details.Etcd, details.NextCA
 	c.deadlines = details.Deadlines
-	AddWorkloads(c, details)
+	AddProblemDetails(c, details)
 	c.addStandstill(details.Standstill)
 	if r := details.Revision; r != nil && r.Stored == c.Revision.Applied && c.Revision.Refused == nil {
 		c.Revision.Applied, c.Revision.Observed = r.Applied, r.Applied
@@ -189,8 +189,8 @@ func addDetails(c *ClusterStatus, details *statefile.Details) {
 	}
 }
 
-// AddWorkloads adds only the details that problems need. details may be nil. Call Assess afterwards.
-func AddWorkloads(c *ClusterStatus, details *statefile.Details) {
+// AddProblemDetails adds only the details that problems need. details may be nil. Call Assess afterwards.
+func AddProblemDetails(c *ClusterStatus, details *statefile.Details) {
 	if details != nil {
 		c.workloads = details.Workloads
 		c.lacksBackup = details.LacksBackup

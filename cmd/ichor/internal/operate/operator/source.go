@@ -70,7 +70,7 @@ func (s *source) read(ctx context.Context, cluster string) (data ui.Data) {
 	if cluster == "" {
 		var err error
 		names, _, err = s.names.get(ctx, s.config.Clock, listTTL, func(ctx context.Context) ([]string, error) {
-			return statefile.Clusters(ctx, s.config.Store)
+			return reconcile.StatusReader{Store: s.config.Store, Now: s.config.Clock.Now, Shards: &s.shards}.Clusters(ctx)
 		})
 		if err != nil {
 			data.Problems = append(data.Problems, "cannot read the state: "+err.Error())
@@ -92,7 +92,18 @@ func (s *source) read(ctx context.Context, cluster string) (data ui.Data) {
 			data.Problems = append(data.Problems, errs[n].Error())
 		}
 	}
+	if cluster == "" && len(data.Problems) == 0 {
+		data.Clusters = reconcile.WithDeclared(data.Clusters, s.localHead(ctx).Clusters())
+	}
 	return data
+}
+
+// localHead returns nil if there is no checkout.
+func (s *source) localHead(ctx context.Context) *localhead.Head {
+	head, _, _ := s.head.get(ctx, s.config.Clock, statusTTL, func(context.Context) (*localhead.Head, error) {
+		return localhead.Read(s.config.Head), nil
+	})
+	return head
 }
 
 // cluster returns nil if the cluster has no state. After an error, it returns the last status that
@@ -105,7 +116,7 @@ func (s *source) cluster(ctx context.Context, name string, ttl time.Duration) (*
 	last := read.status
 	switch {
 	case last == nil && err != nil:
-		return &reconcile.ClusterStatus{Name: name, Reason: "StateUnavailable", Message: err.Error()}, fmt.Errorf("cannot read the state: %w", err)
+		return new(reconcile.Unreadable(name, err)), fmt.Errorf("cannot read the state: %w", err)
 	case last == nil:
 		return nil, nil
 	}
@@ -162,10 +173,7 @@ func (s *source) load(ctx context.Context, name string) (reading, error) {
 	if s.config.Foreground != nil {
 		reader.Observe = s.config.Foreground.Observe
 	}
-	head, _, _ := s.head.get(ctx, s.config.Clock, statusTTL, func(context.Context) (*localhead.Head, error) {
-		return localhead.Read(s.config.Head), nil
-	})
-	reader.Checkout = head.Status
+	reader.Checkout = s.localHead(ctx).Status
 	status, err := reader.Read(ctx, []string{name})
 	if errors.Is(err, statefile.ErrNotFound) {
 		return reading{}, nil
