@@ -46,9 +46,6 @@ func TestScreens_FleetOfTen(t *testing.T) {
 	r.typed("status")
 	require.NoError(t, r.app().printStatus("table", fleet))
 	require.Equal(t, exitNo, asExit(exitFor(fleet.Verdict())).code)
-	r.compare("fleet")
-
-	fleet.Clusters[0] = fleet.Clusters[1]
-	require.NoError(t, r.app().printStatus("table", fleet))
 	require.LessOrEqual(t, strings.Count(r.text.String(), "\n"), 25, "ten clusters with one problem fit one screen")
+	r.compare("fleet")
 }

@@ -13,6 +13,7 @@ import (
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/access"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/localhead"
 	"ichor.maesh.dev/cmd/ichor/internal/checkout/locate"
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/internal/secret/sealed"
 	"ichor.maesh.dev/reconcile"
@@ -114,6 +115,10 @@ func (a *app) showStatus(ctx context.Context, f *statusFlags, clusters []string)
 	}
 	if slices.ContainsFunc(status.Clusters, lacksState) {
 		return cannot(errors.New("the status is incomplete, because the state cannot be read"), "")
+	}
+	retired := xslices.Find(status.Clusters, func(c reconcile.ClusterStatus) bool { return c.Reason == "NoCluster" })
+	if retired != nil && len(clusters) > 0 {
+		return answerNo(fmt.Errorf("cluster %s is no longer in Git", retired.Name), "")
 	}
 	return exitFor(status.Verdict())
 }

@@ -115,6 +115,6 @@ func TestStatus_WaitSaysHowToEndAPause(t *testing.T) {
 
 func TestWaitProgress_NoLimitHasNoDeadline(t *testing.T) {
 	a := &app{verbose: true, clock: clock.RealClock{}}
-	require.Zero(t, a.startWaitProgress(noLimit).givesUp)
-	require.NotZero(t, a.startWaitProgress(time.Hour).givesUp)
+	require.Zero(t, a.startWaitProgress(noLimit, nil).givesUp)
+	require.NotZero(t, a.startWaitProgress(time.Hour, nil).givesUp)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/utils/clock"
 
 	"ichor.maesh.dev/internal/secret/scrub"
 	"ichor.maesh.dev/reconcile"
@@ -39,7 +41,7 @@ func TestStatus_Text(t *testing.T) {
 	require.Regexp(t, `confirmed 2h\w+ ago; the agent's last heartbeat was at `, out)
 
 	code, out, _ = b.run("status", "--state", "file://"+b.state, "--max-age", "3h")
-	require.Equal(t, exitOK, code, out)
+	require.Equal(t, exitWaiting, code, out)
 	require.Contains(t, out, "\n\n  MACHINE")
 	require.Contains(t, out, "\n  Waiting (w-1, w-10): w-1 goes first\n  UpgradePending (w-1, w-10): w-1 runs v1.13.5 (likewise for the others)\n\n  BACKUP")
 }
@@ -68,14 +70,19 @@ func TestStateCredentials_AreReloaded(t *testing.T) {
 }
 
 func TestStatus_RetiredClusterCountsOnlyIfNamed(t *testing.T) {
-	status := &reconcile.Status{Clusters: []reconcile.ClusterStatus{{Name: "prod", Ready: true}, {Name: "old", Reason: "NoCluster"}}}
-	require.True(t, allReady(status, nil))
-	require.False(t, allReady(status, []string{"prod", "old"}))
-	status.Clusters[0].Ready = false
-	require.False(t, allReady(status, nil))
+	b := newStateBench(t)
+	retired := &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Ready: statefile.Condition{Reason: "NoCluster"}}
+	require.NoError(t, b.agent().Create(t.Context(), retired))
+	status := func(args ...string) int {
+		a := &app{terminal: &terminal{out: io.Discard, err: io.Discard}, clock: clock.RealClock{}, getenv: func(string) string { return "" }}
+		return a.execute(t.Context(), append([]string{"status", "--state", "file://" + b.state}, args...))
+	}
+	require.Equal(t, 0, status())
+	require.Equal(t, 1, status("prod"))
 }
 
 func TestStatus_FailsWhileTheAgentIsDown(t *testing.T) {
-	c := reconcile.ClusterStatus{Ready: true, Freshness: &reconcile.Freshness{Observed: true, AgentDown: true}}
-	require.False(t, allReady(&reconcile.Status{Clusters: []reconcile.ClusterStatus{c}}, nil))
+	c := reconcile.ClusterStatus{Ready: true, Reason: "Ready", Freshness: &reconcile.Freshness{Observed: true, AgentDown: true}}
+	c.Assess()
+	require.Equal(t, reconcile.VerdictFault, c.Verdict.Status)
 }

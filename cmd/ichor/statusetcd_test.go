@@ -17,6 +17,7 @@ func TestStatus_EtcdSizes(t *testing.T) {
 	status.Etcd = &statefile.EtcdSummary{Members: []statefile.EtcdMemberSummary{
 		{Machine: "cp-1", Leader: true, DBSize: 64 << 20, DBSizeInUse: 16 << 20, Quota: 2 << 30}, {Machine: "cp-2"},
 	}}
+	status.Machines = []reconcile.MachineStatus{{Name: "cp-1"}, {Name: "cp-2"}}
 	var out strings.Builder
 	(&app{verbose: true, terminal: &terminal{out: &out}}).printCluster(status)
 	require.Contains(t, out.String(), `

@@ -38,10 +38,15 @@ func (a *app) printAttention(c reconcile.ClusterStatus) {
 		return
 	}
 	fmt.Fprintln(a.out)
-	a.printHeading(c)
-	if c.Verdict.Status == reconcile.VerdictPending {
-		fmt.Fprintf(a.out, "  %s\n", a.clean(c.Verdict.Message))
-		if c.Verdict.NeedsPerson && c.WaitsOn != nil && len(c.Problems) == 0 {
+	switch v := c.Verdict; {
+	case v.Status != reconcile.VerdictPending:
+		a.printHeading(c)
+	case !v.NotBefore.IsZero():
+		fmt.Fprintf(a.out, "cluster %s: %s (%s) until at least %s\n", a.clean(c.Name), v.Status, a.clean(v.Reason), v.NotBefore.UTC().Format(time.RFC3339))
+	default:
+		a.printHeading(c)
+		fmt.Fprintf(a.out, "  %s\n", a.clean(v.Message))
+		if v.NeedsPerson && c.WaitsOn != nil && len(c.Problems) == 0 {
 			a.printer(a.out, "    ").Remedies(c.WaitsOn.Remedies)
 		}
 	}
@@ -102,5 +107,5 @@ func countVerdicts(clusters []reconcile.ClusterStatus) string {
 			counts = append(counts, fmt.Sprintf("%d %s", n, verdict))
 		}
 	}
-	return fmt.Sprintf("%s: %s. For one of them, run 'ichor status CLUSTER'.", plural.Count(len(clusters), "cluster"), strings.Join(counts, ", "))
+	return fmt.Sprintf("%s: %s. For details, name a cluster.", plural.Count(len(clusters), "cluster"), strings.Join(counts, ", "))
 }

@@ -185,6 +185,9 @@ func (a *app) printHealthAndSync(c reconcile.ClusterStatus) {
 	if held := c.Sync.Held; held != nil && held.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  held commit: %s\n", a.clean(describeCommit(*held)))
 	}
+	if failed := c.Sync.Failed; failed != nil && c.Sync.Held == nil {
+		fmt.Fprintf(a.out, "  failed commit: %s\n", a.clean(describeCommit(*failed)))
+	}
 	if last := c.Sync.LastSuccessful; last != nil && last.Hash != c.Sync.Attempted.Hash {
 		fmt.Fprintf(a.out, "  last successful commit: %s\n", a.clean(describeCommit(*last)))
 	}

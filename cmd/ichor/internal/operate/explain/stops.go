@@ -51,6 +51,8 @@ func FailedCommit(c reconcile.ClusterStatus) Stop {
 	stop := Stop{Cluster: c, Headline: fmt.Sprintf("commit %.12s failed on cluster %s: %s", c.Sync.Attempted.Hash, c.Name, c.Sync.Reason)}
 	if held := c.Sync.Held; held != nil && held.Hash != c.Sync.Attempted.Hash && c.Sync.Reason == "WorkloadsRegressed" {
 		stop.Headline = fmt.Sprintf("commit %.12s is held on cluster %s, so commit %.12s failed too: %s", held.Hash, c.Name, c.Sync.Attempted.Hash, c.Sync.Reason)
+	} else if failed := c.Sync.Failed; failed != nil {
+		stop.Headline = fmt.Sprintf("commit %.12s failed on cluster %s: %s", failed.Hash, c.Name, c.Sync.Reason)
 	}
 	stop.Problem = reconcile.Problem{Cause: c.Sync.Message}
 	if p := xslices.Find(c.Problems, func(p reconcile.Problem) bool { return p.Reason == c.Sync.Reason }); p != nil {
