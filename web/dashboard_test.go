@@ -31,6 +31,8 @@ func busyMetrics(t *testing.T) string {
 func TestMetrics_HealthAndSync(t *testing.T) {
 	text := busyMetrics(t)
 	for _, line := range []string{
+		`ichor_cluster_verdict{cluster="prod",verdict="fault"} 1`,
+		`ichor_cluster_verdict{cluster="prod",verdict="ok"} 0`,
 		`ichor_cluster_health{cluster="prod",status="Degraded"} 1`,
 		`ichor_cluster_health{cluster="prod",status="Healthy"} 0`,
 		`ichor_cluster_sync{cluster="prod",result="failure"} 1`,

@@ -138,8 +138,11 @@ func TestAStateThatNoAgentWroteTakesTheAgentNotDown(t *testing.T) {
 			require.NoError(t, err)
 			var status reconcile.Status
 			require.NoError(t, json.Unmarshal(b.get("/api/v1/status").Body.Bytes(), &status))
-			require.Len(t, status.Clusters, 1, "who can write the store can't make a page of what no agent writes")
-			require.Equal(t, "prod", status.Clusters[0].Name)
+			require.Len(t, status.Clusters, 2)
+			require.Equal(t, "StateUnavailable", status.Clusters[0].Verdict.Reason)
+			require.Empty(t, status.Clusters[0].Machines, "nothing of an invalid state is shown")
+			require.Equal(t, "prod", status.Clusters[1].Name)
+			require.Equal(t, http.StatusOK, b.get("/clusters/mallory").Code)
 		})
 	}
 }
@@ -167,8 +170,8 @@ func TestAClusterThatCannotBeReadForAFaultOfTheProgramTakesNoOtherWithIt(t *test
 	stored := newStored(&trapStore{b.store, "old/state.json"}, b.clock, b.storedFailed)
 	stored.limit = time.Minute
 	found := stored.get(t.Context(), nil, map[string]bool{"prod": true})
-	require.Len(t, found, 1)
-	require.Contains(t, found, "older")
+	require.Equal(t, "StateUnavailable", found["old"].Verdict.Reason)
+	require.NotEmpty(t, found["older"].Machines)
 	require.Contains(t, b.log.String(), "old/state.json is not understood")
 }
 

@@ -257,6 +257,7 @@ func rotating(name string) reconcile.ClusterStatus {
 	c := healthy(name, 1)
 	c.Ready, c.Reason, c.NextCA = false, "RotationUnfinished", "talos"
 	c.Rotation = &reconcile.RotationStatus{Authority: "talos", Phase: "issue", Done: 1, Machine: "cp-2"}
+	c.Assess()
 	return c
 }
 

@@ -21,7 +21,7 @@ func TestPages_Content(t *testing.T) {
 	for url, wanted := range map[string][]string{
 		"/": {
 			"3 clusters need attention", "The status of 1 cluster is stale", "Unreachable Commit refused Operation paused", "Degraded Failed", "Approval pending",
-			"prod Healthy Synced 5 / 5 v1.13.6 v1.36.2 20 min ago just now", "v1.13.6 – v1.13.7",
+			"prod ok Healthy Synced 5 / 5 v1.13.6 v1.36.2 20 min ago just now", "v1.13.6 – v1.13.7",
 		},
 		"/clusters/prod":                           {"cp-2 etcd leader Ready", "3 of 3 healthy, quorum 2", "cp-2 Leader Healthy 96.0 MiB of 2.0 GiB, 52.0 MiB in use", "Health Healthy 5 of 5 machines are healthy Sync Synced Commit 7d1e5ca0c0ff", "Actions on the whole cluster Restore from backup", "Talos: 2036-03-02"},
 		"/clusters/keys":                           {"Talos CA rotation Issue certificates from the new CA on cp-2 1 of 4 machines", "Rotate the Talos CA"},
@@ -39,7 +39,7 @@ func TestPages_Content(t *testing.T) {
 		"/clusters/staging": {"Talos upgrade w-2 to v1.13.7 4 of 7 machines"},
 		"/clusters/lab":     {"This status is stale An agent last confirmed it 60 min ago : no agent is running", "The leader is not known"},
 		"/clusters/edge": {
-			"to finish the replacement Health Degraded Sync Failed", "cp-3 is unreachable (Unreachable, 3 h ago )", "What to do: check its power", "Held approvals cp-5 is held", "Refused: commit b4dc0de5a1b2 Add a control plane by Bob", "The cluster stays on 7d1e5ca0c0ff Add two workers by Alice", "count must be odd",
+			"to finish the replacement Verdict fault Health Degraded Sync Failed", "cp-3 is unreachable (Unreachable, 3 h ago )", "What to do: check its power", "Held approvals cp-5 is held", "Refused: commit b4dc0de5a1b2 Add a control plane by Bob", "The cluster stays on 7d1e5ca0c0ff Add two workers by Alice", "count must be odd",
 			"Config rollout stopped at w-2 Stopped: w-2 did not become Ready", "2 of 3 healthy", "Upgrade pending (w-1): Talos v1.13.7 is desired",
 		},
 		"/clusters/edge/machines/w-1": {
