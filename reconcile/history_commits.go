@@ -46,14 +46,20 @@ func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, refused *s
 
 // unrecorded returns the steps after the one that the history has last recorded.
 func unrecorded(steps []revisions.Step, history []statefile.HistoryEntry) []revisions.Step {
-	last := status.LastCommit(history)
-	if last == nil {
-		return steps
+	for _, e := range slices.Backward(history) {
+		if e.Upgrade != "" {
+			continue
+		}
+		refused := e.Files == ""
+		n := slices.IndexFunc(steps, func(s revisions.Step) bool {
+			return s.Revision.Commit == e.Hash && s.Refused() == refused // A refused commit may be accepted later.
+		})
+		// An unsigned or force-pushed commit is refused without being a step, so an earlier entry decides.
+		if n >= 0 || !refused {
+			return steps[n+1:]
+		}
 	}
-	n := slices.IndexFunc(steps, func(s revisions.Step) bool {
-		return s.Revision.Commit == last.Hash && s.Refused() == (last.Files == "") // A refused commit may be accepted later.
-	})
-	return steps[n+1:]
+	return steps
 }
 
 // lastChange returns the entry of the commit that gave the cluster its applied files. It is for a new
