@@ -25,6 +25,9 @@ func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, refused *s
 		if !step.Touches {
 			continue
 		}
+		if !step.Refused() && hk.filesOf(step.Revision) == "" {
+			continue // A later commit has undone this removal of the cluster, so it would never get a result.
+		}
 		e := statefile.HistoryEntry{Commit: hk.agent.describeCommit(step.Revision)}
 		if step.Refused() {
 			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: hk.agent.scrubber.Text(strings.Join(step.Findings, "; "))}

@@ -53,7 +53,7 @@ func (c *ClusterStatus) Assess() {
 // problems returns what is wrong, worst first.
 func (c *ClusterStatus) problems() []Problem {
 	if c.Reason == "NoCluster" {
-		return []Problem{}
+		return c.problemsOfRetired()
 	}
 	list := slices.Concat(c.agentProblems(), c.refusedCommit(), c.expiringCAs(), c.interruptedOperations())
 	if !c.stale() {

@@ -56,6 +56,19 @@ func (c *ClusterStatus) refusedCommit() []Problem {
 		Subject: Subject{SubjectCommit, r.Commit}, Remedies: remediesOf(message, reason.Status.Of("RevisionRefused"))}}
 }
 
+// problemsOfRetired returns the refusal of the newest commit, which may declare the cluster again.
+func (c *ClusterStatus) problemsOfRetired() []Problem {
+	list := []Problem{}
+	// Nothing has to update the state of a retired cluster, so an earlier refusal may stay in it.
+	if refused := c.Revision.Refused; refused == nil || c.position(refused.Commit) != 0 {
+		return list
+	}
+	for _, p := range c.refusedCommit() {
+		list = append(list, c.complete(p))
+	}
+	return list
+}
+
 // OperationID returns the ID of the problem that an operation is paused.
 func OperationID(name string) string { return "operation/" + name }
 

@@ -72,11 +72,11 @@ func (c *ClusterStatus) Fault() *Problem {
 
 // verdict needs the problems and the sync.
 func (c *ClusterStatus) verdict() Verdict {
-	if c.Reason == "NoCluster" {
-		return Verdict{Status: VerdictOK} // A retired cluster keeps its state.
-	}
 	if p := c.Fault(); p != nil {
 		return Verdict{Status: VerdictFault, Reason: p.Reason, Message: p.Title, NeedsPerson: c.faultNeedsPerson(*p)}
+	}
+	if c.Reason == "NoCluster" {
+		return Verdict{Status: VerdictOK} // A retired cluster keeps its state.
 	}
 	why, message := c.remainingWork()
 	if why == "" {

@@ -69,7 +69,7 @@ func (g *Goal) Reached(c *reconcile.ClusterStatus) bool {
 }
 
 func (g *Goal) checkCluster(c *reconcile.ClusterStatus, givesUp time.Time) Progress {
-	if c.Reason == "NoCluster" && !slices.Contains(g.clusters, c.Name) {
+	if c.Reason == "NoCluster" && c.Verdict.Status != reconcile.VerdictFault && !slices.Contains(g.clusters, c.Name) {
 		return Progress{Verdict: reconcile.VerdictOK}
 	}
 	commit, outcome := g.outcome(c)
