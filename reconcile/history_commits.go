@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"ichor.maesh.dev/gitsource"
-	"ichor.maesh.dev/internal/helper/xslices"
-	"ichor.maesh.dev/reconcile/internal/engine/core"
 	"ichor.maesh.dev/reconcile/internal/report/status"
 	"ichor.maesh.dev/reconcile/internal/revisions"
 	"ichor.maesh.dev/schema"
@@ -95,39 +93,6 @@ func (hk *historyKeeper) inheritsRefusal(refused *statefile.RefusedRevision) boo
 	}
 	newest := steps[len(steps)-1]
 	return newest.Revision.Commit == refused.Commit && !newest.Touches
-}
-
-// fatesOf returns what the applied commit has left of each commit that has yet to land.
-func (hk *historyKeeper) fatesOf(history []statefile.HistoryEntry) map[string]status.Fate {
-	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
-	newest := applied[len(applied)-1]
-	if hk.fatesAt == newest.Hash {
-		return hk.fates
-	}
-	hk.fatesAt = newest.Hash
-	hk.fates = map[string]status.Fate{}
-	for n := len(applied) - 2; n > 0 && applied[n].Result != statefile.ResultSuccess; n-- {
-		if e := applied[n]; e.LandedAt.IsZero() && e.Result != statefile.ResultObserved {
-			hk.fates[e.Hash] = hk.fateOf(applied[n-1].Hash, e.Hash, newest.Hash)
-		}
-	}
-	return hk.fates
-}
-
-// fateOf compares the change from before to commit with a later commit.
-func (hk *historyKeeper) fateOf(before, commit, later string) status.Fate {
-	edits := func(from, to string) []string {
-		change := hk.changeBetween(from, to)
-		return append(change.Edits(), change.Management...)
-	}
-	own := edits(before, commit)
-	switch {
-	case !core.ContainsAny(edits(commit, later), own):
-		return status.Kept
-	case !core.ContainsAny(edits(before, later), own):
-		return status.Reverted
-	}
-	return status.Edited
 }
 
 // changeBetween compares two commits. It returns the zero Change if the clone lacks either.

@@ -1,0 +1,83 @@
+package reconcile
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"ichor.maesh.dev/internal/helper/xslices"
+	"ichor.maesh.dev/reconcile/internal/engine/core"
+	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/statefile"
+)
+
+// fatesOf returns what the applied commit has left of each commit that has yet to land.
+func (hk *historyKeeper) fatesOf(history []statefile.HistoryEntry) map[string]status.Fate {
+	applied := xslices.Filter(history, func(e statefile.HistoryEntry) bool { return e.Files != "" })
+	newest := applied[len(applied)-1]
+	if hk.fatesAt == newest.Hash {
+		return hk.fates
+	}
+	hk.fatesAt = newest.Hash
+	hk.fates = map[string]status.Fate{}
+	lines := make([]func() revisions.Lines, len(applied))
+	for n := 1; n < len(applied); n++ {
+		lines[n] = sync.OnceValue(func() revisions.Lines { return hk.linesBetween(applied[n-1].Hash, applied[n].Hash) })
+	}
+	for n := len(applied) - 2; n > 0 && applied[n].Result != statefile.ResultSuccess; n-- {
+		e := applied[n]
+		if !e.LandedAt.IsZero() || e.Result == statefile.ResultObserved {
+			continue
+		}
+		fate := hk.fateOf(applied[n-1].Hash, e.Hash, newest.Hash)
+		// A file that another commit has edited too does not show a revert as a whole.
+		if fate == status.Edited && staysUndone(lines[n](), lines[n+1:]) {
+			fate = status.Reverted
+		}
+		hk.fates[e.Hash] = fate
+	}
+	return hk.fates
+}
+
+// fateOf compares the change from before to commit with a later commit.
+func (hk *historyKeeper) fateOf(before, commit, later string) status.Fate {
+	edits := func(from, to string) []string {
+		change := hk.changeBetween(from, to)
+		return append(change.Edits(), change.Management...)
+	}
+	own := edits(before, commit)
+	switch {
+	case !core.ContainsAny(edits(commit, later), own):
+		return status.Kept
+	case !core.ContainsAny(edits(before, later), own):
+		return status.Reverted
+	}
+	return status.Edited
+}
+
+// staysUndone reports whether a later commit undoes a change, and none makes it again. later has the oldest first.
+func staysUndone(change revisions.Lines, later []func() revisions.Lines) bool {
+	for _, lines := range slices.Backward(later) {
+		if maps.Equal(lines(), change) {
+			return false
+		}
+		if lines().Undoes(change) {
+			return true
+		}
+	}
+	return false
+}
+
+// linesBetween compares the text of two commits. It returns nil if the clone lacks either.
+func (hk *historyKeeper) linesBetween(from, to string) revisions.Lines {
+	earlier, err := hk.agent.source.At(from)
+	if err != nil {
+		return nil
+	}
+	later, err := hk.agent.source.At(to)
+	if err != nil {
+		return nil
+	}
+	return hk.agent.history.LoadToCompare(later).LinesSince(hk.agent.history.LoadToCompare(earlier), hk.name)
+}
