@@ -54,7 +54,8 @@ func TestAFileIsNeverSealedOverItself(t *testing.T) {
 
 func TestTheStatusOfAnUncheckedStateActsOnNoTerminal(t *testing.T) {
 	b := newStateBench(t)
-	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Revision: statefile.RevisionState{Applied: "\x1b[31mred", Observed: "\x1b[2Jgone",
+	require.NoError(t, b.agent().Create(t.Context(), &statefile.State{Cluster: statefile.ClusterIdentity{Name: "prod"}, Revision: statefile.RevisionState{
+		Applied: "\x1b[31mred", Observed: "\x1b[2Jgone",
 		Refused: &statefile.RefusedRevision{Commit: "\x1b]0;title\a", Findings: []string{"no"}}}}))
 	_, out, errText := b.run("status", "--state", "file://"+b.state)
 	require.Contains(t, out, "the cluster stays on red\n", errText)

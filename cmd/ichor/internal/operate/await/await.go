@@ -70,11 +70,11 @@ func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutc
 		}
 		return c.Revision.Applied, c.OutcomeOf(c.Revision.Applied)
 	}
-	head, known := g.head(c)
+	head := g.head(c)
 	switch refused := c.Revision.Refused; {
-	case refused != nil && refused.Commit == head && known:
+	case refused != nil && refused.Commit == head:
 		return head, c.OutcomeOf(head)
-	case refused != nil: // Its correction may have been pushed.
+	case refused != nil: // A later commit may correct it.
 		return head, statefile.CommitOutcome{Message: fmt.Sprintf("commit %.12s is refused", refused.Commit)}
 	case head != c.Revision.Applied:
 		return head, statefile.CommitOutcome{Message: fmt.Sprintf("it is at commit %.12s, and the branch at %.12s", c.Revision.Applied, head)}
@@ -82,31 +82,31 @@ func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutc
 	return head, c.OutcomeOf(head)
 }
 
-// head returns the newest commit of the watched branch that the agent or the checkout knows of, and
-// whether the checkout has that branch. A push updates the checkout's view before the agent's.
-func (g *Goal) head(c *reconcile.ClusterStatus) (commit string, inCheckout bool) {
+// head returns the newest commit of the watched branch that the agent or the checkout knows of.
+// A push updates the checkout's view before the agent's.
+func (g *Goal) head(c *reconcile.ClusterStatus) string {
 	if c.Branch == nil || len(c.Branch.Commits) == 0 {
-		return c.Sync.Attempted.Hash, false
+		return c.Sync.Attempted.Hash
 	}
 	newest := c.Branch.Commits[0].Hash
 	if g.checkout == nil || c.Branch.Name == "" {
-		return newest, false
+		return newest
 	}
 	pushed, err := g.checkout.Revision("refs/remotes/origin/" + c.Branch.Name)
 	if err != nil {
-		return newest, false
+		return newest
 	}
 	if slices.ContainsFunc(c.Branch.Commits, func(known statefile.Commit) bool { return known.Hash == pushed.Commit }) {
-		return newest, true
+		return newest
 	}
 	// An unknown commit may also belong to another repository, or be very old.
 	for ancestor := range g.checkout.Ancestors(pushed) {
 		if ancestor.Commit == newest {
-			return pushed.Commit, true
+			return pushed.Commit
 		}
 	}
 	if g.checkout.Shallow() && slices.Contains(g.clustersIn(pushed), c.Name) {
-		return pushed.Commit, true
+		return pushed.Commit
 	}
-	return newest, false
+	return newest
 }
