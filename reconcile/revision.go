@@ -178,7 +178,7 @@ func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State,
 	next.Revision.Observed, next.Revision.Problem, next.Revision.NotYet = head.Commit, gitProblem, result.Ignored
 	next.Revision.Refused, next.Revision.Verified = nil, result.Verified
 	if len(result.Refused) > 0 {
-		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: result.Refused, Diagnosis: result.Diagnosis}
+		next.Revision.Refused = sr.refusal(head)
 	}
 	next.SingleAgent, next.Authorities = sr.agent.config.SingleAgent, maps.Clone(sr.secrets.describeCAs())
 	next.Cluster = statefile.ClusterIdentity{Name: sr.name, ID: schema.ClusterID(sr.secrets.bundle().ClusterID()),
@@ -193,6 +193,12 @@ func (sr *selectedRevision) desired(ctx context.Context, state *statefile.State,
 	return desired, next, nil
 }
 
+// refusal returns why the selection has left out the head.
+func (sr *selectedRevision) refusal(head *gitsource.Revision) *statefile.RefusedRevision {
+	s := sr.selection
+	return &statefile.RefusedRevision{Commit: head.Commit, Findings: s.Refused, Origins: s.Origins(), Diagnosis: s.Diagnosis}
+}
+
 // gone records that a cluster was removed from Git, and returns that as a problem.
 func (sr *selectedRevision) gone(ctx context.Context, state *statefile.State, head *gitsource.Revision) error {
 	commit := sr.good.Revision.Commit
@@ -203,7 +209,7 @@ func (sr *selectedRevision) gone(ctx context.Context, state *statefile.State, he
 	// The refused commit may be the one that declares the cluster again, or that moves it into the path.
 	if len(sr.selection.Refused) > 0 {
 		next.Revision.Observed = head.Commit
-		next.Revision.Refused = &statefile.RefusedRevision{Commit: head.Commit, Findings: sr.selection.Refused, Diagnosis: sr.selection.Diagnosis}
+		next.Revision.Refused = sr.refusal(head)
 	}
 	if next.Ready.Reason != "NoCluster" {
 		next.Ready = statefile.Condition{Type: "Ready", Reason: "NoCluster", Message: why.Error(), Since: core.Stamp(sr.agent.clock.Now())}

@@ -62,6 +62,8 @@ func TestHistory_NamesTheRefusedCommitAndNotTheTip(t *testing.T) {
 			s.sleep(time.Minute)
 			require.Nil(s.t, s.row(tip))
 			require.Equal(s.t, tip, s.row(typo).Tip)
+			require.Equal(s.t, typo, s.read().Sync.Failed.Hash)
+			require.Contains(s.t, s.shownRemedies(), "git revert --no-edit -m 1 "+typo[:12])
 		}
 		s.commit("")
 		s.requireVerdict(statefile.ResultSuccess, "")

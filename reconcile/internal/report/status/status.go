@@ -117,6 +117,8 @@ type ClusterStatus struct {
 	lacksBackup bool
 	// blockedAt is the commit at which the agent cannot manage the cluster, or "".
 	blockedAt string
+	// unobserved is set if that keeps it from observing the machines.
+	unobserved bool
 	// uncordonPending is set while Ichor has yet to undo one of its cordons.
 	uncordonPending bool
 }
@@ -143,6 +145,7 @@ type RefusedRevision struct {
 	Commit   string   `json:"commit"`
 	Findings []string `json:"findings"`
 
+	origins   []string
 	diagnosis diag.Message
 }
 
@@ -314,6 +317,7 @@ func StatusOf(s *statefile.State, lease *statefile.LeaseStatus) ClusterStatus {
 	}
 	if s.Revision.Refused != nil {
 		status.Revision.Refused = &RefusedRevision{Commit: s.Revision.Refused.Commit, Findings: s.Revision.Refused.Findings, diagnosis: s.Revision.Refused.Diagnosis}
+		status.Revision.Refused.origins = s.Revision.Refused.Origins
 	}
 	if lease != nil {
 		status.Lease = LeaseStatus{Holder: lease.Holder, Token: lease.Token}

@@ -82,11 +82,7 @@ func (c *ClusterStatus) changing(machines []string, kinds ...statefile.PartKind)
 // commitsToRevert returns the arguments of 'git revert', or nil if only a person can tell.
 func (c *ClusterStatus) commitsToRevert(p Problem) []string {
 	if p.ID == RefusedID {
-		refused := c.Revision.Refused.Commit
-		if at := c.position(refused); at >= 0 && c.position(c.Revision.Applied) == at+1 {
-			return []string{refused}
-		}
-		return nil
+		return c.refusalOrigins()
 	}
 	held, suspects := c.heldChanges(), c.suspectsOf(p)
 	switch {
@@ -98,15 +94,24 @@ func (c *ClusterStatus) commitsToRevert(p Problem) []string {
 	return nil // A revert of several could remove a new machine, or undo a finished upgrade.
 }
 
+// refusalOrigins returns the commits for which the newest one is refused, or nil if they are not known.
+func (c *ClusterStatus) refusalOrigins() []string {
+	refused := c.Revision.Refused
+	if at := c.position(refused.Commit); at >= 0 && c.position(c.Revision.Applied) == at+1 {
+		return []string{refused.Commit}
+	}
+	return refused.origins
+}
+
 // withRevert gives a renderer the commits that the remedies of a problem revert, and the words for them.
 func (c *ClusterStatus) withRevert(renderer remedy.Renderer, p Problem) remedy.Renderer {
 	commits := c.commitsToRevert(p)
 	renderer.Commits = shortHashes(commits)
 	switch suspects := c.suspectsOf(p); {
-	case p.ID == RefusedID:
+	case p.ID == RefusedID && len(commits) == 0:
 	case len(commits) > 1:
 		renderer.RevertText = "revert the commits behind the failure" + c.byAuthors(commits)
-	case len(commits) == 1 && commits[0] != c.Revision.Applied:
+	case len(commits) == 1 && commits[0] != c.newestOf(p):
 		renderer.RevertText = "revert the earlier commit" + c.quotedSubject(commits[0]) + c.byAuthors(commits)
 	case len(commits) == 1, isHold(p), c.Suspects == nil:
 	case len(suspects) > 1:
@@ -115,6 +120,14 @@ func (c *ClusterStatus) withRevert(renderer remedy.Renderer, p Problem) remedy.R
 		renderer.RevertText = "revert the commit that last changed " + plural.List(p.Machines, 3)
 	}
 	return renderer
+}
+
+// newestOf returns the newest commit that has a problem.
+func (c *ClusterStatus) newestOf(p Problem) string {
+	if p.ID == RefusedID {
+		return c.Revision.Refused.Commit
+	}
+	return c.Revision.Applied
 }
 
 // quotedSubject returns "" or a text that starts with a space.
@@ -146,11 +159,14 @@ func shortHashes(commits []string) []string {
 
 // failedCommit returns the value of Sync.Failed.
 func (c *ClusterStatus) failedCommit() *statefile.Commit {
-	if c.Sync.Result != statefile.ResultFailure || c.Revision.Refused != nil {
+	if c.Sync.Result != statefile.ResultFailure {
 		return nil
 	}
 	suspects := c.suspectsOfFailure()
-	if len(suspects) == 0 || suspects[0] == c.Revision.Applied {
+	if c.Revision.Refused != nil {
+		suspects = c.refusalOrigins()
+	}
+	if len(suspects) == 0 || suspects[0] == c.Sync.Attempted.Hash {
 		return nil
 	}
 	return new(c.Commit(suspects[0]))
