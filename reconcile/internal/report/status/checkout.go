@@ -7,8 +7,10 @@ import "ichor.maesh.dev/statefile"
 type CheckoutStatus struct {
 	Head statefile.Commit `json:"head"`
 	// Unpushed means that the commit is not on the branch that the agent watches.
-	Unpushed bool   `json:"unpushed"`
-	Message  string `json:"message"`
+	Unpushed bool `json:"unpushed"`
+	// Due means that the cluster should have the commit: it is on the agent's branch, or there is no agent.
+	Due     bool   `json:"due,omitempty"`
+	Message string `json:"message"`
 	// Command is the shell command that removes the difference, if there is one.
 	Command string `json:"command,omitempty"`
 }

@@ -142,8 +142,7 @@ func (c *ClusterStatus) remainingWork() (why, message string) {
 	if b := xslices.Find(c.Backups, BackupStatus.awaitsFirstSnapshot); b != nil {
 		return b.Reason, fmt.Sprintf("backup %s: %s", b.Name, b.Message)
 	}
-	// Without an agent, HEAD is what the cluster should run.
-	if c.Checkout != nil && c.Freshness != nil && c.Freshness.ByApply {
+	if c.Checkout != nil && c.Checkout.Due {
 		return "ChangePending", c.Checkout.Message
 	}
 	return "", ""

@@ -75,10 +75,12 @@ func (h *Head) Compare(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
 		if attempted == unknown || h.hasFilesOf(c.Sync.Attempted.Hash) {
 			return nil
 		}
+		status := h.report("is not applied to "+c.Name, h.options.Apply)
 		if h.deletes(c) { // A run applies only the clusters that HEAD declares.
-			return h.report(fmt.Sprintf("no longer declares %s, so its machines run unmanaged; to finish retiring it, delete %[1]s/ in the state", c.Name), "")
+			status = h.report(fmt.Sprintf("no longer declares %s, so its machines run unmanaged; to finish retiring it, delete %[1]s/ in the state", c.Name), "")
 		}
-		return h.report("is not applied to "+c.Name, h.options.Apply)
+		status.Due = true
+		return status
 	}
 	if unpushed := h.compareWithBranch(c.Branch); unpushed != nil {
 		return unpushed
@@ -86,7 +88,28 @@ func (h *Head) Compare(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
 	if attempted == unknown {
 		return nil // The cluster may have a later commit that was not fetched.
 	}
-	return h.report("is not applied to "+c.Name+" yet", "")
+	status := h.report("is not applied to "+c.Name+" yet", "")
+	status.Due = h.isOn(c.Branch)
+	return status
+}
+
+// isOn reports whether the branch that the agent watches is known to have HEAD. branch may be nil.
+func (h *Head) isOn(branch *statefile.Branch) bool {
+	if branch == nil || branch.Name == "" {
+		return false
+	}
+	return h.isPublished(branch) || h.relationOfWatched(branch).hasHead()
+}
+
+func (h *Head) isPublished(branch *statefile.Branch) bool {
+	return slices.ContainsFunc(branch.Commits, func(c statefile.Commit) bool { return c.Hash == h.revision.Commit })
+}
+
+func (h *Head) relationOfWatched(branch *statefile.Branch) relation {
+	if h.options.Watched {
+		return h.relationOf("refs/heads/" + branch.Name)
+	}
+	return h.relationOf("refs/remotes/origin/" + branch.Name)
 }
 
 // Behind returns nil unless a remedy would revert a commit on top of a HEAD that lacks the cluster's
@@ -110,24 +133,11 @@ func revertsOnHead(p reconcile.Problem) bool {
 
 // compareWithBranch returns nil unless the branch that the agent watches is known to lack HEAD.
 func (h *Head) compareWithBranch(branch *statefile.Branch) *reconcile.CheckoutStatus {
-	if branch == nil || branch.Name == "" {
-		return nil
-	}
-	for _, commit := range branch.Commits {
-		if commit.Hash == h.revision.Commit {
-			return nil
-		}
-	}
-	local := h.relationOf("refs/heads/" + branch.Name)
-	watched := h.relationOf("refs/remotes/origin/" + branch.Name)
-	if h.options.Watched {
-		watched = local
-	}
-	if watched != lacksHead {
+	if branch == nil || branch.Name == "" || h.isPublished(branch) || h.relationOfWatched(branch) != lacksHead {
 		return nil
 	}
 	status := h.report("is not merged into "+branch.Name+", which the agent watches", "")
-	if local == isHead {
+	if h.relationOf("refs/heads/"+branch.Name) == isHead {
 		status = h.report("is not pushed", h.options.Push)
 	}
 	status.Unpushed = true

@@ -58,12 +58,15 @@ func TestCompare(t *testing.T) {
 
 	c.Freshness.ByApply = false
 	require.Equal(t, "is not pushed; run: git push", compare(first))
+	require.False(t, Read(options).Compare(c).Due)
 	require.Equal(t, "is not pushed; run: git push", compare(unfetched))
 	options.Watched = true
 	require.Equal(t, "is not applied to prod yet", compare(first))
+	require.True(t, Read(options).Compare(c).Due)
 	options.Watched = false
 	push()
 	require.Equal(t, "is not applied to prod yet", compare(first))
+	require.True(t, Read(options).Compare(c).Due)
 	require.Empty(t, compare(unfetched))
 
 	git("switch", "-c", "topic")

@@ -89,6 +89,9 @@ func (g *Goal) head(c *reconcile.ClusterStatus) string {
 		return c.Sync.Attempted.Hash
 	}
 	newest := c.Branch.Commits[0].Hash
+	if local := c.Checkout; local != nil && local.Due && c.Branch.Checkout { // The agent reads this checkout.
+		return local.Head.Hash
+	}
 	if g.checkout == nil || c.Branch.Name == "" {
 		return newest
 	}
