@@ -123,6 +123,9 @@ func (c *ClusterStatus) health() Health {
 	if c.Revision.Observed == "" && len(c.Machines) == 0 {
 		return Health{reason.HealthUnknown, "its machines have not been observed"}
 	}
+	if c.unobserved {
+		return Health{reason.HealthUnknown, "the agent cannot observe its machines"}
+	}
 	worst := slices.IndexFunc(c.Problems, func(p Problem) bool { return p.Degrades })
 	ofCluster := worst >= 0 && c.Problems[worst].Kind != KindMachine
 	shutDown := c.Reason == "ShutDown" || c.Reason == "ShuttingDown"

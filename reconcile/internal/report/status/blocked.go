@@ -1,6 +1,8 @@
 package status
 
 import (
+	"slices"
+
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/statefile"
@@ -31,8 +33,23 @@ func (c *ClusterStatus) Block(why statefile.Condition) {
 	c.Reason = why.Reason
 	c.Message = why.Message
 	c.diagnosis = why.Diagnosis
+	c.since = why.Since
 	c.standstill = nil
+	observed := c.Freshness != nil && c.Freshness.Observed
+	if reason.Status.Of(why.Reason).Is(reason.NeedsOperator) && !observed {
+		c.forgetHealth()
+	}
 	c.Assess()
+}
+
+// forgetHealth drops what an earlier agent has seen of the machines.
+func (c *ClusterStatus) forgetHealth() {
+	c.unobserved = true
+	c.Machines = slices.Clone(c.Machines)
+	for n := range c.Machines {
+		c.Machines[n].Healthy = false
+		c.Machines[n].HealthUnknown = true
+	}
 }
 
 // BlockedBy returns what an agent publishes after a failed pass at a commit, or nil. A failure that may pass is left

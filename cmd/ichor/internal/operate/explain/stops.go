@@ -21,7 +21,8 @@ func OfVerdict(c reconcile.ClusterStatus) Stop {
 	fault := c.Fault()
 	// The commit's wait names a machine's fault, or the step that repairs it.
 	waitExplains := fault == nil || c.Sync.WaitingFor != "" && (fault.Degrades || fault.Reason == c.Sync.WaitingFor)
-	if c.Sync.Undecided() && waitExplains {
+	ofAgent := fault != nil && fault.Kind == "agent"
+	if c.Sync.Undecided() && waitExplains && !ofAgent {
 		return pendingCommit(c)
 	}
 	if fault != nil {

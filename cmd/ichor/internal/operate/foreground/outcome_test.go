@@ -70,5 +70,5 @@ func TestApply_FailsIfItsLastReportHasExpired(t *testing.T) {
 	}}
 	verdict, stop := endOfRun(report.Status(now), observed)
 	require.Equal(t, reconcile.VerdictFault, verdict)
-	require.Equal(t, "prod waits (Unknown)", stop.Headline)
+	require.Equal(t, "prod: the last reported status is too old to trust", stop.Headline)
 }
