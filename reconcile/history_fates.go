@@ -53,6 +53,11 @@ func (hk *historyKeeper) fateOf(before, commit, later string) status.Fate {
 	case !core.ContainsAny(edits(before, later), own):
 		return status.Reverted
 	}
+	// A freeze or pause that came with a change may outlast it.
+	ofMachines := hk.changeBetween(before, commit).Edits()
+	if len(ofMachines) > 0 && !core.ContainsAny(edits(before, later), ofMachines) {
+		return status.Reverted
+	}
 	return status.Edited
 }
 

@@ -28,7 +28,8 @@ func (a *app) printHistory(rows []historyRow) error {
 		header, cellsOf = "STARTED (UTC)\tCLUSTER\tTYPE\tNAME\tOUTCOME\tDURATION\tAUTHOR\tSUMMARY", historyRow.narrowCells
 	}
 	optional := []string{"DURATION", "TYPE", "STARTED (UTC)"}
-	if !slices.ContainsFunc(rows, func(row historyRow) bool { return row.Cluster != rows[0].Cluster }) {
+	several := slices.ContainsFunc(rows, func(row historyRow) bool { return row.Cluster != rows[0].Cluster })
+	if !several {
 		optional = slices.Insert(optional, 0, "CLUSTER")
 	}
 	table := a.table(optional...)
@@ -41,9 +42,13 @@ func (a *app) printHistory(rows []historyRow) error {
 	}
 	gap := "\n"
 	for _, row := range rows {
+		ofCluster := func(line string) string { return row.Cluster + ": " + line }
 		notes := row.notes()
+		if several {
+			notes = xslices.Map(notes, ofCluster)
+		}
 		if a.verbose && row.Type == "commit" {
-			notes = append(notes, xslices.Map(row.Changes.Lines(), func(line string) string { return row.Cluster + ": " + line })...)
+			notes = append(notes, xslices.Map(row.Changes.Lines(), ofCluster)...)
 		}
 		for _, note := range notes {
 			fmt.Fprintf(a.out, "%s%s: %s\n", gap, shortCommit(row.Name), a.clean(note))

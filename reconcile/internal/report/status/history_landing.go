@@ -20,7 +20,7 @@ const (
 	Kept Fate = iota
 	// Edited means that one has, for example to correct the change.
 	Edited
-	// Reverted means that they are as they were before the commit, or that a later one has undone exactly its lines.
+	// Reverted means that its machines are as they were before the commit, or that a later one has undone exactly its lines.
 	Reverted
 )
 
