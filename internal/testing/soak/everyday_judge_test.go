@@ -59,7 +59,7 @@ func (d *day) judgeAdvice(status jsonStatus) {
 	}
 	for _, p := range status.Problems {
 		for _, x := range p.Remedies {
-			if x.When == "if they are lost" && d.trouble.harm == doesNotBoot {
+			if strings.HasPrefix(x.When, "if they are lost") && d.trouble.harm == doesNotBoot {
 				continue // No revert reaches such a machine, and only its console tells it from a dead one.
 			}
 			if x.When == "if no control plane has etcd data" && d.trouble.name == troubleConfig {

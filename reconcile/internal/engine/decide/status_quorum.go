@@ -53,10 +53,7 @@ func quorumFault(d *steps.Decision, planned core.Downtime) core.Verdict {
 		for _, name := range silent {
 			v = v.With(core.ConsoleAfterUpgrade(d.Next, name))
 		}
-		return v.With(
-			remedy.Do("check their power and Ichor's network"),
-			remedy.Do("replace them").Then(remedy.Run("ichor restore --recover-cluster")).When("if they are lost"),
-		)
+		return v.With(remedy.Do("check their power and Ichor's network"), steps.TotalLossRemedy(d))
 	}
 	v := core.Verdictf("EtcdUnhealthy", "etcd has lost quorum, which needs %d of its %s", need, plural.Count(len(members), "member"))
 	if len(silent) > 0 {

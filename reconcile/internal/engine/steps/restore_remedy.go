@@ -59,6 +59,19 @@ func RestoreRemedy(d *Decision) remedy.Remedy {
 	return first.Then(restore)
 }
 
+// TotalLossRemedy returns what restores a cluster whose control planes are all lost. Without a snapshot, their disks
+// have the only copy of etcd.
+func TotalLossRemedy(d *Decision) remedy.Remedy {
+	replace := remedy.Do("replace them")
+	for _, b := range d.Next.Backups {
+		if len(b.Available()) > 0 {
+			return replace.Then(remedy.Run("ichor restore --recover-cluster")).When("if they are lost")
+		}
+	}
+	return replace.Then(remedy.Run("ichor restore --recover-cluster --file FILE")).
+		When("if they are lost and you have a snapshot of your own, because Ichor knows of none")
+}
+
 // adoptSurvivors returns the commands that take the responding members from another state. They name
 // each machine, because the adoption of a cluster needs all of them.
 func adoptSurvivors(d *Decision) (adoptions remedy.Remedy) {
