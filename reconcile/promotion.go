@@ -66,6 +66,7 @@ func (pw *promotionWatch) observe(ctx context.Context, in *core.Input, identitie
 			pw.upstream.Soaks, pw.upstream.Problem = state.Soaks, status.CommitFailure(state)
 			pw.upstream.Succeeded = state.Succeeded
 			pw.upstream.Standstill = status.Standstill(state)
+			pw.upstream.Halt = status.HaltOf(state)
 		} else if pw.state = nil; !errors.Is(err, statefile.ErrNotFound) {
 			pw.upstream.Problem = "cannot read its state: " + decide.Stable(err.Error())
 		}

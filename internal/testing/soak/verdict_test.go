@@ -254,3 +254,56 @@ func TestShutdown_SuspendedUpgradeExcusesNoMachineForever(t *testing.T) {
 		require.Contains(s.t, s.problems(), "Degraded machine/w-1")
 	}, withInbox)
 }
+
+func TestVerdict_FollowerSharesTheWaitOfStaging(t *testing.T) {
+	t.Parallel()
+	playWithStaging(t, func(s *scenario) {
+		s.stagingCluster().frozen = true
+		s.share(2)
+		v := s.verdictAfter(15 * time.Minute)
+		require.True(s.t, v.NotBefore.After(time.Now()), "%+v", v)
+
+		s.stagingCluster().frozen = false
+		s.pauseStaging(true)
+		require.True(s.t, s.verdictAfter(15*time.Minute).NeedsPerson)
+
+		s.pauseStaging(false)
+		s.await("the commit", func(state *statefile.State) bool { return state.Revision.Applied == s.w.git.Tip() })
+		require.True(s.t, s.until(time.Hour, func() bool {
+			v := s.read().Verdict
+			require.False(s.t, v.NeedsPerson, "%+v", v)
+			return v.Status == reconcile.VerdictOK
+		}))
+	})
+}
+
+func TestOutcome_RevertedUpgradeHasNotLandedWithItsFreeze(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		before := s.cluster.versions
+		s.cluster.frozen = true
+		s.cluster.versions = versions{"v1.13.7", "v1.36.2"}
+		upgrade := s.pushAs("alice", "freeze and upgrade")
+		s.sleep(3 * time.Minute)
+		s.cluster.versions = before
+		s.push("no upgrade after all")
+		s.sleep(3 * time.Minute)
+		require.Equal(s.t, "reverted", s.row(upgrade).Verdict())
+	})
+}
+
+func TestAdvice_TotalLossPromisesOnlyASnapshotThatExists(t *testing.T) {
+	t.Parallel()
+	play(t, 1, 0, func(s *scenario) {
+		s.die("cp-1")
+		s.sleep(10 * time.Minute)
+		require.Contains(s.t, s.shownRemedies(), "--file FILE")
+	}, withBackups, withoutAnyBackup)
+	play(t, 1, 0, func(s *scenario) {
+		s.awaitFirstSnapshot()
+		s.die("cp-1")
+		s.sleep(10 * time.Minute)
+		require.Contains(s.t, s.shownRemedies(), "ichor restore --recover-cluster")
+		require.NotContains(s.t, s.shownRemedies(), "--file")
+	}, withBackups)
+}

@@ -37,6 +37,8 @@ type Upstream struct {
 	// Succeeded is its record of files, or nil. Standstill is why its commits cannot succeed now, or "".
 	Succeeded  *statefile.SucceededFiles
 	Standstill string
+	// Halt is nil unless its newest commit is known to need a person, or to wait for a freeze.
+	Halt *statefile.Standstill
 	// Uses lists the files that it names for its machines in the follower's commit.
 	Uses []string
 	// Object is its document in the follower's commit, or nil. Its own agent may not have that yet.

@@ -105,7 +105,7 @@ type Waits struct {
 	Preparing bool
 	// Declared is set while a step waits as the user has asked: for manual reboots, a window, a freeze or a soak.
 	Declared bool
-	// NotBefore is the earliest end of such a wait, or zero. ForUpstream is set if another cluster must go first.
+	// NotBefore is the earliest end of such a wait, or zero. ForUpstream is set if another cluster must go first, and can.
 	NotBefore   time.Time
 	ForUpstream bool
 	// EtcdNeedsPerson is set if etcd cannot start by itself, so that no machine can become Ready.

@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"time"
+
 	"ichor.maesh.dev/internal/problem/diag"
 	"ichor.maesh.dev/reconcile/internal/engine/steps"
 	"ichor.maesh.dev/reconcile/internal/engine/upgrade"
@@ -16,5 +18,16 @@ func noteDeclaredWaits(d *steps.Decision) {
 	}
 	if end := upgrade.EarliestSoakEnd(d); end.After(waits.NotBefore) {
 		waits.NotBefore = end
+	}
+	if d.Next.SharedWait == nil || p.Upstream == nil {
+		return
+	}
+	switch halt := p.Upstream.Halt; {
+	case halt == nil, halt.Commit != d.In.Cluster.Commit: // This commit may end the halt.
+	case halt.Until.IsZero():
+		waits.ForUpstream = false
+		waits.NotBefore = time.Time{}
+	case halt.Until.After(waits.NotBefore):
+		waits.NotBefore = halt.Until
 	}
 }

@@ -51,6 +51,20 @@ func Standstill(s *statefile.State) string {
 	return ""
 }
 
+// HaltOf returns what keeps a cluster's newest commit from succeeding, or nil if it may succeed at any time.
+func HaltOf(s *statefile.State) *statefile.Standstill {
+	c := StatusOf(s, nil)
+	halt := &statefile.Standstill{Commit: c.Sync.Attempted.Hash, Reason: c.Reason}
+	switch {
+	case c.Sync.Result == statefile.ResultFailure && c.Verdict.NeedsPerson, c.Reason == "Paused":
+		return halt
+	case c.Freeze != nil && !c.Ready && !slices.ContainsFunc(s.AllFlights(), unfinished) && c.anyMember(MachineStatus.outOfSync):
+		halt.Until = c.Freeze.Until
+		return halt
+	}
+	return nil
+}
+
 // checksWorkloads reports whether the workloads have yet to show that a change did them no harm.
 func checksWorkloads(s *statefile.State) bool {
 	if s.Trial == nil {
