@@ -79,6 +79,9 @@ func restOfWork(c ClusterStatus, s *statefile.State, waits core.Waits, limits Li
 	if c.Reason == "SyncingManifests" { // A restore requests a sync without a commit.
 		return restOfPending(c, s, waits, limits)
 	}
+	if c.anyMember(MachineStatus.recovering) {
+		return limits.ForRecovery()
+	}
 	return limits.forStabilizing()
 }
 
