@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -107,6 +108,8 @@ func TestForge_PullRequestToNotification(t *testing.T) {
 	g.awaitStatus(fixed, "success")
 	resolved := fmt.Sprintf("Resolved: prod: commit %.12s succeeded", fixed)
 	all := receiver.await(resolved)
+	require.Equal(t, "prod: the cluster has no backup (NoBackup)", all[1].Title)
+	all = slices.Delete(all, 1, 2)
 	var titles []string
 	for _, one := range all {
 		t.Logf("%s\n%s", one.Title, one.Message)
