@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -98,7 +98,7 @@ func (a *app) support(ctx context.Context, f *supportFlags, name string) error {
 	if err != nil {
 		return err
 	}
-	recipients, err := f.encryptTo(cluster, fleet.Tree)
+	recipients, err := f.encryptTo(cluster)
 	if err != nil {
 		return err
 	}
@@ -179,13 +179,13 @@ func (f *supportFlags) selectMachines(fleet *schema.Fleet, cluster string) (mach
 	return machines, nil
 }
 
-func (f *supportFlags) encryptTo(cluster *diagnose.Cluster, tree fs.FS) (recipients []sealed.Recipient, err error) {
+func (f *supportFlags) encryptTo(cluster *diagnose.Cluster) (recipients []sealed.Recipient, err error) {
 	switch {
 	case f.plain:
 	case len(f.recipients) > 0:
 		recipients, err = sealed.ParseRecipients("--recipient", []byte(strings.Join(f.recipients, "\n")))
 	default:
-		recipients, err = cluster.Recipients(tree)
+		recipients, err = cluster.Recipients(os.DirFS(f.fleet)) // The applied commit may name a key that has been revoked.
 	}
 	if err != nil {
 		return nil, cannot(err, "set --recipient to a public key, or pass --plain")
