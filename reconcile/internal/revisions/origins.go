@@ -31,6 +31,9 @@ func (s Selection) Origins() (commits []string) {
 		inherited := xslices.Filter(open, func(mistake string) bool { return slices.Contains(before, mistake) })
 		if len(inherited) < len(open) {
 			commits = append(commits, step.Revision.Commit)
+			// Its revert brings back the mistakes that it has replaced or hidden.
+			own := mistakes(step.Findings)
+			inherited = append(inherited, xslices.Filter(before, func(mistake string) bool { return !slices.Contains(own, mistake) })...)
 		}
 		open = inherited
 	}
