@@ -163,7 +163,7 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 	var applied status.Applied
 	if hk.reports.hasObserved() {
 		head := hk.revision.contents().Revision
-		next.Entries = status.AddCommits(next.Entries, hk.newCommits(next.Entries, state.Revision.Refused), head.Commit, now)
+		next.Entries = status.AddCommits(next.Entries, hk.newCommits(next.Entries, state), head.Commit, now)
 		applied = status.Applied{Files: hk.filesOf(head), Versions: describeVersions(hk.revision.contents().Cluster(hk.name))}
 		applied.Fates = hk.fatesOf(next.Entries)
 		applied.InheritsRefusal = hk.inheritsRefusal(state.Revision.Refused)

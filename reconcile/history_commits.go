@@ -16,10 +16,11 @@ import (
 const maxOriginSearch = 1000
 
 // newCommits returns an entry for each commit that has changed the cluster's files, and that the history
-// lacks, oldest first. refused is that of the state.
-func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, refused *statefile.RefusedRevision) (entries []statefile.HistoryEntry) {
+// lacks, oldest first.
+func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, state *statefile.State) (entries []statefile.HistoryEntry) {
 	applied := hk.revision.contents().Revision
-	for _, step := range unrecorded(hk.revision.steps(), history) {
+	steps := slices.Concat(hk.missedSteps(history, state), hk.revision.steps())
+	for _, step := range unrecorded(steps, history) {
 		if !step.Touches {
 			continue
 		}
@@ -39,7 +40,7 @@ func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, refused *s
 	switch last := status.LastApplied(all); {
 	case last == nil || last.Files != hk.filesOf(applied):
 		entries = append(entries, hk.lastChange(applied))
-	case refused == nil && status.LastCommit(all).Files == "": // The end of a refusal needs an answer too.
+	case state.Revision.Refused == nil && status.LastCommit(all).Files == "": // The end of a refusal needs an answer too.
 		entries = append(entries, statefile.HistoryEntry{Commit: hk.agent.describeCommit(applied), Files: last.Files})
 	}
 	return entries

@@ -112,6 +112,11 @@ func (h *History) Settled(s Selection, now time.Time) bool {
 	return (s.Good != nil || s.head != "") && (s.unsigned == nil || h.Unsigned(s.unsigned, now) == s.unsignedWhy)
 }
 
+// Retrace returns the steps of a way that a cluster has already gone. commits follow base, oldest first.
+func (h *History) Retrace(cluster string, base *gitsource.Revision, commits []*gitsource.Revision, evidence *Evidence) []Step {
+	return h.walk(cluster, base, commits, Selection{}, Position{Applied: base.Commit, Evidence: evidence}).Steps
+}
+
 // walk validates the commits after base, oldest first.
 func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gitsource.Revision, last Selection, at Position) Selection {
 	result := Selection{Verified: h.verified(base.Commit)}

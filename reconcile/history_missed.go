@@ -1,0 +1,52 @@
+package reconcile
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/report/status"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/statefile"
+)
+
+// maxMissedCommits is how many commits are validated again to complete a history.
+const maxMissedCommits = 200
+
+// missedSteps returns the steps between the history's last applied commit and the current selection. They are
+// missing if a process has ended after it stored the state, and before it stored the history.
+func (hk *historyKeeper) missedSteps(history []statefile.HistoryEntry, state *statefile.State) []revisions.Step {
+	last := status.LastApplied(history)
+	steps := hk.revision.steps()
+	if last == nil || slices.ContainsFunc(steps, func(s revisions.Step) bool { return s.Revision.Commit == last.Hash }) {
+		return nil
+	}
+	reached := hk.revision.contents().Revision
+	if len(steps) > 0 {
+		reached = steps[0].Base
+	}
+	if files := hk.filesOf(reached); files == last.Files || files == "" {
+		return nil
+	}
+	base, commits := hk.commitsBetween(last.Hash, reached)
+	if len(commits) == 0 {
+		return nil
+	}
+	missed := hk.agent.history.Retrace(hk.name, base, commits, revisions.EvidenceOf(state, state))
+	if missed[len(missed)-1].Refused() {
+		return nil // The cluster has applied that commit, so these are not the results that it got.
+	}
+	return missed
+}
+
+// commitsBetween returns the commit from, and those after it up to to, oldest first. It returns nil if from is not a
+// recent ancestor.
+func (hk *historyKeeper) commitsBetween(from string, to *gitsource.Revision) (base *gitsource.Revision, commits []*gitsource.Revision) {
+	for at := to; at != nil && len(commits) <= maxMissedCommits; at = hk.parentOf(at) {
+		if at.Commit == from {
+			slices.Reverse(commits)
+			return at, commits
+		}
+		commits = append(commits, at)
+	}
+	return nil, nil
+}
