@@ -55,8 +55,10 @@ func Standstill(s *statefile.State) string {
 func HaltOf(s *statefile.State) *statefile.Standstill {
 	c := StatusOf(s, nil)
 	halt := &statefile.Standstill{Commit: c.Sync.Attempted.Hash, Reason: c.Reason}
+	// A refusal does not stop the applied commit, which may have the files that a follower waits for.
+	continues := c.OutcomeOf(s.Revision.Applied).Result == statefile.ResultPending
 	switch {
-	case c.Sync.Result == statefile.ResultFailure && c.Verdict.NeedsPerson, c.Reason == "Paused":
+	case c.Sync.Result == statefile.ResultFailure && c.Verdict.NeedsPerson && !continues, c.Reason == "Paused":
 		return halt
 	case c.Freeze != nil && !c.Ready && !slices.ContainsFunc(s.AllFlights(), unfinished) && c.anyMember(MachineStatus.outOfSync):
 		halt.Until = c.Freeze.Until

@@ -1,0 +1,34 @@
+package soak
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// Staging continues with its applied commit, which is the one that the follower waits for.
+func TestVerdict_FollowerOutlastsALaterRefusalInStaging(t *testing.T) {
+	t.Parallel()
+	playWithStaging(t, func(s *scenario) {
+		s.stagingCluster().reboot++ // This makes its rollout last.
+		s.share(2)
+		s.await("the wait", func(state *statefile.State) bool { return state.SharedWait != nil })
+		file := "clusters/edge/cluster.yaml"
+		require.Contains(s.t, s.fleet.files(), file)
+		s.fleet.bad[file] = s.fleet.files()[file] + "  mistake: true\n"
+		s.push("a mistake in staging")
+		var needsPerson []reconcile.Verdict
+		require.True(s.t, s.until(time.Hour, func() bool {
+			v := s.read().Verdict
+			if v.NeedsPerson {
+				needsPerson = append(needsPerson, v)
+			}
+			return v.Status == reconcile.VerdictOK
+		}))
+		require.Empty(s.t, needsPerson)
+	}, unreported)
+}
