@@ -35,7 +35,7 @@ func (u *Upstream) obstacle(files []string, digests map[string]string) string {
 		return ""
 	}
 	for _, file := range files {
-		if digests[file] != "" && !slices.Contains(u.Uses, file) {
+		if u.Object != nil && digests[file] != "" && !slices.Contains(u.Uses, file) {
 			return "it no longer uses " + file
 		}
 	}
