@@ -8,7 +8,7 @@ type CheckoutStatus struct {
 	Head statefile.Commit `json:"head"`
 	// Unpushed means that the commit is not on the branch that the agent watches.
 	Unpushed bool `json:"unpushed"`
-	// Due means that the cluster should have the commit: it is on the agent's branch, or there is no agent.
+	// Due means that the cluster should have the commit: it is not known to be off the agent's branch.
 	Due     bool   `json:"due,omitempty"`
 	Message string `json:"message"`
 	// Command is the shell command that removes the difference, if there is one.

@@ -89,16 +89,8 @@ func (h *Head) Compare(c *reconcile.ClusterStatus) *reconcile.CheckoutStatus {
 		return nil // The cluster may have a later commit that was not fetched.
 	}
 	status := h.report("is not applied to "+c.Name+" yet", "")
-	status.Due = h.isOn(c.Branch)
+	status.Due = true
 	return status
-}
-
-// isOn reports whether the branch that the agent watches is known to have HEAD. branch may be nil.
-func (h *Head) isOn(branch *statefile.Branch) bool {
-	if branch == nil || branch.Name == "" {
-		return false
-	}
-	return h.isPublished(branch) || h.relationOfWatched(branch).hasHead()
 }
 
 func (h *Head) isPublished(branch *statefile.Branch) bool {

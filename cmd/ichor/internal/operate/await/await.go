@@ -21,6 +21,8 @@ type Goal struct {
 	checkout *gitsource.Checkout
 	// paths are the fleet's directories in it.
 	paths []string
+	// merges has the result of mergeOf for each head of the branch.
+	merges map[string]string
 }
 
 var fullHash = regexp.MustCompile(`^[0-9a-f]{40}$`)
@@ -65,8 +67,9 @@ func (g *Goal) outcome(c *reconcile.ClusterStatus) (string, statefile.CommitOutc
 		return g.commit, statefile.CommitOutcome{Result: statefile.ResultPending, Message: local.String()}
 	}
 	if g.commit != "" {
-		if outcome := c.OutcomeOf(g.commit); outcome.Result != statefile.ResultSuperseded {
-			return g.commit, outcome
+		commit := g.onBranch(c)
+		if outcome := c.OutcomeOf(commit); outcome.Result != statefile.ResultSuperseded {
+			return commit, outcome
 		}
 		return c.Revision.Applied, c.OutcomeOf(c.Revision.Applied)
 	}

@@ -132,6 +132,17 @@ func TestCheck_FollowsThePushedBranch(t *testing.T) {
 	require.Equal(t, old, goal.commit)
 	_, err = NewGoal(dir, nil, "no-such-branch", true)
 	require.ErrorContains(t, err, "no-such-branch")
+
+	git("switch", "-c", "topic")
+	git("commit", "--allow-empty", "-m", "a pull request")
+	git("switch", "main")
+	git("merge", "--no-ff", "-m", "a merge", "topic")
+	merge := git("rev-parse", "HEAD")
+	goal, err = NewGoal(dir, nil, "topic", true)
+	require.NoError(t, err)
+	require.Contains(t, check(goal, readyAt(head, old)), "has not applied it yet")
+	require.Contains(t, check(goal, refusing(merge, head)), "a typo")
+	require.True(t, goal.Check(readyAt(merge, head, old), time.Time{}).Reached())
 }
 
 func TestCheck_WaitsForEveryClusterInTheCommit(t *testing.T) {

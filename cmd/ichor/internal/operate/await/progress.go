@@ -74,7 +74,11 @@ func (g *Goal) checkCluster(c *reconcile.ClusterStatus, givesUp time.Time) Progr
 	}
 	commit, outcome := g.outcome(c)
 	p := Progress{Verdict: c.Verdict.Status, Message: fmt.Sprintf("cluster %s: %s", c.Name, c.Verdict.Message)}
-	if g.commit != "" && commit != g.commit {
+	switch {
+	case g.commit == "" || commit == g.commit:
+	case commit == g.onBranch(c):
+		p.Notes = append(p.Notes, fmt.Sprintf("cluster %s: commit %.12s is part of %.12s", c.Name, g.commit, commit))
+	default:
 		p.Notes = append(p.Notes, fmt.Sprintf("cluster %s: commit %.12s was superseded by %.12s", c.Name, g.commit, commit))
 	}
 	switch outcome.Result {

@@ -1,0 +1,45 @@
+package await
+
+import (
+	"cmp"
+	"slices"
+
+	"ichor.maesh.dev/reconcile"
+	"ichor.maesh.dev/statefile"
+)
+
+// onBranch returns the goal's commit, or the merge that has brought it to the branch. A cluster is never at a merged commit.
+func (g *Goal) onBranch(c *reconcile.ClusterStatus) string {
+	if g.checkout == nil || c.Branch == nil || len(c.Branch.Commits) == 0 {
+		return g.commit
+	}
+	published := slices.ContainsFunc(c.Branch.Commits, func(commit statefile.Commit) bool { return commit.Hash == g.commit })
+	recorded := slices.ContainsFunc(c.History, func(e statefile.HistoryEntry) bool { return e.Hash == g.commit || e.Tip == g.commit })
+	if published || recorded || g.commit == c.Revision.Applied {
+		return g.commit
+	}
+	head := c.Branch.Commits[0].Hash
+	if _, known := g.merges[head]; !known {
+		g.merges = map[string]string{head: g.mergeOf(c.Branch.Commits)}
+	}
+	return cmp.Or(g.merges[head], g.commit)
+}
+
+// mergeOf returns the oldest of the branch's commits that descends from the goal's, or "". branch has the newest first.
+func (g *Goal) mergeOf(branch []statefile.Commit) (merge string) {
+	goal, err := g.checkout.Revision(g.commit)
+	if err != nil {
+		return ""
+	}
+	for _, commit := range branch {
+		revision, err := g.checkout.Revision(commit.Hash)
+		if err != nil {
+			continue // The checkout has not fetched it.
+		}
+		if base, err := g.checkout.Parted(goal, revision); err != nil || base.Commit != g.commit {
+			break
+		}
+		merge = commit.Hash
+	}
+	return merge
+}
