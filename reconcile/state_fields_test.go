@@ -63,7 +63,7 @@ var unredacted = map[string]string{
 		"Member Undo WayOut QueuedBoots",
 	"OperationStep":    "Name",
 	"PendingEvent":     "Nonce",
-	"RefusedRevision":  "Commit",
+	"RefusedRevision":  "Commit Origins",
 	"ReplicaEviction":  "Machine Namespace Node UID",
 	"RestoreRecord":    "Snapshot Target Backup Pinned",
 	"RevisionState":    "Observed Applied Verified NotYet",

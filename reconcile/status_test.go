@@ -130,7 +130,8 @@ func TestStatus_ExpiresWhileLeaseIsHeld(t *testing.T) {
 			fault.Store(true)
 			status, served := b.statusAfter(time.Minute, 0), agent.Report().Clusters[0].Status(time.Now())
 			fault.Store(false)
-			require.Equal(t, "Unknown", status.Reason)
+			require.Equal(t, "Unknown", status.Health.Status)
+			require.Equal(t, VerdictFault, status.Verdict.Status)
 			require.Contains(t, status.Freshness.Problem, want)
 			require.Equal(t, status.Freshness, served.Freshness)
 		}

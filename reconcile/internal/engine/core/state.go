@@ -76,6 +76,7 @@ func CloneState(s *statefile.State) *statefile.State {
 	c.Revision.Refused = clonePointer(s.Revision.Refused)
 	if c.Revision.Refused != nil {
 		c.Revision.Refused.Findings = slices.Clone(s.Revision.Refused.Findings)
+		c.Revision.Refused.Origins = slices.Clone(s.Revision.Refused.Origins)
 	}
 	return &c
 }
