@@ -182,6 +182,7 @@ func (hk *historyKeeper) advance(state *statefile.State) {
 	c.Runner = status.RunnerOf(hk.agent.runner, c.Branch)
 	c.Suspects = hk.suspects(next.Entries)
 	c.HeldChanges = hk.revertsOfHolds()
+	c.Pulls = pullsOf(next.Entries)
 	c.Assess()
 	changed := hk.changedSettings(&c)
 	if hk.agent.config.Notify != nil {

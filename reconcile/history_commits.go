@@ -27,7 +27,7 @@ func (hk *historyKeeper) newCommits(history []statefile.HistoryEntry, state *sta
 		if !step.Refused() && hk.filesOf(step.Revision) == "" {
 			continue // A later commit has undone this removal of the cluster, so it would never get a result.
 		}
-		e := statefile.HistoryEntry{Commit: hk.agent.describeCommit(step.Revision)}
+		e := statefile.HistoryEntry{Commit: hk.agent.describeCommit(step.Revision), Pull: step.Pull}
 		if step.Refused() {
 			e.CommitOutcome = statefile.CommitOutcome{Result: statefile.ResultFailure, Reason: "RevisionRefused", Message: hk.agent.scrubber.Text(strings.Join(step.Findings, "; "))}
 		} else {
@@ -120,12 +120,12 @@ func (hk *historyKeeper) changeBetween(from, to string) revisions.Change {
 // maxCachedChanges bounds historyKeeper.changes.
 const maxCachedChanges = 200
 
-// parentOf returns the first parent of a commit, or nil if the clone has none.
+// parentOf returns the commit before one on the cluster's way, or nil if the clone has none.
 func (hk *historyKeeper) parentOf(commit *gitsource.Revision) *gitsource.Revision {
 	if len(commit.Parents) == 0 {
 		return nil
 	}
-	parent, err := hk.agent.source.At(commit.Parents[0])
+	parent, err := hk.agent.source.At(hk.mainlineOf(commit))
 	if err != nil {
 		return nil
 	}

@@ -12,14 +12,15 @@ import (
 // maxSuspectSearch is how many commits are searched for the ones to revert.
 const maxSuspectSearch = 20
 
-// edit is a commit, and what it has changed since its first parent.
+// edit is a commit, and what it has changed since the parent through which the cluster has reached it.
 type edit struct {
 	commit, parent string
 	revisions.Change
 }
 
 func (hk *historyKeeper) editOf(commit *gitsource.Revision) edit {
-	return edit{commit.Commit, commit.Parents[0], hk.changeBetween(commit.Parents[0], commit.Commit)}
+	parent := hk.mainlineOf(commit)
+	return edit{commit.Commit, parent, hk.changeBetween(parent, commit.Commit)}
 }
 
 // unproved caches the edits between the files that last succeeded and the applied ones.

@@ -39,6 +39,7 @@ type reportBoard struct {
 	lastSuccess *statefile.Commit
 	suspects    *statefile.Suspects
 	heldChanges *statefile.HeldChanges
+	pulls       *[]string
 	changed     *statefile.ChangedSettings
 	starts      *statefile.Starts
 	stop        *contract.Stop
@@ -146,6 +147,7 @@ func (rb *reportBoard) noteHistory(c *ClusterStatus, journal statefile.Journal, 
 	rb.lastSuccess = lastSuccess
 	rb.suspects = c.Suspects
 	rb.heldChanges = c.HeldChanges
+	rb.pulls = c.Pulls
 	rb.changed = changed
 	rb.starts = status.AdvanceStarts(rb.starts, c, now)
 }
@@ -208,6 +210,7 @@ func (rb *reportBoard) progress() statefile.Progress {
 	defer rb.mu.Unlock()
 	p := statefile.Progress{Details: rb.details, LastSuccess: rb.lastSuccess, Suspects: rb.suspects, ForgeProblem: forge, Starts: rb.starts, Stop: rb.stop}
 	p.HeldChanges = rb.heldChanges
+	p.Pulls = rb.pulls
 	p.Changed = rb.changed
 	p.Blocked = rb.blocked
 	p.Current = !rb.agent.single && rb.failure == "" && rb.agent.clock.Since(rb.observedAt) <= passOverdue

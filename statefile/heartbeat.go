@@ -33,6 +33,8 @@ type Progress struct {
 	LastSuccess *Commit `json:"lastSuccess,omitempty"`
 	// Suspects is nil unless commits have changed machines since the last success, or one is held.
 	Suspects *Suspects `json:"suspects,omitempty"`
+	// Pulls are the commits since the last success that have [HistoryEntry.Pull]. It is nil if there are none.
+	Pulls *[]string `json:"pulls,omitempty"`
 	// HeldChanges is nil unless the workloads hold a commit.
 	HeldChanges *HeldChanges `json:"heldChanges,omitempty"`
 	// Changed is nil unless a commit is held or has failed, and its settings are known.

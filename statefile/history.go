@@ -71,6 +71,8 @@ type HistoryEntry struct {
 	LandedAt time.Time `json:"landedAt,omitzero"`
 	// Tip is the commit at which the agent applied or refused this one, if that is a later one.
 	Tip string `json:"tip,omitempty"`
+	// Pull is set for a merge whose second parent has the commit that the cluster was on, as after 'git pull'.
+	Pull bool `json:"pull,omitempty"`
 	// Changes is nil if they are not known. Copies of an entry share it, so it is never modified.
 	Changes *Changes `json:"changes,omitempty"`
 	// Machines and Fields, separated by commas, describe a manual change. They are set only in

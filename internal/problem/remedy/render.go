@@ -29,6 +29,8 @@ type Renderer struct {
 	Backup  string
 	// Commits are those to revert, the newest first.
 	Commits []string
+	// KeepSecondParent is set if they are merges that 'git pull' has made.
+	KeepSecondParent bool
 	// RevertText, if set, replaces the text of [Revert].
 	RevertText string
 	Runner     Runner
@@ -96,6 +98,9 @@ func (c Renderer) name(r Remedy) Remedy {
 			r.Steps[n] = Step{Kind: KindAction, Text: step.Text}
 		case step.Kind == KindCommand:
 			r.Steps[n].Command = slices.Concat(step.Command, c.flags(step))
+			if at := slices.Index(step.Command, "-m"); at >= 0 && c.KeepSecondParent && step.Runs("git", "revert") {
+				r.Steps[n].Command[at+1] = "2"
+			}
 		}
 	}
 	return r

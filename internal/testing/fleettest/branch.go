@@ -33,6 +33,20 @@ func (b *Branch) Add(r gitsource.Revision) string {
 	return r.Commit
 }
 
+// Pull adds what 'git pull' makes of a commit in a clone that lacks the tip: a merge with the tip as its second parent.
+func (b *Branch) Pull(own, merge gitsource.Revision) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	own.Parents = b.commits[b.tip].Parents
+	merge.Parents = []string{own.Commit, b.tip}
+	for _, r := range []*gitsource.Revision{&own, &merge} {
+		r.TreeHash = r.Commit
+		b.commits[r.Commit] = r
+	}
+	b.tip = merge.Commit
+	return b.tip
+}
+
 // Push commits a copy of the files.
 func (b *Branch) Push(files fstest.MapFS) string {
 	n := b.Len()
@@ -109,6 +123,9 @@ func (b *Branch) Since(_ context.Context, from, to string) ([]*gitsource.Revisio
 	slices.Reverse(log)
 	if n := slices.IndexFunc(log, func(r *gitsource.Revision) bool { return r.Commit == from }); n >= 0 {
 		return log[n+1:], nil
+	}
+	if n := slices.IndexFunc(log, func(r *gitsource.Revision) bool { return slices.Contains(r.Parents, from) }); n >= 0 {
+		return log[n:], nil
 	}
 	return nil, fmt.Errorf("%s does not descend from %s", to, from)
 }

@@ -60,6 +60,8 @@ type Step struct {
 	Findings []string
 	// Touches is set if the commit changes the cluster's files, or begins or ends a refusal.
 	Touches bool
+	// Pull is set for a merge that has the cluster's commit behind its second parent, as after 'git pull'.
+	Pull bool
 
 	declared Digest
 }
@@ -140,6 +142,7 @@ func (h *History) walk(cluster string, base *gitsource.Revision, commits []*gits
 		result.head, result.findings, result.Verified = revision.Commit, describe(findings), h.verified(revision.Commit)
 		step := Step{Base: good, Revision: revision, Findings: result.findings, declared: h.Load(revision).Declared(cluster)}
 		step.Touches = step.declared != previous.declared || step.Refused() != previous.Refused()
+		step.Pull = len(result.Steps) == 0 && len(revision.Parents) > 1 && revision.Parents[0] != base.Commit
 		result.Steps = append(result.Steps, step)
 		previous = step
 		if len(findings) == 0 {

@@ -151,6 +151,7 @@ func AddHeartbeat(c *ClusterStatus, h statefile.Heartbeat) {
 	c.Runner = RunnerOf(h.Runner, h.Branch)
 	c.Suspects = h.Suspects
 	c.HeldChanges = h.HeldChanges
+	c.Pulls = h.Pulls
 	c.changed = h.Changed
 	c.renderMessages()
 	c.Assess()

@@ -55,6 +55,8 @@ type ClusterStatus struct {
 	Suspects *statefile.Suspects `json:"-"`
 	// HeldChanges has the commits that the remedy of a hold reverts. It may be nil.
 	HeldChanges *statefile.HeldChanges `json:"-"`
+	// Pulls are the merges whose revert must keep the second parent. It may be nil.
+	Pulls *[]string `json:"-"`
 	// ForgeProblem is why the forge refuses the agent's commit statuses, or "".
 	ForgeProblem string `json:"-"`
 	// Reverts lists the manual changes that the agent has undone, oldest first. It is nil unless the

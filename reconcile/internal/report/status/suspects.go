@@ -97,7 +97,8 @@ func (c *ClusterStatus) commitsToRevert(p Problem) []string {
 // refusalOrigins returns the commits for which the newest one is refused, or nil if they are not known.
 func (c *ClusterStatus) refusalOrigins() []string {
 	refused := c.Revision.Refused
-	if at := c.position(refused.Commit); at >= 0 && c.position(c.Revision.Applied) == at+1 {
+	at := c.position(refused.Commit)
+	if at >= 0 && c.position(c.Revision.Applied) == at+1 || c.isPull(refused.Commit) {
 		return []string{refused.Commit}
 	}
 	return refused.origins
@@ -119,7 +120,21 @@ func (c *ClusterStatus) withRevert(renderer remedy.Renderer, p Problem) remedy.R
 	case len(p.Machines) > 0: // The newest commits have changed only other machines.
 		renderer.RevertText = "revert the commit that last changed " + plural.List(p.Machines, 3)
 	}
+	pulls := xslices.Filter(commits, c.isPull)
+	switch {
+	case len(pulls) == 0:
+	case len(pulls) == len(commits):
+		renderer.KeepSecondParent = true
+	default: // No single command reverts both kinds.
+		renderer.Commits = nil
+		renderer.RevertText = fmt.Sprintf("revert %s in this order, with -m 2 for %s",
+			strings.Join(shortHashes(commits), ", "), strings.Join(shortHashes(pulls), ", "))
+	}
 	return renderer
+}
+
+func (c *ClusterStatus) isPull(commit string) bool {
+	return c.Pulls != nil && slices.Contains(*c.Pulls, commit)
 }
 
 // newestOf returns the newest commit that has a problem.

@@ -1,0 +1,36 @@
+package reconcile
+
+import (
+	"slices"
+
+	"ichor.maesh.dev/gitsource"
+	"ichor.maesh.dev/reconcile/internal/revisions"
+	"ichor.maesh.dev/statefile"
+)
+
+// mainlineOf returns the parent through which the cluster has reached a commit, which must have one.
+func (hk *historyKeeper) mainlineOf(commit *gitsource.Revision) string {
+	recorded := func(e statefile.HistoryEntry) bool { return e.Pull && e.Hash == commit.Commit }
+	current := func(s revisions.Step) bool { return s.Pull && s.Revision.Commit == commit.Commit }
+	if len(commit.Parents) > 1 && (slices.ContainsFunc(hk.journal.Entries, recorded) || slices.ContainsFunc(hk.revision.steps(), current)) {
+		return commit.Parents[1]
+	}
+	return commit.Parents[0]
+}
+
+// pullsOf returns the value of Progress.Pulls.
+func pullsOf(history []statefile.HistoryEntry) *[]string {
+	var pulls []string
+	for _, e := range history {
+		if e.Pull {
+			pulls = append(pulls, e.Hash)
+		}
+		if e.Result == statefile.ResultSuccess && e.Files != "" {
+			pulls = nil
+		}
+	}
+	if pulls == nil {
+		return nil
+	}
+	return &pulls
+}
