@@ -53,7 +53,7 @@ func troubles() []trouble {
 				w.change(clusterDir+"/cluster.yaml", "controlPlane: {cuont: 1}", "controlPlane: {count: 1}")
 				w.push()
 			},
-			says: "cuont", shown: refused("cuont"), status: "cuont", once: 1,
+			says: "cuont", shown: refused("cuont"), status: "cuont", code: 1, once: 1,
 		},
 		{
 			name:  "a machine can't be reached",
@@ -66,13 +66,13 @@ func troubles() []trouble {
 			cause: func(w *world) { w.git.Stop() },
 			cure:  func(w *world) { w.git.Start() },
 			says:  "is unreachable: connection refused", shown: gitProblem("connection refused"),
-			status: "connection refused", once: 1,
+			status: "connection refused", code: 1, once: 1,
 		},
 		{
 			name:  "the Git token has expired",
 			cause: func(w *world) { w.git.Authorize(gittest.Basic("x-access-token", w.token+"-next")) },
 			cure:  func(w *world) { w.writeFile("token", w.token+"-next\n") },
-			says:  "token", shown: gitProblem("token"), status: "token", once: 1,
+			says:  "token", shown: gitProblem("token"), status: "token", code: 1, once: 1,
 		},
 		{
 			name:  "the bucket can't be reached",
