@@ -20,7 +20,7 @@ func TestLong_Firewall_WithoutEtcdsPort(t *testing.T) {
 	require.Contains(t, out, "closes TCP port 2380 (etcd)")
 	require.Contains(t, l.run(1, "cd fleet; ichor apply --yes"), "allow-change: lost-path")
 
-	l.run(0, `cd fleet; sed -i 's|^  name: prod$|&\n  annotations: {ichor.maesh.dev/allow-change: lost-path}|' clusters/prod/cluster.yaml
+	l.run(1, `cd fleet; sed -i 's|^  name: prod$|&\n  annotations: {ichor.maesh.dev/allow-change: lost-path}|' clusters/prod/cluster.yaml
 git commit -qam force; ichor apply --yes`)
 	for _, node := range l.farm.Nodes() {
 		require.NoError(t, node.PowerOff())

@@ -103,7 +103,7 @@ func CompareProblems(a, b Problem) int {
 func AdvanceStarts(before *statefile.Starts, c *ClusterStatus, now time.Time) *statefile.Starts {
 	starts := statefile.Starts{}
 	for _, p := range c.Problems {
-		if p.Since != "" || p.Reason == reasonNoBackup { // A lack is older than the agent that has found it.
+		if p.Since != "" {
 			continue
 		}
 		starts[p.ID] = now
