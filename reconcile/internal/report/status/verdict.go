@@ -162,11 +162,13 @@ func (c *ClusterStatus) Findings() (lines []string) {
 	for _, p := range c.Roots() {
 		lines = append(lines, fmt.Sprintf("%s: %s: %s", c.Name, p.Title, p.Cause))
 	}
-	if c.Verdict.Status == VerdictPending {
-		lines = append(lines, fmt.Sprintf("%s: %s: %s", c.Name, c.Verdict.Reason, c.Verdict.Message))
-	}
-	if c.Verdict.Status == VerdictOK {
+	switch {
+	case c.Verdict.Status == VerdictOK:
 		return lines
+	case !c.Ready: // Its message has the remedies.
+		lines = append(lines, fmt.Sprintf("%s: %s: %s", c.Name, c.Reason, c.Message))
+	case c.Verdict.Status == VerdictPending:
+		lines = append(lines, fmt.Sprintf("%s: %s: %s", c.Name, c.Verdict.Reason, c.Verdict.Message))
 	}
 	for _, group := range c.NotReadyGroups() {
 		lines = append(lines, fmt.Sprintf("%s: %s", c.Name, group))
