@@ -62,7 +62,7 @@ func TestStatus_TalosVersionComesFromNode(t *testing.T) {
 	play(t, 1, 0, func(s *scenario) {
 		m := s.machine("cp-1")
 		s.editCluster("v1.13.6", "v1.13.7")
-		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade is needed (Talos v1.13.6, desired v1.13.7)")
+		require.Contains(s.t, s.conditions(), "UpgradePending: an upgrade to Talos v1.13.7 is needed")
 		require.NotContains(s.t, s.state().Ready.Message, "in sync with Git")
 
 		s.editCluster("", "")
