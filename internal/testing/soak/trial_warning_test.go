@@ -42,7 +42,7 @@ func TestTrial_WarnsWhileItWaits(t *testing.T) {
 		require.Empty(s.t, s.read().Problems, "pods may take this long to start")
 
 		warning := s.awaitProblem("WorkloadsWorse", 3*time.Minute)
-		require.Equal(s.t, "warning", warning.Severity.String())
+		require.Equal(s.t, "fault", warning.Severity.String())
 		require.Contains(s.t, warning.Title, held[:12])
 		require.Contains(s.t, warning.Remedy, "'git revert --no-edit -m 1 "+held[:12]+"'")
 		require.Equal(s.t, held[:12], valueToAccept(warning.Remedy))
