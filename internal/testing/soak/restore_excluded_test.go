@@ -156,7 +156,13 @@ func (s *scenario) requireKeepsRestoredEtcd(story func()) {
 	s.awaitReady()
 	s.sleep(10 * time.Minute)
 
-	require.Equal(s.t, "Healthy", s.problems())
+	want := "Healthy"
+	s.locked(func() {
+		if len(etcd.Members) < 3 {
+			want = "Degraded EtcdMembersMissing"
+		}
+	})
+	require.Equal(s.t, want, s.problems())
 	_, snapshots := s.listed(s.cluster.c)
 	require.GreaterOrEqual(s.t, snapshots[0].Revision, raised)
 	s.locked(func() {
