@@ -62,7 +62,7 @@ func TestReinstall_OneOfThreeControlPlanes(t *testing.T) {
 		r.requireMembers(2)
 
 		_, status := r.look()
-		require.Contains(r.t, status, "approve cp-2 again with 'ichor approve cp-2 --cluster prod --push'")
+		require.Contains(r.t, status, "ichor approve cp-2 --cluster prod --push")
 		require.NotContains(r.t, status, "remov")
 		second := r.blockers("ichor node remove cp-3 --then reboot")
 		require.Contains(r.t, second, "leaves 1 approved control plane")

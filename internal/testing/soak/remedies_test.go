@@ -12,6 +12,7 @@ import (
 
 	"ichor.maesh.dev/internal/problem/reason"
 	"ichor.maesh.dev/internal/testing/model"
+	"ichor.maesh.dev/schema"
 )
 
 // remedyCase is a failure, and the reason whose remedy must be among those that end it.
@@ -100,6 +101,9 @@ var remedyCases = []remedyCase{
 	{"a dead control plane", "Unreachable", 3, 0, func(r *reader) {
 		r.die("cp-3")
 		r.agrees = "if it is permanently down"
+		r.able["add and approve 1 more control plane"] = func() {
+			r.locked(func() { r.want(r.cluster, "cp-4", schema.RoleControlPlane, true) })
+		}
 	}},
 	{"a hung kubelet", "NodeNotReady", 1, 1, func(r *reader) {
 		r.hang("kubelet", "w-1")
