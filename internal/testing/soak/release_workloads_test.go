@@ -136,7 +136,7 @@ func (p *checkpoint) finishWorkloads(s *scenario) {
 	}
 	succeeded := func() bool { return s.read().OutcomeOf(s.w.git.Tip()).Result == statefile.ResultSuccess }
 	require.True(s.t, s.until(time.Hour, succeeded), "the commit does not succeed")
-	require.Equal(s.t, "Healthy", s.problems())
+	require.Regexp(s.t, "^Healthy( NoBackup)?$", s.problems()) // Some recorded fleets have no backup.
 }
 
 // requireKeptHold checks that the commit fails for its workloads, and that the harm reaches no further machine.
