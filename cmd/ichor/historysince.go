@@ -34,9 +34,15 @@ func parseSince(value string, now time.Time) (time.Time, error) {
 		return now.Add(-time.Duration(count) * unit), nil
 	}
 	today := now.UTC().Truncate(calendarDay)
+	switch text {
+	case "today":
+		return today, nil
+	case "yesterday":
+		return today.AddDate(0, 0, -1), nil
+	}
 	for ago := range 7 {
 		day := today.AddDate(0, 0, -ago)
-		if strings.EqualFold(text, day.Weekday().String()) || text == "today" || text == "yesterday" && ago == 1 {
+		if strings.EqualFold(text, day.Weekday().String()) {
 			return day, nil
 		}
 	}

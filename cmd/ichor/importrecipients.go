@@ -39,7 +39,8 @@ func (a *app) inheritRecipients(ctx context.Context, f *initFlags, dir string) e
 	if !hasAgent {
 		return nil
 	}
-	if f.recipients, err = commonRecipients(os.DirFS(dir), fleet); err != nil {
+	f.recipients, err = commonRecipients(os.DirFS(dir), fleet)
+	if err != nil {
 		return cannot(fmt.Errorf("the fleet has an agent, but %w", err), chooseRecipients)
 	}
 	fmt.Fprintf(a.err, "The fleet has an agent, so the secrets are encrypted to the %s that its clusters share.\n", plural.Count(len(f.recipients), "recipient"))

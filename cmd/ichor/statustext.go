@@ -69,8 +69,9 @@ func mayConcernEtcd(c reconcile.ClusterStatus) bool {
 
 // printOutcome prints a cluster at the end of a run. The progress has shown machines that are all well.
 func (a *app) printOutcome(c reconcile.ClusterStatus) {
-	if a.verbose || c.Verdict.Status != reconcile.VerdictOK || c.Observing || len(c.Remarks()) > 0 ||
-		slices.ContainsFunc(c.Backups, func(b reconcile.BackupStatus) bool { return !settledBackup(b) }) {
+	backupNeedsRow := slices.ContainsFunc(c.Backups, func(b reconcile.BackupStatus) bool { return !settledBackup(b) })
+	hasDetails := c.Observing || len(c.Remarks()) > 0 || backupNeedsRow
+	if a.verbose || c.Verdict.Status != reconcile.VerdictOK || hasDetails {
 		a.printCluster(c)
 		return
 	}

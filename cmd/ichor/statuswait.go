@@ -109,7 +109,8 @@ func (a *app) startWaitProgress(limit time.Duration, goal *await.Goal) *waitProg
 
 // show takes a nil status if that could not be read. Without --verbose, it prints only the first cause.
 func (w *waitProgress) show(status *reconcile.Status, pending string) {
-	if pending != "" && pending != w.last && (w.display == nil || w.last == "") {
+	isNew := pending != "" && pending != w.last
+	if isNew && (w.display == nil || w.last == "") {
 		fmt.Fprintln(w.app.err, "Waiting for", w.app.clean(pending))
 	}
 	w.last = cmp.Or(pending, w.last)

@@ -76,7 +76,8 @@ func (a Applied) Reveal(ctx context.Context, cluster, machine string) (*schema.F
 func Declares(fleet *schema.Fleet, cluster, machine string) bool {
 	return slices.ContainsFunc(fleet.Machines, func(m *schema.TalosMachine) bool {
 		of := m.Spec.ClusterRef.Name
-		return m.Metadata.Name == machine && (cluster == "" || of == cluster) && fleet.Cluster(of) != nil
+		inCluster := cluster == "" || of == cluster
+		return m.Metadata.Name == machine && inCluster && fleet.Cluster(of) != nil
 	})
 }
 

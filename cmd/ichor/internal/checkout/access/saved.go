@@ -31,7 +31,11 @@ func FleetsIn(tree fs.FS, saved []string) Fleets {
 // name. Otherwise it reads the whole tree, which may hold a second fleet.
 func (f Fleets) Of(cluster string) (*schema.Fleet, []schema.Problem) {
 	fleet, problems := f.saved()
-	if cluster == "" && len(fleet.Clusters) > 0 || cluster != "" && fleet.ClusterFor("", cluster) == cluster {
+	found := len(fleet.Clusters) > 0
+	if cluster != "" {
+		found = fleet.ClusterFor("", cluster) == cluster
+	}
+	if found {
 		return fleet, problems
 	}
 	return f.whole()

@@ -125,7 +125,10 @@ func revertsOnHead(p reconcile.Problem) bool {
 
 // compareWithBranch returns nil unless the branch that the agent watches is known to lack HEAD.
 func (h *Head) compareWithBranch(branch *statefile.Branch) *reconcile.CheckoutStatus {
-	if branch == nil || branch.Name == "" || h.isPublished(branch) || h.relationOfWatched(branch) != lacksHead {
+	if branch == nil || branch.Name == "" {
+		return nil
+	}
+	if h.isPublished(branch) || h.relationOfWatched(branch) != lacksHead {
 		return nil
 	}
 	status := h.report("is not merged into "+branch.Name+", which the agent watches", "")

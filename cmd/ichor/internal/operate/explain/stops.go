@@ -19,10 +19,7 @@ func OfVerdict(c reconcile.ClusterStatus) Stop {
 		return FailedCommit(c)
 	}
 	fault := c.Fault()
-	// The commit's wait names a machine's fault, or the step that repairs it.
-	waitExplains := fault == nil || c.Sync.WaitingFor != "" && (fault.Degrades || fault.Reason == c.Sync.WaitingFor)
-	ofAgent := fault != nil && fault.Kind == "agent"
-	if c.Sync.Undecided() && waitExplains && !ofAgent {
+	if c.Sync.Undecided() && (fault == nil || waitExplains(c.Sync.WaitingFor, *fault)) {
 		return pendingCommit(c)
 	}
 	if fault != nil {
@@ -45,6 +42,14 @@ func OfVerdict(c reconcile.ClusterStatus) Stop {
 		Cluster: c, Headline: fmt.Sprintf("%s waits (%s)", c.Name, c.Verdict.Reason),
 		Problem: reconcile.Problem{Cause: c.Verdict.Message, Remedies: thenApply(c, c.Renderer("").Complete(remedies))},
 	}
+}
+
+// waitExplains reports whether a commit's wait names a machine's fault, or the step that repairs it.
+func waitExplains(wait string, fault reconcile.Problem) bool {
+	if wait == "" || fault.Kind == "agent" {
+		return false
+	}
+	return fault.Degrades || fault.Reason == wait
 }
 
 // FailedCommit returns the stop of a cluster whose newest commit has failed.
@@ -85,7 +90,8 @@ func failedSinceAdoption(c reconcile.ClusterStatus) bool {
 	adoption := xslices.Find(c.Operations, func(op reconcile.OperationStatus) bool {
 		return schema.OperationKind(op.Kind).IsAdoption()
 	})
-	return adoption != nil && c.Sync.LastSuccessful == nil && (c.Suspects == nil || len(c.Suspects.Commits) == 0)
+	hasSuspects := c.Suspects != nil && len(c.Suspects.Commits) > 0
+	return adoption != nil && c.Sync.LastSuccessful == nil && !hasSuspects
 }
 
 // pendingCommit returns the stop of a cluster whose newest commit waits.

@@ -30,7 +30,8 @@ func (c *cached[T]) get(ctx context.Context, clock clock.PassiveClock, ttl time.
 	slow := false
 	for again := true; again && !slow; {
 		c.mu.Lock()
-		if c.loading == nil && (c.expired || c.tried.IsZero() || elapsed(clock, c.tried) >= ttl) {
+		outdated := c.expired || c.tried.IsZero() || elapsed(clock, c.tried) >= ttl
+		if c.loading == nil && outdated {
 			c.loading = make(chan struct{})
 			c.expired = false
 			go c.load(context.WithoutCancel(ctx), clock, load)

@@ -94,7 +94,8 @@ func (s *Server) openInspection(ctx context.Context, cluster, machine string) (*
 		return nil, err
 	}
 	i := &inspection{workspace: workspace}
-	if i.machine, err = access.FindMachine(workspace.Fleet, cluster, machine); err != nil {
+	i.machine, err = access.FindMachine(workspace.Fleet, cluster, machine)
+	if err != nil {
 		err = workspace.ExplainMissing(fmt.Errorf("the repository has no machine %s of %s", machine, cluster))
 	} else {
 		i.cluster, err = diagnose.Open(workspace.Fleet, cluster, s.config.IdentityFiles)

@@ -15,7 +15,8 @@ import (
 
 // readQueue reads the signed operations that the state may not have yet.
 func (p *preparer) readQueue(ctx context.Context) (err error) {
-	if p.queued, err = p.Workspace.Signed(ctx, p.request.Branch); err != nil {
+	p.queued, err = p.Workspace.Signed(ctx, p.request.Branch)
+	if err != nil {
 		return failure.New(err, "")
 	}
 	if p.store == nil {
