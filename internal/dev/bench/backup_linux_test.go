@@ -19,6 +19,7 @@ import (
 	"ichor.maesh.dev/backup/revision"
 	"ichor.maesh.dev/internal/testing/cputime"
 	"ichor.maesh.dev/internal/testing/etcdfile"
+	"ichor.maesh.dev/internal/testing/s3gateway"
 	"ichor.maesh.dev/talos"
 )
 
@@ -27,6 +28,7 @@ const takeEnv = "ICHOR_BENCH_TAKE"
 
 func TestMain(m *testing.M) {
 	_ = os.Setenv("ICHOR_CONFIG", "none")
+	s3gateway.RunIfChild()
 	drill.RunIfChild()
 	revision.RunIfChild()
 	if order := os.Getenv(copyEnv); order != "" {
