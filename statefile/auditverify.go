@@ -4,20 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 )
 
-// verifyParallel is how many events are read at once.
-const verifyParallel = 8
-
-// AuditReport is the result of [VerifyAudit].
+// AuditReport is the result of [WalkAudit] and [VerifyAudit].
 type AuditReport struct {
-	// Events are the readable events, in order.
+	// Count is the number of readable events.
+	Count int
+	// Events are those events, in order. Only [VerifyAudit] keeps them.
 	Events []Event
 	// Waiting counts the events that are only in the state and have no object yet.
 	Waiting int
@@ -27,167 +22,136 @@ type AuditReport struct {
 	Problems []string
 }
 
-// VerifyAudit reads a cluster's audit log and state, and reports events that are missing, modified,
-// out of order or unauthenticated. An error means that verification could not run.
+// VerifyAudit is like [WalkAudit], but returns the events in the report.
 func VerifyAudit(ctx context.Context, store Store, sealer *Sealer, cluster string) (*AuditReport, error) {
-	report := &AuditReport{Checked: sealer != nil}
-	found := map[uint64]foundEvent{}
-	last, err := report.readEvents(ctx, store, sealer, cluster, found, "", math.MaxUint64)
+	var events []Event
+	report, err := WalkAudit(ctx, store, sealer, cluster, func(event Event) { events = append(events, event) })
 	if err != nil {
 		return nil, err
 	}
-	// The state is read after the events, and then those that came in between: an agent that works on must not look like a state that was
-	// rolled back.
-	head, err := report.readHead(ctx, store, sealer, cluster)
-	if err != nil {
-		return nil, err
-	}
-	if head != nil {
-		if _, err := report.readEvents(ctx, store, sealer, cluster, found, last, head.Sequence); err != nil {
-			return nil, err
-		}
-	}
-	slices.Sort(report.Problems)
-	report.addWaiting(cluster, head, found)
-	report.checkChain(cluster, head, found)
+	report.Events = events
 	return report, nil
 }
 
-type foundEvent struct {
-	event *Event // nil: it can't be read, and a problem says why
-	hash  string
-}
-
-func (r *AuditReport) problem(format string, args ...any) {
-	r.Problems = append(r.Problems, fmt.Sprintf(format, args...))
-}
-
-// readHead reads the state's end of the chain, nil when there is none that can be believed.
-func (r *AuditReport) readHead(ctx context.Context, store Store, sealer *Sealer, cluster string) (*AuditHead, error) {
-	object, err := store.Get(ctx, stateKey(cluster), "")
-	if errors.Is(err, ErrNotFound) {
-		r.problem("%s is missing, so the end of the audit log cannot be verified; the last events may be missing", stateKey(cluster))
-		return nil, nil
-	}
+// WalkAudit reads a cluster's audit log and state, and reports events that are missing, modified,
+// out of order or unauthenticated. It calls visit with each readable event, in order, and keeps
+// only one page of them in memory. An error means that verification could not run.
+func WalkAudit(ctx context.Context, store Store, sealer *Sealer, cluster string, visit func(Event)) (*AuditReport, error) {
+	log := auditLog{store, sealer, cluster}
+	chain := &auditChain{cluster: cluster, visit: visit, known: true}
+	end, err := log.readEnd(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("reading the state of %s: %w", cluster, err)
+		return nil, err
 	}
-	_, state, err := decodeState(sealer, stateKey(cluster), object.Data)
+	newest, err := log.feed(ctx, chain, "", end.limit(), end.pending)
 	if err != nil {
-		r.problem("%v", err)
-		return nil, nil
+		return nil, err
 	}
-	return &state.Audit, nil
-}
-
-// readEvents puts the events after a key, up to a number, into found, and gives the key of the last one.
-func (r *AuditReport) readEvents(ctx context.Context, store Store, sealer *Sealer, cluster string, found map[uint64]foundEvent, after string,
-	upTo uint64) (last string, err error) {
-	last = after
-	var keys []string
-	err = store.List(ctx, cluster+"/audit/", after, func(info ObjectInfo) error {
-		if auditName.MatchString(info.Key) && sequenceOfKey(info.Key) <= upTo {
-			keys = append(keys, info.Key)
-			last = info.Key
+	// The log is ahead if an agent has worked on, or if the state was rolled back. Only a second read tells which.
+	if done := end.limit(); newest > done {
+		if end, err = log.readEnd(ctx); err != nil {
+			return nil, err
 		}
-		return nil
-	})
+		pending := slices.DeleteFunc(end.pending, func(e foundEvent) bool { return e.sequence <= done })
+		if _, err := log.feed(ctx, chain, auditKey(cluster, done), max(newest, end.limit()), pending); err != nil {
+			return nil, err
+		}
+	}
+	chain.finish(end.head)
+	if end.problem != "" {
+		chain.unreadable = append(chain.unreadable, end.problem)
+	}
+	slices.Sort(chain.unreadable)
+	return &AuditReport{Count: chain.count, Waiting: chain.waiting, Checked: sealer != nil,
+		Problems: slices.Concat(chain.unreadable, end.pendingProblems, chain.differences, chain.breaks)}, nil
+}
+
+// auditEnd is the end of the log as the state records it.
+type auditEnd struct {
+	// head is nil if the state is missing or cannot be trusted, and problem says which.
+	head    *AuditHead
+	problem string
+	// pending are the readable events in the state, in order. pendingProblems describe the others.
+	pending         []foundEvent
+	pendingProblems []string
+}
+
+// limit returns the number of the last event that the state allows.
+func (e auditEnd) limit() uint64 {
+	if e.head == nil {
+		return math.MaxUint64
+	}
+	return e.head.Sequence
+}
+
+func (l auditLog) readEnd(ctx context.Context) (auditEnd, error) {
+	key := stateKey(l.cluster)
+	object, err := l.store.Get(ctx, key, "")
+	if errors.Is(err, ErrNotFound) {
+		return auditEnd{problem: key + " is missing, so the end of the audit log cannot be verified; the last events may be missing"}, nil
+	}
 	if err != nil {
-		return "", fmt.Errorf("listing the audit log of %s: %w", cluster, err)
+		return auditEnd{}, fmt.Errorf("reading the state of %s: %w", l.cluster, err)
 	}
-	var mu sync.Mutex
-	group, ctx := errgroup.WithContext(ctx) // a store that doesn't answer isn't asked for each of the others
-	group.SetLimit(verifyParallel)
-	for _, key := range keys {
-		group.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			event, content, err := readEvent(ctx, store, sealer, key)
-			mu.Lock()
-			defer mu.Unlock()
-			var forged *StateForgedError
-			switch {
-			case errors.As(err, &forged), errors.Is(err, ErrNewerSchema):
-				r.problem("%v", err)
-				found[sequenceOfKey(key)] = foundEvent{}
-			case err != nil:
-				return err
-			default:
-				found[event.Sequence] = foundEvent{event: event, hash: hashOf(content)}
-			}
-			return nil
-		})
-	}
-	return last, group.Wait()
+	return l.decodeEnd(object.Data), nil
 }
 
-func sequenceOfKey(key string) uint64 {
-	var sequence uint64
-	_, _ = fmt.Sscanf(key[len(key)-len("0000000000.json"):], "%d.json", &sequence)
-	return sequence
-}
-
-// addWaiting takes the events that are in the state only as found.
-func (r *AuditReport) addWaiting(cluster string, head *AuditHead, found map[uint64]foundEvent) {
-	if head == nil {
-		return
+func (l auditLog) decodeEnd(data []byte) auditEnd {
+	_, state, err := decodeState(l.sealer, stateKey(l.cluster), data)
+	if err != nil {
+		return auditEnd{problem: err.Error()}
 	}
-	for _, waiting := range head.Pending {
+	end := auditEnd{head: &state.Audit}
+	for _, waiting := range state.Audit.Pending {
 		var event Event
 		if err := decodeStrict(waiting.Content, &event); err != nil {
-			r.problem("cannot read a pending event in the state of %s: %v", cluster, err)
+			end.pendingProblems = append(end.pendingProblems, fmt.Sprintf("cannot read a pending event in the state of %s: %v", l.cluster, err))
 			continue
 		}
-		object, there := found[event.Sequence]
-		switch {
-		case !there:
-			found[event.Sequence] = foundEvent{event: &event, hash: hashOf(waiting.Content)}
-			r.Waiting++
-		case object.event != nil && object.hash != hashOf(waiting.Content):
-			r.problem("%s differs from the event recorded in the state", auditKey(cluster, event.Sequence))
-		}
+		end.pending = append(end.pending, foundEvent{sequence: event.Sequence, event: &event, hash: hashOf(waiting.Content)})
 	}
+	return end
 }
 
-// checkChain goes from the first event to the last and says where it breaks.
-func (r *AuditReport) checkChain(cluster string, head *AuditHead, found map[uint64]foundEvent) {
-	previous, known := "", true
-	var last uint64
-	for _, sequence := range slices.Sorted(maps.Keys(found)) {
-		if sequence > last+1 {
-			r.missing(cluster, last+1, sequence-1)
-			known = false
+// feed adds the events after a key and up to a number to the chain, together with the pending ones.
+// It returns the highest number that it has listed, which may exceed upTo.
+func (l auditLog) feed(ctx context.Context, chain *auditChain, after string, upTo uint64, pending []foundEvent) (newest uint64, err error) {
+	chain.pending = pending
+	var page []uint64
+	readPage := func() error {
+		found, err := l.readAll(ctx, page)
+		if err != nil {
+			return err
 		}
-		last = sequence
-		entry := found[sequence]
-		if entry.event == nil {
-			known = false
-			continue
+		for _, e := range found {
+			if !e.exists() { // The store contradicts its own listing, which says nothing about the log.
+				return e.problem
+			}
+			chain.addObject(e)
 		}
-		if known && entry.event.Previous != previous {
-			r.problem("%s does not follow the previous event: either that event was changed, or this one belongs to "+
-				"another chain",
-				auditKey(cluster, sequence))
+		page = page[:0]
+		return nil
+	}
+	err = l.store.List(ctx, auditPrefix(l.cluster), after, func(info ObjectInfo) error {
+		sequence, isEvent := l.sequenceOfKey(info.Key)
+		if !isEvent {
+			return nil
 		}
-		r.Events = append(r.Events, *entry.event)
-		previous, known = entry.hash, true
+		newest = max(newest, sequence)
+		if sequence <= upTo {
+			page = append(page, sequence)
+		}
+		if len(page) < listPageSize {
+			return nil
+		}
+		return readPage()
+	})
+	if err == nil {
+		err = readPage()
 	}
-	switch {
-	case head == nil:
-	case last < head.Sequence:
-		r.missing(cluster, last+1, head.Sequence)
-	case last > head.Sequence:
-		r.problem("the audit log of %s ends at event %d, but the state records only %d: the state was rolled back", cluster, last, head.Sequence)
-	case known && previous != head.Hash:
-		r.problem("the last event of %s (%d) does not match the state", cluster, last)
+	if err != nil {
+		return 0, fmt.Errorf("reading the audit log of %s: %w", l.cluster, err)
 	}
-}
-
-func (r *AuditReport) missing(cluster string, from, to uint64) {
-	if from == to {
-		r.problem("%s is missing", auditKey(cluster, from))
-		return
-	}
-	r.problem("%s to %s are missing (%d events)", auditKey(cluster, from), auditKey(cluster, to), to-from+1)
+	chain.addPendingBefore(math.MaxUint64)
+	return newest, nil
 }

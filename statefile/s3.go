@@ -364,7 +364,7 @@ func s3Transport(ca []byte) (*http.Transport, error) {
 		DialContext:           (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
 		TLSClientConfig:       config,
 		TLSHandshakeTimeout:   5 * time.Second,
-		MaxIdleConnsPerHost:   16,
+		MaxIdleConnsPerHost:   AtOnce,
 		IdleConnTimeout:       time.Minute,
 		ResponseHeaderTimeout: time.Minute,
 		// S3's own headers are bounded to some KiB.

@@ -85,15 +85,20 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	answer := auditAnswer{Clusters: []clusterAudit{}}
 	problems := 0
 	for _, name := range clusters {
-		one, err := f.verify(ctx, store, name)
+		one, err := a.verifyAudit(ctx, f, store, name)
 		if err != nil {
 			return cannot(scrubber.Error(fmt.Errorf("%s: %w", name, err)), "")
 		}
 		problems += len(one.Problems)
 		answer.Clusters = append(answer.Clusters, *one)
+		if f.output != "json" {
+			a.printAuditVerdict(one)
+		}
 	}
-	if err := a.printAudits(f, answer); err != nil {
-		return err
+	if f.output == "json" {
+		if err := reconcile.WriteJSON(a.out, answer); err != nil {
+			return err
+		}
 	}
 	if problems > 0 {
 		return errNo
@@ -101,7 +106,7 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	return nil
 }
 
-func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name string) (*clusterAudit, error) {
+func (a *app) verifyAudit(ctx context.Context, f *auditFlags, store statefile.Store, name string) (*clusterAudit, error) {
 	var sealer *statefile.Sealer
 	if !f.unsealed {
 		var err error
@@ -109,42 +114,42 @@ func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name str
 			return nil, fmt.Errorf("cannot authenticate the audit log: %w (use --without-seals to check only the hash chain)", err)
 		}
 	}
-	report, err := statefile.VerifyAudit(ctx, store, sealer, name)
+	report, err := a.readAudit(ctx, f, store, sealer, name)
 	if err != nil {
 		return nil, err
 	}
-	one := &clusterAudit{Name: name, Events: len(report.Events), Waiting: report.Waiting, Seal: "not checked", Problems: report.Problems}
+	one := &clusterAudit{Name: name, Events: report.Count, Waiting: report.Waiting, Seal: "not checked", Problems: report.Problems, Log: report.Events}
 	if report.Checked {
 		one.Seal = "checked"
 	}
 	if one.Problems == nil {
 		one.Problems = []string{}
 	}
-	if f.events {
-		one.Log = report.Events
-	}
 	return one, nil
 }
 
-func (a *app) printAudits(f *auditFlags, answer auditAnswer) error {
-	if f.output == "json" {
-		return reconcile.WriteJSON(a.out, answer)
+// readAudit keeps the events only for JSON, in which they follow their count. As text, each is printed when it is read.
+func (a *app) readAudit(ctx context.Context, f *auditFlags, store statefile.Store, sealer *statefile.Sealer, name string) (*statefile.AuditReport, error) {
+	if f.events && f.output == "json" {
+		return statefile.VerifyAudit(ctx, store, sealer, name)
 	}
-	for _, one := range answer.Clusters {
-		for _, event := range one.Log {
+	return statefile.WalkAudit(ctx, store, sealer, name, func(event statefile.Event) {
+		if f.events {
 			fmt.Fprintf(a.out, "%6d  %s  %s  %s  %s\n", event.Sequence, event.At.UTC().Format(time.RFC3339), a.clean(event.Action),
 				a.clean(event.Machine), a.clean(eventText(event.Message, event.Details)))
 		}
-		verdict := "intact"
-		if len(one.Problems) > 0 {
-			verdict = "NOT intact"
-		}
-		fmt.Fprintf(a.out, "%s: %s, %s; authenticity %s\n", a.clean(one.Name), plural.Count(one.Events, "event"), verdict, one.Seal)
-		for _, problem := range one.Problems {
-			fmt.Fprintf(a.out, "  %s\n", a.clean(problem))
-		}
+	})
+}
+
+func (a *app) printAuditVerdict(one *clusterAudit) {
+	verdict := "intact"
+	if len(one.Problems) > 0 {
+		verdict = "NOT intact"
 	}
-	return nil
+	fmt.Fprintf(a.out, "%s: %s, %s; authenticity %s\n", a.clean(one.Name), plural.Count(one.Events, "event"), verdict, one.Seal)
+	for _, problem := range one.Problems {
+		fmt.Fprintf(a.out, "  %s\n", a.clean(problem))
+	}
 }
 
 // eventText is what an event of the audit says: its message, else the outcome of its call, which has no more to say.

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -66,12 +67,11 @@ func (a *app) opShow(ctx context.Context, f *opShowFlags, name string) error {
 	}
 	var events []statefile.Event
 	if entry.Seen {
-		sealer, _ := l.sealer(&f.state)(entry.Cluster) // without one it is not checked, as for the state
-		report, err := statefile.VerifyAudit(ctx, l.store, sealer, entry.Cluster)
+		sealer, _ := l.sealer(&f.state)(entry.Cluster)            // without one it is not checked, as for the state
+		firstSeen, _ := time.Parse(time.RFC3339, entry.FirstSeen) // With the zero time, the whole log is read.
+		events, err = statefile.OperationEvents(ctx, l.store, sealer, entry.Cluster, entry.Digest, firstSeen)
 		if err != nil {
 			fmt.Fprintf(a.err, "cannot read the audit log: %s\n", a.clean(l.scrubber.Error(err).Error()))
-		} else {
-			events = report.Events
 		}
 	}
 	detail := runop.Describe(entry, status, events)
