@@ -227,9 +227,9 @@ crash: ## kill the agent at every point of every procedure, on the model (SIMULA
 	  -run Killed $(if $(SIMULATE),-skip OfARestore ./reconcile -simulate,./recovery ./reconcile ./internal/testing/soak) || failed=1; \
 	go run ./internal/testing/crashmatrix/table bin/crash.jsonl || failed=1; test -z "$$failed"
 
-bench: ## measure the table of docs/dev/benchmarks.md and update the page (ONLY=text: only print those rows)
+bench: ## measure the tables of docs/dev/benchmarks.md and update the page (ONLY=old-fleet: that table; ONLY=text: print those rows)
 	@mkdir -p bin
-	go run ./internal/dev/bench -log bin/bench.txt $(if $(ONLY),-only "$(ONLY)",-write docs/dev/benchmarks.md)
+	go run ./internal/dev/bench -log bin/bench.txt -only "$(ONLY)" -write docs/dev/benchmarks.md
 
 # Random histories: SEEDS of them from FIRST on. One that fails is printed, with the command that replays it.
 SEEDS ?= 100

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,10 +28,9 @@ const (
 
 // farStore is an S3 server behind a proxy that delays each answer, and counts the requests in sequence.
 type farStore struct {
-	dir, url  string
-	transport http.Transport
-	// near turns the delay off, for runs that only measure memory.
-	near atomic.Bool
+	// nearURL is that of the server itself.
+	dir, url, nearURL string
+	transport         http.Transport
 
 	mu sync.Mutex
 	// sequence is the longest chain of requests of which each began after the one before was answered.
@@ -54,7 +52,7 @@ func startStore(b *testing.B, dir string) *farStore {
 	mux.HandleFunc("/sequence", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, s.takeSequence()) })
 	front := httptest.NewServer(mux)
 	b.Cleanup(front.Close)
-	s.url = front.URL
+	s.url, s.nearURL = front.URL, server.Endpoint
 	return s
 }
 
@@ -63,9 +61,7 @@ func (s *farStore) RoundTrip(request *http.Request) (*http.Response, error) {
 	position := s.sequence + 1
 	s.mu.Unlock()
 	response, err := s.transport.RoundTrip(request)
-	if !s.near.Load() {
-		time.Sleep(storeDelay)
-	}
+	time.Sleep(storeDelay)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sequence = max(s.sequence, position)

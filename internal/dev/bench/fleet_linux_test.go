@@ -33,6 +33,8 @@ type shape struct {
 	clusters, machines int
 	// These are in the repository.
 	otherFiles, commits, operations int
+	// missed is the number of further commits to the first cluster's patch, which no agent has seen.
+	missed int
 	// inbox is the number of old operations in the first cluster's inbox.
 	inbox int
 	// These have a count for each of the first clusters. The last count is also that of the others.
@@ -66,6 +68,8 @@ type fleet struct {
 	key     fleettest.Key
 	signer  ssh.Signer
 	bundles []*talos.Bundle
+	// operation is the name of one that the program has signed.
+	operation string
 }
 
 // generateFleet writes a fleet to a new directory below dir.
@@ -178,6 +182,10 @@ func (f *fleet) history(b *testing.B) []byte {
 			s.commit(at, "Update an application")
 			s.file(deployment(n%f.otherFiles, n))
 		}
+	}
+	for n := range f.missed {
+		s.commit(f.now.Add(-day+time.Duration(n)*time.Minute), "Tune a sysctl")
+		s.file(sharedPatch(0, f.commits+n+1))
 	}
 	return s.Bytes()
 }

@@ -21,9 +21,9 @@ import (
 	"ichor.maesh.dev/statefile"
 )
 
-// writeStore writes what an agent would have left of healthy clusters at the head of the branch.
+// writeStore writes what an agent would have left of healthy clusters.
 func (f *fleet) writeStore(b *testing.B) {
-	commits := strings.Fields(f.git(b, nil, "-C", f.origin(), "rev-list", "--reverse", "--max-count=100", "main"))
+	commits := strings.Fields(f.git(b, nil, "-C", f.origin(), "rev-list", "--reverse", "--max-count=100", fmt.Sprint("main~", f.missed)))
 	database := makeSnapshot(b, 64<<10)
 	for c := range f.clusters {
 		state := f.healthyState(c, commits[len(commits)-1])

@@ -1,4 +1,4 @@
-// Command bench runs the benchmarks of docs/dev/benchmarks.md and prints their table.
+// Command bench runs the benchmarks of docs/dev/benchmarks.md and prints their tables.
 package main
 
 import (
@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 )
 
@@ -18,10 +17,10 @@ type options struct{ only, log, from, write string }
 
 func main() {
 	var o options
-	flag.StringVar(&o.only, "only", "", "run only the rows whose title contains this text, ignoring case")
+	flag.StringVar(&o.only, "only", "", "run only the table of this name, or the rows whose title contains this text, ignoring case")
 	flag.StringVar(&o.log, "log", "", "save the results to this file, in Go's benchmark format")
 	flag.StringVar(&o.from, "from", "", "read the results from this log instead of measuring")
-	flag.StringVar(&o.write, "write", "", "replace the table in this page, if every row was measured")
+	flag.StringVar(&o.write, "write", "", "replace each table in this page whose rows were all measured")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -32,22 +31,46 @@ func main() {
 }
 
 func run(ctx context.Context, o options) error {
-	wanted := slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
-		return !strings.Contains(strings.ToLower(r.title), strings.ToLower(o.only))
-	})
-	if len(wanted) == 0 {
-		return fmt.Errorf("no row's title contains %q", o.only)
+	wanted := choose(o.only)
+	var all []row
+	for _, t := range wanted {
+		all = append(all, t.rows...)
 	}
-	log, failed := collect(ctx, o, wanted)
+	if len(all) == 0 {
+		return fmt.Errorf("no table is named %q, and no row's title contains it", o.only)
+	}
+	log, failed := collect(ctx, o, all)
 	if len(log) == 0 {
 		return failed
 	}
 	results := parseLog(string(log))
-	fmt.Print(results.table(wanted))
-	if o.write != "" && failed == nil {
-		return writePage(o.write, results)
+	complete := failed == nil
+	for _, t := range wanted {
+		fmt.Println(results.table(t.rows))
+		if o.write != "" && t.name != "" && complete {
+			failed = errors.Join(failed, writePage(o.write, t, results))
+		}
 	}
 	return failed
+}
+
+// choose returns all tables, or the one with a name, or else a nameless one of the rows whose title contains the text.
+func choose(only string) []table {
+	if only == "" {
+		return tables
+	}
+	var matching table
+	for _, t := range tables {
+		if t.name == only {
+			return []table{t}
+		}
+		for _, r := range t.rows {
+			if strings.Contains(strings.ToLower(r.title), strings.ToLower(only)) {
+				matching.rows = append(matching.rows, r)
+			}
+		}
+	}
+	return []table{matching}
 }
 
 // collect returns the log, including the results that precede an error.

@@ -39,27 +39,51 @@ load: 0.5
 	}))
 }
 
+func TestTable_RequestsAndEarlierMemory(t *testing.T) {
+	results := parseLog(`BenchmarkAge/a/ichor 1 100 cpu-ms/op 30 MiB-anonymous 12 requests-in-sequence
+BenchmarkAge/a/peer 1 100 cpu-ms/op 60 requests-in-sequence
+BenchmarkAge/a/before 1 40 MiB-anonymous
+BenchmarkAge/b/ichor 1 200 cpu-ms/op 50 MiB-anonymous 13 requests-in-sequence
+BenchmarkAge/b/peer 1 100 cpu-ms/op
+BenchmarkAge/b/before 1 40 MiB-anonymous
+`)
+	wanted := append(commandRows([]command{{args: "a", daily: true}, {args: "b", daily: true}}, "", ""), ageRow("c", "a", "p", 0.3).in(requests, requests))
+	_, got, _ := strings.Cut(results.table(wanted), "\n\n")
+	require.Equal(t, `| Task | Time | Memory | Compared with | Ratio | Target | Requests in sequence |
+|---|---|---|---|---|---|---|
+| a | 100 ms CPU | 30 MiB (40 before) | A new fleet: 100 ms CPU | 1.00 | 1.5, met | 12 of 12, met |
+| b | 200 ms CPU | 50 MiB (40 before), **missed** | A new fleet: 100 ms CPU | 2.00 | 1.5, **missed** | 13 of 12, **missed** |
+| c | 12 requests | 30 MiB (40 before) | p: 60 requests | 0.20 | 0.3, met | 12 |
+`, strings.ReplaceAll(got, "`", ""))
+}
+
+// Each table is measured and written alone.
 func TestWritePage(t *testing.T) {
 	manual, err := os.ReadFile("../../../docs/dev/benchmarks.md")
 	require.NoError(t, err)
-	page := filepath.Join(t.TempDir(), "page.md")
-	require.NoError(t, os.WriteFile(page, manual, 0o600))
-	require.ErrorContains(t, writePage(page, parseLog("")), "not measured")
+	for _, table := range tables {
+		require.Equal(t, table.name, choose(table.name)[0].name)
+		page := filepath.Join(t.TempDir(), "page.md")
+		require.NoError(t, os.WriteFile(page, manual, 0o600))
+		require.ErrorContains(t, writePage(page, table, parseLog("")), "not measured")
 
-	var log strings.Builder
-	for _, r := range rows {
-		fmt.Fprintf(&log, "Benchmark%s 1 5 %s\nBenchmark%s 1 5 %s\n", r.time.benchmark, r.time.unit, r.peer.benchmark, r.peer.unit)
+		var log strings.Builder
+		for _, r := range table.rows {
+			fmt.Fprintf(&log, "Benchmark%s 1 5 %s\nBenchmark%s 1 5 %s\n", r.time.benchmark, r.time.unit, r.peer.benchmark, r.peer.unit)
+		}
+		results := parseLog(log.String())
+		require.NoError(t, writePage(page, table, results))
+		written, err := os.ReadFile(page)
+		require.NoError(t, err)
+		begin, end := table.markers()
+		above, _, _ := strings.Cut(string(manual), begin)
+		_, below, _ := strings.Cut(string(manual), end)
+		require.Equal(t, above+begin+results.table(table.rows)+end+below, string(written))
+
+		require.NoError(t, os.WriteFile(page, []byte(end+begin), 0o600))
+		require.ErrorContains(t, writePage(page, table, results), "needs the lines")
 	}
-	results := parseLog(log.String())
-	require.NoError(t, writePage(page, results))
-	written, err := os.ReadFile(page)
-	require.NoError(t, err)
-	before, _, _ := strings.Cut(string(manual), pageBegin)
-	_, after, _ := strings.Cut(string(manual), pageEnd)
-	require.Equal(t, before+pageBegin+results.table(rows)+pageEnd+after, string(written))
-
-	require.NoError(t, os.WriteFile(page, []byte(pageEnd+pageBegin), 0o600))
-	require.ErrorContains(t, writePage(page, results), "needs the lines")
+	require.Empty(t, choose("import")[0].name, "some rows of a table are only printed")
 }
 
 // A row must run everything that it shows, also with -only.
@@ -73,7 +97,7 @@ func TestRows_RunTheirBenchmarks(t *testing.T) {
 		}
 		return true
 	}
-	for _, r := range rows {
+	for _, r := range slices.Concat(rows, ageRows) {
 		for _, f := range []figure{r.time, r.peer} {
 			require.True(t, f == figure{} || slices.ContainsFunc(r.jobs, func(j job) bool { return runs(j, f.benchmark) }), "%s: %v", r.title, f)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,6 +17,14 @@ import (
 type measured struct {
 	anonymous       int64 // KiB
 	took, processor time.Duration
+	// requests counts those to the store, in sequence.
+	requests int
+}
+
+// best combines two runs into their shortest times, fewest requests and highest memory. was may be zero.
+func (m measured) best(was measured) measured {
+	was = cmp.Or(was, m)
+	return measured{max(m.anonymous, was.anonymous), min(m.took, was.took), min(m.processor, was.processor), min(m.requests, was.requests)}
 }
 
 // report replaces the figures of a benchmark with ones that were measured before it.
@@ -24,7 +33,12 @@ func (m measured) report(b *testing.B) {
 	}
 	b.ReportMetric(float64(m.took.Nanoseconds()), wall)
 	b.ReportMetric(float64(m.processor.Milliseconds()), cpu)
-	b.ReportMetric(float64(m.anonymous>>10), anonymous)
+	if m.anonymous > 0 {
+		b.ReportMetric(float64(m.anonymous>>10), anonymous)
+	}
+	if m.requests > 0 {
+		b.ReportMetric(float64(m.requests), requests)
+	}
 }
 
 // alternate runs commands in turn, so that a change in load affects them alike. It reports the
@@ -32,13 +46,9 @@ func (m measured) report(b *testing.B) {
 func alternate(b *testing.B, names []string, command func(name string) *exec.Cmd) {
 	const rounds = 3
 	best := map[string]measured{}
-	for round := range rounds {
+	for range rounds {
 		for _, name := range names {
-			got := watch(b, command(name))
-			if was := best[name]; round > 0 {
-				got = measured{max(got.anonymous, was.anonymous), min(got.took, was.took), min(got.processor, was.processor)}
-			}
-			best[name] = got
+			best[name] = watch(b, command(name)).best(best[name])
 		}
 	}
 	for _, name := range names {
@@ -60,15 +70,24 @@ func reportGrowth(b *testing.B, small, large measured) {
 	}
 }
 
-// watch runs a command and samples its memory. Maxrss would include that of this process at the fork.
+// watch runs a command that must succeed.
 func watch(b *testing.B, command *exec.Cmd) measured {
 	b.Helper()
 	var out bytes.Buffer
 	command.Stdout, command.Stderr = &out, &out
-	began := time.Now()
 	if err := command.Start(); err != nil {
 		b.Fatal(err)
 	}
+	m, err := sample(command)
+	if err != nil {
+		b.Fatalf("%s: %v\n%s", command, err, out.String())
+	}
+	return m
+}
+
+// sample waits for a command that has just started, and samples its memory. Maxrss would include that of this process at the fork.
+func sample(command *exec.Cmd) (measured, error) {
+	began := time.Now()
 	done := make(chan error, 1)
 	go func() { done <- command.Wait() }()
 	look := time.NewTicker(2 * time.Millisecond)
@@ -77,10 +96,7 @@ func watch(b *testing.B, command *exec.Cmd) measured {
 	for {
 		select {
 		case err := <-done:
-			if err != nil {
-				b.Fatalf("%s: %v\n%s", command, err, out.String())
-			}
-			return measured{most, time.Since(began), command.ProcessState.UserTime() + command.ProcessState.SystemTime()}
+			return measured{anonymous: most, took: time.Since(began), processor: command.ProcessState.UserTime() + command.ProcessState.SystemTime()}, err
 		case <-look.C:
 			most = max(most, anonymousOf(command.Process.Pid))
 		}
@@ -97,16 +113,25 @@ func anonymousOf(pid int) int64 {
 			sum += kib
 		}
 	}
+	for _, child := range childrenOf(pid) {
+		if !sharesMemory(pid, child) {
+			sum += anonymousOf(child)
+		}
+	}
+	return sum
+}
+
+func childrenOf(pid int) (pids []int) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	for _, list := range lists {
 		children, _ := os.ReadFile(list)
 		for _, child := range strings.Fields(string(children)) {
-			if n, err := strconv.Atoi(child); err == nil && !sharesMemory(pid, n) {
-				sum += anonymousOf(n)
+			if n, err := strconv.Atoi(child); err == nil {
+				pids = append(pids, n)
 			}
 		}
 	}
-	return sum
+	return pids
 }
 
 // sharesMemory reports whether a child has not yet called exec, and so reports its parent's memory.

@@ -18,7 +18,19 @@ type row struct {
 	least float64
 	// byMemory compares memory instead of time.
 	byMemory bool
+	// mostRequests is the highest wanted number of requests in sequence, or zero.
+	mostRequests int
+	// memoryBefore is the memory that the row must not exceed.
+	memoryBefore figure
 }
+
+// table is a generated part of the page. Its name is in the comments around it.
+type table struct {
+	name string
+	rows []row
+}
+
+var tables = []table{{"bench", rows}, {"old-fleet", ageRows}}
 
 // Units. Other times are in seconds.
 const (
@@ -26,6 +38,7 @@ const (
 	cpu       = cputime.Unit
 	anonymous = "MiB-anonymous"
 	virtual   = "s-virtual"
+	requests  = "requests-in-sequence"
 )
 
 const (
