@@ -79,6 +79,17 @@ func TestVerifyAudit_ComparesPendingEventsWithTheirObjects(t *testing.T) {
 	}
 }
 
+func TestVerifyRecentAudit_ChecksOnlyTheEnd(t *testing.T) {
+	store := storetest.NewMemory()
+	withEvents(t, store)
+	store.Tamper(event(2), []byte("forged"))
+	store.Tamper(event(4), nil)
+	report, err := statefile.VerifyRecentAudit(t.Context(), store, testSealer(t), "prod", 4)
+	require.NoError(t, err)
+	require.Equal(t, []string{event(4) + " is missing"}, report.Problems)
+	require.Len(t, report.Events, 3)
+}
+
 func TestOperationEvents_ReadsNoFurtherBackThanTheOperation(t *testing.T) {
 	for _, setBack := range []bool{false, true} {
 		t.Run(fmt.Sprint("clock set back: ", setBack), func(t *testing.T) {

@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // AuditReport is the result of [WalkAudit] and [VerifyAudit].
 type AuditReport struct {
 	// Count is the number of readable events.
 	Count int
-	// Events are those events, in order. Only [VerifyAudit] keeps them.
+	// Events are those events, in order. [WalkAudit] does not keep them.
 	Events []Event
 	// Waiting counts the events that are only in the state and have no object yet.
 	Waiting int
@@ -24,8 +26,13 @@ type AuditReport struct {
 
 // VerifyAudit is like [WalkAudit], but returns the events in the report.
 func VerifyAudit(ctx context.Context, store Store, sealer *Sealer, cluster string) (*AuditReport, error) {
+	return VerifyRecentAudit(ctx, store, sealer, cluster, math.MaxUint64)
+}
+
+// VerifyRecentAudit is like [VerifyAudit], but starts the given number of events before the state's audit head.
+func VerifyRecentAudit(ctx context.Context, store Store, sealer *Sealer, cluster string, recent uint64) (*AuditReport, error) {
 	var events []Event
-	report, err := WalkAudit(ctx, store, sealer, cluster, func(event Event) { events = append(events, event) })
+	report, err := auditLog{store, sealer, cluster}.walk(ctx, recent, func(event Event) { events = append(events, event) })
 	if err != nil {
 		return nil, err
 	}
@@ -37,23 +44,29 @@ func VerifyAudit(ctx context.Context, store Store, sealer *Sealer, cluster strin
 // out of order or unauthenticated. It calls visit with each readable event, in order, and keeps
 // only one page of them in memory. An error means that verification could not run.
 func WalkAudit(ctx context.Context, store Store, sealer *Sealer, cluster string, visit func(Event)) (*AuditReport, error) {
-	log := auditLog{store, sealer, cluster}
-	chain := &auditChain{cluster: cluster, visit: visit, known: true}
-	end, err := log.readEnd(ctx)
+	return auditLog{store, sealer, cluster}.walk(ctx, math.MaxUint64, visit)
+}
+
+func (l auditLog) walk(ctx context.Context, recent uint64, visit func(Event)) (*AuditReport, error) {
+	end, err := l.readEnd(ctx)
 	if err != nil {
 		return nil, err
 	}
-	newest, err := log.feed(ctx, chain, "", end.limit(), end.pending)
+	var skipped uint64
+	if end.head != nil && end.head.Sequence > recent {
+		skipped = end.head.Sequence - recent
+	}
+	chain := &auditChain{cluster: l.cluster, visit: visit, last: skipped, known: skipped == 0}
+	newest, err := l.feed(ctx, chain, end.pending, skipped, end.limit())
 	if err != nil {
 		return nil, err
 	}
 	// The log is ahead if an agent has worked on, or if the state was rolled back. Only a second read tells which.
 	if done := end.limit(); newest > done {
-		if end, err = log.readEnd(ctx); err != nil {
+		if end, err = l.readEnd(ctx); err != nil {
 			return nil, err
 		}
-		pending := slices.DeleteFunc(end.pending, func(e foundEvent) bool { return e.sequence <= done })
-		if _, err := log.feed(ctx, chain, auditKey(cluster, done), max(newest, end.limit()), pending); err != nil {
+		if _, err := l.feed(ctx, chain, end.pending, done, max(newest, end.limit())); err != nil {
 			return nil, err
 		}
 	}
@@ -62,7 +75,7 @@ func WalkAudit(ctx context.Context, store Store, sealer *Sealer, cluster string,
 		chain.unreadable = append(chain.unreadable, end.problem)
 	}
 	slices.Sort(chain.unreadable)
-	return &AuditReport{Count: chain.count, Waiting: chain.waiting, Checked: sealer != nil,
+	return &AuditReport{Count: chain.count, Waiting: chain.waiting, Checked: l.sealer != nil,
 		Problems: slices.Concat(chain.unreadable, end.pendingProblems, chain.differences, chain.breaks)}, nil
 }
 
@@ -113,10 +126,10 @@ func (l auditLog) decodeEnd(data []byte) auditEnd {
 	return end
 }
 
-// feed adds the events after a key and up to a number to the chain, together with the pending ones.
+// feed adds the events after one number and up to another to the chain, together with the pending ones.
 // It returns the highest number that it has listed, which may exceed upTo.
-func (l auditLog) feed(ctx context.Context, chain *auditChain, after string, upTo uint64, pending []foundEvent) (newest uint64, err error) {
-	chain.pending = pending
+func (l auditLog) feed(ctx context.Context, chain *auditChain, pending []foundEvent, after, upTo uint64) (newest uint64, err error) {
+	chain.pending = xslices.Filter(pending, func(e foundEvent) bool { return e.sequence > after })
 	var page []uint64
 	readPage := func() error {
 		found, err := l.readAll(ctx, page)
@@ -132,7 +145,7 @@ func (l auditLog) feed(ctx context.Context, chain *auditChain, after string, upT
 		page = page[:0]
 		return nil
 	}
-	err = l.store.List(ctx, auditPrefix(l.cluster), after, func(info ObjectInfo) error {
+	err = l.store.List(ctx, auditPrefix(l.cluster), auditKey(l.cluster, after), func(info ObjectInfo) error {
 		sequence, isEvent := l.sequenceOfKey(info.Key)
 		if !isEvent {
 			return nil

@@ -85,7 +85,7 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	answer := auditAnswer{Clusters: []clusterAudit{}}
 	problems := 0
 	for _, name := range clusters {
-		one, err := a.verifyAudit(ctx, f, store, name)
+		one, err := f.verify(ctx, store, name, a.auditReader(f))
 		if err != nil {
 			return cannot(scrubber.Error(fmt.Errorf("%s: %w", name, err)), "")
 		}
@@ -106,7 +106,7 @@ func (a *app) verifyAudits(ctx context.Context, f *auditFlags, clusters []string
 	return nil
 }
 
-func (a *app) verifyAudit(ctx context.Context, f *auditFlags, store statefile.Store, name string) (*clusterAudit, error) {
+func (f *auditFlags) verify(ctx context.Context, store statefile.Store, name string, read auditReader) (*clusterAudit, error) {
 	var sealer *statefile.Sealer
 	if !f.unsealed {
 		var err error
@@ -114,7 +114,7 @@ func (a *app) verifyAudit(ctx context.Context, f *auditFlags, store statefile.St
 			return nil, fmt.Errorf("cannot authenticate the audit log: %w (use --without-seals to check only the hash chain)", err)
 		}
 	}
-	report, err := a.readAudit(ctx, f, store, sealer, name)
+	report, err := read(ctx, store, sealer, name)
 	if err != nil {
 		return nil, err
 	}
@@ -128,17 +128,22 @@ func (a *app) verifyAudit(ctx context.Context, f *auditFlags, store statefile.St
 	return one, nil
 }
 
-// readAudit keeps the events only for JSON, in which they follow their count. As text, each is printed when it is read.
-func (a *app) readAudit(ctx context.Context, f *auditFlags, store statefile.Store, sealer *statefile.Sealer, name string) (*statefile.AuditReport, error) {
+// auditReader verifies a log, and decides which of its events the report keeps.
+type auditReader func(context.Context, statefile.Store, *statefile.Sealer, string) (*statefile.AuditReport, error)
+
+// auditReader keeps the events only for JSON, in which they follow their count. As text, each is printed when it is read.
+func (a *app) auditReader(f *auditFlags) auditReader {
 	if f.events && f.output == "json" {
-		return statefile.VerifyAudit(ctx, store, sealer, name)
+		return statefile.VerifyAudit
 	}
-	return statefile.WalkAudit(ctx, store, sealer, name, func(event statefile.Event) {
-		if f.events {
-			fmt.Fprintf(a.out, "%6d  %s  %s  %s  %s\n", event.Sequence, event.At.UTC().Format(time.RFC3339), a.clean(event.Action),
-				a.clean(event.Machine), a.clean(eventText(event.Message, event.Details)))
-		}
-	})
+	return func(ctx context.Context, store statefile.Store, sealer *statefile.Sealer, name string) (*statefile.AuditReport, error) {
+		return statefile.WalkAudit(ctx, store, sealer, name, func(event statefile.Event) {
+			if f.events {
+				fmt.Fprintf(a.out, "%6d  %s  %s  %s  %s\n", event.Sequence, event.At.UTC().Format(time.RFC3339), a.clean(event.Action),
+					a.clean(event.Machine), a.clean(eventText(event.Message, event.Details)))
+			}
+		})
+	}
 }
 
 func (a *app) printAuditVerdict(one *clusterAudit) {

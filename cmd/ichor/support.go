@@ -23,6 +23,7 @@ import (
 	"ichor.maesh.dev/internal/text/plural"
 	"ichor.maesh.dev/reconcile"
 	"ichor.maesh.dev/schema"
+	"ichor.maesh.dev/statefile"
 )
 
 type supportFlags struct {
@@ -210,6 +211,10 @@ func writeEncrypted(w io.Writer, recipients []sealed.Recipient, write func(io.Wr
 	return errors.Join(write(encrypted), encrypted.Close())
 }
 
+func readRecentAudit(ctx context.Context, store statefile.Store, sealer *statefile.Sealer, name string) (*statefile.AuditReport, error) {
+	return statefile.VerifyRecentAudit(ctx, store, sealer, name, supportEvents)
+}
+
 // addStateToBundle is best effort: the state may be what is broken.
 func (a *app) addStateToBundle(ctx context.Context, f *supportFlags, cluster *diagnose.Cluster, bundle *diagnose.Support, name string) {
 	if f.state.url == "" {
@@ -227,7 +232,7 @@ func (a *app) addStateToBundle(ctx context.Context, f *supportFlags, cluster *di
 	if bundle.Note("status.json", err); err == nil {
 		bundle.AddJSON("status.json", status)
 	}
-	audit, err := (&auditFlags{statusFlags: f.statusFlags, events: true}).verify(ctx, store, name)
+	audit, err := (&auditFlags{statusFlags: f.statusFlags}).verify(ctx, store, name, readRecentAudit)
 	if bundle.Note("audit.json", err); err == nil {
 		audit.Log = audit.Log[max(0, len(audit.Log)-supportEvents):]
 		bundle.AddJSON("audit.json", audit)
