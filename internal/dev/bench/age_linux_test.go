@@ -14,7 +14,7 @@ const (
 	// beforeEnv names a program that is already built from the commit before.
 	beforeEnv = "ICHOR_BENCH_BEFORE"
 	// beforeLimit ends a run of that program which only measures memory.
-	beforeLimit = 10 * time.Second
+	beforeLimit = 8 * time.Second
 	// longRun is the time above which a run is not repeated.
 	longRun = 3 * time.Second
 )
@@ -48,11 +48,12 @@ func BenchmarkAge(b *testing.B) {
 	a.plans(b)
 	a.audits(b)
 	a.ui(b)
-	a.agentStarts(b)
-	a.withAgents(b)
 	for _, c := range signingCommands {
 		a.compare(b, c.name(""), c, a.old, a.young)
 	}
+	// An agent finds the machines unreachable, which blocks further operations.
+	a.agentStarts(b)
+	a.withAgents(b)
 	b.Run("catch_up", a.catchUp)
 }
 
