@@ -3,6 +3,7 @@ package gitsource
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -10,6 +11,8 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +21,9 @@ import (
 
 // catFileIdle is how long an unused process lives. A Checkout has no Close method.
 const catFileIdle = 2 * time.Second
+
+// requestBatch is how many names fit into the smallest pipe, so that writing them never waits for a read.
+const requestBatch = 60
 
 // The modes of git cat-file.
 const (
@@ -33,7 +39,8 @@ type catFile struct {
 	idle      *time.Timer
 	// long maps the first 20 bytes of SHA-256 names, which is all that a plumbing.Hash holds, to
 	// the full names.
-	long map[plumbing.Hash]string
+	long  map[plumbing.Hash]string
+	blobs blobCache
 }
 
 type batchProcess struct {
@@ -55,34 +62,90 @@ func (c *catFile) allowFetch() {
 }
 
 func (c *catFile) size(hash plumbing.Hash) (size int64, err error) {
-	err = c.query(batchHeader, hash, func(_ string, n int64, _ io.Reader) error {
-		size = n
+	if blob, known := c.blobs.get(hash); known {
+		return int64(len(blob)), nil
+	}
+	err = c.query(batchHeader, []plumbing.Hash{hash}, func(o batchObject) error {
+		size = o.size
 		return nil
 	})
 	return size, err
 }
 
+// resolve returns the commit that a revision names now. Git reads the references again for each request.
+func (c *catFile) resolve(revision string) (hash plumbing.Hash, err error) {
+	if strings.ContainsAny(revision, "\r\n\x00") {
+		return plumbing.ZeroHash, plumbing.ErrReferenceNotFound
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p, err := c.start(batchHeader)
+	if err != nil {
+		return plumbing.ZeroHash, err
+	}
+	defer c.idle.Reset(catFileIdle)
+	defer time.AfterFunc(userGitTimeout, p.kill).Stop()
+	_, _ = fmt.Fprintln(p.in, revision+"^{commit}") // If this fails, so does the read.
+	header, err := p.out.ReadString('\n')
+	if err != nil { // Git exits for some revisions, such as @{upstream} on a branch without one.
+		c.stop()
+	}
+	fields := strings.Fields(header)
+	if len(fields) != 3 || fields[1] != "commit" || strings.HasPrefix(header, revision+"^") {
+		return plumbing.ZeroHash, plumbing.ErrReferenceNotFound
+	}
+	return plumbing.NewHash(fields[0]), nil
+}
+
 // read returns an object after verifying its hash, which cat-file does not do.
 func (c *catFile) read(hash plumbing.Hash, kind plumbing.ObjectType, limit int64) (data []byte, err error) {
-	err = c.query(batchContent, hash, func(name string, size int64, content io.Reader) error {
-		if size > limit {
-			return &tooLargeError{size: size, limit: limit}
+	if blob, known := c.blobs.get(hash); known && kind == plumbing.BlobObject && int64(len(blob)) <= limit {
+		return bytes.Clone(blob), nil
+	}
+	err = c.query(batchContent, []plumbing.Hash{hash}, func(o batchObject) error {
+		if o.size > limit {
+			return &tooLargeError{size: o.size, limit: limit}
 		}
-		data = make([]byte, size+1) // A newline follows.
-		if _, err := io.ReadFull(content, data); err != nil {
-			return err
-		}
-		data = data[:size]
-		switch {
-		case isHash(name) && plumbing.ComputeHash(kind, data) == hash:
-		case name == fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %d\x00%s", kind, size, data))):
-			data = c.shortenNames(kind, data)
-		default:
-			return errors.New("its content does not match its hash")
-		}
-		return nil
+		data, err = c.content(o, kind)
+		return err
 	})
 	return data, err
+}
+
+// prefetch reads some blobs with few requests, and keeps the small ones. It leaves every error to their reads.
+func (c *catFile) prefetch(hashes []plumbing.Hash) {
+	missing := slices.DeleteFunc(hashes, func(hash plumbing.Hash) bool {
+		_, known := c.blobs.get(hash)
+		return known
+	})
+	_ = c.query(batchContent, missing, func(o batchObject) error {
+		if o.size > keptBlobSize {
+			_, err := io.CopyN(io.Discard, o.content, o.size+1)
+			return err
+		}
+		_, err := c.content(o, plumbing.BlobObject)
+		return err
+	})
+}
+
+// content reads and verifies an object.
+func (c *catFile) content(o batchObject, kind plumbing.ObjectType) ([]byte, error) {
+	data := make([]byte, o.size+1) // A newline follows.
+	if _, err := io.ReadFull(o.content, data); err != nil {
+		return nil, err
+	}
+	data = data[:o.size]
+	switch {
+	case isHash(o.name) && plumbing.ComputeHash(kind, data) == o.hash:
+	case o.name == fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %d\x00%s", kind, o.size, data))):
+		data = c.shortenNames(kind, data)
+	default:
+		return nil, errors.New("its content does not match its hash")
+	}
+	if kind == plumbing.BlobObject {
+		c.blobs.keep(o.hash, data)
+	}
+	return data, nil
 }
 
 // shortenNames converts a SHA-256 tree or commit to the SHA-1 layout. It leaves malformed input
@@ -113,7 +176,20 @@ func (c *catFile) shortenNames(kind plumbing.ObjectType, data []byte) (out []byt
 	return append(out, data...)
 }
 
-func (c *catFile) query(mode string, hash plumbing.Hash, use func(name string, size int64, content io.Reader) error) (err error) {
+// batchObject is one answer of git cat-file.
+type batchObject struct {
+	hash plumbing.Hash
+	// name is the object's full name.
+	name    string
+	size    int64
+	content io.Reader
+}
+
+// query passes some objects to use, in order, until one is missing or use fails.
+func (c *catFile) query(mode string, hashes []plumbing.Hash, use func(batchObject) error) (err error) {
+	if len(hashes) == 0 {
+		return nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p, err := c.start(mode)
@@ -126,21 +202,28 @@ func (c *catFile) query(mode string, hash plumbing.Hash, use func(name string, s
 			c.stop() // Its output may be out of step.
 		}
 	}()
-	name, found := c.long[hash]
-	if !found {
-		name = hash.String()
+	for batch := range slices.Chunk(hashes, requestBatch) {
+		var request []byte
+		for _, hash := range batch {
+			request = append(request, cmp.Or(c.long[hash], hash.String())+"\n"...)
+		}
+		if _, err := p.in.Write(request); err != nil {
+			return fmt.Errorf("git cat-file: %w", err)
+		}
+		for _, hash := range batch {
+			o := batchObject{hash: hash, content: p.out}
+			header, _ := p.out.ReadString('\n') // Git exits if it cannot fetch a missing object.
+			var kind string
+			if _, err := fmt.Sscan(header, &o.name, &kind, &o.size); err != nil || o.size < 0 {
+				c.git.offline = true // Do not wait for an unreachable server once per file.
+				return plumbing.ErrObjectNotFound
+			}
+			if err := use(o); err != nil {
+				return err
+			}
+		}
 	}
-	if _, err := fmt.Fprintln(p.in, name); err != nil {
-		return fmt.Errorf("git cat-file: %w", err)
-	}
-	header, _ := p.out.ReadString('\n') // Git exits if it cannot fetch a missing object.
-	var kind string
-	var size int64
-	if _, err := fmt.Sscan(header, &name, &kind, &size); err != nil || size < 0 {
-		c.git.offline = true // Do not wait for an unreachable server once per file.
-		return plumbing.ErrObjectNotFound
-	}
-	return use(name, size, p.out)
+	return nil
 }
 
 func (c *catFile) start(mode string) (*batchProcess, error) {
@@ -162,7 +245,7 @@ func (c *catFile) start(mode string) (*batchProcess, error) {
 			c.stop()
 		})
 	}
-	c.processes[mode] = &batchProcess{command, kill, in, bufio.NewReader(out)}
+	c.processes[mode] = &batchProcess{command, kill, in, bufio.NewReaderSize(out, 64<<10)}
 	return c.processes[mode], nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/go-git/go-git/v5/config"
 	"github.com/go-git/go-git/v5/plumbing"
@@ -27,6 +28,8 @@ type Checkout struct {
 	repository repository
 	store      *store
 	maxBlob    int64
+	// mergeBases holds the merge base of each pair of commits that [Checkout.Parted] has found.
+	mergeBases sync.Map
 }
 
 // repository answers the questions about a checkout that its objects do not.
@@ -111,7 +114,7 @@ func (c *Checkout) Parted(a, b *Revision) (*Revision, error) {
 		}
 		return fmt.Errorf("find the merge base of %.12s and %.12s: %w", a.Commit, b.Commit, err)
 	}
-	base, err := c.repository.mergeBase(a.Commit, b.Commit)
+	base, err := c.mergeBase(a.Commit, b.Commit)
 	if err != nil {
 		return nil, failed(err)
 	}
@@ -120,6 +123,17 @@ func (c *Checkout) Parted(a, b *Revision) (*Revision, error) {
 		return nil, failed(err)
 	}
 	return c.revision(found), nil
+}
+
+func (c *Checkout) mergeBase(a, b string) (plumbing.Hash, error) {
+	if known, found := c.mergeBases.Load([2]string{a, b}); found {
+		return known.(plumbing.Hash), nil
+	}
+	base, err := c.repository.mergeBase(a, b)
+	if err == nil {
+		c.mergeBases.Store([2]string{a, b}, base)
+	}
+	return base, err
 }
 
 // Shallow reports whether the checkout is a shallow clone.

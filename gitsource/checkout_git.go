@@ -13,10 +13,14 @@ import (
 )
 
 // gitRepository reads a checkout with the user's git.
-type gitRepository struct{ git gitCommand }
+type gitRepository struct {
+	git gitCommand
+	// names resolves revisions, so that a command that polls starts no process. It never fetches.
+	names *catFile
+}
 
 func openWithGit(folder string) (*Checkout, error) {
-	r := gitRepository{gitCommand{dir: folder, offline: true}}
+	r := gitRepository{git: gitCommand{dir: folder, offline: true}}
 	top, err := r.run("rev-parse", "--show-toplevel")
 	if err != nil {
 		return nil, err
@@ -24,6 +28,7 @@ func openWithGit(folder string) (*Checkout, error) {
 	if r.git.dir, err = spelledLike(folder, filepath.FromSlash(top)); err != nil {
 		return nil, err
 	}
+	r.names = newCatFile(r.git)
 	return newCheckout(r.git.dir, r, &store{git: newCatFile(r.git)}), nil
 }
 
@@ -47,14 +52,7 @@ func (r gitRepository) run(arguments ...string) (string, error) {
 }
 
 func (r gitRepository) resolve(name string) (plumbing.Hash, error) {
-	if strings.HasPrefix(name, "-") || strings.HasPrefix(name, "^") {
-		return plumbing.ZeroHash, plumbing.ErrReferenceNotFound
-	}
-	out, err := r.run("rev-parse", "--verify", "--quiet", name+"^{commit}")
-	if errors.Is(err, errNoMatch) {
-		err = plumbing.ErrReferenceNotFound
-	}
-	return plumbing.NewHash(out), err
+	return r.names.resolve(name)
 }
 
 func (r gitRepository) mergeBase(a, b string) (plumbing.Hash, error) {

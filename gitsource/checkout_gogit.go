@@ -15,6 +15,8 @@ import (
 type goGitRepository struct {
 	dir string
 	git *git.Repository
+	// store has the storage of git. Its lock guards that, because go-git is not safe for concurrent use.
+	store *store
 }
 
 func openWithGoGit(folder string) (*Checkout, error) {
@@ -34,11 +36,18 @@ func openWithGoGit(folder string) (*Checkout, error) {
 		return nil, fmt.Errorf("unsupported storage type %T", repository.Storer)
 	}
 	dir := worktree.Filesystem.Root()
-	return newCheckout(dir, goGitRepository{dir, repository}, &store{storage: storage}), nil
+	objects := &store{storage: storage}
+	return newCheckout(dir, goGitRepository{dir, repository, objects}, objects), nil
 }
 
 func (r goGitRepository) resolve(name string) (plumbing.Hash, error) {
+	r.store.mu.Lock()
+	defer r.store.mu.Unlock()
 	hash, err := r.git.ResolveRevision(plumbing.Revision(name))
+	if err != nil { // The commit may be in a pack that is newer than the checkout's index of them.
+		r.store.storage.Reindex()
+		hash, err = r.git.ResolveRevision(plumbing.Revision(name))
+	}
 	if err != nil {
 		return plumbing.ZeroHash, err
 	}
@@ -46,6 +55,8 @@ func (r goGitRepository) resolve(name string) (plumbing.Hash, error) {
 }
 
 func (r goGitRepository) mergeBase(a, b string) (plumbing.Hash, error) {
+	r.store.mu.Lock()
+	defer r.store.mu.Unlock()
 	first, err := r.git.CommitObject(plumbing.NewHash(a))
 	if err != nil {
 		return plumbing.ZeroHash, err

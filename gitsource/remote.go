@@ -9,6 +9,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/go-git/go-git/v5/plumbing"
 
@@ -34,6 +35,8 @@ type Addition struct {
 	// Replaces holds the exact current contents of those files that already exist. No other file is
 	// ever replaced.
 	Replaces map[string][]byte
+	// Deletes holds the content IDs of files to delete, by path. A file with other content stays.
+	Deletes map[string]string
 	// Message is the commit message.
 	Message string
 	// Sign, if set, signs the commit object unless the user's git signs it.
@@ -108,7 +111,7 @@ func checkBranch(branch string) error {
 	return nil
 }
 
-// Add pushes one commit that only writes the given files to branch. A missing branch is created from
+// Add pushes one commit that only changes the given files to branch. A missing branch is created from
 // the tip of base. After a concurrent push, Add retries on the new tip.
 func (r *Remote) Add(ctx context.Context, branch, base string, addition Addition) (*Added, error) {
 	if err := errors.Join(checkBranch(branch), checkBranch(base)); err != nil {
@@ -212,6 +215,9 @@ func (r *Remote) make(ctx context.Context, onto plumbing.Hash, addition Addition
 			return failed(err)
 		}
 	}
+	if tree, err = r.without(tree, addition.Deletes); err != nil {
+		return failed(err)
+	}
 	commit, err := r.road.commit(ctx, tree, onto, addition)
 	if err != nil {
 		return failed(err)
@@ -250,14 +256,14 @@ func (r *Remote) put(tree plumbing.Hash, name string, blob plumbing.Hash) (plumb
 	at := slices.IndexFunc(entries, func(e rawEntry) bool { return e.name == first })
 	entry := rawEntry{mode: "100644", name: first, hash: blob}
 	if rest != "" {
-		below := plumbing.ZeroHash
+		existing := plumbing.ZeroHash
 		if at >= 0 {
 			if !entries[at].folder() {
 				return plumbing.ZeroHash, fmt.Errorf("%s is not a directory, so it cannot contain %s", printable.Text(first), path.Base(name))
 			}
-			below = entries[at].hash
+			existing = entries[at].hash
 		}
-		held, err := r.put(below, rest, blob)
+		held, err := r.put(existing, rest, blob)
 		if err != nil {
 			return plumbing.ZeroHash, err
 		}
@@ -269,6 +275,48 @@ func (r *Remote) put(tree plumbing.Hash, name string, blob plumbing.Hash) (plumb
 		entries = append(entries, entry)
 	}
 	return r.road.write(plumbing.TreeObject, writeEntries(entries))
+}
+
+// without returns a directory without some files below it, given as for [Addition.Deletes]. It
+// returns zero if nothing is left, because Git has no empty directories.
+func (r *Remote) without(tree plumbing.Hash, deletes map[string]string) (plumbing.Hash, error) {
+	if len(deletes) == 0 {
+		return tree, nil
+	}
+	data, err := r.road.objects().read(tree, plumbing.TreeObject, maxMeta)
+	if err != nil {
+		return plumbing.ZeroHash, err
+	}
+	entries, err := readEntries(data)
+	if err != nil {
+		return plumbing.ZeroHash, err
+	}
+	var kept []rawEntry
+	for _, e := range entries {
+		if e.folder() {
+			if e.hash, err = r.without(e.hash, below(deletes, e.name)); err != nil {
+				return plumbing.ZeroHash, err
+			}
+		}
+		if !e.hash.IsZero() && deletes[e.name] != e.hash.String() {
+			kept = append(kept, e)
+		}
+	}
+	if len(kept) == 0 {
+		return plumbing.ZeroHash, nil
+	}
+	return r.road.write(plumbing.TreeObject, writeEntries(kept))
+}
+
+// below returns the entries for the paths in a directory, relative to it.
+func below(byPath map[string]string, dir string) map[string]string {
+	found := map[string]string{}
+	for name, value := range byPath {
+		if rest, isBelow := strings.CutPrefix(name, dir+"/"); isBelow {
+			found[rest] = value
+		}
+	}
+	return found
 }
 
 // rawEntry is a name in a folder as Git stores it. What isn't understood here is kept.

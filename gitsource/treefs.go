@@ -81,6 +81,20 @@ func (t *treeFS) ContentID(name string) string {
 	return e.hash.String()
 }
 
+// Prefetch asks the user's git for some files together. One request for each costs more than reading it.
+func (t *treeFS) Prefetch(names []string) {
+	if t.store.git == nil {
+		return
+	}
+	var blobs []plumbing.Hash
+	for _, name := range names {
+		if e, err := t.lookup("read", name); err == nil && e.mode.IsRegular() {
+			blobs = append(blobs, e.hash)
+		}
+	}
+	t.store.git.prefetch(blobs)
+}
+
 // Lstat is Stat: no link is followed.
 func (t *treeFS) Lstat(name string) (fs.FileInfo, error) { return t.Stat(name) }
 

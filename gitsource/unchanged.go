@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 
+	"ichor.maesh.dev/internal/helper/xslices"
 	"ichor.maesh.dev/internal/text/printable"
 )
 
@@ -54,4 +55,11 @@ func contentHash(revision *Revision, name string) (string, error) {
 	}
 	hash, _ := info.Sys().(string)
 	return hash, nil
+}
+
+// Changed returns the regular files whose content differs between two revisions. It reads no file.
+func (c *Checkout) Changed(a, b *Revision) ([]string, error) {
+	comparing := &comparison{ctx: context.Background(), history: newHistory(c.store)}
+	err := comparing.compare("", plumbing.NewHash(a.TreeHash), plumbing.NewHash(b.TreeHash), 0)
+	return xslices.Map(comparing.list, func(found change) string { return found.path }), err
 }

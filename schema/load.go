@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"ichor.maesh.dev/internal/file/filecache"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // Load decodes every document in the .yaml and .yml files under roots ("." for the entire
@@ -18,6 +19,7 @@ import (
 // each error. Load always terminates: all input is bounded, and exceeding a limit is a Problem.
 func Load(tree fs.FS, roots []string, options ...LoadOption) (*Fleet, []Problem) {
 	l := newLoad(tree)
+	l.wanted = func(string) bool { return true }
 	for _, set := range options {
 		set(l)
 	}
@@ -25,7 +27,7 @@ func Load(tree fs.FS, roots []string, options ...LoadOption) (*Fleet, []Problem)
 	for _, p := range l.walk.problems {
 		l.add(trouble{located: p})
 	}
-	l.readFiles(l.walk.files)
+	l.readFiles(xslices.Filter(l.walk.files, l.wanted))
 	l.fleet.Incomplete = l.stopped || len(l.walk.problems) > 0
 	l.cache.Sweep()
 	return l.finish()
@@ -41,13 +43,25 @@ func Watched(watch func(name string, content []byte)) LoadOption {
 	return func(l *loading) { l.watch = watch }
 }
 
+// Mentioning makes Load decode only the files that can contain one of some names. The fleet has every
+// document with such a name or reference, but its problems and its other documents mean nothing.
+func Mentioning(names ...string) LoadOption {
+	return func(l *loading) { l.mentioning = names }
+}
+
+// OnlyFiles makes Load read only the files whose paths are wanted. The fleet's problems mean nothing then.
+func OnlyFiles(wanted func(name string) bool) LoadOption {
+	return func(l *loading) { l.wanted = wanted }
+}
+
 // LoadCache holds the decoded files of the last [Load]. The zero value is empty. It is safe for
 // concurrent use.
 type LoadCache struct{ files filecache.Cache[fileRead] }
 
 // Cached makes Load reuse the files of a Git revision that are unchanged since the last Load with
 // this cache. It does not read them, or pass them to [Watched]. The fleets share objects, so the
-// caller must not modify any. Trees that are not Git revisions are not cached.
+// caller must not modify any. Trees that are not Git revisions are not cached. Loads that share a
+// cache must be [Mentioning] the same names.
 func Cached(cache *LoadCache) LoadOption {
 	return func(l *loading) { l.cache = &cache.files }
 }
@@ -74,7 +88,10 @@ type loading struct {
 	kinds map[string]Position
 	refs  []reference
 	// watch sees the content of each file; nil: nobody does.
-	watch func(name string, content []byte)
+	watch  func(name string, content []byte)
+	wanted func(name string) bool
+	// mentioning is empty if every file is decoded.
+	mentioning []string
 	// cache may be nil.
 	cache *filecache.Cache[fileRead]
 }

@@ -65,6 +65,9 @@ func (s OperationSpec) Controlled() (name, digest string) {
 	return *bodyField[string](s, "Operation"), *bodyField[string](s, "Digest")
 }
 
+// IsRemoval reports whether the operation removes a machine from its cluster.
+func (s OperationSpec) IsRemoval() bool { return s.Node != nil && s.Node.Action == ActionRemove }
+
 // TargetName returns the name of the machine, backup or operation that the operation acts on.
 func (s OperationSpec) TargetName() string {
 	if ref := s.Machine(); ref != nil {

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"ichor.maesh.dev/internal/file/userfile"
+	"ichor.maesh.dev/internal/helper/xslices"
 )
 
 // maxReaders is how many files are read at once at most, and readAhead how many may wait until those before them were
@@ -22,6 +23,19 @@ const (
 	maxReaders = 4
 	readAhead  = 4
 )
+
+// prefetchBatch is how many files a tree is told of before they are read.
+const prefetchBatch = 256
+
+// prefetcher is a tree that reads many files faster together than one at a time.
+type prefetcher interface{ Prefetch(names []string) }
+
+// prefetch announces the files that will be read.
+func (l *loading) prefetch(names []string) {
+	if tree, can := l.fleet.Tree.(prefetcher); can {
+		tree.Prefetch(xslices.Filter(names, func(name string) bool { return !l.cache.Has(l.fleet.Tree, name) }))
+	}
+}
 
 // readFiles reads files, several at once, and takes them in one by one in their order, so that what comes of them doesn't
 // depend on who was first. It ends early when a bound on all of them together is passed.
@@ -36,6 +50,7 @@ func (l *loading) readFiles(names []string) {
 		group.Go(func() {
 			reader := newFileReader(l.fleet.Tree)
 			reader.watch = l.watch
+			reader.mentioning = l.mentioning
 			for j := range work {
 				j.read <- l.cache.Get(l.fleet.Tree, j.name, func() (fileRead, bool) { return reader.file(j.name) })
 			}
@@ -44,7 +59,10 @@ func (l *loading) readFiles(names []string) {
 	group.Go(func() {
 		defer close(order)
 		defer close(work)
-		for _, name := range names {
+		for n, name := range names {
+			if n%prefetchBatch == 0 {
+				l.prefetch(names[n:min(n+prefetchBatch, len(names))])
+			}
 			j := job{name, make(chan fileRead, 1)}
 			select {
 			case work <- j:
@@ -97,6 +115,8 @@ type fileReader struct {
 	layouts *layouts
 	budget  *budget
 	watch   func(name string, content []byte)
+	// mentioning is empty if every file is decoded.
+	mentioning []string
 	// schematics caches IDs by file, because many machines share one.
 	schematics map[string]func() (SchematicRef, error)
 	// usedSchematic is set if the current file's objects depend on a schematic file.
@@ -122,9 +142,21 @@ func (r *fileReader) file(name string) (read fileRead, selfContained bool) {
 	if r.watch != nil {
 		r.watch(name, data)
 	}
+	if len(r.mentioning) > 0 && !mayContain(data, r.mentioning) {
+		return fileRead{name: name, size: len(data)}, true
+	}
 	r.usedSchematic = false
 	read = r.documents(name, data)
 	return read, !r.usedSchematic
+}
+
+// mayContain reports whether a scalar of a YAML file can equal one of some DNS names. Only an escape,
+// the tag binary or a wider encoding can spell such a name with other bytes.
+func mayContain(data []byte, names []string) bool {
+	if bytes.ContainsAny(data, "\\\x00") || bytes.Contains(data, []byte("binary")) {
+		return true
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(data, []byte(name)) })
 }
 
 // documents reads what stands in a file.

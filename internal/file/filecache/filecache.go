@@ -55,6 +55,11 @@ func (c *Cache[T]) Get(tree fs.FS, name string, derive func() (result T, keep bo
 	return result
 }
 
+// Has reports whether Get would return a kept result.
+func (c *Cache[T]) Has(tree fs.FS, name string) bool {
+	return c != nil && c.find(name, ID(tree, name)) != nil
+}
+
 func (c *Cache[T]) find(name, id string) *entry[T] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
